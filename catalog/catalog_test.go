@@ -82,6 +82,9 @@ func TestPayloadTypes(t *testing.T) {
 		t.Errorf("%d payload types for %d kinds", len(payloads), len(Kinds()))
 	}
 	for _, p := range payloads {
+		if got := KindOf(p.zero); got != p.kind {
+			t.Errorf("KindOf(%T) = %q, want %q", p.zero, got, p.kind)
+		}
 		text, err := json.Marshal(p.zero)
 		if err != nil {
 			t.Fatal(err)

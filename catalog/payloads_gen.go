@@ -1323,3 +1323,356 @@ type WorkspaceDelete struct {
 type WorkspaceLoad struct {
 	Name string `json:"name"`
 }
+
+// KindOf returns the built-in kind whose payload type a value has, or "" if there is none.
+func KindOf(payload any) string {
+	switch payload.(type) {
+	case AgentExit, *AgentExit:
+		return KindAgentExit
+	case AgentHierarchyAddChild, *AgentHierarchyAddChild:
+		return KindAgentHierarchyAddChild
+	case AgentHierarchyRemoveChild, *AgentHierarchyRemoveChild:
+		return KindAgentHierarchyRemoveChild
+	case AgentKill, *AgentKill:
+		return KindAgentKill
+	case AgentRestart, *AgentRestart:
+		return KindAgentRestart
+	case AgentResume, *AgentResume:
+		return KindAgentResume
+	case AgentSpawn, *AgentSpawn:
+		return KindAgentSpawn
+	case AgentSuspend, *AgentSuspend:
+		return KindAgentSuspend
+	case AnchorCheckpoint, *AnchorCheckpoint:
+		return KindAnchorCheckpoint
+	case AppInstall, *AppInstall:
+		return KindAppInstall
+	case AppRemove, *AppRemove:
+		return KindAppRemove
+	case AppStart, *AppStart:
+		return KindAppStart
+	case AppStop, *AppStop:
+		return KindAppStop
+	case AppTransition, *AppTransition:
+		return KindAppTransition
+	case ArtifactRemove, *ArtifactRemove:
+		return KindArtifactRemove
+	case ArtifactStore, *ArtifactStore:
+		return KindArtifactStore
+	case AssessComplete, *AssessComplete:
+		return KindAssessComplete
+	case AssessFinding, *AssessFinding:
+		return KindAssessFinding
+	case AssessStart, *AssessStart:
+		return KindAssessStart
+	case AuthAttempt, *AuthAttempt:
+		return KindAuthAttempt
+	case AuthCredentialRegister, *AuthCredentialRegister:
+		return KindAuthCredentialRegister
+	case AuthCredentialRotate, *AuthCredentialRotate:
+		return KindAuthCredentialRotate
+	case AuthDecision, *AuthDecision:
+		return KindAuthDecision
+	case AuthGrant, *AuthGrant:
+		return KindAuthGrant
+	case AuthKeyRegister, *AuthKeyRegister:
+		return KindAuthKeyRegister
+	case AuthKeyRevoke, *AuthKeyRevoke:
+		return KindAuthKeyRevoke
+	case AuthRestore, *AuthRestore:
+		return KindAuthRestore
+	case AuthRevoke, *AuthRevoke:
+		return KindAuthRevoke
+	case AuthSuspend, *AuthSuspend:
+		return KindAuthSuspend
+	case AuthTokenIssue, *AuthTokenIssue:
+		return KindAuthTokenIssue
+	case AuthTokenRevoke, *AuthTokenRevoke:
+		return KindAuthTokenRevoke
+	case BootConfig, *BootConfig:
+		return KindBootConfig
+	case BootInit, *BootInit:
+		return KindBootInit
+	case BootNetwork, *BootNetwork:
+		return KindBootNetwork
+	case BootReady, *BootReady:
+		return KindBootReady
+	case BootServices, *BootServices:
+		return KindBootServices
+	case BootShutdown, *BootShutdown:
+		return KindBootShutdown
+	case CapabilityElevate, *CapabilityElevate:
+		return KindCapabilityElevate
+	case CapabilityRevoked, *CapabilityRevoked:
+		return KindCapabilityRevoked
+	case CatalogRegister, *CatalogRegister:
+		return KindCatalogRegister
+	case CatalogRetire, *CatalogRetire:
+		return KindCatalogRetire
+	case CausalClear, *CausalClear:
+		return KindCausalClear
+	case CausalEdgeAdd, *CausalEdgeAdd:
+		return KindCausalEdgeAdd
+	case CausalEdgeRemove, *CausalEdgeRemove:
+		return KindCausalEdgeRemove
+	case CausalNodeAdd, *CausalNodeAdd:
+		return KindCausalNodeAdd
+	case CausalNodeRemove, *CausalNodeRemove:
+		return KindCausalNodeRemove
+	case ChainCheckpoint, *ChainCheckpoint:
+		return KindChainCheckpoint
+	case ChainEmergency, *ChainEmergency:
+		return KindChainEmergency
+	case ChainExport, *ChainExport:
+		return KindChainExport
+	case ChainGenesis, *ChainGenesis:
+		return KindChainGenesis
+	case ChainHold, *ChainHold:
+		return KindChainHold
+	case ChainRecover, *ChainRecover:
+		return KindChainRecover
+	case ChainRedact, *ChainRedact:
+		return KindChainRedact
+	case ChainRelease, *ChainRelease:
+		return KindChainRelease
+	case ChainRotate, *ChainRotate:
+		return KindChainRotate
+	case ChainVerify, *ChainVerify:
+		return KindChainVerify
+	case ClusterBootstrap, *ClusterBootstrap:
+		return KindClusterBootstrap
+	case ClusterConfig, *ClusterConfig:
+		return KindClusterConfig
+	case ClusterDemote, *ClusterDemote:
+		return KindClusterDemote
+	case ClusterLeader, *ClusterLeader:
+		return KindClusterLeader
+	case ClusterPeerAdd, *ClusterPeerAdd:
+		return KindClusterPeerAdd
+	case ClusterPeerKeys, *ClusterPeerKeys:
+		return KindClusterPeerKeys
+	case ClusterPeerRemove, *ClusterPeerRemove:
+		return KindClusterPeerRemove
+	case ClusterPeerState, *ClusterPeerState:
+		return KindClusterPeerState
+	case ClusterPromote, *ClusterPromote:
+		return KindClusterPromote
+	case ClusterTransfer, *ClusterTransfer:
+		return KindClusterTransfer
+	case ConfigDelete, *ConfigDelete:
+		return KindConfigDelete
+	case ConfigSecretSet, *ConfigSecretSet:
+		return KindConfigSecretSet
+	case ConfigSet, *ConfigSet:
+		return KindConfigSet
+	case ContainerConfigure, *ContainerConfigure:
+		return KindContainerConfigure
+	case ContainerStart, *ContainerStart:
+		return KindContainerStart
+	case ContainerStop, *ContainerStop:
+		return KindContainerStop
+	case CronAdd, *CronAdd:
+		return KindCronAdd
+	case CronExecute, *CronExecute:
+		return KindCronExecute
+	case CronRemove, *CronRemove:
+		return KindCronRemove
+	case CrossrefCreate, *CrossrefCreate:
+		return KindCrossrefCreate
+	case CrossrefRemove, *CrossrefRemove:
+		return KindCrossrefRemove
+	case DiscoveryFound, *DiscoveryFound:
+		return KindDiscoveryFound
+	case DiscoveryLost, *DiscoveryLost:
+		return KindDiscoveryLost
+	case DiscoverySeedAdd, *DiscoverySeedAdd:
+		return KindDiscoverySeedAdd
+	case DiscoverySeedRemove, *DiscoverySeedRemove:
+		return KindDiscoverySeedRemove
+	case EMLDrift, *EMLDrift:
+		return KindEMLDrift
+	case EMLLoaded, *EMLLoaded:
+		return KindEMLLoaded
+	case EMLSaved, *EMLSaved:
+		return KindEMLSaved
+	case EMLTrained, *EMLTrained:
+		return KindEMLTrained
+	case EnvRegister, *EnvRegister:
+		return KindEnvRegister
+	case EnvRemove, *EnvRemove:
+		return KindEnvRemove
+	case EnvSwitch, *EnvSwitch:
+		return KindEnvSwitch
+	case GovernanceAmend, *GovernanceAmend:
+		return KindGovernanceAmend
+	case GovernanceApprove, *GovernanceApprove:
+		return KindGovernanceApprove
+	case GovernanceDeny, *GovernanceDeny:
+		return KindGovernanceDeny
+	case GovernanceEscalate, *GovernanceEscalate:
+		return KindGovernanceEscalate
+	case GovernanceExpire, *GovernanceExpire:
+		return KindGovernanceExpire
+	case GovernanceGenesis, *GovernanceGenesis:
+		return KindGovernanceGenesis
+	case GovernancePermit, *GovernancePermit:
+		return KindGovernancePermit
+	case GovernanceReject, *GovernanceReject:
+		return KindGovernanceReject
+	case GovernanceReviewClose, *GovernanceReviewClose:
+		return KindGovernanceReviewClose
+	case GovernanceReviewOpen, *GovernanceReviewOpen:
+		return KindGovernanceReviewOpen
+	case GovernanceReviewOverdue, *GovernanceReviewOverdue:
+		return KindGovernanceReviewOverdue
+	case GovernanceRule, *GovernanceRule:
+		return KindGovernanceRule
+	case GovernanceSupersede, *GovernanceSupersede:
+		return KindGovernanceSupersede
+	case GovernanceVeto, *GovernanceVeto:
+		return KindGovernanceVeto
+	case GovernanceWarn, *GovernanceWarn:
+		return KindGovernanceWarn
+	case GovernanceWithdraw, *GovernanceWithdraw:
+		return KindGovernanceWithdraw
+	case GraphifyBuild, *GraphifyBuild:
+		return KindGraphifyBuild
+	case GraphifyExport, *GraphifyExport:
+		return KindGraphifyExport
+	case GraphifyHook, *GraphifyHook:
+		return KindGraphifyHook
+	case GraphifyIngest, *GraphifyIngest:
+		return KindGraphifyIngest
+	case GraphifyPipeline, *GraphifyPipeline:
+		return KindGraphifyPipeline
+	case HNSWClear, *HNSWClear:
+		return KindHNSWClear
+	case HNSWDelete, *HNSWDelete:
+		return KindHNSWDelete
+	case HNSWEMLObserve, *HNSWEMLObserve:
+		return KindHNSWEMLObserve
+	case HNSWEMLRecall, *HNSWEMLRecall:
+		return KindHNSWEMLRecall
+	case HNSWEMLTrained, *HNSWEMLTrained:
+		return KindHNSWEMLTrained
+	case HNSWEMLTriage, *HNSWEMLTriage:
+		return KindHNSWEMLTriage
+	case HNSWInsert, *HNSWInsert:
+		return KindHNSWInsert
+	case HNSWLoad, *HNSWLoad:
+		return KindHNSWLoad
+	case HNSWSave, *HNSWSave:
+		return KindHNSWSave
+	case ImpulseAck, *ImpulseAck:
+		return KindImpulseAck
+	case ImpulseEmit, *ImpulseEmit:
+		return KindImpulseEmit
+	case KernelLoad, *KernelLoad:
+		return KindKernelLoad
+	case KernelSave, *KernelSave:
+		return KindKernelSave
+	case MeshArtifactFetch, *MeshArtifactFetch:
+		return KindMeshArtifactFetch
+	case MeshArtifactStore, *MeshArtifactStore:
+		return KindMeshArtifactStore
+	case MeshConnect, *MeshConnect:
+		return KindMeshConnect
+	case MeshDisconnect, *MeshDisconnect:
+		return KindMeshDisconnect
+	case MeshIPCSend, *MeshIPCSend:
+		return KindMeshIPCSend
+	case MeshPeerAdd, *MeshPeerAdd:
+		return KindMeshPeerAdd
+	case MeshPeerRemove, *MeshPeerRemove:
+		return KindMeshPeerRemove
+	case MeshServiceDeregister, *MeshServiceDeregister:
+		return KindMeshServiceDeregister
+	case MeshServiceRegister, *MeshServiceRegister:
+		return KindMeshServiceRegister
+	case OutboxSkip, *OutboxSkip:
+		return KindOutboxSkip
+	case ProcessDeregister, *ProcessDeregister:
+		return KindProcessDeregister
+	case ProcessRegister, *ProcessRegister:
+		return KindProcessRegister
+	case ProcessState, *ProcessState:
+		return KindProcessState
+	case ProfileCreate, *ProfileCreate:
+		return KindProfileCreate
+	case ProfileDelete, *ProfileDelete:
+		return KindProfileDelete
+	case ProfileSwitch, *ProfileSwitch:
+		return KindProfileSwitch
+	case ProfileVectorInsert, *ProfileVectorInsert:
+		return KindProfileVectorInsert
+	case ProjectInit, *ProjectInit:
+		return KindProjectInit
+	case ReconcilerAction, *ReconcilerAction:
+		return KindReconcilerAction
+	case ReconcilerDesiredRemove, *ReconcilerDesiredRemove:
+		return KindReconcilerDesiredRemove
+	case ReconcilerDesiredSet, *ReconcilerDesiredSet:
+		return KindReconcilerDesiredSet
+	case ReconcilerTick, *ReconcilerTick:
+		return KindReconcilerTick
+	case SandboxExecute, *SandboxExecute:
+		return KindSandboxExecute
+	case SandboxSudoOverride, *SandboxSudoOverride:
+		return KindSandboxSudoOverride
+	case ServiceContractRegister, *ServiceContractRegister:
+		return KindServiceContractRegister
+	case SessionCreate, *SessionCreate:
+		return KindSessionCreate
+	case SessionDestroy, *SessionDestroy:
+		return KindSessionDestroy
+	case ShellExec, *ShellExec:
+		return KindShellExec
+	case SkillInvoke, *SkillInvoke:
+		return KindSkillInvoke
+	case SkillRegister, *SkillRegister:
+		return KindSkillRegister
+	case SkillRemove, *SkillRemove:
+		return KindSkillRemove
+	case TickDrift, *TickDrift:
+		return KindTickDrift
+	case TickInterval, *TickInterval:
+		return KindTickInterval
+	case ToolDeploy, *ToolDeploy:
+		return KindToolDeploy
+	case ToolExecute, *ToolExecute:
+		return KindToolExecute
+	case ToolRegister, *ToolRegister:
+		return KindToolRegister
+	case ToolResult, *ToolResult:
+		return KindToolResult
+	case ToolSigned, *ToolSigned:
+		return KindToolSigned
+	case ToolVersionRevoke, *ToolVersionRevoke:
+		return KindToolVersionRevoke
+	case WASMExecute, *WASMExecute:
+		return KindWASMExecute
+	case WASMFsCopy, *WASMFsCopy:
+		return KindWASMFsCopy
+	case WASMFsCreateDir, *WASMFsCreateDir:
+		return KindWASMFsCreateDir
+	case WASMFsMove, *WASMFsMove:
+		return KindWASMFsMove
+	case WASMFsRemove, *WASMFsRemove:
+		return KindWASMFsRemove
+	case WASMFsWrite, *WASMFsWrite:
+		return KindWASMFsWrite
+	case WASMFuel, *WASMFuel:
+		return KindWASMFuel
+	case WASMLoad, *WASMLoad:
+		return KindWASMLoad
+	case WorkspaceConfig, *WorkspaceConfig:
+		return KindWorkspaceConfig
+	case WorkspaceCreate, *WorkspaceCreate:
+		return KindWorkspaceCreate
+	case WorkspaceDelete, *WorkspaceDelete:
+		return KindWorkspaceDelete
+	case WorkspaceLoad, *WorkspaceLoad:
+		return KindWorkspaceLoad
+	}
+	return ""
+}

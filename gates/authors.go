@@ -105,3 +105,6 @@ func (s State) Writes(principal, kind string) error {
 	}
 	return nil
 }
+
+// KindOf returns the kind of a payload of package catalog.
+func KindOf(payload any) string { return catalog.KindOf(payload) }

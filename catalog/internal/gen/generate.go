@@ -103,6 +103,12 @@ func genPayloads(kinds []kind) []byte {
 		}
 		b.WriteString("}\n\n")
 	}
+	b.WriteString("// KindOf returns the built-in kind whose payload type a value has, or \"\" if there is none.\n")
+	b.WriteString("func KindOf(payload any) string {\nswitch payload.(type) {\n")
+	for _, k := range kinds {
+		fmt.Fprintf(&b, "case %s, *%[1]s:\nreturn Kind%[1]s\n", goName(k.name))
+	}
+	b.WriteString("}\nreturn \"\"\n}\n")
 	return b.Bytes()
 }
 
