@@ -35,7 +35,7 @@ GOTEST := $(GO) test -vet=off -ldflags='-s -w'
 # could not reuse cached results.
 INMEM = dir=$(MEMDIR)/exonode-$(firstword $(shell ls -di .))-$@ && trap "rm -rf $$dir" EXIT && trap "exit 130" INT TERM HUP && mkdir -p $$dir && TMPDIR=$$dir
 
-.PHONY: all build demo test e2e race lint audit properties generate generate-check wasm web web-test fuzz sim traps sim-planted bench crash bridges e2e-long interop example compliance gaps verify-python planted chaos netns clean help
+.PHONY: all build demo test e2e race lint audit properties generate generate-check wasm web web-test fuzz sim traps overlay sim-planted bench crash bridges e2e-long interop example compliance gaps verify-python planted chaos netns clean help
 
 all: build
 
@@ -104,8 +104,11 @@ sim: ## simulate clusters with seeded faults (SEEDS=1-100 LENGTH=2m PACE=2s THIN
 traps: ## reproduce known problems of our dependencies, with and without our fixes
 	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 20m -run TestTrap -v . -args -before
 
-sim-planted: ## check that the simulation finds bugs planted in the binary (make planted has the others)
-	cd test/sim && $(GOTEST) -c -tags planted -o $(MEMDIR)/exonode-sim-planted . && for bug in $(BUGS); do \
+overlay: ## write bin/planted/overlay.json, with which go build -overlay plants the bugs of test/planted
+	mkdir -p bin/planted && $(GOTEST) -count=1 -run TestOverlay ./test/planted -args -overlay=$(CURDIR)/bin/planted
+
+sim-planted: overlay ## check that the simulation finds bugs planted in the binary (make planted has the others)
+	cd test/sim && $(GOTEST) -c -overlay $(CURDIR)/bin/planted/overlay.json -o $(MEMDIR)/exonode-sim-planted . && for bug in $(BUGS); do \
 		EXONODE_PLANTED=$$bug TMPDIR=$(MEMDIR) $(MEMDIR)/exonode-sim-planted -test.run 'TestPlanted$$' -test.v | grep 'is found by' || { echo "$$bug is not found"; exit 1; }; done; \
 		rm $(MEMDIR)/exonode-sim-planted
 

@@ -10,7 +10,6 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/planted"
 )
 
 // Errors in Result.Err and GenesisResult.Err.
@@ -174,9 +173,6 @@ func (a *applier) event(b *Batch, p *Proposal, stored Slot, r *Result) error {
 	if changed, ok := a.overlay[p.Key()]; ok {
 		slot = changed
 	}
-	if planted.Double && slot.State == Sealed {
-		slot.State = 0 // bug: treats a used ID as a new one
-	}
 	granted := slot.State == Pending && p.Verdict != nil && p.Verdict.Request == slot.Sequence
 	if slot.State != 0 {
 		if err := a.answerKnown(p, slot, r); err != nil || !granted || r.Status != StillPending {
@@ -233,9 +229,6 @@ func (a *applier) event(b *Batch, p *Proposal, stored Slot, r *Result) error {
 		return nil
 	}
 	r.Sequence, r.Hash, r.Time, r.Verdict = a.head.Size-1, a.head.Hash, a.head.Time, p.Verdict
-	if planted.Unapproved && decision == chain.Escalate {
-		return a.unapproved(b, p) // bug: commits without approval
-	}
 	return a.suspend(b, p)
 }
 

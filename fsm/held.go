@@ -6,7 +6,6 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/planted"
 )
 
 // Errors that refuse a redaction before it is sealed.
@@ -41,7 +40,7 @@ func (s *state) redaction(h *chain.Header) (Redaction, error) {
 		}
 		workspace, source, kind = "", "", ""
 	}
-	if hold := s.gates.Held(workspace, source, kind, h.Time); hold != nil && !planted.Unheld {
+	if hold := s.gates.Held(workspace, source, kind, h.Time); hold != nil {
 		held := ErrHeld
 		if beside {
 			held = ErrRequestHeld

@@ -10,7 +10,6 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/planted"
 )
 
 // These constants are shared by the entries that the state machine itself seals. They must not
@@ -97,9 +96,6 @@ func (a *applier) seal(in *chain.SealInput, beside []byte) error {
 		a.state.count(a.owner, in.Principal, in.Verdict, sealed.Head.Time) // the fold would do nothing else
 	}
 	sealed.Beside = beside
-	if planted.Fork && in.SealingNode == a.f.cfg.NodeID && sealed.Sequence%64 == 63 {
-		sealed.Envelope[len(sealed.Envelope)-1]++ // bug: only this node has this salt
-	}
 	key := e.Key()
 	letIn(&a.update, key, basisOf(in.Verdict))
 	a.update.Entries = append(a.update.Entries, Sealing{

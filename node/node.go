@@ -22,7 +22,6 @@ import (
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/planted"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/checkpoints"
@@ -160,9 +159,6 @@ func (n *Node) initialise() (err error) {
 		return err
 	}
 	n.log = n.log.With("node", short(n.identity.NodeID()))
-	if planted.Bug != "" {
-		n.log.Warn("this binary contains a planted bug; use it only for tests", "bug", planted.Bug)
-	}
 	if err := n.openFaults(); err != nil {
 		return err
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/planted"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/server"
@@ -109,9 +108,6 @@ func (r *reader) Await(ctx context.Context, c server.Consistency) (uint64, error
 		}
 		need = size
 	case server.Session:
-		if planted.Session {
-			break // bug: accept whatever the node has
-		}
 		need = c.Sequence + 1
 	}
 	if err := r.growth.await(ctx, need); err != nil {
@@ -131,9 +127,6 @@ func (r *reader) Await(ctx context.Context, c server.Consistency) (uint64, error
 // Head implements server.Reader.
 func (r *reader) Head(context.Context) (server.Head, error) {
 	m := r.store.Meta()
-	if planted.Head && m.Head.Size%8 == 7 {
-		m.Head.Hash[0]++ // bug: no entry has this hash
-	}
 	return server.Head{Head: m.Head, Root: m.Root, Chain: r.chainID, Epoch: r.view().Epoch()}, nil
 }
 
@@ -164,9 +157,6 @@ func storeError(err error) error {
 // Lookup implements server.Reader.
 func (r *reader) Lookup(_ context.Context, key chain.Key) (server.Lookup, error) {
 	slot, ok, err := r.store.Find(key)
-	if planted.NoLookup {
-		err = errors.New("a planted bug") // bug: the outcome is never reported
-	}
 	if err != nil {
 		return server.Lookup{}, storeError(err)
 	}

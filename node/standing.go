@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/planted"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
 )
@@ -66,9 +65,6 @@ func (n *Node) expelled(ctx context.Context, leaderless int) error {
 	self := n.identity.NodeID()
 	_, member := n.members.server(self)
 	removed := fmt.Errorf("%w: it cannot rejoin as %s; to reuse the machine, move its data directory away and join as a new node", membership.ErrRemoved, self)
-	if planted.Outcast && n.cfg.Name == "n3" && n.head().Size > 100 {
-		return removed // bug: it is a member
-	}
 	if !member && n.members.removed(self) {
 		return removed
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/planted"
 )
 
 const (
@@ -174,7 +173,7 @@ func (p *Pipeline) known(it *item) bool {
 
 func (p *Pipeline) lookUp(e *fsm.Proposal) (*fsm.Result, error) {
 	slot, taken, err := p.cfg.Find(e.Key())
-	if err != nil || !taken || planted.Double && slot.State == chain.SlotSealed { // bug: the id is taken for a new one
+	if err != nil || !taken {
 		return nil, err
 	}
 	record, err := p.cfg.Record(slot.Sequence)

@@ -14,7 +14,6 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/planted"
 	"github.com/exonode/exonode/server"
 )
 
@@ -414,9 +413,6 @@ func (p *Pipeline) dispatch() time.Duration {
 			for _, it := range p.queue.takeBound() {
 				it.fail(errNotLeading)
 			}
-		}
-		if planted.Stall && role.Leading && role.Term > 4 {
-			return 0 // bug: it leads, and does nothing
 		}
 		if wait := p.pausing(); wait > 0 {
 			return wait

@@ -3,7 +3,6 @@ package pipeline
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/hashicorp/raft"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/planted"
 	"github.com/exonode/exonode/server"
 )
 
@@ -60,12 +58,6 @@ func (p *Pipeline) propose() bool {
 			items = append(items, let)
 		}
 	}
-	if planted.LostAck {
-		items = p.early(items, func(*item) {}) // bug: acknowledged, and forgotten
-	}
-	if planted.Reorder {
-		items = p.early(items, p.later) // bug: acknowledged, and proposed after others
-	}
 	if len(items) == 0 {
 		if exclusive {
 			p.free(cap(p.slots) - 1)
@@ -106,9 +98,6 @@ func (p *Pipeline) encode(view *fsm.View, items []*item, now int64) ([]byte, err
 	salt(items)
 	for i, it := range items {
 		batch.Events[i] = it.proposal
-		if planted.Altered && it.proposal.Verdict == nil && it.proposal.ClientSignature == nil && !it.internal {
-			batch.Events[i].Payload = append(slices.Clip(it.proposal.Payload), ' ') // bug: not what was submitted
-		}
 		if err := view.Permit(&batch.Events[i]); err != nil {
 			return nil, err
 		}
@@ -178,9 +167,6 @@ func (p *Pipeline) evaluate(view *fsm.Forecast, items []*item, now int64) []*ite
 				continue
 			}
 			it.proposal.Verdict = view.Evaluate(&it.proposal, now)
-		}
-		if planted.Verdict && it.proposal.Verdict != nil {
-			it.proposal.Verdict.Decision = chain.Permit // bug: whatever the policy says
 		}
 		if it.request == 0 && p.spare(view.View, it, now) {
 			continue

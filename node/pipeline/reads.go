@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/planted"
 )
 
 // read is a linearizable read that waits for the size that the chain must have.
@@ -103,9 +102,6 @@ func (r *reads) giveBack(rs []*read) {
 // Only a commit proves that it still leads, so ReadIndex never relies on raft's indexes or on a
 // lease.
 func (p *Pipeline) ReadIndex(ctx context.Context) (uint64, error) {
-	if planted.StaleRead {
-		return p.cfg.Head().Size, nil // bug: the cluster may have more
-	}
 	rd := p.reads.add()
 	select {
 	case <-rd.done:

@@ -1,5 +1,3 @@
-// Package planted runs the chaos lab on a binary that has a bug planted, and holds that
-// the checkers of the lab catch it.
 package planted
 
 import (
@@ -18,6 +16,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/check"
+	"github.com/exonode/exonode/chaos/history"
 )
 
 // What each bug is looked for in: as little as shows it, so that many runs go side by side.
@@ -51,7 +50,45 @@ const (
 // limit is for one run: a cluster that does not come back is waited for.
 const limit = 5 * time.Minute
 
-var bugs = flag.String("bugs", "", "planted `bugs`, separated by commas; all is all of them")
+var (
+	bugs = flag.String("bugs", "", "planted `bugs`, separated by commas; all is all of them")
+	keep = flag.String("overlay", "", "absolute `directory` in which TestOverlay keeps overlay.json")
+)
+
+// The text of each bug occurs exactly once in today's code.
+func TestOverlay(t *testing.T) { overlay(t, cmp.Or(*keep, t.TempDir())) }
+
+func overlay(t *testing.T, dir string) string {
+	t.Helper()
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, err := Overlay(root, dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+// Every bug has checkers that must catch it, and every checker has a bug.
+func TestCheckers(t *testing.T) {
+	var got, want []string
+	for name, bug := range Bugs {
+		if len(bug.Checkers) == 0 {
+			t.Errorf("no checker must catch %s", name)
+		}
+		got = append(got, bug.Checkers...)
+	}
+	for _, v := range check.All(new(history.History), nil, check.Limits{}) {
+		want = append(want, v.Name)
+	}
+	slices.Sort(got)
+	slices.Sort(want)
+	if got = slices.Compact(got); !slices.Equal(got, want) {
+		t.Errorf("the bugs name the checkers %q, want %q", got, want)
+	}
+}
 
 // TestPlanted has the lab find each planted bug by the checkers that are there for it. The
 // same binary, without a bug, is well by the same scenarios.
@@ -61,13 +98,16 @@ func TestPlanted(t *testing.T) {
 	case "":
 		t.Skip("it takes a while: `make planted` runs it")
 	case "all":
-		names = slices.Sorted(maps.Keys(check.Planted))
+		names = slices.Sorted(maps.Keys(Bugs))
 	default:
 		names = strings.Split(*bugs, ",")
 	}
 	binary := build(t)
 	well := map[string]bool{}
 	for _, bug := range names {
+		if _, ok := Bugs[bug]; !ok {
+			t.Fatalf("no bug is named %q", bug)
+		}
 		well[cmp.Or(scenarios[bug], calm)] = true
 	}
 	for scenario := range well {
@@ -83,7 +123,7 @@ func TestPlanted(t *testing.T) {
 	for _, bug := range names {
 		t.Run(bug, func(t *testing.T) {
 			t.Parallel()
-			missing := slices.Clone(check.Planted[bug])
+			missing := slices.Clone(Bugs[bug].Checkers)
 			for length := shortest; len(missing) > 0 && length <= longest; length *= 3 {
 				verdicts := play(t, binary, bug, cmp.Or(scenarios[bug], calm), length)
 				missing = slices.DeleteFunc(missing, func(name string) bool { ok, there := verdicts[name]; return there && !ok })
@@ -99,7 +139,7 @@ func TestPlanted(t *testing.T) {
 func build(t *testing.T) string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "exonode")
-	cmd := exec.CommandContext(t.Context(), "go", "build", "-tags", "planted", "-ldflags=-s -w", "-o", binary, "github.com/exonode/exonode/cmd/exonode")
+	cmd := exec.CommandContext(t.Context(), "go", "build", "-overlay", overlay(t, t.TempDir()), "-ldflags=-s -w", "-o", binary, "github.com/exonode/exonode/cmd/exonode")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)

@@ -1,23 +1,27 @@
 package sim
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/chaos/check"
-	"github.com/exonode/exonode/internal/planted"
+	"github.com/exonode/exonode/test/planted"
 )
 
-// In a binary with a planted bug, some seed soon has the checkers fail that must. Bugs of
-// the watch stand in the server, which nobody calls here.
+// In a binary with a planted bug, the bug's checkers fail within a few seeds. The watch bugs are
+// in the server, which the simulation doesn't call.
 func TestPlanted(t *testing.T) {
-	if planted.Bug == "" {
+	bug := os.Getenv("EXONODE_PLANTED")
+	if bug == "" {
 		t.Skip("no bug is planted: `make sim-planted` plants them")
 	}
 	defer func(began time.Time) { t.Logf("in %v", time.Since(began).Round(time.Millisecond)) }(time.Now())
-	want := check.Planted[planted.Bug]
+	want := planted.Bugs[bug].Checkers
+	if want == nil {
+		t.Fatalf("no bug is named %q", bug)
+	}
 	var found []string
 	// Nothing crashes: a node that starts again finds some of the bugs itself, and
 	// stays down.
@@ -36,9 +40,9 @@ func TestPlanted(t *testing.T) {
 			}
 		}
 		if !slices.ContainsFunc(want, func(name string) bool { return !slices.Contains(found, name) }) {
-			t.Logf("planted: %s is found by %s after %d seeds", planted.Bug, strings.Join(found, ", "), seed)
+			t.Logf("planted: %s is found by %s after %d seeds", bug, strings.Join(found, ", "), seed)
 			return
 		}
 	}
-	t.Errorf("planted: %s: %s failed with ten seeds, want %s", planted.Bug, found, want)
+	t.Errorf("planted: %s: %s failed with ten seeds, want %s", bug, found, want)
 }
