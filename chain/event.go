@@ -109,3 +109,11 @@ func lasting(list []Extension) []Extension {
 	}
 	return slices.DeleteFunc(slices.Clone(list), anew)
 }
+
+// Max returns the element-wise maximum of e and f.
+func (e Effect) Max(f Effect) Effect {
+	for i := range e {
+		e[i] = max(e[i], f[i])
+	}
+	return e
+}

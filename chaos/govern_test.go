@@ -38,7 +38,7 @@ func TestMostOf(t *testing.T) {
 			t.Fatal(err)
 		}
 		most, err := mostOf(string(p.Encode()))
-		if err != nil || gates.Effect(most) != p.Reject {
+		if err != nil || most != p.Reject {
 			t.Errorf("%s: %v, want %v, %v", env, most, p.Reject, err)
 		}
 		for i, part := range most {

@@ -252,7 +252,7 @@ func (a *applier) check(revision uint64, p *Proposal, granted bool) error {
 	if p.withheld() && (p.Verdict == nil || p.Verdict.Decision != chain.Deny) {
 		return ErrWithheld
 	}
-	if request := basisOf(p.Verdict).Request; request != 0 {
+	if request := gates.BasisOf(p.Verdict).Request; request != 0 {
 		if !granted {
 			return fmt.Errorf("%w: %d, for the event", gates.ErrNoRequest, request)
 		}

@@ -52,7 +52,7 @@ type content struct {
 // admitted checks the event that an entry seals, denies or holds for approval.
 func (a *Audit) admitted(e *chain.Entry) error {
 	h := &e.Header
-	if basisOf(h.Verdict).Request != 0 {
+	if gates.BasisOf(h.Verdict).Request != 0 {
 		return nil // it was checked when approval was requested
 	}
 	c := content{workspace: h.Workspace, kind: h.Kind, contentType: h.Envelope.ContentType, version: h.SchemaVersion, missing: true}
@@ -144,7 +144,7 @@ func UsesOf(e *chain.Entry) (own, about Use, err error) {
 	if err != nil {
 		return Use{}, Use{}, replayError("entry %d: %w", h.Sequence, err)
 	}
-	about = Use{subject.key, basisOf(h.Verdict).Request != 0}
+	about = Use{subject.key, gates.BasisOf(h.Verdict).Request != 0}
 	if subject.state == Sealed {
 		return about, about, nil
 	}

@@ -377,7 +377,7 @@ func (k *chunk) add(record *chain.Record) error {
 		},
 		Hash: e.hash, Time: e.header.Time, Key: e.header.Key(), Kind: e.header.Kind, Principal: e.header.Principal,
 	}
-	letIn(&k.update, s.Key, basisOf(e.header.Verdict))
+	letIn(&k.update, s.Key, gates.BasisOf(e.header.Verdict))
 	k.update.Entries = append(k.update.Entries, s)
 	k.update.Slots = append(k.update.Slots, folded.slots...)
 	k.update.Redact = append(k.update.Redact, folded.redact...)

@@ -555,8 +555,8 @@ func (r *replica) vote() (err error) {
 // TestMislabelledPermit checks that a leader is detected if it hides or invents a permit's warning.
 // The permit's kind shows whether there is one.
 func TestMislabelledPermit(t *testing.T) {
-	for kind, at := range map[string]gates.Decision{catalog.KindGovernancePermit: gates.Warn, catalog.KindGovernanceWarn: gates.Permit} {
-		r, h := begun(t, gates.Development, gates.Rule{ID: "any.tool", Branch: gates.Executive, Severity: gates.Warning, When: fmt.Sprint(at == gates.Warn)})
+	for kind, at := range map[string]chain.Decision{catalog.KindGovernancePermit: chain.Warn, catalog.KindGovernanceWarn: chain.Permit} {
+		r, h := begun(t, gates.Development, gates.Rule{ID: "any.tool", Branch: gates.Executive, Severity: gates.Warning, When: fmt.Sprint(at == chain.Warn)})
 		payload, err := json.Marshal(catalog.GovernanceWarn{Workspace: "app", Kind: "tool.execute", Effect: []byte(`{}`), ExpiresAt: h.stamp * 2})
 		if err != nil {
 			t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 )
@@ -21,7 +22,7 @@ func (h *history) governs(t *rapid.T, r *replica) []fsm.Proposal {
 	case 0:
 		policy := *state.Policy()
 		policy.Overrides = []gates.Override{rapid.SampledFrom([]gates.Override{
-			{Gate: catalog.GateGovernanceAmend, AtLeast: gates.Escalate}, {Kind: "agent.exit", AtLeast: gates.Warn}, {Kind: "tool.execute", AtLeast: gates.Escalate},
+			{Gate: catalog.GateGovernanceAmend, AtLeast: chain.Escalate}, {Kind: "agent.exit", AtLeast: chain.Warn}, {Kind: "tool.execute", AtLeast: chain.Escalate},
 		}).Draw(t, "override")}
 		who := rapid.SampledFrom([]string{"lena", "luis"}).Draw(t, "amends")
 		return h.does(v, who, catalog.KindGovernanceAmend, gates.AmendSubject(state.PolicyRevision()), state.AmendPayload(&policy, "r"))

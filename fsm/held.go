@@ -6,6 +6,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
 )
 
 // Errors that refuse a redaction before it is sealed.
@@ -59,7 +60,7 @@ func (s *state) decided(h *chain.Header) error {
 		return fmt.Errorf("target_seq %d: %w", h.Sequence, ErrUndecided)
 	}
 	for _, r := range s.gates.Reviews() {
-		if basisOf(h.Verdict).Emergency == r.Sequence {
+		if gates.BasisOf(h.Verdict).Emergency == r.Sequence {
 			return fmt.Errorf("target_seq %d: %w: %s", h.Sequence, ErrUnderReview, r.ID)
 		}
 	}

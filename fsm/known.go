@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
 )
 
 // answerKnown answers a proposal whose key is taken. It doesn't change the state.
@@ -152,7 +153,7 @@ func comparePending(p *Proposal, h *chain.Header, record *chain.Record) (Status,
 	// The digest covers the extensions. If they differ only in what a retry sets anew, use those of
 	// the entry. An approved event is not a retry: it must be exactly the event that was submitted
 	// for approval.
-	if basisOf(p.Verdict).Request != h.Sequence && chain.SameExtensions(p.Extensions, h.Extensions) {
+	if gates.BasisOf(p.Verdict).Request != h.Sequence && chain.SameExtensions(p.Extensions, h.Extensions) {
 		event.Extensions = h.Extensions
 	}
 	digest, err := chain.EventDigest(h.ChainID, h.Epoch, &event)

@@ -194,7 +194,7 @@ func TestPermitIsAsJudged(t *testing.T) {
 	permit := h.act(r, catalog.KindGovernancePermit, gates.PermitSubject("app", "tool.execute", "test:source", ""), []byte(payload), nil)
 	gate, _ := catalog.LookupGate(catalog.GateToolExecute)
 	open := r.View().Gates().Permits()[0]
-	if last := h.stamp + int64(gates.MaxPermitTime); open.Effect != gates.Effect(gate.Effect) || open.Expires > last {
+	if last := h.stamp + int64(gates.MaxPermitTime); open.Effect != gate.Effect || open.Expires > last {
 		t.Errorf("a permit for %v until %d, want %v and at most %d", open.Effect, open.Expires, gate.Effect, last)
 	}
 	report := h.event("report", `{}`)

@@ -238,7 +238,7 @@ func (s *state) outlives(p *Proposal, r *Recovery) bool {
 		(p.Kind == catalog.KindChainRotate || p.Kind == catalog.KindClusterPeerRemove && p.Subject == NodeID(r.Survivor.ID)) {
 		return false
 	}
-	if p.ClientKeyID == "" || p.withheld() || basisOf(p.Verdict).Request != 0 {
+	if p.ClientKeyID == "" || p.withheld() || gates.BasisOf(p.Verdict).Request != 0 {
 		return true // unsigned, or checked when it is sealed
 	}
 	return s.checkSignature(p, false) == nil
@@ -257,7 +257,7 @@ func (c *Command) Shows() (entries uint64, alone bool) {
 	}
 	for i := range c.Batch.Events {
 		p := &c.Batch.Events[i]
-		basis := basisOf(p.Verdict)
+		basis := gates.BasisOf(p.Verdict)
 		named := append(slices.Clone(p.Causes), basis.Request, basis.Permit, basis.Emergency)
 		if p.Workspace == catalog.SystemWorkspace && p.Kind == catalog.KindChainRedact {
 			if target, err := redactTarget(math.MaxUint64, p.Payload); err == nil {

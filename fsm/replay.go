@@ -53,10 +53,9 @@ type Replay struct {
 	submitters map[string]struct{}
 	revision   uint64
 	// These fields are reused to save allocations. CheckRecord decodes into entry. last is the
-	// previous event, whose strings most events share. again is the verdict of the new evaluation.
+	// previous event, whose strings most events share.
 	entry chain.Entry
 	last  gates.Event
-	again chain.Verdict
 }
 
 // ReplayReport counts what a Replay has checked.
@@ -186,7 +185,7 @@ func (r *Replay) CheckRecord(rec *chain.Record) error {
 	switch {
 	case e.Header.Workspace == catalog.SystemWorkspace, len(r.alike) == maxAlike:
 		clear(r.alike)
-	case ordinary && r.report.Unknown == unknown && basisOf(e.Header.Verdict) == (gates.Basis{}):
+	case ordinary && r.report.Unknown == unknown && gates.BasisOf(e.Header.Verdict) == (gates.Basis{}):
 		if r.alike == nil {
 			r.alike = make(map[string]struct{})
 		}
@@ -239,14 +238,13 @@ func (r *Replay) judgedAgain(o *chain.Outline) bool {
 			*f.text = string(f.now)
 		}
 	}
-	e.Declared, e.Time = (*gates.Effect)(o.Declared), o.Time
+	e.Declared, e.Time = o.Declared, o.Time
 	again, gated, err := r.state.gates.Judge(*e, nil)
-	if err != nil || !gated || again.Decision > gates.Warn || r.state.gates.MustSign(*e) ||
-		slices.ContainsFunc(again.Rules, func(o gates.RuleOutcome) bool { return o.Severity == string(gates.Critical) }) {
+	if err != nil || !gated || again.Decision > chain.Warn || r.state.gates.MustSign(*e) ||
+		slices.ContainsFunc(again.Rules, func(o chain.RuleOutcome) bool { return o.Severity == string(gates.Critical) }) {
 		return false
 	}
-	v := &r.again
-	intoSealable(v, again)
+	v := &again
 	if r.key, err = v.AppendBinary(r.key[:0]); err != nil || !bytes.Equal(r.key, o.Verdict) {
 		return false
 	}
@@ -264,7 +262,7 @@ func decodeFor(rec *chain.Record) (chain.Entry, error) {
 	if err := e.Header.UnmarshalBinary(rec.Header); err != nil {
 		return e, err
 	}
-	if e.Header.Workspace != catalog.SystemWorkspace && e.Header.ClientKeyID == "" && basisOf(e.Header.Verdict) == (gates.Basis{}) {
+	if e.Header.Workspace != catalog.SystemWorkspace && e.Header.ClientKeyID == "" && gates.BasisOf(e.Header.Verdict) == (gates.Basis{}) {
 		return e, nil
 	}
 	return rec.Check()
@@ -322,7 +320,7 @@ func subjectOf(h *chain.Header, system bool, payload []byte) (subject, error) {
 // checkSubmitter checks that an event's principal was allowed to submit it. It skips approved
 // events that were denied because they could no longer be let in.
 func (r *Replay) checkSubmitter(h *chain.Header, about subject) error {
-	if about.state == Denied && basisOf(h.Verdict).Request != 0 {
+	if about.state == Denied && gates.BasisOf(h.Verdict).Request != 0 {
 		return nil
 	}
 	e := eventOf(h, about)
@@ -358,8 +356,8 @@ func (r *Replay) checkVerdict(entry *chain.Entry, about subject) error {
 		// Don't skip unknown profiles: a leader could seal anything under a name that nobody knows.
 		return replayError("entry %d has a verdict of profile %q, which this version does not know", h.Sequence, v.Profile)
 	}
-	e.Declared = (*gates.Effect)(v.Declared)
-	var again gates.Verdict
+	e.Declared = v.Declared
+	var again chain.Verdict
 	var err error
 	gated := true
 	if v.Request != 0 {
@@ -373,7 +371,7 @@ func (r *Replay) checkVerdict(entry *chain.Entry, about subject) error {
 	case !gated:
 		return replayError("entry %d has a verdict, though %s has no gate", h.Sequence, about.kind)
 	}
-	want := sealable(again)
+	want := &again
 	if v.Request != 0 && about.state == Denied && want.Decision != chain.Deny {
 		want = refused(want) // the event had no effect, so the reason isn't checked
 	}
@@ -383,7 +381,7 @@ func (r *Replay) checkVerdict(entry *chain.Entry, about subject) error {
 	if gates.IsPermit(h.Workspace, h.Kind) && h.Kind != permitKind(v) {
 		return replayError("entry %d is a %s, but its verdict requires a %s", h.Sequence, h.Kind, permitKind(v))
 	}
-	if entry.Envelope == nil && basisOf(v) != (gates.Basis{}) {
+	if entry.Envelope == nil && gates.BasisOf(v) != (gates.Basis{}) {
 		r.report.Unknown++
 		return nil
 	}
@@ -395,7 +393,7 @@ func (r *Replay) checkVerdict(entry *chain.Entry, about subject) error {
 // the verdict names none, the policy alone decided. It doesn't matter whether the event could have
 // used a permit.
 func (r *Replay) permitOf(entry *chain.Entry, e *gates.Event) *gates.OpenPermit {
-	h, b := &entry.Header, basisOf(entry.Header.Verdict)
+	h, b := &entry.Header, gates.BasisOf(entry.Header.Verdict)
 	seq := max(b.Permit, b.Emergency)
 	if seq == 0 || !slices.Contains(h.Causes, seq) {
 		return nil
@@ -424,7 +422,7 @@ func sameVerdict(a, b *chain.Verdict) bool {
 	return a.Gate == b.Gate && a.Decision == b.Decision && a.Revision == b.Revision &&
 		a.PolicyHash == b.PolicyHash && sameEffect(a.Declared, b.Declared) && a.Effective == b.Effective &&
 		slices.Equal(a.Rules, b.Rules) && slices.Equal(a.Counts, b.Counts) && a.Profile == b.Profile &&
-		slices.Equal(a.Reasons, b.Reasons) && basisOf(a) == basisOf(b)
+		slices.Equal(a.Reasons, b.Reasons) && gates.BasisOf(a) == gates.BasisOf(b)
 }
 
 // checkSealed checks configurations and recoveries, which the state machine seals by itself.

@@ -11,21 +11,12 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// basisOf returns the request, permit or emergency that a verdict names as the reason for letting
-// its event through.
-func basisOf(v *chain.Verdict) gates.Basis {
-	if v == nil {
-		return gates.Basis{}
-	}
-	return gates.Basis{Request: v.Request, Permit: v.Permit, Emergency: v.Emergency}
-}
-
 // gateEvent converts a proposal to the form that gates evaluate, as if sealed at the given time.
 func gateEvent(p *Proposal, now int64) gates.Event {
 	return gates.Event{
 		Workspace: p.Workspace, Source: p.Source, ID: p.ID, Kind: p.Kind, Subject: p.Subject,
 		Principal: p.Principal, OnBehalfOf: p.OnBehalfOf, Credential: p.Credential,
-		Declared: (*gates.Effect)(p.DeclaredEffect), SignedBy: p.ClientKeyID, Time: now,
+		Declared: p.DeclaredEffect, SignedBy: p.ClientKeyID, Time: now,
 	}
 }
 
@@ -42,7 +33,7 @@ func letIn(u *Update, key chain.Key, basis gates.Basis) {
 // only if the verdict says so. Since the leader looked, another event may have used the permit, or
 // a checkpoint may have let it expire.
 func (a *applier) lets(p *Proposal) bool {
-	b := basisOf(p.Verdict)
+	b := gates.BasisOf(p.Verdict)
 	if b.Permit == 0 && b.Emergency == 0 {
 		return true
 	}
@@ -273,7 +264,7 @@ func (v *View) Grant(p *Proposal, request uint64, now int64) (*chain.Verdict, er
 	if err != nil {
 		return nil, err
 	}
-	return sealable(verdict), nil
+	return &verdict, nil
 }
 
 // GateOf returns the name of the gate that evaluates a proposal, or "" if there is none.

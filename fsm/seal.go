@@ -83,7 +83,7 @@ func (a *applier) seal(in *chain.SealInput, beside []byte) error {
 	}
 	e := in.Event
 	var folded effects
-	if e.Workspace == catalog.SystemWorkspace || basisOf(in.Verdict) != (gates.Basis{}) {
+	if e.Workspace == catalog.SystemWorkspace || gates.BasisOf(in.Verdict) != (gates.Basis{}) {
 		// As everywhere else, fold what the entry's bytes say.
 		h, err := chain.DecodeHeader(sealed.Header)
 		if err != nil {
@@ -97,7 +97,7 @@ func (a *applier) seal(in *chain.SealInput, beside []byte) error {
 	}
 	sealed.Beside = beside
 	key := e.Key()
-	letIn(&a.update, key, basisOf(in.Verdict))
+	letIn(&a.update, key, gates.BasisOf(in.Verdict))
 	a.update.Entries = append(a.update.Entries, Sealing{
 		Record: sealed.Record, Hash: sealed.Head.Hash, Time: sealed.Head.Time,
 		Key: key, Kind: e.Kind, Principal: in.Principal,
@@ -194,7 +194,7 @@ func (a *applier) decisionPayload(b *Batch, p *Proposal, beside []byte) ([]byte,
 	digest := p.Digest
 	if !p.withheld() {
 		var err error
-		if basisOf(p.Verdict).Request != 0 { // approved earlier, and denied now
+		if gates.BasisOf(p.Verdict).Request != 0 { // approved earlier, and denied now
 			digest, err = a.state.deniedDigest(p)
 		} else {
 			digest, err = chain.EventDigest(a.f.cfg.ChainID, a.state.epoch, &p.Event)

@@ -60,7 +60,7 @@ func (v *View) CheckSignature(p *Proposal, waited bool) error {
 func (s *state) checkSignature(p *Proposal, waited bool) error {
 	key, err := signer(s.gates, gateEvent(p, 0), waited)
 	if err == nil && key != nil {
-		epoch, _ := s.askedIn(basisOf(p.Verdict).Request, &p.Event)
+		epoch, _ := s.askedIn(gates.BasisOf(p.Verdict).Request, &p.Event)
 		_, err = signedDigest(key, s.genesisID(), epoch, &p.Event)
 	}
 	return err
@@ -90,7 +90,7 @@ func (s *state) deniedDigest(p *Proposal) (chain.Hash, error) {
 	if !ok {
 		return chain.EventDigest(s.genesisID(), s.epoch, &p.Event)
 	}
-	epoch, _ := s.askedIn(basisOf(p.Verdict).Request, &p.Event)
+	epoch, _ := s.askedIn(gates.BasisOf(p.Verdict).Request, &p.Event)
 	return signedDigest(&key, s.genesisID(), epoch, &p.Event)
 }
 
@@ -98,7 +98,7 @@ func (s *state) deniedDigest(p *Proposal) (chain.Hash, error) {
 // redacted, the signature is gone, too.
 func (r *Replay) checkSigned(e *chain.Entry, about subject) error {
 	h := &e.Header
-	key, err := signer(r.state.gates, eventOf(h, about), basisOf(h.Verdict).Request != 0)
+	key, err := signer(r.state.gates, eventOf(h, about), gates.BasisOf(h.Verdict).Request != 0)
 	if err != nil {
 		return replayError("entry %d: %w", h.Sequence, err)
 	}
@@ -114,7 +114,7 @@ func (r *Replay) checkSigned(e *chain.Entry, about subject) error {
 	} else {
 		var event chain.Event
 		if event, err = eventIn(e, about); err == nil {
-			epoch, _ := r.state.askedIn(basisOf(h.Verdict).Request, &event)
+			epoch, _ := r.state.askedIn(gates.BasisOf(h.Verdict).Request, &event)
 			_, err = signedDigest(key, h.ChainID, epoch, &event)
 		}
 	}

@@ -96,7 +96,7 @@ var ErrFold = errors.New("entry cannot be applied")
 // only in workspace system. If it returns an error, the state is unchanged.
 func (s *state) fold(f fact) (effects, error) {
 	h := f.header
-	basis := basisOf(h.Verdict)
+	basis := gates.BasisOf(h.Verdict)
 	if h.Workspace != catalog.SystemWorkspace && basis == (gates.Basis{}) {
 		return effects{counted: s.count(f.owner, h.Principal, h.Verdict, h.Time)}, nil
 	}
@@ -110,9 +110,9 @@ func (s *state) fold(f fact) (effects, error) {
 	}
 	if err == nil && gates.Folds(h.Workspace, h.Kind, basis) {
 		e.changed = true
-		var effective gates.Effect
+		var effective chain.Effect
 		if h.Verdict != nil {
-			effective = gates.Effect(h.Verdict.Effective)
+			effective = h.Verdict.Effective
 		}
 		next.gates, err = next.gates.Fold(gates.Fact{
 			ChainID:    h.ChainID.String(),
@@ -159,7 +159,7 @@ func (s *state) checkAuthor(f fact) error {
 	case kind == catalog.KindChainRotate && gates.IsNode(h.Principal):
 		return nil // in older chains, the leader rotated the key in its own name
 	}
-	if !gates.Written(kind) || !f.new && basisOf(h.Verdict).Request != 0 { // in older chains, approved events took effect whoever had submitted them
+	if !gates.Written(kind) || !f.new && gates.BasisOf(h.Verdict).Request != 0 { // in older chains, approved events took effect whoever had submitted them
 		return nil
 	}
 	return s.gates.Writes(h.Principal, kind)

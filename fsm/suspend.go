@@ -14,7 +14,7 @@ func (a *applier) suspend(b *Batch, p *Proposal) error {
 	if p.Verdict == nil || len(p.Verdict.Rules) == 0 {
 		return nil
 	}
-	x, due := a.state.gates.Suspends(gateEvent(p, a.head.Time), outcomes(p.Verdict), a.head.Time)
+	x, due := a.state.gates.Suspends(gateEvent(p, a.head.Time), p.Verdict, a.head.Time)
 	if !due {
 		return nil
 	}
@@ -24,15 +24,6 @@ func (a *applier) suspend(b *Batch, p *Proposal) error {
 		return fmt.Errorf("suspend %s: %w", x.Principal, err)
 	}
 	return nil
-}
-
-// outcomes returns the part of a verdict that determines a suspension.
-func outcomes(v *chain.Verdict) gates.Verdict {
-	out := gates.Verdict{Gate: v.Gate}
-	for _, r := range v.Rules {
-		out.Rules = append(out.Rules, gates.RuleOutcome{ID: r.ID, Severity: r.Severity, Failed: r.Failed})
-	}
-	return out
 }
 
 func suspensionPayload(x *gates.Suspension) []byte {
@@ -70,7 +61,7 @@ func (r *Replay) follow(h *chain.Header, about subject) {
 		return
 	}
 	e := gates.Event{Workspace: about.key.Workspace, Kind: about.kind, Subject: h.Subject, Principal: h.Principal}
-	if x, due := r.state.gates.Suspends(e, outcomes(h.Verdict), h.Time); due {
+	if x, due := r.state.gates.Suspends(e, h.Verdict, h.Time); due {
 		r.suspension = suspensionPayload(&x)
 	}
 }

@@ -29,7 +29,7 @@ func (a *applier) stands(b *Batch, p *Proposal) bool {
 		return false
 	}
 	for _, c := range v.Counts {
-		if !a.state.gates.Stands(gates.Count(c), p.Principal, v.Gate, now) {
+		if !a.state.gates.Stands(c, p.Principal, v.Gate, now) {
 			return false
 		}
 	}

@@ -120,20 +120,20 @@ func (t *Trial) compare(e *chain.Entry) error {
 	if v == nil {
 		v = &chain.Verdict{Decision: chain.Permit}
 	}
-	event.Declared = (*gates.Effect)(v.Declared)
+	event.Declared = v.Declared
 	again, gated, err := t.state.Judge(event, nil)
 	if err != nil || !gated && v.Gate != gates.GateEventSubmit {
 		return err // if the event should have a gate, Replay reports it
 	}
 	if !gated {
-		again.Decision = gates.Permit
+		again.Decision = chain.Permit
 	}
 	t.state = t.state.Count(h.Principal, cmp.Or(v.Gate, again.Gate), h.Time)
 	if h.Sequence < t.From || h.Sequence >= t.To {
 		return nil
 	}
 	t.report.Verdicts++
-	would, was := chain.Decision(again.Decision), v.Decision
+	would, was := again.Decision, v.Decision
 	if would == was || would == chain.Escalate && was == chain.Emergency {
 		return nil // an emergency lets in what the policy would hold for approval
 	}

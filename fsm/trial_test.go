@@ -26,7 +26,7 @@ func TestTrial(t *testing.T) {
 		t.Fatal(err)
 	}
 	warn := staging
-	warn.Overrides = []gates.Override{{Kind: "tool.execute", AtLeast: gates.Warn}}
+	warn.Overrides = []gates.Override{{Kind: "tool.execute", AtLeast: chain.Warn}}
 	production, err := gates.BuiltIn(gates.Production)
 	if err != nil {
 		t.Fatal(err)
@@ -127,7 +127,7 @@ func TestTrialRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ungated.Overrides = []gates.Override{{Kind: "my.deploy", AtLeast: gates.Escalate}}
+	ungated.Overrides = []gates.Override{{Kind: "my.deploy", AtLeast: chain.Escalate}}
 	refused := func(gate, kind string, was chain.Decision, why string, examples ...uint64) fsm.TrialChange {
 		return fsm.TrialChange{
 			TrialGroup: fsm.TrialGroup{Gate: gate, Kind: kind, Was: was}, Count: uint64(len(examples)), Examples: examples, Reasons: []string{why},

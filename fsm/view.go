@@ -65,7 +65,7 @@ func (v *View) Evaluate(p *Proposal, now int64) *chain.Verdict {
 		// Without a policy the chain has not begun, and Apply refuses.
 		return nil
 	}
-	return sealable(verdict)
+	return &verdict
 }
 
 // Withhold takes payload and salt out of a proposal that is denied, and leaves the event's
@@ -76,39 +76,6 @@ func (v *View) Withhold(p *Proposal) (err error) {
 		p.Payload, p.Salt = nil, nil
 	}
 	return err
-}
-
-// sealable returns a verdict as a header holds it.
-func sealable(v gates.Verdict) *chain.Verdict {
-	sealable := new(chain.Verdict)
-	intoSealable(sealable, v)
-	return sealable
-}
-
-// intoSealable is sealable in the memory of an earlier one.
-func intoSealable(to *chain.Verdict, v gates.Verdict) {
-	fired, counts := slices.Grow(to.Rules[:0], len(v.Rules)), slices.Grow(to.Counts[:0], len(v.Counts))
-	for _, r := range v.Rules {
-		fired = append(fired, chain.RuleOutcome(r))
-	}
-	for _, c := range v.Counts {
-		counts = append(counts, chain.Count(c))
-	}
-	*to = chain.Verdict{
-		Gate:       v.Gate,
-		Decision:   chain.Decision(v.Decision),
-		Revision:   v.Revision,
-		PolicyHash: v.PolicyHash,
-		Declared:   (*chain.Effect)(v.Declared),
-		Effective:  chain.Effect(v.Effective),
-		Rules:      fired,
-		Counts:     counts,
-		Profile:    v.Profile,
-		Reasons:    v.Reasons,
-		Request:    v.Basis.Request,
-		Permit:     v.Basis.Permit,
-		Emergency:  v.Basis.Emergency,
-	}
 }
 
 // Node returns what the chain says of a node.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 )
 
 // amendments counts the changes since the first policy.
@@ -244,7 +245,7 @@ func (p *Policy) CheckAmendable() []*LockError {
 		}
 		gate, _ := catalog.LookupGate(by.gate)
 		v := Evaluate(Input{Policy: p, Gate: gate, Workspace: catalog.SystemWorkspace, Kind: by.kind})
-		if v.Decision == Deny {
+		if v.Decision == chain.Deny {
 			add(p.denies(by.gate, catalog.SystemWorkspace, by.kind), nil, "it denies %s: %s", by.kind, Explain(v.Reasons))
 		}
 		if a := p.approvalOf(by.gate, catalog.SystemWorkspace, by.kind); a != nil && a.TTL < minAmendTTL {
@@ -261,7 +262,7 @@ func (p *Policy) denies(gate, workspace, kind string) (by *Override) {
 		if !ok {
 			continue
 		}
-		if p.Overrides[i].AtLeast == Deny {
+		if p.Overrides[i].AtLeast == chain.Deny {
 			return &p.Overrides[i]
 		}
 		if p.Overrides[i].Reject != nil {

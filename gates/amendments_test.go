@@ -12,6 +12,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 )
 
@@ -53,7 +54,7 @@ func TestAmend(t *testing.T) {
 	if amended.Revision() != registered.Revision()+1 {
 		t.Errorf("governance revision %d after %d", amended.Revision(), registered.Revision())
 	}
-	for s, want := range map[*gates.State]gates.Decision{&registered: gates.Permit, &amended: gates.Escalate} {
+	for s, want := range map[*gates.State]chain.Decision{&registered: chain.Permit, &amended: chain.Escalate} {
 		if v, _, err := s.Evaluate(gates.Event{Workspace: "w", Kind: "a.b"}); err != nil || v.Decision != want || v.PolicyHash != s.PolicyHash() {
 			t.Errorf("%v, %v, want %s", v, err, want)
 		}
@@ -159,7 +160,7 @@ func TestAmendKeepsGovernable(t *testing.T) {
 		"enough":   {gates.Production, "lena", func(p *gates.Policy) { p.Approvals[0].Needs = needs(1, nil, gates.Legislator) }, nil},
 		"too many": {gates.Production, "lena", func(p *gates.Policy) { p.Approvals[0].Needs = needs(2, nil, gates.Legislator) }, gates.ErrHolders},
 		"denies the next": {gates.Production, "lena", func(p *gates.Policy) {
-			p.Overrides = append(p.Overrides, gates.Override{Kind: catalog.KindGovernanceAmend, AtLeast: gates.Deny})
+			p.Overrides = append(p.Overrides, gates.Override{Kind: catalog.KindGovernanceAmend, AtLeast: chain.Deny})
 			slices.SortFunc(p.Overrides, gates.CompareOverrides)
 		}, gates.ErrLocked},
 		"no time to approve": {gates.Production, "lena", func(p *gates.Policy) { p.Approvals[2].TTL = time.Second }, gates.ErrLocked},
@@ -208,7 +209,7 @@ func TestAmendKeepsVetoes(t *testing.T) {
 	}{
 		"denied": {func(p *gates.Policy) {
 			i := slices.IndexFunc(p.Overrides, func(o gates.Override) bool { return o.Gate == catalog.GateGovernanceVeto })
-			p.Overrides[i] = gates.Override{Gate: catalog.GateGovernanceVeto, AtLeast: gates.Escalate} // the policy's own reject applies again
+			p.Overrides[i] = gates.Override{Gate: catalog.GateGovernanceVeto, AtLeast: chain.Escalate} // the policy's own reject applies again
 		}, gates.ErrUnchecked},
 		"no time to confirm":         {func(p *gates.Policy) { p.Approvals[3].TTL = time.Second }, gates.ErrUnchecked},
 		"nobody beside who files it": {func(p *gates.Policy) { p.Approvals[3].Count = 2 }, gates.ErrHolders}, // there are two judges
@@ -297,7 +298,7 @@ func TestAmendChecksRules(t *testing.T) {
 
 	// The same applies to a gate that this version doesn't have.
 	next = *s.Policy()
-	next.Overrides = []gates.Override{{Gate: "tool.exec", AtLeast: gates.Deny}}
+	next.Overrides = []gates.Override{{Gate: "tool.exec", AtLeast: chain.Deny}}
 	payload = s.AmendPayload(&next, "")
 	if err := s.CheckAmendment(catalog.KindGovernanceAmend, "p", marshal(t, payload)); err == nil || !strings.Contains(err.Error(), "the nearest is tool.execute") {
 		t.Errorf("a misspelt gate: %v", err)
@@ -305,7 +306,7 @@ func TestAmendChecksRules(t *testing.T) {
 	foldAt(t, s, 9, catalog.KindGovernanceAmend, payload)
 
 	// The same applies to an item that can never have an effect. Policies in force may have some.
-	next.Overrides = []gates.Override{{Workspace: "payments", Kind: catalog.KindChainRedact, AtLeast: gates.Escalate}}
+	next.Overrides = []gates.Override{{Workspace: "payments", Kind: catalog.KindChainRedact, AtLeast: chain.Escalate}}
 	payload = s.AmendPayload(&next, "")
 	if err := s.CheckAmendment(catalog.KindGovernanceAmend, "p", marshal(t, payload)); err == nil || !strings.Contains(err.Error(), "leave workspace out") {
 		t.Errorf("an override for redactions in a client's workspace: %v", err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 )
 
@@ -26,24 +27,24 @@ func TestKindsWait(t *testing.T) {
 	older.KindsWait = false
 	for _, test := range []struct {
 		workspace, kind, gate string
-		decision              gates.Decision // 0: the kind passes no gate
+		decision              chain.Decision // 0: the kind passes no gate
 	}{
-		{"app", "app.start", catalog.GateToolExecute, gates.Escalate},
-		{"app", "artifact.store", gates.GateEventSubmit, gates.Escalate},
-		{"pay", "app.stop", catalog.GateToolExecute, gates.Escalate},
-		{"app", "app.stop", catalog.GateToolExecute, gates.Permit},
-		{"pay", "agent.exit", gates.GateEventSubmit, gates.Escalate},
+		{"app", "app.start", catalog.GateToolExecute, chain.Escalate},
+		{"app", "artifact.store", gates.GateEventSubmit, chain.Escalate},
+		{"pay", "app.stop", catalog.GateToolExecute, chain.Escalate},
+		{"app", "app.stop", catalog.GateToolExecute, chain.Permit},
+		{"pay", "agent.exit", gates.GateEventSubmit, chain.Escalate},
 		{"app", "agent.exit", "", 0},
-		{"system", catalog.KindChainRotate, catalog.GateConfigMutate, gates.Escalate},
+		{"system", catalog.KindChainRotate, catalog.GateConfigMutate, chain.Escalate},
 	} {
 		e := gates.Event{Workspace: test.workspace, Kind: test.kind, Principal: "ann"}
 		s := gates.NewState(hash).Under(p)
 		v, gated, err := s.Judge(e, nil)
 		if err != nil || gated != (test.decision != 0) || v.Decision != test.decision || v.Gate != test.gate || s.GateOf(e) != test.gate ||
-			(v.Decision == gates.Escalate) != slices.Contains(v.Reasons, gates.ReasonApproval) {
+			(v.Decision == chain.Escalate) != slices.Contains(v.Reasons, gates.ReasonApproval) {
 			t.Errorf("%s in %s: %+v, %v", test.kind, test.workspace, v, err)
 		}
-		if v.Decision == gates.Escalate && s.NeedsOf(v.Gate, e).TTL != time.Hour {
+		if v.Decision == chain.Escalate && s.NeedsOf(v.Gate, e).TTL != time.Hour {
 			t.Errorf("%s in %s needs %+v", test.kind, test.workspace, s.NeedsOf(v.Gate, e))
 		}
 		permit := gates.Event{
@@ -53,7 +54,7 @@ func TestKindsWait(t *testing.T) {
 		if v, _, err := s.Judge(permit, nil); err != nil || v.Decision != test.decision {
 			t.Errorf("a permit for %s in %s: %+v, %v", test.kind, test.workspace, v, err)
 		}
-		if v, _, err = gates.NewState(hash).Under(&older).Judge(e, nil); err != nil || v.Decision > gates.Permit {
+		if v, _, err = gates.NewState(hash).Under(&older).Judge(e, nil); err != nil || v.Decision > chain.Permit {
 			t.Errorf("%s in %s by an older policy: %+v, %v", test.kind, test.workspace, v, err)
 		}
 	}

@@ -7,5 +7,5 @@
 // before it commits an event, voters call it again before they cosign, and
 // verifiers when they replay a chain. It reports; whoever calls it acts.
 //
-// It imports nothing of ours but catalog, and compiles to WebAssembly.
+// It imports only chain and catalog, and compiles to WebAssembly.
 package gates

@@ -11,6 +11,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/rules"
 )
@@ -65,8 +66,8 @@ func thresholdsTable(t *testing.T) string {
 }
 
 // thresholdText returns the scores of e, or just one if they are equal.
-func thresholdText(e gates.Effect) string {
-	if e == (gates.Effect{e[0], e[0], e[0], e[0], e[0]}) {
+func thresholdText(e chain.Effect) string {
+	if e == (chain.Effect{e[0], e[0], e[0], e[0], e[0]}) {
 		return gates.FormatDecimal(e[0])
 	}
 	return effectText(e)
@@ -78,7 +79,7 @@ func gatesTable(t *testing.T) string {
 	var others strings.Builder
 	rows := [][]string{{"gate", "effect", "requires approval in"}}
 	for _, gate := range catalog.Gates() {
-		held := heldText(t, func(p *gates.Policy) gates.Verdict { return evaluate(p, gate, nil) })
+		held := heldText(t, func(p *gates.Policy) chain.Verdict { return evaluate(p, gate, nil) })
 		if held == "" {
 			fmt.Fprintf(&others, "%-16s  %-27s  %s\n", gate.Name, effectText(gate.Effect), gate.Purpose)
 			continue
@@ -97,7 +98,7 @@ func kindsTable(t *testing.T) string {
 			continue
 		}
 		differs := false
-		held := heldText(t, func(p *gates.Policy) gates.Verdict {
+		held := heldText(t, func(p *gates.Policy) chain.Verdict {
 			v := gates.Evaluate(gates.Input{Policy: p, Gate: gate, Workspace: "w", Kind: kind.Name})
 			differs = differs || v.Decision != evaluate(p, gate, nil).Decision
 			return v
@@ -109,7 +110,7 @@ func kindsTable(t *testing.T) string {
 	return markdown(rows)
 }
 
-func effectText(e gates.Effect) string {
+func effectText(e chain.Effect) string {
 	var parts []string
 	for i, name := range gates.Dimensions() {
 		if e[i] > 0 {
@@ -121,12 +122,12 @@ func effectText(e gates.Effect) string {
 
 // heldText lists the built-in policies under which an event requires approval. The others
 // permit it.
-func heldText(t *testing.T, evaluate func(*gates.Policy) gates.Verdict) string {
+func heldText(t *testing.T, evaluate func(*gates.Policy) chain.Verdict) string {
 	var held []string
 	for _, env := range environments() {
 		switch v := evaluate(builtIn(t, env)); v.Decision {
-		case gates.Permit:
-		case gates.Escalate:
+		case chain.Permit:
+		case chain.Escalate:
 			held = append(held, string(env))
 		default:
 			t.Fatalf("the tables have no column for decision %s", v.Decision)

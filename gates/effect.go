@@ -6,15 +6,12 @@ import (
 	"strconv"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 )
 
 // Scale is the number of units in 1: effects and thresholds are integers in
 // ten-thousandths.
 const Scale = 10_000
-
-// Effect is an effect vector in ten-thousandths, each 0 to Scale, in the order
-// risk, fairness, privacy, novelty, security.
-type Effect [5]uint16
 
 // Dimensions are the names of an effect's elements, in order.
 func Dimensions() [5]string {
@@ -33,7 +30,7 @@ var (
 // EffectError names the element of an effect vector that is wrong. It wraps
 // ErrRange or ErrMalformed.
 type EffectError struct {
-	// Dimension is the element's name as it was given; "" where the vector
+	// Dimension is the element's name as it was given; "" if the vector
 	// as a whole is malformed.
 	Dimension string
 	// Err says what is wrong.
@@ -53,7 +50,7 @@ func (e *EffectError) Unwrap() error { return e.Err }
 
 // ParseDecimal reads a decimal such as "0.55", "1" or "-3" exactly: an optional
 // sign, digits without leading zeros, and at most four places. It returns
-// ten-thousandths. The error wraps ErrMalformed, or ErrRange where the decimal
+// ten-thousandths. The error wraps ErrMalformed, or ErrRange if the decimal
 // is below 0 or above max ten-thousandths.
 func ParseDecimal(text string, max uint16) (uint16, error) {
 	digits, negative := text, false
@@ -108,8 +105,8 @@ func appendDecimal(b []byte, v uint16) []byte {
 	return b
 }
 
-// Check returns an *EffectError where an element is above Scale.
-func (e Effect) Check() error {
+// CheckEffect returns an *EffectError if an element is above Scale.
+func CheckEffect(e chain.Effect) error {
 	for i, v := range e {
 		if v > Scale {
 			return &EffectError{Dimension: Dimensions()[i], Err: fmt.Errorf("%w: %s is not in 0 to 1", ErrRange, FormatDecimal(v))}
@@ -118,17 +115,8 @@ func (e Effect) Check() error {
 	return nil
 }
 
-// Max returns the element-wise maximum of e and f.
-func (e Effect) Max(f Effect) Effect {
-	for i := range e {
-		e[i] = max(e[i], f[i])
-	}
-	return e
-}
-
-// SquaredNorm returns the square of the Euclidean norm, in units of
-// 1/(Scale*Scale).
-func (e Effect) SquaredNorm() uint64 {
+// SquaredNorm returns the square of the Euclidean norm, in units of 1/(Scale*Scale).
+func SquaredNorm(e chain.Effect) uint64 {
 	var sum uint64
 	for _, v := range e {
 		sum += uint64(v) * uint64(v)
@@ -136,15 +124,9 @@ func (e Effect) SquaredNorm() uint64 {
 	return sum
 }
 
-// String returns e as MarshalJSON writes it.
-func (e Effect) String() string { return string(e.appendJSON(nil, false)) }
-
-// MarshalJSON writes an object with a decimal for each element that is not
-// zero, in order: {"risk":0.3,"security":0.4}.
-func (e Effect) MarshalJSON() ([]byte, error) { return e.appendJSON(nil, false), nil }
-
-// appendJSON appends e as an object, with its zero elements where all.
-func (e Effect) appendJSON(b []byte, all bool) []byte {
+// AppendEffect appends e as a JSON object of decimals, such as {"risk":0.3,"security":0.4}.
+// Elements that are zero are left out unless all is set.
+func AppendEffect(b []byte, e chain.Effect, all bool) []byte {
 	b = append(b, '{')
 	first := true
 	for i, name := range Dimensions() {
@@ -163,14 +145,14 @@ func (e Effect) appendJSON(b []byte, all bool) []byte {
 	return append(b, '}')
 }
 
-// UnmarshalJSON reads an object as MarshalJSON writes it; absent elements are
-// zero. The error is an *EffectError.
-func (e *Effect) UnmarshalJSON(text []byte) error {
+// ParseEffect reads what AppendEffect writes. Absent elements are zero. The error is an
+// *EffectError.
+func ParseEffect(text []byte) (chain.Effect, error) {
 	members, err := catalog.ReadObject(text)
 	if err != nil {
-		return &EffectError{Err: fmt.Errorf("%w: %w", ErrMalformed, err)}
+		return chain.Effect{}, &EffectError{Err: fmt.Errorf("%w: %w", ErrMalformed, err)}
 	}
-	var read Effect
+	var read chain.Effect
 	for i, name := range Dimensions() {
 		value, ok := members[name]
 		if !ok {
@@ -178,14 +160,13 @@ func (e *Effect) UnmarshalJSON(text []byte) error {
 		}
 		delete(members, name)
 		if read[i], err = ParseDecimal(string(value), Scale); err != nil {
-			return &EffectError{Dimension: name, Err: err}
+			return chain.Effect{}, &EffectError{Dimension: name, Err: err}
 		}
 	}
 	if name, ok := least(members); ok {
-		return &EffectError{Dimension: name, Err: fmt.Errorf("%w: no such dimension", ErrMalformed)}
+		return chain.Effect{}, &EffectError{Dimension: name, Err: fmt.Errorf("%w: no such dimension", ErrMalformed)}
 	}
-	*e = read
-	return nil
+	return read, nil
 }
 
 // least returns the smallest key of a map, so that errors do not depend on map

@@ -1,11 +1,11 @@
 package gates_test
 
 import (
-	"encoding/json"
 	"errors"
 	"strconv"
 	"testing"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 )
 
@@ -42,17 +42,16 @@ func TestDecimal(t *testing.T) {
 }
 
 func TestEffectJSON(t *testing.T) {
-	for text, want := range map[string]gates.Effect{
+	for text, want := range map[string]chain.Effect{
 		`{}`:                          {},
 		`{"risk":0.3,"security":0.4}`: {3000, 0, 0, 0, 4000},
 		`{"risk":1,"fairness":0.2,"privacy":0.0001,"novelty":0.25,"security":1}`: {10_000, 2000, 1, 2500, 10_000},
 	} {
-		var e gates.Effect
-		if err := json.Unmarshal([]byte(text), &e); err != nil || e != want {
-			t.Errorf("%s is %v, %v; want %v", text, [5]uint16(e), err, [5]uint16(want))
+		if e, err := gates.ParseEffect([]byte(text)); err != nil || e != want {
+			t.Errorf("%s is %v, %v; want %v", text, e, err, want)
 		}
-		if got, err := json.Marshal(want); err != nil || string(got) != text || want.String() != text {
-			t.Errorf("%v is %s, %v; want %s", [5]uint16(want), got, err, text)
+		if got := gates.AppendEffect(nil, want, false); string(got) != text {
+			t.Errorf("%v is %s, want %s", want, got, text)
 		}
 	}
 	for _, test := range []struct {
@@ -69,33 +68,29 @@ func TestEffectJSON(t *testing.T) {
 		{`[0.1]`, "", gates.ErrMalformed},
 		{`null`, "", gates.ErrMalformed},
 	} {
-		e := gates.Effect{1}
-		err := e.UnmarshalJSON([]byte(test.text))
+		_, err := gates.ParseEffect([]byte(test.text))
 		var ee *gates.EffectError
 		if !errors.As(err, &ee) || ee.Dimension != test.dimension || !errors.Is(err, test.err) {
 			t.Errorf("%s: %v, want %v over %q", test.text, err, test.err, test.dimension)
-		}
-		if e != (gates.Effect{1}) {
-			t.Errorf("%s: the effect was changed", test.text)
 		}
 	}
 }
 
 func TestEffectArithmetic(t *testing.T) {
-	a, b := gates.Effect{1, 5, 3, 0, 10_000}, gates.Effect{2, 4, 3, 1, 0}
-	if got := a.Max(b); got != (gates.Effect{2, 5, 3, 1, 10_000}) || b.Max(a) != got {
-		t.Errorf("maximum is %v", [5]uint16(got))
+	a, b := chain.Effect{1, 5, 3, 0, 10_000}, chain.Effect{2, 4, 3, 1, 0}
+	if got := a.Max(b); got != (chain.Effect{2, 5, 3, 1, 10_000}) || b.Max(a) != got {
+		t.Errorf("maximum is %v", got)
 	}
-	if n := (gates.Effect{10_000, 10_000, 10_000, 10_000, 10_000}).SquaredNorm(); n != 500_000_000 {
+	if n := gates.SquaredNorm(chain.Effect{10_000, 10_000, 10_000, 10_000, 10_000}); n != 500_000_000 {
 		t.Errorf("squared norm is %d", n)
 	}
 	if n := uint64(gates.MaxNorm); n*n < 500_000_000 || (n-1)*(n-1) >= 500_000_000 {
 		t.Errorf("MaxNorm is %d", n)
 	}
-	if err := (gates.Effect{10_000, 0, 0, 0, 10_001}).Check(); !errors.Is(err, gates.ErrRange) {
+	if err := gates.CheckEffect(chain.Effect{10_000, 0, 0, 0, 10_001}); !errors.Is(err, gates.ErrRange) {
 		t.Errorf("got %v, want ErrRange", err)
 	}
-	if err := (gates.Effect{10_000}).Check(); err != nil {
+	if err := gates.CheckEffect(chain.Effect{10_000}); err != nil {
 		t.Error(err)
 	}
 }
@@ -122,16 +117,15 @@ func FuzzDecimal(f *testing.F) {
 func FuzzEffect(f *testing.F) {
 	f.Add([]byte(`{"risk":0.3,"security":0.4}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		var e gates.Effect
-		if e.UnmarshalJSON(text) != nil {
+		e, err := gates.ParseEffect(text)
+		if err != nil {
 			return
 		}
-		if err := e.Check(); err != nil {
+		if err := gates.CheckEffect(e); err != nil {
 			t.Fatalf("%q: %v", text, err)
 		}
-		var again gates.Effect
-		if err := again.UnmarshalJSON([]byte(e.String())); err != nil || again != e {
-			t.Fatalf("%q is %s, which is %s (%v)", text, e, again, err)
+		if again, err := gates.ParseEffect(gates.AppendEffect(nil, e, false)); err != nil || again != e {
+			t.Fatalf("%q is %v, which is %v (%v)", text, e, again, err)
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates/rules"
 )
 
@@ -18,21 +19,6 @@ const RulesProfile = rules.Profile
 
 // ShadowSeverity replaces the severity in a verdict if the rule runs in shadow mode.
 const ShadowSeverity = "shadow"
-
-// RuleOutcome is a rule that fired, or whose condition could not be evaluated.
-type RuleOutcome struct {
-	ID string
-	// Severity is the rule's, or ShadowSeverity.
-	Severity string
-	Failed   bool
-}
-
-// Count is a value about earlier events that a rule has read: "rate(5)", "rate_all(60)", or
-// "first_time", which is 1 if true.
-type Count struct {
-	Name  string
-	Value uint64
-}
 
 // Limits on what a verdict holds. The chain's format has room for 64 of each, and for 64
 // reasons, of which thresholds need some. If more rules fire, the mildest are left out.
@@ -178,7 +164,7 @@ func beyondRules(gate string) bool {
 }
 
 // enforce adds the outcome of the rules in force to a verdict.
-func (s *State) enforce(v *Verdict, e *Event) {
+func (s *State) enforce(v *chain.Verdict, e *Event) {
 	if s.enforced == nil {
 		return
 	}
@@ -212,19 +198,19 @@ func (s *State) enforce(v *Verdict, e *Event) {
 		slices.SortFunc(fired, func(a, b outcome) int { return strings.Compare(a.ID, b.ID) })
 	}
 	if len(fired) > 0 {
-		v.Rules = make([]RuleOutcome, 0, len(fired))
+		v.Rules = make([]chain.RuleOutcome, 0, len(fired))
 	}
 	for _, o := range fired {
 		v.Rules = append(v.Rules, o.RuleOutcome)
-		if o.decision > Permit {
-			v.raise(o.decision, o.ID)
+		if o.decision > chain.Permit {
+			raise(v, o.decision, o.ID)
 		}
 	}
 	slices.Sort(v.Reasons)
 	v.Counts = now.counts.used
 	*now = evaluation{fired: now.fired} // keep no reference to the event
 	s.enforced.idle.Put(now)
-	slices.SortFunc(v.Counts, func(a, b Count) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(v.Counts, func(a, b chain.Count) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // signed reports whether an event is signed with a key of its principal.
@@ -235,21 +221,21 @@ func (s *State) signed(e *Event) bool {
 
 // outcome is a rule's outcome with the mildest decision that it allows.
 type outcome struct {
-	RuleOutcome
-	decision Decision
+	chain.RuleOutcome
+	decision chain.Decision
 }
 
 func outcomeOf(r *Rule, gate string, failed bool) outcome {
-	o := outcome{RuleOutcome{r.ID, string(r.Severity), failed}, Permit}
+	o := outcome{chain.RuleOutcome{ID: r.ID, Severity: string(r.Severity), Failed: failed}, chain.Permit}
 	switch {
 	case r.Shadow:
 		o.Severity = ShadowSeverity
 	case r.Severity == Warning:
-		o.decision = Warn
+		o.decision = chain.Warn
 	case r.Severity == Blocking || r.Severity == Critical:
-		if o.decision = Deny; failed || beyondRules(gate) {
+		if o.decision = chain.Deny; failed || beyondRules(gate) {
 			// If the rule failed, it may or may not have applied, so people decide.
-			o.decision = Escalate
+			o.decision = chain.Escalate
 		}
 	}
 	return o
@@ -261,7 +247,7 @@ type counted struct {
 	names           map[window]string
 	principal, gate string
 	minute          int64
-	used            []Count
+	used            []chain.Count
 }
 
 func (c *counted) Rate(minutes int) uint64 { return c.rate(window{false, minutes}) }
@@ -301,9 +287,9 @@ func (c *counted) known(name string) (uint64, bool) {
 
 func (c *counted) use(name string, v uint64) uint64 {
 	if c.used == nil {
-		c.used = make([]Count, 0, 2) // most conditions read no more
+		c.used = make([]chain.Count, 0, 2) // most conditions read no more
 	}
-	c.used = append(c.used, Count{name, v})
+	c.used = append(c.used, chain.Count{Name: name, Value: v})
 	return v
 }
 
@@ -351,7 +337,7 @@ func parseRate(name string) (of window, known bool) {
 // Stands reports whether a count in a verdict is still correct for an event of a principal that
 // comes to a gate now. It accepts counts that this version doesn't know: they are checked when
 // the chain is replayed.
-func (s State) Stands(c Count, principal, gate string, time int64) bool {
+func (s State) Stands(c chain.Count, principal, gate string, time int64) bool {
 	v, known := s.tally.value(c.Name, principal, gate, minuteOf(time))
 	return !known || v == c.Value
 }

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/property"
 )
@@ -25,7 +26,7 @@ func rule(severity gates.Severity, when string) gates.Rule {
 	return gates.Rule{ID: "the.rule", Branch: gates.Executive, Severity: severity, When: when}
 }
 
-func judged(t interface{ Fatalf(string, ...any) }, s gates.State, e gates.Event) gates.Verdict {
+func judged(t interface{ Fatalf(string, ...any) }, s gates.State, e gates.Event) chain.Verdict {
 	v, gated, err := s.Evaluate(e)
 	if err != nil || !gated {
 		t.Fatalf("%+v: gated %t, %v", e, gated, err)
@@ -37,27 +38,27 @@ func TestSeverities(t *testing.T) {
 	const fails = "1 / (risk - 3000) == 1"
 	for _, test := range []struct {
 		rule gates.Rule
-		want gates.Decision
+		want chain.Decision
 	}{
-		{rule(gates.Advisory, "true"), gates.Permit},
-		{rule(gates.Warning, "true"), gates.Warn},
-		{rule(gates.Blocking, "true"), gates.Deny},
-		{rule(gates.Critical, "true"), gates.Deny},
-		{rule(gates.Advisory, fails), gates.Permit},
-		{rule(gates.Warning, fails), gates.Warn},
-		{rule(gates.Blocking, fails), gates.Escalate},
-		{rule(gates.Critical, fails), gates.Escalate},
-		{rule(gates.Critical, "no condition"), gates.Escalate},
+		{rule(gates.Advisory, "true"), chain.Permit},
+		{rule(gates.Warning, "true"), chain.Warn},
+		{rule(gates.Blocking, "true"), chain.Deny},
+		{rule(gates.Critical, "true"), chain.Deny},
+		{rule(gates.Advisory, fails), chain.Permit},
+		{rule(gates.Warning, fails), chain.Warn},
+		{rule(gates.Blocking, fails), chain.Escalate},
+		{rule(gates.Critical, fails), chain.Escalate},
+		{rule(gates.Critical, "no condition"), chain.Escalate},
 	} {
 		p := builtIn(t, gates.Development)
 		p.Rules = []gates.Rule{test.rule}
 		v := judged(t, under(p), gates.Event{Workspace: "w", Kind: catalog.KindToolExecute, Time: noon})
-		outcome := gates.RuleOutcome{ID: "the.rule", Severity: string(test.rule.Severity), Failed: test.rule.When != "true"}
+		outcome := chain.RuleOutcome{ID: "the.rule", Severity: string(test.rule.Severity), Failed: test.rule.When != "true"}
 		var reasons []string
-		if test.want > gates.Permit {
+		if test.want > chain.Permit {
 			reasons = []string{"the.rule"}
 		}
-		if v.Decision != test.want || v.Profile != "cel/1" || !cmp.Equal(v.Rules, []gates.RuleOutcome{outcome}) || !cmp.Equal(v.Reasons, reasons) {
+		if v.Decision != test.want || v.Profile != "cel/1" || !cmp.Equal(v.Rules, []chain.RuleOutcome{outcome}) || !cmp.Equal(v.Reasons, reasons) {
 			t.Errorf("%+v: %+v", test.rule, v)
 		}
 
@@ -65,12 +66,12 @@ func TestSeverities(t *testing.T) {
 		p.Rules[0].Shadow = true
 		outcome.Severity = gates.ShadowSeverity
 		v = judged(t, under(p), gates.Event{Workspace: "w", Kind: catalog.KindToolExecute, Time: noon})
-		if v.Decision != gates.Permit || !cmp.Equal(v.Rules, []gates.RuleOutcome{outcome}) || v.Reasons != nil {
+		if v.Decision != chain.Permit || !cmp.Equal(v.Rules, []chain.RuleOutcome{outcome}) || v.Reasons != nil {
 			t.Errorf("in the shadow, %+v: %+v", test.rule, v)
 		}
 
 		p.Rules = []gates.Rule{rule(test.rule.Severity, "false")}
-		if v = judged(t, under(p), gates.Event{Workspace: "w", Kind: catalog.KindToolExecute, Time: noon}); v.Decision != gates.Permit || v.Rules != nil {
+		if v = judged(t, under(p), gates.Event{Workspace: "w", Kind: catalog.KindToolExecute, Time: noon}); v.Decision != chain.Permit || v.Rules != nil {
 			t.Errorf("%s that does not fire: %+v", test.rule.Severity, v)
 		}
 	}
@@ -86,7 +87,7 @@ func TestBeyondRules(t *testing.T) {
 				p.Rules = []gates.Rule{rule(severity, when)}
 				s, e := s.Under(&p), gates.Event{Workspace: "system", Kind: kind, Principal: "jane", Time: noon}
 				v := judged(t, s, e)
-				if _, suspends := s.Suspends(e, v, noon); v.Decision != gates.Escalate || len(v.Rules) != 1 || suspends {
+				if _, suspends := s.Suspends(e, &v, noon); v.Decision != chain.Escalate || len(v.Rules) != 1 || suspends {
 					t.Errorf("%s rule for %s, %s: %+v, suspends %t", severity, kind, when, v, suspends)
 				}
 			}
@@ -114,7 +115,7 @@ func TestCounts(t *testing.T) {
 	e := gates.Event{Workspace: "w", Kind: catalog.KindToolExecute, Principal: "ann", Time: noon}
 	s = s.Count("ann", "tool.execute", noon-10*minute).Count("ann", "tool.execute", noon).Count("bob", "tool.execute", noon).Count("ann", "tool.sign", noon)
 	v := judged(t, s, e)
-	want := []gates.Count{{Name: "first_time"}, {Name: "rate(5)", Value: 1}, {Name: "rate(7)", Value: 1}, {Name: "rate_all(60)", Value: 3}}
+	want := []chain.Count{{Name: "first_time"}, {Name: "rate(5)", Value: 1}, {Name: "rate(7)", Value: 1}, {Name: "rate_all(60)", Value: 3}}
 	if diff := cmp.Diff(want, v.Counts); diff != "" {
 		t.Error(diff)
 	}
@@ -127,11 +128,11 @@ func TestCounts(t *testing.T) {
 			t.Errorf("%+v after another principal's event", c)
 		}
 	}
-	if !s.Stands(gates.Count{Name: "of a later version", Value: 7}, "ann", "tool.execute", noon) {
+	if !s.Stands(chain.Count{Name: "of a later version", Value: 7}, "ann", "tool.execute", noon) {
 		t.Error("an unknown count does not stand: its event would be evaluated for ever")
 	}
 	e.Kind = catalog.KindAgentSpawn
-	if v = judged(t, s, e); !slices.Contains(v.Counts, gates.Count{Name: "first_time", Value: 1}) {
+	if v = judged(t, s, e); !slices.Contains(v.Counts, chain.Count{Name: "first_time", Value: 1}) {
 		t.Errorf("at another gate: %+v", v.Counts)
 	}
 }
@@ -148,9 +149,9 @@ func TestManyRules(t *testing.T) {
 		p.Rules = append(p.Rules, r)
 	}
 	v := judged(t, under(p), gates.Event{Workspace: "w", Kind: catalog.KindToolExecute, Time: noon})
-	ids := func(a, b gates.RuleOutcome) int { return strings.Compare(a.ID, b.ID) }
-	if v.Decision != gates.Deny || len(v.Rules) != 48 || !slices.IsSortedFunc(v.Rules, ids) || len(v.Counts) != 48 ||
-		!slices.Contains(v.Rules, gates.RuleOutcome{ID: "rule.150", Severity: "blocking"}) {
+	ids := func(a, b chain.RuleOutcome) int { return strings.Compare(a.ID, b.ID) }
+	if v.Decision != chain.Deny || len(v.Rules) != 48 || !slices.IsSortedFunc(v.Rules, ids) || len(v.Counts) != 48 ||
+		!slices.Contains(v.Rules, chain.RuleOutcome{ID: "rule.150", Severity: "blocking"}) {
 		t.Errorf("%s, %d rules, %d counts", v.Decision, len(v.Rules), len(v.Counts))
 	}
 	if found := p.CheckRules(); len(found) == 0 || !errors.Is(found[0], gates.ErrCounts) || found[0].Rule != 48 {
@@ -220,7 +221,7 @@ func TestStarterRules(t *testing.T) {
 				s = s.Count("ann", s.Gate(e.Kind), e.Time)
 			}
 			v := judged(t, s, e.Event)
-			fired := slices.IndexFunc(v.Rules, func(o gates.RuleOutcome) bool { return o.ID == r.ID && !o.Failed })
+			fired := slices.IndexFunc(v.Rules, func(o chain.RuleOutcome) bool { return o.ID == r.ID && !o.Failed })
 			if (fired >= 0) != (i == 0) {
 				t.Errorf("%s, for %+v: %+v", r.ID, e, v.Rules)
 			}
@@ -249,7 +250,7 @@ func TestRaisingNeverLowersWithRules(t *testing.T) {
 			})
 		}
 		s := under(&p)
-		var low, high gates.Effect
+		var low, high chain.Effect
 		for i := range low {
 			low[i] = uint16(rapid.IntRange(0, gates.Scale).Draw(t, "low"))
 			high[i] = uint16(rapid.IntRange(int(low[i]), gates.Scale).Draw(t, "high"))
@@ -273,7 +274,7 @@ func BenchmarkEvaluateRules(b *testing.B) {
 	e := gates.Event{Workspace: "w", Kind: catalog.KindToolExecute, Principal: "p7", Time: noon + 101*minute}
 	b.ReportAllocs()
 	for b.Loop() {
-		if v := judged(b, s, e); v.Decision != gates.Permit || len(v.Counts) != 1 {
+		if v := judged(b, s, e); v.Decision != chain.Permit || len(v.Counts) != 1 {
 			b.Fatalf("%+v", v)
 		}
 	}

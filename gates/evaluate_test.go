@@ -2,7 +2,6 @@ package gates_test
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/property"
 )
@@ -31,7 +31,7 @@ func builtIn(t testing.TB, env gates.Environment) *gates.Policy {
 	return &p
 }
 
-func evaluate(p *gates.Policy, gate catalog.Gate, declared *gates.Effect) gates.Verdict {
+func evaluate(p *gates.Policy, gate catalog.Gate, declared *chain.Effect) chain.Verdict {
 	return gates.Evaluate(gates.Input{Policy: p, Gate: gate, Workspace: "w", Kind: "x.y", Declared: declared})
 }
 
@@ -56,9 +56,9 @@ func TestDefaultVerdicts(t *testing.T) {
 	for _, env := range environments() {
 		p := builtIn(t, env)
 		for _, gate := range catalog.Gates() {
-			want := gates.Permit
+			want := chain.Permit
 			if reasons[env][gate.Name] != "" {
-				want = gates.Escalate
+				want = chain.Escalate
 			}
 			v := evaluate(p, gate, nil)
 			if v.Decision != want || strings.Join(v.Reasons, " ") != reasons[env][gate.Name] {
@@ -76,7 +76,7 @@ func TestEveryGateSaysNo(t *testing.T) {
 		for _, gate := range catalog.Gates() {
 			thresholds := p.Thresholds
 			if env == gates.Production && slices.Contains([]string{catalog.GateChainEmergency, catalog.GateGovernanceAmend, catalog.GateGovernanceVeto}, gate.Name) {
-				thresholds.Reject = gates.Effect{9500, 9000, 7500, 7500, 9000}
+				thresholds.Reject = chain.Effect{9500, 9000, 7500, 7500, 9000}
 			}
 			for d, name := range gates.Dimensions() {
 				check := func(value uint16, code string, want bool) {
@@ -84,18 +84,18 @@ func TestEveryGateSaysNo(t *testing.T) {
 					if value > gates.Scale || value < gate.Effect[d] {
 						return // can't be declared, or doesn't raise the effect
 					}
-					declared := gates.Effect{}
+					declared := chain.Effect{}
 					declared[d] = value
 					v := evaluate(p, gate, &declared)
 					if got := slices.Contains(v.Reasons, code); got != want {
 						t.Errorf("%s in %s with %s %d: %s %v, want %s: %t", gate.Name, env, name, value, v.Decision, v.Reasons, code, want)
 					}
-					least := gates.Permit
+					least := chain.Permit
 					if want {
-						least = gates.Escalate
+						least = chain.Escalate
 					}
 					if want && strings.HasSuffix(code, ">reject") {
-						least = gates.Deny
+						least = chain.Deny
 					}
 					if v.Decision < least {
 						t.Errorf("%s in %s with %s %d: %s, want at least %s", gate.Name, env, name, value, v.Decision, least)
@@ -109,8 +109,8 @@ func TestEveryGateSaysNo(t *testing.T) {
 			if env == gates.Development {
 				continue // nothing in range is above 1
 			}
-			v := evaluate(p, gate, &gates.Effect{gates.Scale, gates.Scale, gates.Scale, gates.Scale, gates.Scale})
-			if v.Decision != gates.Deny || len(v.Reasons) != 11 {
+			v := evaluate(p, gate, &chain.Effect{gates.Scale, gates.Scale, gates.Scale, gates.Scale, gates.Scale})
+			if v.Decision != chain.Deny || len(v.Reasons) != 11 {
 				t.Errorf("%s in %s with all ones: %s %v", gate.Name, env, v.Decision, v.Reasons)
 			}
 		}
@@ -121,12 +121,12 @@ func TestNorm(t *testing.T) {
 	p := builtIn(t, gates.Production)
 	gate := catalog.Gate{Name: "x.y"}
 	// 0.45² + 0.45² + 0.4² = 0.565 > 0.75² = 0.5625; 0.45² + 0.6² = 0.5625.
-	over := evaluate(p, gate, &gates.Effect{4500, 4500, 4000, 0, 0})
-	if over.Decision != gates.Escalate || !slices.Equal(over.Reasons, []string{"norm>elevate"}) {
+	over := evaluate(p, gate, &chain.Effect{4500, 4500, 4000, 0, 0})
+	if over.Decision != chain.Escalate || !slices.Equal(over.Reasons, []string{"norm>elevate"}) {
 		t.Errorf("above the norm: %s %v", over.Decision, over.Reasons)
 	}
-	at := evaluate(p, gate, &gates.Effect{4500, 0, 0, 0, 6000})
-	if at.Decision != gates.Permit || at.Reasons != nil {
+	at := evaluate(p, gate, &chain.Effect{4500, 0, 0, 0, 6000})
+	if at.Decision != chain.Permit || at.Reasons != nil {
 		t.Errorf("at the norm: %s %v", at.Decision, at.Reasons)
 	}
 }
@@ -134,14 +134,14 @@ func TestNorm(t *testing.T) {
 func TestOverrides(t *testing.T) {
 	p := builtIn(t, gates.Production)
 	norm := uint16(gates.MaxNorm)
-	low := gates.Effect{1000, 1000, 1000, 1000, 1000}
-	high := gates.Effect{gates.Scale, gates.Scale, gates.Scale, gates.Scale, gates.Scale}
+	low := chain.Effect{1000, 1000, 1000, 1000, 1000}
+	high := chain.Effect{gates.Scale, gates.Scale, gates.Scale, gates.Scale, gates.Scale}
 	p.Overrides = append(p.Overrides,
 		gates.Override{Kind: "shell.exec", Elevate: &low},
-		gates.Override{Kind: "w.warned", AtLeast: gates.Warn},
+		gates.Override{Kind: "w.warned", AtLeast: chain.Warn},
 		gates.Override{Gate: catalog.GateAuthGrant, Elevate: &high, Norm: &norm},
-		gates.Override{Workspace: "lab", Kind: "shell.exec", Elevate: &high, AtLeast: gates.Warn},
-		gates.Override{Workspace: "vault", Kind: "shell.exec", AtLeast: gates.Deny},
+		gates.Override{Workspace: "lab", Kind: "shell.exec", Elevate: &high, AtLeast: chain.Warn},
+		gates.Override{Workspace: "vault", Kind: "shell.exec", AtLeast: chain.Deny},
 	)
 	slices.SortFunc(p.Overrides, gates.CompareOverrides)
 	if err := p.Check(); err != nil {
@@ -149,16 +149,16 @@ func TestOverrides(t *testing.T) {
 	}
 	for _, test := range []struct {
 		gate, workspace, kind string
-		want                  gates.Decision
+		want                  chain.Decision
 		reasons               string
 	}{
-		{catalog.GateAuthGrant, "any", "auth.grant", gates.Permit, ""},
-		{catalog.GateToolExecute, "any", "tool.execute", gates.Permit, ""},
-		{catalog.GateToolExecute, "any", "shell.exec", gates.Escalate, "risk>elevate"},
-		{catalog.GateToolExecute, "lab", "shell.exec", gates.Warn, "override"},
-		{catalog.GateToolExecute, "vault", "shell.exec", gates.Deny, "override risk>elevate"},
-		{catalog.GateToolExecute, "lab", "w.warned", gates.Warn, "override"},
-		{catalog.GateAgentElevate, "lab", "w.warned", gates.Escalate, "norm>elevate risk>elevate"},
+		{catalog.GateAuthGrant, "any", "auth.grant", chain.Permit, ""},
+		{catalog.GateToolExecute, "any", "tool.execute", chain.Permit, ""},
+		{catalog.GateToolExecute, "any", "shell.exec", chain.Escalate, "risk>elevate"},
+		{catalog.GateToolExecute, "lab", "shell.exec", chain.Warn, "override"},
+		{catalog.GateToolExecute, "vault", "shell.exec", chain.Deny, "override risk>elevate"},
+		{catalog.GateToolExecute, "lab", "w.warned", chain.Warn, "override"},
+		{catalog.GateAgentElevate, "lab", "w.warned", chain.Escalate, "norm>elevate risk>elevate"},
 	} {
 		gate, _ := catalog.LookupGate(test.gate)
 		v := gates.Evaluate(gates.Input{Policy: p, Gate: gate, Workspace: test.workspace, Kind: test.kind})
@@ -170,13 +170,13 @@ func TestOverrides(t *testing.T) {
 
 func TestVerdictCarriesInputs(t *testing.T) {
 	gate, _ := catalog.LookupGate(catalog.GateConfigMutate)
-	declared := gates.Effect{1000, 9000}
+	declared := chain.Effect{1000, 9000}
 	v := gates.Evaluate(gates.Input{
 		Policy: builtIn(t, gates.Staging), PolicyHash: [32]byte{1, 2}, Revision: 7, Gate: gate, Declared: &declared,
 	})
-	want := gates.Verdict{
-		Gate: catalog.GateConfigMutate, Decision: gates.Escalate, Revision: 7, PolicyHash: [32]byte{1, 2},
-		Declared: &gates.Effect{1000, 9000}, Effective: gates.Effect{3000, 9000}, Profile: "thresholds/1",
+	want := chain.Verdict{
+		Gate: catalog.GateConfigMutate, Decision: chain.Escalate, Revision: 7, PolicyHash: [32]byte{1, 2},
+		Declared: &chain.Effect{1000, 9000}, Effective: chain.Effect{3000, 9000}, Profile: "thresholds/1",
 		Reasons: []string{"fairness>elevate"},
 	}
 	if diff := gocmp.Diff(want, v); diff != "" {
@@ -190,8 +190,8 @@ func TestVerdictCarriesInputs(t *testing.T) {
 
 // Generators for property tests.
 
-func effects() *rapid.Generator[gates.Effect] {
-	return rapid.Custom(func(t *rapid.T) (e gates.Effect) {
+func effects() *rapid.Generator[chain.Effect] {
+	return rapid.Custom(func(t *rapid.T) (e chain.Effect) {
 		for i := range e {
 			e[i] = rapid.Uint16Range(0, gates.Scale).Draw(t, "element")
 		}
@@ -229,7 +229,7 @@ func overrides() *rapid.Generator[gates.Override] {
 			o.Kind = rapid.SampledFrom([]string{"x.y", "x.z"}).Draw(t, "kind")
 			o.Workspace = rapid.SampledFrom([]string{"", "v", "w"}).Draw(t, "workspace")
 		}
-		o.AtLeast = gates.Decision(rapid.SampledFrom([]int{0, 2, 3, 4}).Draw(t, "at least"))
+		o.AtLeast = chain.Decision(rapid.SampledFrom([]int{0, 2, 3, 4}).Draw(t, "at least"))
 		if e := effects().Draw(t, "elevate"); o.AtLeast == 0 || e[0]%2 == 0 {
 			o.Elevate = &e
 		}
@@ -278,7 +278,7 @@ func TestStricterNeverPermitsMore(t *testing.T) {
 		p := policies().Draw(t, "policy")
 		in := input(t, &p)
 		before := gates.Evaluate(in)
-		lower := func(e gates.Effect) gates.Effect {
+		lower := func(e chain.Effect) chain.Effect {
 			by := effects().Draw(t, "by")
 			for i := range e {
 				e[i] = min(e[i], by[i])
@@ -289,7 +289,7 @@ func TestStricterNeverPermitsMore(t *testing.T) {
 		p.Norm = min(p.Norm, rapid.Uint16Range(0, gates.MaxNorm).Draw(t, "norm"))
 		for i := range p.Overrides {
 			o := &p.Overrides[i]
-			o.AtLeast = max(o.AtLeast, gates.Decision(rapid.SampledFrom([]int{0, 2, 3, 4}).Draw(t, "at least")))
+			o.AtLeast = max(o.AtLeast, chain.Decision(rapid.SampledFrom([]int{0, 2, 3, 4}).Draw(t, "at least")))
 			if o.Elevate != nil {
 				e := lower(*o.Elevate)
 				o.Elevate = &e
@@ -311,42 +311,31 @@ func TestVerdictFollowsFromReasons(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		p := policies().Draw(t, "policy")
 		v := gates.Evaluate(input(t, &p))
-		least, override := gates.Permit, false
+		least, override := chain.Permit, false
 		for _, r := range v.Reasons {
 			switch {
 			case strings.HasSuffix(r, ">reject"):
-				least = gates.Deny
+				least = chain.Deny
 			case strings.HasSuffix(r, ">elevate"):
-				least = max(least, gates.Escalate)
+				least = max(least, chain.Escalate)
 			default:
 				override = true
 			}
 		}
-		if v.Decision < least || v.Decision > least != override || !slices.IsSorted(v.Reasons) || (len(v.Reasons) == 0) != (v.Decision == gates.Permit) {
+		if v.Decision < least || v.Decision > least != override || !slices.IsSorted(v.Reasons) || (len(v.Reasons) == 0) != (v.Decision == chain.Permit) {
 			t.Fatalf("%s for %v", v.Decision, v.Reasons)
 		}
 	})
 }
 
-func TestDecisionNames(t *testing.T) {
-	var names []string
-	for d := range gates.Emergency + 1 {
-		names = append(names, fmt.Sprintf("%d:%s", d, d))
-	}
-	want := []string{"0:none", "1:permit", "2:warn", "3:escalate", "4:deny", "5:emergency"}
-	if diff := gocmp.Diff(want, names); diff != "" {
-		t.Error(diff)
-	}
-}
-
 func BenchmarkEvaluate(b *testing.B) {
 	for _, env := range environments() {
 		b.Run("policy="+string(env), func(b *testing.B) {
-			in := gates.Input{Policy: builtIn(b, env), Workspace: "w", Kind: "tool.execute", Declared: &gates.Effect{3500}}
+			in := gates.Input{Policy: builtIn(b, env), Workspace: "w", Kind: "tool.execute", Declared: &chain.Effect{3500}}
 			in.Gate, _ = catalog.LookupGate(catalog.GateToolExecute)
 			b.ReportAllocs()
 			for b.Loop() {
-				if gates.Evaluate(in).Decision != gates.Permit {
+				if gates.Evaluate(in).Decision != chain.Permit {
 					b.Fatal("not permitted")
 				}
 			}

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 )
 
 // This file has the parts of a policy besides thresholds: rules, approvals, and the
@@ -203,7 +204,7 @@ func (r *Rule) Check() error {
 
 // Check returns an error if a can't be part of a policy.
 func (a *Approval) Check() error {
-	o := Override{Gate: a.Gate, Workspace: a.Workspace, Kind: a.Kind, AtLeast: Warn}
+	o := Override{Gate: a.Gate, Workspace: a.Workspace, Kind: a.Kind, AtLeast: chain.Warn}
 	if a.Gate != "" || a.Workspace != "" || a.Kind != "" {
 		if err := o.Check(); err != nil {
 			return err

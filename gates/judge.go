@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 )
 
 // PermitProfile is the profile of a verdict that wasn't evaluated, since a permit lets the
@@ -63,8 +64,8 @@ const SuspensionLasts = time.Hour
 // entry has the time now. If a critical rule fired, and didn't just fail, the principal loses
 // its grants for that workspace and gate. The last principal of a branch there isn't suspended,
 // and neither is anyone in an open chain.
-func (s State) Suspends(e Event, v Verdict, now int64) (Suspension, bool) {
-	i := slices.IndexFunc(v.Rules, func(o RuleOutcome) bool { return o.Severity == string(Critical) && !o.Failed })
+func (s State) Suspends(e Event, v *chain.Verdict, now int64) (Suspension, bool) {
+	i := slices.IndexFunc(v.Rules, func(o chain.RuleOutcome) bool { return o.Severity == string(Critical) && !o.Failed })
 	if i < 0 || beyondRules(v.Gate) {
 		return Suspension{}, false
 	}
@@ -124,33 +125,33 @@ func (s State) GateOf(e Event) string {
 // lets the event through. p is nil if there is neither. Judge doesn't see the payload, which
 // may be redacted by the time the verdict is evaluated again. The payload only determines which
 // permit the event may use, and the verdict records that.
-func (s State) Judge(e Event, p *OpenPermit) (v Verdict, gated bool, err error) {
+func (s State) Judge(e Event, p *OpenPermit) (v chain.Verdict, gated bool, err error) {
 	about := e.About()
 	v, gated, err = s.Evaluate(about)
 	if err != nil || !gated {
 		return v, gated, err
 	}
 	if len(s.branchesAsked(&about)) > 0 {
-		v.raise(Escalate, ReasonBranch)
+		raise(&v, chain.Escalate, ReasonBranch)
 		slices.Sort(v.Reasons)
 	}
 	switch {
 	case p != nil && !p.Emergency:
-		v = Verdict{
-			Gate: v.Gate, Decision: Permit, Revision: v.Revision, PolicyHash: v.PolicyHash,
-			Declared: v.Declared, Effective: v.Effective, Profile: PermitProfile, Basis: Basis{Permit: p.Sequence},
+		v = chain.Verdict{
+			Gate: v.Gate, Decision: chain.Permit, Revision: v.Revision, PolicyHash: v.PolicyHash,
+			Declared: v.Declared, Effective: v.Effective, Profile: PermitProfile, Permit: p.Sequence,
 		}
 		if s.Lapsed(p) {
-			v.raise(Warn, ReasonPermitExpired)
+			raise(&v, chain.Warn, ReasonPermitExpired)
 		}
-	case v.Decision != Escalate:
+	case v.Decision != chain.Escalate:
 	case e.Workspace == catalog.SystemWorkspace && IsNode(e.Principal) && ChangesVoters(e.Kind):
-		v.Decision = Permit
+		v.Decision = chain.Permit
 	case p != nil && !s.Lapsed(p):
-		v.Decision, v.Basis.Emergency = Emergency, p.Sequence
+		v.Decision, v.Emergency = chain.Emergency, p.Sequence
 	case e.Workspace == catalog.SystemWorkspace && e.Kind == catalog.KindChainEmergency:
 		// The fold checks whether the emergency may be declared.
-		v.Decision = Emergency
+		v.Decision = chain.Emergency
 	}
 	return v, true, nil
 }
@@ -164,30 +165,30 @@ func ChangesVoters(kind string) bool {
 
 // Grant returns the verdict on the event of a granted request. An event that still requires
 // approval is permitted. An event that the policy now denies stays denied.
-func (s State) Grant(e Event, request uint64) (Verdict, error) {
+func (s State) Grant(e Event, request uint64) (chain.Verdict, error) {
 	r, ok := s.Request(request)
 	if !ok || r.Workspace != e.Workspace || r.Source != e.Source || r.ID != e.ID || r.Kind != e.Kind {
-		return Verdict{}, fmt.Errorf("%w: %d, for the event", ErrNoRequest, request)
+		return chain.Verdict{}, fmt.Errorf("%w: %d, for the event", ErrNoRequest, request)
 	}
 	if err := s.granted(&r); err != nil {
-		return Verdict{}, err
+		return chain.Verdict{}, err
 	}
 	about := e.About()
 	v, gated, err := s.Evaluate(about)
 	if err != nil {
-		return Verdict{}, err
+		return chain.Verdict{}, err
 	}
 	if !gated { // the catalog has changed since
-		v = Verdict{Gate: r.Gate, Decision: Permit, Revision: s.revision, PolicyHash: s.policyHash, Declared: e.Declared, Profile: PermitProfile}
+		v = chain.Verdict{Gate: r.Gate, Decision: chain.Permit, Revision: s.revision, PolicyHash: s.policyHash, Declared: e.Declared, Profile: PermitProfile}
 	}
-	if v.Decision == Escalate {
-		v.Decision = Permit
+	if v.Decision == chain.Escalate {
+		v.Decision = chain.Permit
 	}
 	if slices.ContainsFunc(r.Approvals, func(a Given) bool { return r.Asked(a.Principal) && s.ApprovalCounts(&r, &a) }) {
 		v.Reasons = append(v.Reasons, ReasonSelfApproved)
 		slices.Sort(v.Reasons)
 	}
-	v.Basis = Basis{Request: request}
+	v.Request = request
 	return v, nil
 }
 

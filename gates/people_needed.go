@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 )
 
 // This file protects the principals that a chain's government depends on. If nobody could give
@@ -102,7 +103,7 @@ func (p *Policy) issued() []needed {
 		list = append(list, needed{Approval: judges, token: true})
 	}
 	gate, _ := catalog.LookupGate(catalog.GateAuthGrant)
-	if Evaluate(Input{Policy: p, Gate: gate, Workspace: issue.Workspace, Kind: issue.Kind}).Decision == Escalate {
+	if Evaluate(Input{Policy: p, Gate: gate, Workspace: issue.Workspace, Kind: issue.Kind}).Decision == chain.Escalate {
 		list = append(list, needed{Approval: issue, asks: Grant.governs, token: true})
 	}
 	return list

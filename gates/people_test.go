@@ -447,7 +447,7 @@ func TestRevokeOtherBranch(t *testing.T) {
 		Workspace: "system", Source: "x", ID: "1", Kind: catalog.KindAuthRevoke, Subject: gates.RevokeSubject(gates.Judge, "joel"), Principal: "olga",
 	}
 	payload := marshal(t, revoke("olga", "joel", gates.Judge, "").payload)
-	if v, _, err := s.Judge(e, nil); err != nil || v.Decision != gates.Escalate || !slices.Equal(v.Reasons, []string{gates.ReasonBranch}) {
+	if v, _, err := s.Judge(e, nil); err != nil || v.Decision != chain.Escalate || !slices.Equal(v.Reasons, []string{gates.ReasonBranch}) {
 		t.Fatalf("verdict %+v, %v", v, err)
 	}
 	s, err := s.Fold(gates.Fact{
@@ -511,7 +511,7 @@ func TestCertificateToken(t *testing.T) {
 // TestCriticalRuleSuspends checks that a rule suspends a principal even if others are
 // suspended, unless it is the last one of its branch that can still act there.
 func TestCriticalRuleSuspends(t *testing.T) {
-	v := gates.Verdict{Gate: catalog.GateToolExecute, Rules: []gates.RuleOutcome{{ID: "a.b", Severity: string(gates.Critical)}}}
+	v := chain.Verdict{Gate: catalog.GateToolExecute, Rules: []chain.RuleOutcome{{ID: "a.b", Severity: string(gates.Critical)}}}
 	e := gates.Event{Workspace: "prod", Kind: catalog.KindToolExecute, Principal: "olga"}
 	for scope, want := range map[string]bool{
 		"workspace=junk": true, "workspace=prod gate=agent.spawn": true, "gate=agent.spawn": true,
@@ -521,7 +521,7 @@ func TestCriticalRuleSuspends(t *testing.T) {
 		for _, who := range []string{"omar", "anna", "abel"} {
 			s = after(t, s, suspend("jane", who, scope, "", now+1))
 		}
-		x, due := s.Suspends(e, v, now)
+		x, due := s.Suspends(e, &v, now)
 		if due != want {
 			t.Errorf("the others of the branch are suspended for %q: suspended %t", scope, due)
 		}
@@ -529,7 +529,7 @@ func TestCriticalRuleSuspends(t *testing.T) {
 		if err := sealed.anew(t, s); (err == nil) != due {
 			t.Errorf("the others of the branch are suspended for %q: suspended %t, and sealing it: %v", scope, due, err)
 		}
-		if _, due := passed(t, s, now+1).Suspends(e, v, now+2); !due {
+		if _, due := passed(t, s, now+1).Suspends(e, &v, now+2); !due {
 			t.Errorf("the others' suspensions for %q are over: not suspended", scope)
 		}
 	}

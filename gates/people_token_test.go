@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 )
 
@@ -54,7 +55,7 @@ func TestBranchesHaveASayInTokens(t *testing.T) {
 		a := test.act
 		e := gates.Event{Workspace: "system", Kind: a.kind, Subject: a.subject, Principal: a.by}
 		v, _, err := test.state.Judge(e, nil)
-		if err != nil || slices.Contains(v.Reasons, gates.ReasonBranch) != test.asked || (v.Decision == gates.Escalate) != test.asked {
+		if err != nil || slices.Contains(v.Reasons, gates.ReasonBranch) != test.asked || (v.Decision == chain.Escalate) != test.asked {
 			t.Errorf("%s: %v, %v: %v", test.name, v.Decision, v.Reasons, err)
 		}
 		if got := test.state.NeedsOf(v.Gate, e).Branches; !slices.Equal(got, test.needs) {
@@ -65,7 +66,7 @@ func TestBranchesHaveASayInTokens(t *testing.T) {
 		}
 		// Entries from before name nobody, and asked nobody.
 		e.Subject = ""
-		if v, _, _ := test.state.Judge(e, nil); v.Decision != gates.Permit {
+		if v, _, _ := test.state.Judge(e, nil); v.Decision != chain.Permit {
 			t.Errorf("%s, of old: %v", test.name, v.Decision)
 		}
 		if a.subject = ""; a.anew(t, test.state) == nil {
@@ -135,7 +136,7 @@ func TestJudgeReplacesStolenToken(t *testing.T) {
 		}
 		another := issue("jane", "another1", "olga", 0)
 		e := gates.Event{Workspace: "system", Source: "ci", ID: "10", Kind: another.kind, Subject: another.subject, Principal: "jane"}
-		if v, _, err := s.Judge(e, nil); err != nil || v.Decision != gates.Escalate {
+		if v, _, err := s.Judge(e, nil); err != nil || v.Decision != chain.Escalate {
 			t.Errorf("%s: %v, %v", env, v.Decision, err)
 		}
 		if err := another.anew(t, s); !errors.Is(err, gates.ErrBranch) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 )
 
 // OpenPermit lets one event through: the report of an operation that was authorized in advance,
@@ -19,7 +20,7 @@ type OpenPermit struct {
 	// Principal may use it, for an event of this workspace, source, kind and subject.
 	Principal, Workspace, Source, Kind, Subject string
 	// Effect is the one that the gate evaluated. The event's effect may not be higher.
-	Effect Effect
+	Effect chain.Effect
 	// Args is the hash of the authorized arguments, or "". The event's payload must have the
 	// same args_hash. For an emergency it is the event's digest, or "" in older chains.
 	Args string

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 )
 
@@ -27,14 +28,14 @@ func testPermit(t *testing.T, kind string) {
 		Payload: marshal(t, catalog.GovernancePermit{
 			Workspace: "prod", Source: "ci", Kind: "shell.exec", Subject: "db", ArgsHash: "aa", ExpiresAt: now + int64(time.Hour),
 		}),
-		Effective: gates.Effect{9000},
+		Effective: chain.Effect{9000},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	event := gates.Event{Workspace: "prod", Source: "ci", ID: "1", Kind: "shell.exec", Subject: "db", Principal: "sven", Declared: &gates.Effect{9000}, Time: now}
+	event := gates.Event{Workspace: "prod", Source: "ci", ID: "1", Kind: "shell.exec", Subject: "db", Principal: "sven", Declared: &chain.Effect{9000}, Time: now}
 	v, _, err := judge(s, event, 10)
-	if err != nil || v.Decision != gates.Permit || v.Basis.Permit != 10 || v.Profile != gates.PermitProfile {
+	if err != nil || v.Decision != chain.Permit || v.Permit != 10 || v.Profile != gates.PermitProfile {
 		t.Fatalf("%+v, %v", v, err)
 	}
 	for name, change := range map[string]func(e *gates.Event){
@@ -42,22 +43,22 @@ func testPermit(t *testing.T, kind string) {
 		"another subject":   func(e *gates.Event) { e.Subject = "web" },
 		"another kind":      func(e *gates.Event) { e.Kind = "tool.execute" },
 		"another source":    func(e *gates.Event) { e.Source = "cd" },
-		"more at stake":     func(e *gates.Event) { e.Declared = &gates.Effect{9001} },
+		"more at stake":     func(e *gates.Event) { e.Declared = &chain.Effect{9001} },
 		"another workspace": func(e *gates.Event) { e.Workspace = "test" },
 	} {
 		e := event
 		change(&e)
-		if v, _, err := judge(s, e, 10); err != nil || v.Decision != gates.Escalate || v.Basis != (gates.Basis{}) {
+		if v, _, err := judge(s, e, 10); err != nil || v.Decision != chain.Escalate || gates.BasisOf(&v) != (gates.Basis{}) {
 			t.Errorf("%s: %+v, %v", name, v, err)
 		}
 	}
 	for scope, cancelled := range map[string]bool{"": true, "workspace=prod gate=tool.execute": true, "workspace=test": false, "gate=agent.spawn": false} {
 		back := after(t, s, suspend("jane", "sven", scope, "", 0), restore("jane", "sven", scope))
-		if v, _, _ := judge(back, event, 10); cancelled != (v.Basis.Permit == 0) || cancelled != (len(back.Permits()) == 0) {
+		if v, _, _ := judge(back, event, 10); cancelled != (v.Permit == 0) || cancelled != (len(back.Permits()) == 0) {
 			t.Errorf("after a suspension for %q: %+v, permits %+v", scope, v, back.Permits())
 		}
 	}
-	if v, _, _ := judge(passed(t, s, now+int64(time.Hour)), event, 10); v.Decision != gates.Warn {
+	if v, _, _ := judge(passed(t, s, now+int64(time.Hour)), event, 10); v.Decision != chain.Warn {
 		t.Errorf("reported late: %+v", v)
 	}
 	used := gates.Fact{Sequence: 11, Time: now, Workspace: "prod", Kind: "shell.exec", Principal: "sven", Basis: gates.Basis{Permit: 10}}
@@ -71,7 +72,7 @@ func testPermit(t *testing.T, kind string) {
 }
 
 // judge decides about an event that names a permit.
-func judge(s gates.State, e gates.Event, permit uint64) (gates.Verdict, bool, error) {
+func judge(s gates.State, e gates.Event, permit uint64) (chain.Verdict, bool, error) {
 	return s.Judge(e, s.PermitOf(permit, &e))
 }
 
@@ -108,12 +109,12 @@ func TestEmergency(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	event := gates.Event{Workspace: "prod", Source: "ci", ID: "1", Kind: "shell.exec", Principal: "rosa", Declared: &gates.Effect{9000}, Time: now}
-	if v, _, err := judge(s, event, 10); err != nil || v.Decision != gates.Emergency || v.Basis.Emergency != 10 {
+	event := gates.Event{Workspace: "prod", Source: "ci", ID: "1", Kind: "shell.exec", Principal: "rosa", Declared: &chain.Effect{9000}, Time: now}
+	if v, _, err := judge(s, event, 10); err != nil || v.Decision != chain.Emergency || v.Emergency != 10 {
 		t.Errorf("%+v, %v", v, err)
 	}
-	event.Declared = &gates.Effect{9900}
-	if v, _, err := judge(s, event, 10); err != nil || v.Decision != gates.Deny {
+	event.Declared = &chain.Effect{9900}
+	if v, _, err := judge(s, event, 10); err != nil || v.Decision != chain.Deny {
 		t.Errorf("what is denied stays denied: %+v, %v", v, err)
 	}
 	second, err := declare(s, 11, "rosa", "prod", "shell.exec")
@@ -141,10 +142,10 @@ func TestEmergency(t *testing.T) {
 	if _, err := closes(s, "rosa"); !errors.Is(err, gates.ErrNotJudge) {
 		t.Errorf("closed by who declared it: %v", err)
 	}
-	event.Declared = &gates.Effect{9000}
+	event.Declared = &chain.Effect{9000}
 	if s, err := closes(s, "jane"); err != nil || len(s.Reviews()) != 0 {
 		t.Errorf("closed: %v, %v", err, s.Reviews())
-	} else if v, _, err := judge(s, event, 10); err != nil || v.Decision != gates.Escalate || len(s.Permits()) != 0 {
+	} else if v, _, err := judge(s, event, 10); err != nil || v.Decision != chain.Escalate || len(s.Permits()) != 0 {
 		t.Errorf("its event comes after it was reviewed: %+v, %v", v, err)
 	}
 	used, err := s.Fold(gates.Fact{Sequence: 11, Time: now, Workspace: "prod", Kind: "shell.exec", Principal: "rosa", Basis: gates.Basis{Emergency: 10}})

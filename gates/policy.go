@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 )
 
 // Environment determines a policy's built-in values, and so how strict they are.
@@ -46,12 +47,12 @@ const MaxOverrides = 1024
 type Thresholds struct {
 	// Elevate: if the effect exceeds it in any dimension, the operation needs
 	// elevated authorization.
-	Elevate Effect
+	Elevate chain.Effect
 	// Norm: if the effect's Euclidean norm exceeds it, the operation needs elevated
 	// authorization. It is at most MaxNorm.
 	Norm uint16
 	// Reject: if the effect exceeds it in any dimension, the operation is denied.
-	Reject Effect
+	Reject chain.Effect
 }
 
 // Policy is what verdicts are based on. It is a value, but copies share its slices, so callers
@@ -89,11 +90,11 @@ type Override struct {
 	Workspace, Kind string
 
 	// Elevate, Norm and Reject replace the policy's thresholds, unless they are nil.
-	Elevate *Effect
+	Elevate *chain.Effect
 	Norm    *uint16
-	Reject  *Effect
+	Reject  *chain.Effect
 	// AtLeast is the mildest possible verdict, from Warn to Deny. 0 means no limit.
-	AtLeast Decision
+	AtLeast chain.Decision
 	// Signed is set if events of the kind must be signed with a registered key of their
 	// submitter, even if the kind has no gate. It can't be used with Gate.
 	Signed bool
@@ -127,7 +128,7 @@ func BuiltIn(env Environment) (Policy, error) {
 	case Production:
 		p := Policy{
 			Environment:  Production,
-			Thresholds:   Thresholds{Elevate: Effect{5500, 5500, 4500, 5500, 6500}, Norm: 7500, Reject: all(7500)},
+			Thresholds:   Thresholds{Elevate: chain.Effect{5500, 5500, 4500, 5500, 6500}, Norm: 7500, Reject: all(7500)},
 			UnknownKinds: RefuseUnknown,
 			Separation:   StaticSeparation,
 			Rules:        starterRules(),
@@ -135,10 +136,10 @@ func BuiltIn(env Environment) (Policy, error) {
 			KindsWait:    true,
 		}
 		for _, gate := range []string{catalog.GateChainEmergency, catalog.GateGovernanceAmend, catalog.GateGovernanceVeto} {
-			p.Overrides = append(p.Overrides, Override{Gate: gate, Reject: &Effect{9500, 9000, 7500, 7500, 9000}})
+			p.Overrides = append(p.Overrides, Override{Gate: gate, Reject: &chain.Effect{9500, 9000, 7500, 7500, 9000}})
 		}
 		for _, kind := range []string{catalog.KindCatalogRegister, catalog.KindCatalogRetire, catalog.KindChainRedact, catalog.KindClusterPeerRemove, catalog.KindWorkspaceDelete} {
-			p.Overrides = append(p.Overrides, Override{Kind: kind, AtLeast: Escalate})
+			p.Overrides = append(p.Overrides, Override{Kind: kind, AtLeast: chain.Escalate})
 		}
 		slices.SortFunc(p.Overrides, CompareOverrides)
 		return p, nil
@@ -146,7 +147,7 @@ func BuiltIn(env Environment) (Policy, error) {
 	return Policy{}, fmt.Errorf("gates: %w: no environment %q", ErrPolicy, env)
 }
 
-func all(v uint16) Effect { return Effect{v, v, v, v, v} }
+func all(v uint16) chain.Effect { return chain.Effect{v, v, v, v, v} }
 
 // Check returns an error that wraps ErrPolicy if p can't be in force.
 func (p *Policy) Check() error {
@@ -220,15 +221,15 @@ func (o *Override) Check() error {
 		return errors.New("changes nothing")
 	case o.Signed && o.Kind == "":
 		return errors.New("signed is for a kind")
-	case o.AtLeast != 0 && (o.AtLeast < Warn || o.AtLeast > Deny):
+	case o.AtLeast != 0 && (o.AtLeast < chain.Warn || o.AtLeast > chain.Deny):
 		return errors.New("at_least is not warn, escalate or deny")
 	}
 	return checkThresholds(o.Elevate, o.Norm, o.Reject)
 }
 
-func checkThresholds(elevate *Effect, norm *uint16, reject *Effect) error {
+func checkThresholds(elevate *chain.Effect, norm *uint16, reject *chain.Effect) error {
 	if elevate != nil {
-		if err := elevate.Check(); err != nil {
+		if err := CheckEffect(*elevate); err != nil {
 			return fmt.Errorf("elevate: %w", err)
 		}
 	}
@@ -236,7 +237,7 @@ func checkThresholds(elevate *Effect, norm *uint16, reject *Effect) error {
 		return fmt.Errorf("norm: %w: %s is above %s", ErrRange, FormatDecimal(*norm), FormatDecimal(MaxNorm))
 	}
 	if reject != nil {
-		if err := reject.Check(); err != nil {
+		if err := CheckEffect(*reject); err != nil {
 			return fmt.Errorf("reject: %w", err)
 		}
 	}
@@ -268,8 +269,8 @@ func selectors(gate, workspace, kind string) [3]Override {
 }
 
 // at returns the thresholds for a gate, workspace and kind, and the mildest possible verdict.
-func (p *Policy) at(gate, workspace, kind string) (Thresholds, Decision) {
-	t, atLeast := p.Thresholds, Permit
+func (p *Policy) at(gate, workspace, kind string) (Thresholds, chain.Decision) {
+	t, atLeast := p.Thresholds, chain.Permit
 	for _, selector := range selectors(gate, workspace, kind) {
 		i, ok := slices.BinarySearchFunc(p.Overrides, selector, CompareOverrides)
 		if !ok {

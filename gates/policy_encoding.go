@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 )
 
 // PolicyVersion is the version of the policy's encoding.
@@ -45,11 +46,11 @@ func (p *Policy) Encode() []byte {
 	b = strconv.AppendUint(b, PolicyVersion, 10)
 	b = appendString(b, `,"environment":`, string(p.Environment))
 	b = append(b, `,"elevate":`...)
-	b = p.Elevate.appendJSON(b, true)
+	b = AppendEffect(b, p.Elevate, true)
 	b = append(b, `,"norm":`...)
 	b = appendDecimal(b, p.Norm)
 	b = append(b, `,"reject":`...)
-	b = p.Reject.appendJSON(b, true)
+	b = AppendEffect(b, p.Reject, true)
 	b = appendString(b, `,"unknown_kinds":`, string(p.UnknownKinds))
 	b = append(b, `,"overrides":[`...)
 	for i := range p.Overrides {
@@ -75,7 +76,7 @@ func (o *Override) append(b []byte) []byte {
 	}
 	if o.Elevate != nil {
 		b = append(b, `,"elevate":`...)
-		b = o.Elevate.appendJSON(b, true)
+		b = AppendEffect(b, *o.Elevate, true)
 	}
 	if o.Norm != nil {
 		b = append(b, `,"norm":`...)
@@ -83,7 +84,7 @@ func (o *Override) append(b []byte) []byte {
 	}
 	if o.Reject != nil {
 		b = append(b, `,"reject":`...)
-		b = o.Reject.appendJSON(b, true)
+		b = AppendEffect(b, *o.Reject, true)
 	}
 	if o.AtLeast != 0 {
 		b = appendString(b, `,"at_least":`, o.AtLeast.String())
@@ -183,8 +184,8 @@ func decodeOverride(text []byte) (Override, error) {
 }
 
 // ParseAtLeast returns the decision that an override's at_least names.
-func ParseAtLeast(name string) (Decision, error) {
-	for d := Warn; d <= Deny; d++ {
+func ParseAtLeast(name string) (chain.Decision, error) {
+	for d := chain.Warn; d <= chain.Deny; d++ {
 		if d.String() == name {
 			return d, nil
 		}
@@ -215,13 +216,13 @@ func (r *memberReader) text(name string) string {
 	return s
 }
 
-func (r *memberReader) effect(name string) *Effect {
+func (r *memberReader) effect(name string) *chain.Effect {
 	value, ok := r.members[name]
 	if !ok {
 		return nil
 	}
-	var e Effect
-	r.fail(name, e.UnmarshalJSON(value))
+	e, err := ParseEffect(value)
+	r.fail(name, err)
 	return &e
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates/rules"
 )
 
@@ -42,7 +43,7 @@ func (p *Policy) CheckOverride(o *Override) error {
 			return err
 		}
 	}
-	if err := neverWaits(o.Gate, o.Workspace, o.Kind); err != nil && o.AtLeast == Escalate {
+	if err := neverWaits(o.Gate, o.Workspace, o.Kind); err != nil && o.AtLeast == chain.Escalate {
 		return fmt.Errorf("at_least: escalate has no effect: %w", err)
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 )
 
@@ -48,7 +49,7 @@ func TestKindsKeepTheirGates(t *testing.T) {
 			e := gates.Event{Workspace: "system", Kind: a.kind, Subject: a.subject, Principal: a.by}
 			v, _, err := s.Judge(e, nil)
 			asked := strings.Contains(test.subject, " ")
-			if err != nil || slices.Contains(v.Reasons, gates.ReasonBranch) != asked || (v.Decision == gates.Escalate) != asked {
+			if err != nil || slices.Contains(v.Reasons, gates.ReasonBranch) != asked || (v.Decision == chain.Escalate) != asked {
 				t.Errorf("%q: %+v, %v", test.subject, v, err)
 			}
 			if needs := s.NeedsOf(v.Gate, e); slices.Contains(needs.Branches, gates.Legislative) != asked {
@@ -68,10 +69,10 @@ func TestOverridesNeedGates(t *testing.T) {
 		override gates.Override
 		binds    bool
 	}{
-		{gates.Override{Kind: "deploy.prod", AtLeast: gates.Escalate}, true},
+		{gates.Override{Kind: "deploy.prod", AtLeast: chain.Escalate}, true},
 		{gates.Override{Kind: "deploy.prod", Workspace: "prod", Norm: &norm}, true},
 		{gates.Override{Kind: "deploy.prod", Signed: true}, false},
-		{gates.Override{Kind: "deploy.test", AtLeast: gates.Escalate}, false},
+		{gates.Override{Kind: "deploy.test", AtLeast: chain.Escalate}, false},
 	} {
 		p := *builtIn(t, gates.Development)
 		p.Overrides = []gates.Override{test.override}
@@ -108,11 +109,11 @@ func TestAmendmentsNeedGates(t *testing.T) {
 		approved string
 		refused  bool
 	}{
-		{gates.Override{Kind: bare, AtLeast: gates.Escalate}, "", true},
-		{gates.Override{Kind: bare, AtLeast: gates.Escalate}, bare, false},
+		{gates.Override{Kind: bare, AtLeast: chain.Escalate}, "", true},
+		{gates.Override{Kind: bare, AtLeast: chain.Escalate}, bare, false},
 		{gates.Override{Kind: bare, Signed: true}, "", false},
-		{gates.Override{Kind: gated, AtLeast: gates.Escalate}, "", false},
-		{gates.Override{Kind: "refund.later", AtLeast: gates.Escalate}, "", false},
+		{gates.Override{Kind: gated, AtLeast: chain.Escalate}, "", false},
+		{gates.Override{Kind: "refund.later", AtLeast: chain.Escalate}, "", false},
 	} {
 		p := *builtIn(t, gates.Development)
 		p.Overrides = []gates.Override{test.override}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 )
 
@@ -591,9 +592,9 @@ func TestSelfApproved(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		v, err := s.Grant(gates.Event{
-			Workspace: "prod", Source: "ci", ID: strconv.FormatUint(test.request, 10), Kind: "shell.exec", Principal: test.actor, Declared: &gates.Effect{9900}, Time: now,
+			Workspace: "prod", Source: "ci", ID: strconv.FormatUint(test.request, 10), Kind: "shell.exec", Principal: test.actor, Declared: &chain.Effect{9900}, Time: now,
 		}, test.request)
-		if err != nil || v.Decision != gates.Permit || !slices.Equal(v.Reasons, test.want) {
+		if err != nil || v.Decision != chain.Permit || !slices.Equal(v.Reasons, test.want) {
 			t.Errorf("%s: %+v, %v", name, v, err)
 		}
 	}

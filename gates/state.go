@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 )
 
 // Hasher hashes a policy's canonical form. The chain's format defines how, which this
@@ -55,7 +56,7 @@ type Fact struct {
 	// Basis names the entries that let this one through, according to its verdict.
 	Basis Basis
 	// Effective is the effect that the verdict was based on.
-	Effective Effect
+	Effective chain.Effect
 	Payload   []byte
 	// New is set if the entry is about to be committed. It must then also meet requirements
 	// that were added later. Entries of older chains may violate these, and still fold as
@@ -71,6 +72,14 @@ type Fact struct {
 // Basis names the entries that let an event through, in place of its gate or because the gate
 // has already decided. 0 means none.
 type Basis struct{ Request, Permit, Emergency uint64 }
+
+// BasisOf returns the basis that a verdict names. v may be nil.
+func BasisOf(v *chain.Verdict) Basis {
+	if v == nil {
+		return Basis{}
+	}
+	return Basis{Request: v.Request, Permit: v.Permit, Emergency: v.Emergency}
+}
 
 // Errors of a State.
 var (
@@ -304,13 +313,13 @@ func GenesisPayload(p *Policy, hash Hasher) catalog.GovernanceGenesis {
 
 // Evaluate evaluates the gate of an event's kind. If there is no gate, gated is false and the
 // verdict is empty. The only error is ErrNoPolicy.
-func (s State) Evaluate(e Event) (v Verdict, gated bool, err error) {
+func (s State) Evaluate(e Event) (v chain.Verdict, gated bool, err error) {
 	name := s.GateIn(e.Workspace, e.Kind)
 	if name == "" {
-		return Verdict{}, false, nil
+		return chain.Verdict{}, false, nil
 	}
 	if s.policy == nil {
-		return Verdict{}, true, fmt.Errorf("gates: evaluate %s: %w", e.Kind, ErrNoPolicy)
+		return chain.Verdict{}, true, fmt.Errorf("gates: evaluate %s: %w", e.Kind, ErrNoPolicy)
 	}
 	gate, known := lookupGate(name)
 	gate.Name = name
@@ -322,7 +331,7 @@ func (s State) Evaluate(e Event) (v Verdict, gated bool, err error) {
 	if !known {
 		// A later version registered a kind with a gate that this version doesn't have, so it
 		// can't evaluate it.
-		v.raise(Deny, ReasonGateUnknown)
+		raise(&v, chain.Deny, ReasonGateUnknown)
 	}
 	return v, true, nil
 }

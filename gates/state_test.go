@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/property"
 )
@@ -46,12 +47,12 @@ func TestPolicyGolden(t *testing.T) {
 		golden(t, "policy_"+string(env)+".json", builtIn(t, env).Encode())
 	}
 	norm := uint16(1)
-	low, high := gates.Effect{1, 10, 100, 1000, 10_000}, gates.Effect{9999}
+	low, high := chain.Effect{1, 10, 100, 1000, 10_000}, chain.Effect{9999}
 	p := builtIn(t, gates.Development)
 	p.UnknownKinds = gates.RefuseUnknown
 	p.Overrides = []gates.Override{
-		{Kind: "a.b", AtLeast: gates.Warn},
-		{Workspace: "w-1", Kind: "a.b", Elevate: &low, Norm: &norm, Reject: &high, AtLeast: gates.Deny},
+		{Kind: "a.b", AtLeast: chain.Warn},
+		{Workspace: "w-1", Kind: "a.b", Elevate: &low, Norm: &norm, Reject: &high, AtLeast: chain.Deny},
 		{Gate: "tool.execute", Norm: &norm},
 	}
 	if err := p.Check(); err != nil {
@@ -129,19 +130,19 @@ func TestDecodePolicyRefuses(t *testing.T) {
 }
 
 func TestPolicyCheck(t *testing.T) {
-	zero := gates.Effect{}
+	zero := chain.Effect{}
 	for name, o := range map[string]gates.Override{
-		"nothing selected":  {AtLeast: gates.Deny},
-		"workspace alone":   {Workspace: "w", AtLeast: gates.Deny},
-		"gate and kind":     {Gate: "a.b", Kind: "a.b", AtLeast: gates.Deny},
+		"nothing selected":  {AtLeast: chain.Deny},
+		"workspace alone":   {Workspace: "w", AtLeast: chain.Deny},
+		"gate and kind":     {Gate: "a.b", Kind: "a.b", AtLeast: chain.Deny},
 		"nothing changed":   {Gate: "a.b"},
-		"emergency":         {Gate: "a.b", AtLeast: gates.Emergency},
-		"permit":            {Gate: "a.b", AtLeast: gates.Permit},
-		"workspace name":    {Workspace: "W", Kind: "a.b", AtLeast: gates.Deny},
-		"workspace start":   {Workspace: "-w", Kind: "a.b", AtLeast: gates.Deny},
-		"long workspace":    {Workspace: strings.Repeat("w", 65), Kind: "a.b", AtLeast: gates.Deny},
-		"elevate too large": {Gate: "a.b", Elevate: &gates.Effect{0, 10_001}},
-		"reject too large":  {Gate: "a.b", Reject: &gates.Effect{0, 10_001}},
+		"emergency":         {Gate: "a.b", AtLeast: chain.Emergency},
+		"permit":            {Gate: "a.b", AtLeast: chain.Permit},
+		"workspace name":    {Workspace: "W", Kind: "a.b", AtLeast: chain.Deny},
+		"workspace start":   {Workspace: "-w", Kind: "a.b", AtLeast: chain.Deny},
+		"long workspace":    {Workspace: strings.Repeat("w", 65), Kind: "a.b", AtLeast: chain.Deny},
+		"elevate too large": {Gate: "a.b", Elevate: &chain.Effect{0, 10_001}},
+		"reject too large":  {Gate: "a.b", Reject: &chain.Effect{0, 10_001}},
 	} {
 		p := builtIn(t, gates.Staging)
 		p.Overrides = []gates.Override{o}
@@ -234,7 +235,7 @@ func TestFold(t *testing.T) {
 		t.Error("Fold changed the state it was called on")
 	}
 	v, gated, err := second.Evaluate(gates.Event{Workspace: "w", Kind: "git.commit"})
-	if err != nil || !gated || v.Decision != gates.Escalate || v.Revision != 2 || v.PolicyHash != first.PolicyHash() {
+	if err != nil || !gated || v.Decision != chain.Escalate || v.Revision != 2 || v.PolicyHash != first.PolicyHash() {
 		t.Errorf("%+v, %t, %v", v, gated, err)
 	}
 	third := fold(t, second, "system", catalog.KindCatalogRetire, catalog.CatalogRetire{Kind: "git.commit"})
@@ -316,7 +317,7 @@ func TestFoldIgnoresVersion(t *testing.T) {
 		s = fold(t, s, "system", catalog.KindCatalogRegister, payload)
 	}
 	v, gated, err := s.Evaluate(gates.Event{Workspace: "w", Kind: "x.y"})
-	if err != nil || !gated || v.Decision != gates.Deny || v.Gate != "gate.of.tomorrow" || !slices.Equal(v.Reasons, []string{gates.ReasonGateUnknown}) {
+	if err != nil || !gated || v.Decision != chain.Deny || v.Gate != "gate.of.tomorrow" || !slices.Equal(v.Reasons, []string{gates.ReasonGateUnknown}) {
 		t.Errorf("an unknown gate: %+v, %t, %v", v, gated, err)
 	}
 }

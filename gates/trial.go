@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 )
 
 // Under returns s as if a policy, which must have passed Check, were in force. It is
@@ -65,7 +66,7 @@ func (s State) Awake(before State) State {
 
 // Shadowed returns what a gate's decision would have been, had a rule been awake that ran in the
 // shadow, as a verdict has it.
-func (p *Policy) Shadowed(gate string, was Decision, o RuleOutcome) Decision {
+func (p *Policy) Shadowed(gate string, was chain.Decision, o chain.RuleOutcome) chain.Decision {
 	i := slices.IndexFunc(p.Rules, func(r Rule) bool { return r.ID == o.ID && r.Shadow })
 	if i < 0 || o.Severity != ShadowSeverity {
 		return was

@@ -45,7 +45,7 @@ func TestAmend(t *testing.T) {
 		t.Fatal(err)
 	}
 	strict := first
-	strict.Overrides = []gates.Override{{Gate: catalog.GateGovernanceAmend, AtLeast: gates.Escalate}}
+	strict.Overrides = []gates.Override{{Gate: catalog.GateGovernanceAmend, AtLeast: chain.Escalate}}
 	if p := inForce(&first, 1); p.Sequence != 2 {
 		t.Errorf("the first policy is of entry %d", p.Sequence)
 	}
@@ -127,7 +127,7 @@ func TestAmendWhileOthersWait(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	policy.Overrides = []gates.Override{{Kind: "agent.kill", AtLeast: gates.Escalate}}
+	policy.Overrides = []gates.Override{{Kind: "agent.kill", AtLeast: chain.Escalate}}
 	asks := gates.Approval{Kind: "agent.kill", Needs: gates.Needs{Count: 1, Roles: []gates.Role{gates.Approver}, TTL: time.Hour, Wait: time.Hour}}
 	policy.Approvals = append(policy.Approvals, asks)
 	revision := uint64(0)

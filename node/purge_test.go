@@ -70,7 +70,7 @@ func (n *testNode) purged(t *testing.T, ctx context.Context, sequence uint64) se
 // backends, whether or not the redaction requires approval.
 func TestPurgeWhileSentAgain(t *testing.T) {
 	t.Parallel()
-	cluster := newCluster(t, gates.Development, gates.Override{Kind: catalog.KindChainRedact, AtLeast: gates.Escalate})
+	cluster := newCluster(t, gates.Development, gates.Override{Kind: catalog.KindChainRedact, AtLeast: chain.Escalate})
 	for name, change := range map[string]func(*node.Config){
 		"direct": nil, "approved": func(c *node.Config) { c.Cluster, c.Storage.LogBackend = cluster, raftstore.BoltDB },
 	} {
@@ -137,7 +137,7 @@ func TestRedactionOfRequest(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	cluster := newCluster(t, gates.Development,
-		gates.Override{Kind: catalog.KindChainRedact, AtLeast: gates.Escalate}, gates.Override{Kind: "tool.register", AtLeast: gates.Escalate})
+		gates.Override{Kind: catalog.KindChainRedact, AtLeast: chain.Escalate}, gates.Override{Kind: "tool.register", AtLeast: chain.Escalate})
 	n := startCluster(t, gates.Development, 1, func(c *node.Config) { c.Cluster = cluster })[0]
 	for _, approve := range []bool{true, false} {
 		secret := rand.Text()
@@ -326,7 +326,7 @@ func TestRedactApproved(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	cluster := newCluster(t, gates.Development, gates.Override{Kind: "tool.register", AtLeast: gates.Escalate})
+	cluster := newCluster(t, gates.Development, gates.Override{Kind: "tool.register", AtLeast: chain.Escalate})
 	n := startCluster(t, gates.Development, 1, func(c *node.Config) { c.Cluster = cluster })[0]
 	approved := func(id string) (e chain.Event, secret string, request, sealed uint64) {
 		t.Helper()
@@ -428,7 +428,7 @@ func TestRedactWaiting(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	cluster := newCluster(t, gates.Development, gates.Override{Kind: "tool.register", AtLeast: gates.Escalate})
+	cluster := newCluster(t, gates.Development, gates.Override{Kind: "tool.register", AtLeast: chain.Escalate})
 	n := startCluster(t, gates.Development, 1, func(c *node.Config) { c.Cluster = cluster })[0]
 	secret := rand.Text()
 	e := event("waiting", 0)
@@ -489,7 +489,7 @@ func TestRedactPermitted(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	cluster := newCluster(t, gates.Development, gates.Override{Kind: "tool.deploy", AtLeast: gates.Warn}, gates.Override{Kind: "tool.register", AtLeast: gates.Escalate})
+	cluster := newCluster(t, gates.Development, gates.Override{Kind: "tool.deploy", AtLeast: chain.Warn}, gates.Override{Kind: "tool.register", AtLeast: chain.Escalate})
 	n := startCluster(t, gates.Development, 1, func(c *node.Config) { c.Cluster = cluster })[0]
 	leader(t, ctx, []*testNode{n})
 	for name, kind := range map[string]string{"at once": "tool.execute", "with a warning": "tool.deploy", "approved": "tool.register"} {

@@ -177,17 +177,13 @@ func (n *Node) Authorize(ctx context.Context, caller server.Caller, a server.Aut
 	}
 	id = "permit/" + caller.Principal + "/" + id
 	known, _ := catalog.LookupGate(gate) // an unknown gate's effect is zero, and the gate denies
-	effect := gates.Effect(known.Effect)
+	effect := chain.Effect(known.Effect)
 	if a.Effect != nil {
-		effect = effect.Max(gates.Effect(*a.Effect))
-	}
-	effectJSON, err := effect.MarshalJSON()
-	if err != nil {
-		return server.Ack{}, server.Permit{}, err
+		effect = effect.Max(*a.Effect)
 	}
 	expires := n.clock.Now().Add(a.TTL)
 	payload := catalog.GovernancePermit{
-		Gate: gate, Action: a.Kind, Actor: caller.Principal, Effect: effectJSON, PolicyRevision: int64(state.Revision()), Rules: nil,
+		Gate: gate, Action: a.Kind, Actor: caller.Principal, Effect: gates.AppendEffect(nil, effect, false), PolicyRevision: int64(state.Revision()), Rules: nil,
 		Kind: a.Kind, Subject: a.Subject, Workspace: a.Workspace, ArgsHash: a.ArgsHash, ExpiresAt: expires.UnixNano(),
 		Source: a.Source, Command: a.Command, Data: a.Data, Call: a.Call,
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/plural"
 )
 
@@ -105,12 +104,15 @@ func newTrialView(from, to uint64, r fsm.TrialReport) *trialView {
 	v := &trialView{From: from, To: to, Verdicts: r.Verdicts, Changes: []changeView{}}
 	for _, c := range r.Changes {
 		v.Differ += c.Count
-		would := "refuse" // if the event didn't reach the gate
+		was, would := "none", "refuse" // if the event has no gate, or wouldn't reach it
+		if c.Was != 0 {
+			was = c.Was.String()
+		}
 		if c.Would != 0 {
-			would = gates.Decision(c.Would).String()
+			would = c.Would.String()
 		}
 		v.Changes = append(v.Changes, changeView{
-			Gate: c.Gate, Kind: c.Kind, Was: gates.Decision(c.Was).String(), Would: would,
+			Gate: c.Gate, Kind: c.Kind, Was: was, Would: would,
 			Count: c.Count, Examples: c.Examples, Reasons: c.Reasons,
 		})
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 )
 
@@ -55,7 +56,7 @@ func (v *values) add(path, value string) {
 	v.byPath[path] = value
 }
 
-func (v *values) effect(path string, e *gates.Effect) {
+func (v *values) effect(path string, e *chain.Effect) {
 	for i, name := range gates.Dimensions() {
 		v.add(path+"."+name, gates.FormatDecimal(e[i]))
 	}

@@ -8,6 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 )
 
@@ -166,8 +167,8 @@ func text(value string) *yaml.Node { return scalar("!!str", value) }
 func decimal(v uint16) *yaml.Node { return scalar("", gates.FormatDecimal(v)) }
 
 // effect writes one number if all dimensions are equal.
-func effect(e *gates.Effect) *yaml.Node {
-	if *e == (gates.Effect{e[0], e[0], e[0], e[0], e[0]}) {
+func effect(e *chain.Effect) *yaml.Node {
+	if *e == (chain.Effect{e[0], e[0], e[0], e[0], e[0]}) {
 		return decimal(e[0])
 	}
 	m := fields()

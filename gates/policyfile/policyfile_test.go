@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
 )
@@ -88,18 +89,18 @@ func TestDocument(t *testing.T) {
 		t.Fatal(err)
 	}
 	norm := uint16(gates.MaxNorm)
-	want.Elevate = gates.Effect{5000, 4000, 3000, 2000, 1000}
+	want.Elevate = chain.Effect{5000, 4000, 3000, 2000, 1000}
 	want.Norm = 10_000
-	want.Reject = gates.Effect{7001, 7001, 7001, 7001, 7001}
+	want.Reject = chain.Effect{7001, 7001, 7001, 7001, 7001}
 	want.UnknownKinds = gates.AcceptUnknown
 	builtIn := want.Overrides
 	want.Overrides = []gates.Override{
 		{Kind: "shell.exec", Norm: &norm},
-		{Workspace: "payments", Kind: "shell.exec", AtLeast: gates.Escalate},
+		{Workspace: "payments", Kind: "shell.exec", AtLeast: chain.Escalate},
 	}
 	for _, o := range builtIn {
 		if o.Gate == catalog.GateGovernanceVeto {
-			o.Elevate = &gates.Effect{500, 500, 500, 500, 500}
+			o.Elevate = &chain.Effect{500, 500, 500, 500, 500}
 		}
 		if o.Gate != catalog.GateChainEmergency {
 			want.Overrides = append(want.Overrides, o)
@@ -145,9 +146,9 @@ overrides:
 	for i := range want.Overrides {
 		switch o := &want.Overrides[i]; {
 		case o.Gate == catalog.GateGovernanceVeto:
-			o.AtLeast = gates.Escalate
+			o.AtLeast = chain.Escalate
 		case o.Gate == catalog.GateChainEmergency:
-			o.Elevate, o.Reject = &gates.Effect{5000, 5000, 5000, 5000, 5000}, nil
+			o.Elevate, o.Reject = &chain.Effect{5000, 5000, 5000, 5000, 5000}, nil
 		case o.Kind == catalog.KindCatalogRegister:
 			o.Norm = &norm
 		case o.Kind == catalog.KindCatalogRetire:

@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 )
 
@@ -229,7 +230,7 @@ func (r *reader) selector(n *yaml.Node, m map[string]*yaml.Node, path string, un
 		return gates.Override{}
 	}
 	by := o
-	by.AtLeast = gates.Warn // without a value, Check would say that it changes nothing
+	by.AtLeast = chain.Warn // without a value, Check would say that it changes nothing
 	if err := by.Check(); err != nil && (o != gates.Override{} || strings.HasPrefix(path, "overrides")) {
 		r.problem(n, path, "%v", err)
 		return gates.Override{}
@@ -283,7 +284,7 @@ func (r *reader) doubtClients(name string, o *gates.Override) {
 // their kind escalates. Built-in approvals, which `exonode policy show` prints, are as intended.
 func (r *reader) doubtGate(p *gates.Policy, a *gates.Approval) {
 	gate, known := catalog.LookupGate(a.Gate)
-	if !known || p.BuiltInApproval(a) || gates.Evaluate(gates.Input{Policy: p, Gate: gate}).Decision >= gates.Escalate {
+	if !known || p.BuiltInApproval(a) || gates.Evaluate(gates.Input{Policy: p, Gate: gate}).Decision >= chain.Escalate {
 		return
 	}
 	r.doubtOf("approvals[gate="+a.Gate+"]", fmt.Sprintf(
@@ -340,7 +341,7 @@ func (r *reader) override(n *yaml.Node, path string, builtIn []gates.Override) (
 		values.Kind = "a.kind" // problems of the selector are already reported
 	}
 	if unknown || len(r.problems) > before {
-		values.AtLeast = gates.Warn // an unreadable value doesn't mean that the item changes nothing
+		values.AtLeast = chain.Warn // an unreadable value doesn't mean that the item changes nothing
 	}
 	if err := values.Check(); err != nil {
 		r.problem(n, path, "%v", err)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 )
 
@@ -123,7 +124,7 @@ func selectors() object {
 
 func overrideSchema(thresholds object) object {
 	own := object{
-		"at_least": enum("The mildest verdict that is possible.", []string{gates.Warn.String(), gates.Escalate.String(), gates.Deny.String()}),
+		"at_least": enum("The mildest verdict that is possible.", []string{chain.Warn.String(), chain.Escalate.String(), chain.Deny.String()}),
 	}
 	maps.Copy(own, thresholds)
 	for name, schema := range own { // null removes the value of the built-in override

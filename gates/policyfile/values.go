@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/rules"
 )
@@ -45,7 +46,7 @@ func (r *reader) problemOf(name string, err error) {
 }
 
 // effect reads one number for all dimensions, or a mapping of all five.
-func (r *reader) effect(n *yaml.Node, path string) (e gates.Effect) {
+func (r *reader) effect(n *yaml.Node, path string) (e chain.Effect) {
 	names := gates.Dimensions()
 	if n.Kind == yaml.ScalarNode {
 		v := r.decimal(n, path, gates.Scale)

@@ -114,7 +114,7 @@ func TestGovernedBeforeCommit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stricter.Overrides = []gates.Override{{Kind: "tool.execute", AtLeast: gates.Deny}}
+	stricter.Overrides = []gates.Override{{Kind: "tool.execute", AtLeast: chain.Deny}}
 	for name, test := range map[string]struct {
 		by, kind, subject string
 		payload           func(gates.State) any

@@ -249,7 +249,7 @@ func TestEscalationFlood(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		policy.Overrides = []gates.Override{{Kind: "agent.spawn", AtLeast: gates.Escalate}, {Kind: catalog.KindCatalogRetire, AtLeast: gates.Escalate}}
+		policy.Overrides = []gates.Override{{Kind: "agent.spawn", AtLeast: chain.Escalate}, {Kind: catalog.KindCatalogRetire, AtLeast: chain.Escalate}}
 		policy.Rules = []gates.Rule{{ID: "tool.rate", Branch: gates.Executive, Severity: gates.Blocking, When: "rate_all(60) >= 1000000"}}
 		g := newGroupUnder(t, &policy, func(g *fsm.Genesis) {
 			for _, role := range []gates.Role{gates.Operator, gates.Submitter} {
@@ -338,7 +338,7 @@ func TestEscalationsTravelWithOthers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		policy.Overrides = []gates.Override{{Kind: catalog.KindCatalogRetire, AtLeast: gates.Escalate}}
+		policy.Overrides = []gates.Override{{Kind: catalog.KindCatalogRetire, AtLeast: chain.Escalate}}
 		g := newGroupUnder(t, &policy)
 		p, stop := start(g, new(mesh), "n1", pipeline.Limits{})
 		defer stop()

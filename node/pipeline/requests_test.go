@@ -216,7 +216,7 @@ func TestApprovedInVain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		policy.Overrides = []gates.Override{{Kind: "agent.kill", AtLeast: gates.Escalate}, {Kind: catalog.KindCatalogRetire, AtLeast: gates.Escalate}}
+		policy.Overrides = []gates.Override{{Kind: "agent.kill", AtLeast: chain.Escalate}, {Kind: catalog.KindCatalogRetire, AtLeast: chain.Escalate}}
 		g := newGroupUnder(t, &policy)
 		p, stop := start(g, new(mesh), "n1", pipeline.Limits{})
 		defer stop()
@@ -268,7 +268,7 @@ func TestApprovedInVain(t *testing.T) {
 			t.Fatalf("%+v, %v", acks, err)
 		}
 		policy.Overrides = slices.Clone(policy.Overrides)
-		policy.Overrides[0].AtLeast = gates.Deny
+		policy.Overrides[0].AtLeast = chain.Deny
 		does("amend", catalog.KindGovernanceAmend, g.fsm.View().Gates().AmendPayload(&policy, "r"), "")
 		approve(acks[0].Sequence, chain.SlotDenied)
 		if left := g.fsm.View().Gates().Requests(); len(left) != 0 {
@@ -314,7 +314,7 @@ func TestPermitWithWarning(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		policy.Overrides = []gates.Override{{Kind: "tool.execute", AtLeast: gates.Warn}}
+		policy.Overrides = []gates.Override{{Kind: "tool.execute", AtLeast: chain.Warn}}
 		g := newGroupUnder(t, &policy)
 		p, stop := start(g, new(mesh), "n1", pipeline.Limits{})
 		defer stop()

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"sync"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 )
@@ -21,12 +22,12 @@ func (s *shadows) count(policy *gates.Policy, r *fsm.Result) {
 	if !decided || v == nil || v.Request != 0 || v.Permit != 0 {
 		return // what a request or permit let in was counted with that
 	}
-	was := gates.Decision(v.Decision)
+	was := v.Decision
 	if v.Emergency != 0 {
-		was = gates.Escalate // that is what the policy said
+		was = chain.Escalate // that is what the policy said
 	}
 	for _, o := range v.Rules {
-		if o.Severity != gates.ShadowSeverity || policy.Shadowed(v.Gate, was, gates.RuleOutcome{ID: o.ID, Severity: o.Severity, Failed: o.Failed}) == was {
+		if o.Severity != gates.ShadowSeverity || policy.Shadowed(v.Gate, was, o) == was {
 			continue
 		}
 		s.mu.Lock()

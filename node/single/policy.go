@@ -7,6 +7,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/server"
 )
@@ -132,7 +133,7 @@ func refusing(kinds []string, unknown bool) (gates.Policy, error) {
 		if gates.Written(kind) { // the cluster's own events must pass
 			workspace = api.DefaultWorkspace
 		}
-		p.Overrides = append(p.Overrides, gates.Override{Workspace: workspace, Kind: kind, AtLeast: gates.Deny})
+		p.Overrides = append(p.Overrides, gates.Override{Workspace: workspace, Kind: kind, AtLeast: chain.Deny})
 		// A kind without a gate is evaluated only if an approval names it.
 		p.Approvals = append(p.Approvals, gates.Approval{Workspace: workspace, Kind: kind, Needs: p.NeedsOf("", "", "")})
 	}

@@ -32,7 +32,7 @@ var may = map[string][]string{
 	"chaos":             {"client", "faults"},
 	"fsm":               {"chain", "gates", "catalog", "internal"},
 	"ledger":            {"chain"},
-	"gates":             {"catalog", "internal"},
+	"gates":             {"chain", "catalog", "internal"},
 	"membership":        {"chain"},
 	"transport":         {"chain"},
 	"chain":             {"internal"},

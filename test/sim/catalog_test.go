@@ -16,7 +16,7 @@ import (
 // approves the change. A rejected change of the catalog can be requested again.
 func TestKindsAtTheirGates(t *testing.T) {
 	policy := testPolicy(t, gates.Approval{Needs: gates.Needs{Count: 1, Roles: []gates.Role{gates.Approver}, TTL: time.Hour}})
-	policy.Overrides = []gates.Override{{Kind: catalog.KindCatalogRetire, AtLeast: gates.Escalate}, {Kind: "deploy.prod", AtLeast: gates.Escalate}}
+	policy.Overrides = []gates.Override{{Kind: catalog.KindCatalogRetire, AtLeast: chain.Escalate}, {Kind: "deploy.prod", AtLeast: chain.Escalate}}
 	inCourt(t, policy, func(t *testing.T, c *court) {
 		at := c.follower()
 		register := func(kind, gate, schema string) error {

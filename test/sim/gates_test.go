@@ -23,7 +23,7 @@ type gateRow struct {
 	// effect is in ten-thousandths: risk, fairness, privacy, novelty, security.
 	effect chain.Effect
 	// by are the verdicts on it in development, staging and production.
-	by [3]gates.Decision
+	by [3]chain.Decision
 }
 
 // gateRows is the design's table of gates, as the built-in policies have it.
@@ -53,9 +53,9 @@ var gateRows = []gateRow{
 
 // Where a gate asks for approval of what has no more than its own effect.
 var (
-	never        = [3]gates.Decision{gates.Permit, gates.Permit, gates.Permit}
-	inProduction = [3]gates.Decision{gates.Permit, gates.Permit, gates.Escalate}
-	fromStaging  = [3]gates.Decision{gates.Permit, gates.Escalate, gates.Escalate}
+	never        = [3]chain.Decision{chain.Permit, chain.Permit, chain.Permit}
+	inProduction = [3]chain.Decision{chain.Permit, chain.Permit, chain.Escalate}
+	fromStaging  = [3]chain.Decision{chain.Permit, chain.Escalate, chain.Escalate}
 )
 
 // endings are what becomes of an event at a gate, by the risk that it declares and what

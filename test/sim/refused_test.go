@@ -174,7 +174,7 @@ func TestRefusedOnRecord(t *testing.T) {
 // operator alone. If the policy requires approval, the operator can request it.
 func TestAskedForWhatNobodyDoesAlone(t *testing.T) {
 	policy := testPolicy(t, gates.Approval{Needs: gates.Needs{Count: 1, Roles: []gates.Role{gates.Approver}, TTL: 10 * time.Minute}})
-	policy.Overrides = []gates.Override{{Kind: catalog.KindAuthRevoke, AtLeast: gates.Escalate}}
+	policy.Overrides = []gates.Override{{Kind: catalog.KindAuthRevoke, AtLeast: chain.Escalate}}
 	inCourt(t, policy, func(t *testing.T, c *court) {
 		at := c.follower()
 		id, secret := tokenOf("omar")

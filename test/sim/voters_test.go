@@ -33,7 +33,7 @@ func votersPolicy(t *testing.T, kinds ...string) gates.Policy {
 		}
 	}
 	for _, kind := range kinds {
-		p.Overrides = append(p.Overrides, gates.Override{Kind: kind, AtLeast: gates.Escalate})
+		p.Overrides = append(p.Overrides, gates.Override{Kind: kind, AtLeast: chain.Escalate})
 	}
 	slices.SortFunc(p.Overrides, gates.CompareOverrides)
 	return p
