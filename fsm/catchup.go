@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/cbor"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/codec"
 )
 
 // Fetcher fetches entries from other nodes. Package node implements it.
@@ -466,12 +466,14 @@ func (p *progress) encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := cbor.AppendBytes(cbor.AppendArray(nil, 2), encoded)
-	b = cbor.AppendArray(b, len(p.missing))
-	for _, seq := range p.missing {
-		b = cbor.AppendUint(b, seq)
-	}
-	return b, nil
+	return codec.Encode(nil, codec.CBOR, func(c *codec.Coder) { p.code(c, &encoded) }), nil
+}
+
+// code defines the encoding of p. state is the encoding of p.state.
+func (p *progress) code(c *codec.Coder, state *[]byte) {
+	c.Tuple(2)
+	c.Bytes(state)
+	codec.Sorted(c, &p.missing, codec.Unlimited, cmp.Compare[uint64], func(seq *uint64, c *codec.Coder) { c.Uint(seq) })
 }
 
 // staged returns the state folded up to the end of staging. The caller holds f.mu.
@@ -493,20 +495,8 @@ func (f *FSM) staged() (progress, error) {
 
 // decodeProgress accepts only what encode writes.
 func decodeProgress(encoded []byte) (p progress, err error) {
-	r := cbor.NewReader(encoded)
-	readArray(&r, 2)
-	stateBytes := r.Bytes()
-	at := r.Offset()
-	for range r.Array() {
-		if r.Err() != nil {
-			break
-		}
-		p.missing = append(p.missing, r.Uint())
-	}
-	if !ascending(p.missing, cmp.Compare[uint64]) {
-		r.Fail(at, "missing entries are out of order")
-	}
-	if err := r.Done(); err != nil {
+	var stateBytes []byte
+	if err := codec.Decode(encoded, codec.CBOR, func(c *codec.Coder) { p.code(c, &stateBytes) }); err != nil {
 		return progress{}, err
 	}
 	p.state, err = decodeState(stateBytes)

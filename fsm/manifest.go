@@ -5,28 +5,12 @@ import (
 	"fmt"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/cbor"
+	"github.com/exonode/exonode/internal/codec"
 )
 
 // Manifest is a snapshot. It names a head of the chain, and the digest of the state folded up to
 // that head. It contains neither the entries nor the state, so it is small however long the chain
-// is. A node that installs it fetches the entries that it lacks, and folds them. It is encoded as a
-// map:
-//
-//	0 version      CommandVersion: the rules by which the state is folded
-//	1 chain id     16 bytes
-//	2 epoch        of the chain
-//	3 size         entries
-//	4 head hash    32 bytes
-//	5 head time    Unix ns
-//	6 root         32 bytes
-//	7 applied      raft index
-//	8 term         of that log entry
-//	9 raft epoch
-//	10 digest      of the encoded state
-//	11 state       the encoded state; absent if State is nil
-//
-// Manifests of version 1 always have a state.
+// is. A node that installs it fetches the entries that it lacks, and folds them.
 type Manifest struct {
 	ChainID chain.ID
 	// Epoch is the chain's epoch.
@@ -50,30 +34,37 @@ var ErrManifest = errors.New("cannot read the manifest")
 
 // AppendBinary implements encoding.BinaryAppender. The error is always nil.
 func (m *Manifest) AppendBinary(b []byte) ([]byte, error) {
-	fields := 11
-	if m.State != nil {
-		fields++
-	}
-	b = cbor.AppendMap(b, fields)
-	b = cbor.AppendUint(append(b, 0), CommandVersion)
-	b = cbor.AppendBytes(append(b, 1), m.ChainID[:])
-	b = cbor.AppendUint(append(b, 2), m.Epoch)
-	b = cbor.AppendUint(append(b, 3), m.Head.Size)
-	b = cbor.AppendBytes(append(b, 4), m.Head.Hash[:])
-	b = cbor.AppendInt(append(b, 5), m.Head.Time)
-	b = cbor.AppendBytes(append(b, 6), m.Root[:])
-	b = cbor.AppendUint(append(b, 7), m.Applied)
-	b = cbor.AppendUint(append(b, 8), m.AppliedTerm)
-	b = cbor.AppendUint(append(b, 9), m.RaftEpoch)
-	b = cbor.AppendBytes(append(b, 10), m.Digest[:])
-	if m.State != nil {
-		b = cbor.AppendBytes(append(b, 11), m.State)
-	}
-	return b, nil
+	version := uint64(CommandVersion)
+	return codec.Encode(b, codec.CBOR, func(c *codec.Coder) { m.code(c, &version) }), nil
 }
 
-// DecodeManifest decodes a manifest that this build or an older one wrote. The result's State is a
-// slice of data.
+// code defines the encoding of a manifest. version names the rules by which the state is folded.
+// The manifests of the first release have version 1, and always contain the state.
+func (m *Manifest) code(c *codec.Coder, version *uint64) {
+	c.Map()
+	c.Key(0).Uint(version)
+	c.Check(func() error {
+		if *version > CommandVersion {
+			return fmt.Errorf("manifest version %d, but this build reads %d", *version, CommandVersion)
+		}
+		return nil
+	})
+	c.Key(1).Fixed(m.ChainID[:])
+	c.Key(2).Uint(&m.Epoch)
+	c.Key(3).Uint(&m.Head.Size)
+	c.Key(4).Fixed(m.Head.Hash[:])
+	c.Key(5).Int(&m.Head.Time)
+	c.Key(6).Fixed(m.Root[:])
+	c.Key(7).Uint(&m.Applied)
+	c.Key(8).Uint(&m.AppliedTerm)
+	c.Key(9).Uint(&m.RaftEpoch)
+	c.Key(10).Fixed(m.Digest[:])
+	if c.Optional(11, m.State != nil) {
+		c.Bytes(&m.State)
+	}
+}
+
+// DecodeManifest decodes a manifest that this build or an older one wrote.
 func DecodeManifest(data []byte) (*Manifest, error) {
 	m, _, err := decodeManifest(data)
 	if err != nil && !errors.Is(err, errOlder) {
@@ -86,45 +77,9 @@ func DecodeManifest(data []byte) (*Manifest, error) {
 // manifest, it returns the manifest with errOlder, because this build may fold a state with another
 // digest.
 func decodeManifest(data []byte) (*Manifest, state, error) {
-	r := cbor.NewReader(data)
 	m := new(Manifest)
-	fields := r.Map()
-	next(&r, &fields, 0)
-	at := r.Offset()
-	version := r.Uint()
-	if version > CommandVersion {
-		r.Fail(at, fmt.Sprintf("manifest version %d, but this build reads %d", version, CommandVersion))
-	}
-	next(&r, &fields, 1)
-	r.Fixed(m.ChainID[:])
-	for key, number := range []*uint64{2: &m.Epoch, 3: &m.Head.Size} {
-		if number != nil {
-			next(&r, &fields, uint64(key))
-			*number = r.Uint()
-		}
-	}
-	next(&r, &fields, 4)
-	r.Fixed(m.Head.Hash[:])
-	next(&r, &fields, 5)
-	m.Head.Time = r.Int()
-	next(&r, &fields, 6)
-	r.Fixed(m.Root[:])
-	for key, number := range []*uint64{7: &m.Applied, 8: &m.AppliedTerm, 9: &m.RaftEpoch} {
-		if number != nil {
-			next(&r, &fields, uint64(key))
-			*number = r.Uint()
-		}
-	}
-	next(&r, &fields, 10)
-	r.Fixed(m.Digest[:])
-	if fields.Len() > 0 {
-		next(&r, &fields, 11)
-		m.State = r.Bytes()
-	}
-	if fields.Len() > 0 {
-		r.Fail(r.Offset(), "the manifest has unknown fields")
-	}
-	if err := r.Done(); err != nil {
+	var version uint64
+	if err := codec.Decode(data, codec.CBOR, func(c *codec.Coder) { m.code(c, &version) }); err != nil {
 		return nil, state{}, fmt.Errorf("%w: %w", ErrManifest, err)
 	}
 	if m.State != nil && m.Digest != chain.StateDigest(m.State) {

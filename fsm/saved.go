@@ -53,7 +53,9 @@ func decodeSaved(data []byte, size uint64) (state, uint64, error) {
 	if r.Peek() == cbor.Map {
 		return state{}, 0, errOlder
 	}
-	readArray(&r, 2)
+	if n := r.Array(); n != 2 {
+		r.Fail(0, fmt.Sprintf("%d items, want 2", n))
+	}
 	at := r.Offset()
 	entries := r.Uint()
 	if entries > size {

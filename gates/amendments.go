@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -359,25 +358,4 @@ func (p *Policy) BuiltInApproval(a *Approval) bool {
 // same reports whether a and b have the same requirements for the same requests.
 func (a *Approval) same(b Approval) bool {
 	return compareApprovals(*a, b) == 0 && slices.Equal(a.NeedsText(), b.NeedsText())
-}
-
-// The amendments' part of an encoded State, which is frozen:
-//
-//	uvarint  number of amendments and supersessions
-//	uvarint  sequence of the last
-
-func (s *State) appendAmendments(b []byte) []byte {
-	if s.amendments.count == 0 {
-		return b
-	}
-	w := stateWriter{b}
-	w.numbers(s.amendments.count, s.amendments.last)
-	return w.b
-}
-
-func (s *State) readAmendments(d *decoder) {
-	s.amendments = amendments{count: d.uvarint(math.MaxInt64), last: d.uvarint(math.MaxInt64)}
-	if d.err == nil && s.amendments.count == 0 {
-		d.fail("the amendments are missing")
-	}
 }

@@ -1,10 +1,8 @@
 package gates
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -103,9 +101,9 @@ func (h *Hold) check() error {
 	if h.ID == "" {
 		return errors.New("hold_id is empty")
 	}
-	for _, text := range h.texts() {
-		if len(*text) > maxHoldText {
-			return fmt.Errorf("a text has %d bytes, at most %d", len(*text), maxHoldText)
+	for _, text := range [...]string{h.ID, h.Workspace, h.Source, h.Kind, h.Reason} {
+		if len(text) > maxHoldText {
+			return fmt.Errorf("a text has %d bytes, at most %d", len(text), maxHoldText)
 		}
 	}
 	// A hold with an invalid workspace would never match, and nobody would notice.
@@ -125,10 +123,6 @@ func (h *Hold) check() error {
 	return nil
 }
 
-func (h *Hold) texts() [5]*string {
-	return [...]*string{&h.ID, &h.Workspace, &h.Source, &h.Kind, &h.Reason}
-}
-
 // time reads a number of nanoseconds. It returns 0 if there is none.
 func (r *memberReader) time(name string) int64 {
 	value, ok := r.members[name]
@@ -139,55 +133,4 @@ func (r *memberReader) time(name string) int64 {
 	n, err := strconv.ParseUint(string(value), 10, 63)
 	r.fail(name, err)
 	return int64(n)
-}
-
-// appendHolds appends the holds' part of an encoded State:
-//
-//	uvarint  number of holds, above 0, then for each, sorted by id:
-//	    bytes    id, workspace, source, kind, reason
-//	    uvarint  from, to
-func (s *State) appendHolds(b []byte) []byte {
-	holds := s.holds
-	if len(holds) == 0 {
-		return b
-	}
-	b = binary.AppendUvarint(b, uint64(len(holds)))
-	for i := range holds {
-		h := &holds[i]
-		for _, text := range h.texts() {
-			b = appendBytes(b, *text)
-		}
-		b = binary.AppendUvarint(b, uint64(h.From))
-		b = binary.AppendUvarint(b, uint64(h.To))
-	}
-	return b
-}
-
-// readHolds reads what appendHolds writes if there are holds.
-func (s *State) readHolds(d *decoder) {
-	var holds []Hold
-	n := d.uvarint(MaxHolds)
-	if n == 0 {
-		d.fail("a part for holds, and none in it")
-	}
-	for range n {
-		var h Hold
-		for _, text := range h.texts() {
-			*text = string(d.bytes(maxHoldText))
-		}
-		h.From, h.To = int64(d.uvarint(math.MaxInt64)), int64(d.uvarint(math.MaxInt64))
-		if d.err != nil {
-			return
-		}
-		if err := h.check(); err != nil {
-			d.fail(err.Error())
-			return
-		}
-		if i := len(holds); i > 0 && holds[i-1].ID >= h.ID {
-			d.fail("holds are not sorted")
-			return
-		}
-		holds = append(holds, h)
-	}
-	s.holds = holds
 }

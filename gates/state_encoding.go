@@ -1,208 +1,193 @@
 package gates
 
 import (
-	"encoding/binary"
+	"cmp"
 	"errors"
 	"fmt"
-	"math"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/internal/codec"
 )
 
-// The encoding of a State, frozen:
-//
-//	byte     version, 1
-//	uvarint  governance revision
-//	bytes    the policy's canonical form; empty where there is none
-//	uvarint  number of catalog additions, then for each, sorted by kind:
-//	    bytes    kind
-//	    bytes    gate
-//	    uvarint  version
-//	    byte     1 where retired, else 0
-//	    bytes    schema
-//	then the parts that are not empty, in the order of their tags:
-//	    byte     tag
-//	    bytes    the part, as its own file has it
-//
-// "bytes" is a uvarint length and that many bytes; a uvarint is encoding/binary's
-// in its shortest form. Nothing follows.
-//
-// Its version stays as it is: where the encoding changes, or what entries are folded
-// to, fsm.CommandVersion is raised, and all states are folded anew.
+// stateVersion is the first byte of an encoded State, and never changes. If the encoding of an
+// existing state changes, or what entries fold to, raise fsm.CommandVersion instead. Every node
+// then folds its state again.
 const stateVersion = 1
 
-// ErrState: the bytes are no encoded State of this version.
+// ErrState means that the data is not an encoded State of this version.
 var ErrState = errors.New("invalid governance state")
 
-// AppendBinary implements encoding.BinaryAppender. Equal states have equal
-// encodings. The error is always nil.
+// AppendBinary implements encoding.BinaryAppender. Equal states have equal encodings. The error is
+// always nil.
 func (s State) AppendBinary(b []byte) ([]byte, error) {
-	b = append(b, stateVersion)
-	b = binary.AppendUvarint(b, s.revision)
-	var policy []byte
-	if s.policy != nil {
-		policy = s.policy.Encode()
-	}
-	b = appendBytes(b, policy)
-	additions := s.catalog.Additions()
-	b = binary.AppendUvarint(b, uint64(len(additions)))
-	for _, a := range additions {
-		b = appendBytes(b, a.Kind)
-		b = appendBytes(b, a.Gate)
-		b = binary.AppendUvarint(b, a.Version)
-		if a.Retired {
-			b = append(b, 1)
-		} else {
-			b = append(b, 0)
-		}
-		b = appendBytes(b, a.Schema)
-	}
-	for i, p := range parts {
-		if part := p.append(&s, nil); len(part) > 0 {
-			b = appendBytes(append(b, byte(i+1)), part)
-		}
-	}
-	return b, nil
+	return codec.Encode(b, codec.Compact, s.code), nil
 }
 
-// parts are what later versions added to a State; a part's tag is its place, from
-// 1 on, and never changes. A part that is empty encodes to nothing, so that old
-// chains keep their encodings. read gets what append wrote, and must accept
-// nothing else.
-var parts = [...]struct {
-	append func(s *State, b []byte) []byte
-	read   func(s *State, d *decoder)
-}{
-	{(*State).appendDocket, (*State).readDocket},
-	{(*State).appendPeople, (*State).readPeople},
-	{(*State).appendTally, (*State).readTally},
-	{(*State).appendAmendments, (*State).readAmendments},
-	{(*State).appendHolds, (*State).readHolds},
-}
-
-func appendBytes[T string | []byte](b []byte, data T) []byte {
-	b = binary.AppendUvarint(b, uint64(len(data)))
-	return append(b, data...)
-}
-
-// DecodeState reads what AppendBinary wrote, and nothing else. It keeps no
-// reference to data. The error wraps ErrState.
+// DecodeState accepts only what AppendBinary writes. It keeps no reference to data. The error wraps
+// ErrState.
 func DecodeState(data []byte, hash Hasher) (State, error) {
-	d := decoder{data: data}
 	s := NewState(hash)
-	if v := d.byte(); d.err == nil && v != stateVersion {
-		return State{}, fmt.Errorf("gates: %w: version %d, want %d", ErrState, v, stateVersion)
-	}
-	s.revision = d.uvarint(math.MaxUint64)
-	policy := d.bytes(len(data))
-	var additions []catalog.Addition
-	for range d.uvarint(catalog.MaxAdditions) {
-		a := catalog.Addition{
-			Kind:    string(d.bytes(catalog.MaxKindName)),
-			Gate:    string(d.bytes(catalog.MaxKindName)),
-			Version: d.uvarint(math.MaxUint64),
-		}
-		retired := d.byte()
-		if retired > 1 {
-			d.fail("a flag is neither 0 nor 1")
-		}
-		a.Retired = retired == 1
-		a.Schema = append([]byte{}, d.bytes(catalog.MaxSchema)...)
-		if d.err != nil {
-			break
-		}
-		additions = append(additions, a)
-	}
-	if d.err != nil {
-		return State{}, d.err
-	}
-	if len(policy) > 0 {
-		p, err := DecodePolicy(policy)
-		if err != nil {
-			return State{}, fmt.Errorf("gates: %w: %w", ErrState, err)
-		}
-		s.enact(&p, hash(policy))
-	}
-	var err error
-	if s.catalog, err = catalog.NewSet(additions); err != nil {
+	if err := codec.Decode(data, codec.Compact, s.code); err != nil {
 		return State{}, fmt.Errorf("gates: %w: %w", ErrState, err)
-	}
-	if s.readParts(&d); d.err != nil {
-		return State{}, d.err
 	}
 	return s, nil
 }
 
-// readParts reads the parts, which may need what stands before them.
-func (s *State) readParts(d *decoder) {
-	for last := byte(0); len(d.data) > 0; {
-		tag := d.byte()
-		part := decoder{data: d.bytes(len(d.data))}
-		if tag <= last || int(tag) > len(parts) || len(part.data) == 0 {
-			d.fail("a part is empty, unknown or out of order")
-			break
+// code defines the encoding of a State. The fields and their order are frozen, here and in the
+// methods that it calls.
+//
+// To give a new governance act its own state, add a field to State, write a method that lists its
+// values, and append a Section with the next tag. The section must be absent while the field is
+// empty, so that chains without the act keep their encodings and digests.
+func (s *State) code(c *codec.Coder) {
+	version := uint64(stateVersion)
+	c.Uint(&version)
+	c.Require(version == stateVersion, "unknown version")
+	c.Uint(&s.revision)
+	s.codePolicy(c)
+	s.codeCatalog(c)
+	c.Section(1, !s.docket.empty(), s.docket.code)
+	c.Section(2, len(s.people.grants) > 0, s.people.code)
+	c.Section(3, !s.tally.empty(), s.tally.code)
+	c.Section(4, s.amendments.count > 0, s.amendments.code)
+	c.Section(5, len(s.holds) > 0, s.codeHolds)
+}
+
+// codePolicy codes the policy's canonical form, which is empty if there is no policy.
+func (s *State) codePolicy(c *codec.Coder) {
+	var text []byte
+	if s.policy != nil {
+		text = s.policy.Encode()
+	}
+	if c.Bytes(&text); len(text) == 0 {
+		return
+	}
+	c.Check(func() error {
+		p, err := DecodePolicy(text)
+		if err == nil {
+			s.enact(&p, s.hash(text))
 		}
-		last = tag
-		parts[tag-1].read(s, &part)
-		if len(part.data) > 0 {
-			part.fail("bytes after the end of a part")
+		return err
+	})
+}
+
+func (s *State) codeCatalog(c *codec.Coder) {
+	additions := s.catalog.Additions()
+	codec.List(c, &additions, catalog.MaxAdditions, func(a *catalog.Addition, c *codec.Coder) {
+		c.Text(&a.Kind, &a.Gate)
+		c.Uint(&a.Version)
+		c.Bool(&a.Retired)
+		c.Bytes(&a.Schema)
+	})
+	c.Check(func() (err error) {
+		s.catalog, err = catalog.NewSet(additions)
+		return err
+	})
+}
+
+func (d *docket) empty() bool {
+	return d.mark == mark{} && len(d.requests)+len(d.permits)+len(d.reviews) == 0
+}
+
+func (d *docket) code(c *codec.Coder) {
+	c.Int(&d.covered, &d.mark.time)
+	c.Uint63(&d.mark.sequence)
+	codePending(c, &d.requests, requestSequence, (*Request).code)
+	codePending(c, &d.permits, permitSequence, (*OpenPermit).code)
+	codePending(c, &d.reviews, reviewSequence, (*Review).code)
+}
+
+// codePending codes one of the docket's lists, which are sorted by sequence.
+func codePending[E any](c *codec.Coder, list *[]*E, sequence func(*E) uint64, code func(*E, *codec.Coder)) {
+	compare := func(a, b *E) int { return cmp.Compare(sequence(a), sequence(b)) }
+	codec.Sorted(c, list, int(rooms)*MaxOpen, compare, codec.Pointer(code))
+}
+
+func (r *Request) code(c *codec.Coder) {
+	c.Uint63(&r.Sequence)
+	c.Int(&r.Opened, &r.Expires, &r.Since)
+	c.Fixed(r.Hash[:])
+	c.Text(&r.Workspace, &r.Source, &r.ID, &r.Kind, &r.Subject, &r.Digest, &r.Gate, &r.Actor)
+	c.Text(new(string)) // reserved, always empty
+	codec.List(c, &r.Vetoes, MaxVetoes, codec.String)
+	codec.List(c, &r.Approvals, MaxApprovals+len(Branches())+1, (*Given).code) // one may be void
+}
+
+func (a *Given) code(c *codec.Coder) {
+	c.Uint63(&a.Sequence)
+	c.Text(&a.Principal, &a.Key, (*string)(&a.Branch))
+	c.Fixed(a.Policy[:])
+}
+
+func (p *OpenPermit) code(c *codec.Coder) {
+	c.Uint63(&p.Sequence)
+	c.Int(&p.Expires)
+	c.Bool(&p.Emergency)
+	c.Text(&p.Principal, &p.Workspace, &p.Kind, &p.Subject, &p.Args, &p.Source, &p.ID)
+	for i := range p.Effect {
+		codec.Bounded(c, &p.Effect[i], Scale)
+	}
+}
+
+func (r *Review) code(c *codec.Coder) {
+	c.Uint63(&r.Sequence)
+	c.Int(&r.Deadline)
+	c.Bool(&r.Overdue)
+	c.Text(&r.ID, &r.Principal, &r.Operation)
+}
+
+func (p *people) code(c *codec.Coder) {
+	codec.Sorted(c, &p.grants, MaxGrants, compareGrants, (*Grant).code)
+	codec.Sorted(c, &p.keys, MaxKeys, func(a, b Key) int { return compareKey(a, b.ID) }, (*Key).code)
+	codec.Sorted(c, &p.tokens, MaxTokens, func(a, b Token) int { return compareToken(a, b.ID) }, (*Token).code)
+	codec.Sorted(c, &p.suspensions, MaxSuspensions, compareSuspensions, (*Suspension).code)
+}
+
+func (g *Grant) code(c *codec.Coder) {
+	scope := g.Scope.String()
+	c.Uint63(&g.Sequence)
+	c.Text(&g.Principal, (*string)(&g.Role), &scope, &g.By)
+	c.Check(func() error { return g.read(scope) })
+}
+
+func (k *Key) code(c *codec.Coder) {
+	c.Uint63(&k.Sequence)
+	c.Bool(&k.Revoked)
+	c.Text(&k.Principal)
+	c.Fixed(k.Public[:])
+	c.Check(func() error {
+		if !ValidPrincipal(k.Principal) {
+			return fmt.Errorf("bad principal %.80q", k.Principal)
 		}
-		if part.err != nil {
-			d.err, d.data = part.err, nil
-		}
-	}
-}
-
-// A decoder takes values off the front of data. After the first error it
-// returns zeros.
-type decoder struct {
-	data []byte
-	err  error
-}
-
-func (d *decoder) fail(what string) {
-	if d.err == nil {
-		d.err = fmt.Errorf("gates: %w: %s", ErrState, what)
-	}
-	d.data = nil
-}
-
-func (d *decoder) byte() byte {
-	if len(d.data) == 0 {
-		d.fail("it ends early")
-		return 0
-	}
-	b := d.data[0]
-	d.data = d.data[1:]
-	return b
-}
-
-// uvarint takes a number of at most limit.
-func (d *decoder) uvarint(limit uint64) uint64 {
-	v, n := binary.Uvarint(d.data)
-	switch {
-	case n <= 0:
-		d.fail("a number ends early or is too large")
-		return 0
-	case n > 1 && d.data[n-1] == 0:
-		d.fail("a number is not in its shortest form")
-		return 0
-	case v > limit:
-		d.fail("a number is above its limit")
-		return 0
-	}
-	d.data = d.data[n:]
-	return v
-}
-
-// bytes takes a string of at most limit bytes, which aliases the data.
-func (d *decoder) bytes(limit int) []byte {
-	n := d.uvarint(uint64(limit))
-	if n > uint64(len(d.data)) {
-		d.fail("a string ends early")
+		k.ID = KeyID(k.Public)
 		return nil
-	}
-	b := d.data[:n]
-	d.data = d.data[n:]
-	return b
+	})
+}
+
+func (t *Token) code(c *codec.Coder) {
+	c.Uint63(&t.Sequence)
+	c.Int(&t.Expires)
+	c.Text(&t.ID, &t.Principal, &t.Name, &t.By)
+	c.Fixed(t.Hash[:])
+	c.Check(t.check)
+}
+
+func (x *Suspension) code(c *codec.Coder) {
+	scope := x.Scope()
+	c.Uint63(&x.Sequence)
+	c.Int(&x.Until)
+	c.Text(&x.Principal, &scope, &x.Rule)
+	c.Check(func() error { return x.read(scope) })
+}
+
+func (a *amendments) code(c *codec.Coder) { c.Uint63(&a.count, &a.last) }
+
+func (s *State) codeHolds(c *codec.Coder) {
+	codec.Sorted(c, &s.holds, MaxHolds, func(a, b Hold) int { return cmp.Compare(a.ID, b.ID) }, (*Hold).code)
+}
+
+func (h *Hold) code(c *codec.Coder) {
+	c.Text(&h.ID, &h.Workspace, &h.Source, &h.Kind, &h.Reason)
+	c.Int(&h.From, &h.To)
+	c.Check(h.check)
 }

@@ -1,151 +1,104 @@
 package gates
 
 import (
-	"encoding/binary"
+	"cmp"
+	"errors"
 	"math"
 	"slices"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/internal/codec"
 )
 
-// appendTally appends the tally's part of an encoded State, or nothing if no events were counted:
-//
-//	uvarint  minute of the newest event, counted from 1970
-//	counters of gates, then 64 times the counters of principals, by their shard
-//
-// Counters are encoded as their number, a uvarint, and then for each, sorted by principal and gate:
-//
-//	bytes    principal, not for gates
-//	bytes    gate
-//	uvarint  minutes from its newest event to the newest event of all
-//	uvarint  number of minutes with events within the longest window, and for each,
-//	         the newest first:
-//	    uvarint  minutes from this one to the next newer one, or to its newest event
-//	    uvarint  events
-//
-// Events outside the longest window are left out.
-func (s *State) appendTally(b []byte) []byte {
-	t := &s.tally
+// empty reports whether the tally has no live counter.
+func (t *tally) empty() bool {
+	live := func(k *counter) bool { return t.live(k) != nil }
+	for i := range tallyShards {
+		if slices.ContainsFunc(t.shard(i), live) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(t.totals.all(), live)
+}
+
+// code codes the minute of the newest event, the counters of gates, and the counters of each
+// shard. It leaves out events before the longest window, so decoding needs the policy first.
+func (t *tally) code(c *codec.Coder) {
+	codec.Bounded(c, &t.now, math.MaxInt64/minuteNanos)
 	totals := t.alive(t.totals.all())
-	counters := len(totals)
-	var lists [tallyShards][]*counter
-	for i := range lists {
-		lists[i] = t.alive(t.shard(i))
-		counters += len(lists[i])
+	codec.Sorted(c, &totals, codec.Unlimited, compareCounters, codec.Pointer(t.codeCounter))
+	c.Check(func() error {
+		t.totals, t.shards = &shard{counters: totals}, new(shards)
+		return nil
+	})
+	for i := range tallyShards {
+		list := t.alive(t.shard(i))
+		codec.Sorted(c, &list, shardSize, compareCounters, codec.Pointer(func(k *counter, c *codec.Coder) {
+			c.Text(&k.principal)
+			t.codeCounter(k, c)
+			c.Require(k.principal != "" && shardOf(k.principal, k.gate) == i, "a counter is in the wrong shard")
+		}))
+		c.Check(func() error {
+			if len(list) > 0 {
+				t.shards.list[i] = &shard{counters: list}
+			}
+			return nil
+		})
 	}
-	if counters == 0 {
-		return b
-	}
-	b = binary.AppendUvarint(b, uint64(t.now))
-	b = t.appendCounters(b, totals)
-	for _, list := range lists {
-		b = t.appendCounters(b, list)
-	}
-	return b
 }
 
-func (t *tally) appendCounters(b []byte, list []*counter) []byte {
-	b = binary.AppendUvarint(b, uint64(len(list)))
-	for _, c := range list {
-		if c.principal != "" {
-			b = appendBytes(b, c.principal)
-		}
-		b = appendBytes(b, c.gate)
-		b = binary.AppendUvarint(b, uint64(t.now-c.minute))
-		minutes := c.minutes()
-		b = binary.AppendUvarint(b, uint64(len(minutes)))
-		last := c.minute
-		for _, m := range minutes {
-			b = binary.AppendUvarint(b, uint64(last-m.minute))
-			b = binary.AppendUvarint(b, m.total)
-			last = m.minute
-		}
-	}
-	return b
+func compareCounters(a, b *counter) int {
+	return cmp.Or(cmp.Compare(a.principal, b.principal), cmp.Compare(a.gate, b.gate))
 }
 
-// minutes returns the minutes with events, and the number of events in each, the newest first.
-func (c *counter) minutes() []ended {
-	var minutes []ended
-	before := c.base
-	for _, m := range append(slices.Clone(c.past), ended{c.minute, c.total}) {
-		if m.total != before {
-			minutes = append(minutes, ended{m.minute, m.total - before})
+// codeCounter codes a counter without its principal. Its age is the number of minutes from its
+// newest event to the tally's newest event.
+func (t *tally) codeCounter(k *counter, c *codec.Coder) {
+	c.Text(&k.gate)
+	c.Require(len(k.gate) <= catalog.MaxKindName, "the name of a gate is too long")
+	age, minutes := t.now-k.minute, k.minutes()
+	codec.Bounded(c, &age, t.now)
+	codec.List(c, &minutes, int(t.keep.Window), func(m *busyMinute, c *codec.Coder) {
+		c.Int(&m.gap)
+		c.Uint63(&m.events)
+	})
+	c.Check(func() error { return k.restore(t.now-age, minutes) })
+}
+
+// busyMinute is a minute with events, as it is encoded.
+type busyMinute struct {
+	gap    int64 // minutes to the next newer one, or to the counter's newest event
+	events uint64
+}
+
+// minutes returns the minutes with events, newest first.
+func (k *counter) minutes() []busyMinute {
+	var minutes []busyMinute
+	all := slices.Concat([]ended{{total: k.base}}, k.past, []ended{{k.minute, k.total}})
+	for i, newer := len(all)-1, k.minute; i > 0; i-- {
+		if events := all[i].total - all[i-1].total; events != 0 {
+			minutes = append(minutes, busyMinute{newer - all[i].minute, events})
+			newer = all[i].minute
 		}
-		before = m.total
 	}
-	slices.Reverse(minutes)
 	return minutes
 }
 
-// readTally reads what appendTally wrote. s must already have its policy.
-func (s *State) readTally(d *decoder) {
-	t := &s.tally
-	t.now = int64(d.uvarint(math.MaxInt64 / minuteNanos))
-	counters := 0
-	t.totals, t.shards = &shard{counters: t.readCounters(d, -1, &counters)}, new(shards)
-	for i := range t.shards.list {
-		if list := t.readCounters(d, i, &counters); len(list) > 0 {
-			t.shards.list[i] = &shard{counters: list}
+// restore is the inverse of minutes. newest is the minute of the counter's newest event.
+func (k *counter) restore(newest int64, minutes []busyMinute) error {
+	k.minute = newest
+	at := newest
+	for i, m := range minutes {
+		if m.gap > at || m.gap == 0 && i > 0 {
+			return errors.New("the minutes of a counter are not in order")
 		}
+		at -= m.gap
 	}
-	if counters == 0 {
-		d.fail("a tally is present but empty")
+	for _, m := range slices.Backward(minutes) {
+		if k.total += m.events; at < newest {
+			k.past = append(k.past, ended{at, k.total})
+		}
+		at += m.gap
 	}
-}
-
-// readCounters reads the counters of a shard, or those of gates if shard is -1.
-func (t *tally) readCounters(d *decoder, shard int, counters *int) []*counter {
-	var list []*counter
-	limit := uint64(shardSize)
-	if shard < 0 {
-		limit = math.MaxInt32 // as many as there are gates
-	}
-	for range d.uvarint(limit) {
-		c := new(counter)
-		if shard >= 0 {
-			c.principal = string(d.bytes(len(d.data)))
-		}
-		c.gate = string(d.bytes(catalog.MaxKindName))
-		t.readMinutes(d, c)
-		if d.err != nil {
-			return nil
-		}
-		if shard >= 0 && (c.principal == "" || shardOf(c.principal, c.gate) != shard) {
-			d.fail("a counter is in the wrong shard")
-		}
-		if i, found := findCounter(list, c.principal, c.gate); found || i < len(list) {
-			d.fail("counters are not in order")
-		}
-		if t.live(c) == nil {
-			d.fail("a counter has no required value")
-		}
-		list = append(list, c)
-		*counters++
-	}
-	return list
-}
-
-func (t *tally) readMinutes(d *decoder, c *counter) {
-	c.minute = t.now - int64(d.uvarint(uint64(t.now)))
-	last := c.minute
-	var minutes []ended
-	for i := range d.uvarint(uint64(t.keep.Window)) {
-		gap := int64(d.uvarint(uint64(last)))
-		m := ended{last - gap, d.uvarint(math.MaxInt64)}
-		if gap == 0 && i > 0 || m.total == 0 || m.minute <= t.now-int64(t.keep.Window) {
-			d.fail("the minutes of a counter are not in order, empty or too old")
-		}
-		if d.err != nil {
-			return
-		}
-		last, minutes = m.minute, append(minutes, m)
-	}
-	slices.Reverse(minutes)
-	for _, m := range minutes {
-		c.total += m.total
-		if m.minute < c.minute {
-			c.past = append(c.past, ended{m.minute, c.total})
-		}
-	}
+	return nil
 }

@@ -181,7 +181,8 @@ func TestBrowser(t *testing.T) {
 func TestPure(t *testing.T) {
 	for _, p := range packages(t) {
 		from, _ := top(p.ImportPath)
-		if !slices.Contains(pure, from) || strings.Contains(p.ImportPath, "/internal/") {
+		isPure := slices.Contains(pure, from) && !strings.Contains(p.ImportPath, "/internal/")
+		if !isPure && !strings.HasSuffix(p.ImportPath, "/internal/codec") {
 			continue
 		}
 		for _, imported := range p.Imports {
