@@ -15,7 +15,6 @@ import (
 
 	"github.com/zeebo/blake3"
 
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/check"
 	"github.com/exonode/exonode/chaos/history"
@@ -120,7 +119,7 @@ func (r *run) dismiss(ctx context.Context, f *history.Final) {
 func (r *run) purged(ctx context.Context, admin *client.Client, f *history.Final) {
 	newest := uint64(0)
 	for i := range f.Entries {
-		if f.Entries[i].Kind == catalog.KindChainRedact {
+		if f.Entries[i].Act() == history.Redact {
 			newest = f.Entries[i].Sequence
 		}
 	}

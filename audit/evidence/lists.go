@@ -28,33 +28,27 @@ const (
 	exceptions = "exceptions" // what the checks found
 )
 
-// listOf has the lists of kinds in workspace system. All other kinds there are the log's own records.
-var listOf = map[string]string{
-	catalog.KindAuthGrant:              listAccess,
-	catalog.KindAuthRevoke:             listAccess,
-	catalog.KindAuthTokenIssue:         listAccess,
-	catalog.KindAuthTokenRevoke:        listAccess,
-	catalog.KindAuthKeyRegister:        listAccess,
-	catalog.KindAuthKeyRevoke:          listAccess,
-	catalog.KindAuthSuspend:            listAccess,
-	catalog.KindAuthRestore:            listAccess,
-	catalog.KindAuthCredentialRegister: listAccess,
-	catalog.KindAuthCredentialRotate:   listAccess,
+// listOf returns the list of a kind in workspace system. A kind follows its family, unless kindLists has it.
+func listOf(kind string) string {
+	if name, ok := kindLists[kind]; ok {
+		return name
+	}
+	family, _, _ := strings.Cut(kind, ".")
+	if how, _ := gates.Ending(kind, "", nil); how != "" && family == "governance" {
+		return listRequests // it ends one
+	}
+	return cmp.Or(familyLists[family], ownRecords)
+}
 
-	catalog.KindChainGenesis:        listRules,
-	catalog.KindGovernanceGenesis:   listRules,
-	catalog.KindGovernanceAmend:     listRules,
-	catalog.KindGovernanceSupersede: listRules,
-	catalog.KindCatalogRegister:     listRules,
-	catalog.KindCatalogRetire:       listRules,
-	catalog.KindChainRedact:         listRules,
-	catalog.KindChainHold:           listRules,
-	catalog.KindChainRelease:        listRules,
-	catalog.KindChainRotate:         listRules,
-	catalog.KindClusterPeerAdd:      listRules,
-	catalog.KindClusterPeerRemove:   listRules,
-	catalog.KindClusterPromote:      listRules,
-	catalog.KindClusterDemote:       listRules,
+// familyLists has the lists of kinds by their first word. All other families are the log's own records.
+var familyLists = map[string]string{"auth": listAccess, "catalog": listRules, "chain": listRules, "governance": listRules}
+
+// kindLists has the kinds that don't follow their family.
+var kindLists = map[string]string{
+	catalog.KindClusterPeerAdd:    listRules,
+	catalog.KindClusterPeerRemove: listRules,
+	catalog.KindClusterPromote:    listRules,
+	catalog.KindClusterDemote:     listRules,
 
 	catalog.KindGovernanceDeny: listRefused,
 	catalog.KindAuthAttempt:    listRefused,
@@ -62,10 +56,7 @@ var listOf = map[string]string{
 
 	catalog.KindGovernanceEscalate: listRequests,
 	catalog.KindGovernanceApprove:  listRequests,
-	catalog.KindGovernanceReject:   listRequests,
-	catalog.KindGovernanceWithdraw: listRequests,
 	catalog.KindGovernanceExpire:   listRequests,
-	catalog.KindGovernanceVeto:     listRequests,
 
 	catalog.KindGovernancePermit: listPermits,
 	catalog.KindGovernanceWarn:   listPermits,
@@ -75,6 +66,11 @@ var listOf = map[string]string{
 	catalog.KindGovernanceReviewOpen:    listEmergencies,
 	catalog.KindGovernanceReviewClose:   listEmergencies,
 	catalog.KindGovernanceReviewOverdue: listEmergencies,
+
+	catalog.KindChainCheckpoint: ownRecords,
+	catalog.KindChainExport:     ownRecords,
+	catalog.KindChainVerify:     ownRecords,
+	catalog.KindGovernanceRule:  ownRecords,
 }
 
 // The columns of the lists.
@@ -130,12 +126,9 @@ func (l *lists) close() error {
 // list lists an entry in the period, and counts it.
 func (c *collector) list(e *chain.Entry, d *decision, system bool) {
 	h, name := &e.Header, listChanges
-	if system {
-		name = cmp.Or(listOf[h.Kind], ownRecords)
-	}
 	var f facts
 	if system {
-		f = factsOf(e)
+		name, f = listOf(h.Kind), factsOf(e)
 	}
 	if name == listRefused && (f.Success || f.Allowed) {
 		name = ownRecords // access that was allowed
@@ -159,7 +152,7 @@ func (l *lists) entry(name string, h *chain.Header, d *decision, f *facts) {
 		gate, reasons, request, permit = v.Gate, strings.Join(v.Reasons, " "), orNone(v.Request), orNone(v.Permit)
 	}
 	details := strings.Join(slices.DeleteFunc([]string{f.Scope, f.Reason}, func(s string) bool { return s == "" }), ": ")
-	l.add(name, number(h.Sequence), stamp(h.Time), h.Kind, h.Subject, requester(h.Principal, h.OnBehalfOf), d.how, d.approvers, details,
+	l.add(name, number(h.Sequence), stamp(h.Time), h.Kind, h.Subject, h.Principal, d.how, d.approvers, details,
 		gate, reasons, request, permit, h.Workspace, h.Source, h.ID)
 }
 
@@ -179,7 +172,7 @@ func (l *lists) request(r *gates.Request, d *decision, outcome string, by *chain
 		endedAt, entry = stamp(by.Time), number(by.Sequence)
 	}
 	about := aboutOf(r)
-	l.add(listRequests, number(r.Sequence), stamp(r.Opened), about.Kind, about.Subject, requester(r.Actor, r.OnBehalfOf), d.approvers, outcome,
+	l.add(listRequests, number(r.Sequence), stamp(r.Opened), about.Kind, about.Subject, r.Actor, d.approvers, outcome,
 		endedAt, entry, r.Gate, about.Workspace, about.Source, r.ID)
 }
 
@@ -200,13 +193,6 @@ func (l *lists) countKinds() {
 	for _, k := range slices.SortedFunc(maps.Keys(l.kinds), func(a, b [2]string) int { return cmp.Or(cmp.Compare(a[0], b[0]), cmp.Compare(a[1], b[1])) }) {
 		l.add("kinds", k[0], k[1], number(l.kinds[k]))
 	}
-}
-
-func requester(principal, onBehalfOf string) string {
-	if onBehalfOf == "" {
-		return principal
-	}
-	return principal + " on behalf of " + onBehalfOf
 }
 
 func number(n uint64) string { return strconv.FormatUint(n, 10) }

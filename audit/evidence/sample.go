@@ -61,7 +61,7 @@ func (c *collector) sample(t *ticket, p *proofs) (Sample, error) {
 		title := partTitles[h.Kind]
 		if seq == t.entry {
 			title = "The change"
-			s.Kind, s.Subject, s.RequestedBy, s.time = h.Kind, h.Subject, requester(h.Principal, h.OnBehalfOf), h.Time
+			s.Kind, s.Subject, s.RequestedBy, s.time = h.Kind, h.Subject, h.Principal, h.Time
 		}
 		x := part{Entry: seq, Title: cmp.Or(title, h.Kind), By: h.Principal, Time: stamp(h.Time), Deleted: e.Lacks()}
 		if x.JSON, err = readable(&e); err != nil {

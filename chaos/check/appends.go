@@ -6,16 +6,8 @@ import (
 	"github.com/exonode/exonode/internal/plural"
 )
 
-// leaves maps operations to the kinds of the entries that they leave in workspace system.
-var leaves = map[history.Kind]string{
-	history.Redact: catalog.KindChainRedact, history.Hold: catalog.KindChainHold, history.Release: catalog.KindChainRelease,
-	history.Rotate: catalog.KindChainRotate, history.Emergency: catalog.KindChainEmergency,
-	history.Review: catalog.KindGovernanceReviewClose, history.Veto: catalog.KindGovernanceVeto,
-	history.Amend: catalog.KindGovernanceAmend, history.Revoke: catalog.KindAuthRevoke,
-}
-
 // left checks that an acknowledged operation left the entry that the client was told about.
-func (r *run) left(f *finding, op *history.Op, kind string) {
+func (r *run) left(f *finding, op *history.Op) {
 	f.Checked++
 	if op.Sequence >= r.size() {
 		f.wrong("lost: %s; the chain has %d entries", tell(op), r.size())
@@ -23,7 +15,7 @@ func (r *run) left(f *finding, op *history.Op, kind string) {
 	}
 	e := &r.f.Entries[op.Sequence]
 	waits := op.Kind == history.Veto && e.Kind == catalog.KindGovernanceEscalate // until another judge confirms the veto
-	if e.Key.Workspace != catalog.SystemWorkspace || e.Kind != kind && !waits {
+	if e.Key.Workspace != catalog.SystemWorkspace || e.Act() != op.Kind && !waits {
 		f.wrong("lost: %s; entry %d is of %s, a %s", tell(op), op.Sequence, name(e.Key), e.Kind)
 	}
 }
@@ -39,8 +31,8 @@ func (r *run) acknowledged() history.Verdict {
 	duplicates, signed := 0, 0
 	for i := range r.h.Ops {
 		op := &r.h.Ops[i]
-		if kind := leaves[op.Kind]; kind != "" && op.Outcome == history.OK {
-			r.left(&f, op, kind)
+		if op.Outcome == history.OK && op.Kind.Governs() {
+			r.left(&f, op)
 		}
 		if op.Kind != history.Append || op.Outcome == history.Failed { // a refused event may be another one with the same key
 			continue

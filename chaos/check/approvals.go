@@ -213,35 +213,19 @@ func (d *docket) grant(e *history.Entry, v *chain.Verdict) {
 
 // read processes an entry about requests and permits.
 func (d *docket) read(e *history.Entry) error {
+	switch {
+	case e.EndsRequest():
+		return d.end(e)
+	case e.Act() == history.Redact:
+		return d.redact(e)
+	case e.Kind == catalog.KindChainGenesis, strings.HasPrefix(e.Kind, "auth."):
+		return d.heed(e)
+	}
 	switch e.Kind {
 	case catalog.KindGovernanceEscalate:
 		return d.escalate(e)
 	case catalog.KindGovernanceApprove:
 		return d.approve(e)
-	case catalog.KindGovernanceReject, catalog.KindGovernanceWithdraw, catalog.KindGovernanceExpire, catalog.KindGovernanceVeto:
-		var p struct {
-			Request uint64 `json:"request_seq"`
-			Target  string `json:"target"` // of a veto
-		}
-		if err := json.Unmarshal(e.Payload, &p); err != nil {
-			return err
-		}
-		if e.Kind == catalog.KindGovernanceVeto {
-			p.Request, _ = strconv.ParseUint(p.Target, 10, 64) // anything but a number is not a request
-		}
-		q, err := d.open(p.Request)
-		if err != nil {
-			return err
-		}
-		q.over = e.Sequence
-	case catalog.KindChainRedact:
-		var p catalog.ChainRedact
-		if err := json.Unmarshal(e.Payload, &p); err != nil {
-			return err
-		}
-		if q := d.requests[uint64(p.TargetSeq)]; q != nil && q.over == 0 {
-			q.over = e.Sequence // together with its event
-		}
 	case catalog.KindGovernancePermit, catalog.KindGovernanceWarn, catalog.KindChainEmergency:
 		var p struct {
 			Workspace, Source, ID, Kind string
@@ -266,13 +250,36 @@ func (d *docket) read(e *history.Entry) error {
 		}
 		delete(d.reviews, p.ReviewID)
 		d.permits[declared].over = e.Sequence
-	case catalog.KindChainGenesis, catalog.KindAuthGrant, catalog.KindAuthRevoke, catalog.KindAuthKeyRevoke, catalog.KindAuthSuspend, catalog.KindAuthRestore:
-		return d.heed(e)
 	case catalog.KindGovernanceGenesis:
 		return d.enact(e)
 	case catalog.KindGovernanceAmend, catalog.KindGovernanceSupersede:
 		d.amended++
 		return d.enact(e)
+	}
+	return nil
+}
+
+// end processes an entry that ends a request.
+func (d *docket) end(e *history.Entry) error {
+	seq, err := e.Ended()
+	if err != nil {
+		return err
+	}
+	q, err := d.open(seq)
+	if err == nil {
+		q.over = e.Sequence
+	}
+	return err
+}
+
+// redact processes a redaction. If it deletes the event of a request, that request ends.
+func (d *docket) redact(e *history.Entry) error {
+	var p catalog.ChainRedact
+	if err := json.Unmarshal(e.Payload, &p); err != nil {
+		return err
+	}
+	if q := d.requests[uint64(p.TargetSeq)]; q != nil && q.over == 0 {
+		q.over = e.Sequence
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/internal/plural"
 )
@@ -177,7 +176,7 @@ func (r *run) shown(f *finding, i int, n uint64) {
 		return
 	}
 	// For a denied or pending event, a lookup returns the entry that says so.
-	if e := &r.f.Entries[n-1]; e.Key != op.Key && !governance(e.Kind) {
+	if e := &r.f.Entries[n-1]; e.Key != op.Key && !e.StandsIn() {
 		f.wrong("%s; that is %s", tell(op), name(e.Key))
 	}
 }
@@ -188,14 +187,4 @@ func (r *run) source(b bound) string {
 	}
 	d := &r.h.Deliveries[b.delivery]
 	return fmt.Sprintf("watch %d (entry %d delivered at %s)", d.Watch, d.Sequence, at(d.At))
-}
-
-// governance reports whether entries of a kind stand for events that weren't admitted.
-func governance(kind string) bool {
-	switch kind {
-	case catalog.KindGovernanceDeny, catalog.KindGovernanceEscalate, catalog.KindGovernanceReject,
-		catalog.KindGovernanceWithdraw, catalog.KindGovernanceExpire, catalog.KindGovernanceVeto, catalog.KindChainRedact:
-		return true
-	}
-	return false
 }

@@ -84,6 +84,9 @@ func (p *people) read(e *history.Entry) (loses string, err error) {
 		p.grants = slices.DeleteFunc(p.grants, func(o grant) bool { return o == g })
 		return g.Principal, nil
 	}
+	if e.Act() != history.Suspend && e.Kind != catalog.KindAuthRestore {
+		return "", nil
+	}
 	var s suspension
 	if err := json.Unmarshal(e.Payload, &s); err != nil {
 		return "", err

@@ -180,7 +180,7 @@ func (r *run) workload(l Limits) history.Verdict {
 		var c count
 		if counts[kind] != nil {
 			c = *counts[kind]
-		} else if l.Least[kind] == 0 && leaves[kind] != "" {
+		} else if l.Least[kind] == 0 && kind.Governs() {
 			continue // nobody operated the cluster
 		}
 		if c.ok < l.Least[kind] {

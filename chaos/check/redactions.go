@@ -44,20 +44,20 @@ func (r *run) redactions() history.Verdict {
 
 // keeps processes an entry about redactions and legal holds.
 func (r *run) keeps(f *finding, e *history.Entry, holds map[string]*catalog.ChainHold, redacted map[uint64]uint64) error {
-	switch e.Kind {
-	case catalog.KindChainHold:
+	switch e.Act() {
+	case history.Hold:
 		h := new(catalog.ChainHold)
 		if err := json.Unmarshal(e.Payload, h); err != nil {
 			return err
 		}
 		holds[h.HoldID] = h
-	case catalog.KindChainRelease:
+	case history.Release:
 		var p catalog.ChainRelease
 		if err := json.Unmarshal(e.Payload, &p); err != nil {
 			return err
 		}
 		delete(holds, p.HoldID)
-	case catalog.KindChainRedact:
+	case history.Redact:
 		var p catalog.ChainRedact
 		if err := json.Unmarshal(e.Payload, &p); err != nil {
 			return err

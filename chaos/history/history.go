@@ -7,7 +7,6 @@
 package history
 
 import (
-	"strings"
 	"sync"
 	"time"
 
@@ -218,8 +217,7 @@ type Entry struct {
 	Redacted bool `json:"redacted,omitempty"`
 	// Content is the ContentOf of the entry's event. It is zero if the payload is missing.
 	Content chain.Hash `json:"content,omitzero"`
-	// Payload is the payload of entries about requests, principals, permits, emergencies,
-	// redactions and legal holds. It is nil for other entries.
+	// Payload is nil outside workspace system.
 	Payload []byte `json:"payload,omitempty"`
 }
 
@@ -233,17 +231,8 @@ func EntryOf(r *chain.Record, h *chain.Header, hash chain.Hash, payload []byte) 
 	if r.Envelope != nil {
 		e.Content = ContentOf(eventOf(h, payload))
 	}
-	if h.Workspace != catalog.SystemWorkspace {
-		return e
-	}
-	switch h.Kind {
-	case catalog.KindChainGenesis, catalog.KindChainEmergency, catalog.KindChainRedact, catalog.KindChainHold, catalog.KindChainRelease,
-		catalog.KindAuthGrant, catalog.KindAuthRevoke, catalog.KindAuthKeyRevoke, catalog.KindAuthSuspend, catalog.KindAuthRestore:
+	if h.Workspace == catalog.SystemWorkspace {
 		e.Payload = payload
-	default:
-		if strings.HasPrefix(h.Kind, "governance.") {
-			e.Payload = payload
-		}
 	}
 	return e
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
 )
 
 // refersView describes what a request's event identifies only by a number or an ID. Approvers must
@@ -48,64 +50,56 @@ type referredToken struct {
 
 // refers finds what an event refers to. It returns nil if the event shows everything itself.
 func refers(ctx context.Context, c *client.Client, kind string, payload []byte) *refersView {
-	var names struct {
-		Target  uint64 `json:"target_seq"`
-		TokenID string `json:"token_id"`
-		HoldID  string `json:"hold_id"`
-		Request string `json:"target"`
-	}
-	find := map[string]func() (*refersView, error){
-		catalog.KindChainRedact: func() (*refersView, error) {
-			e, err := c.Get(ctx, names.Target)
+	return cmp.Or(
+		referring(kind, payload, func(p catalog.ChainRedact) (*refersView, error) {
+			e, err := c.Get(ctx, uint64(p.TargetSeq))
 			if err != nil {
 				return nil, err
 			}
 			entry, err := referredTo(ctx, c, &e)
 			return &refersView{Entry: entry}, err
-		},
-		catalog.KindAuthTokenRevoke: func() (*refersView, error) {
+		}),
+		referring(kind, payload, func(p catalog.AuthTokenRevoke) (*refersView, error) {
 			all, err := c.Principals(ctx, nil)
-			for _, p := range all {
-				if i := slices.IndexFunc(p.Tokens, func(t client.Token) bool { return t.ID == names.TokenID }); i >= 0 {
-					return &refersView{Token: &referredToken{p.Name, p.Tokens[i]}}, nil
+			for _, owner := range all {
+				if i := slices.IndexFunc(owner.Tokens, func(t client.Token) bool { return t.ID == p.TokenID }); i >= 0 {
+					return &refersView{Token: &referredToken{owner.Name, owner.Tokens[i]}}, nil
 				}
 			}
-			return nil, orMissing(err, "token "+names.TokenID)
-		},
-		catalog.KindChainRelease: func() (*refersView, error) {
+			return nil, cmp.Or(err, fmt.Errorf("token %s does not exist any more", p.TokenID))
+		}),
+		referring(kind, payload, func(p catalog.ChainRelease) (*refersView, error) {
 			all, err := c.Holds(ctx)
-			if i := slices.IndexFunc(all, func(h client.Hold) bool { return h.ID == names.HoldID }); i >= 0 {
+			if i := slices.IndexFunc(all, func(h client.Hold) bool { return h.ID == p.HoldID }); i >= 0 {
 				return &refersView{Hold: &all[i]}, nil
 			}
-			return nil, orMissing(err, "hold "+names.HoldID)
-		},
-		catalog.KindGovernanceVeto: func() (*refersView, error) {
-			seq, err := strconv.ParseUint(names.Request, 10, 64)
+			return nil, cmp.Or(err, fmt.Errorf("hold %s does not exist any more", p.HoldID))
+		}),
+		referring(kind, payload, func(p catalog.GovernanceVeto) (*refersView, error) {
+			seq, err := strconv.ParseUint(p.Target, 10, 64)
 			if err != nil {
 				return nil, err
 			}
 			r, err := c.Request(ctx, seq)
 			return &refersView{Request: &r}, err
-		},
-	}[kind]
-	if find == nil {
-		return nil
-	}
-	err := json.Unmarshal(payload, &names)
-	if err == nil {
-		var v *refersView
-		if v, err = find(); err == nil {
-			return v
-		}
-	}
-	return &refersView{Unseen: err.Error()}
+		}),
+	)
 }
 
-func orMissing(err error, what string) error {
-	if err != nil {
-		return err
+// referring calls find if P is the payload of the event's kind. Otherwise it returns nil.
+func referring[P any](kind string, payload []byte, find func(P) (*refersView, error)) (v *refersView) {
+	var p P
+	if gates.KindOf(p) != kind {
+		return nil
 	}
-	return fmt.Errorf("%s does not exist any more", what)
+	err := json.Unmarshal(payload, &p)
+	if err == nil {
+		v, err = find(p)
+	}
+	if err != nil {
+		return &refersView{Unseen: err.Error()}
+	}
+	return v
 }
 
 // referredTo returns the event of an entry. For a request, that is the event that needed approval.

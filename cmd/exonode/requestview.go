@@ -152,7 +152,6 @@ func (v *requestView) print(w io.Writer) error {
 	line("gate", v.Gate)
 	line("held", v.Held)
 	line("by", v.Actor)
-	line("for", v.OnBehalfOf)
 	line("workspace", workspace)
 	line("source", source)
 	line("id", v.ID)
