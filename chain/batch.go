@@ -255,7 +255,7 @@ func (b *batch) checkEntry(e *Entry, i int, text string) *BadEntryError {
 	return nil
 }
 
-// redactTarget returns the sequence in a chain.redact payload.
+// redactTarget returns the sequence in the payload of a redaction entry.
 func redactTarget(payload []byte) (uint64, error) {
 	return uintMember(payload, "target_seq")
 }

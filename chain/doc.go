@@ -7,8 +7,8 @@
 // to WebAssembly.
 //
 // Other packages import this one; it imports nothing outside chain. It must not know the meaning of
-// event kinds, except for those that verification needs (chain.genesis, chain.recover,
-// chain.redact, chain.checkpoint and governance.escalate), and it must not evaluate gates.
+// event kinds, except for those that verification needs (see source.go), and it must not evaluate
+// gates.
 //
 // Creating entries ([Seal] and the encoders) and verifying them ([Verify] and the decoders) share
 // only the hash functions and the field rules.

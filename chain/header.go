@@ -27,7 +27,7 @@ type Header struct {
 
 	Principal  string // 12, always: the principal that acted
 	Credential string // 13: how the principal was authenticated: "token:" or "mtls:", and an id
-	OnBehalfOf string // 14
+	OnBehalfOf string // 14: reserved, and always empty
 
 	Envelope EnvelopeRef // 15, always
 	Verdict  *Verdict    // 16: present if a gate was evaluated

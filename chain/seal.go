@@ -17,8 +17,8 @@ type SealInput struct {
 	Event *Event
 	// Salt is the envelope's salt if the event has none.
 	Salt [SaltSize]byte
-	// Principal is the principal that acted. It is required. Credential, OnBehalfOf and Attestation
-	// describe how it was authenticated, and may be empty.
+	// Principal is the principal that acted. It is required. Credential and Attestation describe
+	// how it was authenticated, and may be empty. OnBehalfOf is reserved: leave it empty.
 	Principal, Credential, OnBehalfOf string
 	Attestation                       []byte
 	// Verdict is nil if no gate was evaluated. Seal doesn't keep it.

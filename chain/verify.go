@@ -65,7 +65,7 @@ func (v *verifier) run(ctx context.Context, src Source, to uint64) error {
 }
 
 // errUnredacted may only mean that the redaction comes after the chosen end.
-var errUnredacted = errors.New("it is missing, but no chain.redact entry names it")
+var errUnredacted = errors.New("it is missing, but no " + kindRedact + " entry names it")
 
 // maxReadOn limits how often readOn asks for a newer end. Each round has less to read, so fewer
 // entries are redacted in the meantime.

@@ -30,7 +30,8 @@ type Request struct {
 	Kind      string `json:"kind"`
 	Subject   string `json:"subject,omitempty"`
 	Digest    string `json:"digest"`
-	// Gate is the gate that requires the approval. Actor is the requester; OnBehalfOf may be "".
+	// Gate is the gate that requires the approval. Actor is the requester. OnBehalfOf is
+	// reserved, and always empty.
 	Gate       string `json:"gate"`
 	Actor      string `json:"actor"`
 	OnBehalfOf string `json:"on_behalf_of,omitempty"`

@@ -13,7 +13,7 @@ import (
 
 // Redaction is the redaction of one entry.
 type Redaction struct {
-	// Target is the redacted entry. Sequence is that of the chain.redact entry.
+	// Target is the redacted entry. Sequence is that of the redaction entry.
 	Target   uint64 `json:"target"`
 	Sequence uint64 `json:"sequence"`
 	// Kept is the permit for the operation that the target reports, or 0. It contains the command
@@ -54,7 +54,7 @@ type Purge struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// Purged asks every member whether the payloads that were redacted up to a chain.redact entry are
+// Purged asks every member whether the payloads that were redacted up to a redaction entry are
 // gone from its disk.
 func (r Reader) Purged(ctx context.Context, sequence uint64) ([]Purge, error) {
 	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) ([]Purge, error) {

@@ -43,7 +43,7 @@ type Request struct {
 	Gate string `protobuf:"bytes,7,opt,name=gate,proto3" json:"gate,omitempty"`
 	// Who asks.
 	Actor string `protobuf:"bytes,8,opt,name=actor,proto3" json:"actor,omitempty"`
-	// For whom, where not for itself.
+	// Reserved, and always empty.
 	OnBehalfOf string `protobuf:"bytes,9,opt,name=on_behalf_of,json=onBehalfOf,proto3" json:"on_behalf_of,omitempty"`
 	// The event's digest, in hex.
 	Digest string `protobuf:"bytes,10,opt,name=digest,proto3" json:"digest,omitempty"`

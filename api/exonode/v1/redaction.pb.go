@@ -130,7 +130,7 @@ type Redaction struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The entry that was redacted.
 	Target uint64 `protobuf:"varint,1,opt,name=target,proto3" json:"target,omitempty"`
-	// The chain.redact entry.
+	// The redaction entry.
 	Sequence uint64 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// The permit by which the event came, where that has command or data as people
 	// approved them: it can't be redacted. 0 is none.
@@ -193,7 +193,7 @@ func (x *Redaction) GetKept() uint64 {
 // GetPurgeRequest names a redaction.
 type GetPurgeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The chain.redact entry; those before it are meant, too.
+	// The redaction entry. The answer also covers all earlier ones.
 	Sequence      uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -51,10 +51,10 @@ const (
 
 // RedactionServiceClient is a client for the exonode.v1.RedactionService service.
 type RedactionServiceClient interface {
-	// Redact deletes the envelopes of entries on every member: an entry chain.redact
-	// for each, which passes gate workspace.delete. Their headers stay, and with them
-	// the chain. The envelopes can't be read once it answers; GetPurge says when their
-	// bytes are gone from the disks. To redact the same again changes nothing.
+	// Redact deletes the envelopes of entries on every member, and keeps their headers.
+	// It adds one redaction entry per target, which passes gate workspace.delete. The
+	// envelopes can't be read once it returns; GetPurge reports when their bytes are gone
+	// from the disks. Redacting the same entries again has no effect.
 	Redact(context.Context, *v1.RedactRequest) (*v1.RedactResponse, error)
 	// GetPurge asks every member whether the bytes of what was redacted are gone from
 	// its disk.
@@ -169,10 +169,10 @@ func (c *redactionServiceClient) ListHolds(ctx context.Context, req *v1.ListHold
 
 // RedactionServiceHandler is an implementation of the exonode.v1.RedactionService service.
 type RedactionServiceHandler interface {
-	// Redact deletes the envelopes of entries on every member: an entry chain.redact
-	// for each, which passes gate workspace.delete. Their headers stay, and with them
-	// the chain. The envelopes can't be read once it answers; GetPurge says when their
-	// bytes are gone from the disks. To redact the same again changes nothing.
+	// Redact deletes the envelopes of entries on every member, and keeps their headers.
+	// It adds one redaction entry per target, which passes gate workspace.delete. The
+	// envelopes can't be read once it returns; GetPurge reports when their bytes are gone
+	// from the disks. Redacting the same entries again has no effect.
 	Redact(context.Context, *v1.RedactRequest) (*v1.RedactResponse, error)
 	// GetPurge asks every member whether the bytes of what was redacted are gone from
 	// its disk.
