@@ -10,6 +10,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/follow"
 	"github.com/exonode/exonode/internal/smallfile"
 )
 
@@ -102,22 +103,26 @@ func (v *Verifier) VerifyHead(ctx context.Context) (Head, error) {
 	return told, nil
 }
 
-// check compares a head from a node with the trusted one. The caller holds v.mu.
+func (h Head) position() follow.Position {
+	return follow.Position{Chain: h.Chain, Epoch: h.Epoch, Size: h.Size}
+}
+
+// check compares a head from a node with the trusted one. Heads aren't signed, so there is no evidence
+// for others, and a wrong proof is as bad as a fork. The caller holds v.mu.
 func (v *Verifier) check(ctx context.Context, told Head, ep *endpoint) error {
 	was := v.trusted
 	bad := func(format string, args ...any) error {
 		return &InconsistentError{Trusted: was, Told: told, Address: ep.address, Problem: fmt.Sprintf(format, args...)}
 	}
-	switch {
+	switch step := was.position().To(told.position()); {
 	case was == Head{}:
-	case told.Chain != was.Chain:
+	case step == follow.OtherLog:
 		return bad("it is another chain")
-	case told.Epoch < was.Epoch:
+	case step == follow.EarlierEpoch:
 		return bad("its epoch went back from %d to %d", was.Epoch, told.Epoch)
-	case told.Size < was.Size:
-		if told.Epoch > was.Epoch {
-			return bad("a recovery (epoch %d) lost %d entries", told.Epoch, was.Size-told.Size)
-		}
+	case step == follow.Lost:
+		return bad("a recovery (epoch %d) lost %d entries", told.Epoch, was.Size-told.Size)
+	case step == follow.Shorter:
 		return bad("it shrank from %d to %d entries", was.Size, told.Size)
 	case told.Size == was.Size && (told.Root != was.Root || told.Hash != was.Hash):
 		return bad("it has the same size and another root")

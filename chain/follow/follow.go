@@ -1,6 +1,12 @@
-// Package follow decides whether a log's checkpoint can replace the trusted one. It must satisfy
-// the policy, and its tree must extend the trusted one. The package is pure: the caller fetches the
-// tiles, stores the trusted note, and stops if the log contradicts itself.
+// Package follow compares a log's checkpoint with an earlier one, and tells a fork from a stale answer
+// or a recovery. Everything that follows a log from outside uses it:
+//
+//   - [Position.To] compares what two checkpoints or heads claim.
+//   - [Compare] compares their trees, in any epochs, and returns evidence if they contradict each other.
+//   - [Next] is the whole step for a follower of one epoch, including the trust policy.
+//
+// The package is pure: the caller fetches the tiles, stores the trusted note, and stops if the log
+// contradicts itself.
 package follow
 
 import (
@@ -10,6 +16,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/chain/evidence"
 	"github.com/exonode/exonode/chain/tlogtiles"
 )
 
@@ -64,46 +71,44 @@ func Next(trusted, note *checkpoint.Note, policy *checkpoint.Policy, tiles chain
 	case now.Size < old.Size:
 		return by, fmt.Errorf("follow: %w: it has %d entries, and the trusted one has %d", ErrStale, now.Size, old.Size)
 	}
-	root, proof, err := beginning(old.Size, now.Size, now.Root, tiles)
+	_, err = Compare(&Tree{Note: trusted}, &Tree{Note: note, Tiles: tiles})
+	if v, ok := errors.AsType[*Violation](err); ok {
+		return by, equivocation(v.Evidence)
+	}
 	if err != nil {
 		return by, fmt.Errorf("follow: consistency of sizes %d and %d: %w", old.Size, now.Size, err)
-	}
-	// The proof has just linked the root at the old size to the note's root. So a wrong tile leads
-	// to ErrProof, and never to this error.
-	if root != old.Root {
-		return by, &Equivocation{Trusted: trusted, Note: note, Root: root, Proof: proof}
 	}
 	return by, nil
 }
 
-// beginning returns the root of the first leaves in the tree with size to and root toRoot, and the
-// proof for it.
-func beginning(from, to uint64, toRoot chain.Hash, tiles chain.TileReader) (chain.Hash, []chain.Hash, error) {
-	if from == to {
-		return toRoot, nil, nil
+// equivocation converts the evidence of a fork whose first tree isn't the larger one.
+func equivocation(e *evidence.Evidence) *Equivocation {
+	out := &Equivocation{Trusted: e.First, Note: e.Second, Root: e.Second.Checkpoint.Root, Proof: e.SecondProof}
+	if len(out.Proof) > 0 {
+		out.Root, _, _ = chain.ConsistencyRoots(e.Size, e.Second.Checkpoint.Size, out.Proof) // Compare has verified it
+		if e.Size&(e.Size-1) == 0 {
+			out.Proof = out.Proof[1:] // RFC 6962 omits the old root
+		}
 	}
-	root, err := chain.RootAt(from, tiles)
-	if err != nil {
-		return root, nil, err
-	}
-	proof, err := chain.ConsistencyProof(from, to, tiles)
-	if err != nil {
-		return root, nil, err
-	}
-	return root, proof, chain.VerifyConsistency(from, to, root, toRoot, proof)
+	return out
 }
 
 // Tiles returns the tiles that Next reads, with their widths in a tree of size to. It returns none
 // if either size is 0 or from isn't below to.
 func Tiles(from, to uint64) []tlogtiles.Tile {
-	if from >= to {
+	if from == 0 || from >= to {
 		return nil
 	}
 	// The sizes alone decide which tiles are read. With tiles of zeroes, the only possible error is
 	// that the proof is wrong.
-	r := &recorder{size: to}
-	_, _, _ = beginning(from, to, chain.Hash{}, r)
-	return r.read
+	var read []tlogtiles.Tile
+	_, _, _ = evidence.Prefix(from, &checkpoint.Checkpoint{Size: to}, Reader(to, func(t tlogtiles.Tile) ([]byte, error) {
+		if !slices.Contains(read, t) {
+			read = append(read, t)
+		}
+		return make([]byte, t.Width*len(chain.Hash{})), nil
+	}))
+	return read
 }
 
 // Tile returns a tile with its width in a tree of the given size. The tile must have at least one
@@ -113,15 +118,27 @@ func Tile(level int, index, size uint64) tlogtiles.Tile {
 	return tlogtiles.Tile{Level: level, Index: index, Width: int(min(has, chain.TileWidth))}
 }
 
-type recorder struct {
-	size uint64
-	read []tlogtiles.Tile
+// Reader returns a reader for the tree of one size. It fetches each tile once, with its width in that
+// tree, since static files have no other width. It must only be used by one goroutine.
+func Reader(size uint64, fetch func(tlogtiles.Tile) ([]byte, error)) chain.TileReader {
+	return &reader{size, fetch, map[tlogtiles.Tile][]byte{}}
 }
 
-func (r *recorder) ReadTile(level int, index uint64, _ int) ([]byte, error) {
-	t := Tile(level, index, r.size)
-	if !slices.Contains(r.read, t) {
-		r.read = append(r.read, t)
+type reader struct {
+	size  uint64
+	fetch func(tlogtiles.Tile) ([]byte, error)
+	read  map[tlogtiles.Tile][]byte
+}
+
+func (r *reader) ReadTile(level int, index uint64, width int) ([]byte, error) {
+	tile := Tile(level, index, r.size)
+	tile.Width = max(tile.Width, width) // if the tree has fewer hashes, fetch reports the missing tile
+	if b, ok := r.read[tile]; ok {
+		return b, nil
 	}
-	return make([]byte, chain.TileSize)[:t.Width*len(chain.Hash{})], nil
+	b, err := r.fetch(tile)
+	if err == nil {
+		r.read[tile] = b
+	}
+	return b, err
 }

@@ -239,6 +239,62 @@ func TestRefuses(t *testing.T) {
 	}
 }
 
+func TestSteps(t *testing.T) {
+	const id = "exonode/e0e1e2e30405060708090a0b0c0d0e0f/"
+	at := func(origin string, size uint64) follow.Position {
+		return follow.At(&checkpoint.Note{Checkpoint: checkpoint.Checkpoint{Origin: origin, Size: size}})
+	}
+	for _, test := range []struct {
+		from, to follow.Position
+		want     follow.Step
+	}{
+		{at(id+"1", 5), at(id+"1", 5), follow.Onward},
+		{at(id+"1", 5), at(id+"2", 6), follow.Onward},
+		{at(id+"1", 5), at(id+"1", 4), follow.Shorter},
+		{at(id+"1", 5), at(id+"2", 0), follow.Shorter},
+		{at(id+"1", 5), at(id+"2", 4), follow.Lost},
+		{at(id+"1", 5), at(id+"0", 9), follow.EarlierEpoch},
+		{at(id+"0", 5), at(origin, 5), follow.OtherLog},
+		{at(origin+"/1", 5), at(origin+"/2", 5), follow.OtherLog},
+	} {
+		if got := test.from.To(test.to); got != test.want {
+			t.Errorf("from %+v to %+v: step %d, want %d", test.from, test.to, got, test.want)
+		}
+	}
+}
+
+// TestCompare gives only the larger tree its tiles, in either order. With only the smaller tree's
+// tiles, nothing can be decided.
+func TestCompare(t *testing.T) {
+	s, tree, fork := newSigners(t, origin), newTree(600, never), newTree(600, 200)
+	small := s.note(t, tree, 256)
+	for _, swapped := range []bool{false, true} {
+		compare := func(a, b *follow.Tree) (uint64, error) {
+			if swapped {
+				a, b = b, a
+			}
+			return follow.Compare(a, b)
+		}
+		if n, err := compare(&follow.Tree{Note: small}, &follow.Tree{Note: s.note(t, tree, 600), Tiles: tree.reader()}); n != 256 || err != nil {
+			t.Errorf("one history: %d, %v", n, err)
+		}
+		forked := s.note(t, fork, 600)
+		_, err := compare(&follow.Tree{Note: small}, &follow.Tree{Note: forked, Tiles: fork.reader()})
+		if v, ok := errors.AsType[*follow.Violation](err); !ok {
+			t.Errorf("a fork: %v", err)
+		} else if _, err := v.Evidence.Verify(s.policy); err != nil {
+			t.Errorf("the evidence: %v", err)
+		}
+		if _, err := compare(&follow.Tree{Note: small, Tiles: tree.reader()}, &follow.Tree{Note: forked}); !errors.Is(err, follow.ErrUndecided) {
+			t.Errorf("without tiles: %v", err)
+		}
+		mismatch := errors.New("other tiles")
+		if _, err := compare(&follow.Tree{Note: small}, &follow.Tree{Note: forked, Tiles: tree.reader(), Mismatch: mismatch}); !errors.Is(err, mismatch) {
+			t.Errorf("another tree's tiles: %v", err)
+		}
+	}
+}
+
 type failing struct{ error }
 
 func (f failing) ReadTile(int, uint64, int) ([]byte, error) { return nil, f.error }

@@ -262,12 +262,6 @@ func (k *known) read(ctx context.Context, c *Config, origin string) error {
 	return nil
 }
 
-// signed reports whether a log in the policy signed a note. It ignores cosignatures.
-func signed(policy *checkpoint.Policy, n *checkpoint.Note) bool {
-	by, _ := evidence.ForOrigin(policy, n.Checkpoint.Origin).Verify(n)
-	return by.Signed()
-}
-
 // Schedule determines when to anchor the next checkpoint.
 type Schedule interface {
 	// Next returns the first time after t. The zero time means never.
@@ -292,7 +286,7 @@ func (c *Config) Run(ctx context.Context, s Schedule, report func(*Result, error
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if fork := (*ForkError)(nil); errors.As(err, &fork) {
+		if errors.As(err, new(*ForkError)) {
 			return err
 		}
 		report(r, err)
@@ -304,11 +298,9 @@ func (c *Config) Run(ctx context.Context, s Schedule, report func(*Result, error
 		if next.IsZero() {
 			return nil
 		}
-		timer := time.NewTimer(next.Sub(now))
 		select {
-		case <-timer.C:
+		case <-time.After(next.Sub(now)):
 		case <-ctx.Done():
-			timer.Stop()
 			return ctx.Err()
 		}
 	}

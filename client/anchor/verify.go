@@ -5,11 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/evidence"
+	"github.com/exonode/exonode/chain/follow"
 	"github.com/exonode/exonode/client/monitor"
 )
 
@@ -26,30 +25,15 @@ var (
 
 // current is the log's current checkpoint, to which anchors are compared.
 type current struct {
-	note   *checkpoint.Note
+	*follow.Tree
 	policy *checkpoint.Policy
-	tiles  chain.TileReader // the tiles of the note's tree
-	leaf   func(index uint64) (evidence.Leaf, error)
-	last   func() (evidence.Leaf, error) // fetched once
-	// ends caches the last entry of each epoch, or of an earlier one.
-	ends map[uint64]end
 	// unread is the error of an earlier attempt to read the log's files. They aren't requested
 	// again.
 	unread error
 }
 
-type end struct {
-	leaf evidence.Leaf
-	tip  evidence.Tip
-}
-
 func (c *Config) current(ctx context.Context, note *checkpoint.Note) *current {
-	tiles := monitor.Tiles(ctx, c.Log, note.Checkpoint.Size)
-	leaf := func(index uint64) (evidence.Leaf, error) {
-		return monitor.Leaf(ctx, c.Log, &note.Checkpoint, tiles, index)
-	}
-	last := func() (evidence.Leaf, error) { return leaf(note.Checkpoint.Size - 1) }
-	return &current{note: note, policy: c.Policy, tiles: tiles, leaf: leaf, last: sync.OnceValues(last), ends: map[uint64]end{}}
+	return &current{Tree: monitor.Tree(ctx, c.Log, note), policy: c.Policy}
 }
 
 // unread reports whether an error comes from reading the log's files.
@@ -60,11 +44,20 @@ func unread(err error) bool {
 // holds returns nil if the log's tree extends the anchored one, and declares its epoch if that is a
 // later one. It needs no files to compare checkpoints of the same size.
 func (c *current) holds(a *Anchor) error {
-	had, has := &a.Note.Checkpoint, &c.note.Checkpoint
-	if c.unread != nil && (had.Origin != has.Origin || had.Size != has.Size) {
+	if c.unread != nil && follow.At(a.Note) != follow.At(c.Note) {
 		return c.unread
 	}
 	err := c.compare(a)
+	if v, ok := errors.AsType[*follow.Violation](err); ok && !errors.Is(err, evidence.ErrRule) {
+		f, err := v.Evidence.Verify(c.policy)
+		if err != nil {
+			return fmt.Errorf("anchor: the evidence does not verify: %w", err)
+		}
+		return &ForkError{Anchor: *a, Evidence: v.Evidence, Finding: f}
+	}
+	if err != nil {
+		err = fmt.Errorf("anchor: %w", err)
+	}
 	if unread(err) {
 		c.unread = err
 	}
@@ -72,91 +65,33 @@ func (c *current) holds(a *Anchor) error {
 }
 
 func (c *current) compare(a *Anchor) error {
-	had, has := &a.Note.Checkpoint, &c.note.Checkpoint
-	// Both are 0 if the log isn't a chain's. Then both origins are equal.
-	_, anchored, _ := evidence.Chain(had.Origin)
-	_, shown, _ := evidence.Chain(has.Origin)
-	switch {
-	case had.Size == 0:
+	had, has := follow.At(a.Note), follow.At(c.Note)
+	if had.Size == 0 {
 		return nil // every tree extends the empty one
-	case shown > anchored && has.Size > 0:
-		if err := c.declared(a); err != nil {
+	}
+	if has.Epoch > had.Epoch && has.Size > 0 {
+		if err := c.Declared(); err != nil {
 			return err
 		}
-		if had.Size > has.Size {
-			return c.lost(a)
+	}
+	switch had.To(has) {
+	case follow.EarlierEpoch:
+		return fmt.Errorf("%w: the log has epoch %d, but entry %d anchors epoch %d", monitor.ErrStale, has.Epoch, a.Sequence, had.Epoch)
+	case follow.Shorter:
+		return fmt.Errorf("%w: the log has %d entries of %s, but entry %d anchors %d", monitor.ErrStale, has.Size, c.Note.Checkpoint.Origin, a.Sequence, had.Size)
+	case follow.Onward:
+		if root, _, err := c.Prefix(had.Size); err != nil || root == a.Note.Checkpoint.Root {
+			return err
 		}
-	case had.Size > has.Size:
-		return fmt.Errorf("anchor: %w: the log has %d entries of %s, but entry %d anchors %d", monitor.ErrStale, has.Size, has.Origin, a.Sequence, had.Size)
-	}
-	if shown < anchored {
-		return fmt.Errorf("anchor: %w: the log has epoch %d, but entry %d anchors epoch %d", monitor.ErrStale, shown, a.Sequence, anchored)
-	}
-	root, proof, err := evidence.Prefix(had.Size, has, c.tiles)
-	switch {
-	case errors.Is(err, chain.ErrProof):
-		return fmt.Errorf("anchor: %w: %w", monitor.ErrTiles, err)
-	case err != nil:
-		return fmt.Errorf("anchor: %w", err)
-	case root == had.Root:
-		return nil
-	}
-	if !signed(c.policy, a.Note) {
-		return fmt.Errorf("anchor: entry %d: %w", a.Sequence, ErrForeign)
-	}
-	e := &evidence.Evidence{First: a.Note, Second: c.note, Size: had.Size, SecondProof: proof}
-	if shown > anchored {
-		last, tip, err := c.lastOf(anchored)
-		switch {
-		case err != nil:
-			return fmt.Errorf("anchor: %w", err)
-		case tip.Epoch != anchored || tip.Size < had.Size:
-			return c.lost(a)
+		if by, _ := evidence.ForOrigin(c.policy, a.Note.Checkpoint.Origin).Verify(a.Note); !by.Signed() {
+			return fmt.Errorf("entry %d: %w", a.Sequence, ErrForeign)
 		}
-		e.Leaves = []evidence.Leaf{last}
+		// The trees differ. That is a fork, unless the anchor's epoch ended before its last entry.
+		if _, err := follow.Compare(&follow.Tree{Note: a.Note}, c.Tree); !errors.Is(err, follow.ErrUndecided) {
+			return err
+		}
 	}
-	return c.caught(a, e)
-}
-
-func (c *current) caught(a *Anchor, e *evidence.Evidence) error {
-	f, err := e.Verify(c.policy)
-	if err != nil {
-		return fmt.Errorf("anchor: the evidence does not verify: %w", err)
-	}
-	return &ForkError{Anchor: *a, Evidence: e, Finding: f}
-}
-
-// declared checks that the log's tree declares the epoch in its origin, if that is later than an
-// anchor's.
-func (c *current) declared(a *Anchor) error {
-	last, err := c.last()
-	if err != nil {
-		return err
-	}
-	e, err := evidence.Undeclared(c.note, last)
-	if err != nil {
-		return fmt.Errorf("anchor: %w", err)
-	}
-	if e != nil {
-		return c.caught(a, e)
-	}
-	return nil
-}
-
-func (c *current) lost(a *Anchor) error {
-	return fmt.Errorf("anchor: entry %d anchors %d entries of %s: %w", a.Sequence, a.Note.Checkpoint.Size, a.Note.Checkpoint.Origin, ErrLost)
-}
-
-// lastOf is evidence.LastOf for the log's tree. It caches the result for each epoch.
-func (c *current) lastOf(epoch uint64) (evidence.Leaf, evidence.Tip, error) {
-	if e, ok := c.ends[epoch]; ok {
-		return e.leaf, e.tip, nil
-	}
-	last, tip, err := evidence.LastOf(epoch, c.note.Checkpoint.Size, c.leaf)
-	if err == nil {
-		c.ends[epoch] = end{last, tip}
-	}
-	return last, tip, err
+	return fmt.Errorf("entry %d anchors %d entries of %s: %w", a.Sequence, had.Size, a.Note.Checkpoint.Origin, ErrLost)
 }
 
 // Verified is an anchor with the result of its verification.

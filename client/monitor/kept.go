@@ -2,13 +2,11 @@ package monitor
 
 import (
 	"errors"
-	"fmt"
-	"io/fs"
 	"slices"
-	"strings"
 
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/evidence"
+	"github.com/exonode/exonode/chain/follow"
 )
 
 // keptPrefix starts the names of files with kept checkpoints. The log signed these, but they
@@ -22,52 +20,26 @@ type kept struct {
 	note *checkpoint.Note
 }
 
-func (m *Monitor) listKept() ([]kept, error) {
-	names, err := m.store.fs.List()
-	if err != nil {
-		return nil, fmt.Errorf("monitor: %w: %w", ErrState, err)
-	}
-	var all []kept
-	for _, name := range names {
-		if !strings.HasPrefix(name, keptPrefix) || strings.HasSuffix(name, newSuffix) {
-			continue
-		}
-		b, err := m.store.fs.ReadFile(name)
-		if err != nil {
-			return nil, fmt.Errorf("monitor: %w: %w", ErrState, err)
-		}
+func (m *Monitor) listKept() (all []kept, err error) {
+	err = m.store.each(keptPrefix, func(name string, b []byte) error {
 		note, err := checkpoint.ParseNote(b)
-		if err != nil {
-			return nil, fmt.Errorf("monitor: %w: %s is damaged: %w", ErrState, name, err)
-		}
 		all = append(all, kept{name, note})
-	}
-	return all, nil
+		return err
+	})
+	return all, err
 }
 
-func (m *Monitor) keep(n *checkpoint.Note) error {
+// keep stores a checkpoint. If it is among those that are kept already, keep adds its signatures.
+func (m *Monitor) keep(n *checkpoint.Note, already []kept) error {
 	m.unsettled = true
 	name := keptPrefix + nameOf(n) + ".txt"
-	b, err := m.store.fs.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return m.keepFile(name, n.Bytes())
+	if i := slices.IndexFunc(already, func(k kept) bool { return k.name == name }); i >= 0 {
+		n = m.merge(already[i].note, n)
 	}
-	if err != nil {
-		return fmt.Errorf("monitor: %w: %w", ErrState, err)
-	}
-	had, err := checkpoint.ParseNote(b)
-	if err != nil {
-		return fmt.Errorf("monitor: %w: %s is damaged: %w", ErrState, name, err)
-	}
-	return m.keepFile(name, m.merge(had, n).Bytes())
+	return m.keepFile(name, n.Bytes())
 }
 
-func (m *Monitor) drop(k kept) error {
-	if err := m.store.fs.Remove(k.name); err != nil {
-		return fmt.Errorf("monitor: %w: %w", ErrState, err)
-	}
-	return nil
-}
+func (m *Monitor) drop(k kept) error { return stateError(m.store.fs.Remove(k.name)) }
 
 // merge returns a checkpoint with the signatures of two notes. If the second note adds any, only
 // signatures that are valid according to the policies are kept. Otherwise others could fill up the
@@ -111,7 +83,7 @@ func (r *round) remember() error {
 	if r.size() == 0 {
 		return nil // every tree begins with the empty one
 	}
-	if err := r.stands(r.note); !errors.Is(err, errOpen) {
+	if err := r.stands(r.note); !errors.Is(err, follow.ErrUndecided) {
 		return err
 	}
 	all, err := r.listKept()
@@ -119,22 +91,22 @@ func (r *round) remember() error {
 		return err
 	}
 	var covered []kept
-	shown := true // the checkpoint's tiles, as far as they were asked for
+	shown := true // the log has served all tiles so far
 	for _, k := range all {
 		c := &k.note.Checkpoint
 		if c.Origin != r.note.Checkpoint.Origin || c.Size > r.size() || c.Size < r.size() && !shown {
 			continue
 		}
-		switch err := r.agrees(k.note); {
-		case errors.Is(err, errOpen):
-			shown = false
+		switch _, err := follow.Compare(&follow.Tree{Note: k.note}, r.tree); {
+		case errors.As(err, new(*follow.Violation)):
+			return r.caught(err)
 		case err != nil:
-			return err
+			shown = false
 		case c.Size < r.size() && r.covers(k.note):
 			covered = append(covered, k)
 		}
 	}
-	if err := r.keep(r.note); err != nil {
+	if err := r.keep(r.note, all); err != nil {
 		return err
 	}
 	for _, k := range covered {
@@ -150,21 +122,7 @@ func (r *round) remember() error {
 // signed is never replaced: a smaller one can be compared earlier.
 func (r *round) covers(k *checkpoint.Note) bool {
 	_, err := evidence.ForOrigin(r.policy, k.Checkpoint.Origin).Verify(k)
-	return err != nil && errors.Is(r.stands(k), errOpen)
-}
-
-// agrees compares the checkpoint with a kept one that has the same origin and isn't larger. This
-// needs the log's tiles. If the log doesn't provide them, the error is errOpen.
-func (r *round) agrees(k *checkpoint.Note) error {
-	size := k.Checkpoint.Size
-	root, proof, err := r.prefix(size, r.note, r.tree)
-	if err != nil {
-		return errOpen
-	}
-	if root == k.Checkpoint.Root {
-		return nil
-	}
-	return r.misbehaved(&evidence.Evidence{First: k, Second: r.note, Size: size, SecondProof: proof})
+	return err != nil && errors.Is(r.stands(k), follow.ErrUndecided)
 }
 
 // settle compares the verified tree with the kept checkpoints. It removes those that match. Others
@@ -180,7 +138,7 @@ func (r *round) settle() error {
 	open, lied := false, error(nil)
 	for _, k := range all {
 		switch err := r.stands(k.note); {
-		case errors.Is(err, errOpen):
+		case errors.Is(err, follow.ErrUndecided):
 			open = true
 			continue
 		case errors.As(err, new(*MisbehaviourError)):
@@ -196,49 +154,16 @@ func (r *round) settle() error {
 	return lied
 }
 
-// errOpen means that the verified tree can't confirm or refute a kept checkpoint. Either the tree
-// doesn't reach that size yet, or the checkpoint is from an earlier epoch and covers entries that a
-// recovery left behind.
-var errOpen = errors.New("it can't be compared yet")
-
-// stands returns nil if a verified tree extends that of a kept checkpoint.
+// stands returns nil if a verified tree extends that of a kept checkpoint. The error is
+// follow.ErrUndecided if no verified tree reaches that size yet, or if the checkpoint covers entries
+// that a recovery left behind.
 func (r *round) stands(kept *checkpoint.Note) error {
 	for _, s := range r.states {
-		if err := r.begins(s, kept); !errors.Is(err, errOpen) {
-			return err // the others agree with this one
+		switch common, err := follow.Compare(&follow.Tree{Note: kept}, r.store.tree(s)); {
+		case errors.Is(err, follow.ErrUndecided), errors.Is(err, follow.ErrOrigin):
+		case err != nil, common == kept.Checkpoint.Size:
+			return r.caught(err) // the other trees agree with this one
 		}
 	}
-	return errOpen
-}
-
-// begins is stands for one verified tree.
-func (r *round) begins(s *state, kept *checkpoint.Note) error {
-	c, verified := &kept.Checkpoint, &s.note.Checkpoint
-	if c.Size == 0 {
-		return nil
-	}
-	e, common := &evidence.Evidence{First: kept, Second: s.note, Size: c.Size}, verified.Size
-	var next *epochStart
-	if c.Origin != verified.Origin {
-		id, _, _ := evidence.Chain(verified.Origin)
-		other, epoch, ok := evidence.Chain(c.Origin)
-		if next = s.after(epoch); !ok || id != other || next == nil {
-			return errOpen
-		}
-		common = next.Start
-	}
-	if c.Size > common {
-		return errOpen
-	}
-	root, proof, err := r.verifiedPrefix(s, c.Size)
-	if err != nil || root == c.Root {
-		return err
-	}
-	e.SecondProof = proof
-	if next != nil {
-		if e.Leaves, err = r.before(s, next); err != nil {
-			return err
-		}
-	}
-	return r.misbehaved(e)
+	return follow.ErrUndecided
 }

@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/evidence"
+	"github.com/exonode/exonode/chain/follow"
 	"github.com/exonode/exonode/chain/tlogtiles"
 	"github.com/exonode/exonode/internal/lockfile"
 	"github.com/exonode/exonode/internal/plaintext"
@@ -49,9 +49,7 @@ type MisbehaviourError struct {
 	// with the directory has the log's key from that time. To verify File, use a policy with that
 	// key.
 	Finding *evidence.Finding
-	// File is the name of the evidence file in the state directory. It is already synced. It is ""
-	// if the signed entries break the rules of a chain, but the log's origin doesn't declare that
-	// they form one.
+	// File is the name of the evidence file in the state directory. It is already synced.
 	File string
 	// Policy is the name of a policy file next to the evidence. It is set if the monitor's current
 	// policy lacks a key with which the log signed, because the key was rotated since. Use this
@@ -111,14 +109,14 @@ func Open(cfg Config) (*Monitor, error) {
 	}
 	if m.store.fs == nil {
 		if err := makeDir(cfg.Dir); err != nil {
-			return nil, fmt.Errorf("monitor: %w: %w", ErrState, err)
+			return nil, stateError(err)
 		}
 		m.store.fs = osFS(cfg.Dir)
 		var err error
 		if m.unlock, err = lockfile.Lock(filepath.Join(cfg.Dir, lockName)); errors.Is(err, lockfile.ErrLocked) {
 			return nil, fmt.Errorf("monitor: %w: %s", ErrInUse, cfg.Dir)
 		} else if err != nil {
-			return nil, fmt.Errorf("monitor: %w: %w", ErrState, err)
+			return nil, stateError(err)
 		}
 	}
 	var err error
@@ -147,31 +145,23 @@ func policyName(b []byte) string { return policyPrefix + chain.LeafHash(b).Strin
 // earlier policies.
 func (m *Monitor) keepPolicy() error {
 	text := []byte((&checkpoint.Policy{Logs: m.policy.Logs, Quorum: checkpoint.NoQuorum}).String())
-	names, err := m.store.fs.List()
-	if err != nil {
-		return fmt.Errorf("monitor: %w: %w", ErrState, err)
-	}
-	for _, name := range names {
-		if !strings.HasPrefix(name, policyPrefix) || strings.HasSuffix(name, newSuffix) {
-			continue
-		}
-		b, err := m.store.fs.ReadFile(name)
-		if err != nil {
-			return fmt.Errorf("monitor: %w: %w", ErrState, err)
-		}
+	err := m.store.each(policyPrefix, func(name string, b []byte) error {
 		if policyName(b) != name {
-			return fmt.Errorf("monitor: %w: %s is damaged", ErrState, name)
+			return errors.New("its content does not match its name")
 		}
 		if bytes.Equal(b, text) {
-			continue
+			return nil
 		}
 		p, err := checkpoint.ParsePolicy(b)
-		if err != nil {
-			return fmt.Errorf("monitor: %w: %s: %w", ErrState, name, err)
+		if err == nil {
+			older := *m.policy
+			older.Logs = p.Logs
+			m.older = append(m.older, &older)
 		}
-		older := *m.policy
-		older.Logs = p.Logs
-		m.older = append(m.older, &older)
+		return err
+	})
+	if err != nil {
+		return err
 	}
 	return m.keepFile(policyName(text), text)
 }
@@ -238,7 +228,7 @@ func (m *Monitor) Round(ctx context.Context) (*Result, error) {
 	if note == nil {
 		return nil, lacks
 	}
-	r := &round{Monitor: m, ctx: ctx, note: note, tree: newTree(ctx, m.source, note.Checkpoint.Size), lacks: lacks,
+	r := &round{Monitor: m, ctx: ctx, note: note, tree: Tree(ctx, m.source, note), lacks: lacks,
 		result: &Result{Note: note, By: by}}
 	if err := r.judge(); err != nil {
 		if errors.As(err, new(*MisbehaviourError)) || errors.Is(err, ErrOtherLog) {
@@ -266,8 +256,7 @@ func (m *Monitor) Run(ctx context.Context, interval time.Duration, report func(*
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		var misbehaviour *MisbehaviourError
-		if errors.As(err, &misbehaviour) || errors.Is(err, ErrState) {
+		if errors.As(err, new(*MisbehaviourError)) || errors.Is(err, ErrState) {
 			return err
 		}
 		report(result, err)
@@ -311,6 +300,17 @@ func nameOf(notes ...*checkpoint.Note) string {
 		text += n.Checkpoint.Text() + "\n"
 	}
 	return chain.LeafHash([]byte(text)).String()[:16]
+}
+
+// caught returns the error of the monitor for one from reading or comparing trees, or nil for nil.
+func (m *Monitor) caught(err error) error {
+	if v, ok := errors.AsType[*follow.Violation](err); ok {
+		return m.misbehaved(v.Evidence)
+	}
+	if err != nil {
+		return fmt.Errorf("monitor: %w", err)
+	}
+	return nil
 }
 
 // misbehaved writes an evidence file, and returns the corresponding error. If the file already

@@ -58,11 +58,9 @@ func (h *HTTP) Fetch(ctx context.Context, path string, limit int64) ([]byte, err
 		if err == nil || !again || i+1 == attempts || ctx.Err() != nil {
 			return b, err
 		}
-		timer := time.NewTimer(h.wait << i)
 		select {
-		case <-timer.C:
+		case <-time.After(h.wait << i):
 		case <-ctx.Done():
-			timer.Stop()
 			return nil, err
 		}
 	}

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/evidence"
+	"github.com/exonode/exonode/chain/follow"
 )
 
 // Files in a state directory.
@@ -65,16 +67,6 @@ type epochStart struct {
 }
 
 func (s *state) size() uint64 { return s.note.Checkpoint.Size }
-
-// after returns the start of the next epoch after the given one. It returns nil if there is none,
-// or if the chain doesn't have the given epoch.
-func (s *state) after(epoch uint64) *epochStart {
-	i := slices.IndexFunc(s.epochs, func(e epochStart) bool { return e.Epoch == epoch })
-	if i < 0 || i+1 == len(s.epochs) {
-		return nil
-	}
-	return &s.epochs[i+1]
-}
 
 // headers reports whether the leaves are headers of a chain.
 func (s *state) headers() bool {
@@ -157,6 +149,27 @@ type hashes struct {
 
 func (s store) hashes(of *state) hashes { return hashes{s, of.generations} }
 
+// tree returns a verified tree for comparisons, using the hashes on disk.
+func (s store) tree(of *state) *follow.Tree {
+	t := &follow.Tree{Note: of.note, Tiles: s.hashes(of), Mismatch: errHashes}
+	for _, e := range of.epochs {
+		if e.Start > 0 {
+			t.Ends = append(t.Ends, evidence.Leaf{Index: e.Start - 1, Entry: e.Before})
+		}
+	}
+	return t
+}
+
+var errHashes = fmt.Errorf("%w: the hashes on disk do not match the verified tree", ErrState)
+
+// stateError returns an error of the state directory, or nil if err is nil.
+func stateError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("monitor: %w: %w", ErrState, err)
+}
+
 // ReadTile implements chain.TileReader.
 func (h hashes) ReadTile(level int, index uint64, width int) ([]byte, error) {
 	const size = uint64(len(chain.Hash{}))
@@ -184,7 +197,7 @@ func (s store) load() ([]*state, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("monitor: %w: %w", ErrState, err)
+		return nil, stateError(err)
 	}
 	states, err := decodeState(b)
 	if err != nil {
@@ -193,7 +206,7 @@ func (s store) load() ([]*state, error) {
 	// The file may come from a rename before a crash, without a sync of the directory. Sync it
 	// before relying on the file.
 	if err := s.fs.SyncDir(); err != nil {
-		return nil, fmt.Errorf("monitor: %w: %w", ErrState, err)
+		return nil, stateError(err)
 	}
 	for _, st := range states {
 		if st.tree, err = chain.OpenTree(st.size(), s.hashes(st)); err != nil {
@@ -215,8 +228,27 @@ func (s store) save(states []*state) error {
 	if err == nil {
 		err = s.replace(stateName, b)
 	}
+	return stateError(err)
+}
+
+// each calls f with each complete file whose name starts with prefix. An error of f means that the
+// file is damaged.
+func (s store) each(prefix string, f func(name string, b []byte) error) error {
+	names, err := s.fs.List()
 	if err != nil {
-		return fmt.Errorf("monitor: %w: %w", ErrState, err)
+		return stateError(err)
+	}
+	for _, name := range names {
+		if !strings.HasPrefix(name, prefix) || strings.HasSuffix(name, newSuffix) {
+			continue
+		}
+		b, err := s.fs.ReadFile(name)
+		if err != nil {
+			return stateError(err)
+		}
+		if err := f(name, b); err != nil {
+			return fmt.Errorf("monitor: %w: %s is damaged: %w", ErrState, name, err)
+		}
 	}
 	return nil
 }
@@ -269,7 +301,10 @@ func (g *grower) add(entry []byte) error {
 			g.write(level)
 		}
 	})
-	return g.err
+	if g.err != nil {
+		return fmt.Errorf("%w: %w", ErrState, g.err)
+	}
+	return nil
 }
 
 func (g *grower) write(level int) {
@@ -277,9 +312,7 @@ func (g *grower) write(level int) {
 	if len(l.pending) == 0 || g.err != nil {
 		return
 	}
-	if err := g.store.fs.WriteAt(hashesName(g.generation, level), l.pending, l.offset); err != nil {
-		g.err = fmt.Errorf("monitor: %w: %w", ErrState, err)
-	}
+	g.err = g.store.fs.WriteAt(hashesName(g.generation, level), l.pending, l.offset)
 	l.offset += int64(len(l.pending))
 	l.pending = l.pending[:0]
 }
@@ -296,15 +329,11 @@ func (g *grower) flush() error {
 		}
 		g.write(level)
 		if g.err == nil && l.offset > 0 {
-			if err := g.store.fs.Sync(hashesName(g.generation, level)); err != nil {
-				g.err = fmt.Errorf("monitor: %w: %w", ErrState, err)
-			}
+			g.err = g.store.fs.Sync(hashesName(g.generation, level))
 		}
 	}
 	if g.err == nil {
-		if err := g.store.fs.SyncDir(); err != nil {
-			g.err = fmt.Errorf("monitor: %w: %w", ErrState, err)
-		}
+		g.err = g.store.fs.SyncDir()
 	}
-	return g.err
+	return stateError(g.err)
 }

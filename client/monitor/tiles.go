@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/evidence"
+	"github.com/exonode/exonode/chain/follow"
 	"github.com/exonode/exonode/chain/tlogtiles"
 )
 
@@ -20,54 +21,24 @@ const (
 	ahead = 8
 )
 
-// tree reads the log's tree of one size from its files, without verifying them. It must only be
-// used by one goroutine.
-type tree struct {
-	ctx    context.Context
-	source Source
-	size   uint64
-	// read caches the fetched tiles, since several proofs use the same ones.
-	read map[tlogtiles.Tile][]byte
-}
-
-func newTree(ctx context.Context, source Source, size uint64) *tree {
-	return &tree{ctx, source, size, map[tlogtiles.Tile][]byte{}}
+// Tree returns the tree of a checkpoint, as the log serves it. Errors from reading it wrap
+// ErrUnreachable or ErrTiles.
+func Tree(ctx context.Context, source Source, note *checkpoint.Note) *follow.Tree {
+	tiles := Tiles(ctx, source, note.Checkpoint.Size)
+	leaf := func(index uint64) (evidence.Leaf, error) { return fetchLeaf(ctx, source, &note.Checkpoint, tiles, index) }
+	return &follow.Tree{Note: note, Tiles: tiles, Mismatch: ErrTiles, Leaf: leaf}
 }
 
 // Tiles returns a reader for the log's tree of one size. It fetches each tile once, and verifies
 // nothing. It must only be used by one goroutine. Its errors wrap ErrUnreachable or ErrTiles.
 func Tiles(ctx context.Context, source Source, size uint64) chain.TileReader {
-	return newTree(ctx, source, size)
+	return follow.Reader(size, func(tile tlogtiles.Tile) ([]byte, error) { return fetchHashes(ctx, source, tile) })
 }
 
-// ReadTile implements chain.TileReader. It requests a tile with its width in the tree, since static
-// files have no other width.
-func (t *tree) ReadTile(level int, index uint64, width int) ([]byte, error) {
-	tile := t.tile(level, index)
-	if b, ok := t.read[tile]; ok {
-		return b, nil
-	}
-	b, err := t.fetch(tile)
-	if err != nil {
-		return nil, err
-	}
-	if width > tile.Width {
-		return nil, fmt.Errorf("%w: %s does not have %d hashes", ErrTiles, tile.Path(), width)
-	}
-	t.read[tile] = b
-	return b, nil
-}
-
-// tile returns a tile with its width in the tree.
-func (t *tree) tile(level int, index uint64) tlogtiles.Tile {
-	there := t.size>>(chain.TileHeight*level) - index*chain.TileWidth
-	return tlogtiles.Tile{Level: level, Index: index, Width: int(min(there, chain.TileWidth))}
-}
-
-// fetch returns the hashes of a tile without caching them.
-func (t *tree) fetch(tile tlogtiles.Tile) ([]byte, error) {
+// fetchHashes returns exactly the hashes of a tile.
+func fetchHashes(ctx context.Context, source Source, tile tlogtiles.Tile) ([]byte, error) {
 	size := tile.Width * len(chain.Hash{})
-	b, err := fetchTile(t.ctx, t.source, tile, int64(chain.TileSize))
+	b, err := fetchTile(ctx, source, tile, int64(chain.TileSize))
 	if err != nil {
 		return nil, err
 	}
@@ -77,14 +48,14 @@ func (t *tree) fetch(tile tlogtiles.Tile) ([]byte, error) {
 	return b[:size], nil
 }
 
-// compare compares all tiles that cover entries from an index on with those of a verified tree of
-// the same size.
-func (t *tree) compare(from uint64, verified chain.TileReader) error {
+// compareTiles compares the log's tiles that cover the entries from an index on with those of a
+// verified tree of the same size.
+func compareTiles(ctx context.Context, source Source, from, size uint64, verified chain.TileReader) error {
 	for level := range chain.TileLevels {
-		end := t.size >> (chain.TileHeight * level)
+		end := size >> (chain.TileHeight * level)
 		for index := from >> (chain.TileHeight * (level + 1)); index*chain.TileWidth < end; index++ {
-			tile := t.tile(level, index)
-			b, err := t.fetch(tile)
+			tile := follow.Tile(level, index, size)
+			b, err := fetchHashes(ctx, source, tile)
 			if err != nil {
 				return err
 			}
@@ -141,17 +112,25 @@ func bundle(ctx context.Context, source Source, from, size uint64) ([][]byte, er
 // Leaf fetches an entry of a log's tree, and computes its proof from the tree's tiles. It verifies
 // that the proof leads to the checkpoint's root. The error wraps ErrUnreachable or ErrTiles.
 func Leaf(ctx context.Context, source Source, c *checkpoint.Checkpoint, tiles chain.TileReader, index uint64) (evidence.Leaf, error) {
+	l, err := fetchLeaf(ctx, source, c, tiles, index)
+	if err != nil {
+		err = fmt.Errorf("monitor: %w", err)
+	}
+	return l, err
+}
+
+func fetchLeaf(ctx context.Context, source Source, c *checkpoint.Checkpoint, tiles chain.TileReader, index uint64) (evidence.Leaf, error) {
 	l := evidence.Leaf{Index: index}
 	entries, err := bundle(ctx, source, index, c.Size)
 	if err != nil {
-		return l, fmt.Errorf("monitor: %w", err)
+		return l, err
 	}
 	l.Entry = entries[0]
 	if l.Path, err = chain.InclusionProof(index, c.Size, tiles); err != nil {
-		return l, fmt.Errorf("monitor: %w", err)
+		return l, err
 	}
 	if err := chain.VerifyInclusion(chain.LeafHash(l.Entry), index, c.Size, c.Root, l.Path); err != nil {
-		return l, fmt.Errorf("monitor: %w: entry %d: %w", ErrTiles, index, err)
+		return l, fmt.Errorf("%w: entry %d: %w", ErrTiles, index, err)
 	}
 	return l, nil
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/evidence"
+	"github.com/exonode/exonode/chain/follow"
 	"github.com/exonode/exonode/chain/tlogtiles"
 )
 
@@ -45,9 +45,7 @@ func grow(ctx context.Context, source Source, from *chain.Tree, size uint64) (*g
 	}
 	bundles := size / chain.TileWidth
 	for n := g.first; n < bundles; {
-		index := n / chain.TileWidth
-		tile := tlogtiles.Tile{Level: 1, Index: index, Width: int(min(chain.TileWidth, bundles-index*chain.TileWidth))}
-		hashes, err := fetchHashes(ctx, source, tile)
+		hashes, err := fetchHashes(ctx, source, follow.Tile(1, n/chain.TileWidth, size))
 		if err != nil {
 			return nil, err
 		}
@@ -81,8 +79,7 @@ func grow(ctx context.Context, source Source, from *chain.Tree, size uint64) (*g
 
 // leaves returns the leaf hashes of a bundle, and whether they belong to the tree.
 func (g *grown) leaves(ctx context.Context, source Source, bundle uint64) (hashes []chain.Hash, genuine bool, err error) {
-	width := int(min(chain.TileWidth, g.tree.Size()-bundle*chain.TileWidth))
-	if hashes, err = fetchHashes(ctx, source, tlogtiles.Tile{Index: bundle, Width: width}); err != nil {
+	if hashes, err = fetchHashes(ctx, source, follow.Tile(0, bundle, g.tree.Size())); err != nil {
 		return nil, false, err
 	}
 	var t chain.Tree
@@ -126,60 +123,25 @@ func fetchHashes(ctx context.Context, source Source, tile tlogtiles.Tile) ([]cha
 	return hashes, nil
 }
 
-// older returns the error for a checkpoint whose tree is smaller than the published one.
-func (w *writer) older() error {
-	c, p := &w.note.Checkpoint, &w.published.Checkpoint
-	if c.Size > 0 {
-		root, proof, err := evidence.Prefix(c.Size, p, w)
-		if err != nil {
-			return damaged(err)
-		}
-		if root != c.Root {
-			return w.fork(&evidence.Evidence{Size: c.Size, FirstProof: proof})
-		}
+// compare compares the published tree with the new one. If they contradict each other, the error is
+// a [*ForkError].
+func (w *writer) compare(ctx context.Context) error {
+	fetch := func(tile tlogtiles.Tile) ([]byte, error) { return fetchTile(ctx, w.cfg.Source, tile) }
+	_, err := follow.Compare(w.published, &follow.Tree{Note: w.note, Tiles: follow.Reader(w.report.Size, fetch), Mismatch: ErrSource})
+	if v, ok := errors.AsType[*follow.Violation](err); ok {
+		return &ForkError{v.Evidence}
 	}
-	return fmt.Errorf("%w: it covers %d entries, but %d are published", ErrBehind, c.Size, p.Size)
+	return err
 }
 
 // mismatch returns why the published tree and its extension don't have the signed root. It is only
 // a fork if the source proves that the signed tree doesn't extend the published one.
 func (w *writer) mismatch(ctx context.Context, got chain.Hash) error {
-	c := &w.note.Checkpoint
-	if w.report.From == 0 {
+	if c := &w.note.Checkpoint; w.report.From == 0 {
 		return fmt.Errorf("%w: the tiles have root %v, but the checkpoint of %d entries has %v", ErrSource, got, c.Size, c.Root)
 	}
-	root, proof, err := evidence.Prefix(w.report.From, c, &sourceTiles{ctx, w.cfg.Source, c.Size})
-	switch {
-	case errors.Is(err, chain.ErrProof):
-		return fmt.Errorf("%w: %w", ErrSource, err)
-	case err != nil:
+	if err := w.compare(ctx); err != nil {
 		return err
-	case root != w.published.Checkpoint.Root:
-		return w.fork(&evidence.Evidence{Size: w.report.From, SecondProof: proof})
 	}
 	return fmt.Errorf("%w: the source returned correct tiles on the second request, so its answers are inconsistent", ErrSource)
-}
-
-// fork returns the error for two checkpoints that contradict each other, with the proof.
-func (w *writer) fork(e *evidence.Evidence) error {
-	e.First, e.Second = w.published, w.note
-	return &ForkError{e}
-}
-
-// sourceTiles reads the hash tiles of a source for a tree of one size.
-type sourceTiles struct {
-	ctx    context.Context
-	source Source
-	size   uint64
-}
-
-// ReadTile implements chain.TileReader.
-func (t *sourceTiles) ReadTile(level int, index uint64, _ int) ([]byte, error) {
-	return fetchTile(t.ctx, t.source, hashesOf(t.size, level, index))
-}
-
-// hashesOf returns the hash tile at a position, with its width in a tree of the given size.
-func hashesOf(size uint64, level int, index uint64) tlogtiles.Tile {
-	there := size>>(chain.TileHeight*level) - index*chain.TileWidth
-	return tlogtiles.Tile{Level: level, Index: index, Width: int(min(chain.TileWidth, there))}
 }

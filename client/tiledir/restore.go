@@ -19,7 +19,7 @@ func (w *writer) restore(ctx context.Context, gone []uint64) error {
 	if len(gone) == 0 {
 		return nil
 	}
-	c := &w.published.Checkpoint
+	c := &w.published.Note.Checkpoint
 	published, err := grow(ctx, w, new(chain.Tree), c.Size)
 	if err != nil {
 		return damaged(err)

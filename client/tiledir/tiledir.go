@@ -24,6 +24,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/evidence"
+	"github.com/exonode/exonode/chain/follow"
 	"github.com/exonode/exonode/chain/tlogtiles"
 )
 
@@ -124,10 +125,8 @@ func Write(ctx context.Context, cfg Config, note *checkpoint.Note) (Report, erro
 		return w.report, err
 	}
 	w.report.From, w.done = before.Size(), before.Size()
-	if err := w.write(ctx, before); err != nil {
-		return w.report, err
-	}
-	return w.report, nil
+	err = w.write(ctx, before)
+	return w.report, err
 }
 
 // writer is the state of one call of Write.
@@ -139,8 +138,8 @@ type writer struct {
 	scratch string
 	// old is the previous checkpoint file, or nil if there was none.
 	old []byte
-	// published is the parsed form of old.
-	published *checkpoint.Note
+	// published is the tree of old.
+	published *follow.Tree
 
 	mu     sync.Mutex // guards the fields below, and calls of Progress
 	dirs   map[string]bool
@@ -160,14 +159,17 @@ func (w *writer) open() (*chain.Tree, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if w.published, err = checkpoint.ParseNote(w.old); err != nil {
+	note, err := checkpoint.ParseNote(w.old)
+	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrDamaged, w.path(tlogtiles.CheckpointPath), err)
 	}
-	c := &w.published.Checkpoint
+	c := &note.Checkpoint
 	if c.Origin != w.note.Checkpoint.Origin {
 		return nil, fmt.Errorf("%w: it has %q, not %q", ErrOther, c.Origin, w.note.Checkpoint.Origin)
 	}
-	tree, err := chain.OpenTree(c.Size, w)
+	tiles := follow.Reader(c.Size, func(tile tlogtiles.Tile) ([]byte, error) { return w.files.ReadFile(w.path(tile.Path())) })
+	w.published = &follow.Tree{Note: note, Tiles: tiles}
+	tree, err := chain.OpenTree(c.Size, tiles)
 	if err != nil {
 		return nil, damaged(err)
 	}
@@ -187,19 +189,18 @@ func damaged(err error) error {
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
 }
 
-// ReadTile implements chain.TileReader for the published tree.
-func (w *writer) ReadTile(level int, index uint64, _ int) ([]byte, error) {
-	return w.Tile(context.Background(), hashesOf(w.published.Checkpoint.Size, level, index))
-}
-
 // write extends the published tree to that of the note.
 func (w *writer) write(ctx context.Context, before *chain.Tree) error {
 	c := &w.note.Checkpoint
-	switch {
-	case c.Size < before.Size():
-		return w.older()
-	case c.Size == before.Size() && w.published != nil && c.Root != w.published.Checkpoint.Root:
-		return w.fork(&evidence.Evidence{Size: c.Size})
+	if w.published != nil && c.Size <= before.Size() { // only the directory's tiles are needed
+		switch err := w.compare(ctx); {
+		case errors.As(err, new(*ForkError)):
+			return err
+		case err != nil:
+			return damaged(err)
+		case c.Size < before.Size():
+			return fmt.Errorf("%w: it covers %d entries, but %d are published", ErrBehind, c.Size, before.Size())
+		}
 	}
 	stays := before.Size()
 	if c.Size > stays {

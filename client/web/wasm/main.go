@@ -7,7 +7,6 @@
 package main
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/follow"
 	"github.com/exonode/exonode/chain/receipt"
+	"github.com/exonode/exonode/chain/tlogtiles"
 	"github.com/exonode/exonode/internal/plaintext"
 )
 
@@ -112,15 +112,10 @@ func bytesAt(args []js.Value, i, limit int) ([]byte, error) {
 	return b, nil
 }
 
-// signedAt is bytesAt for a signed text. It removes what Windows, mail programs and the clipboard add: a byte order
-// mark, CRLF, and blank lines at the end. This is safe, since the signature of the returned text is verified.
+// signedAt is bytesAt for a signed text, which may have passed through mail or the clipboard.
 func signedAt(args []js.Value, i, limit int) ([]byte, error) {
 	b, err := bytesAt(args, i, limit)
-	b = bytes.ReplaceAll(bytes.TrimPrefix(b, []byte("\ufeff")), []byte("\r\n"), []byte("\n"))
-	if b = bytes.TrimRight(b, " \t\n"); len(b) > 0 {
-		b = append(b, '\n')
-	}
-	return b, err
+	return plaintext.Signed(b), err
 }
 
 func policyAt(args []js.Value, i int) (*checkpoint.Policy, error) {
@@ -128,7 +123,7 @@ func policyAt(args []js.Value, i int) (*checkpoint.Policy, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := checkpoint.ParsePolicy(plaintext.Signed(b))
+	p, err := checkpoint.ParsePolicy(b)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errPolicy, err)
 	}
@@ -140,7 +135,7 @@ func noteAt(args []js.Value, i int) (*checkpoint.Note, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := checkpoint.ParseNote(plaintext.Signed(b))
+	n, err := checkpoint.ParseNote(b)
 	if err != nil {
 		return nil, err
 	}
@@ -183,7 +178,7 @@ func verifyReceipt(args []js.Value) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := receipt.Parse(plaintext.Signed(b))
+	r, err := receipt.Parse(b)
 	if err != nil {
 		return nil, err
 	}
@@ -260,7 +255,13 @@ func followCheckpoint(args []js.Value) (map[string]any, error) {
 	if len(args) < 4 || args[3].Type() != js.TypeObject {
 		return nil, fmt.Errorf("%w 3: want an object of tiles", errArgument)
 	}
-	by, err := follow.Next(trusted, note, policy, &tileObject{note.Checkpoint.Size, args[3]})
+	by, err := follow.Next(trusted, note, policy, follow.Reader(note.Checkpoint.Size, func(tile tlogtiles.Tile) ([]byte, error) {
+		b, err := bytesAt([]js.Value{args[3].Get(tile.Path())}, 0, chain.TileSize)
+		if err != nil || len(b) < tile.Width*len(chain.Hash{}) || len(b)%len(chain.Hash{}) != 0 {
+			return nil, fmt.Errorf("%w: %s must have %d hashes, or those of the full tile", errTiles, tile.Path(), tile.Width)
+		}
+		return b, nil
+	}))
 	if err != nil {
 		return nil, err
 	}
@@ -268,20 +269,3 @@ func followCheckpoint(args []js.Value) (map[string]any, error) {
 	out["grown"] = trusted == nil || note.Checkpoint.Size > trusted.Checkpoint.Size
 	return out, nil
 }
-
-// tileObject reads the tiles of a tree with a given size from a JavaScript object.
-type tileObject struct {
-	size uint64
-	js.Value
-}
-
-func (o *tileObject) ReadTile(level int, index uint64, _ int) ([]byte, error) {
-	tile := follow.Tile(level, index, o.size)
-	b, err := bytesAt([]js.Value{o.Get(tile.Path())}, 0, chain.TileSize)
-	if err != nil || len(b) < tile.Width*len(chain.Hash{}) || len(b)%len(chain.Hash{}) != 0 {
-		return nil, fmt.Errorf("%w: %s must have %d hashes, or those of the full tile", errTiles, tile.Path(), tile.Width)
-	}
-	return b, nil
-}
-
-var _ chain.TileReader = (*tileObject)(nil)
