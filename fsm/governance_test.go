@@ -147,6 +147,9 @@ func (h *history) changes(r *replica, changes ...change) {
 		if _, err := v.After(&p, h.stamp); !errors.Is(err, c.want) {
 			h.t.Errorf("change %d is foreseen to end in %v, want %v", i, err, c.want)
 		}
+		if errors.Is(c.want, gates.ErrLastHolder) {
+			continue // the leader doesn't propose it
+		}
 		if got := r.results(h.batch(v.Revision(), p))[0]; !errors.Is(got.Err, c.want) || (got.Status == fsm.Appended) != (c.want == nil) {
 			h.t.Errorf("change %d: %+v, want %v", i, got, c.want)
 		}
@@ -193,13 +196,13 @@ func TestLastWayIn(t *testing.T) {
 	h.changes(r,
 		issued("olga", "olgatoken", "olga", 0),
 		issued("olga", "sventoken", "sven", 0),
-		ended("olga", "olgatoken").but(gates.ErrLastToken),
+		ended("olga", "olgatoken").but(gates.ErrLastHolder),
 		granted("olga", "olgs", "operator", ""),
-		revoked("olga", "olga", "operator", "").but(gates.ErrLastToken),
+		revoked("olga", "olga", "operator", "").but(gates.ErrLastHolder),
 		ended("olga", "sventoken"),
 		issued("olga", "forawhile", "olgs", 3600),
 		ended("olga", "olgatoken"),
-		ended("olga", "forawhile").but(gates.ErrLastToken),
+		ended("olga", "forawhile").but(gates.ErrLastHolder),
 		revoked("olga", "olga", "operator", ""),
 	)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
@@ -96,6 +97,9 @@ func refused(v *chain.Verdict) *chain.Verdict {
 // obstacle to go away.
 func (a *applier) approved(b *Batch, p *Proposal) (status Status, why, err error) {
 	why = a.state.enters(p)
+	if why == nil && changesPeople(p) && b.Older == 0 { // other holders may have left since the request
+		_, why = (&View{meta: Meta{Head: a.head}, state: a.state}).After(p, b.Stamp)
+	}
 	if why == nil {
 		why = a.own(b, p)
 	}
@@ -234,8 +238,8 @@ func (r *Replay) checkApproved(e *chain.Entry) error {
 }
 
 // After returns the view as it would be after a proposal is sealed. A leader uses it before other
-// changes depend on the proposal. It returns an error if the proposal can't be sealed. If the
-// verdict requires approval, After assumes that all approvers agree.
+// changes depend on the proposal. It returns an error if the proposal can't be sealed, or would take
+// away a role's last holder. If the verdict requires approval, After assumes that all approvers agree.
 func (v *View) After(p *Proposal, now int64) (*View, error) {
 	h := chain.Header{
 		ChainID: v.state.genesisID(), Epoch: v.state.epoch, Sequence: v.meta.Head.Size, Time: max(now, v.meta.Head.Time+1),
@@ -247,7 +251,22 @@ func (v *View) After(p *Proposal, now int64) (*View, error) {
 	if _, err := next.state.fold(fact{header: &h, payload: p.Payload, new: true, asked: asked}); err != nil {
 		return nil, err
 	}
+	if !changesPeople(p) {
+		return next, nil
+	}
+	actor := p.Principal
+	if asked || gates.BasisOf(p.Verdict).Request != 0 {
+		actor = ""
+	}
+	if err := next.state.gates.KeepsHolders(v.state.gates, actor, h.Time); err != nil {
+		return nil, err
+	}
 	return next, nil
+}
+
+// changesPeople reports whether a proposal may change what principals can do.
+func changesPeople(p *Proposal) bool {
+	return p.Workspace == catalog.SystemWorkspace && strings.HasPrefix(p.Kind, "auth.") && gates.Bumps(p.Workspace, p.Kind)
 }
 
 func (s *state) genesisID() chain.ID {

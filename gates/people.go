@@ -91,14 +91,9 @@ var (
 	// ErrSeparation: the principal has a role of another branch, and policy
 	// keeps the branches apart. Grant it to another principal.
 	ErrSeparation = errors.New("the policy separates the branches")
-	// ErrLastHolder: no other principal has the role and a key, or acts for the branch. Grant
-	// the role to another principal first, who must also register a key.
+	// ErrLastHolder: no other principal could act in the role. First give another principal the
+	// role, a token and a key.
 	ErrLastHolder = errors.New("a required role would have no holder")
-	// ErrOnlyJudge: no other judge could reverse this. Ask another judge to do or approve it,
-	// or appoint another judge first.
-	ErrOnlyJudge = errors.New("no other judge could reverse this")
-	// ErrLastToken: without this token, nobody could issue new ones. Issue a new one first.
-	ErrLastToken = errors.New("nobody could issue new tokens")
 	// ErrTokenKept: the principal's token was issued by someone who could not grant the role,
 	// and who may still have a copy. Revoke the token first.
 	ErrTokenKept = errors.New("the principal's token was issued by someone who could not grant this role and may still have a copy")
@@ -207,20 +202,6 @@ func (s State) Holds(principal string, role Role, workspace, kind, source string
 		}
 	}
 	return covered && (len(s.people.suspensions) == 0 || !s.Suspended(principal, workspace, s.GateIn(workspace, kind)))
-}
-
-// comers returns the principals that have a valid token or certificate at a given time. One
-// that will expire counts: its holder can get a new one until then, and a leaked one can be
-// revoked at once. For reversing the action of another principal, a later time is checked too;
-// see timeToUndo.
-func (s *State) comers(at int64) func(principal string) bool {
-	in := make(map[string]bool)
-	for _, t := range s.people.tokens {
-		if t.good(at) {
-			in[t.Principal] = true
-		}
-	}
-	return func(principal string) bool { return in[principal] }
 }
 
 // Has reports whether a principal has a role in any scope, or the chain is open.

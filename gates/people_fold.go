@@ -30,9 +30,6 @@ func (s *State) foldPeople(f *Fact, members map[string][]byte) error {
 	if err := s.changePeople(f, &memberReader{members: members}); err != nil || !f.New {
 		return err
 	}
-	if err := s.staysAble(&before, f); err != nil {
-		return err
-	}
 	return before.heard(f) // last, so that nobody is asked to approve an invalid entry
 }
 
@@ -196,14 +193,11 @@ func (s *State) foldRevoke(f *Fact, r *memberReader) error {
 	if f.Subject != RevokeSubject(g.Role, g.Principal) {
 		return fmt.Errorf("subject is %.140q, want %q", f.Subject, RevokeSubject(g.Role, g.Principal))
 	}
-	before, needs := *s, s.revokeNeeds(g.By, g.Role, g.Principal)
+	needs := s.revokeNeeds(g.By, g.Role, g.Principal)
 	s.people.grants = slices.Delete(slices.Clone(s.people.grants), i, i+1)
 	s.askAgain(catalog.KindAuthGrant, f.Subject)
 	s.voidApprovals(g.Principal)
 	if err := s.people.governed(); err != nil {
-		return err
-	}
-	if err := s.staysGoverned(&before, f.Time); err != nil {
 		return err
 	}
 	if !f.New && needs != "" && !slices.Contains(f.approved, needs) { // for a new entry, foldPeople checks this at the end
@@ -413,13 +407,9 @@ func (s *State) foldKeyRevoke(f *Fact, r *memberReader) error {
 	case f.Principal != principal && !s.judges(f.Principal, f.Kind):
 		return fmt.Errorf("%w: %.80s cannot revoke a key of %s", ErrNotAllowed, f.Principal, principal)
 	}
-	before := *s
 	s.people.keys = slices.Clone(s.people.keys)
 	s.people.keys[i].Revoked = true
-	if err := s.staysKeyed(&before); err != nil {
-		return err
-	}
-	return s.staysGoverned(&before, f.Time)
+	return nil
 }
 
 func readSuspension(f *Fact, r *memberReader) (Suspension, error) {
@@ -476,7 +466,7 @@ func (s *State) suspend(f *Fact, x Suspension) error {
 	case x.Until != 0 && x.Until <= f.Time:
 		return fmt.Errorf("the suspension would end in the past: until is %d, the entry's time %d", x.Until, f.Time)
 	}
-	if x.Rule != "" || x.lasts(f.Time) { // a judge can suspend anyone for a limited time
+	if x.Rule != "" {
 		if err := s.leavesBranches(&x); err != nil {
 			return err
 		}
@@ -484,7 +474,7 @@ func (s *State) suspend(f *Fact, x Suspension) error {
 	if err := s.prolongs(&x); err != nil {
 		return err
 	}
-	before, list := *s, &s.people.suspensions
+	list := &s.people.suspensions
 	if i, found := slices.BinarySearchFunc(*list, x, compareSuspensions); found {
 		*list = slices.Clone(*list)
 		(*list)[i] = x
@@ -493,11 +483,11 @@ func (s *State) suspend(f *Fact, x Suspension) error {
 	}
 	s.voidApprovals(x.Principal)
 	s.cancelPermits(&x)
-	return s.staysGoverned(&before, f.Time)
+	return nil
 }
 
-// leavesBranches returns an error if a suspension would leave a branch without anyone for what
-// it covers.
+// leavesBranches returns an error if a rule's suspension would leave a branch without anyone for
+// what it covers. Verifiers expect exactly the suspensions that pass, so this must not change.
 func (s *State) leavesBranches(x *Suspension) error {
 	for _, b := range Branches() {
 		others := s.holders(func(g Grant) bool {

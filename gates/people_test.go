@@ -232,7 +232,6 @@ func TestPeopleRefuses(t *testing.T) {
 		{"to a node", dynamic, grant("olga", "node:x", gates.Reader, ""), gates.ErrFold},
 
 		{"revoke by another branch", dynamic, revoke("olga", "jane", gates.Judge, ""), gates.ErrBranch},
-		{"resign as the last of a branch", after(t, dynamic, revoke("joel", "joel", gates.Judge, "")), revoke("jane", "jane", gates.Judge, ""), gates.ErrLastHolder},
 		{"the last operator of everything", founded(t, gates.Development), revoke("olga", "olga", gates.Operator, ""), gates.ErrLastHolder},
 		{"revoke what is not there", dynamic, revoke("olga", "rosa", gates.Reader, ""), gates.ErrUnknown},
 		{"revoke beyond scope", dynamic, revoke("omar", "anna", gates.Approver, ""), gates.ErrNotAllowed},
@@ -257,7 +256,6 @@ func TestPeopleRefuses(t *testing.T) {
 		{"a stranger's word", after(t, dynamic, register("sven", "sven", "sven", "")), register("anna", "anna", "anna2", "sven"), gates.ErrKeyProof},
 		{"a judge's name without his key", dynamic, register("joel", "sven", "sven", ""), gates.ErrKeyProof},
 		{"revoke another's key", dynamic, disown("olga", "anna", "anna"), gates.ErrNotAllowed},
-		{"revoke the last key of a branch", after(t, dynamic, disown("jane", "abel", "abel")), disown("anna", "anna", "anna"), gates.ErrLastHolder},
 		{"a judge by an operator alone", dynamic, grant("olga", "rosa", gates.Judge, ""), gates.ErrBranch},
 		{"revoke a key by a suspended judge", after(t, dynamic, suspend("joel", "jane", "", "", 0)), disown("jane", "anna", "anna"), gates.ErrNotAllowed},
 		{"revoke a key twice", after(t, dynamic, disown("jane", "anna", "anna")), disown("jane", "anna", "anna"), gates.ErrUnknown},

@@ -96,36 +96,6 @@ func TestKeptTokenIsNoJudge(t *testing.T) {
 	}
 }
 
-// TestTokensStayApprovable: where tokens wait for approval, the last one stays of those who could give it.
-func TestTokensStayApprovable(t *testing.T) {
-	later := int64(30 * 24 * time.Hour / time.Second)
-	for _, test := range []struct {
-		name        string
-		environment gates.Environment
-		tokens      []act
-		what        act
-		want        error
-	}{
-		{"the one approver's", gates.Production, nil, end("olga", "annatoken"), gates.ErrLastToken},
-		{"by himself", gates.Production, nil, end("anna", "annatoken"), gates.ErrLastToken},
-		{"one of his two", gates.Production, []act{issue("olga", "annaagain", "anna", later)}, end("olga", "annatoken"), nil},
-		{"the good one, while the other one is about to end", gates.Production, []act{issue("olga", "annaagain", "anna", 60)}, end("olga", "annatoken"), gates.ErrLastToken},
-		{"by himself, who has another one issued", gates.Production, []act{issue("olga", "annaagain", "anna", 60)}, end("anna", "annatoken"), nil},
-		{"one of two approvers'", gates.Production, []act{issue("olga", "abeltoken", "abel", 0)}, end("olga", "annatoken"), nil},
-		{"his role, while the other one has none", gates.Production, nil, revoke("olga", "anna", gates.Approver, ""), gates.ErrLastToken},
-		{"where a judge may need it to have one issued", gates.Staging, nil, end("olga", "annatoken"), gates.ErrLastToken},
-		{"where nobody needs it", gates.Development, nil, end("olga", "annatoken"), nil},
-	} {
-		s := after(t, founded(t, test.environment), append([]act{issue("olga", "annatoken", "anna", 0)}, test.tokens...)...)
-		if err := test.what.anew(t, s); !errors.Is(err, test.want) {
-			t.Errorf("%s: %v, want %v", test.name, err, test.want)
-		}
-		if _, err := test.what.on(t, s); err != nil {
-			t.Errorf("%s, of old: %v", test.name, err)
-		}
-	}
-}
-
 // TestJudgeReplacesStolenToken: whoever stole the only operator's token is put out by a judge and an approver:
 // the one entry that gives the operator another token ends all that she had.
 func TestJudgeReplacesStolenToken(t *testing.T) {
@@ -260,34 +230,6 @@ func TestOperatorEndsJudgesToken(t *testing.T) {
 		}
 		if s, err = sealed(s); err != nil {
 			t.Fatalf("%s: %v", a.kind, err)
-		}
-	}
-}
-
-// TestOperatorsStay: an operator does not shut out the only other one, who may be the victim of a thief.
-func TestOperatorsStay(t *testing.T) {
-	otto := gates.FirstGrant{Principal: "otto", Role: gates.Operator}
-	for _, test := range []struct {
-		name  string
-		env   gates.Environment
-		more  []gates.FirstGrant
-		first []act
-		what  act
-		want  error
-	}{
-		{"his last token", gates.Production, nil, nil, end("olga", "ottotoken"), gates.ErrLastToken},
-		{"his role", gates.Production, nil, nil, revoke("olga", "otto", gates.Operator, ""), gates.ErrLastToken},
-		{"one of his tokens", gates.Production, nil, []act{issue("olga", "ottoother", "otto", 0)}, end("olga", "ottotoken"), nil},
-		{"the good one, while the other one is about to end", gates.Production, nil, []act{issue("olga", "ottoother", "otto", 60)}, end("olga", "ottotoken"), gates.ErrLastToken},
-		{"by himself", gates.Production, nil, nil, end("otto", "ottotoken"), nil},
-		{"by a judge", gates.Production, nil, nil, end("jane", "ottotoken"), nil},
-		{"his role, after a judge ended the token", gates.Production, nil, []act{end("jane", "ottotoken")}, revoke("olga", "otto", gates.Operator, ""), nil},
-		{"one of three", gates.Production, []gates.FirstGrant{{Principal: "oona", Role: gates.Operator}}, []act{issue("olga", "oonatoken", "oona", 0)}, end("olga", "ottotoken"), nil},
-		{"unseparated", gates.Development, nil, nil, end("olga", "ottotoken"), nil},
-	} {
-		s := after(t, founded(t, test.env, append(test.more, otto)...), append([]act{issue("olga", "ottotoken", "otto", 0)}, test.first...)...)
-		if err := test.what.anew(t, s); !errors.Is(err, test.want) {
-			t.Errorf("%s: %v, want %v", test.name, err, test.want)
 		}
 	}
 }

@@ -181,8 +181,8 @@ func (a *app) suspendCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "suspend NAME",
 		Short: "Suspend a principal (requires the judge role)",
-		Long: `Suspend what a principal's roles allow. Someone whom the others need, such as the only
-approver, can be suspended for up to 720h at a time. You cannot suspend the only other
+		Long: `Suspend what a principal's roles allow. The last operator, approver or
+legislator can be suspended for up to 720h at a time. You cannot suspend the only other
 judge, since nobody could then undo what you do.`,
 		Example: `  exonode principal suspend ci --scope 'workspace=prod gate=tool.execute' --for 1h`,
 		Args:    cobra.ExactArgs(1),

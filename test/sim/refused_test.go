@@ -206,6 +206,34 @@ func TestAskedForWhatNobodyDoesAlone(t *testing.T) {
 	})
 }
 
+// TestLastHolderAfterApproval checks that an approved revocation is denied if the other holder has
+// lost the role since the request.
+func TestLastHolderAfterApproval(t *testing.T) {
+	policy := testPolicy(t, gates.Approval{Needs: gates.Needs{Count: 1, Roles: []gates.Role{gates.Approver, gates.Judge}, TTL: 10 * time.Minute}})
+	policy.Overrides = []gates.Override{{Kind: catalog.KindAuthRevoke, AtLeast: chain.Escalate}}
+	inCourt(t, policy, func(t *testing.T, c *court) {
+		at := c.follower()
+		var requests []uint64
+		for _, who := range []string{"abel", "anna"} {
+			err := c.changes(at, "olga", catalog.KindAuthRevoke, gates.RevokeSubject(gates.Approver, who), catalog.AuthRevoke{Principal: who, Role: "approver", RevokedBy: "olga"})
+			if api.CodeOf(err) != api.Escalated {
+				t.Fatal(err)
+			}
+			requests = append(requests, api.AsError(err).Sequence)
+		}
+		for _, request := range requests {
+			c.approve(at, "jane", request)
+		}
+		all, err := at.node.Principals(c.ctx, nil)
+		must(err)
+		for _, p := range all {
+			if p.Name == "abel" && len(p.Grants) != 0 || p.Name == "anna" && len(p.Grants) != 1 {
+				t.Errorf("%s has the grants %v; want only anna to be an approver", p.Name, p.Grants)
+			}
+		}
+	})
+}
+
 // recorded reports whether the chain records that a principal was refused for a reason.
 func (c *court) recorded(at *life, who, reason string) bool {
 	head, err := at.node.Head(c.ctx)

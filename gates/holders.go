@@ -1,0 +1,109 @@
+package gates
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/exonode/exonode/catalog"
+)
+
+// MaxStop is the longest suspension that counts as temporary: 30 days, plus one in case a clock
+// is ahead of the chain.
+const MaxStop = 31 * 24 * time.Hour
+
+// KeepsHolders returns an error that wraps ErrLastHolder if the change from before to s took away
+// the last capable holder of a branch's role, or the last one with a key. If an actor made the
+// change without approval and the policy separates the branches, the same applies to the holders
+// other than the actor. Pass "" for an approved change.
+//
+// This guards against mistakes, and leaves other lock-outs to an offline recovery. Fold doesn't
+// check it, since existing chains contain such changes.
+func (s State) KeepsHolders(before State, actor string, now int64) error {
+	if s.separation() == NoSeparation {
+		actor = ""
+	}
+	for _, role := range []Role{Operator, Approver, Legislator, Judge} {
+		for _, keyed := range []bool{false, true} {
+			was, is := before.capable(role, keyed, now), s.capable(role, keyed, now)
+			other := func(who string) bool { return who != actor }
+			switch {
+			case len(was) > 0 && len(is) == 0:
+				return fmt.Errorf("%w: %s is the last %s who can act", ErrLastHolder, was[0], role)
+			case slices.ContainsFunc(was, other) && !slices.ContainsFunc(is, other):
+				return fmt.Errorf("%w: %s would be the only %s who can act", ErrLastHolder, actor, role)
+			}
+		}
+	}
+	return nil
+}
+
+// capable returns the principals that have a role without a scope, a valid token and, if keyed is
+// set, an active key. A suspension in workspace system excludes a principal unless it is
+// temporary. It always excludes a judge, since only judges lift suspensions.
+func (s *State) capable(role Role, keyed bool, now int64) []string {
+	can, signs := make(map[string]bool), s.signers()
+	for _, t := range s.people.tokens {
+		if t.good(now) && (!keyed || signs(t.Principal)) {
+			can[t.Principal] = true
+		}
+	}
+	for _, x := range s.Suspensions() {
+		if x.stops(x.Principal, catalog.SystemWorkspace, x.Gate) && (role == Judge || x.lasts(now)) {
+			delete(can, x.Principal)
+		}
+	}
+	return s.holders(func(g Grant) bool { return g.Role == role && g.Scope == Scope{} && can[g.Principal] })
+}
+
+// signers returns a function that reports whether a principal has an active key.
+func (s *State) signers() func(principal string) bool {
+	signs := make(map[string]bool)
+	for _, k := range s.people.keys {
+		signs[k.Principal] = signs[k.Principal] || !k.Revoked
+	}
+	return func(principal string) bool { return signs[principal] }
+}
+
+// lasts reports whether a suspension continues for longer than MaxStop after a given time.
+func (x *Suspension) lasts(from int64) bool { return x.Until == 0 || x.Until-from > int64(MaxStop) }
+
+// leaves reports whether a principal has a lasting suspension at a gate in a workspace.
+func (s *State) leaves(principal, workspace, gate string, at int64) bool {
+	return slices.ContainsFunc(s.people.suspensions, func(x Suspension) bool { return x.lasts(at) && x.stops(principal, workspace, gate) })
+}
+
+// Decides returns an error that wraps ErrHolders if nobody but the requester could approve an
+// amendment or a veto under a policy. It applies to new chains and to new policies.
+func (s State) Decides(p *Policy) error {
+	if s.Open() {
+		return nil
+	}
+	s.policy = p
+	return s.decides(func(string) bool { return true })
+}
+
+// decides is Decides for the policy in force, limited to the approvers that can sign.
+func (s *State) decides(signs func(principal string) bool) error {
+	if s.policy.selfApproved() {
+		return nil
+	}
+	if err := s.approvable(Legislator, catalog.KindGovernanceAmend, signs); err != nil {
+		return err
+	}
+	return s.approvable(Judge, catalog.KindGovernanceVeto, signs)
+}
+
+// approvable returns an error unless some holder of a role could request an act that others could
+// approve.
+func (s *State) approvable(role Role, kind string, signs func(principal string) bool) error {
+	a, where := s.policy.approvalFor(s.Gate(kind), kind), Scope{Workspace: catalog.SystemWorkspace, Kind: kind}
+	err := errors.New("nobody could submit such a request")
+	for _, requester := range s.holders(func(g Grant) bool { return g.Role == role && g.Scope.meets(where) }) {
+		if err = s.satisfies(&a, func(who string) bool { return who != requester && signs(who) }); err == nil {
+			return nil
+		}
+	}
+	return fmt.Errorf("%w: approval of kind %s by someone other than the requester: %w", ErrHolders, kind, err)
+}
