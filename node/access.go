@@ -102,6 +102,12 @@ func suspension(err error) error {
 	return pipeline.Refusal(err)
 }
 
+// Decides implements server.Access.
+func (a *access) Decides(principal string, r *gates.Request) bool {
+	_, err := a.view().Gates().BranchFor(r, principal)
+	return err == nil
+}
+
 // founded reports whether this node knows the chain's principals.
 func (a *access) founded() bool { return !a.view().Gates().Open() }
 

@@ -46,6 +46,9 @@ func TestAttestation(t *testing.T) {
 	nodes := startCluster(t, gates.Development, 3, func(c *node.Config) { c.Cluster = cluster })
 	lead := leader(t, ctx, nodes)
 	for i, n := range nodes {
+		if _, err := n.Await(ctx, server.Consistency{}); err != nil {
+			t.Fatal(err)
+		}
 		caller, err := n.Identify(server.Secret(certificate))
 		if err != nil {
 			t.Fatal(err)

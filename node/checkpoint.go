@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -282,11 +281,7 @@ func (n *Node) rotate(ctx context.Context, caller server.Caller) ([]byte, error)
 	if err != nil {
 		return nil, &api.Error{Code: api.Precondition, Message: err.Error(), Hint: "retry on the leader while a quorum of the voters is running"}
 	}
-	payload, err := json.Marshal(entry)
-	if err != nil {
-		return nil, fmt.Errorf("encode %s: %w", catalog.KindChainRotate, err)
-	}
-	if _, err := n.sealAct(ctx, caller, act{Kind: catalog.KindChainRotate, ID: "rotate/" + entry.NewKey, Payload: payload}); err != nil {
+	if _, err := n.SealHere(ctx, caller, server.Act{ID: "rotate/" + entry.NewKey, Payload: entry}); err != nil {
 		return nil, err
 	}
 	return hex.DecodeString(entry.NewKey)

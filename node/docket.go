@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,7 +44,7 @@ func (n *Node) runDocket(ctx context.Context) {
 				})
 			}
 		}
-		if _, err := n.seal(ctx, late); err != nil && ctx.Err() == nil {
+		if err := n.seal(ctx, late); err != nil && ctx.Err() == nil {
 			n.log.Warn("failed to record expired requests or overdue reviews; will retry", "error", err)
 		}
 		select {
@@ -79,4 +80,23 @@ func (n *Node) overdue(late []fsm.Proposal, kind string, seq uint64, payload any
 		return late
 	}
 	return append(late, p)
+}
+
+// seal commits events of this node, on the leader. An event that is already committed under the same ID
+// counts as committed.
+func (n *Node) seal(ctx context.Context, proposals []fsm.Proposal) error {
+	if len(proposals) == 0 {
+		return nil
+	}
+	pending, err := n.pipeline.Witness(proposals)
+	if err != nil {
+		return err
+	}
+	acks, err := pending.Wait(ctx)
+	for _, ack := range acks {
+		if api.CodeOf(ack.Err) != api.Conflict {
+			err = cmp.Or(err, ack.Err)
+		}
+	}
+	return err
 }

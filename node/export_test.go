@@ -1,8 +1,6 @@
 package node
 
 import (
-	"context"
-
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
@@ -21,9 +19,6 @@ func (n *Node) Leads() bool { return n.host.get().leads() }
 
 // TransferLeadership has another node lead, where this one does.
 func (n *Node) TransferLeadership() error { return n.host.get().LeadershipTransfer().Error() }
-
-// AwaitSize returns once the chain here has a size.
-func (n *Node) AwaitSize(ctx context.Context, size uint64) error { return n.growth.await(ctx, size) }
 
 // Identify returns whose a token is, as the node's API does.
 func (n *Node) Identify(token server.Secret) (server.Caller, error) { return n.access.Identify(token) }

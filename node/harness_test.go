@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/fsm"
@@ -214,4 +215,13 @@ func sameChains(t testing.TB, ctx context.Context, nodes []*testNode) {
 			}
 		}
 	}
+}
+
+// requests returns the pending requests as the API shows them.
+func (n *testNode) requests() (list []*exonodev1.Request) {
+	state := n.View().Gates()
+	for _, r := range state.Requests() {
+		list = append(list, server.RequestToProto(state, r))
+	}
+	return list
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/internal/conns"
 	"github.com/exonode/exonode/internal/plural"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
@@ -109,7 +110,11 @@ func (n *Node) openNetwork() (err error) {
 	if host.metrics, err = n.newMetrics(); err != nil {
 		return err
 	}
-	n.reader = reader{store: n.ledger, growth: n.growth, pipeline: n.pipeline, view: n.fsm.View, chainID: n.cfg.Cluster.Genesis.ChainID}
+	n.reader = reader{store: n.ledger, growth: n.growth, pipeline: n.pipeline, view: n.fsm.View, clock: n.clock, chainID: n.cfg.Cluster.Genesis.ChainID}
+	n.Acts = acts.New(acts.Config{
+		NodeID: n.identity.NodeID(), Chain: &n.reader, Pipeline: n.pipeline, Transport: n.trans, Leader: n.members.Leader,
+		Clock: n.faults.Now, Check: n.access.again, Refused: n.access.refusedAct,
+	})
 	if err := n.openCheckpoints(); err != nil {
 		return err
 	}
@@ -328,11 +333,9 @@ func (n *Node) serveMembership() {
 		})
 	}
 	n.trans.Handle(transport.ClassCall, methodAdmit, n.serveAdmit)
-	serveLeader(n, methodRemove, n.remove)
+	n.removeAtLeader = acts.AtLeader(n.Acts, methodRemove, n.remove)
 	n.trans.Handle(transport.ClassCall, methodStats, n.serveStats)
-	serveLeader(n, methodCatalog, n.sealCatalog)
-	serveLeader(n, methodGovern, n.sealAct)
-	n.serveRedaction()
+	n.trans.Handle(transport.ClassCall, methodPurged, n.servePurged)
 }
 
 // pinMembers accepts the members that a formation promise or a join answer names.

@@ -24,6 +24,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/clocks"
 	"github.com/exonode/exonode/node/pipeline"
@@ -76,9 +77,11 @@ type Node struct {
 	pipeline *pipeline.Pipeline
 	access   *access
 	reader
-	checkpoints *checkpoints.Service
-	outsider    *signing.Witness // nil if this node is no witness of other logs
-	purge       *purge
+	*acts.Acts
+	removeAtLeader acts.Operation[string, struct{}]
+	checkpoints    *checkpoints.Service
+	outsider       *signing.Witness // nil if this node is no witness of other logs
+	purge          *purge
 	// rotating allows one rotation of the log's key at a time: each one starts from the key
 	// that the previous one introduced.
 	rotating sync.Mutex

@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/pipeline"
 )
 
@@ -75,7 +76,7 @@ func (n *Node) witnessNetwork() error {
 		ways = append(ways, "mdns")
 	}
 	self := n.handler.Self()
-	return n.witness.write(catalog.KindBootNetwork, "network/"+self.GossipAddr+"/"+callID(), "", catalog.BootNetwork{
+	return n.witness.write(catalog.KindBootNetwork, "network/"+self.GossipAddr+"/"+acts.CallID(), "", catalog.BootNetwork{
 		NodeID: n.identity.NodeID(), PeerAddr: self.PeerAddr, APIAddr: n.APIAddr(),
 		GossipAddr: n.gossip.Addr().String(), Discovery: strings.Join(ways, ","),
 	})
@@ -202,9 +203,9 @@ func (n *Node) sealPeer(ctx context.Context, m membership.Member) error {
 		if api.CodeOf(err) != api.Escalated {
 			return err
 		}
-		return fmt.Errorf("%w: %w", membership.ErrUnavailable, waitsFor("its admission", api.AsError(err).Sequence))
+		return fmt.Errorf("%w: %w", membership.ErrUnavailable, acts.WaitsFor("its admission", api.AsError(err).Sequence))
 	case slot.State == chain.SlotPending:
-		return fmt.Errorf("%w: %w", membership.ErrUnavailable, waitsFor("its admission", slot.Sequence))
+		return fmt.Errorf("%w: %w", membership.ErrUnavailable, acts.WaitsFor("its admission", slot.Sequence))
 	case slot.State != chain.SlotSealed:
 		return fmt.Errorf("%w: its admission was denied in entry %d", membership.ErrRefused, slot.Sequence)
 	}

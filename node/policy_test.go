@@ -155,9 +155,9 @@ func TestAmendWhileOthersWait(t *testing.T) {
 	}
 	stands := func(when, state string, void bool) {
 		t.Helper()
-		d, err := n.Docket(ctx)
-		if err != nil || len(d.Requests) != 1 || d.Requests[0].State != state || len(d.Requests[0].Approvals) != 1 || d.Requests[0].Approvals[0].Void != void {
-			t.Errorf("%s: %+v, %v", when, d.Requests, err)
+		d := n.requests()
+		if len(d) != 1 || d[0].State != state || len(d[0].Approvals) != 1 || d[0].Approvals[0].Void != void {
+			t.Errorf("%s: %+v", when, d)
 		}
 	}
 	stands("approved", "waiting", false)

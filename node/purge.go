@@ -41,7 +41,7 @@ type purge struct {
 
 // purged is the file's content, as JSON.
 type purged struct {
-	// Sequence and Hash identify the newest chain.redact entry that is done. At is when it was
+	// Sequence and Hash identify the newest redaction that is done. At is when it was
 	// done. Another chain, such as that of a restored directory, has a different entry at this
 	// sequence, or none.
 	Sequence uint64     `json:"sequence"`
@@ -137,7 +137,7 @@ func (n *Node) purgeNew(ctx context.Context) error {
 	p.mu.Unlock()
 	meta := n.ledger.Meta()
 	var targets []uint64
-	for r, err := range n.ledger.Scan(chain.Filter{Workspace: pipeline.SystemWorkspace, Kind: catalog.KindChainRedact}, from, meta.Head.Size, false) {
+	for r, err := range n.ledger.Scan(chain.Filter{Workspace: pipeline.SystemWorkspace, Kind: catalog.KindOf(catalog.ChainRedact{})}, from, meta.Head.Size, false) {
 		if err != nil {
 			return fmt.Errorf("look for redactions: %w", err)
 		}
@@ -175,6 +175,9 @@ func (n *Node) purgeNew(ctx context.Context) error {
 	p.size, p.last = meta.Head.Size, last
 	return nil
 }
+
+// methodPurged is the call that asks a member for the state of its purge.
+const methodPurged = "purged"
 
 // purgeState is a member's answer about a redaction.
 type purgeState struct {
@@ -217,7 +220,7 @@ func (n *Node) servePurged(ctx context.Context, _ transport.Peer, request []byte
 	return json.Marshal(n.purge.state(ctx, sequence))
 }
 
-// Purged implements server.Redactor.
+// Purged implements server.Operator.
 func (n *Node) Purged(ctx context.Context, sequence uint64) ([]server.MemberPurge, error) {
 	request, err := json.Marshal(sequence)
 	if err != nil {

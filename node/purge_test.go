@@ -156,8 +156,8 @@ func TestRedactionOfRequest(t *testing.T) {
 		if _, decided, err := n.Decide(ctx, local, server.Decision{Request: request, Approve: true}); err != nil || decided {
 			t.Fatalf("decided %t, %v", decided, err)
 		}
-		if d, err := n.Docket(ctx); err != nil || len(d.Requests) != 2 || d.Requests[0].State != "stayed" {
-			t.Fatalf("%+v, %v", d.Requests, err)
+		if d := n.requests(); len(d) != 2 || d[0].State != "stayed" {
+			t.Fatalf("%+v", d)
 		}
 		if _, _, err := n.Decide(ctx, local, server.Decision{Request: redaction, Approve: approve, Reason: "a test"}); err != nil {
 			t.Fatal(err)
@@ -392,11 +392,11 @@ func TestRedactionWaits(t *testing.T) {
 	}
 	for range 2 { // the second call finds both requests waiting
 		_, err = n.Redact(ctx, local, []uint64{sealed}, "a test")
-		docket, derr := n.Docket(ctx)
-		if derr != nil || len(docket.Requests) != 2 || api.CodeOf(err) != api.Escalated {
-			t.Fatalf("%+v, %v, %v", docket.Requests, derr, err)
+		docket := n.requests()
+		if len(docket) != 2 || api.CodeOf(err) != api.Escalated {
+			t.Fatalf("%+v, %v", docket, err)
 		}
-		for _, r := range docket.Requests {
+		for _, r := range docket {
 			if !strings.Contains(err.Error(), fmt.Sprint(r.Sequence)) {
 				t.Errorf("%q does not name request %d", err, r.Sequence)
 			}
@@ -405,11 +405,8 @@ func TestRedactionWaits(t *testing.T) {
 			t.Fatalf("entry %d is redacted before anybody approved it (%v)", sealed, err)
 		}
 	}
-	docket, err := n.Docket(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, r := range docket.Requests {
+	docket := n.requests()
+	for _, r := range docket {
 		decide(r.Sequence)
 	}
 	if done, err := n.Redact(ctx, local, []uint64{sealed}, "a test"); err != nil || len(done) != 2 {
@@ -442,8 +439,8 @@ func TestRedactWaiting(t *testing.T) {
 		t.Fatalf("%+v, %v", done, err)
 	}
 	n.purged(t, ctx, done[0].Sequence)
-	if d, err := n.Docket(ctx); err != nil || len(d.Requests) != 0 {
-		t.Errorf("it waits still: %+v, %v", d.Requests, err)
+	if d := n.requests(); len(d) != 0 {
+		t.Errorf("it waits still: %+v", d)
 	}
 	if _, err := n.append(ctx, e); api.CodeOf(err) != api.NotComparable || inFiles(t, n.cfg.DataDir, []byte(secret)) {
 		t.Errorf("sent again it is on the disk, or %v", err)
@@ -500,17 +497,17 @@ func TestRedactPermitted(t *testing.T) {
 			Command: []string{"run", command}, Data: fmt.Sprintf(`{"tool_name":%q}`, data),
 		}
 		a.ArgsHash = catalog.ArgsHash(a.Command, a.Data)
-		_, permit, err := n.Authorize(ctx, local, a)
+		permit, expires, err := n.Authorize(ctx, local, a)
 		if e := api.AsError(err); approved && api.CodeOf(err) == api.Escalated {
 			if _, _, err := n.Decide(ctx, local, server.Decision{Request: e.Sequence, Approve: true}); err != nil {
 				t.Fatal(err)
 			}
-			_, permit, err = n.Authorize(ctx, local, a)
+			permit, expires, err = n.Authorize(ctx, local, a)
 		}
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if _, again, err := n.Authorize(ctx, local, a); err != nil || again != permit {
+		if again, until, err := n.Authorize(ctx, local, a); err != nil || again.Sequence != permit.Sequence || until != expires {
 			t.Errorf("%s: asked again: %+v, %v, want %+v", name, again, err, permit)
 		}
 		e := event("permitted", 0)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"sync"
+	"time"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
@@ -92,9 +93,25 @@ type reader struct {
 	growth   *growth
 	pipeline *pipeline.Pipeline
 	view     func() *fsm.View
+	clock    *chainClock
 	chainID  chain.ID
 	// published returns the newest published checkpoint, or nil if there is none.
 	published func() []byte
+}
+
+// View implements server.Reader.
+func (r *reader) View() *fsm.View { return r.view() }
+
+// Now implements server.Reader.
+func (r *reader) Now() time.Time { return r.clock.Now() }
+
+// AwaitSize implements acts.Chain.
+func (r *reader) AwaitSize(ctx context.Context, size uint64) error { return r.growth.await(ctx, size) }
+
+// Slot implements acts.Chain.
+func (r *reader) Slot(key chain.Key) (chain.Slot, bool, error) {
+	slot, ok, err := r.store.Find(key)
+	return slot, ok, storeError(err)
 }
 
 // Await implements server.Reader.

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/server"
 )
@@ -21,7 +21,7 @@ const methodRemove = "remove"
 // Remove implements server.Operator.
 func (n *Node) Remove(ctx context.Context, caller server.Caller, nodeID string) error {
 	for {
-		_, err := tryLeader(ctx, n, methodRemove, caller, nodeID, n.remove)
+		_, err := n.removeAtLeader(ctx, caller, nodeID)
 		if api.CodeOf(err) != api.NoLeader {
 			return err
 		}
@@ -105,24 +105,14 @@ func (n *Node) sealRemoval(ctx context.Context, caller server.Caller, nodeID str
 	}
 	for _, r := range n.fsm.View().Gates().Requests() {
 		if r.Workspace == pipeline.SystemWorkspace && r.Kind == catalog.KindClusterPeerRemove && r.Subject == nodeID {
-			return waitsFor("the removal", r.Sequence)
+			return acts.WaitsFor("the removal", r.Sequence)
 		}
 	}
-	payload, err := json.Marshal(catalog.ClusterPeerRemove{NodeID: nodeID, Name: n.nameOf(nodeID)})
-	if err != nil {
-		return fmt.Errorf("encode %s: %w", catalog.KindClusterPeerRemove, err)
-	}
-	_, err = n.sealAct(ctx, caller, act{Kind: catalog.KindClusterPeerRemove, ID: "remove/" + nodeID + "/" + callID(), Subject: nodeID, Payload: payload})
+	_, err := n.SealHere(ctx, caller, server.Act{
+		ID: "remove/" + nodeID + "/" + acts.CallID(), Subject: nodeID, Payload: catalog.ClusterPeerRemove{NodeID: nodeID, Name: n.nameOf(nodeID)},
+	})
 	if api.CodeOf(err) == api.Escalated {
-		return waitsFor("the removal", api.AsError(err).Sequence)
+		return acts.WaitsFor("the removal", api.AsError(err).Sequence)
 	}
 	return err
-}
-
-// waitsFor returns the error for a change that takes effect once a request is approved.
-func waitsFor(what string, request uint64) error {
-	return &api.Error{
-		Code: api.Escalated, Message: fmt.Sprintf("%s requires approval: request %d", what, request), Sequence: request, HasSequence: true,
-		Hint: fmt.Sprintf("it takes effect once an approver runs `exonode request approve %d`", request),
-	}
 }

@@ -44,8 +44,8 @@ func TestEmergencyDeclaredAgain(t *testing.T) {
 	if second <= first || name != review {
 		t.Errorf("with another salt: entry %d for review %s", second, name)
 	}
-	if d, err := n.Docket(ctx); err != nil || len(d.Reviews) != 2 || len(d.Permits) != 2 || d.Permits[1].Sequence != second {
-		t.Errorf("what is open: %+v, %v", d, err)
+	if d := n.View().Gates(); len(d.Reviews()) != 2 || len(d.Permits()) != 2 || d.Permits()[1].Sequence != second {
+		t.Errorf("reviews %+v, permits %+v", d.Reviews(), d.Permits())
 	}
 	submit := func(e chain.Event) server.Ack {
 		t.Helper()
@@ -111,13 +111,13 @@ func TestPermitsLastAsAsked(t *testing.T) {
 			if err := n.Faults().Apply(faults.Plan{Clock: faults.Clock{Offset: faults.Duration(offset)}}); err != nil {
 				t.Fatal(err)
 			}
-			_, permit, err := n.Authorize(ctx, caller, server.Authorization{
+			_, expires, err := n.Authorize(ctx, caller, server.Authorization{
 				Workspace: "app", Source: "test", Kind: "tool.execute", ArgsHash: fmt.Sprintf("%064d", i), TTL: time.Hour,
 			})
 			if err != nil {
 				t.Fatal(err)
 			}
-			lasts("a permit", permit.Expires)
+			lasts("a permit", expires)
 			event := chain.Event{
 				Workspace: "app", Source: "test", ID: fmt.Sprint("urgent-", i), Kind: "agent.kill", ContentType: "application/json",
 				Payload: []byte(`{"agent_id":"a","pid":1,"signal":"KILL","reason":"r"}`), DeclaredEffect: &chain.Effect{6000}, Salt: &[chain.SaltSize]byte{1},
@@ -125,11 +125,11 @@ func TestPermitsLastAsAsked(t *testing.T) {
 			if _, _, err := n.DeclareEmergency(ctx, caller, server.Emergency{Event: event, Reason: "fire", Review: time.Hour}); err != nil {
 				t.Fatal(err)
 			}
-			d, err := n.Docket(ctx)
-			if err != nil || len(d.Reviews) != i+1 {
-				t.Fatalf("reviews: %+v, %v", d.Reviews, err)
+			d := n.View().Gates()
+			if len(d.Reviews()) != i+1 {
+				t.Fatalf("reviews: %+v", d.Reviews())
 			}
-			for _, r := range d.Reviews {
+			for _, r := range d.Reviews() {
 				lasts("a review", r.Deadline)
 			}
 		}
@@ -146,7 +146,7 @@ func TestPermitOfOneCall(t *testing.T) {
 		ask := func(n *testNode, change func(*server.Authorization)) (uint64, error) {
 			a := server.Authorization{ID: id, Workspace: "app", Source: "test", Kind: "agent.kill", Subject: "a", Call: "first", Effect: effect, TTL: time.Hour}
 			change(&a)
-			_, p, err := n.Authorize(ctx, caller, a)
+			p, _, err := n.Authorize(ctx, caller, a)
 			if e := api.AsError(err); e != nil {
 				return e.Sequence, e
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/tlogwitness"
+	"github.com/exonode/exonode/gates"
 )
 
 // Access identifies callers and knows their roles, according to the chain. Package node implements it. Its
@@ -35,6 +36,8 @@ type Access interface {
 	// all. Curbed returns an error if a principal is suspended from anything.
 	Suspended(principal, workspace, kind string) error
 	Curbed(principal string) error
+	// Decides reports whether a principal may approve or reject a request.
+	Decides(principal string, r *gates.Request) bool
 	// Refused records a request that authorization refused with err, and the address that it came from.
 	// It returns the error for the caller: err, or another one after too many refusals.
 	Refused(caller Caller, remote string, err error) error
@@ -42,6 +45,13 @@ type Access interface {
 	// record of that. about returns the workspace of the event that an entry is about.
 	Shown(principal string, header []byte, about func(*chain.Header) string)
 }
+
+// open is the Access of a server without one. The server calls no other method of an open Access.
+type open struct{ Access }
+
+func (open) Open() bool                                       { return true }
+func (open) Identify(Secret) (Caller, error)                  { return Caller{Principal: "local"}, nil }
+func (open) Shown(string, []byte, func(*chain.Header) string) {}
 
 // Secret is a caller's credential: the text of a token, or the client certificate (DER) of its TLS
 // connection. It is hidden in logs and JSON; code that forwards it must convert it to a string.
@@ -198,9 +208,6 @@ func needOf(mux *http.ServeMux, r *http.Request) (need, bool) {
 // authorize passes a request to mux if its caller is allowed to make it, with the Caller in its context.
 func (s *Server) authorize(mux *http.ServeMux) http.Handler {
 	access := s.cfg.Access
-	if access == nil {
-		return mux
-	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		need, known := needOf(mux, r)
 		if _, pattern := mux.Handler(r); s.cfg.PublicLog && (pattern == "GET /checkpoint" || pattern == "GET /tile/") {

@@ -10,6 +10,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
 )
 
 // guarded is a node that shows each caller only the entries that it may read. The caller is in the context.
@@ -237,27 +238,50 @@ func (g *guarded) governs(who string) bool {
 	return g.access.Open() || slices.ContainsFunc(governs.roles, func(role string) bool { return g.access.Has(who, role) })
 }
 
-// mayKnow reports whether a caller made a request, or may read the event that it is about.
-func (g *guarded) mayKnow(who string, r *Request) bool {
-	return r.Actor == who || r.OnBehalfOf == who || g.mayRead(who, r.Key.Workspace, r.Kind, r.Key.Source)
+// mayKnow reports whether a caller may know of a request: it made the request or may read its event, or it
+// governs and isn't suspended from the event.
+func (g *guarded) mayKnow(who string, r *gates.Request) bool {
+	return g.oversees(who, r.Workspace, r.Kind) || r.Actor == who || g.mayRead(who, r.Workspace, r.Kind, r.Source)
 }
 
-// Ended implements Governor. Callers that can't see a pending request can't see its end either.
-func (g *guarded) Ended(ctx context.Context, request uint64) (Request, string, error) {
-	r, how, err := g.Node.Ended(ctx, request)
+// oversees reports whether a caller governs, and isn't suspended from a kind in a workspace.
+func (g *guarded) oversees(who, workspace, kind string) bool {
+	return g.access.Open() || g.governs(who) && g.access.Suspended(who, workspace, kind) == nil
+}
+
+// showsRequest reports whether the caller sees a pending request. Roles that govern see all requests that they
+// aren't suspended from. Other callers see those that they may know of or decide.
+func (g *guarded) showsRequest(ctx context.Context, r *gates.Request) bool {
 	who := callerOf(ctx).Principal
-	governs := g.governs(who) && (g.access.Open() || g.access.Suspended(who, r.Key.Workspace, r.Kind) == nil)
-	if err == nil && !governs && !g.mayKnow(who, &r) {
-		return Request{}, "", NoRequest(request)
+	if g.governs(who) {
+		return g.oversees(who, r.Workspace, r.Kind)
+	}
+	return g.mayKnow(who, r) || g.access.Decides(who, r)
+}
+
+// showsPermit is like showsRequest. Callers that don't govern see their own permits.
+func (g *guarded) showsPermit(ctx context.Context, p *gates.OpenPermit) bool {
+	who := callerOf(ctx).Principal
+	if g.governs(who) {
+		return g.oversees(who, p.Workspace, p.Kind)
+	}
+	return p.Principal == who
+}
+
+// Ended implements Acts. Callers that can't see a pending request can't see its end either.
+func (g *guarded) Ended(ctx context.Context, request uint64) (gates.Request, string, error) {
+	r, how, err := g.Node.Ended(ctx, request)
+	if err == nil && !g.mayKnow(callerOf(ctx).Principal, &r) {
+		return gates.Request{}, "", NoRequest(request)
 	}
 	return r, how, err
 }
 
 // requested returns the entry of a pending request. Its approvers can always read it, because they must see
 // what they sign.
-func (g *guarded) requested(ctx context.Context, r *Request) (chain.Record, error) {
+func (g *guarded) requested(ctx context.Context, r *gates.Request) (chain.Record, error) {
 	who := callerOf(ctx).Principal
-	if _, decides := r.Branch(who); !decides {
+	if !g.access.Open() && !g.access.Decides(who, r) {
 		return g.Record(ctx, r.Sequence)
 	}
 	record, err := g.Node.Record(ctx, r.Sequence)
@@ -265,37 +289,4 @@ func (g *guarded) requested(ctx context.Context, r *Request) (chain.Record, erro
 		g.tell(ctx, who, &record)
 	}
 	return record, err
-}
-
-// Docket implements Governor. A caller sees its own requests, those that it may decide, and those about
-// entries that it may read. Roles that govern see everything.
-func (g *guarded) Docket(ctx context.Context) (Docket, error) {
-	d, err := g.Node.Docket(ctx)
-	who := callerOf(ctx).Principal
-	governs := g.governs(who)
-	if err != nil || governs && (g.access.Open() || g.access.Curbed(who) == nil) {
-		return d, err
-	}
-	if governs { // the caller is suspended from a part
-		d.Requests = slices.DeleteFunc(slices.Clone(d.Requests), func(r Request) bool { return g.access.Suspended(who, r.Key.Workspace, r.Kind) != nil })
-		d.Permits = slices.DeleteFunc(slices.Clone(d.Permits), func(p Permit) bool { return g.access.Suspended(who, p.Workspace, p.Kind) != nil })
-		return d, nil
-	}
-	var seen Docket
-	for _, r := range d.Requests {
-		if _, decides := r.Branch(who); decides || g.mayKnow(who, &r) {
-			seen.Requests = append(seen.Requests, r)
-		}
-	}
-	for _, p := range d.Permits {
-		if p.Principal == who {
-			seen.Permits = append(seen.Permits, p)
-		}
-	}
-	for _, r := range d.Reviews {
-		if r.Principal == who {
-			seen.Reviews = append(seen.Reviews, r)
-		}
-	}
-	return seen, nil
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/server/servertest"
 )
@@ -122,6 +123,8 @@ type guard struct {
 	shown   []string // principals, each with the ID of an event that it was shown
 	revoked string   // a principal whose token is revoked
 	stopped string   // a principal that is suspended from everything
+	// deciders may decide requests, by sequence.
+	deciders map[uint64][]string
 }
 
 func (*guard) Open() bool { return false }
@@ -150,6 +153,10 @@ func (*guard) Has(principal, role string) bool {
 func (g *guard) Holds(principal, role, workspace, _, _ string) bool {
 	_, only, scoped := strings.Cut(principal, "@")
 	return g.Has(principal, role) && (!scoped || only == workspace) && g.Suspended(principal, workspace, "") == nil
+}
+
+func (g *guard) Decides(principal string, r *gates.Request) bool {
+	return slices.Contains(g.deciders[r.Sequence], principal)
 }
 
 func (*guard) Barred(principal, _ string) error {
@@ -622,39 +629,26 @@ func TestSuspendedIsToldSo(t *testing.T) {
 	}
 }
 
-// docket is a Governor with pending requests.
-type docket struct {
-	server.Governor
-	requests []server.Request
-}
-
-func (d docket) Docket(context.Context) (server.Docket, error) {
-	return server.Docket{Requests: slices.Clone(d.requests)}, nil
-}
-
-func (docket) Ended(_ context.Context, request uint64) (server.Request, string, error) {
-	return server.Request{}, "", server.NoRequest(request)
-}
-
 // TestWhoDecidesSees checks that principals who may decide a request can see its event, whatever
 // else they may read. They must see no other event, and Access must be told as for any other read.
 func TestWhoDecidesSees(t *testing.T) {
 	g := new(guard)
-	r := start(t, func(c *server.Config) { c.Access = g })
+	r, node := startFolding(t, g)
+	var requests [2]uint64
+	for i := range requests {
+		requests[i], _ = node.fold("a", catalog.AgentKill{})
+	}
+	if n := len(node.View().Gates().Requests()); n != 2 {
+		t.Fatalf("%d requests wait", n)
+	}
+	g.deciders = map[uint64][]string{requests[0]: {"approver@a", "submitter@a"}}
 	r.node.Ledger().Decide(func(chain.Event) *chain.Verdict { return &chain.Verdict{Gate: "agent.spawn", Decision: chain.Escalate} })
-	for i := range 2 { // entries 1 and 2
+	for i := range requests[1] { // entries with the requests' sequences
 		e := chain.Event{Workspace: "a", Source: "test", ID: fmt.Sprint(i), Kind: "agent.spawn", Payload: []byte("{}"), ContentType: "application/json"}
 		if _, err := r.node.Submit(t.Context(), server.Caller{Principal: "x"}, []chain.Event{e}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	decides := func(who ...string) func(string) (string, bool) {
-		return func(principal string) (string, bool) { return "", slices.Contains(who, principal) }
-	}
-	r.node.Governor = docket{requests: []server.Request{
-		{Sequence: 1, Key: chain.Key{Workspace: "a"}, Kind: "agent.spawn", Branch: decides("approver@a", "submitter@a")},
-		{Sequence: 2, Key: chain.Key{Workspace: "a"}, Kind: "agent.spawn", Branch: decides()},
-	}}
 	told := func() int {
 		g.mu.Lock()
 		defer g.mu.Unlock()
@@ -668,7 +662,7 @@ func TestWhoDecidesSees(t *testing.T) {
 	} {
 		for i, sees := range want {
 			as := map[string]string{"Authorization": "Bearer " + who, "Content-Type": "application/json"}
-			res, text := r.do(t, "POST", "/exonode.v1.GovernanceService/GetRequested", as, strings.NewReader(fmt.Sprintf(`{"sequence":%d}`, i+1)))
+			res, text := r.do(t, "POST", "/exonode.v1.GovernanceService/GetRequested", as, strings.NewReader(fmt.Sprintf(`{"sequence":%d}`, requests[i])))
 			if (res.StatusCode == http.StatusOK) != sees || strings.Contains(text, `"header"`) != sees {
 				t.Errorf("%s is shown request %d: %s %.200s", who, i+1, res.Status, text)
 			}

@@ -32,9 +32,6 @@ func (s *Server) foreignPages(next http.Handler) http.Handler {
 
 // anybody reports whether the node serves callers without a token.
 func (s *Server) anybody() bool {
-	if s.cfg.Access == nil {
-		return true
-	}
 	_, err := s.cfg.Access.Identify("")
 	return err == nil
 }

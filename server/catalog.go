@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -13,32 +14,22 @@ import (
 )
 
 // catalogService is exonode.v1.CatalogService over a node.
-type catalogService struct {
-	node Node
-}
+type catalogService struct{ node Node }
 
 var _ exonodev1connect.CatalogServiceHandler = (*catalogService)(nil)
 
 // ListKinds implements exonodev1connect.CatalogServiceHandler.
-func (c *catalogService) ListKinds(ctx context.Context, req *exonodev1.ListKindsRequest) (*exonodev1.ListKindsResponse, error) {
-	kinds, err := c.node.Kinds(ctx)
-	if err != nil {
-		return nil, err
-	}
+func (c *catalogService) ListKinds(_ context.Context, req *exonodev1.ListKindsRequest) (*exonodev1.ListKindsResponse, error) {
 	resp := new(exonodev1.ListKindsResponse)
-	for i := range kinds {
-		if strings.HasPrefix(kinds[i].Name, req.GetPrefix()) {
-			resp.Kinds = append(resp.Kinds, kindToProto(&kinds[i]))
+	for _, k := range c.node.View().Gates().Catalog().Kinds() {
+		if strings.HasPrefix(k.Name, req.GetPrefix()) {
+			resp.Kinds = append(resp.Kinds, &exonodev1.Kind{
+				Name: k.Name, Gate: k.Gate, Schema: string(k.JSONSchema()), Subsystem: k.Subsystem, Item: k.Item,
+				SchemaVersion: k.SchemaVersion, BuiltIn: k.Schema == nil,
+			})
 		}
 	}
 	return resp, nil
-}
-
-func kindToProto(k *catalog.Kind) *exonodev1.Kind {
-	return &exonodev1.Kind{
-		Name: k.Name, Gate: k.Gate, Schema: string(k.JSONSchema()), Subsystem: k.Subsystem, Item: k.Item,
-		SchemaVersion: k.SchemaVersion, BuiltIn: k.Schema == nil,
-	}
 }
 
 // RegisterKind implements exonodev1connect.CatalogServiceHandler.
@@ -54,28 +45,15 @@ func (c *catalogService) RegisterKind(ctx context.Context, req *exonodev1.Regist
 			Hint:    "register " + cloudevents.Kind(k.GetName()) + ", which is also the kind of CloudEvents of this type",
 		}
 	}
-	schema := k.GetSchema()
-	if schema == "" {
-		schema = "{}"
-	}
-	seq, err := c.node.RegisterKind(ctx, callerOf(ctx), k.GetName(), k.GetGate(), []byte(schema))
-	if err != nil {
-		return nil, err
-	}
-	return &exonodev1.RegisterKindResponse{Sequence: seq}, nil
+	seq, err := c.node.RegisterKind(ctx, callerOf(ctx), k.GetName(), k.GetGate(), []byte(cmp.Or(k.GetSchema(), "{}")))
+	return &exonodev1.RegisterKindResponse{Sequence: seq}, err
 }
 
 // RetireKind implements exonodev1connect.CatalogServiceHandler.
 func (c *catalogService) RetireKind(ctx context.Context, req *exonodev1.RetireKindRequest) (*exonodev1.RetireKindResponse, error) {
-	switch {
-	case req.GetName() == "":
-		return nil, &api.Error{Code: api.BadField, Field: "name", Message: "name is required"}
-	case req.GetReason() == "":
-		return nil, &api.Error{Code: api.BadField, Field: "reason", Message: "reason is required", Hint: "give the reason for the record"}
-	}
-	seq, err := c.node.RetireKind(ctx, callerOf(ctx), req.GetName(), req.GetReason())
-	if err != nil {
+	if err := cmp.Or(required("name", req.GetName(), ""), requiredReason(req.GetReason())); err != nil {
 		return nil, err
 	}
-	return &exonodev1.RetireKindResponse{Sequence: seq}, nil
+	seq, err := c.node.RetireKind(ctx, callerOf(ctx), req.GetName(), req.GetReason())
+	return &exonodev1.RetireKindResponse{Sequence: seq}, err
 }

@@ -10,9 +10,7 @@ import (
 )
 
 // clusterService is exonode.v1.ClusterService over a node.
-type clusterService struct {
-	node Node
-}
+type clusterService struct{ node Node }
 
 var _ exonodev1connect.ClusterServiceHandler = (*clusterService)(nil)
 
@@ -31,10 +29,7 @@ func (c *clusterService) Status(ctx context.Context, req *exonodev1.StatusReques
 // Members implements exonodev1connect.ClusterServiceHandler.
 func (c *clusterService) Members(ctx context.Context, _ *exonodev1.MembersRequest) (*exonodev1.MembersResponse, error) {
 	status, err := c.node.Status(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &exonodev1.MembersResponse{Members: membersToProto(status.Members)}, nil
+	return &exonodev1.MembersResponse{Members: membersToProto(status.Members)}, err
 }
 
 // Remove implements exonodev1connect.ClusterServiceHandler.
@@ -42,10 +37,7 @@ func (c *clusterService) Remove(ctx context.Context, req *exonodev1.RemoveReques
 	if req.GetNodeId() == "" {
 		return nil, &api.Error{Code: api.BadField, Field: "node_id", Message: "node_id is required", Hint: "Members lists the nodes"}
 	}
-	if err := c.node.Remove(ctx, callerOf(ctx), req.GetNodeId()); err != nil {
-		return nil, err
-	}
-	return &exonodev1.RemoveResponse{}, nil
+	return &exonodev1.RemoveResponse{}, c.node.Remove(ctx, callerOf(ctx), req.GetNodeId())
 }
 
 // Leave implements exonodev1connect.ClusterServiceHandler.
@@ -62,25 +54,16 @@ func (c *clusterService) Leave(ctx context.Context, req *exonodev1.LeaveRequest)
 			Hint:    "send the request to the node that should leave",
 		}
 	}
-	if err := c.node.Leave(ctx, callerOf(ctx)); err != nil {
-		return nil, err
-	}
-	return &exonodev1.LeaveResponse{}, nil
+	return &exonodev1.LeaveResponse{}, c.node.Leave(ctx, callerOf(ctx))
 }
 
 // RotateLogKey implements exonodev1connect.ClusterServiceHandler.
 func (c *clusterService) RotateLogKey(ctx context.Context, _ *exonodev1.RotateLogKeyRequest) (*exonodev1.RotateLogKeyResponse, error) {
 	key, err := c.node.RotateLogKey(ctx, callerOf(ctx))
-	if err != nil {
-		return nil, err
-	}
-	return &exonodev1.RotateLogKeyResponse{PublicKey: key}, nil
+	return &exonodev1.RotateLogKeyResponse{PublicKey: key}, err
 }
 
 // Transfer implements exonodev1connect.ClusterServiceHandler.
 func (c *clusterService) Transfer(ctx context.Context, req *exonodev1.TransferRequest) (*exonodev1.TransferResponse, error) {
-	if err := c.node.Transfer(ctx, callerOf(ctx), req.GetNodeId()); err != nil {
-		return nil, err
-	}
-	return &exonodev1.TransferResponse{}, nil
+	return &exonodev1.TransferResponse{}, c.node.Transfer(ctx, callerOf(ctx), req.GetNodeId())
 }

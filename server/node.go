@@ -8,8 +8,8 @@ import (
 	"iter"
 	"time"
 
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
 )
 
 // Node is the part of a node that the server uses. All methods are safe for concurrent use. Errors are *api.Error or
@@ -18,11 +18,7 @@ type Node interface {
 	Writer
 	Reader
 	Operator
-	Cataloger
-	Governor
-	Redactor
-	Policies
-	People
+	Acts
 	Tiles
 	Checkpoints
 	Witness
@@ -106,6 +102,11 @@ type Lookup struct {
 type Reader interface {
 	// Await returns the chain's size once reads below it satisfy c.
 	Await(ctx context.Context, c Consistency) (size uint64, err error)
+	// View returns the folded state, and Now the chain's time, by which credentials and permits expire.
+	View() *fsm.View
+	Now() time.Time
+	// PolicyAt returns the policy after the first size entries of the chain. The chain must have them.
+	PolicyAt(ctx context.Context, size uint64) (Policy, error)
 	Head(ctx context.Context) (Head, error)
 	// Record returns api.NotFound beyond the head.
 	Record(ctx context.Context, seq uint64) (chain.Record, error)
@@ -193,20 +194,11 @@ type Operator interface {
 	// RotateLogKey replaces the log's signing key, on behalf of a caller, and returns the new public key.
 	// Approval works as for Remove.
 	RotateLogKey(ctx context.Context, caller Caller) ([]byte, error)
+	// Purged asks all members whether they have deleted from their disks the payloads that were redacted up
+	// to an entry.
+	Purged(ctx context.Context, sequence uint64) ([]MemberPurge, error)
 	// Ready returns nil if the node serves, and otherwise an error that says why not.
 	Ready() error
-}
-
-// Cataloger returns and changes the catalog of kinds, on behalf of a caller.
-type Cataloger interface {
-	// Kinds returns all kinds that events may have, sorted by name.
-	Kinds(ctx context.Context) ([]catalog.Kind, error)
-	// RegisterKind commits a catalog.register entry and returns its sequence. If the kind is already
-	// registered in the same way, it returns the sequence of that entry. Gate "" keeps the kind's gate, and
-	// catalog.NoGate removes it.
-	RegisterKind(ctx context.Context, caller Caller, name, gate string, schema []byte) (uint64, error)
-	// RetireKind commits a catalog.retire entry and returns its sequence.
-	RetireKind(ctx context.Context, caller Caller, name, reason string) (uint64, error)
 }
 
 // Status is a node's view of the cluster.
@@ -261,4 +253,23 @@ type Member struct {
 	// State and Entries are reported by the member. They are "" and 0 if it wasn't asked or didn't respond.
 	State   string
 	Entries uint64
+}
+
+// Policy is a policy of the chain.
+type Policy struct {
+	// Document is the canonical form.
+	Document []byte
+	Hash     chain.Hash
+	// Revision counts the chain's policies from 1. Sequence is the entry that put this one in force.
+	Revision, Sequence uint64
+}
+
+// MemberPurge is a member's progress in deleting payloads from its disk.
+type MemberPurge struct {
+	NodeID, Name string
+	// Answers is false if the member is unreachable or doesn't know the call.
+	Answers bool
+	// Gone is a time at which the payloads were gone, or zero if they still exist.
+	Gone    time.Time
+	Problem string
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -12,55 +13,13 @@ import (
 	"github.com/exonode/exonode/catalog"
 )
 
-// Redactor deletes payloads and manages legal holds, on behalf of a caller.
-type Redactor interface {
-	// Redact commits a chain.redact entry for each of the given entries. If one of them can't be
-	// redacted, it redacts none. Entries that are already redacted keep their chain.redact entry. Once
-	// it returns, this node doesn't show the payloads.
-	Redact(ctx context.Context, caller Caller, seqs []uint64, reason string) ([]Redaction, error)
-	// Purged asks all members whether they have deleted the payloads that were redacted up to a given
-	// chain.redact entry from their disks.
-	Purged(ctx context.Context, sequence uint64) ([]MemberPurge, error)
-	// AddHold commits a chain.hold entry and returns its sequence. Adding the same hold again has no
-	// effect.
-	AddHold(ctx context.Context, caller Caller, hold catalog.ChainHold) (uint64, error)
-	// ReleaseHold commits a chain.release entry and returns its sequence.
-	ReleaseHold(ctx context.Context, caller Caller, id, reason string) (uint64, error)
-	// Holds returns the holds in force, sorted by id.
-	Holds(ctx context.Context) ([]catalog.ChainHold, error)
-}
-
-// Redaction names a redacted entry and the entry that redacts it.
-type Redaction struct {
-	Target   uint64 `json:"target"`
-	Sequence uint64 `json:"sequence"`
-	// Kept is the permit that still has the command or data of the redacted event, or 0.
-	Kept uint64 `json:"kept,omitempty"`
-}
-
-// MemberPurge is a member's progress in deleting payloads from its disk.
-type MemberPurge struct {
-	NodeID, Name string
-	// Answers is false if the member is unreachable or doesn't know the call.
-	Answers bool
-	// Gone is a time at which the payloads were gone, or zero if they still exist.
-	Gone    time.Time
-	Problem string
-}
-
 // redactionService is exonode.v1.RedactionService over a node.
-type redactionService struct {
-	node Redactor
-}
+type redactionService struct{ node Node }
 
 var _ exonodev1connect.RedactionServiceHandler = (*redactionService)(nil)
 
 // maxRedactions bounds one request, because its entries commit together.
 const maxRedactions = 1000
-
-func errNoReason() error {
-	return &api.Error{Code: api.BadField, Field: "reason", Message: "reason is required", Hint: "give the reason for the record"}
-}
 
 // Redact implements exonodev1connect.RedactionServiceHandler.
 func (r *redactionService) Redact(ctx context.Context, req *exonodev1.RedactRequest) (*exonodev1.RedactResponse, error) {
@@ -70,7 +29,7 @@ func (r *redactionService) Redact(ctx context.Context, req *exonodev1.RedactRequ
 	case n > maxRedactions:
 		return nil, &api.Error{Code: api.TooLarge, Field: "sequences", Message: "more than 1000 entries at once", Hint: "send several requests"}
 	case req.GetReason() == "":
-		return nil, errNoReason()
+		return nil, requiredReason("")
 	}
 	done, err := r.node.Redact(ctx, callerOf(ctx), req.GetSequences(), req.GetReason())
 	if err != nil {
@@ -108,11 +67,8 @@ func optionalTime(t time.Time) *timestamppb.Timestamp {
 // AddHold implements exonodev1connect.RedactionServiceHandler.
 func (r *redactionService) AddHold(ctx context.Context, req *exonodev1.AddHoldRequest) (*exonodev1.AddHoldResponse, error) {
 	h := req.GetHold()
-	switch {
-	case h.GetId() == "":
-		return nil, &api.Error{Code: api.BadField, Field: "hold.id", Message: "hold.id is required"}
-	case h.GetReason() == "":
-		return nil, errNoReason()
+	if err := cmp.Or(required("hold.id", h.GetId(), ""), requiredReason(h.GetReason())); err != nil {
+		return nil, err
 	}
 	// A hold that no entry can match would protect nothing.
 	entries, err := filterFrom(&exonodev1.Filter{Workspace: h.GetWorkspace(), Source: h.GetSource(), Kind: h.GetKind()})
@@ -137,36 +93,23 @@ func (r *redactionService) AddHold(ctx context.Context, req *exonodev1.AddHoldRe
 		return nil, &api.Error{Code: api.BadField, Field: "hold.to", Message: "the hold ends before it starts"}
 	}
 	seq, err := r.node.AddHold(ctx, callerOf(ctx), hold)
-	if err != nil {
-		return nil, err
-	}
-	return &exonodev1.AddHoldResponse{Sequence: seq}, nil
+	return &exonodev1.AddHoldResponse{Sequence: seq}, err
 }
 
 // ReleaseHold implements exonodev1connect.RedactionServiceHandler.
 func (r *redactionService) ReleaseHold(ctx context.Context, req *exonodev1.ReleaseHoldRequest) (*exonodev1.ReleaseHoldResponse, error) {
-	switch {
-	case req.GetId() == "":
-		return nil, &api.Error{Code: api.BadField, Field: "id", Message: "id is required"}
-	case req.GetReason() == "":
-		return nil, errNoReason()
-	}
-	seq, err := r.node.ReleaseHold(ctx, callerOf(ctx), req.GetId(), req.GetReason())
-	if err != nil {
+	if err := cmp.Or(required("id", req.GetId(), ""), requiredReason(req.GetReason())); err != nil {
 		return nil, err
 	}
-	return &exonodev1.ReleaseHoldResponse{Sequence: seq}, nil
+	seq, err := r.node.ReleaseHold(ctx, callerOf(ctx), req.GetId(), req.GetReason())
+	return &exonodev1.ReleaseHoldResponse{Sequence: seq}, err
 }
 
 // ListHolds implements exonodev1connect.RedactionServiceHandler.
-func (r *redactionService) ListHolds(ctx context.Context, _ *exonodev1.ListHoldsRequest) (*exonodev1.ListHoldsResponse, error) {
-	holds, err := r.node.Holds(ctx)
-	if err != nil {
-		return nil, err
-	}
+func (r *redactionService) ListHolds(context.Context, *exonodev1.ListHoldsRequest) (*exonodev1.ListHoldsResponse, error) {
 	resp := new(exonodev1.ListHoldsResponse)
-	for _, h := range holds {
-		p := &exonodev1.Hold{Id: h.HoldID, Workspace: h.Workspace, Source: h.Source, Kind: h.Kind, Reason: h.Reason}
+	for _, h := range r.node.View().Gates().LegalHolds() {
+		p := &exonodev1.Hold{Id: h.ID, Workspace: h.Workspace, Source: h.Source, Kind: h.Kind, Reason: h.Reason}
 		if h.From != 0 {
 			p.From = timestamppb.New(time.Unix(0, h.From))
 		}

@@ -36,7 +36,7 @@ func TestRedaction(t *testing.T) {
 }
 
 func TestHolds(t *testing.T) {
-	r := start(t, nil)
+	r, _ := startFolding(t, nil)
 	c, ctx := r.redaction(), t.Context()
 	hold := &exonodev1.Hold{
 		Id: "h", Workspace: "w", Source: "s", Kind: "k.k", Reason: "r",

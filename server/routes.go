@@ -15,7 +15,6 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/tlogwitness"
 )
 
@@ -35,12 +34,7 @@ func (s *Server) routes() http.Handler {
 		connect.WithCodec(strictJSON{decode, "json"}),
 		connect.WithCodec(strictJSON{decode, "json; charset=utf-8"}),
 	}
-	node := s.cfg.Node
-	requested := func(ctx context.Context, r *Request) (chain.Record, error) { return s.cfg.Node.Record(ctx, r.Sequence) }
-	if s.cfg.Access != nil {
-		g := &guarded{Node: node, access: s.cfg.Access}
-		node, requested = g, g.requested
-	}
+	node := &guarded{Node: s.cfg.Node, access: s.cfg.Access}
 	ledger := &ledgerService{node: node, stop: s.stop, readers: &s.readers, metrics: s.metrics, watchers: newWatchers(s.cfg.Node, &s.readers)}
 	web := &webService{ledger: ledger, maxBody: int64(s.cfg.MaxRequest), timeout: s.cfg.RequestTimeout}
 
@@ -48,10 +42,10 @@ func (s *Server) routes() http.Handler {
 	private.Handle(exonodev1connect.NewLedgerServiceHandler(ledger, options...))
 	private.Handle(exonodev1connect.NewClusterServiceHandler(&clusterService{node: node}, options...))
 	private.Handle(exonodev1connect.NewCatalogServiceHandler(&catalogService{node: node}, options...))
-	private.Handle(exonodev1connect.NewGovernanceServiceHandler(&governanceService{node: node, requested: requested}, options...))
+	private.Handle(exonodev1connect.NewGovernanceServiceHandler(&governanceService{node: node}, options...))
 	private.Handle(exonodev1connect.NewRedactionServiceHandler(&redactionService{node: node}, options...))
 	private.Handle(exonodev1connect.NewPolicyServiceHandler(&policyService{node: node}, options...))
-	private.Handle(exonodev1connect.NewAccessServiceHandler(&accessService{node: node, access: s.cfg.Access}, options...))
+	private.Handle(exonodev1connect.NewAccessServiceHandler(&accessService{node: node}, options...))
 	var names []string
 	for procedure := range procedures() {
 		service, _, _ := strings.Cut(strings.TrimPrefix(procedure, "/"), "/")

@@ -102,6 +102,9 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
+	if cfg.Access == nil {
+		cfg.Access = open{}
+	}
 	if cfg.MaxRequest == 0 {
 		cfg.MaxRequest = DefaultMaxRequest
 	}
@@ -147,7 +150,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	if cfg.TLS != nil {
 		s.http.TLSConfig = cfg.TLS.Clone()
-		if cfg.Access != nil && !cfg.Access.Open() && cfg.TLS.ClientAuth == tls.NoClientCert {
+		if !cfg.Access.Open() && cfg.TLS.ClientAuth == tls.NoClientCert {
 			// The handshake proves that the client has the key, and Access knows registered keys. No
 			// certificate authority is needed.
 			s.http.TLSConfig.ClientAuth = tls.RequestClientCert

@@ -21,7 +21,7 @@ func (n *Node) Refuse(ctx context.Context, kinds ...string) error { return n.ame
 // RefuseAll makes policy deny all events and permits. Kinds that aren't in the catalog are refused as
 // unknown.
 func (n *Node) RefuseAll(ctx context.Context) error {
-	kinds, err := n.kinds(ctx, func(catalog.Kind) bool { return true })
+	kinds, err := n.kinds(func(catalog.Kind) bool { return true })
 	if err != nil {
 		return err
 	}
@@ -38,22 +38,18 @@ func (n *Node) RefuseGated(ctx context.Context) error {
 }
 
 // Gated returns the kinds that have a gate.
-func (n *Node) Gated(ctx context.Context) ([]string, error) {
-	return n.kinds(ctx, func(k catalog.Kind) bool { return k.Gate != "" })
+func (n *Node) Gated(context.Context) ([]string, error) {
+	return n.kinds(func(k catalog.Kind) bool { return k.Gate != "" })
 }
 
 // kinds returns the names of some kinds in the catalog.
-func (n *Node) kinds(ctx context.Context, which func(catalog.Kind) bool) ([]string, error) {
+func (n *Node) kinds(which func(catalog.Kind) bool) ([]string, error) {
 	running, err := n.running()
 	if err != nil {
 		return nil, err
 	}
-	known, err := running.Kinds(ctx)
-	if err != nil {
-		return nil, err
-	}
 	var names []string
-	for _, k := range known {
+	for _, k := range running.View().Gates().Catalog().Kinds() {
 		if which(k) {
 			names = append(names, k.Name)
 		}
@@ -64,7 +60,7 @@ func (n *Node) kinds(ctx context.Context, which func(catalog.Kind) bool) ([]stri
 // Register adds kinds with a gate to the catalog, unless they are in it. Actions need a gate to get a
 // permit.
 func (n *Node) Register(ctx context.Context, kinds ...string) error {
-	known, err := n.kinds(ctx, func(catalog.Kind) bool { return true })
+	known, err := n.kinds(func(catalog.Kind) bool { return true })
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/server"
 )
@@ -16,8 +15,8 @@ import (
 // Node is a node of a Ledger. Hooks that aren't set do nothing. They may change while the node
 // serves.
 type Node struct {
-	// Governor can be set by tests. The node itself has none.
-	server.Governor
+	// Acts can be set by tests. The node itself has only Amend and Redact.
+	server.Acts
 
 	ledger *Ledger
 	id     string
@@ -31,7 +30,6 @@ type Node struct {
 	// witness is the HTTP status with which the node answers as a witness. 0 means that it isn't
 	// one.
 	witness int
-	holds   []catalog.ChainHold
 }
 
 // Hooks make a Node misbehave. They are called without locks.

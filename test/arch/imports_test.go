@@ -22,7 +22,7 @@ var may = map[string][]string{
 	"examples": {"client"},
 	"bench":    {"client", "chaos"},
 	"node":     {"fsm", "ledger", "transport", "discovery", "membership", "server", "outbox", "faults"},
-	"server":   {"api", "chain", "catalog", "internal"},
+	"server":   {"api", "fsm"},
 	"client":   {"api", "chain", "catalog", "outbox"},
 	"bridge":   {"client", "server"},
 	"audit":    {"client", "fsm", "internal"},

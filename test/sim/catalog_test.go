@@ -28,9 +28,7 @@ func TestKindsAtTheirGates(t *testing.T) {
 			return err
 		}
 		gate := func(kind string) string {
-			kinds, err := at.node.Kinds(c.ctx)
-			must(err)
-			for _, k := range kinds {
+			for _, k := range at.node.View().Gates().Catalog().Kinds() {
 				if k.Name == kind {
 					return fmt.Sprint(k.SchemaVersion, " ", k.Gate)
 				}

@@ -6,11 +6,11 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/fsm"
@@ -137,21 +137,28 @@ func (c *court) submit(at *life, events ...chain.Event) []server.Ack {
 	return acks
 }
 
+// pending is a request as the API shows it, with what its approvers need.
+type pending struct {
+	*exonodev1.Request
+	ApproveMessage, RejectMessage string
+	Branch                        func(who string) string
+}
+
 // request returns a request as a node knows it, once the node has all committed entries.
-func (c *court) request(at *life, seq uint64) (server.Request, bool) {
+func (c *court) request(at *life, seq uint64) (pending, bool) {
 	c.t.Helper()
 	if !c.within(time.Minute, func() bool { return c.serves(c.ctx, at) }) {
 		c.t.Fatalf("%s does not serve", at.m.name)
 	}
-	docket, err := at.node.Docket(c.ctx)
-	if err != nil {
-		c.t.Fatal(err)
+	view := at.node.View()
+	r, ok := view.Gates().Request(seq)
+	if !ok {
+		return pending{Request: new(exonodev1.Request)}, false
 	}
-	i := slices.IndexFunc(docket.Requests, func(r server.Request) bool { return r.Sequence == seq })
-	if i < 0 {
-		return server.Request{}, false
-	}
-	return docket.Requests[i], true
+	return pending{
+		server.RequestToProto(view.Gates(), &r), string(view.DecisionMessage(&r, gates.Approve)), string(view.DecisionMessage(&r, gates.Reject)),
+		func(who string) string { b, _ := view.Gates().BranchFor(&r, who); return string(b) },
+	}, true
 }
 
 // decide signs a decision about a pending request, and sends it to a node.
@@ -165,7 +172,7 @@ func (c *court) decide(at *life, who string, seq uint64, approve bool) (decision
 	if approve {
 		message = r.ApproveMessage
 	}
-	branch, _ := r.Branch(who)
+	branch := r.Branch(who)
 	return at.node.Decide(c.ctx, as(who), server.Decision{
 		Request: seq, Approve: approve, Branch: branch, KeyID: gates.KeyID(publicOf(who)), Signature: ed25519.Sign(keyOf(who), []byte(message)),
 	})

@@ -191,10 +191,10 @@ func TestClockThatWasAhead(t *testing.T) {
 		leader := c.lead()
 		request := c.open(leader, asked("x"))
 		r, _ := c.request(leader, request)
-		c.wereAhead(leader, 2*time.Until(time.Unix(0, r.Expires)))
+		c.wereAhead(leader, 2*time.Until(time.Unix(0, r.ExpiresUnixNano)))
 		for _, who := range []string{"anna", "abel"} {
 			if _, _, err := c.decide(leader, who, request, true); err != nil {
-				t.Errorf("%s, %v before its end: %v", who, time.Until(time.Unix(0, r.Expires)), err)
+				t.Errorf("%s, %v before its end: %v", who, time.Until(time.Unix(0, r.ExpiresUnixNano)), err)
 			}
 		}
 	})

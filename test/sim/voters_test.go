@@ -161,11 +161,7 @@ func TestPeerNeedsApproval(t *testing.T) {
 		leader := c.lead()
 		fresh := c.addMachine()
 		fresh.start()
-		asks := func() (open []server.Request) {
-			docket, err := leader.node.Docket(c.ctx)
-			must(err)
-			return docket.Requests
-		}
+		asks := func() []*gates.Request { return leader.node.View().Gates().Requests() }
 		if !c.within(time.Minute, func() bool { return len(asks()) > 0 }) {
 			t.Fatal("nobody is asked")
 		}
@@ -190,12 +186,12 @@ func TestLeaderAsksWhoRemoves(t *testing.T) {
 		followers := c.without(leader.m)
 		at, id := followers[0].running(), followers[1].running().node.NodeID()
 		token, _ := tokenOf("olga")
-		if err := c.changes(leader, "olga", catalog.KindAuthTokenIssue, "olga", catalog.AuthTokenIssue{
+		if err := c.changes(leader, "olga", gates.TokenSubject("olga"), catalog.AuthTokenIssue{
 			TokenID: "another1", AgentID: "olga", TokenHash: strings.Repeat("00", 32), // the last token can't be revoked
 		}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := leader.node.ChangePeople(c.ctx, as("olga"), catalog.KindAuthTokenRevoke, "", catalog.AuthTokenRevoke{TokenID: token}); err != nil {
+		if _, err := leader.node.Seal(c.ctx, as("olga"), server.Act{Subject: gates.TokenSubject(token), Payload: catalog.AuthTokenRevoke{TokenID: token}}); err != nil {
 			t.Fatal(err)
 		}
 		for name, call := range map[string]func() error{

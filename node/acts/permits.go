@@ -1,0 +1,161 @@
+package acts
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/server"
+)
+
+// Authorize implements server.Acts.
+func (a *Acts) Authorize(ctx context.Context, caller server.Caller, q server.Authorization) (ack server.Ack, expires int64, err error) {
+	if !gates.ValidWorkspace(q.Workspace) {
+		return ack, 0, &api.Error{Code: api.BadField, Field: "workspace", Message: fmt.Sprintf("%.80q is not a valid workspace name", q.Workspace), Hint: "use the workspace of the event that will report the operation"}
+	}
+	state := a.chain.View().Gates()
+	gate := state.GateIn(q.Workspace, q.Kind)
+	if gate == "" || q.Workspace == catalog.SystemWorkspace {
+		return ack, 0, &api.Error{
+			Code: api.BadField, Field: "kind", Message: fmt.Sprintf("kind %q has no gate in workspace %q, so it needs no permit", q.Kind, q.Workspace),
+			Hint: "run `exonode catalog list` to see the gate of each kind",
+		}
+	}
+	known, _ := catalog.LookupGate(gate) // an unknown gate's effect is zero, and the gate denies
+	effect := chain.Effect(known.Effect)
+	if q.Effect != nil {
+		effect = effect.Max(*q.Effect)
+	}
+	key := chain.Key{Workspace: catalog.SystemWorkspace, Source: sourceAPI, ID: "permit/" + caller.Principal + "/" + cmp.Or(q.ID, CallID())}
+	if slot, used, _ := a.chain.Slot(key); used { // if the store fails, sealing reports it
+		return a.authorized(ctx, slot, q)
+	}
+	expires = a.chain.Now().Add(q.TTL).UnixNano()
+	ack, err = a.Seal(ctx, caller, server.Act{
+		ID: key.ID, Subject: gates.PermitSubject(q.Workspace, q.Kind, q.Source, q.Subject), Effect: q.Effect,
+		Payload: catalog.GovernancePermit{
+			Gate: gate, Action: q.Kind, Actor: caller.Principal, Effect: gates.AppendEffect(nil, effect, false), PolicyRevision: int64(state.Revision()),
+			Kind: q.Kind, Subject: q.Subject, Workspace: q.Workspace, ArgsHash: q.ArgsHash, ExpiresAt: expires,
+			Source: q.Source, Command: q.Command, Data: q.Data, Call: q.Call,
+		},
+	})
+	if api.CodeOf(err) == api.Conflict { // another call used the ID first, on another node or just now
+		if slot, used, _ := a.chain.Slot(key); used {
+			return a.authorized(ctx, slot, q)
+		}
+	}
+	return ack, expires, err
+}
+
+// authorized returns the answer for an ID that was used before.
+func (a *Acts) authorized(ctx context.Context, slot chain.Slot, q server.Authorization) (none server.Ack, expires int64, err error) {
+	seq := slot.Sequence
+	if err := a.chain.AwaitSize(ctx, seq+1); err != nil { // the store has the entry slightly earlier than the view
+		return none, 0, err
+	}
+	pending := slot.State == chain.SlotPending
+	if !pending && slot.State != chain.SlotSealed {
+		how, err := a.became(ctx, slot, nil)
+		return none, 0, cmp.Or[error](err, errorAt(seq, api.GateDenied, q.Kind+" "+how, "fix the cause, then retry with a new id"))
+	}
+	e, err := a.entry(ctx, seq)
+	if err != nil {
+		return none, 0, err
+	}
+	envelope := e.Envelope
+	if pending {
+		envelope = e.Beside
+	}
+	if envelope != nil { // otherwise, it was decided just now, and the caller retries
+		var by catalog.GovernancePermit // governance.warn has the same fields
+		switch err := json.Unmarshal(envelope.Payload, &by); {
+		case err != nil:
+			return none, 0, err
+		case by.Workspace != q.Workspace || by.Kind != q.Kind || by.Subject != q.Subject || by.Source != q.Source || by.ArgsHash != q.ArgsHash:
+			return none, 0, errorAt(seq, api.Conflict, "this id is already used by a permit for a different operation", "use a new id")
+		case by.Call != q.Call && pending:
+			return none, 0, errorAt(seq, api.Taken, "another call is waiting for this permit", fmt.Sprintf("if that call has ended, run `exonode request withdraw %d` and retry with a new id", seq))
+		case by.Call != q.Call:
+			return none, 0, errorAt(seq, api.Taken, "another call has this permit and may have performed the operation", "check whether the operation was performed, and report it; to perform it again, use a new id")
+		}
+	}
+	if pending {
+		return none, 0, errorAt(seq, api.Escalated, q.Kind+" is waiting for approval", fmt.Sprintf("run `exonode request show %d` to see the missing approvals", seq))
+	}
+	for _, p := range a.chain.View().Gates().Permits() {
+		if p.Sequence == seq {
+			return server.Ack{Sequence: seq, Duplicate: true, Verdict: e.Header.Verdict}, p.Expires, nil
+		}
+	}
+	return none, 0, errorAt(seq, api.Taken, "the permit was already used, or a suspension ended it", "use a new id to perform the operation again")
+}
+
+// DeclareEmergency implements server.Acts.
+func (a *Acts) DeclareEmergency(ctx context.Context, caller server.Caller, e server.Emergency) (uint64, string, error) {
+	view, err := a.current(ctx)
+	if err != nil {
+		return 0, "", err
+	}
+	ev, key, state := &e.Event, e.Event.Key(), view.Gates()
+	if state.GateIn(key.Workspace, ev.Kind) == "" && key.Workspace != catalog.SystemWorkspace && !catalog.Reserved(ev.Kind) {
+		return 0, "", nil // the event needs no approval
+	}
+	if err := refusal(state.CheckEmergency(caller.Principal, key.Workspace, ev.Kind)); err != nil {
+		return 0, "", a.refuse(caller, catalog.ChainEmergency{}, ev.Kind, err)
+	}
+	switch slot, used, err := a.chain.Slot(key); {
+	case err != nil || slot.State == chain.SlotSealed:
+		return 0, "", err // submitting the event again tells the caller whether it is the same one
+	case used:
+		conflict := errorAt(slot.Sequence, api.Conflict, fmt.Sprintf("id %q is already used: its event is %s", key.ID, slot.State), "use a new id")
+		if conflict.Field = "id"; slot.State == chain.SlotPending {
+			conflict.Hint = fmt.Sprintf("run `exonode request withdraw %d`, since the event could still be approved and commit as well; then declare the emergency with a new id", slot.Sequence)
+		}
+		return 0, "", conflict
+	}
+	// Skip the review if the event would be rejected, or does not require approval.
+	if v, err := a.cfg.Pipeline.Weigh(caller, ev); err != nil || v == nil || v.Decision != chain.Escalate {
+		return 0, "", err
+	}
+	ev.SetDefaults()
+	digest, err := view.EmergencyDigest(ev)
+	if err != nil {
+		return 0, "", err
+	}
+	// The ID is derived from the event, so that a repeated declaration, such as after a lost
+	// response, is recorded once.
+	id := fmt.Sprintf("emergency-%.16s", digest)
+	before, review, again := state.Declared(caller.Principal, key.Workspace, key.Source, key.ID)
+	if again {
+		if before.Args == digest.String() && !state.Lapsed(&before) {
+			return before.Sequence, review.ID, nil
+		}
+		id += fmt.Sprintf("-%d", before.Sequence)
+	}
+	name := cmp.Or(review.ID, id)
+	ack, err := a.Seal(ctx, caller, server.Act{ID: id, Subject: ev.Kind, Payload: catalog.ChainEmergency{
+		Operation: ev.Kind, Reason: e.Reason, ReviewID: name, ReviewDeadline: a.chain.Now().Add(e.Review).UnixNano(),
+		Workspace: key.Workspace, Source: key.Source, ID: key.ID, Kind: ev.Kind, Digest: digest.String(),
+	}})
+	if api.CodeOf(err) == api.Conflict {
+		// Another call declared the emergency just before, or its review was closed before the
+		// event arrived.
+		if p, v, ok := a.chain.View().Gates().Declared(caller.Principal, key.Workspace, key.Source, key.ID); ok && p.Args == digest.String() {
+			return p.Sequence, v.ID, nil
+		}
+	}
+	return ack.Sequence, name, err
+}
+
+// CloseReview implements server.Acts.
+func (a *Acts) CloseReview(ctx context.Context, caller server.Caller, id, verdict, reason string) (uint64, error) {
+	ack, err := a.Seal(ctx, caller, server.Act{ID: "close/" + id + "/" + CallID(), Subject: id, Payload: catalog.GovernanceReviewClose{
+		ReviewID: id, Verdict: verdict, Reviewer: caller.Principal, Reason: reason,
+	}})
+	return ack.Sequence, err
+}

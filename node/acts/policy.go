@@ -1,0 +1,73 @@
+package acts
+
+import (
+	"context"
+	"errors"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/server"
+)
+
+// Amend implements server.Acts. If an amendment can't take effect, it is refused before
+// anyone is asked to approve it.
+func (a *Acts) Amend(ctx context.Context, caller server.Caller, m server.Amendment) (uint64, error) {
+	view, err := a.current(ctx) // this node must have the revision that the caller amends
+	if err != nil {
+		return 0, err
+	}
+	p, err := gates.DecodePolicy(m.Document)
+	if err != nil {
+		return 0, &api.Error{Code: api.BadField, Field: "policy", Message: err.Error(), Hint: "run `exonode policy check FILE -o json` to convert the document to its canonical form"}
+	}
+	p.KindsWait = true // older clients don't know this field
+	state, act := view.Gates(), server.Act{ID: m.ID, Subject: gates.AmendSubject(m.From)}
+	if m.Supersede {
+		s := state.SupersedePayload(&p, m.Reason)
+		s.FromRevision, s.ToRevision = int64(m.From), int64(m.From)+1
+		act.Payload = s
+	} else {
+		s := state.AmendPayload(&p, m.Reason)
+		s.FromRevision, s.ToRevision = int64(m.From), int64(m.From)+1
+		act.Payload = s
+	}
+	b, err := encode(sourceAPI, act)
+	if err != nil {
+		return 0, err
+	}
+	// An amendment that is sent again after it took effect is a duplicate. Don't check it
+	// against the policy that it put in force.
+	if _, known, err := a.chain.Slot(chain.Key{Workspace: catalog.SystemWorkspace, Source: sourceAPI, ID: m.ID}); err != nil {
+		return 0, err
+	} else if !known {
+		if err := state.CheckAmendment(b.Acts[0].Kind, caller.Principal, b.Acts[0].Payload); err != nil {
+			return 0, amendError(err)
+		}
+	}
+	ack, err := a.Seal(ctx, caller, act)
+	return ack.Sequence, err
+}
+
+// amendError tells the caller how to correct an amendment.
+func amendError(err error) error {
+	e := &api.Error{Code: api.Precondition, Message: err.Error()}
+	switch {
+	case errors.Is(err, gates.ErrPolicyRevision):
+		e.Field, e.Hint = "from_revision", "run `exonode policy diff FILE` to compare with the policy in force, then amend that one"
+	case errors.Is(err, gates.ErrSamePolicy):
+		e.Field, e.Hint = "policy", "change the document, or keep the policy as it is"
+	case errors.Is(err, gates.ErrNotAllowed):
+		e.Code, e.Hint = api.Unauthorized, "ask a legislator to amend the policy"
+	case errors.Is(err, gates.ErrOpen):
+		e.Field, e.Hint = "policy", "remove `signed`: only clusters created with `exonode init --principals` have registered keys"
+	case errors.Is(err, gates.ErrHolders):
+		e.Field, e.Hint = "policy", "grant the roles first, to principals with registered keys, or require fewer approvals"
+	case errors.Is(err, gates.ErrUntried):
+		e.Field, e.Hint = "policy", "amend with `shadow: true` first, check its effect with `exonode policy try`, then amend again"
+	default:
+		e.Code, e.Field, e.Hint = api.BadField, "policy", "run `exonode policy check FILE` to see everything that is wrong with the document"
+	}
+	return e
+}

@@ -1,0 +1,144 @@
+package acts
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/server"
+)
+
+// request returns the pending request that a caller decides with a payload of some type. If it is not
+// pending, the attempt is recorded.
+func (a *Acts) request(ctx context.Context, caller server.Caller, payload any, seq uint64) (*fsm.View, gates.Request, error) {
+	view, err := a.current(ctx)
+	r, ok := view.Gates().Request(seq)
+	if err != nil || ok {
+		return view, r, err
+	}
+	_, how, err := a.Ended(ctx, seq)
+	if err == nil {
+		err = &api.Error{Code: api.NotFound, Message: fmt.Sprintf("request %d %s", seq, how)}
+	}
+	return view, r, a.refuse(caller, payload, fmt.Sprint(seq), err)
+}
+
+// Decide implements server.Acts.
+func (a *Acts) Decide(ctx context.Context, caller server.Caller, d server.Decision) (uint64, bool, error) {
+	word, kind := gates.Reject, any(catalog.GovernanceReject{})
+	if d.Approve {
+		word, kind = gates.Approve, catalog.GovernanceApprove{}
+	}
+	view, r, err := a.request(ctx, caller, kind, d.Request)
+	if err != nil {
+		return 0, false, err
+	}
+	id, policy := fmt.Sprint(r.Sequence), view.Gates().PolicyHash()
+	if d.Message != "" {
+		if err := refusal(view.Gates().CheckSigned(d.Message, string(view.DecisionMessage(&r, word)), d.KeyID, d.Signature)); err != nil {
+			return 0, false, a.refuse(caller, kind, id, err)
+		}
+	}
+	// An approval has the payload of a rejection, since approvers can give a reason too.
+	ack, err := a.Seal(ctx, caller, server.Act{ID: word + "/" + id + "/" + CallID(), Kind: gates.KindOf(kind), Subject: id, Payload: catalog.GovernanceReject{
+		RequestID: id, Approver: caller.Principal, Branch: d.Branch, Reason: d.Reason,
+		RequestSeq: int64(r.Sequence), RequestHash: hex.EncodeToString(r.Hash[:]), Digest: r.Digest,
+		PolicyHash: hex.EncodeToString(policy[:]), Decision: word, ExpiresAt: r.Expires,
+		KeyID: d.KeyID, Signature: hex.EncodeToString(d.Signature),
+	}})
+	if err != nil {
+		return 0, false, err
+	}
+	_, waits := a.chain.View().Gates().Request(r.Sequence)
+	return ack.Sequence, !waits, nil
+}
+
+// Withdraw implements server.Acts.
+func (a *Acts) Withdraw(ctx context.Context, caller server.Caller, seq uint64, reason string) (uint64, error) {
+	return a.end(ctx, caller, "withdraw", seq, catalog.GovernanceWithdraw{RequestID: fmt.Sprint(seq), RequestSeq: int64(seq), Reason: reason})
+}
+
+// Veto implements server.Acts.
+func (a *Acts) Veto(ctx context.Context, caller server.Caller, seq uint64, reason string) (uint64, bool, error) {
+	veto, err := a.end(ctx, caller, "veto", seq, catalog.GovernanceVeto{Target: fmt.Sprint(seq), Judge: caller.Principal, Reason: reason})
+	if api.CodeOf(err) == api.Escalated {
+		return api.AsError(err).Sequence, false, nil // the veto's own request blocks the other one until it is decided
+	}
+	return veto, err == nil, err
+}
+
+// end seals an act that ends a pending request.
+func (a *Acts) end(ctx context.Context, caller server.Caller, verb string, seq uint64, payload any) (uint64, error) {
+	if _, _, err := a.request(ctx, caller, payload, seq); err != nil {
+		return 0, err
+	}
+	ack, err := a.Seal(ctx, caller, server.Act{ID: fmt.Sprintf("%s/%d/%s", verb, seq, CallID()), Subject: fmt.Sprint(seq), Payload: payload})
+	return ack.Sequence, err
+}
+
+// isRequest reports whether an entry opened a request.
+func isRequest(h *chain.Header) bool {
+	return h.Workspace == catalog.SystemWorkspace && h.Kind == catalog.KindGovernanceEscalate
+}
+
+// Ended implements server.Acts.
+func (a *Acts) Ended(ctx context.Context, request uint64) (r gates.Request, how string, err error) {
+	e, err := a.entry(ctx, request)
+	if api.CodeOf(err) == api.NotFound || err == nil && !isRequest(&e.Header) {
+		err = server.NoRequest(request)
+	}
+	if err != nil {
+		return r, "", err
+	}
+	var asked catalog.GovernanceEscalate
+	if err := json.Unmarshal(e.Envelope.Payload, &asked); err != nil {
+		return r, "", err
+	}
+	slot, _, err := a.chain.Slot(chain.Key{Workspace: asked.Workspace, Source: asked.Source, ID: asked.ID})
+	if err != nil || slot.State == chain.SlotPending { // the request was opened just now
+		return r, "", cmp.Or(err, server.NoRequest(request))
+	}
+	how, err = a.became(ctx, slot, &asked)
+	return gates.Request{Sequence: request, Workspace: asked.Workspace, Source: asked.Source, ID: asked.ID, Kind: asked.Kind, Actor: e.Header.Principal}, how, err
+}
+
+// became returns the outcome of an event that no longer waits, as a phrase. asked is its
+// request, or nil for a permit. The requester gets the outcome even without permission to read
+// the entry.
+func (a *Acts) became(ctx context.Context, slot chain.Slot, asked *catalog.GovernanceEscalate) (string, error) {
+	if slot.State == chain.SlotSealed {
+		return fmt.Sprintf("was approved: its event is entry %d", slot.Sequence), nil
+	}
+	e, err := a.entry(ctx, slot.Sequence)
+	if err != nil {
+		return "", err
+	}
+	h := &e.Header
+	if h.Kind == catalog.KindGovernanceExpire {
+		switch {
+		case asked == nil || h.Time >= asked.ExpiresAt:
+			return "has expired", nil
+		case asked.Kind == gates.KindOf(catalog.GovernanceVeto{}):
+			return "has ended, together with the request that it blocked", nil
+		}
+		return "has lapsed, because the policy was amended", nil
+	}
+	how, err := gates.Ending(h.Kind, h.Principal, e.Envelope.Payload)
+	switch {
+	case how != "":
+		return "was " + how, err
+	case h.Verdict == nil || h.Verdict.Request == 0:
+		return "was denied by policy", nil
+	case slices.Contains(h.Verdict.Reasons, "refused"):
+		return "was approved, but could not take effect", nil
+	}
+	return "was approved, but denied by the policy in force at that time", nil
+}

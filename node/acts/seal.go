@@ -1,0 +1,259 @@
+// Package acts commits what callers do to the cluster itself: decisions, permits, emergencies, redactions,
+// holds, and changes to people, policy and catalog. An act is an event of workspace system that a node writes
+// in a caller's name. The caller's node prepares it from its own state, and the leader commits it.
+//
+// The package refuses early what cannot succeed, but enforces nothing: the state machine checks every act
+// again. Package server calls it.
+package acts
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node/pipeline"
+	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/transport"
+)
+
+// The sources of acts.
+const (
+	sourceAPI       = "exonode:api"
+	sourceCatalog   = "exonode:catalog"
+	sourceRedaction = "exonode:redaction" // also of holds
+)
+
+// Chain is this node's copy of the chain. Its methods are safe for concurrent use, and their errors are
+// *api.Error or context errors.
+type Chain interface {
+	server.Reader
+	// Slot returns the outcome of the event with a key, and whether there is one.
+	Slot(chain.Key) (chain.Slot, bool, error)
+	// AwaitSize returns once View covers size entries.
+	AwaitSize(ctx context.Context, size uint64) error
+}
+
+// Config contains what Acts needs. All fields are required.
+type Config struct {
+	NodeID    string
+	Chain     Chain
+	Pipeline  *pipeline.Pipeline
+	Transport *transport.Transport
+	// Leader returns the leader's node ID, or "".
+	Leader func() string
+	// Clock is the node's own clock, by which it stamps entries while it leads.
+	Clock func() time.Time
+	// Check returns an error unless a forwarded caller's token identifies it.
+	Check func(server.Caller, server.Secret) error
+	// Refused records a refused act, unless err is nil or has an entry of its own.
+	Refused func(caller server.Caller, kind, subject string, err error)
+}
+
+// Acts implements server.Acts. It is safe for concurrent use.
+type Acts struct {
+	cfg     Config
+	chain   Chain
+	forward Operation[batch, server.Ack]
+}
+
+// New returns the Acts of a node, and serves the acts that other members forward.
+func New(cfg Config) *Acts {
+	a := &Acts{cfg: cfg, chain: cfg.Chain}
+	a.forward = AtLeader(a, "seal", a.commit)
+	return a
+}
+
+// batch contains acts of one caller and source, as they are sent to the leader.
+type batch struct {
+	Source string    `json:"source"`
+	Acts   []encoded `json:"acts"`
+}
+
+type encoded struct {
+	Kind    string          `json:"kind"`
+	ID      string          `json:"id"`
+	Subject string          `json:"subject,omitempty"`
+	Payload json.RawMessage `json:"payload"`
+	Effect  *chain.Effect   `json:"effect,omitempty"`
+}
+
+func encode(source string, acts ...server.Act) (batch, error) {
+	b := batch{Source: source}
+	for _, act := range acts {
+		kind := cmp.Or(act.Kind, gates.KindOf(act.Payload))
+		payload, err := json.Marshal(act.Payload)
+		if err != nil {
+			return b, fmt.Errorf("encode %s: %w", kind, err)
+		}
+		b.Acts = append(b.Acts, encoded{kind, cmp.Or(act.ID, rand.Text()), act.Subject, payload, act.Effect})
+	}
+	return b, nil
+}
+
+// Seal implements server.Acts.
+func (a *Acts) Seal(ctx context.Context, caller server.Caller, act server.Act) (server.Ack, error) {
+	return a.seal(ctx, caller, sourceAPI, act)
+}
+
+// SealHere is like Seal, for acts that only the leader can prepare. It fails if this node does not lead.
+func (a *Acts) SealHere(ctx context.Context, caller server.Caller, act server.Act) (server.Ack, error) {
+	b, err := encode(sourceAPI, act)
+	if err != nil {
+		return server.Ack{}, err
+	}
+	return a.commit(ctx, caller, b)
+}
+
+// seal has the leader commit acts, and retries while no leader is reachable. It returns the result of the first
+// refused act, or else of the last act. This node has applied the result's entry by then, so that the caller can
+// use it at once.
+func (a *Acts) seal(ctx context.Context, caller server.Caller, source string, acts ...server.Act) (server.Ack, error) {
+	b, err := encode(source, acts...)
+	if err != nil {
+		return server.Ack{}, err
+	}
+	for {
+		ack, err := a.forward(ctx, caller, b)
+		e := api.AsError(err)
+		switch {
+		case e == nil:
+			return ack, a.chain.AwaitSize(ctx, ack.Sequence+1)
+		case e.HasSequence:
+			_ = a.chain.AwaitSize(ctx, e.Sequence+1) // err says more than a timeout
+		case e.Code == api.NoLeader:
+			select {
+			case <-time.After(50 * time.Millisecond):
+				continue
+			case <-ctx.Done():
+			}
+		}
+		return ack, err
+	}
+}
+
+// commit submits acts on the leader, and records a refusal. Every act takes this path.
+func (a *Acts) commit(ctx context.Context, caller server.Caller, b batch) (ack server.Ack, err error) {
+	if !slices.Contains([]string{sourceAPI, sourceCatalog, sourceRedaction}, b.Source) {
+		return ack, fmt.Errorf("acts cannot have source %q", b.Source)
+	}
+	proposals := make([]fsm.Proposal, len(b.Acts))
+	for i, act := range b.Acts {
+		proposals[i] = pipeline.Proposed(caller, &chain.Event{
+			Workspace: catalog.SystemWorkspace, Source: b.Source, ID: act.ID, Kind: act.Kind, Subject: act.Subject,
+			Payload: act.Payload, ContentType: "application/json", DeclaredEffect: act.Effect,
+		})
+		if err := a.possible(&proposals[i]); err != nil {
+			a.cfg.Refused(caller, act.Kind, act.Subject, err)
+			return ack, err
+		}
+	}
+	pending, err := a.cfg.Pipeline.Witness(proposals)
+	if err != nil {
+		return ack, err
+	}
+	acks, err := pending.Wait(ctx)
+	for i := 0; i < len(acks) && err == nil; i++ {
+		ack = acks[i]
+		err, ack.Err = ack.Err, nil
+		a.cfg.Refused(caller, b.Acts[i].Kind, b.Acts[i].Subject, err)
+	}
+	return ack, err
+}
+
+// possible returns an error if there is no point in asking for approval. A decision may be too
+// late. A change to principals or their permissions may be refused in the current state, or
+// have no effect. The state machine checks again when the change takes effect.
+func (a *Acts) possible(p *fsm.Proposal) error {
+	word := map[string]string{catalog.KindGovernanceApprove: gates.Approve, catalog.KindGovernanceReject: gates.Reject}[p.Kind]
+	if word == "" && !strings.HasPrefix(p.Kind, "auth.") {
+		return nil
+	}
+	if _, known, err := a.chain.Slot(p.Key()); err != nil || known {
+		return err // a repeated request gets its previous answer
+	}
+	view := a.chain.View()
+	if word != "" {
+		request, _ := strconv.ParseUint(p.Subject, 10, 64) // no request has the number that an invalid subject gives
+		return refusal(view.Gates().InTime(request, word, a.cfg.Clock().UnixNano()))
+	}
+	now, judged := a.chain.Now().UnixNano(), *p
+	judged.Verdict = view.Evaluate(p, now)
+	_, err := view.After(&judged, now)
+	if err == nil || errors.Is(err, gates.ErrBranch) { // a denial for lack of a branch's approval gets its own entry
+		err = view.Gates().CheckChange(p.Kind, p.Payload)
+	}
+	return refusal(err)
+}
+
+// refusal converts an error of the governance state, or nil, for the API.
+func refusal(err error) error {
+	if err == nil {
+		return nil
+	}
+	return pipeline.Refusal(err)
+}
+
+// refuse records that an act with a payload's type was refused before it was sealed, and returns err.
+func (a *Acts) refuse(caller server.Caller, payload any, subject string, err error) error {
+	a.cfg.Refused(caller, gates.KindOf(payload), subject, err)
+	return err
+}
+
+// current returns a view that covers every entry acknowledged so far.
+func (a *Acts) current(ctx context.Context) (*fsm.View, error) {
+	_, err := a.chain.Await(ctx, server.Consistency{Level: server.Linearizable})
+	return a.chain.View(), err
+}
+
+// entry returns a decoded entry.
+func (a *Acts) entry(ctx context.Context, seq uint64) (chain.Entry, error) {
+	record, err := a.chain.Record(ctx, seq)
+	if err != nil {
+		return chain.Entry{}, err
+	}
+	return record.Decode()
+}
+
+// attempt returns the ID and slot of the last attempt at an act that takes effect at most once, if that is sealed
+// or pending. Otherwise, it returns an ID for the next attempt, with an empty slot: an attempt that was denied,
+// rejected or withdrawn has used up its ID.
+func (a *Acts) attempt(source, base string) (id string, slot chain.Slot, err error) {
+	for id = base; ; id = fmt.Sprintf("%s/%d", base, slot.Sequence) {
+		var used bool
+		slot, used, err = a.chain.Slot(chain.Key{Workspace: catalog.SystemWorkspace, Source: source, ID: id})
+		if err != nil || !used || slot.State == chain.SlotSealed || slot.State == chain.SlotPending {
+			return id, slot, err
+		}
+	}
+}
+
+// errorAt returns an error about an entry.
+func errorAt(seq uint64, code api.Code, message, hint string) *api.Error {
+	return &api.Error{Code: code, Message: message, Hint: hint, Sequence: seq, HasSequence: true}
+}
+
+// WaitsFor returns the error for a change that takes effect once a request is approved.
+func WaitsFor(what string, request uint64) error {
+	return errorAt(request, api.Escalated, fmt.Sprintf("%s requires approval: request %d", what, request),
+		fmt.Sprintf("it takes effect once an approver runs `exonode request approve %d`", request))
+}
+
+// CallID returns a random ID for one call.
+func CallID() string {
+	var b [8]byte
+	rand.Read(b[:]) // never fails
+	return hex.EncodeToString(b[:])
+}

@@ -1,0 +1,128 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+)
+
+// Acts commits entries of workspace system in a caller's name. Each passes its gate like any event. If an act
+// requires approval, the error has the code api.Escalated and names the request. The act then takes effect
+// once it is approved. Methods return once this node has applied the entry whose sequence they return.
+//
+// Most acts need only Seal. The other methods derive their payload or ID from the chain.
+type Acts interface {
+	Seal(ctx context.Context, caller Caller, act Act) (Ack, error)
+
+	// Decide approves or rejects a request. decided reports whether the request now has its final
+	// decision.
+	Decide(ctx context.Context, caller Caller, d Decision) (seq uint64, decided bool, err error)
+	Withdraw(ctx context.Context, caller Caller, request uint64, reason string) (uint64, error)
+	// Veto suspends a request, and ends it if no confirmation is required.
+	Veto(ctx context.Context, caller Caller, request uint64, reason string) (seq uint64, confirmed bool, err error)
+	// Ended returns a request that is no longer pending, and how it ended, such as "was rejected by anna: not
+	// on a Friday". Only the request's sequence, key, kind and actor are set. The error is api.NotFound if
+	// there was no such request.
+	Ended(ctx context.Context, request uint64) (r gates.Request, how string, err error)
+
+	// Authorize returns the sequence and verdict of a permit, and when it expires, in Unix nanoseconds. If
+	// another call has the permit, the error is api.Taken.
+	Authorize(ctx context.Context, caller Caller, a Authorization) (permit Ack, expires int64, err error)
+	// DeclareEmergency returns 0 and declares nothing if the event doesn't require approval.
+	DeclareEmergency(ctx context.Context, caller Caller, e Emergency) (seq uint64, review string, err error)
+	CloseReview(ctx context.Context, caller Caller, id, verdict, reason string) (uint64, error)
+
+	Amend(ctx context.Context, caller Caller, a Amendment) (uint64, error)
+	// RegisterKind returns the earlier entry if the kind is already registered in the same way. Gate "" keeps
+	// the kind's gate, and catalog.NoGate removes it.
+	RegisterKind(ctx context.Context, caller Caller, name, gate string, schema []byte) (uint64, error)
+	RetireKind(ctx context.Context, caller Caller, name, reason string) (uint64, error)
+
+	// Redact commits a redaction for each entry that has none yet. If one of the entries can't be
+	// redacted, it redacts none.
+	Redact(ctx context.Context, caller Caller, seqs []uint64, reason string) ([]Redaction, error)
+	// AddHold has no effect if the same hold is added again.
+	AddHold(ctx context.Context, caller Caller, hold catalog.ChainHold) (uint64, error)
+	ReleaseHold(ctx context.Context, caller Caller, id, reason string) (uint64, error)
+}
+
+// Act is an event of workspace system.
+type Act struct {
+	// Payload is a payload of package catalog. Its type determines the kind, unless Kind is set.
+	Payload       any
+	Kind, Subject string
+	// ID is random if it is "". A repeated act is then evaluated again.
+	ID string
+	// Effect is what the caller declared, beyond the gate's effect. It may be nil.
+	Effect *chain.Effect
+}
+
+// Decision is a caller's approval or rejection of a request.
+type Decision struct {
+	Request       uint64
+	Approve       bool
+	Reason        string
+	Branch, KeyID string
+	Signature     []byte
+	// Message is the signed text. It is optional.
+	Message string
+}
+
+// Authorization is a request for a permit.
+type Authorization struct {
+	ID, Workspace, Source, Kind, Subject, ArgsHash string
+	// Command is the command to run, and Data the known part of the reporting event's payload. Approvers see
+	// both, and ArgsHash covers them.
+	Command []string
+	Data    string
+	// Call identifies the caller's attempt. Only this attempt gets the permit.
+	Call   string
+	Effect *chain.Effect
+	TTL    time.Duration
+}
+
+// Emergency is a declaration that lets one event commit without approval.
+type Emergency struct {
+	Event  chain.Event
+	Reason string
+	Review time.Duration
+}
+
+// NoRequest returns the error for a request that doesn't exist, or that the caller may not see.
+func NoRequest(request uint64) error {
+	return &api.Error{Code: api.NotFound, Message: fmt.Sprintf("no pending request %d, or you may not see it", request), Hint: "only its submitter and the roles that decide see it: use their token (--token-file)"}
+}
+
+// Amendment proposes a new policy; see exonode.v1.AmendRequest.
+type Amendment struct {
+	ID        string
+	Document  []byte
+	From      uint64
+	Reason    string
+	Supersede bool
+}
+
+// Redaction names a redacted entry and the entry that redacts it.
+type Redaction struct {
+	Target   uint64
+	Sequence uint64
+	// Kept is the permit that still has the command or data of the redacted event, or 0.
+	Kept uint64
+}
+
+// required returns an error if a field of a request is empty.
+func required[T comparable](field string, value T, hint string) error {
+	if value != *new(T) {
+		return nil
+	}
+	return &api.Error{Code: api.BadField, Field: field, Message: field + " is required", Hint: hint}
+}
+
+func requiredReason(reason string) error {
+	return required("reason", reason, "give the reason for the record")
+}
