@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -26,10 +25,9 @@ type AutopilotConfig struct {
 	// Stats asks the servers for their replication progress, in parallel and until ctx ends. It
 	// leaves out servers that don't answer.
 	Stats func(ctx context.Context, servers []raft.ServerID) map[raft.ServerID]autopilot.ServerStats
-	// Update is how often servers are asked, and Reconcile how often voters are changed. They
-	// default to 2 s and 10 s.
-	Update, Reconcile time.Duration
-	Log               *slog.Logger
+	// Reconcile is how often voters are changed. It defaults to 10 s.
+	Reconcile time.Duration
+	Log       *slog.Logger
 }
 
 // Autopilot promotes stable non-voters and removes dead voters that have been replaced, while
@@ -42,15 +40,12 @@ type AutopilotConfig struct {
 //   - After a change of leader, it doesn't wait for the stabilisation time. The promoter does.
 //   - A server that doesn't answer keeps its last statistics, which were healthy. So Autopilot
 //     supplies unhealthy ones.
-//   - It calls NotifyState under a lock, and waits for RemoveFailedServer. So both only store
-//     what they are told.
+//   - It waits for RemoveFailedServer. So that method only queues the server.
 //   - Stop doesn't wait, and an instance keeps its state. So each Run creates its own instance
 //     and waits for it to end.
 //   - By default it logs to standard error.
 type Autopilot struct {
 	cfg AutopilotConfig
-	// state is the latest state from raft-autopilot, for Healthy.
-	state atomic.Pointer[autopilot.State]
 }
 
 // NewAutopilot returns an Autopilot. It returns an error if cfg is incomplete.
@@ -76,7 +71,6 @@ func (a *Autopilot) Run(ctx context.Context) error {
 		witnessed{Raft: run.raft, ctx: ctx, changer: a.cfg.Changer}, run,
 		autopilot.WithLogger(raftLog),
 		autopilot.WithPromoter(promoter{new(autopilot.StablePromoter), a.cfg.Input}),
-		autopilot.WithUpdateInterval(a.cfg.Update),
 		autopilot.WithReconcileInterval(a.cfg.Reconcile),
 	)
 	var wg sync.WaitGroup
@@ -85,22 +79,7 @@ func (a *Autopilot) Run(ctx context.Context) error {
 	<-ctx.Done()
 	<-pilot.Stop()
 	wg.Wait()
-	a.state.Store(nil)
 	return nil
-}
-
-// Healthy returns whether each server is healthy, and how many more servers may fail. ok is
-// false if this node doesn't lead.
-func (a *Autopilot) Healthy() (servers map[string]bool, tolerance int, ok bool) {
-	s := a.state.Load()
-	if s == nil {
-		return nil, 0, false
-	}
-	servers = make(map[string]bool, len(s.Servers))
-	for id, srv := range s.Servers {
-		servers[string(id)] = srv.Health.Healthy
-	}
-	return servers, s.FailureTolerance, true
 }
 
 // autopilotRun is what raft-autopilot sees of the application during one term of leadership.
@@ -123,7 +102,7 @@ func (r *autopilotRun) AutopilotConfig() *autopilot.Config {
 	}
 }
 
-func (r *autopilotRun) NotifyState(s *autopilot.State) { r.a.state.Store(s) }
+func (*autopilotRun) NotifyState(*autopilot.State) {}
 
 // KnownServers returns all servers of raft's current configuration, even if Input lacks some.
 func (r *autopilotRun) KnownServers() map[raft.ServerID]*autopilot.Server {

@@ -266,9 +266,6 @@ func TestPromotion(t *testing.T) {
 			p.raft.want(t, want...)
 			pass(time.Hour) // s3 lags
 			p.raft.want(t, want...)
-			if healthy, _, ok := p.ap.Healthy(); !ok || !healthy["s2"] || healthy["s3"] {
-				t.Errorf("health %v, %t", healthy, ok)
-			}
 			p.change(func() { delete(p.lag, "s3"); p.mute["s3"] = true })
 			pass(time.Hour) // caught up once, but silent now: its old statistics do not count
 			p.raft.want(t, want...)
@@ -276,9 +273,6 @@ func TestPromotion(t *testing.T) {
 			pass(45 * time.Second)
 			p.raft.want(t, append(want, "seal cluster.promote n3", "promote s3")...)
 		})
-		if _, _, ok := p.ap.Healthy(); ok {
-			t.Error("knows of health without leading")
-		}
 	})
 }
 

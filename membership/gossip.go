@@ -98,8 +98,7 @@ type GossipEvent struct {
 // Gossip takes part in the gossip of this node's cluster. It knows which nodes seem alive, and
 // decides nothing. It is safe for concurrent use.
 type Gossip struct {
-	cfg   GossipConfig // Move changes Advertise, Bind and Meta under life
-	since time.Time
+	cfg GossipConfig // Move changes Advertise, Bind and Meta under life
 
 	// life guards shut and lost, and keeps Leave and Move from running after Close: memberlist
 	// panics if it is told to leave after its shutdown.
@@ -144,7 +143,6 @@ func NewGossip(cfg GossipConfig) (*Gossip, error) {
 	}
 	g := &Gossip{
 		cfg:     cfg,
-		since:   time.Now(),
 		meta:    meta,
 		members: make(map[string]GossipMember),
 		wake:    make(chan struct{}, 1),
@@ -165,7 +163,7 @@ func (g *Gossip) listen() error {
 	}
 	list, err := memberlist.Create(conf)
 	if err != nil {
-		return fmt.Errorf("membership: gossip on %s: %w", g.cfg.Bind, listenError(g.cfg, err))
+		return fmt.Errorf("membership: gossip on %s: %w", g.cfg.Bind, err)
 	}
 	local := list.LocalNode()
 	ip, _ := netip.AddrFromSlice(local.Addr) // always valid: it comes from memberlist
@@ -211,25 +209,6 @@ func (g *Gossip) Move(to netip.Addr, meta Meta) error {
 	return err
 }
 
-// listenError tries to listen once more to find out why gossip can't: memberlist returns the
-// reason only as text. If it succeeds, it returns err.
-func listenError(cfg GossipConfig, err error) error {
-	if cfg.Transport != nil {
-		return err
-	}
-	stream, again := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(cfg.Bind))
-	if again != nil {
-		return again
-	}
-	defer stream.Close() // it was never used
-	packets, again := net.ListenUDP("udp", net.UDPAddrFromAddrPort(cfg.Bind))
-	if again != nil {
-		return again
-	}
-	defer packets.Close()
-	return err
-}
-
 func (g *Gossip) memberlistConfig() (*memberlist.Config, error) {
 	var c *memberlist.Config
 	switch g.cfg.Profile {
@@ -255,7 +234,6 @@ func (g *Gossip) memberlistConfig() (*memberlist.Config, error) {
 	c.UDPBufferSize = 1200
 	// Let a node that restarts at another address reclaim its name almost at once.
 	c.DeadNodeReclaimTime = time.Second
-	c.RequireNodeNames = false
 	d := &gossipDelegate{g}
 	c.Delegate, c.Events, c.Alive, c.Merge = d, d, d, d
 	c.BindAddr, c.BindPort = g.cfg.Bind.Addr().String(), int(g.cfg.Bind.Port())
@@ -294,9 +272,6 @@ func (g *Gossip) memberlistConfig() (*memberlist.Config, error) {
 
 // Addr returns the address at which this node advertises its gossip.
 func (g *Gossip) Addr() netip.AddrPort { return g.current.Load().addr }
-
-// Since returns when this node began to listen.
-func (g *Gossip) Since() time.Time { return g.since }
 
 // Join contacts gossip addresses (IP:port) one after the other, and returns how many of them
 // answered. It returns an error only if none did. Each address may take the profile's stream

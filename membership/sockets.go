@@ -46,7 +46,7 @@ func newSockets(c *memberlist.Config, most int, log *slog.Logger, own *log.Logge
 	if err != nil {
 		addr, _ := netip.ParseAddr(c.BindAddr) // always valid: memberlistConfig set it
 		bind := netip.AddrPortFrom(addr, uint16(c.BindPort))
-		return nil, fmt.Errorf("membership: gossip on %s: %w", bind, listenError(GossipConfig{Bind: bind}, err))
+		return nil, fmt.Errorf("membership: gossip on %s: %w", bind, listenError(bind, err))
 	}
 	if c.BindPort == 0 {
 		c.BindPort = nt.GetAutoBindPort()
@@ -58,6 +58,22 @@ func newSockets(c *memberlist.Config, most int, log *slog.Logger, own *log.Logge
 	})
 	go s.accept() // Shutdown waits for it
 	return s, nil
+}
+
+// listenError tries to listen once more to find out why gossip can't: memberlist returns the
+// reason only as text. If it succeeds, it returns err.
+func listenError(bind netip.AddrPort, err error) error {
+	stream, again := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(bind))
+	if again != nil {
+		return again
+	}
+	defer stream.Close() // it was never used
+	packets, again := net.ListenUDP("udp", net.UDPAddrFromAddrPort(bind))
+	if again != nil {
+		return again
+	}
+	defer packets.Close()
+	return err
 }
 
 // accept passes connections on once the pool has room for them.

@@ -102,16 +102,6 @@ func (c *crashFS) Open(name string, create bool) (outbox.File, int64, error) {
 	return &crashHandle{fs: c, file: f}, 0, nil
 }
 
-func (c *crashFS) Rename(from, to string) error {
-	return c.mutate(func(names map[string]*crashFile) {
-		// The name alone may have been lost: the file is found anyway.
-		if f, ok := names[from]; ok {
-			delete(names, from)
-			names[to] = f
-		}
-	})
-}
-
 func (c *crashFS) Remove(name string) error {
 	return c.mutate(func(names map[string]*crashFile) { delete(names, name) })
 }

@@ -64,10 +64,6 @@ func TestFlippedByte(t *testing.T) {
 					t.Fatalf("byte %d of the last batch: %v", offset, err)
 				}
 				wantContent(t, q, "1:item1", "2:item2", "3:item3", "4:item4", "5:item5")
-				want := outbox.Recovery{File: second, Offset: batch, Bytes: batchSize}
-				if q.Recovery() != want {
-					t.Errorf("byte %d: recovery is %+v, want %+v", offset, q.Recovery(), want)
-				}
 				if n := len(files.names[second].synced); int64(n) != batch {
 					t.Errorf("byte %d: the file has %d bytes, want %d", offset, n, batch)
 				}

@@ -13,8 +13,6 @@ type FS interface {
 	// Open opens a file for reading and writing and returns its size.
 	// With create it makes the file, or empties the one that is there.
 	Open(name string, create bool) (File, int64, error)
-	// Rename gives a file a new name and replaces one that has it.
-	Rename(from, to string) error
 	Remove(name string) error
 	// List returns the names of all files.
 	List() ([]string, error)
@@ -57,9 +55,8 @@ func (dir osFS) Open(name string, create bool) (File, int64, error) {
 	return f, info.Size(), nil
 }
 
-func (dir osFS) Rename(from, to string) error { return os.Rename(dir.path(from), dir.path(to)) }
-func (dir osFS) Remove(name string) error     { return os.Remove(dir.path(name)) }
-func (dir osFS) Sync() error                  { return syncDir(string(dir)) }
+func (dir osFS) Remove(name string) error { return os.Remove(dir.path(name)) }
+func (dir osFS) Sync() error              { return syncDir(string(dir)) }
 
 func (dir osFS) List() ([]string, error) {
 	entries, err := os.ReadDir(string(dir))

@@ -10,8 +10,8 @@ import (
 )
 
 // Open opens the queue in a directory, and creates the directory if it doesn't exist. It cuts off a
-// torn end, which Recovery reports. The error is a *CorruptError if a file is damaged, and wraps
-// ErrLocked if the directory is in use.
+// torn end. The error is a *CorruptError if a file is damaged, and wraps ErrLocked if the directory
+// is in use.
 func Open(dir string, options Options) (*Queue, error) {
 	if options.MaxBytes < 0 || options.SegmentBytes < 0 {
 		return nil, errors.New("outbox: a size is negative")
@@ -126,7 +126,6 @@ func (q *Queue) load(first uint64, newest bool) (*parsed, error) {
 	case err != nil && !newest:
 		return nil, &CorruptError{File: name, Offset: p.end, What: err.Error()}
 	case err != nil && p.end == 0:
-		q.recovery = Recovery{File: name, Bytes: size}
 		q.segments = q.segments[:len(q.segments)-1]
 		q.retire(s.file)
 		if err := q.fs.Remove(name); err != nil {
@@ -134,7 +133,6 @@ func (q *Queue) load(first uint64, newest bool) (*parsed, error) {
 		}
 		return nil, nil
 	case err != nil:
-		q.recovery = Recovery{File: name, Offset: p.end, Bytes: size - p.end}
 		if err := f.Truncate(p.end); err != nil {
 			return nil, fmt.Errorf("outbox: %w", err)
 		}

@@ -50,15 +50,6 @@ type Item struct {
 	Data []byte
 }
 
-// Recovery describes what Open cut off: the end of the newest file, which a crash left torn before
-// Append returned.
-type Recovery struct {
-	// File is "" if nothing was cut off.
-	File   string
-	Offset int64
-	Bytes  int64
-}
-
 // Queue is an open outbox. Its methods are safe for concurrent use.
 //
 // Locks are taken in the order writing, mu.
@@ -82,8 +73,7 @@ type Queue struct {
 	bytes    int64         // cost of the waiting items, including pending ones
 	grown    chan struct{} // closed and replaced when items arrive, or at the end
 	err      error         // ErrClosed or ErrBroken, permanently
-	recovery Recovery
-	unsynced int64 // cost of the items that were acknowledged after durableAck
+	unsynced int64         // cost of the items that were acknowledged after durableAck
 }
 
 // ref locates an item.
@@ -242,9 +232,6 @@ func (q *Queue) Ready(after uint64) <-chan struct{} {
 	}
 	return q.grown
 }
-
-// Recovery returns what Open cut off.
-func (q *Queue) Recovery() Recovery { return q.recovery }
 
 // Close makes acknowledgements durable and closes the queue, after the present write. Waiting
 // Appends and all later calls get ErrClosed. A second Close does nothing.

@@ -100,9 +100,6 @@ func TestQueue(t *testing.T) {
 	q = mustOpen(t, dir, outbox.Options{})
 	mustAppend(t, q, "four")
 	wantContent(t, q, "2:two", "3:", "4:four")
-	if r := q.Recovery(); r != (outbox.Recovery{}) {
-		t.Errorf("recovery of a closed queue: %+v", r)
-	}
 }
 
 func TestPermissions(t *testing.T) {

@@ -442,56 +442,47 @@ func TestConnectionLimits(t *testing.T) {
 }
 
 func TestRemovalClosesConnections(t *testing.T) {
-	for _, tc := range []struct {
-		name string
-		act  func(b *node, nodeID string)
-	}{
-		{"recheck", func(b *node, nodeID string) { b.members.remove(nodeID); b.Recheck() }},
-		{"drop", func(b *node, nodeID string) { b.members.remove(nodeID); b.Drop(nodeID) }},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
-				a, b := w.pair(t)
-				c := w.start(t, "c")
-				c.members.add(a, b, c)
-				a.members.add(c)
-				b.members.add(c)
-				for _, class := range []transport.Class{transport.ClassCall, transport.ClassFetch} {
-					b.Handle(class, "wait", func(ctx context.Context, _ transport.Peer, _ []byte) ([]byte, error) {
-						<-ctx.Done()
-						return nil, ctx.Err()
-					})
-				}
-				results, kept := make(chan error, 2), make(chan error, 1)
-				for _, class := range []transport.Class{transport.ClassCall, transport.ClassFetch} {
-					go func() { _, err := a.call(b, class, "wait", ""); results <- err }()
-				}
-				go func() { _, err := c.call(b, transport.ClassCall, "wait", ""); kept <- err }()
-				synctest.Wait()
-				tc.act(b, a.NodeID())
-				synctest.Wait()
-				for range 2 {
-					select {
-					case err := <-results:
-						if !errors.Is(err, transport.ErrInterrupted) {
-							t.Errorf("open call: %v", err)
-						}
-					default:
-						t.Error("a connection of the removed member is open")
-					}
-				}
-				if _, err := a.call(b, transport.ClassCall, "wait", ""); !errors.Is(err, transport.ErrRemoved) {
-					t.Errorf("new call: %v", err)
-				}
-				select {
-				case err := <-kept:
-					t.Errorf("the other member's call ended: %v", err)
-				default:
-				}
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		a, b := w.pair(t)
+		c := w.start(t, "c")
+		c.members.add(a, b, c)
+		a.members.add(c)
+		b.members.add(c)
+		for _, class := range []transport.Class{transport.ClassCall, transport.ClassFetch} {
+			b.Handle(class, "wait", func(ctx context.Context, _ transport.Peer, _ []byte) ([]byte, error) {
+				<-ctx.Done()
+				return nil, ctx.Err()
 			})
-		})
-	}
+		}
+		results, kept := make(chan error, 2), make(chan error, 1)
+		for _, class := range []transport.Class{transport.ClassCall, transport.ClassFetch} {
+			go func() { _, err := a.call(b, class, "wait", ""); results <- err }()
+		}
+		go func() { _, err := c.call(b, transport.ClassCall, "wait", ""); kept <- err }()
+		synctest.Wait()
+		b.members.remove(a.NodeID())
+		b.Recheck()
+		synctest.Wait()
+		for range 2 {
+			select {
+			case err := <-results:
+				if !errors.Is(err, transport.ErrInterrupted) {
+					t.Errorf("open call: %v", err)
+				}
+			default:
+				t.Error("a connection of the removed member is open")
+			}
+		}
+		if _, err := a.call(b, transport.ClassCall, "wait", ""); !errors.Is(err, transport.ErrRemoved) {
+			t.Errorf("new call: %v", err)
+		}
+		select {
+		case err := <-kept:
+			t.Errorf("the other member's call ended: %v", err)
+		default:
+		}
+	})
 }
 
 // Without Recheck, each call is still asked about.

@@ -210,7 +210,7 @@ func (t *Transport) spawn(f func()) bool {
 	return true
 }
 
-// register adds an admitted connection, so that Recheck and Drop can find it.
+// register adds an admitted connection, so that Recheck can find it.
 func (t *Transport) register(c *conn) error {
 	t.mu.Lock()
 	if t.closed {
@@ -261,11 +261,6 @@ func (t *Transport) closeWhere(reason error, match func(*conn) bool) {
 // longer allowed. Call it after the configuration has changed.
 func (t *Transport) Recheck() {
 	t.closeWhere(ErrNotMember, func(c *conn) bool { return t.allowed(c.peer) != nil })
-}
-
-// Drop closes all connections with a node.
-func (t *Transport) Drop(nodeID string) {
-	t.closeWhere(ErrNotMember, func(c *conn) bool { return c.peer.NodeID == nodeID })
 }
 
 // attached returns the raft session, or nil if there is none.

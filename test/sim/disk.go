@@ -351,10 +351,9 @@ func (q queueFiles) Open(name string, create bool) (outbox.File, int64, error) {
 	return &queueFile{File: f, fs: q.fs, name: q.name(name)}, info.Size(), nil
 }
 
-func (q queueFiles) Rename(from, to string) error { return q.fs.Rename(q.name(from), q.name(to)) }
-func (q queueFiles) Remove(name string) error     { return q.fs.Remove(q.name(name)) }
-func (q queueFiles) List() ([]string, error)      { return q.fs.List(outboxDir) }
-func (q queueFiles) Sync() error                  { return syncDir(q.fs, outboxDir) }
+func (q queueFiles) Remove(name string) error { return q.fs.Remove(q.name(name)) }
+func (q queueFiles) List() ([]string, error)  { return q.fs.List(outboxDir) }
+func (q queueFiles) Sync() error              { return syncDir(q.fs, outboxDir) }
 
 // queueFile is one of them.
 type queueFile struct {
