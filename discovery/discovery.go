@@ -169,34 +169,3 @@ func (d *Discovery) report(e Event, origin string, sink func(Event)) {
 	}
 	sink(e)
 }
-
-// backoff returns growing delays with jitter.
-type backoff struct {
-	first, max, next time.Duration
-	rand             func() float64
-}
-
-func newBackoff(first, max time.Duration, rand func() float64) *backoff {
-	return &backoff{first: first, max: max, next: first, rand: rand}
-}
-
-// delay returns the next delay: 75% to 125% of a value that doubles up to max.
-func (b *backoff) delay() time.Duration {
-	d := b.next
-	b.next = min(2*b.next, b.max)
-	return d*3/4 + time.Duration(b.rand()*float64(d)/2)
-}
-
-func (b *backoff) reset() { b.next = b.first }
-
-// wait returns false if ctx ended first.
-func wait(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
-}

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/mdns"
+
+	"github.com/exonode/exonode/internal/backoff"
 )
 
 // MDNS configures multicast DNS. The node announces itself under _exonode._tcp.local and looks for
@@ -93,7 +95,7 @@ func newMulticast(cfg MDNS, rand func() float64, logger *slog.Logger) (*multicas
 
 func (m *multicast) run(ctx context.Context, sink func(Event)) {
 	defer func() { m.serve(nil) }()
-	again := newBackoff(queryFirst, queryMax, m.rand)
+	again := backoff.Delays{First: queryFirst, Max: queryMax, Rand: m.rand}
 	for {
 		links, err := interfaces()
 		if err == nil {
@@ -106,9 +108,9 @@ func (m *multicast) run(ctx context.Context, sink func(Event)) {
 		if m.cfg.Wanted == nil || m.cfg.Wanted() {
 			m.query(ctx, links, sink)
 		} else {
-			again.reset()
+			again.Reset()
 		}
-		if !wait(ctx, again.delay()) {
+		if again.Wait(ctx) != nil {
 			return
 		}
 	}

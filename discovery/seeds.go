@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/exonode/exonode/internal/backoff"
 )
 
 // ErrSeed means that a seed is neither an address nor a DNS name. The operator must correct
@@ -117,7 +119,7 @@ func (d *Discovery) runName(ctx context.Context, s Seed, sink func(Event)) {
 	if d.cfg.Resolver != nil {
 		resolver = d.cfg.Resolver
 	}
-	again := newBackoff(resolveFirst, resolveMax, d.cfg.Rand)
+	again := backoff.Delays{First: resolveFirst, Max: resolveMax, Rand: d.cfg.Rand}
 	have := make(map[string]bool)
 	failing := false
 	for {
@@ -136,7 +138,7 @@ func (d *Discovery) runName(ctx context.Context, s Seed, sink func(Event)) {
 			failing = false
 			have = d.resolved(s, ips, have, sink)
 		}
-		if !wait(ctx, again.delay()) {
+		if again.Wait(ctx) != nil {
 			return
 		}
 	}

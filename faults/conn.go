@@ -6,6 +6,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/exonode/exonode/internal/backoff"
 )
 
 // maxHeld is the number of bytes that a connection buffers before its writer blocks, like a send
@@ -33,27 +35,13 @@ func (s *Set) pass(ctx context.Context, peer string) error {
 	for {
 		l, changed := s.link(peer)
 		if !l.Cut && !l.Deaf {
-			return sleep(ctx, l.delay()+l.late())
+			return backoff.Sleep(ctx, l.delay()+l.late())
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	if d == 0 {
-		return nil
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 

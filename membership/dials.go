@@ -67,15 +67,3 @@ func (d *dials) ignore(addr string) { d.state[addr].never = true }
 func except(addrs []string, drop string) []string {
 	return slices.DeleteFunc(addrs, func(a string) bool { return a == "" || a == drop })
 }
-
-// pause waits for about d. If ctx ends first, it returns ctx's error.
-func pause(ctx context.Context, d time.Duration, rand func() float64) error {
-	t := time.NewTimer(d*3/4 + time.Duration(rand()*float64(d)/2))
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
-	}
-}

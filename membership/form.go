@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/backoff"
 )
 
 // FormConfig configures Form.
@@ -56,6 +57,7 @@ func Form(ctx context.Context, cfg FormConfig) (Outcome, error) {
 		return Outcome{}, errors.New("membership: FormConfig is incomplete")
 	}
 	f := &former{cfg: cfg, h: cfg.Handler, heard: make(map[string]HeardHello), dials: newDials(cfg.Rand)}
+	delays := backoff.Delays{First: formEvery, Max: formEvery, Rand: cfg.Rand}
 	for {
 		if f.h.cfg.Cluster.HasState() {
 			return Outcome{}, fmt.Errorf("%w: a node with existing state cannot form a cluster", ErrHasState)
@@ -73,7 +75,7 @@ func Form(ctx context.Context, cfg FormConfig) (Outcome, error) {
 		if again {
 			continue
 		}
-		if err := pause(ctx, formEvery, cfg.Rand); err != nil {
+		if err := delays.Wait(ctx); err != nil {
 			return Outcome{}, fmt.Errorf("membership: form: %s: %w", d.Reason, err)
 		}
 	}

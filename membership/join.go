@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/backoff"
 )
 
 // JoinConfig configures Join.
@@ -50,7 +51,7 @@ func Join(ctx context.Context, cfg JoinConfig) ([]Member, error) {
 		return nil, errors.New("membership: JoinConfig is incomplete")
 	}
 	j := &joiner{cfg: cfg}
-	delay := joinFirst
+	delays := backoff.Delays{First: joinFirst, Max: joinMax, Rand: cfg.Rand}
 	refusals := 0 // consecutive rounds
 	for {
 		members, err := j.round(ctx)
@@ -69,10 +70,9 @@ func Join(ctx context.Context, cfg JoinConfig) ([]Member, error) {
 			cfg.Log.Info("failed to join the cluster; will retry", "error", err)
 			j.logged = text
 		}
-		if perr := pause(ctx, delay, cfg.Rand); perr != nil {
+		if perr := delays.Wait(ctx); perr != nil {
 			return nil, fmt.Errorf("membership: join: %w (last: %w)", perr, err)
 		}
-		delay = min(2*delay, joinMax)
 	}
 }
 

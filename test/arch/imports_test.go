@@ -37,9 +37,9 @@ var may = map[string][]string{
 	"transport":         {"chain"},
 	"chain":             {"internal"},
 	"catalog":           nil,
-	"discovery":         nil,
+	"discovery":         {"internal"},
 	"outbox":            {"internal"},
-	"faults":            nil,
+	"faults":            {"internal"},
 	"internal":          nil,
 	// Tests may use everything.
 	"test": {"cmd", "bench", "scripts", "client/clienttest"},

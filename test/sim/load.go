@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/history"
+	"github.com/exonode/exonode/internal/backoff"
 	"github.com/exonode/exonode/server"
 )
 
@@ -103,7 +104,7 @@ func (l *load) stop() {
 }
 
 func (cl *client) run(ctx context.Context) {
-	for sleep(ctx, time.Duration(cl.rng.ExpFloat64()*float64(cl.c.cfg.Think))) {
+	for backoff.Sleep(ctx, time.Duration(cl.rng.ExpFloat64()*float64(cl.c.cfg.Think))) == nil {
 		switch n := cl.rng.IntN(100); {
 		case n < 50:
 			cl.append()
@@ -140,19 +141,8 @@ func (cl *client) last() {
 		cl.append, func() bool { return cl.head(history.Linearizable) }, func() bool { return cl.lookup(history.Linearizable) }, cl.get,
 	} {
 		for ctx.Err() == nil && !do() {
-			sleep(ctx, 100*time.Millisecond)
+			_ = backoff.Sleep(ctx, 100*time.Millisecond)
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
 	}
 }
 
@@ -485,7 +475,7 @@ func (w *watch) run(ctx context.Context) {
 		if l := w.c.pick(w.rng); l != nil {
 			w.follow(ctx, l, time.Duration(5+w.rng.IntN(40))*time.Second)
 		}
-		sleep(ctx, time.Second)
+		_ = backoff.Sleep(ctx, time.Second)
 	}
 	w.c.rec.Watched(history.Watch{ID: w.id, From: 0, Until: w.until.Load()})
 }
