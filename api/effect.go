@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/exonode/exonode/chain"
@@ -21,7 +22,7 @@ func ParseEffect(text string) (chain.Effect, error) {
 		if !ok {
 			return e, effectError(BadField, "%q is not of the form name=value", part)
 		}
-		i := indexOf(strings.TrimSpace(name))
+		i := slices.Index(effectNames[:], strings.TrimSpace(name))
 		if i < 0 {
 			return e, effectError(BadField, "unknown effect %q", name)
 		}
@@ -47,15 +48,6 @@ func FormatEffect(e chain.Effect) string {
 		}
 	}
 	return strings.Join(parts, ",")
-}
-
-func indexOf(name string) int {
-	for i, n := range effectNames {
-		if n == name {
-			return i
-		}
-	}
-	return -1
 }
 
 func parseTenThousandths(s string) (uint16, error) {

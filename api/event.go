@@ -37,10 +37,7 @@ func FillEvent(e *chain.Event, p *exonodev1.Event) error {
 	if p == nil {
 		return &Error{Code: BadField, Field: "event", Message: "the request has no event", Hint: "set event"}
 	}
-	e.Workspace = p.Workspace
-	if e.Workspace == "" {
-		e.Workspace = DefaultWorkspace
-	}
+	e.Workspace = cmp.Or(p.Workspace, DefaultWorkspace)
 	e.Source = p.Source
 	e.ID = p.Id
 	e.Kind = p.Kind
@@ -58,23 +55,18 @@ func FillEvent(e *chain.Event, p *exonodev1.Event) error {
 		e.ContentType = DefaultContentType
 	}
 	e.DataSchema = p.DataSchema
-	if p.Effect != nil {
-		effect, err := EffectFromProto(p.Effect)
-		if err != nil {
-			return err
-		}
-		e.DeclaredEffect = effect
+	var err error
+	if e.DeclaredEffect, err = EffectFromProto(p.Effect); err != nil {
+		return err
 	}
 	e.Causes = p.Causes
 	e.Priority = uint64(p.Priority)
 	e.ClientTime = p.ClientTimeUnixNano
 	e.Traceparent = p.Traceparent
 	if len(p.Extensions) != 0 {
-		extensions, err := extensionsFromProto(p.Extensions)
-		if err != nil {
+		if e.Extensions, err = extensionsFromProto(p.Extensions); err != nil {
 			return err
 		}
-		e.Extensions = extensions
 	}
 	if len(p.Salt) != 0 {
 		if len(p.Salt) != chain.SaltSize {
@@ -240,10 +232,8 @@ func VerdictFromProto(p *exonodev1.Verdict) (*chain.Verdict, error) {
 	if v.PolicyHash, err = HashFromProto("verdict.policy_hash", p.PolicyHash); err != nil {
 		return nil, err
 	}
-	if p.Declared != nil {
-		if v.Declared, err = EffectFromProto(p.Declared); err != nil {
-			return nil, err
-		}
+	if v.Declared, err = EffectFromProto(p.Declared); err != nil {
+		return nil, err
 	}
 	if p.Effective != nil {
 		effective, err := EffectFromProto(p.Effective)

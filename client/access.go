@@ -63,26 +63,15 @@ type Identity struct {
 
 // WhoAmI returns the caller's identity, as the cluster sees it.
 func (r Reader) WhoAmI(ctx context.Context) (Identity, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (Identity, error) {
-		res, err := ep.access.WhoAmI(ctx, &exonodev1.WhoAmIRequest{})
-		return Identity{Principal: principal(res.GetPrincipal()), Open: res.GetOpen(), ChainID: res.GetChainId()}, err
-	})
+	res, err := invoke(ctx, r, repeatable, (*endpoint).WhoAmI, &exonodev1.WhoAmIRequest{})
+	return Identity{Principal: principal(res.GetPrincipal()), Open: res.GetOpen(), ChainID: res.GetChainId()}, err
 }
 
 // Principals returns the principals, sorted by name. If at isn't nil, it returns them as they were
 // after that entry.
 func (r Reader) Principals(ctx context.Context, at *uint64) ([]Principal, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) ([]Principal, error) {
-		res, err := ep.access.ListPrincipals(ctx, &exonodev1.ListPrincipalsRequest{At: at})
-		if err != nil {
-			return nil, err
-		}
-		all := make([]Principal, len(res.GetPrincipals()))
-		for i, p := range res.GetPrincipals() {
-			all[i] = principal(p)
-		}
-		return all, nil
-	})
+	res, err := invoke(ctx, r, repeatable, (*endpoint).ListPrincipals, &exonodev1.ListPrincipalsRequest{At: at})
+	return listOf(res.GetPrincipals(), err, principal)
 }
 
 func principal(p *exonodev1.Principal) Principal {
@@ -115,18 +104,12 @@ func unix(ns int64) time.Time {
 // change takes effect once it is approved. This applies to all changes of principals, tokens and
 // keys.
 func (c *Client) Grant(ctx context.Context, principal, role, scope string) (uint64, error) {
-	return try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (uint64, error) {
-		res, err := ep.access.Grant(ctx, &exonodev1.GrantRequest{Principal: principal, Role: role, Scope: scope})
-		return res.GetSequence(), err
-	})
+	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).Grant, &exonodev1.GrantRequest{Principal: principal, Role: role, Scope: scope}))
 }
 
 // Revoke takes a role from a principal. Role and scope must be those of the grant.
 func (c *Client) Revoke(ctx context.Context, principal, role, scope string) (uint64, error) {
-	return try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (uint64, error) {
-		res, err := ep.access.Revoke(ctx, &exonodev1.RevokeRequest{Principal: principal, Role: role, Scope: scope})
-		return res.GetSequence(), err
-	})
+	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).Revoke, &exonodev1.RevokeRequest{Principal: principal, Role: role, Scope: scope}))
 }
 
 // NewToken describes a token that the caller has generated. The cluster only gets its hash.
@@ -139,20 +122,14 @@ type NewToken struct {
 
 // IssueToken registers a token, so that the cluster accepts it.
 func (c *Client) IssueToken(ctx context.Context, t NewToken) (uint64, error) {
-	return try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (uint64, error) {
-		res, err := ep.access.IssueToken(ctx, &exonodev1.IssueTokenRequest{
-			Principal: t.Principal, Name: t.Name, TokenId: t.ID, TokenHash: t.Hash[:], TtlSeconds: int64(t.TTL / time.Second),
-		})
-		return res.GetSequence(), err
-	})
+	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).IssueToken, &exonodev1.IssueTokenRequest{
+		Principal: t.Principal, Name: t.Name, TokenId: t.ID, TokenHash: t.Hash[:], TtlSeconds: int64(t.TTL / time.Second),
+	}))
 }
 
 // RevokeToken revokes a token.
 func (c *Client) RevokeToken(ctx context.Context, id string) (uint64, error) {
-	return try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (uint64, error) {
-		res, err := ep.access.RevokeToken(ctx, &exonodev1.RevokeTokenRequest{TokenId: id})
-		return res.GetSequence(), err
-	})
+	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).RevokeToken, &exonodev1.RevokeTokenRequest{TokenId: id}))
 }
 
 // NewKey is a public key, with the signatures that prove who owns it (see docs/FORMAT.md).
@@ -167,20 +144,14 @@ type NewKey struct {
 
 // RegisterKey registers a principal's signing key.
 func (c *Client) RegisterKey(ctx context.Context, k NewKey) (uint64, error) {
-	return try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (uint64, error) {
-		res, err := ep.access.RegisterKey(ctx, &exonodev1.RegisterKeyRequest{
-			Principal: k.Principal, KeyId: k.ID, PublicKey: k.Public, Proof: k.Proof, VoucherId: k.VoucherID, VoucherProof: k.VoucherProof,
-		})
-		return res.GetSequence(), err
-	})
+	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).RegisterKey, &exonodev1.RegisterKeyRequest{
+		Principal: k.Principal, KeyId: k.ID, PublicKey: k.Public, Proof: k.Proof, VoucherId: k.VoucherID, VoucherProof: k.VoucherProof,
+	}))
 }
 
 // RevokeKey revokes a signing key. The chain records the reason.
 func (c *Client) RevokeKey(ctx context.Context, principal, id, reason string) (uint64, error) {
-	return try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (uint64, error) {
-		res, err := ep.access.RevokeKey(ctx, &exonodev1.RevokeKeyRequest{Principal: principal, KeyId: id, Reason: reason})
-		return res.GetSequence(), err
-	})
+	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).RevokeKey, &exonodev1.RevokeKeyRequest{Principal: principal, KeyId: id, Reason: reason}))
 }
 
 // Suspend suspends a principal's grants until a time. If until is zero, the suspension lasts until
@@ -190,16 +161,10 @@ func (c *Client) Suspend(ctx context.Context, principal, scope string, until tim
 	if !until.IsZero() {
 		ns = until.UnixNano()
 	}
-	return try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (uint64, error) {
-		res, err := ep.access.Suspend(ctx, &exonodev1.SuspendRequest{Principal: principal, Scope: scope, UntilUnixNano: ns})
-		return res.GetSequence(), err
-	})
+	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).Suspend, &exonodev1.SuspendRequest{Principal: principal, Scope: scope, UntilUnixNano: ns}))
 }
 
 // Restore lifts a suspension.
 func (c *Client) Restore(ctx context.Context, principal, scope string) (uint64, error) {
-	return try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (uint64, error) {
-		res, err := ep.access.Restore(ctx, &exonodev1.RestoreRequest{Principal: principal, Scope: scope})
-		return res.GetSequence(), err
-	})
+	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).Restore, &exonodev1.RestoreRequest{Principal: principal, Scope: scope}))
 }

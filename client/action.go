@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -110,12 +111,8 @@ func (c *Client) authorize(ctx context.Context, a Action, call string) (Permit, 
 	if a.ID == "" {
 		a.ID = newID(c.cfg.Rand)
 	}
-	if a.Workspace == "" {
-		a.Workspace = c.cfg.Workspace
-	}
-	if a.Source == "" {
-		a.Source = c.cfg.Source
-	}
+	a.Workspace = cmp.Or(a.Workspace, c.cfg.Workspace)
+	a.Source = cmp.Or(a.Source, c.cfg.Source)
 	if _, err := a.Event(Permit{}, Outcome{}); err != nil { // refuse now what could not be reported later
 		return Permit{}, err
 	}
@@ -124,16 +121,14 @@ func (c *Client) authorize(ctx context.Context, a Action, call string) (Permit, 
 		Effect: api.EffectToProto(a.Effect), TtlSeconds: int64(a.TTL / time.Second),
 	}
 	// This can be repeated: the same call gets the same permit.
-	return try(ctx, c.Reader, repeatable, func(ctx context.Context, ep *endpoint) (Permit, error) {
-		res, err := ep.governance.Authorize(ctx, req)
-		if err != nil {
-			return Permit{}, err
-		}
-		c.observe(res.GetSequence() + 1)
-		return Permit{
-			Sequence: res.GetSequence(), Workspace: a.Workspace, Kind: a.Kind, Subject: a.Subject, Expires: unix(res.GetExpiresUnixNano()),
-		}, nil
-	})
+	res, err := invoke(ctx, c.Reader, repeatable, (*endpoint).Authorize, req)
+	if err != nil {
+		return Permit{}, err
+	}
+	c.observe(res.GetSequence() + 1)
+	return Permit{
+		Sequence: res.GetSequence(), Workspace: a.Workspace, Kind: a.Kind, Subject: a.Subject, Expires: unix(res.GetExpiresUnixNano()),
+	}, nil
 }
 
 // errLate reports that the permit expired before it was granted.
@@ -181,15 +176,10 @@ func (c *Client) awaitPermit(ctx context.Context, a Action, call string) (Permit
 
 // escalatedAs returns the request that has to be approved, if err reports one.
 func escalatedAs(err error) (request uint64, ok bool) {
-	e, ok := errors.AsType[*api.Error](err)
-	return valueOf(e), ok && e.Code == api.Escalated && e.HasSequence
-}
-
-func valueOf(e *api.Error) uint64 {
-	if e == nil {
-		return 0
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.Escalated && e.HasSequence {
+		return e.Sequence, true
 	}
-	return e.Sequence
+	return 0, false
 }
 
 // outlasting returns a context that ends some time after ctx does.
@@ -345,18 +335,11 @@ func (a *Action) payload(outcome []byte) ([]byte, error) {
 // Permits returns the permits whose outcome was not reported, oldest first. It lists only those
 // that the caller is allowed to see.
 func (r Reader) Permits(ctx context.Context) ([]Permit, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) ([]Permit, error) {
-		res, err := ep.governance.ListPermits(ctx, &exonodev1.ListPermitsRequest{Consistency: r.consistency()})
-		if err != nil {
-			return nil, err
+	res, err := invoke(ctx, r, repeatable, (*endpoint).ListPermits, &exonodev1.ListPermitsRequest{Consistency: r.consistency()})
+	return listOf(res.GetPermits(), err, func(p *exonodev1.Permit) Permit {
+		return Permit{
+			Sequence: p.GetSequence(), Principal: p.GetPrincipal(), Workspace: p.GetWorkspace(), Kind: p.GetKind(), Subject: p.GetSubject(),
+			Expires: unix(p.GetExpiresUnixNano()), Dangling: p.GetDangling(), Emergency: p.GetEmergency(),
 		}
-		all := make([]Permit, len(res.GetPermits()))
-		for i, p := range res.GetPermits() {
-			all[i] = Permit{
-				Sequence: p.GetSequence(), Principal: p.GetPrincipal(), Workspace: p.GetWorkspace(), Kind: p.GetKind(), Subject: p.GetSubject(),
-				Expires: unix(p.GetExpiresUnixNano()), Dangling: p.GetDangling(), Emergency: p.GetEmergency(),
-			}
-		}
-		return all, nil
 	})
 }

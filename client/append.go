@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -70,12 +71,8 @@ func (c *Client) AppendBatch(ctx context.Context, events []chain.Event) []Result
 
 // fill sets the event's default fields, including its ID.
 func (c *Client) fill(ev *chain.Event) {
-	if ev.Workspace == "" {
-		ev.Workspace = c.cfg.Workspace
-	}
-	if ev.Source == "" {
-		ev.Source = c.cfg.Source
-	}
+	ev.Workspace = cmp.Or(ev.Workspace, c.cfg.Workspace)
+	ev.Source = cmp.Or(ev.Source, c.cfg.Source)
 	if ev.ID == "" {
 		ev.ID = newID(c.cfg.Rand)
 	}

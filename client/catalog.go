@@ -23,19 +23,12 @@ type Kind struct {
 
 // Kinds returns the kinds whose names begin with prefix, sorted.
 func (r Reader) Kinds(ctx context.Context, prefix string) ([]Kind, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) ([]Kind, error) {
-		res, err := ep.catalog.ListKinds(ctx, &exonodev1.ListKindsRequest{Prefix: prefix})
-		if err != nil {
-			return nil, err
+	res, err := invoke(ctx, r, repeatable, (*endpoint).ListKinds, &exonodev1.ListKindsRequest{Prefix: prefix})
+	return listOf(res.GetKinds(), err, func(p *exonodev1.Kind) Kind {
+		return Kind{
+			Name: p.GetName(), Gate: p.GetGate(), Schema: p.GetSchema(), Subsystem: p.GetSubsystem(), Item: p.GetItem(),
+			SchemaVersion: p.GetSchemaVersion(), BuiltIn: p.GetBuiltIn(),
 		}
-		kinds := make([]Kind, 0, len(res.GetKinds()))
-		for _, k := range res.GetKinds() {
-			kinds = append(kinds, Kind{
-				Name: k.GetName(), Gate: k.GetGate(), Schema: k.GetSchema(), Subsystem: k.GetSubsystem(), Item: k.GetItem(),
-				SchemaVersion: k.GetSchemaVersion(), BuiltIn: k.GetBuiltIn(),
-			})
-		}
-		return kinds, nil
 	})
 }
 
@@ -47,19 +40,13 @@ func (r Reader) Kinds(ctx context.Context, prefix string) ([]Kind, error) {
 // removing a kind's gate requires a legislator's approval. Registering the same kind again has no
 // effect, so the call is retried if its outcome is unknown.
 func (c *Client) RegisterKind(ctx context.Context, name, gate, schema string) (uint64, error) {
-	return try(ctx, c.Reader, repeatable, func(ctx context.Context, ep *endpoint) (uint64, error) {
-		res, err := ep.catalog.RegisterKind(ctx, &exonodev1.RegisterKindRequest{
-			Kind: &exonodev1.Kind{Name: name, Gate: gate, Schema: schema},
-		})
-		return res.GetSequence(), err
-	})
+	return sequenceOf(invoke(ctx, c.Reader, repeatable, (*endpoint).RegisterKind, &exonodev1.RegisterKindRequest{
+		Kind: &exonodev1.Kind{Name: name, Gate: gate, Schema: schema},
+	}))
 }
 
 // RetireKind retires a registered kind: the cluster refuses new events of it. The chain records the
 // reason.
 func (c *Client) RetireKind(ctx context.Context, name, reason string) (uint64, error) {
-	return try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (uint64, error) {
-		res, err := ep.catalog.RetireKind(ctx, &exonodev1.RetireKindRequest{Name: name, Reason: reason})
-		return res.GetSequence(), err
-	})
+	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).RetireKind, &exonodev1.RetireKindRequest{Name: name, Reason: reason}))
 }

@@ -18,7 +18,7 @@ import (
 // trust.
 func (r Reader) Checkpoint(ctx context.Context, minSize uint64) (*checkpoint.Note, error) {
 	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (*checkpoint.Note, error) {
-		res, err := ep.ledger.GetCheckpoint(ctx, &exonodev1.GetCheckpointRequest{MinSize: minSize, Witnessed: r.witnessed})
+		res, err := ep.GetCheckpoint(ctx, &exonodev1.GetCheckpointRequest{MinSize: minSize, Witnessed: r.witnessed})
 		if err != nil {
 			return nil, err
 		}
@@ -38,7 +38,7 @@ func (r Reader) Checkpoint(ctx context.Context, minSize uint64) (*checkpoint.Not
 // caller trusts the node that answers, unless it verifies the policy by other means.
 func (r Reader) TrustPolicy(ctx context.Context) (*checkpoint.Policy, error) {
 	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (*checkpoint.Policy, error) {
-		res, err := ep.ledger.GetTrustPolicy(ctx, &exonodev1.GetTrustPolicyRequest{})
+		res, err := ep.GetTrustPolicy(ctx, &exonodev1.GetTrustPolicyRequest{})
 		if err != nil {
 			return nil, err
 		}

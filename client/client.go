@@ -44,18 +44,19 @@ type Client struct {
 	wg     sync.WaitGroup
 }
 
-// endpoint is the API of one node.
+// endpoint is the API of one node. It has the methods of all services, so that a method expression
+// such as (*endpoint).Grant names a call at any node.
 type endpoint struct {
-	address    string // host:port, or unix:PATH
-	base       string // its URL without a trailing slash
-	ledger     exonodev1connect.LedgerServiceClient
-	cluster    exonodev1connect.ClusterServiceClient
-	catalog    exonodev1connect.CatalogServiceClient
-	access     exonodev1connect.AccessServiceClient
-	governance exonodev1connect.GovernanceServiceClient
-	redaction  exonodev1connect.RedactionServiceClient
-	stream     *connect.Client[rawRequest, exonodev1.AppendStreamResponse]
-	policy     exonodev1connect.PolicyServiceClient
+	address string // host:port, or unix:PATH
+	base    string // its URL without a trailing slash
+	stream  *connect.Client[rawRequest, exonodev1.AppendStreamResponse]
+	exonodev1connect.LedgerServiceClient
+	exonodev1connect.ClusterServiceClient
+	exonodev1connect.CatalogServiceClient
+	exonodev1connect.AccessServiceClient
+	exonodev1connect.GovernanceServiceClient
+	exonodev1connect.RedactionServiceClient
+	exonodev1connect.PolicyServiceClient
 }
 
 // New returns a client. It connects on first use, so New doesn't report unreachable nodes. The
@@ -92,15 +93,15 @@ func New(cfg Config) (*Client, error) {
 	for _, u := range urls {
 		base := u.String()
 		c.endpoints = append(c.endpoints, &endpoint{
-			address:    shown(u.Host),
-			base:       strings.TrimSuffix(base, "/"),
-			ledger:     exonodev1connect.NewLedgerServiceClient(hc, base, options...),
-			cluster:    exonodev1connect.NewClusterServiceClient(hc, base, options...),
-			catalog:    exonodev1connect.NewCatalogServiceClient(hc, base, options...),
-			access:     exonodev1connect.NewAccessServiceClient(hc, base, options...),
-			governance: exonodev1connect.NewGovernanceServiceClient(hc, base, options...),
-			redaction:  exonodev1connect.NewRedactionServiceClient(hc, base, options...),
-			policy:     exonodev1connect.NewPolicyServiceClient(hc, base, options...),
+			address:                 shown(u.Host),
+			base:                    strings.TrimSuffix(base, "/"),
+			LedgerServiceClient:     exonodev1connect.NewLedgerServiceClient(hc, base, options...),
+			ClusterServiceClient:    exonodev1connect.NewClusterServiceClient(hc, base, options...),
+			CatalogServiceClient:    exonodev1connect.NewCatalogServiceClient(hc, base, options...),
+			AccessServiceClient:     exonodev1connect.NewAccessServiceClient(hc, base, options...),
+			GovernanceServiceClient: exonodev1connect.NewGovernanceServiceClient(hc, base, options...),
+			RedactionServiceClient:  exonodev1connect.NewRedactionServiceClient(hc, base, options...),
+			PolicyServiceClient:     exonodev1connect.NewPolicyServiceClient(hc, base, options...),
 			stream: connect.NewClient[rawRequest, exonodev1.AppendStreamResponse](streams,
 				base+exonodev1connect.LedgerServiceAppendStreamProcedure, options...),
 		})

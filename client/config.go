@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -127,18 +128,10 @@ func (cfg Config) withDefaults() (Config, []*url.URL, error) {
 	if cfg.RetryFor < 0 || cfg.Stall < 0 || cfg.MaxInFlight < 0 {
 		return cfg, nil, errors.New("client: RetryFor, Stall and MaxInFlight must not be negative")
 	}
-	if cfg.Workspace == "" {
-		cfg.Workspace = api.DefaultWorkspace
-	}
-	if cfg.RetryFor == 0 {
-		cfg.RetryFor = defaultRetryFor
-	}
-	if cfg.Stall == 0 {
-		cfg.Stall = defaultStall
-	}
-	if cfg.MaxInFlight == 0 {
-		cfg.MaxInFlight = defaultMaxInFlight
-	}
+	cfg.Workspace = cmp.Or(cfg.Workspace, api.DefaultWorkspace)
+	cfg.RetryFor = cmp.Or(cfg.RetryFor, defaultRetryFor)
+	cfg.Stall = cmp.Or(cfg.Stall, defaultStall)
+	cfg.MaxInFlight = cmp.Or(cfg.MaxInFlight, defaultMaxInFlight)
 	if cfg.Consistency > Stale {
 		return cfg, nil, fmt.Errorf("client: unknown consistency %d", cfg.Consistency)
 	}

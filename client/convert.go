@@ -3,6 +3,9 @@ package client
 import (
 	"encoding/hex"
 	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
@@ -55,9 +58,9 @@ func fromStatus(m *exonodev1.StatusResponse, address string) Status {
 		NodeID:  m.GetNodeId(), Version: m.GetVersion(), Phase: m.GetPhase(),
 		Leader: m.GetLeader(), State: m.GetState(), Term: m.GetTerm(),
 		CommitIndex: m.GetCommitIndex(), AppliedIndex: m.GetAppliedIndex(), LastLogIndex: m.GetLastLogIndex(),
-		QueueLength: m.GetQueueLength(),
-		Members:     fromMembers(m.GetMembers()),
-		Ready:       m.GetReady(), NotReady: m.GetNotReady(),
+		QueueLength: m.GetQueueLength(), Started: timeOf(m.GetStarted()), Warning: m.GetWarning(),
+		Members: convert(m.GetMembers(), fromMember),
+		Ready:   m.GetReady(), NotReady: m.GetNotReady(),
 	}
 	if h, err := fromHead(m.GetHead()); err == nil {
 		s.Head = h
@@ -68,41 +71,60 @@ func fromStatus(m *exonodev1.StatusResponse, address string) Status {
 	if d := m.GetClockAhead(); d != nil {
 		s.ClockAhead = new(d.AsDuration())
 	}
-	s.Warning = m.GetWarning()
 	if c := m.GetCheckpoint(); c != nil {
 		s.Checkpoint = CheckpointStatus{Size: c.GetFinalSize(), Cosigned: c.GetCosigned(), Problem: c.GetProblem(), Refusals: c.GetRefusals(), Witnessed: c.GetWitnessedSize(), Witnesses: c.GetWitnesses()}
-		if t := c.GetFinalAt(); t != nil {
-			s.Checkpoint.At = t.AsTime()
-		}
-	}
-	if t := m.GetStarted(); t != nil {
-		s.Started = t.AsTime()
+		s.Checkpoint.At = timeOf(c.GetFinalAt())
 	}
 	return s
 }
 
-func fromMembers(ms []*exonodev1.Member) []Member {
-	out := make([]Member, len(ms))
-	for i, m := range ms {
-		out[i] = Member{
-			NodeID: m.GetNodeId(), ServerID: m.GetServerId(), Name: m.GetName(),
-			PeerAddr: m.GetPeerAddr(), APIAddr: m.GetApiAddr(),
-			Gossip: m.GetGossip(), Leader: m.GetLeader(),
-			LastContact: -1,
-			Applied:     m.GetApplied(), Version: m.GetVersion(),
-			State: m.GetState(), Entries: m.GetEntries(), Removing: m.GetRemoving(),
-		}
-		switch m.GetSuffrage() {
-		case exonodev1.Suffrage_SUFFRAGE_VOTER:
-			out[i].Suffrage = "voter"
-		case exonodev1.Suffrage_SUFFRAGE_NONVOTER:
-			out[i].Suffrage = "nonvoter"
-		case exonodev1.Suffrage_SUFFRAGE_NONE:
-			out[i].Suffrage = "none"
-		}
-		if d := m.GetLastContact(); d != nil {
-			out[i].LastContact = d.AsDuration()
-		}
+var suffrages = map[exonodev1.Suffrage]string{
+	exonodev1.Suffrage_SUFFRAGE_VOTER:    "voter",
+	exonodev1.Suffrage_SUFFRAGE_NONVOTER: "nonvoter",
+	exonodev1.Suffrage_SUFFRAGE_NONE:     "none",
+}
+
+func fromMember(m *exonodev1.Member) Member {
+	out := Member{
+		NodeID: m.GetNodeId(), ServerID: m.GetServerId(), Name: m.GetName(),
+		PeerAddr: m.GetPeerAddr(), APIAddr: m.GetApiAddr(),
+		Suffrage: suffrages[m.GetSuffrage()], Gossip: m.GetGossip(), Leader: m.GetLeader(),
+		LastContact: -1,
+		Applied:     m.GetApplied(), Version: m.GetVersion(),
+		State: m.GetState(), Entries: m.GetEntries(), Removing: m.GetRemoving(),
+	}
+	if d := m.GetLastContact(); d != nil {
+		out.LastContact = d.AsDuration()
 	}
 	return out
+}
+
+// convert applies f to each message.
+func convert[M, T any](messages []M, f func(M) T) []T {
+	out := make([]T, len(messages))
+	for i, m := range messages {
+		out[i] = f(m)
+	}
+	return out
+}
+
+// listOf is convert for the outcome of a call.
+func listOf[M, T any](messages []M, err error, f func(M) T) ([]T, error) {
+	if err != nil {
+		return nil, err
+	}
+	return convert(messages, f), nil
+}
+
+// sequenceOf returns the sequence in the outcome of a call.
+func sequenceOf(res interface{ GetSequence() uint64 }, err error) (uint64, error) {
+	return res.GetSequence(), err
+}
+
+// timeOf returns the zero time for nil.
+func timeOf(t *timestamppb.Timestamp) time.Time {
+	if t == nil {
+		return time.Time{}
+	}
+	return t.AsTime()
 }

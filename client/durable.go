@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/exonode/exonode/api"
@@ -142,17 +142,7 @@ func (d *Durable) Len() int { return d.q.Len() }
 func (d *Durable) LastError() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return firstError(d.err, d.last, d.lane.trouble())
-}
-
-// firstError returns the first error that isn't nil.
-func firstError(errs ...error) error {
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(d.err, d.last, d.lane.trouble())
 }
 
 // Flush waits until all events that are in the queue now are delivered or have become dead letters.
@@ -175,7 +165,7 @@ func (d *Durable) Flush(ctx context.Context) error {
 		select {
 		case <-progress:
 		case <-ctx.Done():
-			if last = firstError(last, d.lane.trouble()); last != nil {
+			if last = cmp.Or(last, d.lane.trouble()); last != nil {
 				return fmt.Errorf("client: %s still queued: %w; last failure: %w", plural.Of(d.q.Len(), "event"), ctx.Err(), last)
 			}
 			return fmt.Errorf("client: %s still queued: %w", plural.Of(d.q.Len(), "event"), ctx.Err())
@@ -309,8 +299,6 @@ func (d *Durable) parcel(item outbox.Item) parcel {
 		return p
 	}
 	k := d.c.newCall(p.event.Key())
-	// Retry without a time limit.
-	k.since = time.Time{}
 	var sent chain.Event
 	sent, p.numbered = numbered(p.event, p.item)
 	if k.frame, k.memory, err = appendFrame(k.memory, &sent); err != nil {
@@ -368,7 +356,7 @@ const deadFile = "dead.jsonl"
 // storeDead appends a line to the dead letter file. After a crash the file may contain an event
 // twice.
 func (d *Durable) storeDead(l DeadLetter) error {
-	event, err := protojson.Marshal(api.EventToProto(&l.Event))
+	event, err := api.EventToJSON(&l.Event)
 	if err != nil {
 		return err
 	}
@@ -387,11 +375,7 @@ func (d *Durable) storeDead(l DeadLetter) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(append(line, '\n'))
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
+	if err := writeAndClose(f, append(line, '\n')); err != nil {
 		return err
 	}
 	return syncDir(d.dir)

@@ -104,6 +104,9 @@ type Attempt struct {
 	Err     error
 }
 
+// Brief describes the failure in a few words.
+func (a Attempt) Brief() string { return brief(a.Err) }
+
 // Error implements error.
 func (e *UnreachableError) Error() string {
 	text := e.tried() + "; check the addresses, or start a cluster with `exonode dev`"

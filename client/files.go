@@ -15,11 +15,7 @@ func replaceFile(path string, b []byte) error {
 		return err
 	}
 	defer os.Remove(f.Name()) // fails after the rename
-	_, err = f.Write(b)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
+	if err := writeAndClose(f, b); err != nil {
 		return err
 	}
 	// The commit point, once the directory is synced.
@@ -27,6 +23,15 @@ func replaceFile(path string, b []byte) error {
 		return err
 	}
 	return syncDir(dir)
+}
+
+// writeAndClose writes to a file, syncs it and closes it.
+func writeAndClose(f *os.File, b []byte) error {
+	_, err := f.Write(b)
+	if err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
 }
 
 // syncDir makes the name of a new or renamed file durable.

@@ -81,17 +81,8 @@ func requestFrom(p *exonodev1.Request) Request {
 // Requests returns the pending requests, oldest first. It lists only those that the caller is
 // allowed to see.
 func (r Reader) Requests(ctx context.Context) ([]Request, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) ([]Request, error) {
-		res, err := ep.governance.ListRequests(ctx, &exonodev1.ListRequestsRequest{Consistency: r.consistency()})
-		if err != nil {
-			return nil, err
-		}
-		all := make([]Request, len(res.GetRequests()))
-		for i, p := range res.GetRequests() {
-			all[i] = requestFrom(p)
-		}
-		return all, nil
-	})
+	res, err := invoke(ctx, r, repeatable, (*endpoint).ListRequests, &exonodev1.ListRequestsRequest{Consistency: r.consistency()})
+	return listOf(res.GetRequests(), err, requestFrom)
 }
 
 // Request returns a pending request. If there is none with this sequence, the error is an
@@ -103,7 +94,7 @@ func (r Reader) Request(ctx context.Context, sequence uint64) (Request, error) {
 
 func (r Reader) request(ctx context.Context, sequence uint64) (*exonodev1.GetRequestResponse, error) {
 	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (*exonodev1.GetRequestResponse, error) {
-		res, err := ep.governance.GetRequest(ctx, &exonodev1.GetRequestRequest{Sequence: sequence, Consistency: r.consistency()})
+		res, err := ep.GetRequest(ctx, &exonodev1.GetRequestRequest{Sequence: sequence, Consistency: r.consistency()})
 		if err == nil && res.GetRequest().GetSequence() != sequence {
 			err = &VerifyError{ep.address, sequence, "the node returned another request"}
 		}
@@ -116,7 +107,7 @@ func (r Reader) request(ctx context.Context, sequence uint64) (*exonodev1.GetReq
 // [*api.Error] with the code api.Unauthorized.
 func (r Reader) Requested(ctx context.Context, sequence uint64) (Entry, error) {
 	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (Entry, error) {
-		res, err := ep.governance.GetRequested(ctx, &exonodev1.GetRequestedRequest{Sequence: sequence, Consistency: r.consistency()})
+		res, err := ep.GetRequested(ctx, &exonodev1.GetRequestedRequest{Sequence: sequence, Consistency: r.consistency()})
 		if err != nil {
 			return Entry{}, err
 		}
@@ -171,10 +162,8 @@ func (c *Client) Decide(ctx context.Context, r Request, d Decision) (Decided, er
 }
 
 func (c *Client) decide(ctx context.Context, req *exonodev1.DecideRequest) (Decided, error) {
-	return try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (Decided, error) {
-		res, err := ep.governance.Decide(ctx, req)
-		return Decided{Sequence: res.GetSequence(), Final: res.GetDecided()}, err
-	})
+	res, err := invoke(ctx, c.Reader, once, (*endpoint).Decide, req)
+	return Decided{Sequence: res.GetSequence(), Final: res.GetDecided()}, err
 }
 
 // keyID returns a key's ID, as gates.KeyID does. Importing that package would add the policy engine
@@ -222,18 +211,13 @@ func otherDecision(message string, r *Request, word string) string {
 // Withdraw withdraws one of the caller's own requests. It returns the sequence of the entry that
 // records it.
 func (c *Client) Withdraw(ctx context.Context, request uint64, reason string) (uint64, error) {
-	return try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (uint64, error) {
-		res, err := ep.governance.Withdraw(ctx, &exonodev1.WithdrawRequest{Sequence: request, Reason: reason})
-		return res.GetSequence(), err
-	})
+	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).Withdraw, &exonodev1.WithdrawRequest{Sequence: request, Reason: reason}))
 }
 
 // Veto stays a request, and records the reason. The request ends once the veto is confirmed. If
 // confirmed is false, another judge has to approve the request whose sequence is returned.
 func (c *Client) Veto(ctx context.Context, request uint64, reason string) (sequence uint64, confirmed bool, err error) {
-	res, err := try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (*exonodev1.VetoResponse, error) {
-		return ep.governance.Veto(ctx, &exonodev1.VetoRequest{Sequence: request, Reason: reason})
-	})
+	res, err := invoke(ctx, c.Reader, once, (*endpoint).Veto, &exonodev1.VetoRequest{Sequence: request, Reason: reason})
 	return res.GetSequence(), res.GetConfirmed(), err
 }
 
@@ -255,10 +239,8 @@ type Emergency struct {
 func (c *Client) DeclareEmergency(ctx context.Context, ev *chain.Event, e Emergency) (sequence uint64, review string, err error) {
 	c.fill(ev)
 	salt(ev)
-	res, err := try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (*exonodev1.DeclareEmergencyResponse, error) {
-		return ep.governance.DeclareEmergency(ctx, &exonodev1.DeclareEmergencyRequest{
-			Event: api.EventToProto(ev), Reason: e.Reason, ReviewSeconds: int64(e.Review / time.Second),
-		})
+	res, err := invoke(ctx, c.Reader, once, (*endpoint).DeclareEmergency, &exonodev1.DeclareEmergencyRequest{
+		Event: api.EventToProto(ev), Reason: e.Reason, ReviewSeconds: int64(e.Review / time.Second),
 	})
 	if seq := res.GetSequence(); seq != 0 {
 		ev.Causes = append(slices.Clip(ev.Causes), seq) // the newest entry that exists
@@ -281,26 +263,16 @@ type Review struct {
 // Reviews returns the open reviews, oldest first. It lists only those that the caller is allowed to
 // see.
 func (r Reader) Reviews(ctx context.Context) ([]Review, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) ([]Review, error) {
-		res, err := ep.governance.ListReviews(ctx, &exonodev1.ListReviewsRequest{Consistency: r.consistency()})
-		if err != nil {
-			return nil, err
+	res, err := invoke(ctx, r, repeatable, (*endpoint).ListReviews, &exonodev1.ListReviewsRequest{Consistency: r.consistency()})
+	return listOf(res.GetReviews(), err, func(p *exonodev1.Review) Review {
+		return Review{
+			ID: p.GetReviewId(), Sequence: p.GetSequence(), Principal: p.GetPrincipal(), Operation: p.GetOperation(),
+			Deadline: unix(p.GetDeadlineUnixNano()), Overdue: p.GetOverdue(),
 		}
-		all := make([]Review, len(res.GetReviews()))
-		for i, p := range res.GetReviews() {
-			all[i] = Review{
-				ID: p.GetReviewId(), Sequence: p.GetSequence(), Principal: p.GetPrincipal(), Operation: p.GetOperation(),
-				Deadline: unix(p.GetDeadlineUnixNano()), Overdue: p.GetOverdue(),
-			}
-		}
-		return all, nil
 	})
 }
 
 // CloseReview records the verdict on an emergency operation, and returns the sequence of the entry.
 func (c *Client) CloseReview(ctx context.Context, id, verdict, reason string) (uint64, error) {
-	return try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (uint64, error) {
-		res, err := ep.governance.CloseReview(ctx, &exonodev1.CloseReviewRequest{ReviewId: id, Verdict: verdict, Reason: reason})
-		return res.GetSequence(), err
-	})
+	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).CloseReview, &exonodev1.CloseReviewRequest{ReviewId: id, Verdict: verdict, Reason: reason}))
 }

@@ -67,7 +67,7 @@ type page struct {
 }
 
 func (r Reader) page(ctx context.Context, ep *endpoint, req *exonodev1.ListRequest, o order) (page, error) {
-	res, err := ep.ledger.List(ctx, req)
+	res, err := ep.List(ctx, req)
 	if err != nil {
 		return page{}, err
 	}
@@ -167,10 +167,7 @@ func (w *watch) run(ctx context.Context, yield func(Entry, error) bool) error {
 	ctx, cancel, stop := c.attach(ctx)
 	defer cancel(nil)
 	defer stop()
-	endpoints, at := c.endpoints, int(c.current.Load())
-	if w.r.only != nil {
-		endpoints, at = []*endpoint{w.r.only}, 0
-	}
+	endpoints, at := w.r.route()
 	n := len(endpoints)
 	pace := backoff{rand: c.cfg.Rand}
 	tried := make([]Attempt, 0, n)
@@ -214,7 +211,7 @@ func (w *watch) session(ctx context.Context, ep *endpoint, yield func(Entry, err
 	limit := max(min(w.r.c.cfg.Stall, w.r.c.cfg.RetryFor), 2*watchHeartbeat)
 	silence := time.AfterFunc(limit, func() { cancel(errStalled) })
 	defer silence.Stop()
-	stream, err := ep.ledger.Watch(ctx, &exonodev1.WatchRequest{
+	stream, err := ep.Watch(ctx, &exonodev1.WatchRequest{
 		Filter: api.FilterToProto(w.q.Filter), SequenceFrom: w.next,
 		Form: exonodev1.EntryForm_ENTRY_FORM_RAW, Heartbeat: durationpb.New(watchHeartbeat),
 	})

@@ -3,6 +3,7 @@ package client
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -39,9 +40,7 @@ type piece struct {
 }
 
 func newObjects(r io.Reader, from LinePosition, limit int) *objects {
-	if from.Line == 0 {
-		from.Line = 1
-	}
+	from.Line = cmp.Or(from.Line, 1)
 	return &objects{r: bufio.NewReaderSize(r, limit+64<<10), limit: limit, at: from}
 }
 

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -43,15 +44,9 @@ func DecodeLine(line []byte, opt LineOptions) (chain.Event, error) {
 	if err != nil {
 		return chain.Event{}, err
 	}
-	if ev.Workspace == "" {
-		ev.Workspace = opt.Workspace
-	}
-	if ev.Source == "" {
-		ev.Source = opt.Source
-	}
-	if ev.Kind == "" {
-		ev.Kind = opt.Kind
-	}
+	ev.Workspace = cmp.Or(ev.Workspace, opt.Workspace)
+	ev.Source = cmp.Or(ev.Source, opt.Source)
+	ev.Kind = cmp.Or(ev.Kind, opt.Kind)
 	if ev.Kind == "" {
 		return chain.Event{}, &api.Error{Code: api.BadField, Field: "kind", Message: "kind is missing", Hint: `add "kind" to the event, or use --kind; a CloudEvent also needs "specversion"`}
 	}
@@ -119,28 +114,16 @@ func jsonProblem(err error) string {
 func plainEvent(members []member) (chain.Event, error) {
 	var ev chain.Event
 	var data, base64Data json.RawMessage
+	texts := map[string]*string{
+		"kind": &ev.Kind, "workspace": &ev.Workspace, "source": &ev.Source, "id": &ev.ID, "subject": &ev.Subject,
+		"content_type": &ev.ContentType, "data_schema": &ev.DataSchema, "traceparent": &ev.Traceparent,
+	}
 	for _, m := range members {
 		if string(m.value) == "null" {
 			continue // null means that the field isn't set
 		}
 		var err error
 		switch m.name {
-		case "kind":
-			err = text(m, &ev.Kind)
-		case "workspace":
-			err = text(m, &ev.Workspace)
-		case "source":
-			err = text(m, &ev.Source)
-		case "id":
-			err = text(m, &ev.ID)
-		case "subject":
-			err = text(m, &ev.Subject)
-		case "content_type":
-			err = text(m, &ev.ContentType)
-		case "data_schema":
-			err = text(m, &ev.DataSchema)
-		case "traceparent":
-			err = text(m, &ev.Traceparent)
 		case "schema_version":
 			err = decodeMember(m, &ev.SchemaVersion, "a whole number")
 		case "priority":
@@ -163,7 +146,11 @@ func plainEvent(members []member) (chain.Event, error) {
 		case "data_base64":
 			base64Data = m.value
 		default:
-			err = unknownMember(m)
+			if field, ok := texts[m.name]; ok {
+				err = text(m, field)
+			} else {
+				err = unknownMember(m)
+			}
 		}
 		if err != nil {
 			return ev, err
@@ -301,18 +288,7 @@ func text(m member, into *string) error {
 	if m.value[0] != '"' || json.Unmarshal(m.value, into) != nil {
 		return badMember(m, "want a string")
 	}
-	replaced := strings.Count(*into, string(utf8.RuneError)) - bytes.Count(m.value, []byte(string(utf8.RuneError)))
-	for rest := m.value; replaced > 0; {
-		i := bytes.IndexByte(rest, '\\')
-		if i < 0 {
-			break
-		}
-		if len(rest) > i+5 && strings.EqualFold(string(rest[i+1:i+6]), "ufffd") {
-			replaced-- // the writer itself escaped U+FFFD
-		}
-		rest = rest[i+2:]
-	}
-	if replaced > 0 {
+	if plaintext.HalfSurrogate(m.value) {
 		return badMember(m, "the string has half a surrogate pair")
 	}
 	return nil

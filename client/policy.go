@@ -32,7 +32,7 @@ func (r Reader) PolicyAt(ctx context.Context, sequence uint64) (Policy, error) {
 
 func (r Reader) policy(ctx context.Context, req *exonodev1.GetPolicyRequest) (Policy, error) {
 	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (Policy, error) {
-		res, err := ep.policy.GetPolicy(ctx, req)
+		res, err := ep.GetPolicy(ctx, req)
 		if err != nil {
 			return Policy{}, err
 		}
@@ -63,10 +63,7 @@ type Amendment struct {
 // amendment needs approval, the error is an [*api.Error] with the code api.Escalated, whose
 // Sequence identifies the request.
 func (c *Client) Amend(ctx context.Context, a Amendment) (uint64, error) {
-	return try(ctx, c.Reader, repeatable, func(ctx context.Context, ep *endpoint) (uint64, error) {
-		res, err := ep.policy.Amend(ctx, &exonodev1.AmendRequest{
-			Id: a.ID, Policy: a.Document, FromRevision: a.From, Reason: a.Reason, Supersede: a.Supersede,
-		})
-		return res.GetSequence(), err
-	})
+	return sequenceOf(invoke(ctx, c.Reader, repeatable, (*endpoint).Amend, &exonodev1.AmendRequest{
+		Id: a.ID, Policy: a.Document, FromRevision: a.From, Reason: a.Reason, Supersede: a.Supersede,
+	}))
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,9 +49,7 @@ func (c *Client) Pump(ctx context.Context, events iter.Seq2[chain.Event, error],
 	if opt.Window <= 0 {
 		opt.Window = 4096
 	}
-	if opt.CheckpointEvery == 0 {
-		opt.CheckpointEvery = 1000
-	}
+	opt.CheckpointEvery = cmp.Or(opt.CheckpointEvery, 1000)
 	if opt.Acked == nil {
 		opt.Acked = func(_ uint64, _ Ack, err error) error { return err }
 	}

@@ -1,12 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"slices"
-	"time"
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
@@ -72,7 +71,7 @@ func (r Reader) consistency() *exonodev1.Consistency {
 // the code api.NotFound.
 func (r Reader) Get(ctx context.Context, sequence uint64) (Entry, error) {
 	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (Entry, error) {
-		res, err := ep.ledger.Get(ctx, &exonodev1.GetRequest{
+		res, err := ep.Get(ctx, &exonodev1.GetRequest{
 			Sequence: sequence, Consistency: r.consistency(), Form: exonodev1.EntryForm_ENTRY_FORM_RAW,
 		})
 		if err != nil {
@@ -98,14 +97,10 @@ func (r Reader) entry(m *exonodev1.Entry, sequence uint64, ep *endpoint) (Entry,
 // Lookup returns the outcome of an event. An empty Workspace or Source in the key is taken from
 // Config.
 func (r Reader) Lookup(ctx context.Context, key chain.Key) (Lookup, error) {
-	if key.Workspace == "" {
-		key.Workspace = r.c.cfg.Workspace
-	}
-	if key.Source == "" {
-		key.Source = r.c.cfg.Source
-	}
+	key.Workspace = cmp.Or(key.Workspace, r.c.cfg.Workspace)
+	key.Source = cmp.Or(key.Source, r.c.cfg.Source)
 	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (Lookup, error) {
-		res, err := ep.ledger.Lookup(ctx, &exonodev1.LookupRequest{
+		res, err := ep.Lookup(ctx, &exonodev1.LookupRequest{
 			Workspace: key.Workspace, Source: key.Source, Id: key.ID,
 			Consistency: r.consistency(), Form: exonodev1.EntryForm_ENTRY_FORM_RAW,
 		})
@@ -152,7 +147,7 @@ func (r Reader) headFrom(ctx context.Context) (Head, *endpoint, error) {
 	var from *endpoint
 	h, err := try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (Head, error) {
 		from = ep
-		res, err := ep.ledger.Head(ctx, &exonodev1.HeadRequest{Consistency: r.consistency()})
+		res, err := ep.Head(ctx, &exonodev1.HeadRequest{Consistency: r.consistency()})
 		if err != nil {
 			return Head{}, err
 		}
@@ -182,7 +177,7 @@ type Proof struct {
 // InclusionProof doesn't.
 func (r Reader) InclusionProof(ctx context.Context, sequence, size uint64) (Proof, error) {
 	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (Proof, error) {
-		res, err := ep.ledger.GetInclusionProof(ctx, &exonodev1.GetInclusionProofRequest{
+		res, err := ep.GetInclusionProof(ctx, &exonodev1.GetInclusionProofRequest{
 			Sequence: sequence, TreeSize: size, Consistency: r.consistency(),
 		})
 		if err != nil {
@@ -192,11 +187,8 @@ func (r Reader) InclusionProof(ctx context.Context, sequence, size uint64) (Proo
 		if p.From != sequence || size != 0 && p.Size != size {
 			return p, &VerifyError{ep.address, sequence, fmt.Sprintf("the proof is for entry %d in a tree of size %d", p.From, p.Size)}
 		}
-		if err := setHash(&p.Root, res.GetRoot(), "a proof's root"); err != nil {
-			return p, &VerifyError{ep.address, sequence, err.Error()}
-		}
-		p.Hashes, err = proofHashes(res.GetHashes())
-		if err != nil {
+		err = setHash(&p.Root, res.GetRoot(), "a proof's root")
+		if err := cmp.Or(err, p.setHashes(res.GetHashes())); err != nil {
 			return p, &VerifyError{ep.address, sequence, err.Error()}
 		}
 		return p, nil
@@ -208,91 +200,84 @@ func (r Reader) InclusionProof(ctx context.Context, sequence, size uint64) (Proo
 // ConsistencyProof doesn't.
 func (r Reader) ConsistencyProof(ctx context.Context, from, to uint64) (Proof, error) {
 	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (Proof, error) {
-		res, err := ep.ledger.GetConsistencyProof(ctx, &exonodev1.GetConsistencyProofRequest{
+		res, err := ep.GetConsistencyProof(ctx, &exonodev1.GetConsistencyProofRequest{
 			SizeFrom: from, SizeTo: to, Consistency: r.consistency(),
 		})
 		if err != nil {
 			return Proof{}, err
 		}
-		m := res
-		p := Proof{From: m.GetSizeFrom(), Size: m.GetSizeTo()}
+		p := Proof{From: res.GetSizeFrom(), Size: res.GetSizeTo()}
 		if p.From != from || to != 0 && p.Size != to {
 			return p, &VerifyError{ep.address, from, fmt.Sprintf("the proof is for trees of size %d and %d", p.From, p.Size)}
 		}
-		err = errors.Join(setHash(&p.FromRoot, m.GetRootFrom(), "a proof's smaller root"), setHash(&p.Root, m.GetRootTo(), "a proof's larger root"))
-		if err != nil {
-			return p, &VerifyError{ep.address, from, err.Error()}
-		}
-		if p.Hashes, err = proofHashes(m.GetHashes()); err != nil {
+		err = errors.Join(setHash(&p.FromRoot, res.GetRootFrom(), "a proof's smaller root"), setHash(&p.Root, res.GetRootTo(), "a proof's larger root"))
+		if err := cmp.Or(err, p.setHashes(res.GetHashes())); err != nil {
 			return p, &VerifyError{ep.address, from, err.Error()}
 		}
 		return p, nil
 	})
 }
 
-func proofHashes(bs [][]byte) ([]chain.Hash, error) {
-	out := make([]chain.Hash, len(bs))
-	for i, b := range bs {
-		if err := setHash(&out[i], b, "a proof's step"); err != nil {
-			return nil, err
+func (p *Proof) setHashes(hashes [][]byte) error {
+	p.Hashes = make([]chain.Hash, len(hashes))
+	for i, b := range hashes {
+		if err := setHash(&p.Hashes[i], b, "a proof's step"); err != nil {
+			return err
 		}
 	}
-	return out, nil
+	return nil
 }
 
 // Status returns a node's view of itself and of the cluster. Use On to choose the node.
-func (r Reader) Status(ctx context.Context) (Status, error) { return r.status(ctx, false) }
+func (r Reader) Status(ctx context.Context) (Status, error) {
+	s, _, err := r.status(ctx, false)
+	return s, err
+}
 
 // ClusterStatus is Status, but the node also asks the other members for their state. It may reach
 // members that the caller can't.
-func (r Reader) ClusterStatus(ctx context.Context) (Status, error) { return r.status(ctx, true) }
+func (r Reader) ClusterStatus(ctx context.Context) (Status, error) {
+	s, _, err := r.status(ctx, true)
+	return s, err
+}
 
-func (r Reader) status(ctx context.Context, ask bool) (Status, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (Status, error) {
-		res, err := ep.cluster.Status(ctx, &exonodev1.StatusRequest{AskMembers: ask})
-		if err != nil {
-			return Status{}, err
-		}
-		return fromStatus(res, ep.address), nil
+// ClusterAnswer is ClusterStatus, but also returns the node's raw response. Package api/health
+// evaluates a cluster's health from such responses.
+func (r Reader) ClusterAnswer(ctx context.Context) (Status, *exonodev1.StatusResponse, error) {
+	return r.status(ctx, true)
+}
+
+func (r Reader) status(ctx context.Context, ask bool) (s Status, res *exonodev1.StatusResponse, err error) {
+	s, err = try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (_ Status, err error) {
+		res, err = ep.Status(ctx, &exonodev1.StatusRequest{AskMembers: ask})
+		return fromStatus(res, ep.address), err
 	})
+	return s, res, err
 }
 
 // Members returns the cluster's servers, as the node that answers knows them.
 func (r Reader) Members(ctx context.Context) ([]Member, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) ([]Member, error) {
-		res, err := ep.cluster.Members(ctx, &exonodev1.MembersRequest{})
-		if err != nil {
-			return nil, err
-		}
-		return fromMembers(res.GetMembers()), nil
-	})
+	res, err := invoke(ctx, r, repeatable, (*endpoint).Members, &exonodev1.MembersRequest{})
+	return listOf(res.GetMembers(), err, fromMember)
 }
 
 // Remove permanently removes a node from the cluster.
 func (c *Client) Remove(ctx context.Context, nodeID string) error {
-	_, err := try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (struct{}, error) {
-		_, err := ep.cluster.Remove(ctx, &exonodev1.RemoveRequest{NodeId: nodeID})
-		return struct{}{}, err
-	})
+	_, err := invoke(ctx, c.Reader, once, (*endpoint).Remove, &exonodev1.RemoveRequest{NodeId: nodeID})
 	return err
 }
 
 // RotateLogKey rotates the log's signing key, and returns the new public key. Only the leader can
 // do this, so the client must have the leader's address alone.
 func (c *Client) RotateLogKey(ctx context.Context) (ed25519.PublicKey, error) {
-	return try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (ed25519.PublicKey, error) {
-		res, err := ep.cluster.RotateLogKey(ctx, &exonodev1.RotateLogKeyRequest{})
-		return res.GetPublicKey(), err
-	})
+	res, err := invoke(ctx, c.Reader, once, (*endpoint).RotateLogKey, &exonodev1.RotateLogKeyRequest{})
+	return res.GetPublicKey(), err
 }
 
 // Transfer transfers leadership to a node. If nodeID is "", the leader chooses the most suitable
 // one.
 func (c *Client) Transfer(ctx context.Context, nodeID string) error {
-	_, err := try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (struct{}, error) {
-		_, err := ep.cluster.Transfer(ctx, &exonodev1.TransferRequest{NodeId: nodeID})
-		return struct{}{}, err
-	})
+	_, err := invoke(ctx, c.Reader, once, (*endpoint).Transfer, &exonodev1.TransferRequest{NodeId: nodeID})
 	return err
 }
 
@@ -303,147 +288,6 @@ func (c *Client) Leave(ctx context.Context, address, nodeID string) error {
 	if err != nil {
 		return err
 	}
-	_, err = try(ctx, r, once, func(ctx context.Context, ep *endpoint) (struct{}, error) {
-		_, err := ep.cluster.Leave(ctx, &exonodev1.LeaveRequest{NodeId: nodeID})
-		return struct{}{}, err
-	})
+	_, err = invoke(ctx, r, once, (*endpoint).Leave, &exonodev1.LeaveRequest{NodeId: nodeID})
 	return err
-}
-
-// mode says whether a call may be repeated.
-type mode bool
-
-const (
-	once       mode = false
-	repeatable mode = true
-)
-
-// classify returns how to continue after a failed attempt. A call that may not be repeated is only
-// retried if the attempt certainly had no effect.
-func (m mode) classify(err error) class {
-	if m == repeatable {
-		return classifyCall(err)
-	}
-	var e *api.Error
-	if errors.As(err, &e) && didNothing(e) {
-		return classify(e)
-	}
-	if isDial(err) {
-		return elsewhere
-	}
-	return determinate
-}
-
-// errOpen is the error of a call that may not be repeated and got no answer.
-var errOpen = &api.Error{
-	Code: api.DeadlineExceeded, Message: "the request timed out; the operation may or may not have taken effect",
-	Hint: "run `exonode status` to check the cluster before you retry",
-}
-
-// try makes a unary call at the reader's address, or at one address after another.
-func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context, *endpoint) (T, error)) (T, error) {
-	c := r.c
-	endpoints := c.endpoints
-	at := int(c.current.Load())
-	if r.only != nil {
-		endpoints, at = []*endpoint{r.only}, 0
-	}
-	n := len(endpoints)
-	ctx, cancel := c.bound(ctx)
-	defer cancel()
-	pace := backoff{rand: c.cfg.Rand}
-	tried := make([]Attempt, 0, n)
-	for failures := 0; ; {
-		ep := endpoints[at%n]
-		out, err := attempt(ctx, n > 1 && m == repeatable, ep, call)
-		if err == nil {
-			if r.only == nil && failures > 0 {
-				c.current.Store(uint32(at % n))
-			}
-			return out, nil
-		}
-		var zero T
-		cl := m.classify(err)
-		if cl == determinate {
-			if m == once && errors.Is(err, context.DeadlineExceeded) {
-				err = errOpen
-			}
-			return zero, err
-		}
-		tried = appendAttempt(tried, ep.address, err)
-		if misdirected(tried, n) {
-			return zero, &UnreachableError{Tried: tried}
-		}
-		if ctx.Err() != nil {
-			return zero, gaveUp(ctx, err, tried)
-		}
-		c.log.Debug("call failed; will retry", "address", ep.address, "error", err)
-		failures++
-		if cl == elsewhere {
-			at++
-		}
-		if cl == later || failures%n == 0 {
-			pause := max(pace.next(), retryAfter(err))
-			if deadline, ok := ctx.Deadline(); ok && m == once && time.Until(deadline) < 2*pause {
-				pause *= 2 // leave time for a full attempt: without an answer, the caller couldn't know that nothing was done
-			}
-			if sleep(ctx, pause) != nil {
-				return zero, gaveUp(ctx, err, tried)
-			}
-		}
-	}
-}
-
-// bound returns a context that also ends with the client. If it has no deadline, it ends after
-// Config.RetryFor.
-func (c *Client) bound(ctx context.Context) (context.Context, context.CancelFunc) {
-	stopTimer := context.CancelFunc(func() {})
-	if _, ok := ctx.Deadline(); !ok || c.away {
-		ctx, stopTimer = context.WithTimeoutCause(ctx, c.cfg.RetryFor, errRetryFor)
-	}
-	ctx, cancel, stop := c.attach(ctx)
-	return ctx, func() { stop(); cancel(nil); stopTimer() }
-}
-
-// attach returns a context that also ends with the client.
-func (c *Client) attach(ctx context.Context) (context.Context, context.CancelCauseFunc, func() bool) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	return ctx, cancel, context.AfterFunc(c.ctx, func() { cancel(ErrClosed) })
-}
-
-// attempt makes one attempt. If there are other addresses, it gets half of the remaining time, and
-// at most attemptTimeout.
-func attempt[T any](ctx context.Context, others bool, ep *endpoint, call func(context.Context, *endpoint) (T, error)) (T, error) {
-	if others {
-		limit := attemptTimeout
-		if deadline, ok := ctx.Deadline(); ok {
-			limit = min(limit, time.Until(deadline)/2)
-		}
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, limit)
-		defer cancel()
-	}
-	out, err := call(ctx, ep)
-	return out, fromConnect(err)
-}
-
-// gaveUp returns the error for a call whose time is over: the last useful answer of a node, or an
-// UnreachableError.
-func gaveUp(ctx context.Context, err error, tried []Attempt) error {
-	cause := context.Cause(ctx)
-	if errors.Is(cause, ErrClosed) {
-		return ErrClosed
-	}
-	var said *api.Error
-	for _, t := range slices.Backward(tried) {
-		// Prefer an error that says more than that the deadline passed.
-		var e *api.Error
-		if errors.As(t.Err, &e) && (said == nil || said.Code == api.DeadlineExceeded) {
-			said = e
-		}
-	}
-	if said != nil {
-		return fmt.Errorf("%w; last failure: %w", cause, said)
-	}
-	return &UnreachableError{Tried: tried, Cause: cause}
 }

@@ -28,16 +28,9 @@ type Redaction struct {
 // from the disks. Redacting the same entries again has no effect, so the call is retried if its
 // outcome is unknown.
 func (c *Client) Redact(ctx context.Context, reason string, seqs ...uint64) ([]Redaction, error) {
-	return try(ctx, c.Reader, repeatable, func(ctx context.Context, ep *endpoint) ([]Redaction, error) {
-		res, err := ep.redaction.Redact(ctx, &exonodev1.RedactRequest{Sequences: seqs, Reason: reason})
-		if err != nil {
-			return nil, err
-		}
-		done := make([]Redaction, 0, len(res.GetRedactions()))
-		for _, r := range res.GetRedactions() {
-			done = append(done, Redaction{Target: r.GetTarget(), Sequence: r.GetSequence(), Kept: r.GetKept()})
-		}
-		return done, nil
+	res, err := invoke(ctx, c.Reader, repeatable, (*endpoint).Redact, &exonodev1.RedactRequest{Sequences: seqs, Reason: reason})
+	return listOf(res.GetRedactions(), err, func(p *exonodev1.Redaction) Redaction {
+		return Redaction{Target: p.GetTarget(), Sequence: p.GetSequence(), Kept: p.GetKept()}
 	})
 }
 
@@ -57,20 +50,9 @@ type Purge struct {
 // Purged asks every member whether the payloads that were redacted up to a redaction entry are
 // gone from its disk.
 func (r Reader) Purged(ctx context.Context, sequence uint64) ([]Purge, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) ([]Purge, error) {
-		res, err := ep.redaction.GetPurge(ctx, &exonodev1.GetPurgeRequest{Sequence: sequence})
-		if err != nil {
-			return nil, err
-		}
-		members := make([]Purge, 0, len(res.GetMembers()))
-		for _, m := range res.GetMembers() {
-			p := Purge{NodeID: m.GetNodeId(), Name: m.GetName(), Answers: m.GetAnswers(), Problem: m.GetProblem()}
-			if m.GetGone() != nil {
-				p.Gone = m.GetGone().AsTime()
-			}
-			members = append(members, p)
-		}
-		return members, nil
+	res, err := invoke(ctx, r, repeatable, (*endpoint).GetPurge, &exonodev1.GetPurgeRequest{Sequence: sequence})
+	return listOf(res.GetMembers(), err, func(p *exonodev1.MemberPurge) Purge {
+		return Purge{NodeID: p.GetNodeId(), Name: p.GetName(), Answers: p.GetAnswers(), Gone: timeOf(p.GetGone()), Problem: p.GetProblem()}
 	})
 }
 
@@ -102,40 +84,23 @@ func (c *Client) AddHold(ctx context.Context, h Hold) (id string, sequence uint6
 	if !h.To.IsZero() {
 		req.To = timestamppb.New(h.To)
 	}
-	sequence, err = try(ctx, c.Reader, repeatable, func(ctx context.Context, ep *endpoint) (uint64, error) {
-		res, err := ep.redaction.AddHold(ctx, &exonodev1.AddHoldRequest{Hold: req})
-		return res.GetSequence(), err
-	})
+	sequence, err = sequenceOf(invoke(ctx, c.Reader, repeatable, (*endpoint).AddHold, &exonodev1.AddHoldRequest{Hold: req}))
 	return h.ID, sequence, err
 }
 
 // ReleaseHold releases a legal hold, and returns the sequence of the chain.release entry. The chain
 // records the reason. The caller needs the judge role.
 func (c *Client) ReleaseHold(ctx context.Context, id, reason string) (uint64, error) {
-	return try(ctx, c.Reader, repeatable, func(ctx context.Context, ep *endpoint) (uint64, error) {
-		res, err := ep.redaction.ReleaseHold(ctx, &exonodev1.ReleaseHoldRequest{Id: id, Reason: reason})
-		return res.GetSequence(), err
-	})
+	return sequenceOf(invoke(ctx, c.Reader, repeatable, (*endpoint).ReleaseHold, &exonodev1.ReleaseHoldRequest{Id: id, Reason: reason}))
 }
 
 // Holds returns the legal holds in force, sorted by id.
 func (r Reader) Holds(ctx context.Context) ([]Hold, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) ([]Hold, error) {
-		res, err := ep.redaction.ListHolds(ctx, &exonodev1.ListHoldsRequest{})
-		if err != nil {
-			return nil, err
+	res, err := invoke(ctx, r, repeatable, (*endpoint).ListHolds, &exonodev1.ListHoldsRequest{})
+	return listOf(res.GetHolds(), err, func(p *exonodev1.Hold) Hold {
+		return Hold{
+			ID: p.GetId(), Workspace: p.GetWorkspace(), Source: p.GetSource(), Kind: p.GetKind(),
+			From: timeOf(p.GetFrom()), To: timeOf(p.GetTo()), Reason: p.GetReason(),
 		}
-		holds := make([]Hold, 0, len(res.GetHolds()))
-		for _, p := range res.GetHolds() {
-			h := Hold{ID: p.GetId(), Workspace: p.GetWorkspace(), Source: p.GetSource(), Kind: p.GetKind(), Reason: p.GetReason()}
-			if p.GetFrom() != nil {
-				h.From = p.GetFrom().AsTime()
-			}
-			if p.GetTo() != nil {
-				h.To = p.GetTo().AsTime()
-			}
-			holds = append(holds, h)
-		}
-		return holds, nil
 	})
 }

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/exonode/exonode/api"
@@ -203,44 +202,10 @@ func str(name string, raw json.RawMessage) (string, *api.Error) {
 	if err := json.Unmarshal(raw, &s); err != nil {
 		return "", bad(name, "want a string")
 	}
-	if halfSurrogate(raw) {
+	if plaintext.HalfSurrogate(raw) {
 		return "", bad(name, "the string contains half of a surrogate pair")
 	}
 	return s, nil
-}
-
-// halfSurrogate reports whether a valid JSON string contains an escape for half of a surrogate pair
-// without the other half.
-func halfSurrogate(raw json.RawMessage) bool {
-	for i := 0; i < len(raw); i++ {
-		if raw[i] != '\\' {
-			continue
-		}
-		i++ // at the escaped character
-		if raw[i] != 'u' {
-			continue
-		}
-		r := hex4(raw[i+1:])
-		i += 4
-		if !utf16.IsSurrogate(r) {
-			continue
-		}
-		if i+6 >= len(raw) || raw[i+1] != '\\' || raw[i+2] != 'u' ||
-			utf16.DecodeRune(r, hex4(raw[i+3:])) == utf8.RuneError {
-			return true
-		}
-		i += 6
-	}
-	return false
-}
-
-// hex4 returns the value of four hexadecimal digits.
-func hex4(digits []byte) rune {
-	n, err := strconv.ParseUint(string(digits[:4]), 16, 16)
-	if err != nil {
-		return 0 // impossible, since the string was decoded before
-	}
-	return rune(n)
 }
 
 // delim reads an opening delimiter.

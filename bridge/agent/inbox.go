@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -116,13 +117,7 @@ func (b *inbox) answer(key chain.Key, ack server.Ack) {
 
 // drop removes a program that waits for an event. The caller holds b.mu.
 func (b *inbox) drop(key chain.Key, answer chan server.Ack) {
-	list := b.waiting[key]
-	for i := range list {
-		if list[i] == answer {
-			list = append(list[:i:i], list[i+1:]...)
-			break
-		}
-	}
+	list := slices.DeleteFunc(b.waiting[key], func(c chan server.Ack) bool { return c == answer })
 	if b.waiting[key] = list; len(list) == 0 {
 		delete(b.waiting, key)
 	}

@@ -10,7 +10,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
@@ -134,6 +136,40 @@ func Syntax(err *json.SyntaxError) string {
 		return `typographic quotes, such as “ and ”, or another special character: use plain quotes (")`
 	}
 	return err.Error()
+}
+
+// HalfSurrogate reports whether a valid JSON string contains an escape for half of a surrogate pair
+// without the other half. encoding/json would silently replace it.
+func HalfSurrogate(raw json.RawMessage) bool {
+	for i := 0; i < len(raw); i++ {
+		if raw[i] != '\\' {
+			continue
+		}
+		i++ // at the escaped character
+		if raw[i] != 'u' {
+			continue
+		}
+		r := hex4(raw[i+1:])
+		i += 4
+		if !utf16.IsSurrogate(r) {
+			continue
+		}
+		if i+6 >= len(raw) || raw[i+1] != '\\' || raw[i+2] != 'u' ||
+			utf16.DecodeRune(r, hex4(raw[i+3:])) == utf8.RuneError {
+			return true
+		}
+		i += 6
+	}
+	return false
+}
+
+// hex4 returns the value of four hexadecimal digits.
+func hex4(digits []byte) rune {
+	n, err := strconv.ParseUint(string(digits[:4]), 16, 16)
+	if err != nil {
+		return 0 // impossible, since the string was decoded before
+	}
+	return rune(n)
 }
 
 // Signed returns the text of a signed file without the changes that Windows, mail and the clipboard

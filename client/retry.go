@@ -1,0 +1,158 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/exonode/exonode/api"
+)
+
+// mode says whether a call may be repeated.
+type mode bool
+
+const (
+	once       mode = false
+	repeatable mode = true
+)
+
+// classify returns how to continue after a failed attempt. A call that may not be repeated is only
+// retried if the attempt certainly had no effect.
+func (m mode) classify(err error) class {
+	if m == repeatable {
+		return classifyCall(err)
+	}
+	var e *api.Error
+	if errors.As(err, &e) && didNothing(e) {
+		return classify(e)
+	}
+	if isDial(err) {
+		return elsewhere
+	}
+	return determinate
+}
+
+// errOpen is the error of a call that may not be repeated and got no answer.
+var errOpen = &api.Error{
+	Code: api.DeadlineExceeded, Message: "the request timed out; the operation may or may not have taken effect",
+	Hint: "run `exonode status` to check the cluster before you retry",
+}
+
+// invoke is try for a method whose response needs no verification. The response is nil after an error.
+func invoke[Req, Res any](ctx context.Context, r Reader, m mode, method func(*endpoint, context.Context, *Req) (*Res, error), req *Req) (*Res, error) {
+	return try(ctx, r, m, func(ctx context.Context, ep *endpoint) (*Res, error) { return method(ep, ctx, req) })
+}
+
+// route returns the endpoints that the reader may use, and the index of the one to try first.
+func (r Reader) route() ([]*endpoint, int) {
+	if r.only != nil {
+		return []*endpoint{r.only}, 0
+	}
+	return r.c.endpoints, int(r.c.current.Load())
+}
+
+// try makes a unary call at the reader's address, or at one address after another.
+func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context, *endpoint) (T, error)) (T, error) {
+	c := r.c
+	endpoints, at := r.route()
+	n := len(endpoints)
+	ctx, cancel := c.bound(ctx)
+	defer cancel()
+	pace := backoff{rand: c.cfg.Rand}
+	tried := make([]Attempt, 0, n)
+	for failures := 0; ; {
+		ep := endpoints[at%n]
+		out, err := attempt(ctx, n > 1 && m == repeatable, ep, call)
+		if err == nil {
+			if r.only == nil && failures > 0 {
+				c.current.Store(uint32(at % n))
+			}
+			return out, nil
+		}
+		var zero T
+		cl := m.classify(err)
+		if cl == determinate {
+			if m == once && errors.Is(err, context.DeadlineExceeded) {
+				err = errOpen
+			}
+			return zero, err
+		}
+		tried = appendAttempt(tried, ep.address, err)
+		if misdirected(tried, n) {
+			return zero, &UnreachableError{Tried: tried}
+		}
+		if ctx.Err() != nil {
+			return zero, gaveUp(ctx, err, tried)
+		}
+		c.log.Debug("call failed; will retry", "address", ep.address, "error", err)
+		failures++
+		if cl == elsewhere {
+			at++
+		}
+		if cl == later || failures%n == 0 {
+			pause := max(pace.next(), retryAfter(err))
+			if deadline, ok := ctx.Deadline(); ok && m == once && time.Until(deadline) < 2*pause {
+				pause *= 2 // leave time for a full attempt: without an answer, the caller couldn't know that nothing was done
+			}
+			if sleep(ctx, pause) != nil {
+				return zero, gaveUp(ctx, err, tried)
+			}
+		}
+	}
+}
+
+// bound returns a context that also ends with the client. If it has no deadline, it ends after
+// Config.RetryFor.
+func (c *Client) bound(ctx context.Context) (context.Context, context.CancelFunc) {
+	stopTimer := context.CancelFunc(func() {})
+	if _, ok := ctx.Deadline(); !ok || c.away {
+		ctx, stopTimer = context.WithTimeoutCause(ctx, c.cfg.RetryFor, errRetryFor)
+	}
+	ctx, cancel, stop := c.attach(ctx)
+	return ctx, func() { stop(); cancel(nil); stopTimer() }
+}
+
+// attach returns a context that also ends with the client.
+func (c *Client) attach(ctx context.Context) (context.Context, context.CancelCauseFunc, func() bool) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	return ctx, cancel, context.AfterFunc(c.ctx, func() { cancel(ErrClosed) })
+}
+
+// attempt makes one attempt. If there are other addresses, it gets half of the remaining time, and
+// at most attemptTimeout.
+func attempt[T any](ctx context.Context, others bool, ep *endpoint, call func(context.Context, *endpoint) (T, error)) (T, error) {
+	if others {
+		limit := attemptTimeout
+		if deadline, ok := ctx.Deadline(); ok {
+			limit = min(limit, time.Until(deadline)/2)
+		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, limit)
+		defer cancel()
+	}
+	out, err := call(ctx, ep)
+	return out, fromConnect(err)
+}
+
+// gaveUp returns the error for a call whose time is over: the last useful answer of a node, or an
+// UnreachableError.
+func gaveUp(ctx context.Context, err error, tried []Attempt) error {
+	cause := context.Cause(ctx)
+	if errors.Is(cause, ErrClosed) {
+		return ErrClosed
+	}
+	var said *api.Error
+	for _, t := range slices.Backward(tried) {
+		// Prefer an error that says more than that the deadline passed.
+		var e *api.Error
+		if errors.As(t.Err, &e) && (said == nil || said.Code == api.DeadlineExceeded) {
+			said = e
+		}
+	}
+	if said != nil {
+		return fmt.Errorf("%w; last failure: %w", cause, said)
+	}
+	return &UnreachableError{Tried: tried, Cause: cause}
+}
