@@ -177,7 +177,7 @@ func (s *State) enforce(v *chain.Verdict, e *Event) {
 	now.counts = counted{tally: s.tally, names: s.enforced.names, principal: e.Principal, gate: v.Gate, minute: minuteOf(e.Time)}
 	now.facts = rules.Facts{
 		Workspace: e.Workspace, Source: e.Source, Kind: e.Kind, Subject: e.Subject,
-		Principal: e.Principal, OnBehalfOf: e.OnBehalfOf, Credential: e.Credential, Gate: v.Gate,
+		Principal: e.Principal, Credential: e.Credential, Gate: v.Gate,
 		Effect: v.Effective, Declared: v.Declared != nil, Signed: s.signed(e), Minute: now.counts.minute, Counts: &now.counts,
 	}
 	fired := now.fired

@@ -3,13 +3,12 @@ package rules
 import (
 	"errors"
 	"math"
-	"math/bits"
 	"strings"
 
 	"cel.dev/cel-go/common/operators"
 )
 
-// Why an expression has no value.
+// Errors of an evaluation.
 var (
 	errOverflow = errors.New("a number is out of range")
 	errDivision = errors.New("division by zero")
@@ -39,7 +38,10 @@ var calculate = map[string]func(a, b int64) (int64, error){
 		difference := a - b
 		return checked(difference, (difference < a) == (b > 0))
 	},
-	operators.Multiply: multiply,
+	operators.Multiply: func(a, b int64) (int64, error) {
+		product := a * b
+		return checked(product, a == 0 || product/a == b && (a != -1 || b != math.MinInt64))
+	},
 	operators.Divide: func(a, b int64) (int64, error) {
 		if b == 0 {
 			return 0, errDivision
@@ -59,21 +61,6 @@ func checked(v int64, inRange bool) (int64, error) {
 		return 0, errOverflow
 	}
 	return v, nil
-}
-
-func multiply(a, b int64) (int64, error) {
-	magnitude := func(v int64) uint64 {
-		if v < 0 {
-			return -uint64(v)
-		}
-		return uint64(v)
-	}
-	limit := uint64(math.MaxInt64)
-	if (a < 0) != (b < 0) {
-		limit++
-	}
-	high, low := bits.Mul64(magnitude(a), magnitude(b))
-	return checked(a*b, high == 0 && low <= limit)
 }
 
 func constant[T any](v T) expression[T] {

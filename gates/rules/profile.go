@@ -12,7 +12,7 @@ const Profile = "cel/1"
 
 // Facts are what a condition can read about an event.
 type Facts struct {
-	Workspace, Source, Kind, Subject, Principal, OnBehalfOf, Credential, Gate string
+	Workspace, Source, Kind, Subject, Principal, Credential, Gate string
 	// Effect is the effective effect in ten-thousandths: risk, fairness, privacy,
 	// novelty, security.
 	Effect           [5]uint16
@@ -83,7 +83,7 @@ var textVariables = []variable[string]{
 	{"kind", "the event's kind", func(f *Facts) string { return f.Kind }},
 	{"subject", "the event's subject", func(f *Facts) string { return f.Subject }},
 	{"principal", "the submitter", func(f *Facts) string { return f.Principal }},
-	{"on_behalf_of", "always empty, since nobody can submit for another principal", func(f *Facts) string { return f.OnBehalfOf }},
+	{"on_behalf_of", "reserved and always empty", func(*Facts) string { return "" }},
 	{"credential", "the type of the submitter's credential", func(f *Facts) string { return f.Credential }},
 	{varGate, "the event's gate", func(f *Facts) string { return f.Gate }},
 }

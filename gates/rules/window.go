@@ -7,25 +7,19 @@ const MaxWindow = 24 * 60
 
 // Needs are what conditions ask the chain to remember.
 type Needs struct {
-	// Window is the longest window of a rate, in minutes; 0 where there is none.
+	// Window is the longest window of a rate, in minutes, or 0 if there is no rate.
 	Window int
-	// First is whether a condition asks if an event is its principal's first.
+	// First is set if a condition reads first_time.
 	First bool
 }
 
-// NeedsOf returns what a condition asks to be remembered, or more. It is frozen: the
-// fold depends on it, and replicas of different versions fold the same chain. So it
-// looks at the text alone, and Compile refuses a condition that hides something from it.
+// NeedsOf returns an upper bound on what a condition needs. It is frozen, because replicas of
+// different versions fold the same chain with it. So it only searches the text, and Compile
+// rejects a condition that needs more than it finds.
 func NeedsOf(condition string) Needs {
 	n := Needs{First: strings.Contains(condition, varFirstTime)}
 	for _, name := range [...]string{funcRate, funcRateAll} {
-		rest := condition
-		for {
-			at := strings.Index(rest, name)
-			if at < 0 {
-				break
-			}
-			rest = rest[at+len(name):]
+		for _, rest := range strings.Split(condition, name)[1:] {
 			arg, ok := strings.CutPrefix(strings.TrimLeft(rest, " "), "(")
 			if ok {
 				n.Window = max(n.Window, leadingNumber(strings.TrimLeft(arg, " ")))
@@ -35,7 +29,7 @@ func NeedsOf(condition string) Needs {
 	return n
 }
 
-// Max returns what n or m needs.
+// Max returns the needs of n and m together.
 func (n Needs) Max(m Needs) Needs {
 	return Needs{Window: max(n.Window, m.Window), First: n.First || m.First}
 }
