@@ -69,21 +69,10 @@ const (
 
 // String returns the type's name in JSON Schema.
 func (t Type) String() string {
-	switch t {
-	case TypeString:
-		return "string"
-	case TypeInteger:
-		return "integer"
-	case TypeNumber:
-		return "number"
-	case TypeBoolean:
-		return "boolean"
-	case TypeArray:
-		return "array"
-	case TypeObject:
-		return "object"
+	if t < TypeString || t > TypeObject {
+		return "unknown"
 	}
-	return "unknown"
+	return token(t).String()
 }
 
 // Gate is a named check on an action.

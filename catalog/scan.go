@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"fmt"
+	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -18,40 +19,26 @@ type scanner struct {
 	pos  int
 }
 
-// token is the type of a value. The zero token means that there is no value.
-type token uint8
+// token is the type of a value: a Type, or null. The zero token means that there is no value.
+type token Type
 
 const (
-	tokenString token = 1 + iota
-	tokenInteger
-	tokenNumber // with a fraction or an exponent
-	tokenBoolean
-	tokenArray
-	tokenObject
-	tokenNull
+	tokenString  = token(TypeString)
+	tokenInteger = token(TypeInteger)
+	tokenNumber  = token(TypeNumber) // with a fraction or an exponent
+	tokenBoolean = token(TypeBoolean)
+	tokenArray   = token(TypeArray)
+	tokenObject  = token(TypeObject)
+	tokenNull    = tokenObject + 1
 )
 
-func (t token) String() string {
-	return [...]string{"nothing", "string", "integer", "number", "boolean", "array", "object", "null"}[t]
-}
+var tokenNames = [...]string{"nothing", "string", "integer", "number", "boolean", "array", "object", "null"}
+
+func (t token) String() string { return tokenNames[t] }
 
 // fits reports whether a value with token t has type want.
 func (t token) fits(want Type) bool {
-	switch t {
-	case tokenInteger:
-		return want == TypeInteger || want == TypeNumber
-	case tokenString:
-		return want == TypeString
-	case tokenNumber:
-		return want == TypeNumber
-	case tokenBoolean:
-		return want == TypeBoolean
-	case tokenArray:
-		return want == TypeArray
-	case tokenObject:
-		return want == TypeObject
-	}
-	return false
+	return t != tokenNull && Type(t) == want || t == tokenInteger && want == TypeNumber
 }
 
 // syntaxError reports malformed JSON.
@@ -318,16 +305,8 @@ func unescape(raw []byte) string {
 		}
 		i += 2
 		switch c := raw[i-1]; c {
-		case 'b':
-			out = append(out, '\b')
-		case 'f':
-			out = append(out, '\f')
-		case 'n':
-			out = append(out, '\n')
-		case 'r':
-			out = append(out, '\r')
-		case 't':
-			out = append(out, '\t')
+		case 'b', 'f', 'n', 'r', 't':
+			out = append(out, "\b\f\n\r\t"[strings.IndexByte("bfnrt", c)])
 		case 'u':
 			r := hex4(raw[i:])
 			i += 4

@@ -190,13 +190,7 @@ func (v *validation) member(key []byte, escaped bool) error {
 // field returns the index of the kind's field with that key, or -1.
 func (v *validation) field(key []byte, escaped bool) int {
 	if escaped {
-		name := unescape(key)
-		for i := range v.kind.Fields {
-			if v.kind.Fields[i].Name == name {
-				return i
-			}
-		}
-		return -1
+		key = []byte(unescape(key))
 	}
 	for i := range v.kind.Fields {
 		if v.kind.Fields[i].Name == string(key) {

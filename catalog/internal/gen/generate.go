@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"go/format"
-	"slices"
 	"strings"
 )
 
@@ -22,7 +21,7 @@ func generate(kindsTSV, gatesTSV []byte) (map[string][]byte, error) {
 	}
 	files := map[string][]byte{
 		"gates_gen.go":         genGates(gates),
-		"kinds_gen.go":         genKinds(kinds, gates),
+		"kinds_gen.go":         genKinds(kinds),
 		"payloads_gen.go":      genPayloads(kinds),
 		"payloads_gen_test.go": genPayloadTable(kinds),
 	}
@@ -57,7 +56,7 @@ func genGates(gates []gate) []byte {
 	return b.Bytes()
 }
 
-func genKinds(kinds []kind, gates []gate) []byte {
+func genKinds(kinds []kind) []byte {
 	var b bytes.Buffer
 	b.WriteString(banner + "package catalog\n\n// The built-in event kinds.\nconst (\n")
 	for _, k := range kinds {
@@ -69,7 +68,7 @@ func genKinds(kinds []kind, gates []gate) []byte {
 		if k.item != "" {
 			fmt.Fprintf(&b, "Item: %q, ", k.item)
 		}
-		if slices.ContainsFunc(gates, func(g gate) bool { return g.name == k.gate }) {
+		if k.gate != "" {
 			fmt.Fprintf(&b, "Gate: Gate%s, ", goName(k.gate))
 		}
 		fmt.Fprintf(&b, "SchemaVersion: %d, Fields: []Field{\n", k.version)
