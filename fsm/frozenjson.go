@@ -1,57 +1,41 @@
 package fsm
 
 import (
+	"fmt"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
 )
 
-// frozenJSON writes the payloads that the state machine itself seals. Replicas
-// of different versions must write the same bytes, so the form does not depend
-// on a library: fields in the order of the calls, no white space, no HTML
-// escaping, short escapes for quote and backslash alone, \u00xx for the other
-// control characters, U+FFFD for what is not UTF-8. Nothing here may change
-// once a chain exists; what a new payload needs is added.
-type frozenJSON struct {
-	b []byte
-	// comma is whether the next field or element needs one before it.
-	comma bool
-}
+// frozenJSON writes the payloads that the state machine itself seals. Replicas of different
+// versions must write the same bytes, so the form is frozen and doesn't depend on a library. Fields
+// are in the order of the calls, without white space. Quotes and backslashes have short escapes,
+// control characters become \u00xx, and each byte of invalid UTF-8 becomes U+FFFD.
+type frozenJSON struct{ b []byte }
 
-const hexDigits = "0123456789abcdef"
-
-func (j *frozenJSON) open(c byte) {
-	j.separate()
-	j.b = append(j.b, c)
-	j.comma = false
-}
-
-func (j *frozenJSON) close(c byte) {
-	j.b = append(j.b, c)
-	j.comma = true
-}
-
-func (j *frozenJSON) separate() {
-	if j.comma {
-		j.b = append(j.b, ',')
+// next returns the text so far, with a comma if the next field or value needs one.
+func (j *frozenJSON) next() []byte {
+	if n := len(j.b); n == 0 || strings.IndexByte("{[:", j.b[n-1]) >= 0 {
+		return j.b
 	}
-	j.comma = true
+	return append(j.b, ',')
 }
 
-// name writes a field's name; the value follows.
-func (j *frozenJSON) name(name string) {
-	j.separate()
-	j.b = append(appendFrozenString(j.b, name), ':')
-	j.comma = false
-}
+func (j *frozenJSON) open(c byte)  { j.b = append(j.next(), c) }
+func (j *frozenJSON) close(c byte) { j.b = append(j.b, c) }
+
+// name writes a field's name. The caller writes its value.
+func (j *frozenJSON) name(name string) { j.b = append(appendFrozenString(j.next(), name), ':') }
 
 func (j *frozenJSON) text(name, v string) {
 	j.name(name)
 	j.element(v)
 }
 
-// optional writes a field where it is not empty.
+// optional writes a field unless it is empty.
 func (j *frozenJSON) optional(name, v string) {
 	if v != "" {
 		j.text(name, v)
@@ -60,40 +44,28 @@ func (j *frozenJSON) optional(name, v string) {
 
 func (j *frozenJSON) uint(name string, v uint64) {
 	j.name(name)
-	j.separate()
-	j.b = strconv.AppendUint(j.b, v, 10)
+	j.number(v)
 }
 
 func (j *frozenJSON) int(name string, v int64) {
 	j.name(name)
-	j.separate()
 	j.b = strconv.AppendInt(j.b, v, 10)
 }
 
 func (j *frozenJSON) bool(name string, v bool) {
 	j.name(name)
-	j.separate()
 	j.b = strconv.AppendBool(j.b, v)
 }
 
 // raw writes a field whose value is JSON already.
 func (j *frozenJSON) raw(name string, v []byte) {
 	j.name(name)
-	j.separate()
 	j.b = append(j.b, v...)
 }
 
-// element writes a text as an element of an array.
-func (j *frozenJSON) element(v string) {
-	j.separate()
-	j.b = appendFrozenString(j.b, v)
-}
-
-// number writes a number as an element of an array.
-func (j *frozenJSON) number(v uint64) {
-	j.separate()
-	j.b = strconv.AppendUint(j.b, v, 10)
-}
+// element and number write an element of an array.
+func (j *frozenJSON) element(v string) { j.b = appendFrozenString(j.next(), v) }
+func (j *frozenJSON) number(v uint64)  { j.b = strconv.AppendUint(j.next(), v, 10) }
 
 func (j *frozenJSON) texts(name string, vs []string) {
 	j.name(name)
@@ -104,63 +76,22 @@ func (j *frozenJSON) texts(name string, vs []string) {
 	j.close(']')
 }
 
-// effectNames are the dimensions in the order of chain.Effect.
-var effectNames = [...]string{"risk", "fairness", "privacy", "novelty", "security"}
-
 func (j *frozenJSON) effect(name string, e chain.Effect) {
 	j.name(name)
-	j.open('{')
-	for i, v := range e {
-		j.name(effectNames[i])
-		j.separate()
-		j.b = appendDecimal(j.b, v)
-	}
-	j.close('}')
-}
-
-// appendDecimal writes ten-thousandths as a decimal without trailing zeros.
-func appendDecimal(b []byte, v uint16) []byte {
-	b = strconv.AppendUint(b, uint64(v/10_000), 10)
-	frac := v % 10_000
-	if frac == 0 {
-		return b
-	}
-	b = append(b, '.')
-	for unit := uint16(1_000); frac > 0; unit /= 10 {
-		b = append(b, byte('0'+frac/unit))
-		frac %= unit
-	}
-	return b
+	j.b = gates.AppendEffect(j.b, e, true)
 }
 
 func appendFrozenString(b []byte, s string) []byte {
 	b = append(b, '"')
-	start := 0
-	for i := 0; i < len(s); {
-		c := s[i]
-		if c >= utf8.RuneSelf {
-			r, size := utf8.DecodeRuneInString(s[i:])
-			if r == utf8.RuneError && size == 1 {
-				b = append(b, s[start:i]...)
-				b = append(b, "\uFFFD"...)
-				start = i + 1
-			}
-			i += size
-			continue
+	for _, r := range s { // yields U+FFFD for each invalid byte
+		switch {
+		case r == '"' || r == '\\':
+			b = append(b, '\\', byte(r))
+		case r < ' ':
+			b = fmt.Appendf(b, `\u%04x`, r)
+		default:
+			b = utf8.AppendRune(b, r)
 		}
-		if c >= 0x20 && c != '"' && c != '\\' {
-			i++
-			continue
-		}
-		b = append(b, s[start:i]...)
-		if c == '"' || c == '\\' {
-			b = append(b, '\\', c)
-		} else {
-			b = append(b, '\\', 'u', '0', '0', hexDigits[c>>4], hexDigits[c&0xf])
-		}
-		i++
-		start = i
 	}
-	b = append(b, s[start:]...)
 	return append(b, '"')
 }

@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/property"
 )
 
@@ -55,11 +56,11 @@ func TestFrozenStringDecodesToItself(t *testing.T) {
 func TestDecimalDecodesToItself(t *testing.T) {
 	for v := range uint16(10_001) {
 		var got float64
-		if err := json.Unmarshal(appendDecimal(nil, v), &got); err != nil {
+		if err := json.Unmarshal([]byte(gates.FormatDecimal(v)), &got); err != nil {
 			t.Fatal(err)
 		}
 		if uint16(got*10_000+0.5) != v {
-			t.Fatalf("%d is written as %s", v, appendDecimal(nil, v))
+			t.Fatalf("%d is written as %s", v, gates.FormatDecimal(v))
 		}
 	}
 }

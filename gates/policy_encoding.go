@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"strconv"
+	"strings"
+	"time"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
@@ -41,66 +43,121 @@ const PolicyVersion = 1
 // and U+2029 as \u003c and so on. No other string needs an escape. Members that later versions
 // add are absent if they are empty.
 func (p *Policy) Encode() []byte {
-	b := make([]byte, 0, 512)
-	b = append(b, `{"version":`...)
-	b = strconv.AppendUint(b, PolicyVersion, 10)
-	b = appendString(b, `,"environment":`, string(p.Environment))
-	b = append(b, `,"elevate":`...)
-	b = AppendEffect(b, p.Elevate, true)
-	b = append(b, `,"norm":`...)
-	b = appendDecimal(b, p.Norm)
-	b = append(b, `,"reject":`...)
-	b = AppendEffect(b, p.Reject, true)
-	b = appendString(b, `,"unknown_kinds":`, string(p.UnknownKinds))
-	b = append(b, `,"overrides":[`...)
-	for i := range p.Overrides {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = p.Overrides[i].append(b)
+	w := &policyWriter{b: append(make([]byte, 0, 512), '{')}
+	w.integer("version", PolicyVersion)
+	w.text("environment", string(p.Environment))
+	w.thresholds(&p.Elevate, &p.Norm, &p.Reject)
+	w.text("unknown_kinds", string(p.UnknownKinds))
+	writeObjects(w, "overrides", p.Overrides, (*Override).write)
+	w.text("separation", string(p.Separation))
+	if len(p.Rules) > 0 {
+		writeObjects(w, "rules", p.Rules, (*Rule).write)
 	}
-	b = append(b, ']')
-	b = p.appendGovernment(b)
-	return append(b, '}')
+	if len(p.Approvals) > 0 {
+		writeObjects(w, "approvals", p.Approvals, (*Approval).write)
+	}
+	if len(p.ReadLogging) > 0 {
+		writeNames(w, "read_logging", p.ReadLogging)
+	}
+	w.flag("kinds_wait", p.KindsWait)
+	return append(w.b, '}')
 }
 
-func (o *Override) append(b []byte) []byte {
-	switch {
-	case o.Gate != "":
-		b = appendString(b, `{"gate":`, o.Gate)
-	case o.Workspace != "":
-		b = appendString(b, `{"workspace":`, o.Workspace)
-		b = appendString(b, `,"kind":`, o.Kind)
-	default:
-		b = appendString(b, `{"kind":`, o.Kind)
-	}
-	if o.Elevate != nil {
-		b = append(b, `,"elevate":`...)
-		b = AppendEffect(b, *o.Elevate, true)
-	}
-	if o.Norm != nil {
-		b = append(b, `,"norm":`...)
-		b = appendDecimal(b, *o.Norm)
-	}
-	if o.Reject != nil {
-		b = append(b, `,"reject":`...)
-		b = AppendEffect(b, *o.Reject, true)
-	}
+func (o *Override) write(w *policyWriter) {
+	w.selector(o.Gate, o.Workspace, o.Kind)
+	w.thresholds(o.Elevate, o.Norm, o.Reject)
 	if o.AtLeast != 0 {
-		b = appendString(b, `,"at_least":`, o.AtLeast.String())
+		w.text("at_least", o.AtLeast.String())
 	}
-	if o.Signed {
-		b = append(b, `,"signed":true`...)
-	}
-	return append(b, '}')
+	w.flag("signed", o.Signed)
 }
 
-// appendString appends a key with its colon, and a string that needs no escape.
-func appendString(b []byte, key, value string) []byte {
-	b = append(b, key...)
-	b = append(b, '"')
-	b = append(b, value...)
-	return append(b, '"')
+func (r *Rule) write(w *policyWriter) {
+	w.text("id", r.ID)
+	w.text("branch", string(r.Branch))
+	w.text("severity", string(r.Severity))
+	w.text("when", escapeCondition.Replace(r.When))
+	w.flag("shadow", r.Shadow)
+}
+
+// escapeCondition escapes like encoding/json, so that a policy stays the same as part of
+// another document.
+var escapeCondition = strings.NewReplacer(
+	`"`, `\"`, `\`, `\\`, "<", `\u003c`, ">", `\u003e`, "&", `\u0026`, "\u2028", `\u2028`, "\u2029", `\u2029`)
+
+func (a *Approval) write(w *policyWriter) {
+	w.selector(a.Gate, a.Workspace, a.Kind)
+	w.integer("count", int64(a.Count))
+	writeNames(w, "roles", a.Roles)
+	writeNames(w, "branches", a.Branches)
+	w.integer("ttl", int64(a.TTL/time.Second))
+	w.integer("wait", int64(a.Wait/time.Second))
+}
+
+// A policyWriter writes a policy's canonical form. It leaves out empty texts, false flags and nil
+// thresholds. It doesn't escape texts.
+type policyWriter struct{ b []byte }
+
+// next starts a member or an element with the given text, after a comma unless it is the first.
+func (w *policyWriter) next(text ...string) {
+	if last := w.b[len(w.b)-1]; last != '{' && last != '[' {
+		w.b = append(w.b, ',')
+	}
+	for _, t := range text {
+		w.b = append(w.b, t...)
+	}
+}
+
+func (w *policyWriter) member(name, value string) { w.next(`"`, name, `":`, value) }
+
+func (w *policyWriter) integer(name string, v int64) { w.member(name, strconv.FormatInt(v, 10)) }
+
+func (w *policyWriter) text(name, v string) {
+	if v != "" {
+		w.member(name, `"`+v+`"`)
+	}
+}
+
+func (w *policyWriter) flag(name string, v bool) {
+	if v {
+		w.member(name, "true")
+	}
+}
+
+func (w *policyWriter) selector(gate, workspace, kind string) {
+	w.text("gate", gate)
+	w.text("workspace", workspace)
+	w.text("kind", kind)
+}
+
+func (w *policyWriter) thresholds(elevate *chain.Effect, norm *uint16, reject *chain.Effect) {
+	if elevate != nil {
+		w.member("elevate", string(AppendEffect(nil, *elevate, true)))
+	}
+	if norm != nil {
+		w.member("norm", FormatDecimal(*norm))
+	}
+	if reject != nil {
+		w.member("reject", string(AppendEffect(nil, *reject, true)))
+	}
+}
+
+func writeObjects[T any](w *policyWriter, name string, list []T, write func(*T, *policyWriter)) {
+	w.member(name, "[")
+	for i := range list {
+		w.next("{")
+		write(&list[i], w)
+		w.b = append(w.b, '}')
+	}
+	w.b = append(w.b, ']')
+}
+
+func writeNames[T ~string](w *policyWriter, name string, names []T) {
+	w.member(name, "[")
+	for _, n := range names {
+		w.next(`"`, string(n), `"`)
+	}
+	w.b = append(w.b, ']')
 }
 
 // DecodePolicy decodes what Encode returns, and rejects everything else. The error wraps ErrPolicy.
@@ -120,67 +177,83 @@ func DecodePolicy(text []byte) (Policy, error) {
 	return p, nil
 }
 
+// decodePolicy isn't strict: DecodePolicy encodes the result again and compares it.
 func decodePolicy(text []byte) (Policy, error) {
 	m, err := catalog.ReadObject(text)
 	if err != nil {
 		return Policy{}, err
 	}
-	r := memberReader{members: m}
 	if v := string(m["version"]); v != strconv.Itoa(PolicyVersion) {
 		return Policy{}, fmt.Errorf("version is %.20q, want %d", v, PolicyVersion)
 	}
+	r := &memberReader{members: m}
 	p := Policy{
 		Environment:  Environment(r.text("environment")),
 		UnknownKinds: UnknownKinds(r.text("unknown_kinds")),
+		Thresholds: Thresholds{
+			Elevate: orZero(r.effect("elevate")), Reject: orZero(r.effect("reject")), Norm: orZero(r.decimal("norm")),
+		},
 	}
-	if e := r.effect("elevate"); e != nil {
-		p.Elevate = *e
+	if m["overrides"] == nil {
+		m["overrides"] = []byte{} // required, so report that it isn't an array
 	}
-	if e := r.effect("reject"); e != nil {
-		p.Reject = *e
-	}
-	if n := r.decimal("norm"); n != nil {
-		p.Norm = *n
-	}
-	if r.err != nil {
-		return Policy{}, r.err
-	}
-	list, err := catalog.ReadArray(m["overrides"])
-	if err != nil {
-		return Policy{}, fmt.Errorf("overrides: %w", err)
-	}
-	for i, text := range list {
-		o, err := decodeOverride(text)
-		if err != nil {
-			return Policy{}, fmt.Errorf("overrides[%d]: %w", i, err)
-		}
-		p.Overrides = append(p.Overrides, o)
-	}
-	return p, p.readGovernment(m)
+	p.Overrides = readObjects(r, "overrides", readOverride)
+	p.Separation = Separation(r.text("separation"))
+	p.Rules = readObjects(r, "rules", readRule)
+	p.Approvals = readObjects(r, "approvals", readPolicyApproval)
+	p.ReadLogging = readNames[string](r, "read_logging")
+	p.KindsWait = string(m["kinds_wait"]) == "true"
+	return p, r.err
 }
 
-func decodeOverride(text []byte) (Override, error) {
-	m, err := catalog.ReadObject(text)
-	if err != nil {
-		return Override{}, err
+func orZero[T any](p *T) (v T) {
+	if p != nil {
+		v = *p
 	}
-	r := memberReader{members: m}
+	return v
+}
+
+func readOverride(r *memberReader) Override {
 	o := Override{
-		Gate:      r.text("gate"),
-		Workspace: r.text("workspace"),
-		Kind:      r.text("kind"),
-		Elevate:   r.effect("elevate"),
-		Norm:      r.decimal("norm"),
-		Reject:    r.effect("reject"),
+		Gate: r.text("gate"), Workspace: r.text("workspace"), Kind: r.text("kind"),
+		Elevate: r.effect("elevate"), Norm: r.decimal("norm"), Reject: r.effect("reject"),
+		Signed: string(r.members["signed"]) == "true",
 	}
-	o.Signed = string(m["signed"]) == "true"
-	if name := r.text("at_least"); name != "" {
-		o.AtLeast, err = ParseAtLeast(name)
+	if name := r.text("at_least"); name != "" && r.err == nil {
+		o.AtLeast, r.err = ParseAtLeast(name)
 	}
-	if r.err != nil {
-		return Override{}, r.err
+	return o
+}
+
+func readRule(r *memberReader) Rule {
+	return Rule{
+		ID: r.text("id"), Branch: Branch(r.text("branch")), Severity: Severity(r.text("severity")),
+		When: r.text("when"), Shadow: string(r.members["shadow"]) == "true",
 	}
-	return o, err
+}
+
+func readPolicyApproval(r *memberReader) Approval {
+	return Approval{Gate: r.text("gate"), Workspace: r.text("workspace"), Kind: r.text("kind"), Needs: Needs{
+		Count: int(r.integer("count", MaxApprovals)),
+		Roles: readNames[Role](r, "roles"), Branches: readNames[Branch](r, "branches"),
+		TTL:  time.Duration(r.integer("ttl", int64(MaxWait/time.Second))) * time.Second,
+		Wait: time.Duration(r.integer("wait", int64(MaxWait/time.Second))) * time.Second,
+	}}
+}
+
+// readObjects reads an array of objects. It returns nil if the array is absent.
+func readObjects[T any](r *memberReader, name string, read func(*memberReader) T) []T {
+	var list []T
+	for i, text := range r.list(name) {
+		var element memberReader
+		element.members, element.err = catalog.ReadObject(text)
+		list = append(list, read(&element))
+		if element.err != nil {
+			r.fail(fmt.Sprintf("%s[%d]", name, i), element.err)
+			break
+		}
+	}
+	return list
 }
 
 // ParseAtLeast returns the decision that an override's at_least names.
@@ -234,4 +307,39 @@ func (r *memberReader) decimal(name string) *uint16 {
 	n, err := ParseDecimal(string(value), MaxNorm)
 	r.fail(name, err)
 	return &n
+}
+
+func readNames[T ~string](r *memberReader, name string) []T {
+	var names []T
+	for _, text := range r.list(name) {
+		s, err := catalog.ReadString(text)
+		r.fail(name, err)
+		names = append(names, T(s))
+	}
+	return names
+}
+
+// list returns the elements of an array, or nil if it is absent.
+func (r *memberReader) list(name string) [][]byte {
+	value, ok := r.members[name]
+	if !ok {
+		return nil
+	}
+	list, err := catalog.ReadArray(value)
+	r.fail(name, err)
+	return list
+}
+
+// integer reads an integer from 0 to limit. It returns 0 if there is none.
+func (r *memberReader) integer(name string, limit int64) int64 {
+	value, ok := r.members[name]
+	if !ok {
+		return 0
+	}
+	n, err := strconv.ParseInt(string(value), 10, 64)
+	if err == nil && (n < 0 || n > limit) {
+		err = fmt.Errorf("%w: %d is not in 0 to %d", ErrRange, n, limit)
+	}
+	r.fail(name, err)
+	return n
 }

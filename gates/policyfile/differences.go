@@ -66,7 +66,7 @@ func valuesOf(p *gates.Policy) *values {
 	v := &values{byPath: map[string]string{}}
 	v.add("environment", string(p.Environment))
 	v.add("unknown_kinds", string(p.UnknownKinds))
-	v.add("separation", string(separationOf(p)))
+	v.add("separation", string(cmp.Or(p.Separation, gates.NoSeparation)))
 	v.effect("elevate", &p.Elevate)
 	v.add("norm", gates.FormatDecimal(p.Norm))
 	v.section++
@@ -99,7 +99,7 @@ func valuesOf(p *gates.Policy) *values {
 }
 
 func (v *values) override(o *gates.Override) {
-	path := "overrides[" + selected(o) + "]"
+	path := overridePath(o)
 	if o.Elevate != nil {
 		v.effect(path+".elevate", o.Elevate)
 	}
@@ -118,13 +118,18 @@ func (v *values) override(o *gates.Override) {
 }
 
 func (v *values) approval(a *gates.Approval) {
-	o := selectorOf(*a)
-	path := "approvals[" + selected(&o) + "]"
+	path := approvalPath(a)
 	v.add(path+".count", strconv.Itoa(a.Count))
 	v.add(path+".roles", joined(a.Roles))
 	v.add(path+".branches", joined(a.Branches))
 	v.add(path+".ttl", FormatDuration(a.TTL))
 	v.add(path+".wait", FormatDuration(a.Wait))
+}
+
+// overridePath and approvalPath name an item by its selector, as in Difference.Path.
+func overridePath(o *gates.Override) string { return "overrides[" + selected(o) + "]" }
+func approvalPath(a *gates.Approval) string {
+	return "approvals[" + selected(new(selectorOf(*a))) + "]"
 }
 
 // selected returns a selector as text. "default" selects everything that no other item does.

@@ -2,6 +2,7 @@ package policyfile
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -13,8 +14,8 @@ import (
 )
 
 // Format writes a policy as a complete document, including built-in values. The policy must
-// have passed its Check. Parse reads the same policy back, except that a missing separation, as
-// in old policies, becomes none.
+// have passed its Check. Parse reads the same policy back, except that a missing separation
+// becomes none.
 func Format(p *gates.Policy) ([]byte, error) {
 	builtIn, err := gates.BuiltIn(p.Environment)
 	if err != nil {
@@ -23,7 +24,7 @@ func Format(p *gates.Policy) ([]byte, error) {
 	root := fields()
 	root.add("environment", text(string(p.Environment)))
 	root.add("unknown_kinds", text(string(p.UnknownKinds)))
-	root.add("separation", text(string(separationOf(p))))
+	root.add("separation", text(string(cmp.Or(p.Separation, gates.NoSeparation))))
 	root.add("elevate", effect(&p.Elevate))
 	root.add("norm", decimal(p.Norm))
 	root.add("reject", effect(&p.Reject))
@@ -46,14 +47,6 @@ func Format(p *gates.Policy) ([]byte, error) {
 		return nil, fmt.Errorf("policy: %w", err)
 	}
 	return b.Bytes(), nil
-}
-
-// separationOf returns a policy's separation. Old policies have none.
-func separationOf(p *gates.Policy) gates.Separation {
-	if p.Separation == "" {
-		return gates.NoSeparation
-	}
-	return p.Separation
 }
 
 // items writes a list, and removes the built-in items that it lacks.

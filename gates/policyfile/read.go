@@ -88,7 +88,7 @@ func (r *reader) together(p *gates.Policy) {
 	}
 	for i := range p.Overrides {
 		o := &p.Overrides[i]
-		name := "overrides[" + selected(o) + "]"
+		name := overridePath(o)
 		if err := p.CheckOverride(o); err != nil {
 			r.problemOf(name, err)
 			continue
@@ -104,8 +104,7 @@ func (r *reader) together(p *gates.Policy) {
 	}
 	for i := range p.Approvals {
 		a := &p.Approvals[i]
-		o := selectorOf(*a)
-		name := "approvals[" + selected(&o) + "]"
+		o, name := selectorOf(*a), approvalPath(a)
 		if err := p.CheckApproval(a); err != nil {
 			r.problemOf(name, err)
 			continue
@@ -119,14 +118,13 @@ func (r *reader) together(p *gates.Policy) {
 		_, ok := r.places["reject"]
 		switch {
 		case lock.Override != nil:
-			r.problemOf("overrides["+selected(lock.Override)+"]", lock)
+			r.problemOf(overridePath(lock.Override), lock)
 		case lock.Approval != nil:
-			o := selectorOf(*lock.Approval)
-			r.problemOf("approvals["+selected(&o)+"]", lock)
+			r.problemOf(approvalPath(lock.Approval), lock)
 		case ok:
 			r.problemOf("reject", lock)
 		default: // the document removes the override that permits it
-			r.problemOf("overrides["+selected(&gates.Override{Gate: lock.Gate})+"]", lock)
+			r.problemOf(overridePath(&gates.Override{Gate: lock.Gate}), lock)
 		}
 	}
 }
@@ -287,7 +285,7 @@ func (r *reader) doubtGate(p *gates.Policy, a *gates.Approval) {
 	if !known || p.BuiltInApproval(a) || gates.Evaluate(gates.Input{Policy: p, Gate: gate}).Decision >= chain.Escalate {
 		return
 	}
-	r.doubtOf("approvals[gate="+a.Gate+"]", fmt.Sprintf(
+	r.doubtOf(approvalPath(a), fmt.Sprintf(
 		"gate %s holds an event for approval only if the event declares a higher effect, or if a rule or an override requires it. To hold all its events, add an override for the gate with at_least: escalate", a.Gate))
 }
 
@@ -297,8 +295,7 @@ func (r *reader) doubtOwn(p *gates.Policy) {
 	if i < 0 || p.Separation != gates.NoSeparation {
 		return
 	}
-	o := selectorOf(p.Approvals[i])
-	r.doubtOf("approvals["+selected(&o)+"]", "requesters can approve their own requests, because separation is none: set separation: dynamic to require another person")
+	r.doubtOf(approvalPath(&p.Approvals[i]), "requesters can approve their own requests, because separation is none: set separation: dynamic to require another person")
 }
 
 // override reads an override. Values that it doesn't set come from the built-in override with

@@ -143,27 +143,14 @@ func sound[T any](r *reader, n *yaml.Node, path string, otherwise T, read func(n
 	return otherwise
 }
 
-// oneOf reads one of the known names.
+// oneOf reads one of two or more known names.
 func oneOf[T ~string](r *reader, n *yaml.Node, path string, known ...T) T {
 	if name := T(n.Value); n.Kind == yaml.ScalarNode && slices.Contains(known, name) {
 		return name
 	}
-	r.problem(n, path, "want %s", alternatives(known))
+	last := len(known) - 1
+	r.problem(n, path, "want %s or %s", joined(known[:last]), known[last])
 	return ""
-}
-
-func alternatives[T ~string](names []T) string {
-	var b strings.Builder
-	for i, name := range names {
-		switch {
-		case i > 0 && i == len(names)-1:
-			b.WriteString(" or ")
-		case i > 0:
-			b.WriteString(", ")
-		}
-		b.WriteString(string(name))
-	}
-	return b.String()
 }
 
 // name reads the name of a gate, a kind or a rule.
