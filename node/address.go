@@ -5,10 +5,13 @@ import (
 	"net"
 	"net/netip"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/acts"
 )
 
 // addressEvery is the interval at which a node checks its host's address.
@@ -17,7 +20,7 @@ const addressEvery = 2 * time.Second
 // ownHost returns the host by which other nodes reach this one, and its IP address for gossip,
 // which doesn't resolve names. A configured IP address never changes, so ownHost then ignores
 // the interfaces.
-func (n *Node) ownHost(current netip.Addr) (host string, own netip.Addr, err error) {
+func (n *network) ownHost(current netip.Addr) (host string, own netip.Addr, err error) {
 	host = n.cfg.Listen.Advertise
 	if peer := n.peerListener.Addr().(*net.TCPAddr); host == "" && !peer.IP.IsUnspecified() {
 		host = peer.IP.String()
@@ -32,7 +35,7 @@ func (n *Node) ownHost(current netip.Addr) (host string, own netip.Addr, err err
 }
 
 // elsewhere returns addresses where other nodes may be, configured ones first.
-func (n *Node) elsewhere() (addrs []netip.Addr) {
+func (n *network) elsewhere() (addrs []netip.Addr) {
 	for _, text := range n.cfg.Discovery.Seeds {
 		if s, err := discovery.ParseSeed(text, DefaultPeerPort); err == nil && s.Addr.IsValid() {
 			addrs = append(addrs, s.Addr)
@@ -49,7 +52,7 @@ func (n *Node) elsewhere() (addrs []netip.Addr) {
 }
 
 // metaAt returns what this node announces by gossip if others reach it at host.
-func (n *Node) metaAt(host string) membership.Meta {
+func (n *network) metaAt(host string) membership.Meta {
 	port := n.peerListener.Addr().(*net.TCPAddr).Port
 	return membership.Meta{
 		ServerID: string(n.host.id), Name: n.cfg.Name, Version: n.cfg.Version,
@@ -59,7 +62,7 @@ func (n *Node) metaAt(host string) membership.Meta {
 
 // runAddress follows changes of the host's address: a lease may expire, or an interface may
 // come up after the node. Other nodes learn the new address when runMembership contacts them.
-func (n *Node) runAddress(ctx context.Context) error {
+func (n *network) runAddress(ctx context.Context) error {
 	var seen netip.Addr
 	for sleep(ctx, addressEvery) {
 		current := n.gossip.Addr().Addr()
@@ -83,4 +86,37 @@ func (n *Node) runAddress(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// apiAddrAt returns the address where clients reach the API, given the host that peers use.
+func (n *network) apiAddrAt(host string) string {
+	a := n.apiListener.Addr().(*net.TCPAddr)
+	if a.IP.IsUnspecified() {
+		return net.JoinHostPort(host, strconv.Itoa(a.Port))
+	}
+	return a.String()
+}
+
+// APIAddr returns the address where clients reach this node, as host:port.
+func (n *network) APIAddr() string {
+	host, _, err := net.SplitHostPort(n.handler.Self().PeerAddr)
+	if err != nil {
+		host = "127.0.0.1"
+	}
+	return n.apiAddrAt(host)
+}
+
+func (n *network) witnessNetwork() error {
+	var ways []string
+	if len(n.cfg.Discovery.Seeds) > 0 {
+		ways = append(ways, "seeds")
+	}
+	if n.cfg.Discovery.MDNS {
+		ways = append(ways, "mdns")
+	}
+	self := n.handler.Self()
+	return n.witness.record("network/"+self.GossipAddr+"/"+acts.CallID(), "", catalog.BootNetwork{
+		NodeID: n.id, PeerAddr: self.PeerAddr, APIAddr: n.APIAddr(),
+		GossipAddr: n.gossip.Addr().String(), Discovery: strings.Join(ways, ","),
+	})
 }

@@ -28,7 +28,7 @@ type disk struct {
 }
 
 // booting returns a node with only what the checks at startup need.
-func (d disk) booting(t *testing.T, leader *leaderLog, backend raftstore.Backend) *Node {
+func (d disk) booting(t *testing.T, leader *leaderLog, backend raftstore.Backend) *storage {
 	t.Helper()
 	dir := t.TempDir()
 	stores, err := raftstore.Open(raftstore.Config{
@@ -37,7 +37,7 @@ func (d disk) booting(t *testing.T, leader *leaderLog, backend raftstore.Backend
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{log: slog.New(slog.DiscardHandler), dir: &dataDir{path: dir}, stores: stores}
+	n := &storage{process: &process{log: slog.New(slog.DiscardHandler)}, dir: &dataDir{path: dir}, stores: stores}
 	t.Cleanup(func() {
 		err := stores.Close()
 		if n.ledger != nil {

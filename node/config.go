@@ -1,7 +1,10 @@
 package node
 
 import (
+	"crypto/sha256"
 	"crypto/tls"
+	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -205,4 +208,25 @@ func (c *Config) validate() error {
 		return fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	return c.checkExposure()
+}
+
+// hash returns a hash of every setting that affects how the node behaves, without secrets.
+func (c *Config) hash() (string, error) {
+	b, err := json.Marshal(struct {
+		Genesis     string
+		Listen      Listen
+		Discovery   Discovery
+		API         API
+		TLS         bool
+		Storage     Storage
+		Timing      Timing
+		Limits      pipeline.Limits
+		Checkpoints Checkpoints
+		Chaos       bool
+	}{c.Cluster.Hash.String(), c.Listen, c.Discovery, c.API, c.API.TLS != nil, c.Storage, c.Timing, c.Limits, c.Checkpoints, c.Chaos})
+	if err != nil {
+		return "", err
+	}
+	sum := sha256.Sum256(b)
+	return hex.EncodeToString(sum[:]), nil
 }

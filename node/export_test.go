@@ -7,11 +7,11 @@ import (
 )
 
 // Fetched is how many entries the node fetched from others to catch up.
-func (n *Node) Fetched() uint64 { return n.catchup.Fetched() }
+func (n *Node) Fetched() uint64 { return n.net.catchup.Fetched() }
 
 // Snapshot takes a snapshot now, of what is applied here.
 func (n *Node) Snapshot() error {
-	return n.host.snapshot(n.cfg.Storage.SnapshotBytes, n.cfg.Storage.SnapshotLogs)
+	return n.host.snapshot()
 }
 
 // Leads reports whether raft leads here.
@@ -24,7 +24,7 @@ func (n *Node) TransferLeadership() error { return n.host.get().LeadershipTransf
 func (n *Node) Identify(token server.Secret) (server.Caller, error) { return n.access.Identify(token) }
 
 // FirstLog is where raft's log begins.
-func (n *Node) FirstLog() (uint64, error) { return n.stores.Log.FirstIndex() }
+func (n *Node) FirstLog() (uint64, error) { return n.store.stores.Log.FirstIndex() }
 
 // Incarnation tells raft's instances apart: it changes when raft is restarted.
 func (n *Node) Incarnation() any { return n.host.get() }
@@ -36,10 +36,10 @@ func (c RecoverConfig) RecoverOn(g Ground, reached func(step string) error) Reco
 }
 
 // Source is the node's chain.
-func (n *Node) Source() chain.Source { return n.ledger.Source() }
+func (n *Node) Source() chain.Source { return n.store.ledger.Source() }
 
 // RaftStats are the transport's counters of raft's RPCs.
-func (n *Node) RaftStats() transport.ClassStats { return n.trans.Stats().Classes[0] }
+func (n *Node) RaftStats() transport.ClassStats { return n.net.trans.Stats().Classes[0] }
 
 // PeerAddr is where peers reach the node.
-func (n *Node) PeerAddr() string { return n.self.PeerAddr }
+func (n *Node) PeerAddr() string { return n.net.handler.Self().PeerAddr }

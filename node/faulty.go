@@ -15,54 +15,19 @@ import (
 )
 
 // This file connects fault injection to the node. Unless the node was started for chaos tests,
-// n.faults is nil and nothing here has any effect.
-
-// openFaults enables fault injection if the node was started for chaos tests.
-func (n *Node) openFaults() (err error) {
-	if !n.cfg.Chaos {
-		return nil
-	}
-	n.log.Warn("fault injection is enabled on this node")
-	n.faults, err = faults.New(faults.Config{Locate: n.locate, Die: n.cfg.Ground.Die})
-	return err
-}
+// process.faults is nil and nothing here has any effect.
 
 // Faults returns the faults that are injected into this node, or nil if it wasn't started for
 // chaos tests.
-func (n *Node) Faults() *faults.Set { return n.faults }
-
-// locate implements faults.Config.Locate. It returns the ID of the node that listens on a peer
-// or gossip address, or "".
-func (n *Node) locate(addr string) string {
-	if n.members == nil {
-		return ""
-	}
-	if id := n.members.at(addr); id != "" {
-		return id
-	}
-	for _, rec := range n.fsm.View().Nodes() {
-		if rec.GossipAddr == addr || rec.PeerAddr == addr {
-			return rec.ID
-		}
-	}
-	if n.gossip == nil {
-		return ""
-	}
-	for _, g := range n.gossip.Members() {
-		if g.Addr == addr {
-			return g.NodeID
-		}
-	}
-	return ""
-}
+func (p *process) Faults() *faults.Set { return p.faults }
 
 // faultyTransport adds link faults to a transport's configuration.
-func (n *Node) faultyTransport(c *transport.Config) {
-	if n.faults == nil || c.Dial != nil {
+func (p *process) faultyTransport(c *transport.Config) {
+	if p.faults == nil || c.Dial != nil {
 		return // a simulated network has its own faults
 	}
-	c.Listener = n.faults.Listen(c.Listener)
-	c.Dial = n.faults.Dial(transport.DialTCP)
+	c.Listener = p.faults.Listen(c.Listener)
+	c.Dial = p.faults.Dial(transport.DialTCP)
 	// Name the connection beneath TLS, so that a cut link doesn't even let TLS's closing
 	// message through.
 	c.Conn = func(_ transport.Class, _, remote string, conn net.Conn) net.Conn {
@@ -72,31 +37,31 @@ func (n *Node) faultyTransport(c *transport.Config) {
 }
 
 // gossipLinks returns gossip's link faults, or nil.
-func (n *Node) gossipLinks() membership.Links {
-	if n.faults == nil {
+func (p *process) gossipLinks() membership.Links {
+	if p.faults == nil {
 		return nil
 	}
-	return n.faults
+	return p.faults
 }
 
 // ledgerWrite returns the function to call before each write of the ledger, or nil.
-func (n *Node) ledgerWrite() func() error {
-	if n.faults == nil {
+func (p *process) ledgerWrite() func() error {
+	if p.faults == nil {
 		return nil
 	}
-	return func() error { return n.faults.Write(faults.Ledger) }
+	return func() error { return p.faults.Write(faults.Ledger) }
 }
 
 // faultyStores adds disk faults to the configuration of raft's stores, beneath any existing
 // wrapper.
-func (n *Node) faultyStores(c *raftstore.Config) {
-	if n.faults == nil {
+func (p *process) faultyStores(c *raftstore.Config) {
+	if p.faults == nil {
 		return
 	}
-	c.Files = tornFiles{walfs.New(), n.faults}
+	c.Files = tornFiles{walfs.New(), p.faults}
 	outer := c.Wrap
 	c.Wrap = func(log raft.LogStore, stable raft.StableStore) (raft.LogStore, raft.StableStore) {
-		log, stable = &faultyLog{log, n.faults}, &faultyStable{stable, n.faults}
+		log, stable = &faultyLog{log, p.faults}, &faultyStable{stable, p.faults}
 		if outer != nil {
 			return outer(log, stable)
 		}
@@ -193,4 +158,39 @@ func (f tornFile) WriteAt(p []byte, off int64) (int, error) {
 		return f.Sync()
 	})
 	return f.WritableFile.WriteAt(p, off)
+}
+
+// openFaults enables fault injection if the node was started for chaos tests.
+func (n *Node) openFaults() (err error) {
+	if !n.cfg.Chaos {
+		return nil
+	}
+	n.log.Warn("fault injection is enabled on this node")
+	n.faults, err = faults.New(faults.Config{Locate: n.locate, Die: n.cfg.Ground.Die})
+	return err
+}
+
+// locate implements faults.Config.Locate. It returns the ID of the node that listens on a peer
+// or gossip address, or "".
+func (n *Node) locate(addr string) string {
+	if n.net == nil {
+		return ""
+	}
+	if id := n.net.members.at(addr); id != "" {
+		return id
+	}
+	for _, rec := range n.store.view().Nodes() {
+		if rec.GossipAddr == addr || rec.PeerAddr == addr {
+			return rec.ID
+		}
+	}
+	if n.net.gossip == nil {
+		return ""
+	}
+	for _, g := range n.net.gossip.Members() {
+		if g.Addr == addr {
+			return g.NodeID
+		}
+	}
+	return ""
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"net"
 
 	"github.com/exonode/exonode/ledger"
@@ -63,7 +64,11 @@ func (g *Ground) listen(what, addr string) (net.Listener, error) {
 	if g.Listen != nil {
 		return g.Listen(addr)
 	}
-	return listen(what, addr)
+	l, err := net.Listen("tcp", addr)
+	if err != nil {
+		return nil, fmt.Errorf("%w for %s: %w", ErrPort, what, err)
+	}
+	return l, nil
 }
 
 // outboxOptions returns the options for the outbox.

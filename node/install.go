@@ -23,11 +23,11 @@ import (
 //     13).
 //   - If entries are missing, the node fetches them in the background. The leader waits as long
 //     as it can, and is then told to retry.
-func (n *Node) guardInstall(ctx context.Context, req *raft.InstallSnapshotRequest, data io.Reader) (bool, io.Reader, *raft.InstallSnapshotResponse, error) {
+func (h *raftHost) guardInstall(ctx context.Context, req *raft.InstallSnapshotRequest, data io.Reader) (bool, io.Reader, *raft.InstallSnapshotResponse, error) {
 	if req.Size > raftstore.MaxManifestSize {
 		return false, nil, nil, fmt.Errorf("manifest of %d bytes, limit %d", req.Size, raftstore.MaxManifestSize)
 	}
-	current := n.host.get()
+	current := h.get()
 	if current == nil {
 		return false, nil, nil, errNoRaft
 	}
@@ -35,9 +35,9 @@ func (n *Node) guardInstall(ctx context.Context, req *raft.InstallSnapshotReques
 	if err != nil {
 		return false, nil, nil, err
 	}
-	decision, err := n.fsm.AdmitWithin(ctx, fsm.Install{
+	decision, err := h.fsm.AdmitWithin(ctx, fsm.Install{
 		LastLogIndex: req.LastLogIndex, LastLogTerm: req.LastLogTerm, Manifest: b,
-		Holds: n.host.holds,
+		Holds: h.holds,
 	})
 	switch {
 	case err != nil:
@@ -60,32 +60,27 @@ var errNoRaft = errors.New("raft is not running yet")
 // guard made sure of that. Raft truncates the log, but keeps the old end in memory and would
 // refuse every append. So raft is restarted over an empty log. If a leader has appended
 // matching entries before the restart, they stay.
-func (n *Node) installed(index uint64) {
-	last := n.host.get().LastIndex()
-	n.log.Info("snapshot installed", "raft_index", index, "entries", n.head().Size, "last_index", last)
-	if last >= index && !n.cfg.Ground.Without.InstallRestart {
-		n.restartRaft("its log does not continue from the installed snapshot")
+func (h *raftHost) installed(index uint64) {
+	last := h.get().LastIndex()
+	h.logger.Info("snapshot installed", "raft_index", index, "entries", h.fsm.View().Head().Size, "last_index", last)
+	if last >= index && !h.without.InstallRestart {
+		h.requestRestart("its log does not continue from the installed snapshot")
 	}
 }
 
-// restartRaft requests a restart of raft in place.
-func (n *Node) restartRaft(why string) {
-	select {
-	case n.restarts <- why:
-	default: // a restart is already pending
-	}
-}
+// requestRestart requests a restart of raft in place.
+func (h *raftHost) requestRestart(why string) { signal(h.restarts, why) }
 
 // runRestarts restarts raft on request.
-func (n *Node) runRestarts(ctx context.Context) error {
+func (h *raftHost) runRestarts(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case why := <-n.restarts:
-			n.log.Warn("restarting raft in place", "why", why)
+		case why := <-h.restarts:
+			h.logger.Warn("restarting raft in place", "why", why)
 		}
-		if err := n.host.restart(); err != nil {
+		if err := h.restart(); err != nil {
 			return err
 		}
 	}

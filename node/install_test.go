@@ -69,8 +69,9 @@ func (s *fakeSession) TimeoutNow(raft.ServerID, raft.ServerAddress, *raft.Timeou
 // follower is the part of a node that takes appends and installs, over real
 // stores of raft and a ledger in memory.
 type follower struct {
-	*Node
-	t *testing.T
+	*storage
+	host *raftHost
+	t    *testing.T
 	// applied is how far the state machine is, in raft's indexes.
 	applied *growth
 	// sessions are told each time raft starts.
@@ -104,12 +105,10 @@ func openFollower(t *testing.T, dir string, backend raftstore.Backend, store *le
 	}
 	t.Cleanup(func() { stores.Close() })
 	f := &follower{t: t, applied: newGrowth(0), sessions: make(chan *fakeSession, 8)}
-	f.Node = &Node{
-		log: slog.New(slog.DiscardHandler), stores: stores, fsm: newFSM(t, store, f.applied), restarts: make(chan string, 1),
-	}
+	f.storage = &storage{process: &process{log: slog.New(slog.DiscardHandler)}, stores: stores, fsm: newFSM(t, store, f.applied)}
 	patient := Timing{Heartbeat: time.Hour, Election: time.Hour, Lease: time.Hour, Commit: time.Hour}
-	f.host = &raftHost{timing: patient, id: "n1.a", stores: stores, logger: f.log, started: func(*instance) {}}
-	f.host.fsm = &raftFSM{FSM: f.fsm, holds: f.host.holds, restored: f.installed, limit: time.Hour}
+	f.host = &raftHost{timing: patient, id: "n1.a", stores: stores, logger: f.log, restarts: make(chan string, 1)}
+	f.host.fsm = &raftFSM{FSM: f.fsm, holds: f.host.holds, restored: f.host.installed, limit: time.Hour}
 	f.host.attach = func() (raftSession, error) {
 		s := newFakeSession()
 		f.sessions <- s
@@ -167,7 +166,7 @@ type manifestRequest struct {
 func (f *follower) guard(m manifestRequest) (handled bool, resp *raft.InstallSnapshotResponse, err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel() // no time to wait for what is missing
-	handled, replay, resp, err := f.guardInstall(ctx, m.req, bytes.NewReader(m.data))
+	handled, replay, resp, err := f.host.guardInstall(ctx, m.req, bytes.NewReader(m.data))
 	if err == nil && !handled {
 		if b, rerr := io.ReadAll(replay); rerr != nil || !bytes.Equal(b, m.data) {
 			f.t.Errorf("raft would get %d bytes, %v, not the manifest", len(b), rerr)
@@ -414,7 +413,7 @@ func TestInstallOverAnotherEnd(t *testing.T) {
 					} else {
 						ctx, cancel := context.WithCancel(t.Context())
 						done := make(chan error)
-						go func() { done <- f.runRestarts(ctx) }()
+						go func() { done <- f.host.runRestarts(ctx) }()
 						f.session = <-f.sessions // it was restarted
 						defer func() {
 							cancel()

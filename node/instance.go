@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -112,3 +113,20 @@ func (i *instance) LeadershipTransferToServer(id raft.ServerID, address raft.Ser
 }
 
 func (i *instance) leads() bool { return i != nil && i.State() == raft.Leader }
+
+// leader returns the node ID of the leader, or "". i may be nil.
+func (i *instance) leader() string {
+	if i == nil {
+		return ""
+	}
+	_, id := i.LeaderWithID()
+	return fsm.NodeID(string(id))
+}
+
+// transfer transfers leadership to a server, or to the best one if to is the zero value.
+func (i *instance) transfer(to raft.Server) error {
+	if to.ID == "" {
+		return i.LeadershipTransfer().Error()
+	}
+	return i.LeadershipTransferToServer(to.ID, to.Address).Error()
+}

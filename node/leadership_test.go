@@ -11,14 +11,12 @@ import (
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/raftstore"
 	"github.com/exonode/exonode/server"
-	"github.com/exonode/exonode/transport"
 )
 
 // TestRequestsEndWithWhoWaits: what an operator was told has failed is not done an
 // hour later; and requests leave nothing behind.
 func TestRequestsEndWithWhoWaits(t *testing.T) {
-	var l leadership
-	l.init()
+	l := new(planner).init()
 	member := membership.Member{NodeID: "n4", ServerID: "n4.d"}
 	first := l.ask("n4", func() { l.joins["n4"] = member })
 	second := l.ask("n4", func() { l.joins["n4"] = member })
@@ -33,8 +31,8 @@ func TestRequestsEndWithWhoWaits(t *testing.T) {
 	}
 	second()
 	remove()
-	if n := len(l.joins) + len(l.refused) + len(l.waiting); n != 0 {
-		t.Errorf("requests are left: %+v %+v %+v", l.joins, l.refused, l.waiting)
+	if n := len(l.joins) + len(l.refused) + len(l.callers); n != 0 {
+		t.Errorf("requests are left: %+v %+v %+v", l.joins, l.refused, l.callers)
 	}
 }
 
@@ -42,26 +40,25 @@ func TestRequestsEndWithWhoWaits(t *testing.T) {
 // yet, and is asked by a peer that believes it does.
 func TestOnlyTheLeaderAnswersForIt(t *testing.T) {
 	f := openFollower(t, t.TempDir(), raftstore.WAL, ledgertest.NewMemory())
-	f.members = newMembers("n1", f.host.get, f.fsm.View)
-	f.leadership.init()
+	p := (&planner{process: f.process, store: f.storage, host: f.host, members: newMembers("n1", f.host.get, f.fsm.View)}).init()
 	ask := func(when string) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := f.admit(ctx, membership.Member{NodeID: "n4", ServerID: "n4.d", PeerAddr: "a:1"}); !errors.Is(err, membership.ErrUnavailable) {
+		if err := p.admit(ctx, membership.Member{NodeID: "n4", ServerID: "n4.d", PeerAddr: "a:1"}); !errors.Is(err, membership.ErrUnavailable) {
 			t.Errorf("%s: admit: %v", when, err)
 		}
-		if _, err := f.remove(ctx, server.Caller{}, "n4"); api.CodeOf(err) != api.NoLeader {
+		if _, err := p.remove(ctx, server.Caller{}, "n4"); api.CodeOf(err) != api.NoLeader {
 			t.Errorf("%s: remove: %v", when, err)
 		}
 	}
 	ask("before raft runs")
-	if _, err := f.serveStats(t.Context(), transport.Peer{}, nil); err == nil {
+	if _, err := (&network{host: f.host}).ownStats(t.Context(), struct{}{}); err == nil {
 		t.Error("statistics of a raft that does not run")
 	}
 	f.start()
 	ask("as a follower")
-	if len(f.leadership.joins) != 0 {
+	if len(p.joins) != 0 {
 		t.Error("what was refused is kept for the next leadership")
 	}
 }

@@ -6,33 +6,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/membership"
 )
-
-// recoveredBy returns this node's membership.Hello.Lineage: the epoch and hash of the entry
-// that recorded the chain's last recovery, or "" if there was none.
-func (n *Node) recoveredBy() (string, error) {
-	view := n.fsm.View()
-	key, ok := view.RecoveryKey()
-	if !ok {
-		return "", nil
-	}
-	slot, ok, err := n.ledger.Find(key)
-	if err != nil || !ok {
-		return "", err
-	}
-	r, err := n.ledger.Record(slot.Sequence)
-	if err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("%d/%.16s", view.Epoch(), chain.HeaderHash(r.Header)), nil
-}
 
 // checkLineage detects a split recovery: after a quorum loss, two survivors were recovered
 // independently. Neither can know which one the operators want to keep, so both continue and
 // report the split.
-func (n *Node) checkLineage(h *membership.Hello) {
+func (n *network) checkLineage(h *membership.Hello) {
 	mine, _, recovered := strings.Cut(n.lineage, "/")
 	theirs, _, there := strings.Cut(h.Lineage, "/")
 	if !recovered || !there || h.Lineage == n.lineage {
@@ -41,7 +21,7 @@ func (n *Node) checkLineage(h *membership.Hello) {
 	// The chains are the same if either node is a member of the other's cluster: one is about
 	// to follow the other, or was recovered and has readmitted it.
 	_, member := n.members.server(h.Self.NodeID)
-	if member || slices.ContainsFunc(h.Members, func(m membership.Member) bool { return m.ServerID == n.self.ServerID }) {
+	if member || slices.ContainsFunc(h.Members, func(m membership.Member) bool { return m.ServerID == string(n.host.id) }) {
 		return
 	}
 	what := "two chains of epoch " + mine
@@ -63,7 +43,7 @@ type split struct {
 
 // warning returns a problem that an operator must fix, or "". A split that has not been
 // observed for several gossip rounds counts as fixed.
-func (n *Node) warning() string {
+func (n *network) warning() string {
 	s := n.split.Load()
 	if s == nil || time.Since(s.at) > 4*regossip {
 		return ""

@@ -9,7 +9,7 @@ import (
 // TestWarningEnds: another chain that is not heard of any more is no warning.
 func TestWarningEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := new(Node)
+		n := new(network)
 		if w := n.warning(); w != "" {
 			t.Errorf("at first: %q", w)
 		}

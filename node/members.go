@@ -8,6 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/transport"
 )
 
 // members tells the transport which nodes belong to the cluster, and where they are. It
@@ -72,14 +74,7 @@ func (m *members) Member(nodeID string) (raft.ServerID, bool) {
 }
 
 // Leader implements transport.Members.
-func (m *members) Leader() string {
-	r := m.raft()
-	if r == nil {
-		return ""
-	}
-	_, id := r.LeaderWithID()
-	return fsm.NodeID(string(id))
-}
+func (m *members) Leader() string { return m.raft().leader() }
 
 // Voter implements transport.Members.
 func (m *members) Voter(nodeID string) bool {
@@ -202,4 +197,42 @@ func (m *members) others() []string {
 	delete(ids, m.self)
 	maps.DeleteFunc(ids, func(id string, _ bool) bool { return m.Removed(id) })
 	return slices.Sorted(maps.Keys(ids))
+}
+
+// otherVoters implements clocks.Config.Voters.
+func (m *members) otherVoters() (others []string, self bool) {
+	for _, s := range m.configuration().Servers {
+		switch id := fsm.NodeID(string(s.ID)); {
+		case s.Suffrage != raft.Voter:
+		case id == m.self:
+			self = true
+		default:
+			others = append(others, id)
+		}
+	}
+	return others, self
+}
+
+// pinAll accepts the members that a formation promise or a join answer names.
+func (m *members) pinAll(all []membership.Member) {
+	for _, other := range all {
+		if other.NodeID != m.self {
+			m.pin(raft.ServerID(other.ServerID), other.PeerAddr)
+		}
+	}
+}
+
+// fetchPeers returns the members from which to fetch ranges. The leader comes last because it
+// has more to do than the others.
+func (m *members) fetchPeers() []transport.PeerRef {
+	var peers, last []transport.PeerRef
+	leader := m.Leader()
+	for _, id := range m.others() {
+		if id == leader {
+			last = append(last, transport.PeerRef{NodeID: id})
+			continue
+		}
+		peers = append(peers, transport.PeerRef{NodeID: id})
+	}
+	return append(peers, last...)
 }

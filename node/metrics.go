@@ -3,11 +3,12 @@ package node
 import (
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+
+	"github.com/exonode/exonode/gates"
 )
 
 // metrics contains what the node measures itself. The server adds metrics from the node's
@@ -19,7 +20,7 @@ type metrics struct {
 
 // newMetrics registers the node's metrics. The pipeline and catch-up keep their own counters,
 // which are read when the metrics are.
-func (n *Node) newMetrics() (*metrics, error) {
+func (n *Node) newMetrics(registry *prometheus.Registry) (*metrics, error) {
 	m := &metrics{
 		snapshots: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "exonode_snapshot_seconds",
@@ -40,37 +41,49 @@ func (n *Node) newMetrics() (*metrics, error) {
 		name, help string
 		value      func() uint64
 	}{
-		{"exonode_catchup_fetched_entries_total", "Entries fetched from other nodes since the process started.", n.catchup.Fetched},
-		{"exonode_snapshot_failures_total", "Snapshots that this node failed to take.", load(&n.host.failed.count)},
-		{"exonode_pipeline_commands_total", "Raft commands that this node proposed as leader.", load(&stats.Commands)},
-		{"exonode_pipeline_events_total", "Events in the raft commands that this node proposed as leader.", load(&stats.Events)},
-		{"exonode_pipeline_forwards_total", "Groups of events that this node forwarded to the leader.", load(&stats.Forwards)},
-		{"exonode_pipeline_barriers_total", "Raft barriers issued for reads while no command was in flight.", load(&stats.Barriers)},
-		{"exonode_pipeline_retries_total", "Events that were resent after a failed attempt.", load(&stats.Retries)},
+		{"exonode_catchup_fetched_entries_total", "Entries fetched from other nodes since the process started.", n.net.catchup.Fetched},
+		{"exonode_snapshot_failures_total", "Snapshots that this node failed to take.", n.host.failed.count.Load},
+		{"exonode_pipeline_commands_total", "Raft commands that this node proposed as leader.", stats.Commands.Load},
+		{"exonode_pipeline_events_total", "Events in the raft commands that this node proposed as leader.", stats.Events.Load},
+		{"exonode_pipeline_forwards_total", "Groups of events that this node forwarded to the leader.", stats.Forwards.Load},
+		{"exonode_pipeline_barriers_total", "Raft barriers issued for reads while no command was in flight.", stats.Barriers.Load},
+		{"exonode_pipeline_retries_total", "Events that were resent after a failed attempt.", stats.Retries.Load},
 	} {
 		all = append(all, prometheus.NewCounterFunc(
 			prometheus.CounterOpts{Name: c.name, Help: c.help},
 			func() float64 { return float64(c.value()) },
 		))
 	}
-	for _, g := range []struct {
-		name, help string
-		count      func(*docketCounts) int
-	}{
-		{"exonode_requests_waiting", "Events that are waiting for approval.", func(c *docketCounts) int { return c.requests }},
-		{"exonode_permits_dangling", "Expired permits whose operation was not reported.", func(c *docketCounts) int { return c.dangling }},
-		{"exonode_reviews_open", "Emergency operations that await review.", func(c *docketCounts) int { return c.reviews }},
-		{"exonode_reviews_overdue", "Emergency operations whose review is overdue.", func(c *docketCounts) int { return c.overdue }},
-	} {
-		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: g.name, Help: g.help}, func() float64 { return float64(g.count(n.docketCounts())) }))
+	gauge := func(name, help string, value func() float64) {
+		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}
-	all = append(all, prometheus.NewGaugeFunc(
-		prometheus.GaugeOpts{Name: "exonode_clock_ahead_seconds", Help: "How far this node's clock is ahead of the clocks of a quorum; negative if it is behind."},
-		func() float64 { ahead, _ := n.clocks.Ahead(); return ahead.Seconds() },
-	))
+	state, checkpoints := func() gates.State { return n.View().Gates() }, n.notary.checkpoints.Status
+	gauge("exonode_requests_waiting", "Events that are waiting for approval.", func() float64 { return float64(len(state().Requests())) })
+	gauge("exonode_permits_dangling", "Expired permits whose operation was not reported.", func() float64 {
+		now := n.Now().UnixNano()
+		return count(state().Permits(), func(p *gates.OpenPermit) bool { return p.Expires <= now })
+	})
+	gauge("exonode_reviews_open", "Emergency operations that await review.", func() float64 { return float64(len(state().Reviews())) })
+	gauge("exonode_reviews_overdue", "Emergency operations whose review is overdue.", func() float64 {
+		return count(state().Reviews(), func(r *gates.Review) bool { return r.Overdue })
+	})
+	gauge("exonode_clock_ahead_seconds", "How far this node's clock is ahead of the clocks of a quorum; negative if it is behind.", func() float64 {
+		ahead, _ := n.clocks.Ahead()
+		return ahead.Seconds()
+	})
+	gauge("exonode_checkpoint_final_size", "Number of entries that the newest final checkpoint covers.", func() float64 { return float64(checkpoints().Size) })
+	gauge("exonode_checkpoint_witnessed_size", "Number of entries that the newest checkpoint with a quorum of outside witnesses covers.", func() float64 {
+		return float64(checkpoints().Witnessed)
+	})
+	gauge("exonode_checkpoint_blocked", "1 if this node is the leader and checkpoints have stalled, or if it found an entry that it refuses to cosign.", func() float64 {
+		if checkpoints().Problem != "" {
+			return 1
+		}
+		return 0
+	})
 	var errs []error
 	for _, c := range all {
-		errs = append(errs, n.registry.Register(c))
+		errs = append(errs, registry.Register(c))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
@@ -95,30 +108,17 @@ func (s shadowRules) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-func load(c *atomic.Uint64) func() uint64 { return c.Load }
-
 // snapshot records the duration and size of a snapshot.
 func (m *metrics) snapshot(took time.Duration, bytes int64) {
 	m.snapshots.Observe(took.Seconds())
 	m.snapshotBytes.Set(float64(bytes))
 }
 
-// docketCounts counts what is waiting for people, as far as this node knows.
-type docketCounts struct{ requests, dangling, reviews, overdue int }
-
-func (n *Node) docketCounts() *docketCounts {
-	state := n.fsm.View().Gates()
-	c := &docketCounts{requests: len(state.Requests()), reviews: len(state.Reviews())}
-	now := n.clock.Now().UnixNano()
-	for _, p := range state.Permits() {
-		if p.Expires <= now {
-			c.dangling++
+func count[T any](all []T, counts func(T) bool) (n float64) {
+	for _, v := range all {
+		if counts(v) {
+			n++
 		}
 	}
-	for _, r := range state.Reviews() {
-		if r.Overdue {
-			c.overdue++
-		}
-	}
-	return c
+	return n
 }

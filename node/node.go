@@ -2,121 +2,44 @@ package node
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
-	"log/slog"
-	"net"
 	"os"
-	"sync"
-	"sync/atomic"
+	"runtime"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/discovery"
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/internal/conns"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
-	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/clocks"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/node/signing"
 	"github.com/exonode/exonode/outbox"
 	"github.com/exonode/exonode/server"
-	"github.com/exonode/exonode/transport"
 )
 
-// Phase is a phase of the node's life, from startup to shutdown.
-type Phase string
-
-// The phases, in order.
-const (
-	Init     Phase = "INIT"
-	Conf     Phase = "CONFIG"
-	Services Phase = "SERVICES"
-	Network  Phase = "NETWORK"
-	Ready    Phase = "READY"
-	Stopping Phase = "STOPPING"
-)
-
-// Node is one running node. New opens it, and Run runs it.
+// Node is one running node. New opens it, and Run runs it. It only connects its parts, which own all state.
 type Node struct {
-	cfg      Config
-	log      *slog.Logger
-	started  time.Time
-	phase    atomic.Value // Phase
-	waiting  atomic.Value // string: what the node waits for before READY
-	joined   atomic.Bool  // this process joined a running cluster
-	registry *prometheus.Registry
+	*process
+	store      *storage
+	host       *raftHost
+	net        *network
+	clocks     *clocks.Clocks
+	pipeline   *pipeline.Pipeline
+	access     *access
+	leadership *leadership
+	purge      *purge
+	server     *server.Server
 
-	// New opens these in this order, and close closes them in reverse.
-	dir      *dataDir
-	faults   *faults.Set // nil unless the node was started for chaos tests
-	identity *transport.Identity
-	incarn   string
-	outbox   *outbox.Queue
-	witness  *witness
-	ledger   *ledger.Store
-	recent   *recent
-	stores   *raftstore.Stores
-	fsm      *fsm.FSM
-	catchup  *fsm.Catchup
-	growth   *growth
-	mark     *mark
-	clock    *chainClock
-	clocks   *clocks.Clocks
-	pipeline *pipeline.Pipeline
-	access   *access
-	reader
+	// These parts implement server.Node.
+	*reader
 	*acts.Acts
-	removeAtLeader acts.Operation[string, struct{}]
-	checkpoints    *checkpoints.Service
-	outsider       *signing.Witness // nil if this node is no witness of other logs
-	purge          *purge
-	// rotating allows one rotation of the log's key at a time: each one starts from the key
-	// that the previous one introduced.
-	rotating sync.Mutex
-
-	peerListener, apiListener net.Listener
-	trans                     *transport.Transport
-	host                      *raftHost
-	members                   *members
-	promises                  *membership.Promises
-	handler                   *membership.Handler
-	gossip                    *membership.Gossip
-	discovery                 *discovery.Discovery
-	self                      membership.Member // as of startup; handler.Self has the current addresses
-	server                    *server.Server
-	leadership                leadership
-
-	// leave is closed once the node has left the cluster.
-	leave     chan struct{}
-	leaveOnce sync.Once
-	// leaving counts the calls of Leave that are running or have succeeded. They stop the node.
-	leaving atomic.Int32
-	// leaves is set if a request to leave waits for approval.
-	leaves atomic.Bool
-	// lineage is this node's membership.Hello.Lineage as of startup. split is the newest
-	// conflicting lineage that the node has heard of; nil means none.
-	lineage string
-	split   atomic.Pointer[split]
-	// refresh requests newer pins. restarts requests a restart of raft, and says why.
-	refresh  chan struct{}
-	restarts chan string
-	// configIndex is the raft index of the last applied configuration, and recorded holds the
-	// node records from then. reconfigured signals that either has changed.
-	configIndex  atomic.Uint64
-	recorded     records // used only by raft's goroutine
-	reconfigured chan struct{}
+	*operator
+	*notary
 }
 
 // New opens everything that the node uses on this machine: phases INIT, CONFIG and SERVICES,
@@ -126,17 +49,15 @@ func New(cfg Config) (_ *Node, err error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, log: cfg.Logger, started: time.Now(), registry: prometheus.NewRegistry(), leave: make(chan struct{})}
-	n.refresh, n.restarts = make(chan struct{}, 1), make(chan string, 1)
-	n.reconfigured = make(chan struct{}, 1)
-	n.leadership.init()
+	n := &Node{process: &process{cfg: cfg, log: cfg.Logger, started: time.Now()}}
+	n.store = &storage{process: n.process, reconfigured: make(chan struct{}, 1)}
 	n.waiting.Store("for the node to start")
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, n.close())
 		}
 	}()
-	for _, step := range []func() error{n.initialise, n.configure, n.openServices, n.openNetwork} {
+	for _, step := range []func() error{n.initialise, n.configure, n.openServices, n.connect} {
 		if err := step(); err != nil {
 			return nil, err
 		}
@@ -144,257 +65,113 @@ func New(cfg Config) (_ *Node, err error) {
 	return n, nil
 }
 
-func (n *Node) enter(p Phase) {
-	n.phase.Store(p)
-	n.log.Info("phase", "name", string(p), "elapsed", time.Since(n.started).Round(time.Millisecond))
-}
-
 // initialise runs phase INIT.
 func (n *Node) initialise() (err error) {
 	n.enter(Init)
-	if n.dir, err = openDataDir(n.cfg.DataDir, n.cfg.Cluster.Hash.String()); err != nil {
+	if err := n.store.openDir(); err != nil {
 		return err
 	}
-	if err := n.dir.checkRecovered(); err != nil {
-		return err
-	}
-	if err := n.identify(); err != nil {
-		return err
-	}
-	n.log = n.log.With("node", short(n.identity.NodeID()))
+	n.id = n.store.identity.NodeID()
+	n.log = n.log.With("node", short(n.id))
 	if err := n.openFaults(); err != nil {
 		return err
 	}
 	if n.cfg.Name == "" {
 		if n.cfg.Name, err = os.Hostname(); err != nil {
-			n.cfg.Name = short(n.identity.NodeID())
+			n.cfg.Name = short(n.id)
 		}
 	}
-	if n.outbox, err = outbox.Open(n.dir.sub("outbox"), n.cfg.Ground.outboxOptions()); err != nil {
+	if n.store.outbox, err = outbox.Open(n.store.dir.sub("outbox"), n.cfg.Ground.outboxOptions()); err != nil {
 		return fmt.Errorf("open the outbox: %w", err)
 	}
-	var boot [8]byte
-	rand.Read(boot[:]) // never fails
-	n.witness = &witness{
-		nodeID: n.identity.NodeID(), boot: hex.EncodeToString(boot[:]),
-		outbox: n.outbox, clock: n.faults.Now, logger: n.log,
-	}
-	return n.witnessInit()
+	n.witness = &witness{nodeID: n.id, boot: acts.CallID(), outbox: n.store.outbox, clock: n.faults.Now, logger: n.log}
+	return n.witness.record("init", "", catalog.BootInit{NodeID: n.id, Version: n.cfg.Version, Build: n.cfg.Build, GoVersion: runtime.Version()})
 }
 
-// identify loads the node's key and incarnation, or creates them in a new directory.
-func (n *Node) identify() (err error) {
-	n.identity, err = loadOrCreate(n.dir.sub("identity"), transport.LoadIdentity, transport.CreateIdentity)
-	if err != nil {
-		return err
-	}
-	// The incarnation is in the same directory as raft's state, so both are deleted together,
-	// and the same ID never votes twice.
-	n.incarn, err = loadOrCreate(n.dir.sub("raft"), transport.LoadIncarnation, transport.CreateIncarnation)
-	return err
-}
-
-func loadOrCreate[T any](dir string, load, create func(string) (T, error)) (T, error) {
-	v, err := load(dir)
-	if errors.Is(err, os.ErrNotExist) {
-		return create(dir)
-	}
-	return v, err
-}
-
-// short returns a node ID as log lines show it.
-func short(nodeID string) string { return nodeID[:min(len(nodeID), 9)] }
-
-// configure runs phase CONFIG.
+// configure runs phase CONFIG. It records a hash of the configuration.
 func (n *Node) configure() error {
 	n.enter(Conf)
-	return n.witnessConfig()
+	hash, err := n.cfg.hash()
+	if err != nil {
+		return fmt.Errorf("hash the configuration: %w", err)
+	}
+	return n.witness.record("config", "", catalog.BootConfig{NodeID: n.id, ConfigHash: hash, Sources: n.cfg.Sources})
 }
 
 // openServices runs phase SERVICES.
 func (n *Node) openServices() (err error) {
 	n.enter(Services)
-	stores := raftstore.Config{
-		Dir: n.dir.sub("raft"), Backend: n.cfg.Storage.LogBackend,
-		WriteTimeout: n.cfg.Storage.WriteTimeout, Fatal: n.cfg.Fatal, Logger: n.log, Wrap: n.cfg.WrapStores, Model: n.cfg.Ground.Stores,
-	}
-	n.faultyStores(&stores)
-	if n.stores, err = raftstore.Open(stores); err != nil {
+	if err := n.store.open(); err != nil {
 		return err
 	}
-	if err := n.openLedger(); err != nil {
+	n.host = newRaftHost(n.store, func() { n.notary.checkpoints.Installed() })
+	if n.purge, err = openPurge(n.store, n.host); err != nil {
 		return err
 	}
-	head := n.ledger.Meta().Head
-	n.growth, n.clock, n.recent = newGrowth(head.Size), newChainClock(head, n.faults.Now()), &recent{Store: n.ledger}
+	return n.witness.record("services", "", catalog.BootServices{
+		NodeID: n.id, Services: []string{"outbox", "raft-" + string(n.store.stores.Backend), "ledger", "fsm"},
+	})
+}
+
+// connect opens the listeners, and creates the parts that depend on them.
+func (n *Node) connect() (err error) {
+	files := conns.FileLimit()
+	share := conns.Share(files)
+	if files < conns.EnoughFiles {
+		n.log.Warn("the limit on open files is low, so this node accepts few clients at a time", "files", files, "clients", share.Clients,
+			"hint", "raise the limit with ulimit -n, or with LimitNOFILE in the systemd unit")
+	}
+	p, store, host := n.process, n.store, n.host
+	members := newMembers(n.id, host.get, store.view)
+	n.net = &network{process: p, store: store, host: host, members: members, refresh: make(chan struct{}, 1)}
+	if err := n.net.listen(share); err != nil {
+		return err
+	}
+	trans := n.net.trans
 	n.clocks = clocks.New(clocks.Config{
-		Now: n.faults.Now, Voters: n.otherVoters, Ask: n.askClock, Log: n.log, Trusting: n.cfg.Ground.Without.Clocks,
+		Now: n.faults.Now, Voters: members.otherVoters, Ask: n.net.askClock, Log: n.log, Trusting: n.cfg.Ground.Without.Clocks,
 	})
-	if n.mark, err = openMark(n.dir.sub("raft")); err != nil {
-		return accessError(n.dir.sub("raft"), err)
-	}
-	if n.purge, err = openPurge(n.dir.sub("purged.json"), n.ledger.Header); err != nil {
-		return err
-	}
-	n.fsm, err = fsm.New(fsm.Config{
-		Store: n.recent, Staging: n.ledger, ChainID: n.cfg.Cluster.Genesis.ChainID, NodeID: n.identity.NodeID(),
-		Fatal: n.cfg.Fatal, Applied: n.applied, Logger: n.log,
+	n.access = newAccess(store)
+	n.pipeline = pipeline.New(pipeline.Config{
+		NodeID: n.id, Log: host, Peer: peerCaller{trans}, Identify: n.access.Identify, Denied: n.access.denied,
+		View: store.view, Find: store.ledger.Find, Record: store.ledger.Record, Head: store.head,
+		Clock: n.clocks.Time, Steady: n.clocks.Steady, Limits: n.cfg.Limits, Logger: n.log,
 	})
-	if err != nil {
+	servePipeline(trans, n.pipeline)
+	n.reader = &reader{store: store.ledger, growth: store.growth, pipeline: n.pipeline, view: store.view, clock: store.clock, chainID: n.cfg.Cluster.Genesis.ChainID}
+	n.Acts = acts.New(acts.Config{
+		NodeID: n.id, Chain: n.reader, Pipeline: n.pipeline, Transport: trans, Leader: members.Leader,
+		Clock: n.faults.Now, Check: n.access.again, Refused: n.access.refusedAct,
+	})
+	plans := (&planner{
+		process: p, store: store, host: host, members: members, net: n.net, pipeline: n.pipeline, acts: n.Acts, access: n.access, clocks: n.clocks,
+	}).init()
+	n.notary = &notary{process: p, store: store, acts: n.Acts}
+	if err := n.notary.open(trans, members, plans.leads); err != nil {
 		return err
 	}
-	if err := n.checkBoot(); err != nil {
+	checkpoints := n.notary.checkpoints
+	plans.checkpoints, n.net.planner = checkpoints, plans
+	if err := n.net.openMembership(); err != nil {
 		return err
 	}
-	if err := n.fsm.Renew(n.forgetOlder); err != nil {
+	n.leadership = &leadership{
+		process: p, store: store, host: host, members: members, pipeline: n.pipeline, clocks: n.clocks, checkpoints: checkpoints, planner: plans,
+	}
+	n.operator = &operator{
+		process: p, store: store, host: host, members: members, net: n.net, planner: plans, reader: n.reader,
+		pipeline: n.pipeline, access: n.access, clocks: n.clocks, checkpoints: checkpoints, left: make(chan struct{}),
+		remove: acts.AtLeader(n.Acts, methodRemove, plans.remove), purged: serve(trans, n.id, methodPurged, n.purge.state),
+	}
+	registry := prometheus.NewRegistry()
+	if host.metrics, err = n.newMetrics(registry); err != nil {
 		return err
 	}
-	return n.witnessServices()
-}
-
-// openLedger opens the ledger, or creates it if the node never had one. It returns an error if
-// the ledger is missing but raft's state exists.
-func (n *Node) openLedger() (err error) {
-	dir, options := n.dir.sub("ledger"), ledger.Options{Logger: n.log, Write: n.ledgerWrite()}
-	if n.cfg.Ground.Ledger != nil {
-		n.cfg.Ground.Ledger(&options)
-	}
-	n.ledger, err = ledger.Open(dir, options)
-	if errors.Is(err, ledger.ErrNotExist) {
-		state, serr := n.stores.State()
-		if serr != nil {
-			return serr
-		}
-		if state.Exists() {
-			return fmt.Errorf("%w: the ledger is missing, but raft's state exists: restore %s; if the other nodes still have a quorum, you can instead remove this node from the cluster, move its data directory away and let it join again", ErrDataMissing, dir)
-		}
-		n.ledger, err = ledger.Create(dir, options)
-	}
+	n.server, err = server.New(server.Config{
+		Node: n, Access: n.access, PublicLog: n.cfg.API.PublicLog, Listener: n.net.apiListener, Connections: share.Clients,
+		TLS: n.cfg.API.TLS, Log: n.log, Registry: registry,
+	})
 	return err
-}
-
-// checkBoot repairs what a crash may have left inconsistent between raft's stores and the
-// ledger. It returns an error for anything that no crash can cause.
-func (n *Node) checkBoot() error {
-	if err := n.confirmPending(); err != nil {
-		return err
-	}
-	state, err := n.stores.State()
-	if err != nil {
-		return err
-	}
-	dropped, err := n.stores.Mend()
-	if err != nil {
-		return err
-	}
-	if dropped {
-		n.log.Info("dropped a raft log that does not continue from the snapshot", "first_log", state.FirstLog, "last_log", state.LastLog, "snapshot", state.SnapshotIndex)
-		state.FirstLog, state.LastLog = 0, 0
-	}
-	if state.LastLog > 0 && state.FirstLog > state.SnapshotIndex+1 {
-		return fmt.Errorf("%w: raft's log starts at index %d, the newest snapshot ends at index %d, and the entries in between are missing: restore %s; if the other nodes still have a quorum, you can instead remove this node from the cluster, move its data directory away and let it join again",
-			ErrDataMissing, state.FirstLog, state.SnapshotIndex, n.dir.sub("raft"))
-	}
-	applied := uint64(0)
-	if state.SnapshotIndex > 0 {
-		m, err := n.newestManifest()
-		if err != nil {
-			return err
-		}
-		applied = m.Applied
-	}
-	return n.ledger.CheckRaft(state.LastLog, state.SnapshotIndex, applied, state.Exists())
-}
-
-// confirmPending confirms a received manifest if the ledger already has its state. Either a
-// crash came after the promotion and before the confirmation, or the ledger reached that state
-// by applying entries. These may not be synced yet, so the ledger is flushed first.
-func (n *Node) confirmPending() error {
-	pending, err := n.stores.Manifests.Pending()
-	if err != nil {
-		return err
-	}
-	meta := n.ledger.Meta()
-	for _, p := range pending {
-		m, err := n.readManifest(p.ID)
-		if err != nil {
-			return err
-		}
-		if m.Applied == meta.Applied && m.RaftEpoch == meta.RaftEpoch && m.Head == meta.Head {
-			n.log.Info("completing a snapshot installation that a crash interrupted", "index", p.Index)
-			if err := n.ledger.Flush(); err != nil {
-				return err
-			}
-			return n.stores.Manifests.Confirm(p.ID)
-		}
-	}
-	return nil
-}
-
-func (n *Node) newestManifest() (*fsm.Manifest, error) {
-	metas, err := n.stores.Manifests.List()
-	if err != nil {
-		return nil, err
-	}
-	return n.readManifest(metas[0].ID)
-}
-
-func (n *Node) readManifest(id string) (*fsm.Manifest, error) {
-	_, rc, err := n.stores.Manifests.Open(id)
-	if err != nil {
-		return nil, err
-	}
-	defer rc.Close()
-	b, err := io.ReadAll(rc)
-	if err != nil {
-		return nil, fmt.Errorf("read manifest %s: %w", id, err)
-	}
-	return fsm.DecodeManifest(b)
-}
-
-// applied is called after every commit of the state machine, on raft's goroutine.
-func (n *Node) applied(v *fsm.View) {
-	n.mark.set(v.Meta().Applied) // before any client can learn of it
-	n.clock.set(v.Head())
-	n.growth.set(v.Head().Size)
-	index := v.Configuration().RaftIndex
-	if reconfigured := n.configIndex.Swap(index) != index; reconfigured || n.recorded.changed(v.Nodes()) {
-		select {
-		case n.reconfigured <- struct{}{}:
-		default:
-		}
-	}
-}
-
-// records remembers the node records that it saw last. Only one goroutine may use it.
-type records struct{ last []fsm.Node }
-
-// changed reports whether the node records differ from the last ones. Every change to the
-// folded state creates a new slice, so there is no need to compare the contents.
-func (r *records) changed(nodes []fsm.Node) bool {
-	old := r.last
-	r.last = nodes
-	return len(old) != len(nodes) || len(nodes) > 0 && &old[0] != &nodes[0]
-}
-
-// runReconfigured responds to committed changes of the members. It closes the connections to
-// removed nodes, but not before the commit: that would cut off raft's last append to them.
-//
-// It also syncs the ledger, which otherwise only a snapshot does. Raft's log contains the
-// members, but only the ledger has their addresses. Without them, nodes that all crashed at
-// once would not find each other to apply the log again.
-func (n *Node) runReconfigured(ctx context.Context) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-n.reconfigured:
-			n.trans.Recheck()
-			if err := n.ledger.Flush(); err != nil {
-				return fmt.Errorf("sync the members' addresses: %w", err)
-			}
-		}
-	}
 }
 
 // Run serves until ctx ends, the node has left the cluster, or it fails. It then stops
@@ -419,11 +196,11 @@ func (n *Node) Run(ctx context.Context) error {
 		})
 	}
 	n.enter(Network)
-	run("peer listener", n.trans.Run)
+	run("peer listener", n.net.trans.Run)
 	run("API", n.server.Run)
-	run("catch-up", n.catchup.Run)
-	run("address", n.runAddress)
-	run("discovery", func(ctx context.Context) error { return n.discovery.Run(ctx, n.discovered) })
+	run("catch-up", n.net.catchup.Run)
+	run("address", n.net.runAddress)
+	run("discovery", func(ctx context.Context) error { return n.net.discovery.Run(ctx, n.net.discovered) })
 	pipelineCtx, stopPipeline := context.WithCancel(groupCtx)
 	defer stopPipeline()
 	pipelineDone := make(chan struct{})
@@ -437,13 +214,13 @@ func (n *Node) Run(ctx context.Context) error {
 	case err = <-boot:
 		booted = true
 	case <-groupCtx.Done():
-	case <-n.leave:
+	case <-n.operator.left:
 	}
 	if booted && err == nil {
 		select {
 		case <-ctx.Done():
 		case <-groupCtx.Done():
-		case <-n.leave:
+		case <-n.operator.left:
 		}
 	}
 	cancel()
@@ -456,34 +233,49 @@ func (n *Node) Run(ctx context.Context) error {
 	return errors.Join(err, n.shutdown(stopPipeline, pipelineDone, stopBackground, group))
 }
 
-// Ready implements server.Operator.
-func (n *Node) Ready() error {
-	if p := n.phase.Load(); p == Ready {
-		since := n.pipeline.Leaderless()
-		if since == 0 {
-			return nil
+// bootNetwork runs phase NETWORK from the point where all listeners accept connections, and
+// enters READY.
+func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Context) error)) error {
+	if err := n.net.witnessNetwork(); err != nil {
+		return err
+	}
+	if err := n.net.enterCluster(ctx); err != nil {
+		return err
+	}
+	run("membership", n.net.runMembership)
+	run("pins", n.net.runPins)
+	run("reconfigured", func(ctx context.Context) error { return n.store.runReconfigured(ctx, n.net.trans.Recheck) })
+	run("standing", n.operator.runStanding)
+	run("restarts", n.host.runRestarts)
+	run("clocks", n.clocks.Run)
+	run("leadership", n.leadership.run)
+	run("outbox", func(ctx context.Context) error { return n.witness.drain(ctx, n.pipeline) })
+	run("compaction", n.host.compactLog)
+	run("purge", n.purge.run)
+	run("access", n.access.run)
+	if !n.cfg.Checkpoints.Off {
+		run("checkpoints", n.notary.checkpoints.Run)
+	}
+	n.waiting.Store("for a leader, and to apply the committed entries")
+	for {
+		if _, err := n.Await(ctx, server.Consistency{Level: server.Linearizable}); err == nil {
+			break
 		}
-		return &api.Error{
-			Code:             api.NoLeader,
-			Message:          fmt.Sprintf("no leader has been known for %v", since.Round(time.Second)),
-			Hint:             "start enough nodes for a quorum of the voters; `exonode status` shows which nodes are up",
-			RetryAfterMillis: 500,
+		if ctx.Err() != nil {
+			return ctx.Err()
 		}
 	}
-	return &api.Error{
-		Code:             api.NotReady,
-		Message:          fmt.Sprintf("waiting %s (phase %s)", n.waiting.Load(), n.phase.Load()),
-		RetryAfterMillis: 500,
-	}
+	n.enter(Ready)
+	head := n.store.head()
+	return n.witness.record("ready", "", catalog.BootReady{
+		NodeID: n.id, ElapsedMS: time.Since(n.started).Milliseconds(), HeadSeq: int64(head.Size) - 1, HeadHash: head.Hash.String(),
+	})
 }
 
-var _ server.Node = (*Node)(nil)
+// Submit implements server.Writer.
+func (n *Node) Submit(ctx context.Context, caller server.Caller, events []chain.Event) (server.Pending, error) {
+	return n.pipeline.Submit(ctx, caller, events)
+}
 
-// head returns the head of the entries that this node has applied.
-func (n *Node) head() chain.Head { return n.fsm.View().Head() }
-
-// epoch returns the epoch of the entries that this node has applied.
-func (n *Node) epoch() uint64 { return n.fsm.View().Epoch() }
-
-// NodeID returns this node's id.
-func (n *Node) NodeID() string { return n.identity.NodeID() }
+// APIAddr returns the address where clients reach this node, as host:port.
+func (n *Node) APIAddr() string { return n.net.APIAddr() }

@@ -15,31 +15,31 @@ import (
 // This build applies them by its own rules. No other node has applied them by the older rules
 // if all nodes were stopped while no events were submitted: each one then stops with every
 // committed entry applied (see awaitApplied).
-func (n *Node) forgetOlder() error {
-	state, err := n.stores.State()
+func (s *storage) forgetOlder() error {
+	state, err := s.stores.State()
 	if err != nil {
 		return err
 	}
-	v := n.fsm.View()
+	v := s.fsm.View()
 	index, term, c := v.Meta().Applied, v.Meta().AppliedTerm, v.Configuration()
 	if state.SnapshotIndex > index { // by entries that the state machine never sees
 		index, term = state.SnapshotIndex, state.SnapshotTerm
 	}
-	n.log.Info("dropping applied raft log entries written by an older build", "first_log", state.FirstLog, "last_log", state.LastLog, "applied", index)
+	s.log.Info("dropping applied raft log entries written by an older build", "first_log", state.FirstLog, "last_log", state.LastLog, "applied", index)
 	var servers raft.Configuration
-	for _, s := range c.Servers {
+	for _, m := range c.Servers {
 		suffrage := raft.Nonvoter
-		if s.Voter {
+		if m.Voter {
 			suffrage = raft.Voter
 		}
-		servers.Servers = append(servers.Servers, raft.Server{Suffrage: suffrage, ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Address)})
+		servers.Servers = append(servers.Servers, raft.Server{Suffrage: suffrage, ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Address)})
 	}
-	snapshot, err := n.fsm.Snapshot()
+	snapshot, err := s.fsm.Snapshot()
 	if err != nil {
 		return err
 	}
 	defer snapshot.Release()
-	sink, err := n.stores.Manifests.Create(raft.SnapshotVersionMax, index, term, servers, c.RaftIndex, nil)
+	sink, err := s.stores.Manifests.Create(raft.SnapshotVersionMax, index, term, servers, c.RaftIndex, nil)
 	if err != nil {
 		return err
 	}
@@ -51,11 +51,11 @@ func (n *Node) forgetOlder() error {
 	// because it would need the one before. If an install dropped the entry, rootedLog replaces
 	// it.
 	if state.FirstLog > 0 && state.FirstLog < index {
-		if err := n.stores.Log.DeleteRange(state.FirstLog, min(index-1, state.LastLog)); err != nil {
+		if err := s.stores.Log.DeleteRange(state.FirstLog, min(index-1, state.LastLog)); err != nil {
 			return fmt.Errorf("drop raft's log before %d: %w", index, err)
 		}
 	}
 	// raft-wal can still read deleted entries from a file that it continues to use, and raft
 	// would send them.
-	return n.stores.Rewrite()
+	return s.stores.Rewrite()
 }

@@ -116,13 +116,12 @@ func makeOlder(t *testing.T, f *follower, store *ledgertest.Memory, leader *lead
 func TestStopsApplied(t *testing.T) {
 	leader := newLeaderLog(t)
 	f := openFollower(t, t.TempDir(), raftstore.WAL, ledgertest.NewMemory()).start()
-	f.members = newMembers("n1", f.host.get, f.fsm.View)
 	if !f.append(2, 0, 0, 2, leader.entries(1, 5)...) {
 		t.Fatal("the entries are refused")
 	}
 	stopped := make(chan uint64)
 	go func() {
-		f.awaitApplied(t.Context())
+		f.host.awaitApplied(t.Context())
 		stopped <- f.fsm.View().Meta().Applied
 	}()
 	for commit := uint64(3); commit <= 5; commit++ {
@@ -141,14 +140,13 @@ func TestStopsAppliedNotCut(t *testing.T) {
 		leader := newLeaderLog(t)
 		leader.event(t)
 		f := openFollower(t, t.TempDir(), raftstore.WAL, ledgertest.NewMemory()).start()
-		f.members = newMembers("n1", f.host.get, f.fsm.View)
 		if !f.append(2, 0, 0, 2, leader.entries(1, 6)...) {
 			t.Fatal("the entries are refused")
 		}
 		stopped := make(chan uint64, 1)
 		began := time.Now()
 		go func() {
-			f.awaitApplied(t.Context())
+			f.host.awaitApplied(t.Context())
 			stopped <- f.fsm.View().Meta().Applied
 		}()
 		synctest.Wait()

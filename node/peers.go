@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -186,4 +187,35 @@ func (f *fetcher) stream(ctx context.Context, peer transport.PeerRef, from, to u
 		}
 	}
 	return from
+}
+
+// memberCall calls a method of a member, which may be this node. Request and answer travel as JSON.
+type memberCall[Q, A any] func(ctx context.Context, nodeID string, request Q) (A, error)
+
+// serve answers a method for other members, and returns the function that calls it.
+func serve[Q, A any](t *transport.Transport, self, method string, do func(context.Context, Q) (A, error)) memberCall[Q, A] {
+	t.Handle(transport.ClassCall, method, func(ctx context.Context, _ transport.Peer, b []byte) ([]byte, error) {
+		var request Q
+		if err := json.Unmarshal(b, &request); err != nil {
+			return nil, err
+		}
+		answer, err := do(ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(answer)
+	})
+	return func(ctx context.Context, nodeID string, request Q) (answer A, err error) {
+		if nodeID == self {
+			return do(ctx, request)
+		}
+		b, err := json.Marshal(request)
+		if err == nil {
+			b, _, err = t.Call(ctx, transport.ClassCall, transport.PeerRef{NodeID: nodeID}, method, b)
+		}
+		if err == nil {
+			err = json.Unmarshal(b, &answer)
+		}
+		return answer, err
+	}
 }

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
@@ -32,27 +31,11 @@ func (r *reader) PolicyAt(ctx context.Context, size uint64) (server.Policy, erro
 	if newest == nil {
 		return server.Policy{}, &api.Error{Code: api.NotFound, Field: "at", Message: "no policy was in force yet", Hint: "use entry 2 or a later one: entry 2, governance.genesis, contains the first policy"}
 	}
-	p, err := policyOf(newest)
-	if err != nil {
-		return p, fmt.Errorf("read the policy in entry %d: %w", newest.Sequence, err)
-	}
-	return p, nil
-}
-
-func policyOf(rec *chain.Record) (server.Policy, error) {
-	e, err := chain.DecodeEnvelope(rec.Envelope)
-	if err != nil {
-		return server.Policy{}, err
-	}
 	// All policyKinds have these fields, except that the first policy has no revision.
-	payload := struct {
+	p := struct {
 		Policy     json.RawMessage `json:"policy"`
 		ToRevision uint64          `json:"to_revision"`
 	}{ToRevision: 1}
-	if err := json.Unmarshal(e.Payload, &payload); err != nil {
-		return server.Policy{}, err
-	}
-	return server.Policy{
-		Document: payload.Policy, Hash: chain.PolicyHash(payload.Policy), Revision: payload.ToRevision, Sequence: rec.Sequence,
-	}, nil
+	err := decodePayload(newest, &p)
+	return server.Policy{Document: p.Policy, Hash: chain.PolicyHash(p.Policy), Revision: p.ToRevision, Sequence: newest.Sequence}, err
 }

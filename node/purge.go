@@ -10,12 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
-	"github.com/exonode/exonode/transport"
 )
 
 // purge removes the bytes of redacted envelopes from this node's disk, in the background.
@@ -26,7 +23,10 @@ import (
 // A file in the data directory records what is done. After a crash before that file is written,
 // the next start repeats the work, as for a node that was offline.
 type purge struct {
-	path string
+	*process
+	store *storage
+	host  *raftHost
+	path  string
 	// poke requests an immediate check.
 	poke chan struct{}
 
@@ -56,9 +56,10 @@ const (
 	purgeAgain = 2 * time.Second
 )
 
-// openPurge reads what is already done. header returns an entry's header.
-func openPurge(path string, header func(uint64) ([]byte, error)) (*purge, error) {
-	p := &purge{path: path, poke: make(chan struct{}, 1), changed: make(chan struct{})}
+// openPurge reads what is already done.
+func openPurge(store *storage, host *raftHost) (*purge, error) {
+	path := store.dir.sub("purged.json")
+	p := &purge{process: store.process, store: store, host: host, path: path, poke: make(chan struct{}, 1), changed: make(chan struct{})}
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, nil
@@ -70,7 +71,7 @@ func openPurge(path string, header func(uint64) ([]byte, error)) (*purge, error)
 	if err := json.Unmarshal(b, &last); err != nil {
 		return p, nil // repeating the work is harmless
 	}
-	h, err := header(last.Sequence)
+	h, err := store.ledger.Header(last.Sequence)
 	if errors.Is(err, chain.ErrNotFound) || err == nil && chain.HeaderHash(h) != last.Hash {
 		return p, nil
 	}
@@ -81,17 +82,16 @@ func openPurge(path string, header func(uint64) ([]byte, error)) (*purge, error)
 	return p, nil
 }
 
-// runPurge removes redacted payloads from the disk for as long as the node runs.
-func (n *Node) runPurge(ctx context.Context) error {
-	p := n.purge
+// run removes redacted payloads from the disk for as long as the node runs.
+func (p *purge) run(ctx context.Context) error {
 	for {
-		err := n.purgeNew(ctx)
+		err := p.purgeNew(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
 		size := p.attempted(err)
 		if err != nil {
-			n.log.Warn("failed to purge redacted payloads from disk; will retry", "error", err)
+			p.log.Warn("failed to purge redacted payloads from disk; will retry", "error", err)
 			if !sleep(ctx, purgeAgain) {
 				return nil
 			}
@@ -102,15 +102,13 @@ func (n *Node) runPurge(ctx context.Context) error {
 			return nil
 		case <-p.poke:
 			continue
-		case <-n.growth.beyond(size):
+		case <-p.store.growth.beyond(size):
 		}
-		pause := time.NewTimer(purgeEvery)
 		select {
 		case <-ctx.Done():
 		case <-p.poke:
-		case <-pause.C:
+		case <-time.After(purgeEvery):
 		}
-		pause.Stop()
 	}
 }
 
@@ -130,14 +128,13 @@ func (p *purge) attempted(err error) (size uint64) {
 
 // purgeNew searches the entries added since the last attempt for redactions, and carries them
 // out.
-func (n *Node) purgeNew(ctx context.Context) error {
-	p := n.purge
+func (p *purge) purgeNew(ctx context.Context) error {
 	p.mu.Lock()
 	from, last := p.size, p.last
 	p.mu.Unlock()
-	meta := n.ledger.Meta()
+	meta := p.store.ledger.Meta()
 	var targets []uint64
-	for r, err := range n.ledger.Scan(chain.Filter{Workspace: pipeline.SystemWorkspace, Kind: catalog.KindOf(catalog.ChainRedact{})}, from, meta.Head.Size, false) {
+	for r, err := range p.store.ledger.Scan(chain.Filter{Workspace: pipeline.SystemWorkspace, Kind: catalog.KindOf(catalog.ChainRedact{})}, from, meta.Head.Size, false) {
 		if err != nil {
 			return fmt.Errorf("look for redactions: %w", err)
 		}
@@ -152,15 +149,15 @@ func (n *Node) purgeNew(ctx context.Context) error {
 	}
 	if len(targets) > 0 {
 		began := time.Now()
-		if err := n.ledger.Purge(ctx, targets...); err != nil {
+		if err := p.store.ledger.Purge(ctx, targets...); err != nil {
 			return err
 		}
 		// Raft's log contains the events as they were submitted. Each is in an earlier command
 		// than its redaction.
-		if err := n.host.forget(ctx, meta.Applied); err != nil {
+		if err := p.host.forget(ctx, meta.Applied); err != nil {
 			return err
 		}
-		last.At = n.faults.Now()
+		last.At = p.faults.Now()
 		b, err := json.Marshal(last)
 		if err != nil {
 			return err
@@ -168,7 +165,7 @@ func (n *Node) purgeNew(ctx context.Context) error {
 		if err := writeFileSynced(p.path, b, 0o600); err != nil {
 			return accessError(p.path, err)
 		}
-		n.log.Info("purged redacted payloads from disk", "entries", len(targets), "took", time.Since(began).Round(time.Millisecond))
+		p.log.Info("purged redacted payloads from disk", "entries", len(targets), "took", time.Since(began).Round(time.Millisecond))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -187,7 +184,7 @@ type purgeState struct {
 
 // state reports whether a redaction is done. If not, it requests an immediate purge and waits
 // for a moment, so that callers needn't poll often.
-func (p *purge) state(ctx context.Context, sequence uint64) purgeState {
+func (p *purge) state(ctx context.Context, sequence uint64) (purgeState, error) {
 	ctx, cancel := context.WithTimeout(ctx, askFor/2)
 	defer cancel()
 	for {
@@ -195,67 +192,16 @@ func (p *purge) state(ctx context.Context, sequence uint64) purgeState {
 		size, last, problem, changed := p.size, p.last, p.problem, p.changed
 		p.mu.Unlock()
 		if sequence < size {
-			return purgeState{Gone: last.At}
+			return purgeState{Gone: last.At}, nil
 		}
-		select {
-		case p.poke <- struct{}{}:
-		default:
-		}
+		signal(p.poke, struct{}{})
 		if problem != "" {
-			return purgeState{Problem: problem}
+			return purgeState{Problem: problem}, nil
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return purgeState{}
+			return purgeState{}, nil
 		}
 	}
-}
-
-func (n *Node) servePurged(ctx context.Context, _ transport.Peer, request []byte) ([]byte, error) {
-	var sequence uint64
-	if err := json.Unmarshal(request, &sequence); err != nil {
-		return nil, err
-	}
-	return json.Marshal(n.purge.state(ctx, sequence))
-}
-
-// Purged implements server.Operator.
-func (n *Node) Purged(ctx context.Context, sequence uint64) ([]server.MemberPurge, error) {
-	request, err := json.Marshal(sequence)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, askFor)
-	defer cancel()
-	members := n.memberList(n.members.Leader())
-	answers := make([]server.MemberPurge, 0, len(members))
-	for _, m := range members {
-		if m.Suffrage != "none" {
-			answers = append(answers, server.MemberPurge{NodeID: m.NodeID, Name: m.Name})
-		}
-	}
-	if len(answers) == 0 {
-		return nil, &api.Error{Code: api.NotReady, Message: "this node does not have the list of members yet", RetryAfterMillis: 200}
-	}
-	var wg sync.WaitGroup
-	for i := range answers {
-		a := &answers[i]
-		wg.Go(func() {
-			var reply []byte
-			var err error
-			if a.NodeID == n.identity.NodeID() {
-				reply, err = n.servePurged(ctx, transport.Peer{}, request)
-			} else {
-				reply, _, err = n.trans.Call(ctx, transport.ClassCall, transport.PeerRef{NodeID: a.NodeID}, methodPurged, request)
-			}
-			var s purgeState
-			if err != nil || json.Unmarshal(reply, &s) != nil {
-				return // the member is shown as not answering
-			}
-			a.Answers, a.Gone, a.Problem = true, s.Gone, s.Problem
-		})
-	}
-	wg.Wait()
-	return answers, nil
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ import (
 	"github.com/exonode/exonode/internal/raftlog"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/raftstore"
+	"github.com/exonode/exonode/transport"
 )
 
 // Timing contains raft's timeouts. The zero value is invalid: use LAN or Loopback.
@@ -54,19 +56,20 @@ const (
 // raftHost owns the node's raft instance. Raft can be restarted in place, so callers must get
 // the current instance each time.
 type raftHost struct {
-	timing Timing
-	// noPreVote and keepDamaged come from Without.
-	noPreVote, keepDamaged bool
-	id                     raft.ServerID
-	fsm                    *raftFSM
-	stores                 *raftstore.Stores
+	timing  Timing
+	storage Storage
+	without Without
+	id      raft.ServerID
+	fsm     *raftFSM
+	stores  *raftstore.Stores
 	// attach starts a session of the transport.
 	attach func() (raftSession, error)
 	logger *slog.Logger
 	// metrics is set before start.
 	metrics *metrics
-	// started is called with every new instance, before it becomes current.
-	started func(*instance)
+	// observed gets raft's observations about leaders and heartbeats. restarts requests a restart, and says why.
+	observed chan raft.Observation
+	restarts chan string
 
 	// unreadable is set if raft couldn't read a manifest. The next call of compact then takes a
 	// new snapshot.
@@ -76,6 +79,20 @@ type raftHost struct {
 	mu      sync.Mutex // serialises start, restart and stop; guards stopped
 	current atomic.Pointer[instance]
 	stopped bool
+}
+
+// newRaftHost returns the host of a node's raft. restored is called after each install of a snapshot.
+func newRaftHost(s *storage, restored func()) *raftHost {
+	h := &raftHost{
+		timing: s.cfg.Timing, storage: s.cfg.Storage, without: s.cfg.Ground.Without, id: transport.ServerID(s.id, s.incarn),
+		stores: s.stores, logger: s.log, observed: make(chan raft.Observation, 256), restarts: make(chan string, 1),
+	}
+	h.fsm = &raftFSM{FSM: s.fsm, holds: h.holds, stalled: s.cfg.Fatal, faults: s.faults, limit: s.cfg.Storage.ApplyTimeout}
+	h.fsm.restored = func(index uint64) {
+		restored()
+		h.installed(index)
+	}
+	return h
 }
 
 func (h *raftHost) config() *raft.Config {
@@ -90,7 +107,7 @@ func (h *raftHost) config() *raft.Config {
 	// The ledger is its own snapshot. A manifest only records its position.
 	c.NoSnapshotRestoreOnStart = true
 	c.NoLegacyTelemetry = true
-	c.PreVoteDisabled = h.noPreVote
+	c.PreVoteDisabled = h.without.PreVote
 	// Raft logs an error whenever a peer restarts or a partition occurs. The node itself reports
 	// what is an error for the operator.
 	c.Logger = raftlog.New(h.logger, "", raftlog.Levels{hclog.Error: slog.LevelWarn, hclog.Warn: slog.LevelInfo})
@@ -115,7 +132,13 @@ func (h *raftHost) startLocked() error {
 	}
 	session.Watch(r)
 	i := &instance{Raft: r, session: session, ended: make(chan struct{})}
-	h.started(i)
+	r.RegisterObserver(raft.NewObserver(h.observed, false, func(o *raft.Observation) bool {
+		switch o.Data.(type) {
+		case raft.LeaderObservation, raft.RaftState, raft.FailedHeartbeatObservation, raft.ResumedHeartbeatObservation:
+			return true
+		}
+		return false
+	}))
 	h.current.Store(i)
 	return nil
 }
@@ -294,4 +317,43 @@ func (l rootedLog) GetLog(index uint64, log *raft.Log) error {
 	}
 	*log = raft.Log{Index: index, Term: metas[0].Term, Type: raft.LogNoop}
 	return nil
+}
+
+// awaitApplied gives raft time to learn which entries in its log are committed, and to apply
+// them. Without a leader, it learns nothing more. This matters if a newer build starts next:
+// other nodes may have applied these entries by the older rules (see forgetOlder).
+func (h *raftHost) awaitApplied(ctx context.Context) {
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	r := h.get()
+	for last := r.LastIndex(); ; { // ignore later entries, which may keep coming
+		last = min(last, r.LastIndex()) // the next leader truncates uncommitted entries
+		if r.leader() == "" {
+			last = r.CommitIndex()
+		}
+		if h.appliedTo(r, last) {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// appliedTo reports whether the state machine has applied everything in raft's log up to an
+// index that concerns it.
+func (h *raftHost) appliedTo(r *instance, last uint64) bool {
+	for i := last; i > h.fsm.View().Meta().Applied; i-- {
+		var l raft.Log
+		if err := h.stores.Log.GetLog(i, &l); err != nil {
+			// The entry is in a snapshot, or was truncated just now.
+			return errors.Is(err, raft.ErrLogNotFound) && i <= r.AppliedIndex()
+		}
+		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration {
+			return false
+		}
+	}
+	return true
 }

@@ -95,8 +95,6 @@ type reader struct {
 	view     func() *fsm.View
 	clock    *chainClock
 	chainID  chain.ID
-	// published returns the newest published checkpoint, or nil if there is none.
-	published func() []byte
 }
 
 // View implements server.Reader.
@@ -173,9 +171,9 @@ func storeError(err error) error {
 
 // Lookup implements server.Reader.
 func (r *reader) Lookup(_ context.Context, key chain.Key) (server.Lookup, error) {
-	slot, ok, err := r.store.Find(key)
+	slot, ok, err := r.Slot(key)
 	if err != nil {
-		return server.Lookup{}, storeError(err)
+		return server.Lookup{}, err
 	}
 	if !ok {
 		return server.Lookup{}, &api.Error{
@@ -262,6 +260,3 @@ func (r *reader) Headers(ctx context.Context, from, to uint64) iter.Seq2[[]byte,
 		}
 	}
 }
-
-// Checkpoint implements server.Tiles.
-func (r *reader) Checkpoint(context.Context) ([]byte, error) { return r.published(), nil }

@@ -78,7 +78,7 @@ func Recover(cfg RecoverConfig) (plan RecoveryPlan, err error) {
 // survivor is a stopped node. Only what a recovery needs is open: the directory, raft's stores,
 // the ledger and the state machine.
 type survivor struct {
-	*Node
+	*storage
 	cfg RecoverConfig
 	// state describes raft's stores before the recovery changes them.
 	state raftstore.State
@@ -136,7 +136,7 @@ func openSurvivor(cfg RecoverConfig) (_ *survivor, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &survivor{Node: &Node{cfg: Config{DataDir: cfg.DataDir, Ground: cfg.ground}, log: slog.New(slog.DiscardHandler)}, cfg: cfg}
+	s := &survivor{storage: &storage{process: &process{cfg: Config{DataDir: cfg.DataDir, Ground: cfg.ground}, log: slog.New(slog.DiscardHandler)}}, cfg: cfg}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.close())

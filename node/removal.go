@@ -19,13 +19,13 @@ import (
 const methodRemove = "remove"
 
 // Remove implements server.Operator.
-func (n *Node) Remove(ctx context.Context, caller server.Caller, nodeID string) error {
+func (o *operator) Remove(ctx context.Context, caller server.Caller, nodeID string) error {
 	for {
-		_, err := n.removeAtLeader(ctx, caller, nodeID)
+		_, err := o.remove(ctx, caller, nodeID)
 		if api.CodeOf(err) != api.NoLeader {
 			return err
 		}
-		if nodeID == n.identity.NodeID() && errors.Is(n.expelled(ctx, 1), membership.ErrRemoved) {
+		if nodeID == o.id && errors.Is(o.net.expelled(ctx, 1), membership.ErrRemoved) {
 			return nil // the removal closed our connections before the answer arrived
 		}
 		// If the leader is being removed, it transfers leadership first. The next leader
@@ -43,52 +43,79 @@ func lastMoment(ctx context.Context) bool {
 }
 
 // Leave implements server.Operator.
-func (n *Node) Leave(ctx context.Context, caller server.Caller) error {
-	n.leaving.Add(1)
-	if err := n.Remove(ctx, caller, n.identity.NodeID()); err != nil {
+func (o *operator) Leave(ctx context.Context, caller server.Caller) error {
+	o.leaving.Add(1)
+	if err := o.Remove(ctx, caller, o.id); err != nil {
 		if api.CodeOf(err) == api.Escalated {
-			n.leaves.Store(true)
+			o.leaves.Store(true)
 		}
-		n.leaving.Add(-1)
+		o.leaving.Add(-1)
 		return err
 	}
-	n.end()
+	o.end()
 	return nil
 }
 
 // end stops a node that has left.
-func (n *Node) end() { n.leaveOnce.Do(func() { close(n.leave) }) }
+func (o *operator) end() { o.leftOnce.Do(func() { close(o.left) }) }
+
+// runStanding stops the node once the cluster has removed it, or was recovered without it.
+// Otherwise it would serve an outdated chain and wait for a leader forever. Its error wraps
+// membership.ErrRemoved or ErrOlderEpoch. It returns nil if the node was asked to leave.
+func (o *operator) runStanding(ctx context.Context) error {
+	tick := time.NewTicker(standingEvery)
+	defer tick.Stop()
+	leaderless := 0 // consecutive checks
+	for {
+		leaderless++
+		if o.members.Leader() != "" {
+			leaderless = 0
+		}
+		if err := o.net.expelled(ctx, leaderless); err != nil && !o.cfg.Ground.Without.Standing && o.leaving.Load() == 0 {
+			if o.leaves.Load() {
+				o.end()
+				return nil
+			}
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+	}
+}
 
 // remove removes a node on behalf of a caller, and waits until the node is out of the
 // configuration. It runs on the leader. The entry comes first: once it is committed, by this
 // call or by the last approval, any leader carries out the removal (see membership.Plan).
-func (n *Node) remove(ctx context.Context, caller server.Caller, nodeID string) (none struct{}, err error) {
-	if !n.leads() {
+func (p *planner) remove(ctx context.Context, caller server.Caller, nodeID string) (none struct{}, err error) {
+	if !p.leads() {
 		return none, apiError(errNotLeader)
 	}
 	// Committing the removal checks this as well. But it may already be committed, or wait for
 	// approval.
-	if err := n.fsm.View().Gates().Writes(caller.Principal, catalog.KindClusterPeerRemove); err != nil {
+	if err := p.store.view().Gates().Writes(caller.Principal, catalog.KindClusterPeerRemove); err != nil {
 		err = pipeline.Refusal(err)
-		n.access.refusedAct(caller, catalog.KindClusterPeerRemove, nodeID, err)
+		p.access.refusedAct(caller, catalog.KindClusterPeerRemove, nodeID, err)
 		return none, err
 	}
-	if !n.members.removed(nodeID) { // an earlier attempt may have recorded it
-		if err := n.sealRemoval(ctx, caller, nodeID); err != nil {
+	if !p.members.removed(nodeID) { // an earlier attempt may have recorded it
+		if err := p.sealRemoval(ctx, caller, nodeID); err != nil {
 			return none, err
 		}
 	}
-	defer n.leadership.ask(nodeID, func() {})()
-	patience, cancel := context.WithTimeout(ctx, n.patience(ctx))
+	defer p.ask(nodeID, func() {})()
+	patience, cancel := context.WithTimeout(ctx, patience(ctx))
 	defer cancel()
-	err = n.until(patience, nodeID, func() bool {
-		_, member := n.members.server(nodeID)
+	err = p.until(patience, nodeID, func() bool {
+		_, member := p.members.server(nodeID)
 		return !member
 	})
 	switch {
 	case errors.Is(err, membership.ErrRefused):
 		err = fmt.Errorf("the removal is recorded, and takes effect once it is safe: %w", err)
-	case errors.Is(err, context.DeadlineExceeded) && slices.Contains(n.planInput().Confirming, nodeID):
+	case errors.Is(err, context.DeadlineExceeded) && slices.Contains(p.planInput().Confirming, nodeID):
 		return none, &api.Error{
 			Code: api.Precondition, Message: "the removal is recorded, but the node keeps voting until a final checkpoint confirms the remaining voters; that checkpoint may need its signature",
 			Hint: "run `exonode status` to see why checkpoints have stalled; if a clock was ahead, wait until the other clocks have caught up; if too few of the confirming voters are left, use `exonode cluster recover`",
@@ -99,17 +126,17 @@ func (n *Node) remove(ctx context.Context, caller server.Caller, nodeID string) 
 
 // sealRemoval records the removal of a node. If the removal requires approval, the error names
 // the request. Further callers get the same request.
-func (n *Node) sealRemoval(ctx context.Context, caller server.Caller, nodeID string) error {
-	if err := membership.MayRemove(n.planInput(), nodeID); err != nil {
+func (p *planner) sealRemoval(ctx context.Context, caller server.Caller, nodeID string) error {
+	if err := membership.MayRemove(p.planInput(), nodeID); err != nil {
 		return apiError(err)
 	}
-	for _, r := range n.fsm.View().Gates().Requests() {
+	for _, r := range p.store.view().Gates().Requests() {
 		if r.Workspace == pipeline.SystemWorkspace && r.Kind == catalog.KindClusterPeerRemove && r.Subject == nodeID {
 			return acts.WaitsFor("the removal", r.Sequence)
 		}
 	}
-	_, err := n.SealHere(ctx, caller, server.Act{
-		ID: "remove/" + nodeID + "/" + acts.CallID(), Subject: nodeID, Payload: catalog.ClusterPeerRemove{NodeID: nodeID, Name: n.nameOf(nodeID)},
+	_, err := p.acts.SealHere(ctx, caller, server.Act{
+		ID: "remove/" + nodeID + "/" + acts.CallID(), Subject: nodeID, Payload: catalog.ClusterPeerRemove{NodeID: nodeID, Name: p.net.nameOf(nodeID)},
 	})
 	if api.CodeOf(err) == api.Escalated {
 		return acts.WaitsFor("the removal", api.AsError(err).Sequence)

@@ -3,11 +3,11 @@ package node
 import (
 	"context"
 	"errors"
-	"io"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/exonode/exonode/catalog"
 )
 
 // Time limits for parts of a shutdown.
@@ -35,16 +35,19 @@ func (n *Node) shutdown(stopPipeline func(), pipelineDone <-chan struct{}, stopB
 	defer cancel()
 	reason := "stopped"
 	select {
-	case <-n.leave:
+	case <-n.operator.left:
 		reason = "left the cluster"
 	default:
 	}
-	errs = append(errs, n.witnessShutdown(reason))
+	head := n.store.head()
+	errs = append(errs, n.witness.record("shutdown", "", catalog.BootShutdown{
+		NodeID: n.id, Reason: reason, HeadSeq: int64(head.Size) - 1, HeadHash: head.Hash.String(),
+	}))
 	r := n.host.get()
 	if r != nil && reason == "stopped" {
 		n.awaitOutbox(ctx, pipelineDone)
-		if r.leads() && len(n.members.configuration().Servers) > 1 {
-			if err := n.handOver(ctx, r); err != nil {
+		if r.leads() && len(n.net.members.configuration().Servers) > 1 {
+			if err := handOver(ctx, r); err != nil {
 				n.log.Warn("failed to transfer leadership before shutdown", "error", err)
 			}
 		}
@@ -52,10 +55,10 @@ func (n *Node) shutdown(stopPipeline func(), pipelineDone <-chan struct{}, stopB
 	stopPipeline()
 	<-pipelineDone
 	if r != nil && reason == "stopped" {
-		n.awaitApplied(ctx)
+		n.host.awaitApplied(ctx)
 	}
 	errs = append(errs, n.host.stop())
-	if err := n.gossip.Leave(goodbye); err != nil {
+	if err := n.net.gossip.Leave(goodbye); err != nil {
 		n.log.Debug("failed to leave gossip", "error", err)
 	}
 	stopBackground()
@@ -73,7 +76,7 @@ func (n *Node) shutdown(stopPipeline func(), pipelineDone <-chan struct{}, stopB
 func (n *Node) awaitOutbox(ctx context.Context, pipelineDone <-chan struct{}) {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for n.outbox.Len() > 0 && n.members.Leader() != "" {
+	for n.store.outbox.Len() > 0 && n.net.members.Leader() != "" {
 		select {
 		case <-ctx.Done():
 			return
@@ -84,46 +87,7 @@ func (n *Node) awaitOutbox(ctx context.Context, pipelineDone <-chan struct{}) {
 	}
 }
 
-// awaitApplied gives raft time to learn which entries in its log are committed, and to apply
-// them. Without a leader, it learns nothing more. This matters if a newer build starts next:
-// other nodes may have applied these entries by the older rules (see forgetOlder).
-func (n *Node) awaitApplied(ctx context.Context) {
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	r := n.host.get()
-	for last := r.LastIndex(); ; { // ignore later entries, which may keep coming
-		last = min(last, r.LastIndex()) // the next leader truncates uncommitted entries
-		if n.members.Leader() == "" {
-			last = r.CommitIndex()
-		}
-		if n.appliedTo(r, last) {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-	}
-}
-
-// appliedTo reports whether the state machine has applied everything in raft's log up to an
-// index that concerns it.
-func (n *Node) appliedTo(r *instance, last uint64) bool {
-	for i := last; i > n.fsm.View().Meta().Applied; i-- {
-		var l raft.Log
-		if err := n.stores.Log.GetLog(i, &l); err != nil {
-			// The entry is in a snapshot, or was truncated just now.
-			return errors.Is(err, raft.ErrLogNotFound) && i <= r.AppliedIndex()
-		}
-		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration {
-			return false
-		}
-	}
-	return true
-}
-
-func (n *Node) handOver(ctx context.Context, r *instance) error {
+func handOver(ctx context.Context, r *instance) error {
 	done := make(chan error, 1)
 	go func() { // ends at raft's own deadlines
 		// The barrier tells the other nodes that everything before it is committed. They may be
@@ -145,31 +109,15 @@ func (n *Node) handOver(ctx context.Context, r *instance) error {
 // close closes what New opened, in reverse order. It may be called twice, and after New has
 // failed halfway.
 func (n *Node) close() error {
-	var errs []error
-	closeIt := func(c io.Closer, present bool) {
-		if present {
-			errs = append(errs, c.Close())
-		}
-	}
-	closeIt(n.server, n.server != nil)
+	errs := []error{closeOpen(n.server)}
 	if n.host != nil {
 		errs = append(errs, n.host.stop())
 	}
-	closeIt(n.trans, n.trans != nil)
-	closeIt(n.gossip, n.gossip != nil)
-	if n.trans == nil {
-		closeIt(n.peerListener, n.peerListener != nil)
+	if n.net != nil {
+		errs = append(errs, n.net.close())
+		if n.server == nil {
+			errs = append(errs, closeOpen(n.net.apiListener))
+		}
 	}
-	if n.server == nil {
-		closeIt(n.apiListener, n.apiListener != nil)
-	}
-	closeIt(n.ledger, n.ledger != nil)
-	closeIt(n.mark, n.mark != nil)
-	closeIt(n.stores, n.stores != nil)
-	closeIt(n.outbox, n.outbox != nil)
-	if n.dir != nil {
-		errs = append(errs, n.dir.Close())
-		n.dir = nil
-	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, n.store.close())...)
 }

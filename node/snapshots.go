@@ -77,20 +77,20 @@ func (s snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 
 // compact takes a snapshot if the log has grown enough, or if the newest manifest cannot be
 // read.
-func (h *raftHost) compact(everyBytes, everyLogs uint64) error {
-	if h.unreadable.Swap(false) && !h.keepDamaged {
+func (h *raftHost) compact() error {
+	if h.unreadable.Swap(false) && !h.without.SnapshotMend {
 		h.logger.Warn("failed to read a snapshot manifest; taking a new snapshot")
-		return h.snapshot(everyBytes, everyLogs)
+		return h.snapshot()
 	}
-	if h.fsm.sinceBytes.Load() < everyBytes && h.fsm.sinceLogs.Load() < everyLogs {
+	if h.fsm.sinceBytes.Load() < h.storage.SnapshotBytes && h.fsm.sinceLogs.Load() < h.storage.SnapshotLogs {
 		return nil
 	}
-	return h.snapshot(everyBytes, everyLogs)
+	return h.snapshot()
 }
 
 // snapshot takes a snapshot now, if there are new entries.
-func (h *raftHost) snapshot(everyBytes, everyLogs uint64) error {
-	return h.snapshotLeaving(h.fsm.recent.trailing(everyBytes, everyLogs))
+func (h *raftHost) snapshot() error {
+	return h.snapshotLeaving(h.fsm.recent.trailing(h.storage.SnapshotBytes, h.storage.SnapshotLogs))
 }
 
 // snapshotLeaving is like snapshot, but keeps the given number of log entries. It logs
@@ -126,11 +126,11 @@ func (h *raftHost) snapshotLeaving(trailing uint64) error {
 }
 
 // snapshotAll takes a snapshot of everything committed so far. It runs on the leader.
-func (h *raftHost) snapshotAll(everyBytes, everyLogs uint64) error {
+func (h *raftHost) snapshotAll() error {
 	if err := h.Barrier(barrierTimeout); err != nil {
 		return fmt.Errorf("barrier: %w", err)
 	}
-	return h.snapshot(everyBytes, everyLogs)
+	return h.snapshot()
 }
 
 // forgetEvery is the interval between attempts of forget.
@@ -166,16 +166,6 @@ func (h *raftHost) forget(ctx context.Context, index uint64) error {
 
 // compactEvery is the interval at which the log's size is checked.
 const compactEvery = 2 * time.Second
-
-// compactLog takes snapshots as the log grows.
-func (n *Node) compactLog(ctx context.Context) error {
-	for sleep(ctx, compactEvery) {
-		if err := n.host.compact(n.cfg.Storage.SnapshotBytes, n.cfg.Storage.SnapshotLogs); err != nil {
-			n.log.Debug("failed to take a snapshot; will retry", "error", err)
-		}
-	}
-	return nil
-}
 
 // recentLogs holds the sizes of the newest applied log entries, as many as can ever stay behind
 // a snapshot.
@@ -216,4 +206,14 @@ func (r *recentLogs) trailing(everyBytes, everyLogs uint64) uint64 {
 		}
 	}
 	return max(minTrailing, most)
+}
+
+// compactLog takes snapshots as the log grows.
+func (h *raftHost) compactLog(ctx context.Context) error {
+	for sleep(ctx, compactEvery) {
+		if err := h.compact(); err != nil {
+			h.logger.Debug("failed to take a snapshot; will retry", "error", err)
+		}
+	}
+	return nil
 }

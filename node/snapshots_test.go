@@ -21,6 +21,7 @@ func TestFailedSnapshots(t *testing.T) {
 	f := openFollower(t, dir, raftstore.WAL, ledgertest.NewMemory())
 	var log bytes.Buffer
 	f.host.logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError}))
+	f.host.storage = Storage{SnapshotBytes: 1, SnapshotLogs: 1}
 	f.host.metrics = &metrics{
 		snapshots:     prometheus.NewHistogram(prometheus.HistogramOpts{Name: "seconds"}),
 		snapshotBytes: prometheus.NewGauge(prometheus.GaugeOpts{Name: "bytes"}),
@@ -35,7 +36,7 @@ func TestFailedSnapshots(t *testing.T) {
 		t.Fatal(err)
 	}
 	for n := range uint64(2) {
-		if err := f.host.compact(1, 1); err == nil || f.host.failed.count.Load() != n+1 || f.host.failed.problem() != err.Error() {
+		if err := f.host.compact(); err == nil || f.host.failed.count.Load() != n+1 || f.host.failed.problem() != err.Error() {
 			t.Errorf("attempt %d: %v; counted are %d, the status has %q", n, err, f.host.failed.count.Load(), f.host.failed.problem())
 		}
 	}
@@ -45,7 +46,7 @@ func TestFailedSnapshots(t *testing.T) {
 	if err := os.Rename(manifests+".away", manifests); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.host.compact(1, 1); err != nil || f.host.failed.problem() != "" {
+	if err := f.host.compact(); err != nil || f.host.failed.problem() != "" {
 		t.Errorf("with its directory: %v; the status has %q", err, f.host.failed.problem())
 	}
 	if metas, err := f.stores.Manifests.List(); err != nil || len(metas) != 1 {

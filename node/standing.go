@@ -28,41 +28,14 @@ const outlivedAfter = 10
 // raft state is of no further use: move its data directory away, and let it join as a new node.
 var ErrOlderEpoch = errors.New("the cluster was recovered after quorum loss without this node")
 
-// runStanding stops the node once the cluster has removed it, or was recovered without it.
-// Otherwise it would serve an outdated chain and wait for a leader forever. Its error wraps
-// membership.ErrRemoved or ErrOlderEpoch. It returns nil if the node was asked to leave.
-func (n *Node) runStanding(ctx context.Context) error {
-	tick := time.NewTicker(standingEvery)
-	defer tick.Stop()
-	leaderless := 0 // consecutive checks
-	for {
-		leaderless++
-		if n.members.Leader() != "" {
-			leaderless = 0
-		}
-		if err := n.expelled(ctx, leaderless); err != nil && !n.cfg.Ground.Without.Standing && n.leaving.Load() == 0 {
-			if n.leaves.Load() {
-				n.end()
-				return nil
-			}
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-	}
-}
-
 // expelled returns an error if this node no longer belongs to the cluster. Usually, its own
 // chain records the removal, and raft's configuration no longer contains the node. If it missed
 // that, a known member may refuse it as removed, or be in a later epoch without it.
 //
 // The node asks the other members only if it has no leader. leaderless is the number of
 // consecutive checks without one.
-func (n *Node) expelled(ctx context.Context, leaderless int) error {
-	self := n.identity.NodeID()
+func (n *network) expelled(ctx context.Context, leaderless int) error {
+	self := n.id
 	_, member := n.members.server(self)
 	removed := fmt.Errorf("%w: it cannot rejoin as %s; to reuse the machine, move its data directory away and join as a new node", membership.ErrRemoved, self)
 	if !member && n.members.removed(self) {
@@ -87,12 +60,12 @@ func (n *Node) expelled(ctx context.Context, leaderless int) error {
 			return removed
 		}
 		if err == nil && leaderless >= outlivedAfter && n.outlived(&hello) {
-			if hello.Epoch/fsm.EpochsPerLedger != n.epoch()/fsm.EpochsPerLedger {
+			if hello.Epoch/fsm.EpochsPerLedger != n.store.epoch()/fsm.EpochsPerLedger {
 				return fmt.Errorf("%w: the other nodes lost their disks and started an empty ledger in epoch %d; this data directory may hold the only copy of the ledger of epoch %d, so keep it; to continue from it, stop the other nodes and run `exonode cluster recover` here",
-					ErrOlderEpoch, hello.Epoch, n.epoch())
+					ErrOlderEpoch, hello.Epoch, n.store.epoch())
 			}
 			return fmt.Errorf("%w: its chain is in epoch %d, the chain of %s in epoch %d; to reuse the machine, move its data directory away and join as a new node",
-				ErrOlderEpoch, n.epoch(), id, hello.Epoch)
+				ErrOlderEpoch, n.store.epoch(), id, hello.Epoch)
 		}
 	}
 	return nil
@@ -101,7 +74,7 @@ func (n *Node) expelled(ctx context.Context, leaderless int) error {
 // outlived reports whether a member is in a later epoch without this node. That isn't so if
 // this node is about to follow: it then has no entries yet, or is in the member's
 // configuration.
-func (n *Node) outlived(hello *membership.Hello) bool {
-	return hello.State == membership.InRaft && hello.Epoch > n.epoch() && n.head().Size > 0 &&
-		!slices.ContainsFunc(hello.Members, func(m membership.Member) bool { return m.ServerID == n.self.ServerID })
+func (n *network) outlived(hello *membership.Hello) bool {
+	return hello.State == membership.InRaft && hello.Epoch > n.store.epoch() && n.store.head().Size > 0 &&
+		!slices.ContainsFunc(hello.Members, func(m membership.Member) bool { return m.ServerID == string(n.host.id) })
 }

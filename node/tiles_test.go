@@ -56,8 +56,4 @@ func TestReaderTiles(t *testing.T) {
 	if n != 10 {
 		t.Errorf("%d headers from 10 to 20", n)
 	}
-	r.published = func() []byte { return []byte("note") }
-	if note, err := r.Checkpoint(ctx); string(note) != "note" || err != nil {
-		t.Errorf("the checkpoint: %q, %v", note, err)
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/node/pipeline"
@@ -141,11 +142,7 @@ func (w *witness) deliver(ctx context.Context, p *pipeline.Pipeline, items []out
 		}
 		proposals = append(proposals, n.proposal(w.nodeID))
 	}
-	pending, err := p.Witness(proposals)
-	if err != nil {
-		return err
-	}
-	acks, err := pending.Wait(ctx)
+	acks, err := submit(ctx, p, proposals)
 	if err != nil {
 		return err
 	}
@@ -173,14 +170,36 @@ func retriable(ack server.Ack) bool {
 	return false
 }
 
-// sleep waits for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
+// submit submits events of workspace system, and waits for their results.
+func submit(ctx context.Context, p *pipeline.Pipeline, proposals []fsm.Proposal) ([]server.Ack, error) {
+	pending, err := p.Witness(proposals)
+	if err != nil {
+		return nil, err
 	}
+	return pending.Wait(ctx)
+}
+
+// commit commits events of this node without the outbox, on the leader. It returns the first error.
+func (w *witness) commit(ctx context.Context, p *pipeline.Pipeline, events ...server.Act) error {
+	var proposals []fsm.Proposal
+	for _, e := range events {
+		b, err := json.Marshal(e.Payload)
+		if err != nil {
+			return err
+		}
+		n := note{Kind: catalog.KindOf(e.Payload), ID: e.ID, Subject: e.Subject, Time: w.clock().UnixNano(), Payload: b}
+		proposals = append(proposals, n.proposal(w.nodeID))
+	}
+	acks, err := submit(ctx, p, proposals)
+	for i, ack := range acks {
+		if ack.Err != nil {
+			return fmt.Errorf("commit %s: %w", proposals[i].Kind, ack.Err)
+		}
+	}
+	return err
+}
+
+// record is like write, for the kind of a payload of package catalog.
+func (w *witness) record(cause, subject string, payload any) error {
+	return w.write(catalog.KindOf(payload), cause, subject, payload)
 }

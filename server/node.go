@@ -126,6 +126,8 @@ type Checkpoints interface {
 	// FinalCheckpoint waits for a final checkpoint that covers size entries, and returns the newest one. If
 	// witnessed is set, outside witnesses must have cosigned it.
 	FinalCheckpoint(ctx context.Context, size uint64, witnessed bool) (Checkpoint, error)
+	// Checkpoint returns the newest published signed note, or nil. A later TreeSize covers its tree.
+	Checkpoint(ctx context.Context) ([]byte, error)
 	// TrustPolicy returns the C2SP tlog-policy that final checkpoints currently satisfy.
 	TrustPolicy(ctx context.Context) (string, error)
 }
@@ -173,8 +175,6 @@ type Tiles interface {
 	// Headers yields the encoded headers of [from, to), which the tree must have. Each is valid until the next
 	// one. An error ends the sequence.
 	Headers(ctx context.Context, from, to uint64) iter.Seq2[[]byte, error]
-	// Checkpoint returns the newest published signed note, or nil. A later TreeSize covers its tree.
-	Checkpoint(ctx context.Context) ([]byte, error)
 }
 
 // Operator shows and changes the cluster.

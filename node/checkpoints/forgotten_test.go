@@ -69,7 +69,7 @@ func TestDamagedMemory(t *testing.T) {
 			n1.stop()
 			n1.disk.m[name] = append(n1.disk.m[name], '}')
 			_, err := Signed("signed", n1.disk, n1.fsm.View().Origin())
-			_, opens := Open(Config{Identity: n1.cfg.Identity, Keys: "keys", Signed: "signed", FS: n1.disk, View: n1.fsm.View, Recorded: n1.recorded, Tree: n1, Log: n1.cfg.Log, Now: time.Now})
+			_, opens := Open(Config{Identity: n1.cfg.Identity, Keys: "keys", Signed: "signed", FS: n1.disk, Ledger: n1.cfg.Ledger, Log: n1.cfg.Log, Now: time.Now})
 			for _, err := range []error{err, opens} {
 				if !errors.Is(err, signing.ErrDamaged) || !strings.Contains(err.Error(), "signed/"+name) ||
 					!strings.Contains(err.Error(), "move only that file away") || !strings.Contains(err.Error(), want) {

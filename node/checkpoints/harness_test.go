@@ -187,19 +187,22 @@ func (m *member) start(configure func(string, *Config)) {
 	m.c.t.Helper()
 	cfg := Config{
 		Identity: identity(m.id), Chain: testID, Keys: "keys", Signed: "signed", FS: m.disk,
-		View: m.fsm.View, Tree: m, Records: m.records, Recorded: m.recorded, Grown: m.grown, Consistency: m.consistency,
-		Leading: func() bool { return m.c.leader() == m.id }, Leader: func() string { return nodeID(m.c.leader()) },
-		Members: func() []string {
-			var others []string
-			for _, id := range m.c.ids() {
-				if id != m.id {
-					others = append(others, nodeID(id))
+		Ledger: Ledger{View: m.fsm.View, Tree: m, Records: m.records, Recorded: m.recorded, Grown: m.grown, Consistency: m.consistency},
+		Cluster: Cluster{
+			Leading: func() bool { return m.c.leader() == m.id }, Leader: func() string { return nodeID(m.c.leader()) },
+			Members: func() []string {
+				var others []string
+				for _, id := range m.c.ids() {
+					if id != m.id {
+						others = append(others, nodeID(id))
+					}
 				}
-			}
-			return others
+				return others
+			},
+			Voter: m.votes, Call: m.call,
 		},
-		Voter: m.votes, Call: m.call, Write: m.write,
-		Now: func() time.Time { return time.Now().Add(time.Duration(m.ahead.Load())) }, Log: slog.New(slog.DiscardHandler),
+		Write: m.write,
+		Now:   func() time.Time { return time.Now().Add(time.Duration(m.ahead.Load())) }, Log: slog.New(slog.DiscardHandler),
 	}
 	if configure != nil {
 		configure(m.id, &cfg)

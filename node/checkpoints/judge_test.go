@@ -84,7 +84,7 @@ func (p *prefix) records(_ context.Context, from, to uint64) iter.Seq2[chain.Rec
 func (p *prefix) judge(t *testing.T, disk *files, every uint64) (read []uint64, stop func(), problem error) {
 	t.Helper()
 	j := newJudge(&Config{
-		Signed: "signed", FS: disk, Tree: p, Records: p.records, Grown: p.grown, Now: time.Now, Log: slog.New(slog.DiscardHandler),
+		Signed: "signed", FS: disk, Ledger: Ledger{Tree: p, Records: p.records, Grown: p.grown}, Now: time.Now, Log: slog.New(slog.DiscardHandler),
 	})
 	j.every = every
 	ctx, cancel := context.WithCancel(t.Context())

@@ -2,6 +2,7 @@ package checkpoints
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +31,7 @@ func (u until) Size() uint64 { return u.size }
 func (s *Service) round(ctx context.Context, wg *sync.WaitGroup, asked bool) {
 	view := s.cfg.View()
 	if view.Genesis() == nil || !s.cfg.Leading() {
-		s.note("", nil)
+		s.trouble.note("", nil)
 		return
 	}
 	size := view.Head().Size
@@ -40,8 +41,8 @@ func (s *Service) round(ctx context.Context, wg *sync.WaitGroup, asked bool) {
 	}
 	note, err := s.sign(view, size)
 	if err != nil {
-		s.alarm(size, err)
-		s.note(err.Error(), nil)
+		s.trouble.alarm(size, err)
+		s.trouble.note(err.Error(), nil)
 		return
 	}
 	voters := Voters(view)
@@ -58,10 +59,10 @@ func (s *Service) round(ctx context.Context, wg *sync.WaitGroup, asked bool) {
 		}
 	}
 	if err != nil {
-		s.note(summary(err, refusals), refusals)
+		s.trouble.note(summary(err, refusals), refusals)
 		return
 	}
-	s.note("", refusals)
+	s.trouble.note("", refusals)
 	final := &Final{Note: trim(note, voters), Voters: voters, Signed: signed}
 	final.Bytes = final.Note.Bytes()
 	s.keep(final)
@@ -114,15 +115,7 @@ func (s *Service) record(view *fsm.View, f *Final) {
 	if !due && !confirms(view, f.Voters) {
 		return
 	}
-	under := append(slices.Clone(cosigners), string(view.Genesis().LogKey[:]))
-	s.mu.Lock()
-	// Don't submit the same checkpoint again while it is on its way to the chain.
-	again := !due && slices.Equal(under, s.recorded) && time.Since(s.recordedAt) < announceEvery
-	if !again {
-		s.recorded, s.recordedAt = under, time.Now()
-	}
-	s.mu.Unlock()
-	if again {
+	if !s.submitted.record(append(slices.Clone(cosigners), string(view.Genesis().LogKey[:])), due) {
 		return
 	}
 	if !slices.EqualFunc(f.Voters, Voters(s.cfg.View()), func(a, b Voter) bool { return a.cosigner() == b.cosigner() }) {
@@ -178,29 +171,6 @@ func summary(err error, refusals map[string]string) string {
 		return fmt.Sprintf("%v: %s", err, why)
 	}
 	return err.Error()
-}
-
-// worth is how long checkpoints may stall before the node logs a warning. A new cluster first
-// waits for its voters to publish their keys.
-const worth = 5 * time.Second
-
-// note records the result of a round, and logs changes.
-func (s *Service) note(problem string, refusals map[string]string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case problem == "":
-		if s.warned {
-			s.cfg.Log.Info("checkpoints resumed")
-		}
-		s.since, s.warned = time.Time{}, false
-	case s.since.IsZero():
-		s.since = time.Now()
-	case !s.warned && time.Since(s.since) >= worth:
-		s.warned = true
-		s.cfg.Log.Warn("checkpoints stalled", "reason", problem)
-	}
-	s.problem, s.refusals = problem, refusals
 }
 
 func (s *Service) sign(view *fsm.View, size uint64) (*checkpoint.Note, error) {
@@ -454,23 +424,17 @@ func (s *Service) serveCosign(ctx context.Context, request []byte) ([]byte, erro
 		return nil, fmt.Errorf("this node's log is %q, not %q", view.Origin(), p.Origin)
 	}
 	s.hear(ctx)
-	if err := s.refuted(p.Origin); err != nil {
-		s.alarm(p.Size, err)
-		return nil, err
-	}
-	if err := s.named(view); err != nil {
-		s.alarm(p.Size, err)
+	if err := cmp.Or(s.refuted(p.Origin), s.named(view)); err != nil {
+		s.trouble.alarm(p.Size, err)
 		return nil, err
 	}
 	s.cfg.Faults.Reach(faults.BeforeCosign)
 	signatures, err := s.cosigner.Cosign(note, logKeys(view), s.cfg.Tree)
 	if err != nil {
-		s.alarm(p.Size, err)
+		s.trouble.alarm(p.Size, err)
 		return nil, err
 	}
-	s.mu.Lock()
-	s.refused = ""
-	s.mu.Unlock()
+	s.trouble.cosigned()
 	s.cfg.Faults.Reach(faults.AfterCosign)
 	var out bytes.Buffer
 	for i := range signatures {
@@ -487,24 +451,6 @@ func logKeysOf(n *checkpoint.Note, view *fsm.View) (out []checkpoint.PolicyLog) 
 		}
 	}
 	return out
-}
-
-// alarm logs why this node refuses to sign, if another node or the disk is at fault. It logs
-// each reason once until the node signs again, since the leader asks every second.
-func (s *Service) alarm(size uint64, err error) {
-	alarming := []error{signing.ErrContradicts, ErrVerdict, signing.ErrBroken, signing.ErrUnwritten, ErrNamed}
-	i := slices.IndexFunc(alarming, func(k error) bool { return errors.Is(err, k) })
-	if i < 0 {
-		return
-	}
-	kind := alarming[i]
-	s.mu.Lock()
-	known := s.refused == kind.Error()
-	s.refused = kind.Error()
-	s.mu.Unlock()
-	if !known {
-		s.cfg.Log.Error("refused to sign a checkpoint", "size", size, "error", err)
-	}
 }
 
 func logKeys(view *fsm.View) []checkpoint.Key {

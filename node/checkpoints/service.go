@@ -1,25 +1,19 @@
 package checkpoints
 
 import (
-	"bytes"
 	"context"
 	"crypto/ed25519"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"iter"
 	"log/slog"
-	"maps"
 	"net/http"
 	"net/url"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/faults"
@@ -98,6 +92,23 @@ type Config struct {
 	// DefaultInterval.
 	Interval time.Duration
 
+	Ledger
+	Cluster
+	// Witnesses contains the outside witnesses and their addresses, or is nil. A final checkpoint
+	// that a quorum of them has cosigned is called witnessed. HTTP is the client for their
+	// requests.
+	Witnesses *checkpoint.Policy
+	HTTP      *http.Client
+	// Write queues an event about this node. It reaches the chain later.
+	Write func(kind, cause, subject string, payload any) error
+	Now   func() time.Time
+	// Faults can crash the node while it cosigns, in chaos tests. nil injects no faults.
+	Faults *faults.Set
+	Log    *slog.Logger
+}
+
+// Ledger is the chain as this node has applied it.
+type Ledger struct {
 	View func() *fsm.View
 	// Tree is the tree that this node has applied.
 	Tree signing.Tree
@@ -107,29 +118,22 @@ type Config struct {
 	Recorded func() iter.Seq2[chain.Record, error]
 	// Grown returns a channel that is closed once there are more than size entries.
 	Grown func(size uint64) <-chan struct{}
+	// Consistency returns the RFC 6962 proof between two sizes that this node has applied.
+	Consistency func(from, to uint64) ([]chain.Hash, error)
+}
+
+// Cluster gives access to the other members.
+type Cluster struct {
 	// Leading reports whether this node leads. Leader returns the leader's node ID, or "" if it
 	// is unknown.
 	Leading func() bool
 	Leader  func() string
-	// Witnesses contains the outside witnesses and their addresses, or is nil. A final checkpoint
-	// that a quorum of them has cosigned is called witnessed. HTTP is the client for their
-	// requests.
-	Witnesses *checkpoint.Policy
-	HTTP      *http.Client
-	// Consistency returns the RFC 6962 proof between two sizes that this node has applied.
-	Consistency func(from, to uint64) ([]chain.Hash, error)
 	// Members returns the node IDs of the other members.
 	Members func() []string
 	// Voter reports whether a node is a voter.
 	Voter func(nodeID string) bool
 	// Call calls a method of another member.
 	Call func(ctx context.Context, nodeID, method string, request []byte) ([]byte, error)
-	// Write queues an event about this node. It reaches the chain later.
-	Write func(kind, cause, subject string, payload any) error
-	Now   func() time.Time
-	// Faults can crash the node while it cosigns, in chaos tests. nil injects no faults.
-	Faults *faults.Set
-	Log    *slog.Logger
 }
 
 // Service makes checkpoints with the other members. Safe for concurrent use.
@@ -145,7 +149,10 @@ type Service struct {
 	saved   *Final // the last one that save wrote; only Run uses it
 	// adding is held while a witness's signature is added and until the result is queued for the
 	// members. Otherwise a checkpoint with fewer signatures could replace it there.
-	adding sync.Mutex
+	adding    sync.Mutex
+	trouble   trouble
+	submitted submitted
+	told      told
 
 	mu sync.Mutex // guards the fields below
 	// logKey is the log key that this node used last, or nil.
@@ -160,29 +167,43 @@ type Service struct {
 	asked   *Final
 	askedAt time.Time
 	moved   chan struct{} // closed when final or witnessed changes
-	// refusals are the voters' reasons for not signing the newest checkpoint, by node ID.
-	// problem is why this node, as leader, could not make one.
-	refusals map[string]string
-	problem  string
-	// since is when the problem began. warned reports whether it was logged.
-	since  time.Time
-	warned bool
 	// sending holds the members to which a checkpoint is being sent, by node ID. The value is the
 	// next one to send, or nil.
 	sending map[string][]byte
+}
+
+// submitted is what this node last wrote to the chain. It keeps the node from repeating an event that is still
+// on its way.
+type submitted struct {
+	mu sync.Mutex // guards the fields below
 	// announced is when this node last published its keys, and times how often it has.
 	announced time.Time
 	times     int
-	// recorded lists the voters and log key of the checkpoint that this node last submitted to
-	// the chain, and recordedAt is when.
+	// recorded lists the voters and log key of the last checkpoint, and recordedAt is when it was written.
 	recorded   []string
 	recordedAt time.Time
-	// heard is when this node last asked the members for final checkpoints. against is a final
-	// checkpoint that this node's chain contradicts or has not reached yet, or nil.
-	heard   time.Time
-	against *checkpoint.Checkpoint
-	// refused is the logged reason why this node refuses to sign. Cosigning resets it to "".
-	refused string
+}
+
+// announce reports whether the keys are due to be published, and numbers the attempt.
+func (s *submitted) announce() (times int, due bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if due = time.Since(s.announced) >= announceEvery; due {
+		s.announced = time.Now()
+		s.times++
+	}
+	return s.times, due
+}
+
+// record reports whether to write a checkpoint under some voters and log key. It always does if one is due.
+func (s *submitted) record(under []string, due bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !due && slices.Equal(under, s.recorded) && time.Since(s.recordedAt) < announceEvery {
+		return false
+	}
+	s.recorded, s.recordedAt = under, time.Now()
+	return true
 }
 
 // Final is a published checkpoint.
@@ -263,8 +284,8 @@ func Open(cfg Config) (*Service, error) {
 		cfg.FS = membership.OSFS{}
 	}
 	s := &Service{
-		cfg: cfg, judge: newJudge(&cfg), wanted: make(chan struct{}, 1),
-		moved: make(chan struct{}), refusals: make(map[string]string), sending: make(map[string][]byte),
+		cfg: cfg, judge: newJudge(&cfg), wanted: make(chan struct{}, 1), trouble: trouble{log: cfg.Log},
+		moved: make(chan struct{}), sending: make(map[string][]byte),
 	}
 	memory, err := openMemory(cfg.Signed, cosignMemory, cfg.FS)
 	if err != nil {
@@ -285,59 +306,6 @@ func Open(cfg Config) (*Service, error) {
 		}
 	}
 	return s, nil
-}
-
-// openKeys reads the node's own keys, and creates missing ones.
-func (s *Service) openKeys() error {
-	name := fsm.CosignerName(s.cfg.Identity.NodeID())
-	key, err := signing.Ed25519Key(filepath.Join(s.cfg.Keys, cosignKeyFile), s.cfg.FS)
-	if err != nil {
-		return err
-	}
-	signer, err := checkpoint.NewCosigner(name, key)
-	if err != nil {
-		return err
-	}
-	s.signers = []*checkpoint.Signer{signer}
-	if !s.cfg.MLDSA {
-		return nil
-	}
-	seed, err := signing.MLDSASeed(filepath.Join(s.cfg.Keys, mldsaKeyFile), s.cfg.FS)
-	if err != nil {
-		return err
-	}
-	if signer, err = checkpoint.NewMLDSACosigner(name, seed); err != nil {
-		return err
-	}
-	s.signers = append(s.signers, signer)
-	return nil
-}
-
-// logKeyPath returns the file of a log key. The chain says which key is in use. Each key has
-// its own file, so that none overwrites another.
-func logKeyPath(dir string, public []byte) string {
-	return filepath.Join(dir, "log-"+hex.EncodeToString(public[:16])+".key")
-}
-
-// ReadLogKey reads the log key with the given public half from a directory. The error wraps
-// fs.ErrNotExist if the node does not have it.
-func ReadLogKey(dir string, fsys membership.FS, public []byte) (ed25519.PrivateKey, error) {
-	return signing.ReadEd25519Key(logKeyPath(dir, public), fsys)
-}
-
-// KeepLogKey saves the log's current or next key. The key is on disk when it returns.
-func KeepLogKey(dir string, fsys membership.FS, key ed25519.PrivateKey) error {
-	return signing.KeepEd25519Key(logKeyPath(dir, key.Public().(ed25519.PublicKey)), fsys, key)
-}
-
-// BeginLog generates the key of a new log, and returns its public half. The key is on disk before
-// it is used, since a chain whose key is lost can't sign checkpoints.
-func (s *Service) BeginLog() (public [ed25519.PublicKeySize]byte, err error) {
-	_, key, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		return public, err
-	}
-	return [ed25519.PublicKeySize]byte(key.Public().(ed25519.PublicKey)), s.keepKey(key)
 }
 
 // Handlers returns the handlers of the methods that members may call.
@@ -393,127 +361,6 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// prepare makes sure that this node can sign: it publishes the node's own keys before the node
-// becomes a voter, and fetches the log's key afterwards. The chain accepts no keys of a node
-// that is being removed.
-func (s *Service) prepare(ctx context.Context) {
-	view, id := s.cfg.View(), s.cfg.Identity.NodeID()
-	if view.Genesis() == nil || !slices.ContainsFunc(view.Configuration().Servers, func(v fsm.Server) bool { return fsm.NodeID(v.ID) == id }) {
-		return
-	}
-	if s.cfg.Voter(id) && s.key(view) == nil {
-		s.fetchKey(ctx, view)
-	}
-	if n, _ := view.Node(id); view.Removed(id) || n.TLSKey != "" && n.CosignKey == s.vkey(0) && n.MLDSAKey == s.vkey(1) {
-		return
-	}
-	if !s.cfg.Voter(id) && !s.judge.follows(ctx, view.Head().Size) {
-		return // a new voter must sign at once, so its promotion waits for its keys
-	}
-	s.mu.Lock()
-	if time.Since(s.announced) < announceEvery {
-		s.mu.Unlock()
-		return
-	}
-	s.announced = time.Now()
-	s.times++
-	times := s.times
-	s.mu.Unlock()
-	if err := s.announce(times); err != nil {
-		s.cfg.Log.Error("failed to publish this node's cosigning keys", "error", err)
-	}
-}
-
-// vkey returns the node's i-th cosigning key in its text form, or "".
-func (s *Service) vkey(i int) string {
-	if i >= len(s.signers) {
-		return ""
-	}
-	k := s.signers[i].Key()
-	return k.String()
-}
-
-func (s *Service) announce(times int) error {
-	var keys []checkpoint.Key
-	for _, signer := range s.signers {
-		keys = append(keys, signer.Key())
-	}
-	id := s.cfg.Identity
-	payload := catalog.ClusterPeerKeys{
-		NodeID: id.NodeID(), CosignKey: s.vkey(0), MLDSAKey: s.vkey(1),
-		TLSKey: hex.EncodeToString(id.PublicKey()), TLSProof: hex.EncodeToString(id.Sign(checkpoint.Possession(s.cfg.Chain, id.NodeID(), keys...))),
-	}
-	for i, proof := range []*string{&payload.CosignProof, &payload.MLDSAProof}[:len(keys)] {
-		b, err := s.signers[i].ProvePossession(s.cfg.Chain, id.NodeID(), keys...)
-		if err != nil {
-			return err
-		}
-		*proof = hex.EncodeToString(b)
-	}
-	return s.cfg.Write(catalog.KindClusterPeerKeys, fmt.Sprintf("keys/%d", times), id.NodeID(), payload)
-}
-
-// key returns the log's current key, or nil if this node does not have it.
-func (s *Service) key(view *fsm.View) ed25519.PrivateKey {
-	public := view.Genesis().LogKey
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.logKey != nil && bytes.Equal(s.logKey.Public().(ed25519.PublicKey), public[:]) {
-		return s.logKey
-	}
-	key, err := ReadLogKey(s.cfg.Keys, s.cfg.FS, public[:])
-	if err != nil {
-		if !errors.Is(err, fs.ErrNotExist) {
-			s.cfg.Log.Error("failed to read the log's signing key", "error", err)
-		}
-		return nil
-	}
-	s.logKey = key
-	return key
-}
-
-// fetchKey asks the members for the log's key, the leader first.
-func (s *Service) fetchKey(ctx context.Context, view *fsm.View) {
-	for _, id := range append([]string{s.cfg.Leader()}, s.cfg.Members()...) {
-		if id == "" || id == s.cfg.Identity.NodeID() {
-			continue
-		}
-		call, cancel := context.WithTimeout(ctx, callTimeout)
-		seed, err := s.cfg.Call(call, id, MethodKey, nil)
-		cancel()
-		if err == nil && len(seed) != ed25519.SeedSize {
-			err = fmt.Errorf("the key seed has %d bytes", len(seed))
-		}
-		if err != nil {
-			s.cfg.Log.Debug("failed to fetch the log's signing key", "from", id, "error", err)
-			continue
-		}
-		key := ed25519.NewKeyFromSeed(seed)
-		if !bytes.Equal(key.Public().(ed25519.PublicKey), view.Genesis().LogKey[:]) {
-			s.cfg.Log.Warn("a member sent the wrong signing key for this log", "from", id)
-			continue
-		}
-		if err := s.keepKey(key); err != nil {
-			s.cfg.Log.Error("failed to save the log's signing key", "error", err)
-		}
-		return
-	}
-}
-
-func (s *Service) keepKey(key ed25519.PrivateKey) error { return KeepLogKey(s.cfg.Keys, s.cfg.FS, key) }
-
-func (s *Service) serveKey(from string) ([]byte, error) {
-	view := s.cfg.View()
-	if view.Genesis() == nil || !s.cfg.Voter(from) {
-		return nil, errors.New("only voters get the log's signing key")
-	}
-	key := s.key(view)
-	if key == nil {
-		return nil, errors.New("this node does not have the log's signing key")
-	}
-	return key.Seed(), nil
-}
-
 // Want requests a checkpoint now, if this node leads.
 func (s *Service) Want() {
 	select {
@@ -539,18 +386,15 @@ func (s *Service) Await(ctx context.Context, size uint64, witnessed bool) (*Fina
 		if final == nil || final.Note.Checkpoint.Size < size {
 			s.ask(ctx)
 		}
-		again := time.NewTimer(s.cfg.Interval)
 		select {
 		case <-ctx.Done():
-			again.Stop()
 			if p := s.Status().Problem; p != "" {
 				return nil, fmt.Errorf("%w: %s", ctx.Err(), p)
 			}
 			return nil, ctx.Err()
 		case <-moved:
-		case <-again.C:
+		case <-time.After(s.cfg.Interval):
 		}
-		again.Stop()
 	}
 }
 
@@ -580,9 +424,9 @@ func (s *Service) Status() Status {
 	if bad == nil && s.cfg.Voter(s.cfg.Identity.NodeID()) {
 		bad = s.named(s.cfg.View())
 	}
+	st := s.trouble.status()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	st := Status{Problem: s.problem, Refusals: maps.Clone(s.refusals), Since: s.since, Witnesses: make(map[string]string)}
 	for i, o := range s.outside {
 		if why := o.status(); why != "" && leads {
 			st.Witnesses[s.cfg.Witnesses.Witnesses[i].Name] = why

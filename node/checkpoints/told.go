@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/exonode/exonode/chain"
@@ -21,13 +22,22 @@ const (
 	hearing = 500 * time.Millisecond
 )
 
+// told is what other members told this node about final checkpoints.
+type told struct {
+	mu sync.Mutex // guards the fields below
+	// heard is when this node last asked the members. against is a final checkpoint that this node's chain
+	// contradicts or has not reached yet, or nil.
+	heard   time.Time
+	against *checkpoint.Checkpoint
+}
+
 // hear asks the other members for their newest final checkpoints, if that is due. After an
 // absence, this node has the missing entries from the leader alone, which may have rewritten
 // the chain. Members that were present hold what a quorum signed.
 func (s *Service) hear(ctx context.Context) {
-	s.mu.Lock()
-	due := time.Since(s.heard) >= hearEvery
-	s.mu.Unlock()
+	s.told.mu.Lock()
+	due := time.Since(s.told.heard) >= hearEvery
+	s.told.mu.Unlock()
 	if !due {
 		return
 	}
@@ -62,17 +72,17 @@ func (s *Service) hear(ctx context.Context) {
 			s.cfg.Log.Debug("rejected a member's final checkpoint", "error", err)
 		}
 	}
-	s.mu.Lock()
-	s.heard = time.Now()
-	s.mu.Unlock()
+	s.told.mu.Lock()
+	s.told.heard = time.Now()
+	s.told.mu.Unlock()
 }
 
 // Installed makes the node ask the members before it cosigns again. It is called after a snapshot
 // was installed: the node did not apply those entries itself.
 func (s *Service) Installed() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.heard = time.Time{}
+	s.told.mu.Lock()
+	defer s.told.mu.Unlock()
+	s.told.heard = time.Time{}
 }
 
 // Explained returns Status with the leader's reasons, if the leader responds quickly. Only the
@@ -84,16 +94,16 @@ func (s *Service) Explained(ctx context.Context) Status {
 	}
 	ctx, cancel := context.WithTimeout(ctx, hearing)
 	defer cancel()
-	var told Status
+	var its Status
 	b, err := s.cfg.Call(ctx, leader, MethodStatus, nil)
 	if err == nil {
-		err = json.Unmarshal(b, &told)
+		err = json.Unmarshal(b, &its)
 	}
 	if err != nil {
 		s.cfg.Log.Debug("failed to get the checkpoint status from the leader", "leader", leader, "error", err)
 		return st
 	}
-	st.Problem, st.Refusals, st.Witnesses = cmp.Or(told.Problem, st.Problem), told.Refusals, told.Witnesses
+	st.Problem, st.Refusals, st.Witnesses = cmp.Or(its.Problem, st.Problem), its.Refusals, its.Witnesses
 	return st
 }
 
@@ -122,10 +132,10 @@ func (s *Service) receive(note *checkpoint.Note) error {
 		}
 	}
 	if err := s.holds(&note.Checkpoint); err != nil {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.against == nil || errors.Is(err, signing.ErrContradicts) {
-			s.against = &note.Checkpoint
+		s.told.mu.Lock()
+		defer s.told.mu.Unlock()
+		if s.told.against == nil || errors.Is(err, signing.ErrContradicts) {
+			s.told.against = &note.Checkpoint
 		}
 		return err
 	}
@@ -154,9 +164,9 @@ func (s *Service) holds(p *checkpoint.Checkpoint) error {
 // refuted returns an error if a quorum has signed a different chain. This node then cosigns
 // nothing.
 func (s *Service) refuted(origin string) error {
-	s.mu.Lock()
-	p := s.against
-	s.mu.Unlock()
+	s.told.mu.Lock()
+	p := s.told.against
+	s.told.mu.Unlock()
 	if p == nil {
 		return nil
 	}
@@ -165,10 +175,10 @@ func (s *Service) refuted(origin string) error {
 			return err
 		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.against == p {
-		s.against = nil
+	s.told.mu.Lock()
+	defer s.told.mu.Unlock()
+	if s.told.against == p {
+		s.told.against = nil
 	}
 	return nil
 }

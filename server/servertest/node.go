@@ -302,7 +302,7 @@ func (n *Node) Headers(_ context.Context, from, to uint64) iter.Seq2[[]byte, err
 	}
 }
 
-// Checkpoint implements server.Tiles. It returns the checkpoint that Publish set.
+// Checkpoint implements server.Checkpoints. It returns the checkpoint that Publish set.
 func (n *Node) Checkpoint(context.Context) ([]byte, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

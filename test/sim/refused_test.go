@@ -215,7 +215,7 @@ func TestLastHolderAfterApproval(t *testing.T) {
 		at := c.follower()
 		var requests []uint64
 		for _, who := range []string{"abel", "anna"} {
-			err := c.changes(at, "olga", catalog.KindAuthRevoke, gates.RevokeSubject(gates.Approver, who), catalog.AuthRevoke{Principal: who, Role: "approver", RevokedBy: "olga"})
+			err := c.changes(at, "olga", gates.RevokeSubject(gates.Approver, who), catalog.AuthRevoke{Principal: who, Role: "approver", RevokedBy: "olga"})
 			if api.CodeOf(err) != api.Escalated {
 				t.Fatal(err)
 			}
@@ -224,12 +224,12 @@ func TestLastHolderAfterApproval(t *testing.T) {
 		for _, request := range requests {
 			c.approve(at, "jane", request)
 		}
-		all, err := at.node.Principals(c.ctx, nil)
-		must(err)
-		for _, p := range all {
-			if p.Name == "abel" && len(p.Grants) != 0 || p.Name == "anna" && len(p.Grants) != 1 {
-				t.Errorf("%s has the grants %v; want only anna to be an approver", p.Name, p.Grants)
-			}
+		grants := make(map[string]int)
+		for _, g := range at.node.View().Gates().Grants() {
+			grants[g.Principal]++
+		}
+		if grants["abel"] != 0 || grants["anna"] != 1 {
+			t.Errorf("grants by principal: %v; want only anna to be an approver", grants)
 		}
 	})
 }

@@ -70,7 +70,7 @@ no_lookup: # Every lookup fails.
   checkers: [workload]
   edits:
   - in: node
-    find: "slot, ok, err := r.store.Find(key)\n"
+    find: "slot, ok, err := r.Slot(key)\n"
     after: |
       if planted("no_lookup") { err = errPlanted }
 
@@ -80,7 +80,7 @@ outcast: # Node n3 exits because it believes that it was removed.
   - in: node
     find: "if !member && n.members.removed(self) {"
     before: |
-      if planted("outcast") && n.cfg.Name == "n3" && n.head().Size > 100 { return removed }
+      if planted("outcast") && n.cfg.Name == "n3" && n.store.head().Size > 100 { return removed }
 
 reorder: # Like lost_ack, whose edit it shares, but the leader proposes the events later.
   checkers: [acknowledged, real-time-order, linearizable, porcupine]

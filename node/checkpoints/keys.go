@@ -1,0 +1,188 @@
+package checkpoints
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/signing"
+)
+
+// openKeys reads the node's own keys, and creates missing ones.
+func (s *Service) openKeys() error {
+	name := fsm.CosignerName(s.cfg.Identity.NodeID())
+	key, err := signing.Ed25519Key(filepath.Join(s.cfg.Keys, cosignKeyFile), s.cfg.FS)
+	if err != nil {
+		return err
+	}
+	signer, err := checkpoint.NewCosigner(name, key)
+	if err != nil {
+		return err
+	}
+	s.signers = []*checkpoint.Signer{signer}
+	if !s.cfg.MLDSA {
+		return nil
+	}
+	seed, err := signing.MLDSASeed(filepath.Join(s.cfg.Keys, mldsaKeyFile), s.cfg.FS)
+	if err != nil {
+		return err
+	}
+	if signer, err = checkpoint.NewMLDSACosigner(name, seed); err != nil {
+		return err
+	}
+	s.signers = append(s.signers, signer)
+	return nil
+}
+
+// logKeyPath returns the file of a log key. The chain says which key is in use. Each key has
+// its own file, so that none overwrites another.
+func logKeyPath(dir string, public []byte) string {
+	return filepath.Join(dir, "log-"+hex.EncodeToString(public[:16])+".key")
+}
+
+// ReadLogKey reads the log key with the given public half from a directory. The error wraps
+// fs.ErrNotExist if the node does not have it.
+func ReadLogKey(dir string, fsys membership.FS, public []byte) (ed25519.PrivateKey, error) {
+	return signing.ReadEd25519Key(logKeyPath(dir, public), fsys)
+}
+
+// KeepLogKey saves the log's current or next key. The key is on disk when it returns.
+func KeepLogKey(dir string, fsys membership.FS, key ed25519.PrivateKey) error {
+	return signing.KeepEd25519Key(logKeyPath(dir, key.Public().(ed25519.PublicKey)), fsys, key)
+}
+
+// BeginLog generates the key of a new log, and returns its public half. The key is on disk before
+// it is used, since a chain whose key is lost can't sign checkpoints.
+func (s *Service) BeginLog() (public [ed25519.PublicKeySize]byte, err error) {
+	_, key, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return public, err
+	}
+	return [ed25519.PublicKeySize]byte(key.Public().(ed25519.PublicKey)), s.keepKey(key)
+}
+
+// prepare makes sure that this node can sign: it publishes the node's own keys before the node
+// becomes a voter, and fetches the log's key afterwards. The chain accepts no keys of a node
+// that is being removed.
+func (s *Service) prepare(ctx context.Context) {
+	view, id := s.cfg.View(), s.cfg.Identity.NodeID()
+	if view.Genesis() == nil || !slices.ContainsFunc(view.Configuration().Servers, func(v fsm.Server) bool { return fsm.NodeID(v.ID) == id }) {
+		return
+	}
+	if s.cfg.Voter(id) && s.key(view) == nil {
+		s.fetchKey(ctx, view)
+	}
+	if n, _ := view.Node(id); view.Removed(id) || n.TLSKey != "" && n.CosignKey == s.vkey(0) && n.MLDSAKey == s.vkey(1) {
+		return
+	}
+	if !s.cfg.Voter(id) && !s.judge.follows(ctx, view.Head().Size) {
+		return // a new voter must sign at once, so its promotion waits for its keys
+	}
+	times, due := s.submitted.announce()
+	if !due {
+		return
+	}
+	if err := s.announce(times); err != nil {
+		s.cfg.Log.Error("failed to publish this node's cosigning keys", "error", err)
+	}
+}
+
+// vkey returns the node's i-th cosigning key in its text form, or "".
+func (s *Service) vkey(i int) string {
+	if i >= len(s.signers) {
+		return ""
+	}
+	k := s.signers[i].Key()
+	return k.String()
+}
+
+// key returns the log's current key, or nil if this node does not have it.
+func (s *Service) key(view *fsm.View) ed25519.PrivateKey {
+	public := view.Genesis().LogKey
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.logKey != nil && bytes.Equal(s.logKey.Public().(ed25519.PublicKey), public[:]) {
+		return s.logKey
+	}
+	key, err := ReadLogKey(s.cfg.Keys, s.cfg.FS, public[:])
+	if err != nil {
+		if !errors.Is(err, fs.ErrNotExist) {
+			s.cfg.Log.Error("failed to read the log's signing key", "error", err)
+		}
+		return nil
+	}
+	s.logKey = key
+	return key
+}
+
+// fetchKey asks the members for the log's key, the leader first.
+func (s *Service) fetchKey(ctx context.Context, view *fsm.View) {
+	for _, id := range append([]string{s.cfg.Leader()}, s.cfg.Members()...) {
+		if id == "" || id == s.cfg.Identity.NodeID() {
+			continue
+		}
+		call, cancel := context.WithTimeout(ctx, callTimeout)
+		seed, err := s.cfg.Call(call, id, MethodKey, nil)
+		cancel()
+		if err == nil && len(seed) != ed25519.SeedSize {
+			err = fmt.Errorf("the key seed has %d bytes", len(seed))
+		}
+		if err != nil {
+			s.cfg.Log.Debug("failed to fetch the log's signing key", "from", id, "error", err)
+			continue
+		}
+		key := ed25519.NewKeyFromSeed(seed)
+		if !bytes.Equal(key.Public().(ed25519.PublicKey), view.Genesis().LogKey[:]) {
+			s.cfg.Log.Warn("a member sent the wrong signing key for this log", "from", id)
+			continue
+		}
+		if err := s.keepKey(key); err != nil {
+			s.cfg.Log.Error("failed to save the log's signing key", "error", err)
+		}
+		return
+	}
+}
+
+func (s *Service) keepKey(key ed25519.PrivateKey) error { return KeepLogKey(s.cfg.Keys, s.cfg.FS, key) }
+
+func (s *Service) serveKey(from string) ([]byte, error) {
+	view := s.cfg.View()
+	if view.Genesis() == nil || !s.cfg.Voter(from) {
+		return nil, errors.New("only voters get the log's signing key")
+	}
+	key := s.key(view)
+	if key == nil {
+		return nil, errors.New("this node does not have the log's signing key")
+	}
+	return key.Seed(), nil
+}
+
+func (s *Service) announce(times int) error {
+	var keys []checkpoint.Key
+	for _, signer := range s.signers {
+		keys = append(keys, signer.Key())
+	}
+	id := s.cfg.Identity
+	payload := catalog.ClusterPeerKeys{
+		NodeID: id.NodeID(), CosignKey: s.vkey(0), MLDSAKey: s.vkey(1),
+		TLSKey: hex.EncodeToString(id.PublicKey()), TLSProof: hex.EncodeToString(id.Sign(checkpoint.Possession(s.cfg.Chain, id.NodeID(), keys...))),
+	}
+	for i, proof := range []*string{&payload.CosignProof, &payload.MLDSAProof}[:len(keys)] {
+		b, err := s.signers[i].ProvePossession(s.cfg.Chain, id.NodeID(), keys...)
+		if err != nil {
+			return err
+		}
+		*proof = hex.EncodeToString(b)
+	}
+	return s.cfg.Write(catalog.KindClusterPeerKeys, fmt.Sprintf("keys/%d", times), id.NodeID(), payload)
+}

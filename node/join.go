@@ -1,0 +1,232 @@
+package node
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	mathrand "math/rand/v2"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/transport"
+)
+
+// enterCluster starts raft, either from the node's own state, or after forming or joining a
+// cluster.
+func (n *network) enterCluster(ctx context.Context) error {
+	state, err := n.store.stores.State()
+	if err != nil {
+		return err
+	}
+	if state.Configured() {
+		return n.host.start()
+	}
+	outcome := membership.Outcome{Step: membership.StepJoin}
+	// A node that crashed right after it first heard from its leader has raft state, so it must
+	// not form a cluster. But no member may contact it before it has asked who the members are.
+	// So it joins.
+	if n.cfg.Discovery.Expect > 0 && !state.Exists() {
+		n.waiting.Store("for " + plural.Of(n.cfg.Discovery.Expect, "node") + " to form the cluster")
+		outcome, err = membership.Form(ctx, membership.FormConfig{
+			Handler: n.handler, Candidates: n.candidates, Call: n.callJoin,
+			Nonce: nonce, Rand: mathrand.Float64, Log: n.log,
+		})
+		if err != nil {
+			return err
+		}
+	}
+	switch outcome.Step {
+	case membership.StepBootstrap:
+		return n.bootstrap(outcome.Members)
+	case membership.StepStart:
+		n.members.pinAll(outcome.Members)
+		return n.host.start()
+	}
+	return n.join(ctx, outcome.Addrs)
+}
+
+func nonce() (id chain.ID, err error) {
+	_, err = rand.Read(id[:])
+	return id, err
+}
+
+// bootstrap starts raft with the first configuration. The commit point is the entry in raft's
+// log. After a crash before that, the node still has its promise.
+func (n *network) bootstrap(ms []membership.Member) error {
+	n.members.pinAll(ms)
+	var c raft.Configuration
+	for _, m := range ms {
+		c.Servers = append(c.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(m.ServerID), Address: raft.ServerAddress(m.NodeID)})
+	}
+	if err := n.store.stores.Bootstrap(c); err != nil {
+		return err
+	}
+	if err := n.witnessBootstrap(ms); err != nil {
+		return err
+	}
+	return n.host.start()
+}
+
+func (n *network) witnessBootstrap(ms []membership.Member) error {
+	var servers catalog.List[catalog.Object]
+	for _, m := range ms {
+		b, err := json.Marshal(map[string]string{"id": m.ServerID, "address": m.NodeID})
+		if err != nil {
+			return fmt.Errorf("record the bootstrap: %w", err)
+		}
+		servers = append(servers, catalog.Object(b))
+	}
+	return n.witness.record("bootstrap", "", catalog.ClusterBootstrap{
+		Servers: servers, Expect: int64(n.cfg.Discovery.Expect),
+	})
+}
+
+// join adds this node to a running cluster. The node fetches the chain first, so that the
+// cluster doesn't wait for it.
+func (n *network) join(ctx context.Context, addrs []string) error {
+	n.joined.Store(true)
+	n.waiting.Store("to join the cluster")
+	if len(addrs) == 0 && len(n.cfg.Discovery.Seeds) == 0 && !n.cfg.Discovery.MDNS {
+		n.log.Warn("this node knows no other: set --seeds or --mdns, or --bootstrap-expect 1 for a new cluster of one node")
+	}
+	ms, err := membership.Join(ctx, membership.JoinConfig{
+		Self: n.handler.Self(), Genesis: n.cfg.Cluster.Hash,
+		Candidates: func() []string { return append(addrs, n.candidates()...) },
+		Call:       n.callJoin, Pin: n.members.pinAll, Prefetch: n.prefetch,
+		Rand: mathrand.Float64, Log: n.log,
+	})
+	if err != nil {
+		return err
+	}
+	n.members.pinAll(ms)
+	return n.host.start()
+}
+
+// prefetch stages the chain up to the head that a member reported, before this node is added.
+// Few or no entries are then missing when raft installs a manifest.
+func (n *network) prefetch(ctx context.Context, from []membership.Member, head chain.Head) error {
+	n.members.pinAll(from)
+	n.waiting.Store(fmt.Sprintf("to join the cluster: fetching %d entries", head.Size))
+	return n.catchup.Prefetch(ctx, head)
+}
+
+// candidates returns the addresses where nodes may be. They come from discovery, gossip, the
+// nodes that said hello here, and the nodes with which this one promised to form the cluster.
+func (n *network) candidates() []string {
+	var addrs []string
+	for _, c := range n.discovery.Candidates() {
+		addrs = append(addrs, c.Addr)
+	}
+	addrs = append(append(addrs, n.gossipAddrs()...), n.handler.Callers()...)
+	if p := n.promises.Held(); p != nil {
+		for _, m := range p.Members {
+			addrs = append(addrs, m.PeerAddr)
+		}
+	}
+	own := n.handler.Self().PeerAddr
+	addrs = slices.DeleteFunc(addrs, func(a string) bool { return a == "" || a == own })
+	slices.Sort(addrs)
+	return slices.Compact(addrs)
+}
+
+// callJoin is the membership.Call. It uses connections of the join class.
+func (n *network) callJoin(ctx context.Context, addr, method string, payload []byte) ([]byte, string, error) {
+	reply, peer, err := callAt(ctx, n.trans, addr, method, payload)
+	if err == nil {
+		n.members.reached(peer.NodeID, addr)
+	}
+	return reply, peer.NodeID, err
+}
+
+// callAt calls the node at an address, over a connection of the join class.
+func callAt(ctx context.Context, t *transport.Transport, addr, method string, payload []byte) ([]byte, transport.Peer, error) {
+	reply, peer, err := t.Call(ctx, transport.ClassJoin, transport.PeerRef{Addr: addr}, method, payload)
+	switch {
+	case errors.Is(err, transport.ErrWrongSecret):
+		err = fmt.Errorf("%w: %w", membership.ErrWrongSecret, err)
+	case errors.Is(err, transport.ErrForeignCluster):
+		err = fmt.Errorf("%w: %w", membership.ErrForeignCluster, err)
+	case errors.Is(err, transport.ErrRemoved):
+		err = fmt.Errorf("%w: %w", membership.ErrRemoved, err)
+	case errors.Is(err, transport.ErrVersion):
+		err = fmt.Errorf("%w: %w", membership.ErrRefused, err)
+	}
+	return reply, peer, err
+}
+
+// clusterView implements membership.Cluster.
+type clusterView struct {
+	*network
+	admitAt memberCall[membership.Member, struct{}]
+}
+
+// HasState implements membership.Cluster.
+func (n clusterView) HasState() bool {
+	state, err := n.store.stores.State()
+	return err != nil || state.Exists() // treat an unreadable store as not empty
+}
+
+// Members implements membership.Cluster.
+func (n clusterView) Members() []membership.Member {
+	var ms []membership.Member
+	for _, s := range n.members.configuration().Servers {
+		id := fsm.NodeID(string(s.ID))
+		m := membership.Member{NodeID: id, ServerID: string(s.ID)}
+		if id == n.id {
+			m = n.handler.Self()
+		} else if addr, ok := n.members.resolve(id); ok {
+			m.PeerAddr = addr
+			m.GossipAddr = n.heard(id).Addr
+		}
+		ms = append(ms, m)
+	}
+	return ms
+}
+
+// Head implements membership.Cluster.
+func (n clusterView) Head() chain.Head { return n.store.head() }
+
+// Admit implements membership.Cluster. If another node leads, it is called to admit the member.
+func (n clusterView) Admit(ctx context.Context, m membership.Member) error {
+	leader := n.members.Leader()
+	switch leader {
+	case "":
+		return fmt.Errorf("%w: no leader is known", membership.ErrUnavailable)
+	case n.id:
+		return n.planner.admit(ctx, m)
+	}
+	_, err := n.admitAt(ctx, leader, m)
+	var remote *transport.RemoteError
+	if errors.As(err, &remote) {
+		switch remote.Code {
+		case "refused_by_plan":
+			return fmt.Errorf("%w: %s", membership.ErrRefused, remote.Message)
+		case "removed":
+			return fmt.Errorf("%w: %s", membership.ErrRemoved, remote.Message)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", membership.ErrUnavailable, err)
+	}
+	return nil
+}
+
+func remoteError(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, membership.ErrRemoved):
+		return &transport.RemoteError{Code: "removed", Message: err.Error()}
+	case errors.Is(err, membership.ErrRefused):
+		return &transport.RemoteError{Code: "refused_by_plan", Message: err.Error()}
+	}
+	return &transport.RemoteError{Code: "unavailable", Message: err.Error()}
+}

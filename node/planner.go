@@ -1,0 +1,409 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+	autopilot "github.com/hashicorp/raft-autopilot"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/acts"
+	"github.com/exonode/exonode/node/checkpoints"
+	"github.com/exonode/exonode/node/clocks"
+	"github.com/exonode/exonode/node/pipeline"
+	"github.com/exonode/exonode/server"
+)
+
+// planner changes the members while this node leads. It gathers what membership.Plan needs, carries out the
+// plan, and answers the callers that wait for a change.
+type planner struct {
+	*process
+	store       *storage
+	host        *raftHost
+	members     *members
+	net         *network
+	pipeline    *pipeline.Pipeline
+	acts        *acts.Acts
+	access      *access
+	checkpoints *checkpoints.Service
+	clocks      *clocks.Clocks
+	// poke wakes runPlans, to plan at once.
+	poke chan struct{}
+
+	mu sync.Mutex // guards the fields below
+	// silent holds the peers whose heartbeats fail, and when each one last answered.
+	silent map[raft.ServerID]time.Time
+	since  time.Time // when this node began to lead; zero if it doesn't
+	// joins holds pending join requests by node ID. callers counts the callers that wait for a
+	// change to a node. Once all of them have given up, the node isn't added: they already got
+	// an error.
+	joins   map[string]membership.Member
+	callers map[string]int
+	refused map[string]error // by node ID: why a change has to wait, or was refused
+	// noted holds each member's newest recorded state. full holds the number of voters at the time when
+	// a node was noted as failed. Both are by node ID.
+	noted map[string]membership.PeerState
+	full  map[string]int
+}
+
+func (p *planner) init() *planner {
+	p.poke, p.silent = make(chan struct{}, 1), make(map[raft.ServerID]time.Time)
+	p.joins, p.callers, p.refused = make(map[string]membership.Member), make(map[string]int), make(map[string]error)
+	return p
+}
+
+// begin starts a term as the leader. It reads the members' recorded states, which carryOut keeps up to date
+// from then on. The caller must call end.
+func (p *planner) begin(ctx context.Context) error {
+	noted, full := make(map[string]membership.PeerState), make(map[string]int)
+	var failed error
+	servers := len(p.members.configuration().Servers)
+	err := newest(ctx, p.store, p.store.head().Size, func(seq uint64, s catalog.ClusterPeerState) bool {
+		if _, member := p.members.server(s.NodeID); !member || noted[s.NodeID] != "" {
+			return true
+		}
+		if noted[s.NodeID] = membership.PeerState(s.To); noted[s.NodeID] == membership.PeerFailed {
+			failed = newest(ctx, p.store, seq, func(_ uint64, c catalog.ClusterConfig) bool {
+				full[s.NodeID] = len(c.Voters)
+				return false
+			})
+		}
+		return failed == nil && len(noted) < servers
+	})
+	if err := cmp.Or(err, failed); err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.since, p.noted, p.full = time.Now(), noted, full
+	clear(p.silent)
+	return nil
+}
+
+func (p *planner) end() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.since = time.Time{}
+}
+
+// contact returns the time since this node last heard from a server. It is negative unless this node leads.
+func (p *planner) contact(id raft.ServerID) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.since.IsZero() {
+		return -1
+	}
+	if last, ok := p.silent[id]; ok {
+		return time.Since(last)
+	}
+	return 0
+}
+
+// ask records a request about a node. The caller calls the returned function when it stops
+// waiting.
+func (p *planner) ask(nodeID string, record func()) (done func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.refused, nodeID)
+	p.callers[nodeID]++
+	record()
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.callers[nodeID]--; p.callers[nodeID] > 0 {
+			return
+		}
+		delete(p.callers, nodeID)
+		delete(p.joins, nodeID)
+		delete(p.refused, nodeID)
+	}
+}
+
+// refuse returns an error to the callers that wait for a change to a node.
+func (p *planner) refuse(nodeID string, why error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.callers[nodeID] > 0 {
+		p.refused[nodeID] = why
+	}
+}
+
+func (p *planner) wake() { signal(p.poke, struct{}{}) }
+
+func (p *planner) observe(o raft.Observation) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch d := o.Data.(type) {
+	case raft.FailedHeartbeatObservation:
+		p.silent[d.PeerID] = d.LastContact
+	case raft.ResumedHeartbeatObservation:
+		delete(p.silent, d.PeerID)
+	}
+}
+
+// leads reports whether this node leads and its first barrier has passed.
+func (p *planner) leads() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return !p.since.IsZero()
+}
+
+// promoting requests a checkpoint as soon as raft has a new voter. Until that checkpoint is
+// final, the cluster needs a quorum of the previous voters to confirm it, however many new ones
+// there are.
+type promoting struct {
+	*instance
+	confirm func()
+}
+
+func (p promoting) AddVoter(id raft.ServerID, addr raft.ServerAddress, previous uint64, timeout time.Duration) raft.IndexFuture {
+	f := p.instance.AddVoter(id, addr, previous, timeout)
+	if f.Error() == nil {
+		p.confirm()
+	}
+	return f
+}
+
+// runPlans carries out membership plans until ctx ends.
+func (p *planner) runPlans(ctx context.Context, r *instance) error {
+	changer, err := membership.NewChanger(promoting{r, p.checkpoints.Want}, p.sealChange, p.log)
+	if err != nil {
+		return err
+	}
+	pilot, err := membership.NewAutopilot(membership.AutopilotConfig{
+		Changer: changer, Input: p.planInput, Stats: p.serverStats, Reconcile: reconcileEvery, Log: p.log,
+	})
+	if err != nil {
+		return err
+	}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { _ = pilot.Run(ctx) }) // its error is always nil
+	tick := time.NewTicker(planEvery)
+	defer tick.Stop()
+	for {
+		for _, a := range membership.Plan(p.planInput()) {
+			p.carryOut(ctx, changer, a)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		case <-p.poke:
+		}
+	}
+}
+
+func (p *planner) carryOut(ctx context.Context, changer *membership.Changer, a membership.Action) {
+	if a.Do == membership.DoRefuse || a.Do == membership.DoHold {
+		p.refuse(a.NodeID, fmt.Errorf("%w: %s", membership.ErrRefused, a.Reason))
+		return
+	}
+	voters := p.members.voters()
+	if err := changer.Apply(ctx, a); err != nil {
+		if ctx.Err() == nil {
+			p.log.Warn("failed to apply membership change", "change", string(a.Do), "server", a.ServerID, "error", err)
+		}
+		if errors.Is(err, membership.ErrRefused) || errors.Is(err, membership.ErrUnavailable) {
+			p.refuse(a.NodeID, err)
+		}
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if a.Witness == membership.KindPeerState {
+		p.noted[a.NodeID] = a.To
+		delete(p.full, a.NodeID)
+		if a.To == membership.PeerFailed {
+			p.full[a.NodeID] = voters
+		}
+	}
+	if a.Do == membership.DoAdd {
+		delete(p.joins, a.NodeID)
+	}
+}
+
+// sealChange is the membership.Witness. It commits the entry that explains a change.
+func (p *planner) sealChange(ctx context.Context, a membership.Action) error {
+	p.mu.Lock()
+	joiner, joins := p.joins[a.NodeID]
+	p.mu.Unlock()
+	var payload any
+	switch a.Witness {
+	case membership.KindPeerAdd:
+		if !joins {
+			return errors.New("the node no longer asks to join")
+		}
+		return p.sealPeer(ctx, joiner)
+	case membership.KindPeerRemove:
+		payload = catalog.ClusterPeerRemove{NodeID: a.NodeID, Name: p.net.nameOf(a.NodeID)}
+	case membership.KindPeerState:
+		payload = catalog.ClusterPeerState{NodeID: a.NodeID, From: string(a.From), To: string(a.To)}
+	case membership.KindPromote:
+		payload = catalog.ClusterPromote{NodeID: a.NodeID}
+	case membership.KindDemote:
+		payload = catalog.ClusterDemote{NodeID: a.NodeID}
+	case membership.KindTransfer:
+		payload = catalog.ClusterTransfer{FromNode: p.id, ToNode: a.NodeID}
+	default:
+		return fmt.Errorf("no event kind for %q", a.Witness)
+	}
+	return p.witness.commit(ctx, p.pipeline, server.Act{ID: p.witness.id("change/" + acts.CallID()), Subject: a.NodeID, Payload: payload})
+}
+
+// sealPeer commits the entry for a joining node, on the leader. Each incarnation gets one
+// entry, whichever node leads. If policy requires approval, the node isn't added yet, and has
+// to ask again.
+func (p *planner) sealPeer(ctx context.Context, m membership.Member) error {
+	id := "join/" + m.ServerID
+	slot, known, err := p.store.ledger.Find(chain.Key{Workspace: pipeline.SystemWorkspace, Source: sourceNode, ID: id})
+	switch {
+	case err != nil:
+		return err
+	case !known:
+		g := p.net.heard(m.NodeID).Meta
+		err = p.witness.commit(ctx, p.pipeline, server.Act{ID: id, Subject: m.NodeID, Payload: catalog.ClusterPeerAdd{
+			NodeID: m.NodeID, ServerID: m.ServerID, Name: cmp.Or(g.Name, short(m.NodeID)), Platform: runtime.GOOS + "/" + runtime.GOARCH,
+			PeerAddr: m.PeerAddr, APIAddr: g.APIAddr,
+		}})
+		if api.CodeOf(err) != api.Escalated {
+			return err
+		}
+		return fmt.Errorf("%w: %w", membership.ErrUnavailable, acts.WaitsFor("its admission", api.AsError(err).Sequence))
+	case slot.State == chain.SlotPending:
+		return fmt.Errorf("%w: %w", membership.ErrUnavailable, acts.WaitsFor("its admission", slot.Sequence))
+	case slot.State != chain.SlotSealed:
+		return fmt.Errorf("%w: its admission was denied in entry %d", membership.ErrRefused, slot.Sequence)
+	}
+	return nil
+}
+
+// planInput gathers the input for the leader's plan.
+func (p *planner) planInput() membership.PlanInput {
+	view := p.store.view()
+	in := membership.PlanInput{
+		Now: time.Now(), Self: string(p.host.id), GossipSince: p.started,
+		Gossip: p.net.gossip.Members(), Removed: view.RemovedNodes(),
+		Policy: membership.DefaultPolicy(), Stuck: p.checkpoints.Status().Problem != "",
+	}
+	if !p.cfg.Checkpoints.Off { // without checkpoints, no change can wait for one
+		for _, c := range view.Trusted() {
+			in.Confirming = append(in.Confirming, c.NodeID)
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	in.LeaderSince = p.since
+	in.Noted, in.Full = maps.Clone(p.noted), maps.Clone(p.full)
+	for _, s := range p.members.configuration().Servers {
+		id := fsm.NodeID(string(s.ID))
+		known, _ := view.Node(id)
+		// A plan uses name, address and order of joining to recognise a node that replaces another one. Gossip
+		// knows a node's name best; the chain remembers it.
+		meta := findGossiped(in.Gossip, id).Meta
+		server := membership.Server{
+			ServerID: string(s.ID), NodeID: id, Voter: s.Suffrage == raft.Voter, Joined: known.Sequence,
+			Name: cmp.Or(meta.Name, known.Name), PeerAddr: cmp.Or(meta.PeerAddr, known.PeerAddr),
+		}
+		if known.CosignKey != "" {
+			in.Keyed = append(in.Keyed, server.NodeID)
+		}
+		if last, ok := p.silent[s.ID]; ok {
+			server.Contact = in.Now.Sub(last)
+			if last.Before(p.since) {
+				server.Contact = -1
+			}
+		}
+		in.Servers = append(in.Servers, server)
+	}
+	in.Joins = slices.Collect(maps.Values(p.joins))
+	return in
+}
+
+// admit waits until a joining node is in the configuration. It runs on the leader.
+func (p *planner) admit(ctx context.Context, m membership.Member) error {
+	if !p.host.get().leads() {
+		return errNotLeader
+	}
+	if p.store.view().Removed(m.NodeID) {
+		return fmt.Errorf("%w: node %s", membership.ErrRemoved, m.NodeID)
+	}
+	p.members.locate(m.NodeID, m.PeerAddr)
+	// Take a snapshot first. The joining node has fetched the chain up to a member's head. It
+	// can't go back to an older manifest, and would fetch the whole chain again.
+	if _, member := p.members.server(m.NodeID); !member {
+		if err := p.host.snapshotAll(); err != nil {
+			p.log.Warn("failed to take a snapshot for a joining node", "joiner", short(m.NodeID), "error", err)
+		}
+	}
+	defer p.ask(m.NodeID, func() { p.joins[m.NodeID] = m })()
+	return p.until(ctx, m.NodeID, func() bool {
+		s, ok := p.members.server(m.NodeID)
+		return ok && string(s.ID) == m.ServerID
+	})
+}
+
+// errNotLeader is returned for operations that only the leader can perform.
+var errNotLeader = fmt.Errorf("%w: this node is not the leader", membership.ErrUnavailable)
+
+// until wakes the leader's loop, and waits until done returns true or the leader refuses the
+// change.
+func (p *planner) until(ctx context.Context, nodeID string, done func() bool) error {
+	tick := time.NewTicker(50 * time.Millisecond)
+	defer tick.Stop()
+	p.wake()
+	for !done() {
+		p.mu.Lock()
+		refused := p.refused[nodeID]
+		leading := !p.since.IsZero()
+		p.mu.Unlock()
+		switch {
+		case refused != nil:
+			return refused
+		case !leading && !p.host.get().leads():
+			return errNotLeader
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%w: %w", membership.ErrUnavailable, ctx.Err())
+		case <-tick.C:
+		}
+	}
+	return nil
+}
+
+// serverStats asks servers for their replication progress, for autopilot.
+func (p *planner) serverStats(ctx context.Context, ids []raft.ServerID) map[raft.ServerID]autopilot.ServerStats {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	var mu sync.Mutex // guards out
+	out := make(map[raft.ServerID]autopilot.ServerStats, len(ids))
+	var wg sync.WaitGroup
+	for _, id := range ids {
+		wg.Go(func() {
+			nodeID, asked := fsm.NodeID(string(id)), time.Now()
+			s, err := p.net.stats(ctx, nodeID, struct{}{})
+			if err != nil {
+				return // autopilot treats a missing server as unhealthy
+			}
+			p.clocks.Heard(nodeID, time.Unix(0, s.Clock), asked)
+			mu.Lock()
+			out[id] = autopilot.ServerStats{LastContact: s.Contact, LastTerm: s.Term, LastIndex: s.Index}
+			mu.Unlock()
+		})
+	}
+	wg.Wait()
+	return out
+}

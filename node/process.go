@@ -1,0 +1,67 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/exonode/exonode/faults"
+)
+
+// Phase is a phase of the node's life, from startup to shutdown.
+type Phase string
+
+// The phases, in order.
+const (
+	Init     Phase = "INIT"
+	Conf     Phase = "CONFIG"
+	Services Phase = "SERVICES"
+	Network  Phase = "NETWORK"
+	Ready    Phase = "READY"
+	Stopping Phase = "STOPPING"
+)
+
+// process is what all parts of a node share: its name, configuration and phase. Only phase and waiting
+// change after INIT.
+type process struct {
+	cfg     Config
+	log     *slog.Logger
+	id      string // the node ID
+	started time.Time
+	faults  *faults.Set // nil unless the node was started for chaos tests
+	witness *witness
+	phase   atomic.Value // Phase
+	waiting atomic.Value // string: what the node waits for before READY
+}
+
+// NodeID returns this node's id.
+func (p *process) NodeID() string { return p.id }
+
+func (p *process) enter(phase Phase) {
+	p.phase.Store(phase)
+	p.log.Info("phase", "name", string(phase), "elapsed", time.Since(p.started).Round(time.Millisecond))
+}
+
+// short returns a node ID as log lines show it.
+func short(nodeID string) string { return nodeID[:min(len(nodeID), 9)] }
+
+// sleep waits for d. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-ctx.Done():
+		return false
+	case <-t.C:
+		return true
+	}
+}
+
+// signal sends on a channel with a buffer of one, unless a signal is already waiting there.
+func signal[T any](c chan<- T, v T) {
+	select {
+	case c <- v:
+	default:
+	}
+}
