@@ -46,7 +46,7 @@ An agent only accepts events. To read, use the address of a node.`,
 			if wait < 0 || maxBytes <= 0 {
 				return usagef("--wait must not be negative, and --max-bytes must be positive")
 			}
-			cfg := client.Config{Source: defaultSource(), Logger: log}
+			cfg := client.Config{Addresses: a.addrs, Source: defaultSource(), Logger: log}
 			if level == "info" {
 				// During an outage, the client logs each attempt.
 				cfg.Logger, _ = newLogger(a.stderr, "warn", format)
@@ -80,33 +80,13 @@ An agent only accepts events. To read, use the address of a node.`,
 // queued reports an event that an agent has accepted but not yet delivered. It returns false for other
 // errors.
 func (a *app) queued(err error) bool {
-	e, ok := errors.AsType[*api.Error](err)
-	if !ok || e.Code != api.Queued {
+	if api.CodeOf(err) != api.Queued {
 		return false
 	}
 	if a.output == "json" {
-		err = a.emitLine(struct {
-			Outcome string `json:"outcome"`
-		}{"queued"})
+		err = a.emitLine(map[string]string{"outcome": "queued"})
 	} else {
 		_, err = fmt.Fprintln(a.stdout, "queued by the agent: on disk, and delivered later; not in the chain yet")
 	}
 	return err == nil
-}
-
-// open returns a client of the cluster at --addr, which may be down.
-func (a *app) open(cfg client.Config) (*client.Client, error) {
-	var err error
-	if cfg.TLS, err = a.clientTLS(); err != nil {
-		return nil, err
-	}
-	if cfg.Token, err = a.bearer(); err != nil {
-		return nil, err
-	}
-	cfg.Addresses = a.addrs
-	c, err := client.New(cfg)
-	if err != nil {
-		return nil, misuse("", "", err)
-	}
-	return c, nil
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -20,12 +19,8 @@ import (
 
 // auditCommand groups the commands that find changes without a record, and report the recorded ones.
 func (a *app) auditCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "audit",
-		Short: "Find changes without a record, and report recorded ones",
-	}
-	cmd.AddCommand(a.auditCodeCommand(), a.auditRunCommand(), a.testBinaryCommand(), a.auditReportCommand(), a.auditVerifyCommand())
-	return cmd
+	return group("audit", "Find changes without a record, and report recorded ones",
+		a.auditCodeCommand(), a.auditRunCommand(), a.testBinaryCommand(), a.auditReportCommand(), a.auditVerifyCommand())
 }
 
 // findingFlags are the flags of the commands that list findings.
@@ -88,29 +83,57 @@ func inRepository(dir string) string {
 	}
 }
 
+// publish leaves only the new findings in *findings, saves them, and prints the result that contains them. text
+// gets the number of known findings. Root is the module's directory.
+func (f *findingFlags) publish(ctx context.Context, a *app, root string, result any, findings *[]source.Finding, text func(p *page, known int)) (err error) {
+	all := len(*findings)
+	if *findings, err = f.fresh(*findings); err != nil {
+		return err
+	}
+	if err := f.save(ctx, root, *findings); err != nil {
+		return err
+	}
+	return a.show(result, func(p *page) {
+		printFindings(p, *findings)
+		text(p, all-len(*findings))
+	})
+}
+
+// analyse analyses the module in the working directory, and warns about packages with errors.
+func (a *app) analyse(ctx context.Context, patterns ...string) (*source.Result, error) {
+	res, err := source.Analyse(ctx, source.Config{Patterns: patterns})
+	if err != nil {
+		return nil, explainSource(err)
+	}
+	for _, p := range res.Problems {
+		a.note("warning: %s", visible(p.Message))
+	}
+	return res, nil
+}
+
 // printFindings lists findings, with what they have in common written once.
-func printFindings(w io.Writer, findings []source.Finding) {
+func printFindings(p *page, findings []source.Finding) {
 	for i, f := range findings {
-		fmt.Fprintf(w, "%s:%d:%d: %s\n", visible(f.File), f.Line, f.Column, visible(f.What))
+		p.printf("%s:%d:%d: %s\n", visible(f.File), f.Line, f.Column, visible(f.What))
 		if i+1 < len(findings) {
 			if next := findings[i+1]; next.Function == f.Function && next.Why == f.Why && next.File == f.File {
 				continue
 			}
 		}
-		fmt.Fprintf(w, "    %s\n", visible(f.Why))
+		p.printf("    %s\n", visible(f.Why))
 		if len(f.Path) > 1 {
-			fmt.Fprintf(w, "    Path: %s\n", visible(pathText(f.Path)))
+			p.printf("    Path: %s\n", visible(pathText(f.Path)))
 		}
 		if len(f.Entries) > 1 {
-			fmt.Fprintf(w, "    Reached from %s\n", visible(some(f.Entries, 6)))
+			p.printf("    Reached from %s\n", visible(some(f.Entries, 6)))
 		}
 		if f.Remedy != source.Advice {
-			fmt.Fprintf(w, "    %s\n", visible(f.Remedy))
+			p.printf("    %s\n", visible(f.Remedy))
 		}
-		fmt.Fprintln(w)
+		p.printf("\n")
 	}
 	if slices.ContainsFunc(findings, func(f source.Finding) bool { return f.Remedy == source.Advice }) {
-		fmt.Fprintf(w, "If nothing records a change:\n  %s\n  If your own code records it, name the function under `witness:` in audit.yaml.\n\n", source.Advice)
+		p.printf("If nothing records a change:\n  %s\n  If your own code records it, name the function under `witness:` in audit.yaml.\n\n", source.Advice)
 	}
 }
 
@@ -134,11 +157,11 @@ func some(names []string, limit int) string {
 // explainSource adds to an error of the analysis what to do about it.
 func explainSource(err error) error {
 	var newer *source.NewerGoError
-	var config *source.ConfigError
+
 	switch {
 	case errors.As(err, &newer):
 		return failf(codeSource, fmt.Sprintf("build Exonode with that version:\n  GOTOOLCHAIN=go%s go run github.com/exonode/exonode/cmd/exonode@latest audit code", newer.Want), "%w", err)
-	case errors.As(err, &config):
+	case is[*source.ConfigError](err):
 		return misuse(codeConfiguration, "see `exonode audit code --help`", err)
 	case errors.Is(err, source.ErrNoGo):
 		return failf(codeSource, "install Go from https://go.dev/dl: it lists the module's packages", "%w", err)

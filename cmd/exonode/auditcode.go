@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -54,21 +53,12 @@ are none, but a package has errors, so that the audit is incomplete.`,
 				a.output = "json"
 			}
 			debug.SetGCPercent(50) // the analysis of a large module needs memory rather than time
-			res, err := source.Analyse(cmd.Context(), source.Config{Patterns: args})
+			res, err := a.analyse(cmd.Context(), args...)
 			if err != nil {
-				return explainSource(err)
+				return err
 			}
 			all := res.Findings
-			if res.Findings, err = f.fresh(res.Findings); err != nil {
-				return err
-			}
-			if err := f.save(cmd.Context(), res.Root, res.Findings); err != nil {
-				return err
-			}
-			for _, p := range res.Problems {
-				a.note("warning: %s", visible(p.Message))
-			}
-			if err := a.emit(res, func(w io.Writer) error { return printAudit(w, res, len(all)-len(res.Findings)) }); err != nil {
+			if err := f.publish(cmd.Context(), a, res.Root, res, &res.Findings, func(p *page, known int) { printAudit(p, res, known) }); err != nil {
 				return err
 			}
 			scope := res.Module + " " + cmp.Or(strings.Join(args, " "), "./...")
@@ -88,11 +78,10 @@ are none, but a package has errors, so that the audit is incomplete.`,
 	return cmd
 }
 
-func printAudit(w io.Writer, res *source.Result, known int) error {
-	printFindings(w, res.Findings)
+func printAudit(p *page, res *source.Result, known int) {
 	for _, e := range res.Exemptions {
 		if e.Reason != "" {
-			fmt.Fprintf(w, "%s:%d: %s exempt: %s\n", visible(e.File), e.Line, plural.Of(e.Changes, "change"), visible(e.Reason))
+			p.printf("%s:%d: %s exempt: %s\n", visible(e.File), e.Line, plural.Of(e.Changes, "change"), visible(e.Reason))
 		}
 	}
 	recorded, exempt := 0, 0
@@ -117,6 +106,5 @@ func printAudit(w io.Writer, res *source.Result, known int) error {
 	if known > 0 {
 		summary += fmt.Sprintf(", %d known", known)
 	}
-	_, err := fmt.Fprintln(w, summary+".")
-	return err
+	p.printf("%s.\n", summary)
 }

@@ -149,11 +149,8 @@ func (a *app) report(ctx context.Context, r *reporting, p evidence.Parameters) (
 		Entries    uint64 `json:"entries"`
 		Exceptions uint64 `json:"exceptions"`
 	}{r.out, p.From.UTC().Format(time.RFC3339), p.To.UTC().Format(time.RFC3339), report.Count(), report.Exceptions}
-	return a.emit(out, func(w io.Writer) error {
-		_, err := fmt.Fprintf(w, "wrote %s: %s, %s\n  period  %s up to, but not including, %s\n  read    %s first\n", r.out, plural.Of(report.Count(), "entry"),
-			plural.Of(report.Exceptions, "exception"), out.From, out.To, filepath.Join(r.out, "report.md"))
-		return err
-	})
+	return a.say(out, "wrote %s: %s, %s\n  period  %s up to, but not including, %s\n  read    %s first\n", r.out, plural.Of(report.Count(), "entry"),
+		plural.Of(report.Exceptions, "exception"), out.From, out.To, filepath.Join(r.out, "report.md"))
 }
 
 // reportFailed gives a report's errors their codes and hints.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -48,12 +47,7 @@ Exit status: 0 without findings; 1 if there are any; 5 if there are none, but th
 is incomplete: the tests failed, or --refuse denied no event, since none had a gate.`,
 		Example: `  exonode audit run -- go test ./...
   exonode audit run --refuse --sarif audit.sarif -- make test`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return usagef("no command is given: use `exonode audit run -- go test ./...`")
-			}
-			return nil
-		},
+		Args:                  needCommand("exonode audit run -- go test ./..."),
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			mode := auditrun.Accept
@@ -82,12 +76,9 @@ func (a *app) auditRun(ctx context.Context, f *findingFlags, mode auditrun.Mode,
 	if _, err := f.fresh(nil); err != nil { // before the tests run
 		return err
 	}
-	code, err := source.Analyse(ctx, source.Config{})
+	code, err := a.analyse(ctx)
 	if err != nil {
-		return explainSource(err)
-	}
-	for _, p := range code.Problems {
-		a.note("warning: %s", visible(p.Message))
+		return err
 	}
 	r, err := newAuditedRun(ctx, mode, code)
 	if err != nil {
@@ -108,13 +99,7 @@ func (a *app) auditRun(ctx context.Context, f *findingFlags, mode auditrun.Mode,
 	}
 	res := reconcile.Compare(code, profile, ledger)
 	all := res.Findings
-	if res.Findings, err = f.fresh(res.Findings); err != nil {
-		return err
-	}
-	if err := f.save(ctx, code.Root, res.Findings); err != nil {
-		return err
-	}
-	if err := a.emit(res, func(w io.Writer) error { return printAuditRun(w, res, len(all)-len(res.Findings)) }); err != nil {
+	if err := f.publish(ctx, a, code.Root, res, &res.Findings, func(p *page, known int) { printAuditRun(p, res, known) }); err != nil {
 		return err
 	}
 	scope := strings.Join(append([]string{code.Module, string(mode)}, args...), " ")
@@ -140,8 +125,7 @@ func (a *app) auditRun(ctx context.Context, f *findingFlags, mode auditrun.Mode,
 	return nil
 }
 
-func printAuditRun(w io.Writer, res *reconcile.Result, known int) error {
-	printFindings(w, res.Findings)
+func printAuditRun(p *page, res *reconcile.Result, known int) {
 	var unsure []string
 	for _, k := range res.Kinds {
 		if k.Unknown && k.Records > 0 {
@@ -149,14 +133,13 @@ func printAuditRun(w io.Writer, res *reconcile.Result, known int) error {
 		}
 	}
 	if len(unsure) > 0 {
-		fmt.Fprintf(w, "Not compared one by one, since the code determines the kind while it runs: %s\n", visible(some(unsure, 10)))
+		p.printf("Not compared one by one, since the code determines the kind while it runs: %s\n", visible(some(unsure, 10)))
 	}
 	summary := fmt.Sprintf("%s ran; %s", plural.Of(len(res.Changes), "change"), plural.Of(len(res.Findings), "finding"))
 	if known > 0 {
 		summary += fmt.Sprintf(", %d known", known)
 	}
-	_, err := fmt.Fprintln(w, summary+".")
-	return err
+	p.printf("%s.\n", summary)
 }
 
 // auditedRun is a command with its private ledger. All of its files are in dir.

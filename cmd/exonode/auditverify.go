@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -45,7 +44,7 @@ trust, not from the report.`,
 			if err != nil {
 				return err
 			}
-			if err := a.emit(v, v.print); err != nil {
+			if err := a.show(v, v.print); err != nil {
 				return err
 			}
 			if !v.OK {
@@ -169,28 +168,24 @@ func (a *app) reportCoverage(ctx context.Context, in *evidence.Input, policy *ch
 	return f.Signed, nil
 }
 
-func (v *reportVerification) print(w io.Writer) error {
-	var b strings.Builder
+func (v *reportVerification) print(p *page) {
 	if !v.OK {
-		fmt.Fprintf(&b, "NOT VERIFIED  %s\n", v.Directory)
+		p.printf("NOT VERIFIED  %s\n", v.Directory)
 		for i := range v.Differences[:min(len(v.Differences), maxBad)] {
-			fmt.Fprintf(&b, "  %s\n", visible(v.Differences[i].String()))
+			p.printf("  %s\n", visible(v.Differences[i].String()))
 		}
 		if n := len(v.Differences); n > maxBad {
-			fmt.Fprintf(&b, "  and %d more: -o json names all\n", n-maxBad)
+			p.printf("  and %d more: -o json names all\n", n-maxBad)
 		}
-		_, err := io.WriteString(w, b.String())
-		return err
+		return
 	}
-	fmt.Fprintf(&b, "verified   %s: it is what the chain says, byte for byte\n  entries    %d in the period\n  exceptions %d\n", v.Directory, v.Entries, v.Exceptions)
+	p.printf("verified   %s: it is what the chain says, byte for byte\n  entries    %d in the period\n  exceptions %d\n", v.Directory, v.Entries, v.Exceptions)
 	switch {
 	case v.Covered == nil:
-		b.WriteString("  owner      not checked: pass --policy FILE, from `exonode trust export`\n")
+		p.printf("  owner      not checked: pass --policy FILE, from `exonode trust export`\n")
 	case *v.Covered > v.last:
-		b.WriteString("  owner      a checkpoint that satisfies the policy covers the whole period\n")
+		p.printf("  owner      a checkpoint that satisfies the policy covers the whole period\n")
 	default:
-		fmt.Fprintf(&b, "  owner      a checkpoint that satisfies the policy covers the first %d entries, but the period ends with entry %d\n", *v.Covered, v.last)
+		p.printf("  owner      a checkpoint that satisfies the policy covers the first %d entries, but the period ends with entry %d\n", *v.Covered, v.last)
 	}
-	_, err := io.WriteString(w, b.String())
-	return err
 }

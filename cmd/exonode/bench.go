@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -71,14 +71,9 @@ func (a *app) bench(cmd *cobra.Command, cfg bench.Config, benchstat bool) error 
 	}
 	switch {
 	case err != nil && len(report.Limits)+len(report.Rows) == 0:
+		return err
 	case benchstat:
-		if perr := report.Benchstat(a.stdout); err == nil {
-			err = perr
-		}
-	default:
-		if perr := a.emit(report, func(w io.Writer) error { return report.Text(w) }); err == nil {
-			err = perr
-		}
+		return cmp.Or(err, report.Benchstat(a.stdout))
 	}
-	return err
+	return cmp.Or(err, a.show(report, func(p *page) { _ = report.Text(p) }))
 }

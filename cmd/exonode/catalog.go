@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,12 +16,8 @@ import (
 )
 
 func (a *app) catalogCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "catalog",
-		Short: "Manage event kinds",
-	}
-	cmd.AddCommand(a.kindsCommand(), a.kindCommand(), a.registerCommand(), a.retireCommand())
-	return cmd
+	return group("catalog", "Manage event kinds",
+		a.kindsCommand(), a.kindCommand(), a.registerCommand(), a.retireCommand())
 }
 
 func (a *app) kindsCommand() *cobra.Command {
@@ -31,21 +26,15 @@ func (a *app) kindsCommand() *cobra.Command {
 		Short:   "List the kinds of events",
 		Example: "  exonode catalog list agent.",
 		Args:    cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				kinds, err := c.Kinds(ctx, strings.TrimSuffix(strings.Join(args, ""), "*"))
-				if err != nil {
-					return err
-				}
-				return a.emit(kinds, func(w io.Writer) error {
-					rows := [][]string{{"KIND", "GATE", "VERSION", "FROM"}}
-					for _, k := range kinds {
-						rows = append(rows, []string{k.Name, orDash(k.Gate), fmt.Sprint(k.SchemaVersion), origin(k)})
-					}
-					return table(w, rows)
-				})
+		RunE: a.online(func(ctx context.Context, c *client.Client, args []string) error {
+			kinds, err := c.Kinds(ctx, strings.TrimSuffix(strings.Join(args, ""), "*"))
+			if err != nil {
+				return err
+			}
+			return showTable(a, kinds, []string{"KIND", "GATE", "VERSION", "FROM"}, func(k client.Kind) []string {
+				return []string{k.Name, orDash(k.Gate), fmt.Sprint(k.SchemaVersion), origin(k)}
 			})
-		},
+		}),
 	}
 }
 
@@ -66,40 +55,40 @@ func (a *app) kindCommand() *cobra.Command {
 			if len(args) > 0 {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
-			return kindNames(begun), cobra.ShellCompDirectiveNoFileComp
+			return beginning(begun, kindNames())
 		},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				kinds, err := c.Kinds(ctx, args[0])
-				if err != nil {
-					return err
+		RunE: a.online(func(ctx context.Context, c *client.Client, args []string) error {
+			kinds, err := c.Kinds(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			for _, k := range kinds {
+				if k.Name == args[0] {
+					return a.show(k, func(p *page) { printKind(p, k) })
 				}
-				for _, k := range kinds {
-					if k.Name == args[0] {
-						return a.emit(k, func(w io.Writer) error { return printKind(w, k) })
-					}
-				}
-				return &api.Error{Code: api.UnknownKind, Message: fmt.Sprintf("no kind is called %q", args[0]), Hint: "`exonode catalog list` shows the kinds"}
-			})
-		},
+			}
+			return &api.Error{Code: api.UnknownKind, Message: fmt.Sprintf("no kind is called %q", args[0]), Hint: "`exonode catalog list` shows the kinds"}
+		}),
 	}
 }
 
-func printKind(w io.Writer, k client.Kind) error {
-	if _, err := fmt.Fprintf(w, "kind     %s\nfrom     %s\nversion  %d\ngate     %s\n", k.Name, origin(k), k.SchemaVersion, orDash(k.Gate)); err != nil {
-		return err
-	}
+func printKind(p *page, k client.Kind) {
+	p.printf("kind     %s\nfrom     %s\nversion  %d\ngate     %s\n", k.Name, origin(k), k.SchemaVersion, orDash(k.Gate))
 	if g, ok := catalog.LookupGate(k.Gate); ok {
-		if _, err := fmt.Fprintf(w, "         %s; effect %s\n", g.Purpose, orDash(api.FormatEffect(g.Effect))); err != nil {
-			return err
-		}
+		p.printf("         %s; effect %s\n", g.Purpose, orDash(api.FormatEffect(g.Effect)))
 	}
 	if k.Schema == "" || k.Schema == "{}" {
-		_, err := fmt.Fprintln(w, "payload  anything")
-		return err
+		k.Schema = "anything"
 	}
-	_, err := fmt.Fprintf(w, "payload  %s\n", k.Schema)
-	return err
+	p.printf("payload  %s\n", k.Schema)
+}
+
+// namesOf returns the names of kinds.
+func namesOf(kinds []client.Kind) (names []string) {
+	for _, k := range kinds {
+		names = append(names, k.Name)
+	}
+	return names
 }
 
 func (a *app) registerCommand() *cobra.Command {
@@ -141,7 +130,7 @@ of gate, except if the policy has "separation: none".`,
 	cmd.Flags().StringVar(&schema, "schema", "", "`file` with the JSON Schema of payloads (default: any payload)")
 	cmd.Flags().StringVar(&gate, "gate", "", "`gate` that checks events of the kind, or none (default: keep the current one)")
 	operands(cmd, "schema", "gate")
-	completeGates(cmd)
+	completeFlag(cmd, "gate", gateNames)
 	return cmd
 }
 
@@ -154,9 +143,6 @@ func (a *app) retireCommand() *cobra.Command {
 		Example: "  exonode catalog retire git.commit --reason 'replaced by git.push'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if reason == "" {
-				return usagef("--reason is missing: the chain records it")
-			}
 			if err := a.confirm(yes, "Retire kind %s? The cluster will reject its events.", args[0]); err != nil {
 				return err
 			}
@@ -169,15 +155,11 @@ func (a *app) retireCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "reason, for the record")
-	operands(cmd, "reason")
+	requireReason(cmd, &reason)
 	yesFlag(cmd, &yes)
 	return cmd
 }
 
 func (a *app) catalogChanged(what, kind string, seq uint64) error {
-	return a.emit(map[string]any{"done": what, "kind": kind, "sequence": seq}, func(w io.Writer) error {
-		_, err := fmt.Fprintf(w, "%s %s by entry %d\n", what, kind, seq)
-		return err
-	})
+	return a.say(map[string]any{"done": what, "kind": kind, "sequence": seq}, "%s %s by entry %d\n", what, kind, seq)
 }

@@ -81,35 +81,28 @@ var chaosHelp = map[string]struct{ short, example string }{
 
 func (a *app) chaosVerbCommand(verb string, dir *string) *cobra.Command {
 	help := chaosHelp[verb]
-	cmd := &cobra.Command{
+	return &cobra.Command{
 		Use:               chaos.Usage(verb),
 		Short:             help.short,
 		Example:           "  exonode chaos " + help.example,
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: a.completeLab(dir),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: a.onLab(dir, func(ctx context.Context, r *chaos.Remote, args []string) error {
 			words := []string{verb}
 			for _, arg := range args {
 				words = append(words, strings.TrimPrefix(arg, offsetMark))
 			}
 			action, err := chaos.ParseAction(words...)
 			if err != nil {
-				return usagef("%w", err)
-			}
-			ctx, cancel := a.request(cmd)
-			defer cancel()
-			remote := chaos.Attach(*dir)
-			text, err := remote.Do(ctx, action)
-			if err != nil {
-				return a.noLab(*dir, err)
-			}
-			return a.emit(map[string]string{"done": text}, func(w io.Writer) error {
-				_, err := fmt.Fprintln(w, text)
 				return err
-			})
-		},
+			}
+			text, err := r.Do(ctx, action)
+			if err != nil {
+				return err
+			}
+			return a.say(map[string]string{"done": text}, "%s\n", text)
+		}),
 	}
-	return cmd
 }
 
 // offsetMark marks arguments that start with a dash but aren't flags. No argument of a process
@@ -164,18 +157,23 @@ func (a *app) completeLab(dir *string) func(*cobra.Command, []string, string) ([
 	}
 }
 
-// noLab adds hints to errors of a lab, such as that none is running.
-func (a *app) noLab(dir string, err error) error {
-	if errors.Is(err, chaos.ErrNoLab) {
-		return fmt.Errorf("%w\n  start one with `%s up`", err, labCommand(dir))
+// onLab runs a command with the lab in a directory, within --timeout. It adds hints to errors, such as
+// that no lab is running.
+func (a *app) onLab(dir *string, do func(ctx context.Context, r *chaos.Remote, args []string) error) runFunc {
+	return func(cmd *cobra.Command, args []string) error {
+		ctx, cancel := a.request(cmd)
+		defer cancel()
+		err := do(ctx, chaos.Attach(*dir), args)
+		switch {
+		case errors.Is(err, chaos.ErrNoLab):
+			return fmt.Errorf("%w\n  start one with `%s up`", err, labCommand(*dir))
+		case errors.Is(err, chaos.ErrAction):
+			return usagef("%w", err)
+		case errors.Is(err, context.DeadlineExceeded):
+			return failf(codeTimeout, "the operation continues in the background: check it with `exonode chaos status`, or allow more time with --timeout", "%w", err)
+		}
+		return err
 	}
-	if errors.Is(err, chaos.ErrAction) {
-		return usagef("%w", err)
-	}
-	if errors.Is(err, context.DeadlineExceeded) {
-		return failf(codeTimeout, "the operation continues in the background: check it with `exonode chaos status`, or allow more time with --timeout", "%w", err)
-	}
-	return err
 }
 
 func (a *app) chaosUpCommand(dir *string) *cobra.Command {
@@ -300,15 +298,13 @@ func (a *app) chaosDownCommand(dir *string) *cobra.Command {
 		Use:   "down",
 		Short: "Stop the lab, and keep its directory",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx, cancel := a.request(cmd)
-			defer cancel()
-			if err := chaos.Attach(*dir).Down(ctx); err != nil {
-				return a.noLab(*dir, err)
+		RunE: a.onLab(dir, func(ctx context.Context, r *chaos.Remote, _ []string) error {
+			if err := r.Down(ctx); err != nil {
+				return err
 			}
 			fmt.Fprintf(a.stderr, "the lab is down; %s has its logs and data until the next `%s up`\n", *dir, labCommand(*dir))
 			return nil
-		},
+		}),
 	}
 }
 
@@ -317,15 +313,13 @@ func (a *app) chaosStatusCommand(dir *string) *cobra.Command {
 		Use:   "status",
 		Short: "Show leader, progress and links",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx, cancel := a.request(cmd)
-			defer cancel()
-			s, err := chaos.Attach(*dir).Status(ctx)
+		RunE: a.onLab(dir, func(ctx context.Context, r *chaos.Remote, _ []string) error {
+			s, err := r.Status(ctx)
 			if err != nil {
-				return a.noLab(*dir, err)
+				return err
 			}
 			return a.printLabStatus(s)
-		},
+		}),
 	}
 }
 
@@ -338,23 +332,18 @@ func (a *app) chaosLeadsCommand(dir *string) *cobra.Command {
   exonode chaos leads n3,n4,n5`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeLab(dir),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx, cancel := a.request(cmd)
-			defer cancel()
-			leader, err := chaos.Attach(*dir).Leads(ctx, strings.Split(args[0], ","))
+		RunE: a.onLab(dir, func(ctx context.Context, r *chaos.Remote, args []string) error {
+			leader, err := r.Leads(ctx, strings.Split(args[0], ","))
 			if err != nil {
-				return a.noLab(*dir, err)
-			}
-			return a.emit(map[string]string{"leader": leader}, func(w io.Writer) error {
-				_, err := fmt.Fprintln(w, leader, "leads")
 				return err
-			})
-		},
+			}
+			return a.say(map[string]string{"leader": leader}, "%s leads\n", leader)
+		}),
 	}
 }
 
 func (a *app) printLabStatus(s chaos.LabStatus) error {
-	return a.emit(s, func(w io.Writer) error {
+	return a.show(s, func(p *page) {
 		lines := [][]string{{"NODE", "STATE", "LEADER", "TERM", "ENTRIES", "APPLIED", "API"}}
 		for i, n := range s.Sample.Nodes {
 			state, leader, term, size, applied := "down", "-", "-", "-", "-"
@@ -373,40 +362,31 @@ func (a *app) printLabStatus(s chaos.LabStatus) error {
 				state = "gone"
 			}
 			if n.Answered {
-				leader, term = n.Leader, strconv.FormatUint(n.Term, 10)
+				leader, term = orDash(n.Leader), strconv.FormatUint(n.Term, 10)
 				size, applied = strconv.FormatUint(n.Size, 10), strconv.FormatUint(n.Applied, 10)
 			}
-			if leader == "" {
-				leader = "-"
-			}
+
 			lines = append(lines, []string{n.Name, state, leader, term, size, applied, "http://" + s.Nodes[i].API})
 		}
-		if err := table(w, lines); err != nil {
-			return err
+		p.table(lines)
+		printLinks(p, s)
+		if wrong := slices.Concat(s.Active, s.Ailing); len(wrong) > 0 {
+			p.printf("\nWrong:\n  %s\n", strings.Join(wrong, "\n  "))
+		} else {
+			p.printf("\nNothing is wrong.\n")
 		}
-		if _, err := fmt.Fprintf(w, "\n%s", linkMatrix(s)); err != nil {
-			return err
-		}
-		wrong := slices.Concat(s.Active, s.Ailing)
-		if len(wrong) == 0 {
-			_, err := fmt.Fprintln(w, "\nNothing is wrong.")
-			return err
-		}
-		_, err := fmt.Fprintf(w, "\nWrong:\n  %s\n", strings.Join(wrong, "\n  "))
-		return err
 	})
 }
 
-// linkMatrix draws which nodes receive whose messages. Rows are senders, and columns are receivers.
-func linkMatrix(s chaos.LabStatus) string {
-	var b strings.Builder
-	b.WriteString("from \\ to")
+// printLinks draws which nodes receive whose messages. Rows are senders, and columns are receivers.
+func printLinks(p *page, s chaos.LabStatus) {
+	p.printf("\nfrom \\ to")
 	for _, n := range s.Sample.Nodes {
-		fmt.Fprintf(&b, " %3s", n.Name)
+		p.printf(" %3s", n.Name)
 	}
-	b.WriteByte('\n')
+	p.printf("\n")
 	for _, from := range s.Sample.Nodes {
-		fmt.Fprintf(&b, "%9s", from.Name)
+		p.printf("%9s", from.Name)
 		for _, to := range s.Sample.Nodes {
 			mark := "·"
 			switch {
@@ -419,12 +399,11 @@ func linkMatrix(s chaos.LabStatus) string {
 			case slices.Contains(s.Sample.Bad[from.Name], to.Name):
 				mark = "~"
 			}
-			fmt.Fprintf(&b, "   %s", mark)
+			p.printf("   %s", mark)
 		}
-		b.WriteByte('\n')
+		p.printf("\n")
 	}
-	b.WriteString("· reaches   ~ reaches badly   x is cut   - is down or paused\n")
-	return b.String()
+	p.printf("· reaches   ~ reaches badly   x is cut   - is down or paused\n")
 }
 
 func (a *app) chaosScenariosCommand() *cobra.Command {
@@ -433,30 +412,21 @@ func (a *app) chaosScenariosCommand() *cobra.Command {
 		Short: "List the built-in scenarios",
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			names, err := chaos.Scenarios()
-			if err != nil {
-				return err
-			}
+
 			type row struct {
 				Name  string `json:"name"`
 				Title string `json:"title"`
 				About string `json:"about"`
 			}
 			var rows []row
-			for _, name := range names {
+			for _, name := range chaos.Scenarios() {
 				s, err := chaos.LoadScenario(name)
 				if err != nil {
 					return err
 				}
 				rows = append(rows, row{name, s.Title, s.About})
 			}
-			return a.emit(rows, func(w io.Writer) error {
-				lines := [][]string{{"SCENARIO", "DESCRIPTION"}}
-				for _, r := range rows {
-					lines = append(lines, []string{r.Name, r.Title})
-				}
-				return table(w, lines)
-			})
+			return showTable(a, rows, []string{"SCENARIO", "DESCRIPTION"}, func(r row) []string { return []string{r.Name, r.Title} })
 		},
 	}
 }

@@ -185,7 +185,7 @@ func TestWritable(t *testing.T) {
 
 // TestNotStarted checks that an error of the supervisor is printed once, with its own code.
 func TestNotStarted(t *testing.T) {
-	err := notStarted(nil, []byte("a warning\n"+errorJSON(failf(codeAddressInUse, "stop it", "a port is taken"))+"\n"))
+	err := notStarted(nil, []byte("a warning\n"+(&app{output: "json"}).explain(failf(codeAddressInUse, "stop it", "a port is taken"))+"\n"))
 	if text := (&app{output: "text"}).explain(err); text != "exonode: the lab failed to start: a port is taken (address_in_use)\n  stop it" {
 		t.Error(text)
 	}

@@ -21,11 +21,7 @@ import (
 func (a *app) against(ctx context.Context, cfg *chaos.RunConfig) error {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
-	var err error
-	if cfg.Client.TLS, err = a.clientTLS(); err != nil {
-		return err
-	}
-	if cfg.Client.Token, err = a.bearer(); err != nil {
+	if err := a.authenticate(&cfg.Client); err != nil {
 		return err
 	}
 	cfg.VerifyArgs = a.callerArgs()
@@ -38,8 +34,7 @@ func (a *app) against(ctx context.Context, cfg *chaos.RunConfig) error {
 			who, err = c.WhoAmI(ctx)
 			err = errors.Join(err, c.Close())
 		}
-		var own *failure
-		if errors.As(err, &own) || errors.Is(err, context.Canceled) {
+		if is[*failure](err) || errors.Is(err, context.Canceled) {
 			return err
 		}
 		if err != nil {

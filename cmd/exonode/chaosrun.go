@@ -1,12 +1,10 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -52,13 +50,11 @@ Exit status: 1 if a check or the run failed; 2 if the run did not start.`,
   exonode chaos run calm --against --addr n1.example:7482,n2.example:7482`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			for flag, bad := range map[string]error{
-				"duration": outside(f.duration <= 0, "--duration is %v: want more than 0, such as 2m", f.duration),
-				"nodes":    outside(f.nodes < 1 || f.nodes > chaos.MaxNodes, "--nodes is %d: want 1 to %d", f.nodes, chaos.MaxNodes),
-			} {
-				if bad != nil && cmd.Flags().Changed(flag) {
-					return bad
-				}
+			if cmd.Flags().Changed("duration") && f.duration <= 0 {
+				return usagef("--duration is %v: want more than 0, such as 2m", f.duration)
+			}
+			if cmd.Flags().Changed("nodes") && (f.nodes < 1 || f.nodes > chaos.MaxNodes) {
+				return usagef("--nodes is %d: want 1 to %d", f.nodes, chaos.MaxNodes)
 			}
 			return a.chaosRun(cmd.Context(), &f, args)
 		},
@@ -75,14 +71,6 @@ Exit status: 1 if a check or the run failed; 2 if the run did not start.`,
 	flags.BoolVar(&f.against, "against", false, "test the cluster at --addr, without faults")
 	operands(cmd, "dir")
 	return cmd
-}
-
-// outside returns a usage error if a flag's value is out of range.
-func outside(bad bool, format string, args ...any) error {
-	if !bad {
-		return nil
-	}
-	return usagef(format, args...)
 }
 
 // chaosScenario loads the scenario that the flags name, and applies the flags to it.
@@ -173,7 +161,7 @@ func (a *app) chaosRun(ctx context.Context, f *chaosRunFlags, args []string) (er
 	if err := writeReport(f.report, result); err != nil {
 		return err
 	}
-	if err := a.emit(result.Verdicts, func(w io.Writer) error { return printVerdicts(w, result, f.report) }); err != nil {
+	if err := a.show(result.Verdicts, func(p *page) { printVerdicts(p, result, f.report) }); err != nil {
 		return err
 	}
 	if !result.Held() {
@@ -234,16 +222,12 @@ func writable(path string) error {
 }
 
 // writeReport writes a complete report. If that fails, an existing file stays as it was.
-func writeReport(path string, result *history.Result) (err error) {
-	var b bytes.Buffer
+func writeReport(path string, result *history.Result) error {
 	write := report.HTML
 	if strings.HasSuffix(path, ".json") {
 		write = report.JSON
 	}
-	if err := write(&b, result); err != nil {
-		return fmt.Errorf("write the report: %w", err)
-	}
-	if err := writeBytes(context.Background(), path, 0o644, b.Bytes()); err != nil {
+	if err := writeFile(context.Background(), path, 0o644, func(f *os.File) error { return write(f, result) }); err != nil {
 		return fmt.Errorf("write the report: %w", err)
 	}
 	return nil
@@ -251,7 +235,7 @@ func writeReport(path string, result *history.Result) (err error) {
 
 // printVerdicts prints a line for each checker, followed by the problems, by what wasn't checked,
 // and by the overall result.
-func printVerdicts(w io.Writer, result *history.Result, path string) error {
+func printVerdicts(p *page, result *history.Result, path string) {
 	lines := [][]string{{"CHECK", "VERDICT", "CHECKED", "REQUIREMENT"}}
 	for _, v := range result.Verdicts {
 		verdict := "held"
@@ -260,21 +244,18 @@ func printVerdicts(w io.Writer, result *history.Result, path string) error {
 		}
 		lines = append(lines, []string{v.Name, verdict, strconv.Itoa(v.Checked), v.Claim})
 	}
-	if err := table(w, lines); err != nil {
-		return err
-	}
+	p.table(lines)
 	for _, v := range result.Verdicts {
 		for i, e := range v.Evidence {
 			if i == 3 {
-				fmt.Fprintf(w, "%s: ... and %d more\n", v.Name, len(v.Evidence)-i)
+				p.printf("%s: ... and %d more\n", v.Name, len(v.Evidence)-i)
 				break
 			}
-			fmt.Fprintf(w, "%s: %s\n", v.Name, e)
+			p.printf("%s: %s\n", v.Name, e)
 		}
 		for _, text := range result.Final.Unchecked[v.Name] {
-			fmt.Fprintf(w, "%s: %s\n", v.Name, text)
+			p.printf("%s: %s\n", v.Name, text)
 		}
 	}
-	_, err := fmt.Fprintf(w, "\n%s · %s\n", report.Line(result), path)
-	return err
+	p.printf("\n%s · %s\n", report.Line(result), path)
 }

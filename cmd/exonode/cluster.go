@@ -1,11 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"sync"
@@ -20,12 +20,8 @@ import (
 )
 
 func (a *app) clusterCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "cluster",
-		Short: "Manage cluster members and leadership",
-	}
-	cmd.AddCommand(a.membersCommand(), a.joinCommand(), a.leaveCommand(), a.removeCommand(), a.transferCommand(), a.rotateCommand(), a.recoverCommand())
-	return cmd
+	return group("cluster", "Manage cluster members and leadership",
+		a.membersCommand(), a.joinCommand(), a.leaveCommand(), a.removeCommand(), a.transferCommand(), a.rotateCommand(), a.recoverCommand())
 }
 
 func (a *app) membersCommand() *cobra.Command {
@@ -38,7 +34,7 @@ func (a *app) membersCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.emit(v.Members, func(w io.Writer) error { return printMembers(w, v.Members) })
+			return a.show(v.Members, func(p *page) { printMembers(p, v.Members) })
 		},
 	}
 }
@@ -106,7 +102,7 @@ func (a *app) join(ctx context.Context, file, data string, seeds []string) error
 		Command string      `json:"command"`
 	}{cluster.Genesis.ClusterName, cluster.Genesis.ChainID.String(), checks, command}
 	failed := noneProven(checks)
-	err = a.emit(result, func(w io.Writer) error {
+	return cmp.Or(a.show(result, func(p *page) {
 		rows := [][]string{{"SEED", "IN THIS CLUSTER"}}
 		for _, c := range checks {
 			state := "yes"
@@ -115,22 +111,12 @@ func (a *app) join(ctx context.Context, file, data string, seeds []string) error
 			}
 			rows = append(rows, []string{c.Seed, state})
 		}
-		if _, err := fmt.Fprintf(w, "cluster  %s\nchain    %s\n\n", result.Cluster, result.Chain); err != nil {
-			return err
+		p.printf("cluster  %s\nchain    %s\n\n", result.Cluster, result.Chain)
+		p.table(rows)
+		if failed == nil {
+			p.printf("\nTo join, run on this machine:\n\n  %s\n\nThen follow its progress with `exonode status`.\n", command)
 		}
-		if err := table(w, rows); err != nil {
-			return err
-		}
-		if failed != nil {
-			return nil
-		}
-		_, err := fmt.Fprintf(w, "\nTo join, run on this machine:\n\n  %s\n\nThen follow its progress with `exonode status`.\n", command)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	return failed
+	}), failed)
 }
 
 // noneProven returns an error if no seed can be used.
@@ -210,23 +196,21 @@ node leaves once that request is approved.
 Delete the node's data directory, which holds the log's signing key. The machine can
 then join as a new node.`,
 		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: a.completeNodes,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				of, s, err := a.leaving(ctx, c, args)
-				if err != nil {
-					return err
-				}
-				defer of.Close()
-				if err := a.confirm(yes, "Permanently remove node %s at %s from the cluster, and stop it?", s.NodeID, s.Address); err != nil {
-					return err
-				}
-				if err := of.Leave(ctx, s.Address, s.NodeID); err != nil {
-					return err
-				}
-				return a.changed("left", s.NodeID)
-			})
-		},
+		ValidArgsFunction: a.completeOnline(nodeWords),
+		RunE: a.online(func(ctx context.Context, c *client.Client, args []string) error {
+			of, s, err := a.leaving(ctx, c, args)
+			if err != nil {
+				return err
+			}
+			defer of.Close()
+			if err := a.confirm(yes, "Permanently remove node %s at %s from the cluster, and stop it?", s.NodeID, s.Address); err != nil {
+				return err
+			}
+			if err := of.Leave(ctx, s.Address, s.NodeID); err != nil {
+				return err
+			}
+			return a.changed("left", s.NodeID)
+		}),
 	}
 	yesFlag(cmd, &yes)
 	return cmd
@@ -251,29 +235,27 @@ back: the cluster may need its signature for later checkpoints.
 The disk of a removed voter still holds the log's signing key. Destroy the disk, or run
 "exonode cluster rotate-log-key" after the removal.`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.completeNodes,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				m, err := findMember(ctx, c, args[0])
-				if err != nil {
-					return err
-				}
-				if m.Suffrage == "none" {
-					return &api.Error{Code: api.Precondition, Message: fmt.Sprintf("node %s is not in the cluster", title(m)), Hint: "run `exonode cluster members` to list the members"}
-				}
-				if err := a.confirm(yes, "Permanently remove node %s from the cluster?", titleAndState(m)); err != nil {
-					return err
-				}
-				err = c.Remove(ctx, m.NodeID)
-				if err == nil || api.CodeOf(err) == api.Escalated {
-					a.note("The node's disk may hold the log's signing key. Destroy the disk, or run `exonode cluster rotate-log-key` after the removal.")
-				}
-				if err != nil {
-					return err
-				}
-				return a.changed("removed", m.NodeID)
-			})
-		},
+		ValidArgsFunction: a.completeOnline(nodeWords),
+		RunE: a.online(func(ctx context.Context, c *client.Client, args []string) error {
+			m, err := findMember(ctx, c, args[0])
+			if err != nil {
+				return err
+			}
+			if m.Suffrage == "none" {
+				return &api.Error{Code: api.Precondition, Message: fmt.Sprintf("node %s is not in the cluster", title(m)), Hint: "run `exonode cluster members` to list the members"}
+			}
+			if err := a.confirm(yes, "Permanently remove node %s from the cluster?", titleAndState(m)); err != nil {
+				return err
+			}
+			err = c.Remove(ctx, m.NodeID)
+			if err == nil || api.CodeOf(err) == api.Escalated {
+				a.note("The node's disk may hold the log's signing key. Destroy the disk, or run `exonode cluster rotate-log-key` after the removal.")
+			}
+			if err != nil {
+				return err
+			}
+			return a.changed("removed", m.NodeID)
+		}),
 	}
 	yesFlag(cmd, &yes)
 	return cmd
@@ -284,39 +266,34 @@ func (a *app) transferCommand() *cobra.Command {
 		Use:               "transfer [NODE]",
 		Short:             "Transfer leadership to NODE, or to the most up-to-date voter",
 		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: a.completeNodes,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				to := ""
-				if len(args) > 0 {
-					m, err := findMember(ctx, c, args[0])
-					if err != nil {
-						return err
-					}
-					to = m.NodeID
-				}
-				s, err := c.Status(ctx)
+		ValidArgsFunction: a.completeOnline(nodeWords),
+		RunE: a.online(func(ctx context.Context, c *client.Client, args []string) error {
+			to := ""
+			if len(args) > 0 {
+				m, err := findMember(ctx, c, args[0])
 				if err != nil {
 					return err
 				}
-				if s.Leader == "" {
-					return &api.Error{Code: api.NoLeader, Message: "no leader is known", Hint: "retry once a leader is elected"}
-				}
-				if s.Leader == to {
-					return &api.Error{Code: api.Precondition, Message: "node " + to + " is already the leader"}
-				}
-				// Only the leader can transfer leadership.
-				leader, _, err := a.reach(ctx, c, s.Leader)
-				if err != nil {
-					return err
-				}
-				defer leader.Close()
-				if err := leader.Transfer(ctx, to); err != nil {
-					return err
-				}
-				return a.changed("handed over to", to)
-			})
-		},
+				to = m.NodeID
+			}
+			id, err := leaderOf(ctx, c)
+			if err != nil {
+				return err
+			}
+			if id == to {
+				return &api.Error{Code: api.Precondition, Message: "node " + to + " is already the leader"}
+			}
+			// Only the leader can transfer leadership.
+			leader, _, err := a.reach(ctx, c, id)
+			if err != nil {
+				return err
+			}
+			defer leader.Close()
+			if err := leader.Transfer(ctx, to); err != nil {
+				return err
+			}
+			return a.changed("handed over to", to)
+		}),
 	}
 }
 
@@ -339,10 +316,12 @@ func (a *app) rotateCommand() *cobra.Command {
 whose disk others may read. Then give the new key to outside witnesses. Verifiers update
 their policies with "exonode trust follow", or get new ones.`,
 		Args: noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx, cancel := a.request(cmd)
-			defer cancel()
-			leader, err := a.connectLeader(ctx)
+		RunE: a.online(func(ctx context.Context, c *client.Client, _ []string) error {
+			id, err := leaderOf(ctx, c)
+			if err != nil {
+				return err
+			}
+			leader, _, err := a.reach(ctx, c, id)
 			if err != nil {
 				return err
 			}
@@ -351,39 +330,21 @@ their policies with "exonode trust follow", or get new ones.`,
 			if err != nil {
 				return err
 			}
-			return a.emit(map[string]string{"log_key": hex.EncodeToString(key)}, func(w io.Writer) error {
-				_, err := fmt.Fprintf(w, "the log's new key is %x\n", []byte(key))
-				return err
-			})
-		},
+			return a.say(map[string]string{"log_key": hex.EncodeToString(key)}, "the log's new key is %x\n", []byte(key))
+		}),
 	}
 }
 
-// connectLeader connects to the leader.
-func (a *app) connectLeader(ctx context.Context) (*client.Client, error) {
-	c, err := a.connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
+// leaderOf returns the leader's node ID.
+func leaderOf(ctx context.Context, c *client.Client) (string, error) {
 	s, err := c.Status(ctx)
-	if err != nil {
-		return nil, err
+	if err == nil && s.Leader == "" {
+		err = &api.Error{Code: api.NoLeader, Message: "no leader is known", Hint: "retry once a leader is elected"}
 	}
-	if s.Leader == "" {
-		return nil, &api.Error{Code: api.NoLeader, Message: "no leader is known", Hint: "retry once a leader is elected"}
-	}
-	leader, _, err := a.reach(ctx, c, s.Leader)
-	return leader, err
+	return s.Leader, err
 }
 
 // changed prints a change of the cluster.
 func (a *app) changed(what, nodeID string) error {
-	return a.emit(map[string]string{"done": what, "node": nodeID}, func(w io.Writer) error {
-		if nodeID == "" {
-			nodeID = "the best node"
-		}
-		_, err := fmt.Fprintln(w, what, nodeID)
-		return err
-	})
+	return a.say(map[string]string{"done": what, "node": nodeID}, "%s %s\n", what, cmp.Or(nodeID, "the best node"))
 }

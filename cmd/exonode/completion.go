@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,88 +13,65 @@ import (
 	"github.com/exonode/exonode/client"
 )
 
-// completeKinds completes --kind with the built-in kinds: no cluster is asked,
-// so that it is quick.
-func completeKinds(cmd *cobra.Command) {
+// beginning completes a word from a list.
+func beginning(begun string, words []string) ([]string, cobra.ShellCompDirective) {
+	return slices.DeleteFunc(words, func(w string) bool { return w == "" || !strings.HasPrefix(w, begun) }), cobra.ShellCompDirectiveNoFileComp
+}
+
+// completeFlag completes a flag's value from a list.
+func completeFlag(cmd *cobra.Command, flag string, words func() []string) {
 	// Fails only for a flag that does not exist.
-	_ = cmd.RegisterFlagCompletionFunc("kind", func(_ *cobra.Command, _ []string, begun string) ([]string, cobra.ShellCompDirective) {
-		return kindNames(begun), cobra.ShellCompDirectiveNoFileComp
+	_ = cmd.RegisterFlagCompletionFunc(flag, func(_ *cobra.Command, _ []string, begun string) ([]string, cobra.ShellCompDirective) {
+		return beginning(begun, words())
 	})
 }
 
-func kindNames(begun string) []string {
-	var names []string
+// kindNames returns the built-in kinds. Completion doesn't ask a cluster for others, so that it is quick.
+func kindNames() (names []string) {
 	for _, k := range catalog.Kinds() {
-		if strings.HasPrefix(k.Name, begun) {
-			names = append(names, k.Name)
-		}
+		names = append(names, k.Name)
 	}
 	return names
 }
 
-// completeNodes completes a node's id or name from the members that the cluster
-// knows; without a cluster there is nothing to offer.
-func (a *app) completeNodes(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 0 || settle(cmd, a.configFile) != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
+func gateNames() (names []string) {
+	for _, g := range catalog.Gates() {
+		names = append(names, g.Name)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	c, err := a.connect(ctx)
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
+	return names
+}
+
+// completeOnline completes the first argument from the words that a cluster provides within a second.
+func (a *app) completeOnline(words func(context.Context, *client.Client) []string) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 || settle(cmd, a.configFile) != nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		c, err := a.connect(ctx)
+		if err != nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		defer c.Close()
+		return beginning(begun, words(ctx, c))
 	}
-	defer c.Close()
-	members, err := c.Members(ctx)
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	var out []string
+}
+
+// nodeWords returns the names and IDs of the members, or none after an error.
+func nodeWords(ctx context.Context, c *client.Client) (words []string) {
+	members, _ := c.Members(ctx)
 	for _, m := range members {
-		for _, s := range []string{m.Name, m.NodeID} {
-			if s != "" && strings.HasPrefix(s, begun) {
-				out = append(out, s)
-			}
-		}
+		words = append(words, m.Name, m.NodeID)
 	}
-	return out, cobra.ShellCompDirectiveNoFileComp
+	return words
 }
 
-// completeRequests completes the number of a request that waits, with what it is about.
-func (a *app) completeRequests(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 0 || settle(cmd, a.configFile) != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	c, err := a.connect(ctx)
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	defer c.Close()
-	requests, err := c.At(client.Stale).Requests(ctx)
-	if err != nil {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	var out []string
+// requestWords returns the numbers of pending requests with their descriptions, or none after an error.
+func requestWords(ctx context.Context, c *client.Client) (words []string) {
+	requests, _ := c.At(client.Stale).Requests(ctx)
 	for _, r := range requests {
-		if number := fmt.Sprint(r.Sequence); strings.HasPrefix(number, begun) {
-			out = append(out, number+"\t"+r.Kind+" "+r.Subject)
-		}
+		words = append(words, fmt.Sprintf("%d\t%s %s", r.Sequence, r.Kind, r.Subject))
 	}
-	return out, cobra.ShellCompDirectiveNoFileComp
-}
-
-// completeGates completes --gate.
-func completeGates(cmd *cobra.Command) {
-	// Fails only for a flag that does not exist.
-	_ = cmd.RegisterFlagCompletionFunc("gate", func(_ *cobra.Command, _ []string, begun string) ([]string, cobra.ShellCompDirective) {
-		var names []string
-		for _, g := range catalog.Gates() {
-			if strings.HasPrefix(g.Name, begun) {
-				names = append(names, g.Name)
-			}
-		}
-		return names, cobra.ShellCompDirectiveNoFileComp
-	})
+	return words
 }

@@ -33,3 +33,20 @@ func (a *app) confirm(yes bool, format string, args ...any) error {
 	a.note("nothing was done")
 	return errSilent
 }
+
+// reasonFlag adds --reason.
+func reasonFlag(cmd *cobra.Command, reason *string) {
+	cmd.Flags().StringVar(reason, "reason", "", "reason, for the record")
+	operands(cmd, "reason")
+}
+
+// requireReason adds --reason, and refuses to run the command without it.
+func requireReason(cmd *cobra.Command, reason *string) {
+	reasonFlag(cmd, reason)
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if *reason == "" {
+			return usagef("--reason is missing: the chain records it")
+		}
+		return nil
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -34,23 +35,37 @@ func (a *app) connectTo(ctx context.Context, addrs []string, cfg client.Config) 
 		return nil, usagef("--addr is empty: give at least one node's API address, such as 127.0.0.1:7482")
 	}
 	cfg.Addresses, cfg.RetryFor = addrs, a.timeout
-	a.caller.once.Do(func() {
-		if a.caller.tls, a.caller.err = a.clientTLS(); a.caller.err == nil {
-			a.caller.token, a.caller.err = a.bearer()
-		}
-	})
-	if a.caller.err != nil {
-		return nil, a.caller.err
-	}
-	cfg.TLS, cfg.Token = a.caller.tls, a.caller.token
-	c, err := client.New(cfg)
+	c, err := a.open(cfg)
 	if err != nil {
-		return nil, misuse("", "", err)
+		return nil, err
 	}
 	if err := refused(ctx, c.Addresses()); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
+}
+
+// open returns a client with the caller's credentials. The cluster may be down.
+func (a *app) open(cfg client.Config) (*client.Client, error) {
+	if err := a.authenticate(&cfg); err != nil {
+		return nil, err
+	}
+	c, err := client.New(cfg)
+	if err != nil {
+		return nil, misuse("", "", err)
+	}
+	return c, nil
+}
+
+// authenticate adds the caller's credentials to a configuration.
+func (a *app) authenticate(cfg *client.Config) error {
+	a.caller.once.Do(func() {
+		if a.caller.tls, a.caller.err = a.clientTLS(); a.caller.err == nil {
+			a.caller.token, a.caller.err = a.bearer()
+		}
+	})
+	cfg.TLS, cfg.Token = a.caller.tls, a.caller.token
+	return a.caller.err
 }
 
 // caller has the credentials that the shared flags name. They are read once: a command may connect several times,
@@ -123,6 +138,27 @@ func (a *app) withClient(cmd *cobra.Command, do func(ctx context.Context, c *cli
 	return do(ctx, c)
 }
 
+// runFunc is the function that runs a command.
+type runFunc = func(cmd *cobra.Command, args []string) error
+
+// online runs a command within withClient.
+func (a *app) online(do func(ctx context.Context, c *client.Client, args []string) error) runFunc {
+	return func(cmd *cobra.Command, args []string) error {
+		return a.withClient(cmd, func(ctx context.Context, c *client.Client) error { return do(ctx, c, args) })
+	}
+}
+
+// onEntry is online for a command whose argument is a sequence.
+func (a *app) onEntry(do func(ctx context.Context, c *client.Client, seq uint64) error) runFunc {
+	return func(cmd *cobra.Command, args []string) error {
+		seq, err := sequence(args[0])
+		if err != nil {
+			return err
+		}
+		return a.withClient(cmd, func(ctx context.Context, c *client.Client) error { return do(ctx, c, seq) })
+	}
+}
+
 // refused returns an error if every address refuses connections or has no host.
 func refused(ctx context.Context, addrs []string) error {
 	ctx, cancel := context.WithTimeout(ctx, dialFor)
@@ -160,11 +196,7 @@ func (a *app) reach(ctx context.Context, c *client.Client, node string) (*client
 	if err != nil {
 		return nil, client.Status{}, err
 	}
-	return a.reachMember(ctx, c, m)
-}
 
-func (a *app) reachMember(ctx context.Context, c *client.Client, m client.Member) (*client.Client, client.Status, error) {
-	none := client.Status{}
 	// If the node is at one of --addr, use that address.
 	for _, addr := range append(c.Addresses(), a.withScheme(m.APIAddr)) {
 		of, s, err := a.connectNode(ctx, addr)
@@ -175,14 +207,14 @@ func (a *app) reachMember(ctx context.Context, c *client.Client, m client.Member
 			return of, s, nil
 		}
 		if err := of.Close(); err != nil {
-			return nil, none, err
+			return nil, client.Status{}, err
 		}
 	}
 	why := "it has announced no address for clients"
 	if m.APIAddr != "" {
 		why = "it doesn't answer at " + m.APIAddr + ", the address that it announces"
 	}
-	return nil, none, failf(codeUnreachable, "run the command on that node's host, or set --addr to an address of the node; only its own host can reach a node that listens on loopback",
+	return nil, client.Status{}, failf(codeUnreachable, "run the command on that node's host, or set --addr to an address of the node; only its own host can reach a node that listens on loopback",
 		"can't reach node %s: %s", title(m), why)
 }
 
@@ -215,11 +247,11 @@ func findMember(ctx context.Context, c *client.Client, node string) (client.Memb
 
 func pickMember(members []client.Member, node string) (client.Member, error) {
 	// Prefer exact matches: one node's name may be the beginning of another node's id.
-	found := called(members, func(m client.Member) bool {
-		return m.NodeID == node || m.Name == node || m.APIAddr == node || m.PeerAddr == node
+	found := slices.DeleteFunc(slices.Clone(members), func(m client.Member) bool {
+		return !slices.Contains([]string{m.NodeID, m.Name, m.APIAddr, m.PeerAddr}, node)
 	})
 	if len(found) == 0 {
-		found = called(members, func(m client.Member) bool { return strings.HasPrefix(m.NodeID, node) })
+		found = slices.DeleteFunc(slices.Clone(members), func(m client.Member) bool { return !strings.HasPrefix(m.NodeID, node) })
 	}
 	switch len(found) {
 	case 1:
@@ -232,16 +264,6 @@ func pickMember(members []client.Member, node string) (client.Member, error) {
 		titles[i] = titleAndState(m)
 	}
 	return client.Member{}, failf(codeUnknownNode, "use the id instead of the name", "%q matches several nodes: %s", node, strings.Join(titles, "; "))
-}
-
-// called returns the members that fit.
-func called(members []client.Member, fits func(client.Member) bool) (found []client.Member) {
-	for _, m := range members {
-		if fits(m) {
-			found = append(found, m)
-		}
-	}
-	return found
 }
 
 // titleAndState is a member's title, and whether other nodes reach it.

@@ -1,9 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -78,9 +78,7 @@ func (a *app) dev(ctx context.Context, cfg lab.Config) (err error) {
 	}
 	defer func() {
 		fmt.Fprintln(a.stderr, "stopping the cluster")
-		if cerr := l.Close(); err == nil {
-			err = cerr
-		}
+		err = cmp.Or(err, l.Close())
 	}()
 	fmt.Fprintf(a.stderr, "starting %s in %s\n", plural.Of(len(l.Nodes()), "node"), l.Dir())
 	start := time.Now()
@@ -161,29 +159,25 @@ func (a *app) printLab(l *lab.Lab, took time.Duration) error {
 	for _, n := range l.Nodes() {
 		rows = append(rows, row{n, l.DataDir(n.Name), l.LogFile(n.Name)})
 	}
-	return a.emit(rows, func(w io.Writer) error {
+	return a.show(rows, func(p *page) {
 		lines := [][]string{{"NODE", "API", "PEERS", "LOG"}}
 		for _, r := range rows {
 			lines = append(lines, []string{r.Name, "http://" + r.API, r.Peer, r.Log})
 		}
-		if err := table(w, lines); err != nil {
-			return err
-		}
-		if _, err := os.Stat(l.Credentials()); err == nil { // clusters of older versions have none
-			if _, err := fmt.Fprintf(w, `
+		p.table(lines)
+		if exists(l.Credentials()) { // clusters of older versions have none
+			p.printf(`
 Without a token, you act as the operator. The principals for the other roles have tokens
 and keys, too. For example, to approve request 42 as the approver:
 
   exonode request approve 42 --token-file %[1]s.token --key-file %[1]s.key
-`, filepath.Join(l.Credentials(), "approver")); err != nil {
-				return err
-			}
+`, filepath.Join(l.Credentials(), "approver"))
 		}
 		then := "deleted"
 		if l.Kept() {
 			then = "kept"
 		}
-		_, err := fmt.Fprintf(w, `
+		p.printf(`
 The cluster is ready after %v. When it stops, its directory is %s.
 In another terminal, run:
 
@@ -194,6 +188,5 @@ In another terminal, run:
 
 Ctrl-C stops it.
 `, took.Round(10*time.Millisecond), then, strings.Join(l.Addrs(), ","))
-		return err
 	})
 }

@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -81,25 +81,30 @@ func (f *filterFlags) register(cmd *cobra.Command, times bool) {
 		once(&f.toTime, "to-time", "entries committed before this `time`")
 		operands(cmd, "from-time", "to-time")
 	}
-	completeKinds(cmd)
+	completeFlag(cmd, "kind", kindNames)
 }
 
 func (f *filterFlags) filter(now time.Time) (chain.Filter, error) {
+	from, to, err := parsePeriod("--from-time", f.fromTime, "--to-time", f.toTime, now)
 	out := chain.Filter{Workspace: f.workspace, Kind: f.kind, Source: f.source, Principal: f.principal}
-	for _, t := range []struct {
-		flag, text string
-		into       *int64
-	}{{"from-time", f.fromTime, &out.TimeFrom}, {"to-time", f.toTime, &out.TimeTo}} {
-		if t.text == "" {
-			continue
-		}
-		at, err := parseTime(t.text, now)
-		if err != nil {
-			return out, usagef("--%s: %w", t.flag, err)
-		}
-		*t.into = cmp.Or(at.UnixNano(), -1) // 0 would mean no limit
+	if f.fromTime != "" {
+		out.TimeFrom = cmp.Or(from.UnixNano(), -1) // 0 would mean no limit
 	}
-	return out, nil
+	if f.toTime != "" {
+		out.TimeTo = cmp.Or(to.UnixNano(), -1)
+	}
+	return out, err
+}
+
+// parsePeriod reads two flags with parseTime.
+func parsePeriod(fromFlag, fromText, toFlag, toText string, now time.Time) (from, to time.Time, err error) {
+	if from, err = parseTime(fromText, now); err != nil {
+		return from, to, usagef("%s: %w", fromFlag, err)
+	}
+	if to, err = parseTime(toText, now); err != nil {
+		return from, to, usagef("%s: %w", toFlag, err)
+	}
+	return from, to, nil
 }
 
 // refused turns the cluster's refusal of a filter into a usage error.
@@ -110,8 +115,11 @@ func (f *filterFlags) refused(err error) error {
 	return err
 }
 
-// parseTime reads an RFC 3339 time, or an age such as 2h.
+// parseTime reads an RFC 3339 time, or an age such as 2h. "" is the zero time.
 func parseTime(s string, now time.Time) (time.Time, error) {
+	if s == "" {
+		return time.Time{}, nil
+	}
 	if days, ok := strings.CutSuffix(s, "d"); ok {
 		if n, err := strconv.ParseUint(days, 10, 16); err == nil {
 			return now.AddDate(0, 0, -int(n)), nil
@@ -143,23 +151,17 @@ func (a *app) getCommand() *cobra.Command {
 		Short:   "Print an entry",
 		Example: "  exonode get 42\n  exonode get 42 -o json | jq .payload.data",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			seq, err := sequence(args[0])
+		RunE: a.onEntry(func(ctx context.Context, c *client.Client, seq uint64) error {
+			e, err := r.of(c).Get(ctx, seq)
 			if err != nil {
 				return err
 			}
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				e, err := r.of(c).Get(ctx, seq)
-				if err != nil {
-					return err
-				}
-				v, err := viewOf(&e)
-				if err != nil {
-					return err
-				}
-				return a.emit(v, func(w io.Writer) error { return printEntry(w, v) })
-			})
-		},
+			v, err := viewOf(&e)
+			if err != nil {
+				return err
+			}
+			return a.show(v, func(p *page) { printEntry(p, v) })
+		}),
 	}
 	r.register(cmd)
 	return cmd
@@ -174,33 +176,29 @@ func (a *app) lookupCommand() *cobra.Command {
 approval. The command prints the event's entry, or the entry that records the decision.`,
 		Example: "  exonode lookup default urn:service:refunds 01J9Z3",
 		Args:    cobra.ExactArgs(3),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				key := chain.Key{Workspace: args[0], Source: args[1], ID: args[2]}
-				l, err := r.of(c).Lookup(ctx, key)
-				if err != nil {
-					return err
-				}
-				if l.Entry == nil {
-					return &api.Error{Code: api.NotFound, Message: fmt.Sprintf("workspace %s has no event %q from source %q", key.Workspace, key.ID, key.Source),
-						Hint: "if you submitted it, it was not acknowledged: submit it again with the same id"}
-				}
-				v, err := viewOf(l.Entry)
-				if err != nil {
-					return err
-				}
-				state := l.State.String()
-				if how := closing(&l, &key, &v); how != "" {
-					state += ": " + how
-				}
-				return a.emit(map[string]any{"state": l.State.String(), "entry": v}, func(w io.Writer) error {
-					if _, err := fmt.Fprintf(w, "state      %s\n", state); err != nil {
-						return err
-					}
-					return printEntry(w, v)
-				})
+		RunE: a.online(func(ctx context.Context, c *client.Client, args []string) error {
+			key := chain.Key{Workspace: args[0], Source: args[1], ID: args[2]}
+			l, err := r.of(c).Lookup(ctx, key)
+			if err != nil {
+				return err
+			}
+			if l.Entry == nil {
+				return &api.Error{Code: api.NotFound, Message: fmt.Sprintf("workspace %s has no event %q from source %q", key.Workspace, key.ID, key.Source),
+					Hint: "if you submitted it, it was not acknowledged: submit it again with the same id"}
+			}
+			v, err := viewOf(l.Entry)
+			if err != nil {
+				return err
+			}
+			state := l.State.String()
+			if how := closing(&l, &key, &v); how != "" {
+				state += ": " + how
+			}
+			return a.show(map[string]any{"state": l.State.String(), "entry": v}, func(p *page) {
+				p.printf("state      %s\n", state)
+				printEntry(p, v)
 			})
-		},
+		}),
 	}
 	r.register(cmd)
 	return cmd
@@ -225,16 +223,14 @@ func (a *app) headCommand() *cobra.Command {
 		Use:   "head",
 		Short: "Print the chain's size, head hash and Merkle root",
 		Args:  noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				h, err := r.of(c).Head(ctx)
-				if err != nil {
-					return err
-				}
-				v := newHeadView(h)
-				return a.emit(v, v.print)
-			})
-		},
+		RunE: a.online(func(ctx context.Context, c *client.Client, _ []string) error {
+			h, err := r.of(c).Head(ctx)
+			if err != nil {
+				return err
+			}
+			v := newHeadView(h)
+			return a.show(v, v.print)
+		}),
 	}
 	r.register(cmd)
 	return cmd
@@ -258,10 +254,9 @@ func newHeadView(h client.Head) headView {
 	return v
 }
 
-func (v headView) print(w io.Writer) error {
-	_, err := fmt.Fprintf(w, "chain    %s\nepoch    %d\nentries  %d\nhash     %s\nroot     %s\ntime     %s\n",
+func (v headView) print(p *page) {
+	p.printf("chain    %s\nepoch    %d\nentries  %d\nhash     %s\nroot     %s\ntime     %s\n",
 		v.Chain, v.Epoch, v.Size, v.Hash, v.Root, orDash(v.Time))
-	return err
 }
 
 func (a *app) listCommand() *cobra.Command {
@@ -421,8 +416,8 @@ func (a *app) lastEntries(ctx context.Context, r client.Reader, filter chain.Fil
 			break
 		}
 	}
-	for i := len(newest) - 1; i >= 0; i-- {
-		if err := p.print(&newest[i]); err != nil {
+	for _, e := range slices.Backward(newest) {
+		if err := p.print(&e); err != nil {
 			return 0, err
 		}
 	}

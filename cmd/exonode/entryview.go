@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -91,40 +92,31 @@ func milliseconds(t string) string {
 }
 
 // printEntry prints an entry for people.
-func printEntry(w io.Writer, v view.Entry) error {
-	var b strings.Builder
-	line := func(name, value string) {
-		if value != "" {
-			fmt.Fprintf(&b, "%-10s %s\n", name, visible(value))
-		}
-	}
-	line("sequence", fmt.Sprint(v.Sequence))
-	line("time", v.Time)
-	line("event time", v.Extra.ClientTime)
-	line("workspace", v.Workspace)
-	line("kind", v.Kind)
-	line("source", v.Source)
-	line("id", v.ID)
-	line("subject", v.Subject)
-	line("principal", v.Principal)
+func printEntry(p *page, v view.Entry) {
+	p.field("sequence", fmt.Sprint(v.Sequence))
+	p.field("time", v.Time)
+	p.field("event time", v.Extra.ClientTime)
+	p.field("workspace", v.Workspace)
+	p.field("kind", v.Kind)
+	p.field("source", v.Source)
+	p.field("id", v.ID)
+	p.field("subject", v.Subject)
+	p.field("principal", v.Principal)
 	if v.Verdict != nil {
-		line("verdict", verdictText(v.Verdict.Decision, v.Verdict.Gate, v.Verdict.Reasons))
-		line("effect", effectText(&v.Verdict.Effective))
+		p.field("verdict", verdictText(v.Verdict.Decision, v.Verdict.Gate, v.Verdict.Reasons))
+		p.field("effect", effectText(&v.Verdict.Effective))
 	}
 	if len(v.Causes) > 0 {
-		line("caused by", "entry "+strings.ReplaceAll(strings.Trim(fmt.Sprint(v.Causes), "[]"), " ", ", entry "))
+		p.field("caused by", "entry "+strings.ReplaceAll(strings.Trim(fmt.Sprint(v.Causes), "[]"), " ", ", entry "))
 	}
 	if len(v.Extra.Extensions) > 0 {
-		text, err := json.Marshal(v.Extra.Extensions)
-		if err != nil {
-			return err
-		}
-		line("extensions", string(text))
+		text, _ := json.Marshal(v.Extra.Extensions) // strings, numbers and booleans always encode
+		p.field("extensions", string(text))
 	}
-	line("hash", v.Hash.String())
-	line("previous", v.Extra.Previous.String())
-	line("sealed by", v.Extra.SealingNode)
-	line("vouched by", v.Extra.Attestation)
+	p.field("hash", v.Hash.String())
+	p.field("previous", v.Extra.Previous.String())
+	p.field("sealed by", v.Extra.SealingNode)
+	p.field("vouched by", v.Extra.Attestation)
 	payload := fmt.Sprintf("%d bytes", v.Payload.Size)
 	if v.Payload.ContentType != "" {
 		payload += ", " + v.Payload.ContentType
@@ -132,25 +124,20 @@ func printEntry(w io.Writer, v view.Entry) error {
 	if v.Payload.Redacted {
 		payload += ", redacted"
 	}
-	line("payload", payload)
-	printData(&b, v.Payload.Data)
+	p.field("payload", payload)
+	printData(p, v.Payload.Data)
 	if v.Beside != nil {
-		line("held back", "the payload of the event that awaits approval")
-		printData(&b, *v.Beside)
+		p.field("held back", "the payload of the event that awaits approval")
+		printData(p, *v.Beside)
 	}
-	_, err := io.WriteString(w, b.String())
-	return err
 }
 
-func printData(b *strings.Builder, d view.Data) {
+func printData(p *page, d view.Data) {
 	switch {
 	case len(d.JSON) > 0:
-		printText(b, string(d.JSON))
+		p.payload(string(d.JSON))
 	case len(d.Base64) > 0:
-		text, err := json.Marshal(d.Base64)
-		if err == nil {
-			fmt.Fprintf(b, "  base64 %s\n", text)
-		}
+		p.printf("  base64 %q\n", base64.StdEncoding.EncodeToString(d.Base64))
 	}
 }
 

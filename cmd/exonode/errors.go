@@ -59,112 +59,66 @@ var errSilent = errors.New("failed")
 // code names an error for programs, in addition to the API's codes.
 type code string
 
-const (
-	codeAddressInUse   code = "address_in_use"
-	codeAnchor         code = "anchor_fails"
-	codeBadReceipt     code = "receipt_false"
-	codeClusterFile    code = "cluster_file"
-	codeConfiguration  code = "configuration"
-	codeCorrupt        code = "corrupt"
-	codeDataAccess     code = "data_access"
-	codeDataInUse      code = "data_in_use"
-	codeDataMissing    code = "data_missing"
-	codeDiskFull       code = "disk_full"
-	codeEquivocation   code = "equivocation"
-	codeEvidence       code = "evidence_format"
-	codeExport         code = "export_format"
-	codeFailed         code = "failed"
-	codeFalseEvidence  code = "evidence_false"
-	codeFalseSignature code = "signature_false"
-	codeFile           code = "file_access"
-	codeForeignData    code = "foreign_data"
-	codeFork           code = "fork"
-	codeGenesis        code = "genesis_mismatch"
-	codeHasState       code = "has_state"
-	codeInput          code = "other_input"
-	codeInterrupted    code = "interrupted"
-	codeMonitorState   code = "monitor_state"
-	codeNewerData      code = "newer_data"
-	codeNoCheckpoint   code = "checkpoint_format"
-	codeNoGenesis      code = "no_genesis"
-	codeNoLedger       code = "no_ledger"
-	codeNoQuorum       code = "no_quorum"
-	codeNoRecovery     code = "not_recoverable"
-	codeNotVerified    code = "not_verified"
-	codeOlderEpoch     code = "older_epoch"
-	codeOlderNote      code = "older_checkpoint"
-	codeOtherCluster   code = "other_cluster"
-	codeOtherLog       code = "other_log"
-	codePolicy         code = "policy_format"
-	codeRaftBackend    code = "raft_log_backend"
-	codeReceipt        code = "receipt_format"
-	codeRecovering     code = "recovery_interrupted"
-	codeRemoved        code = "removed"
-	codeSource         code = "source_code"
-	codeStale          code = "checkpoint_stale"
-	codeTLS            code = "tls_files"
-	codeTiles          code = "tiles_mismatch"
-	codeTimeout        code = "timeout"
-	codeUnknownNode    code = "unknown_node"
-	codeUnreachable    code = "unreachable"
-	codeUnsigned       code = "unsigned"
-	codeUsage          code = "usage"
-	codeWrongSecret    code = "wrong_secret"
-)
-
 // meanings documents the codes: docs/CLI.md is written from it.
-var meanings = map[code]string{
-	codeAddressInUse:   "Another process is listening on one of the node's addresses.",
-	codeAnchor:         "A log is not consistent with one of its anchored checkpoints.",
-	codeBadReceipt:     "The receipt is forged or was altered.",
-	codeClusterFile:    "The cluster file is missing or invalid.",
-	codeConfiguration:  "The node's configuration is invalid.",
-	codeCorrupt:        "Data on disk is corrupt.",
-	codeDataAccess:     "The data directory cannot be read or written.",
-	codeDataInUse:      "Another process is using the directory.",
-	codeDataMissing:    "Parts of the data directory are missing or do not match.",
-	codeDiskFull:       "The disk is full.",
-	codeEquivocation:   "The log signed something that cannot be true. The evidence was saved.",
-	codeEvidence:       "The file is not an evidence file.",
-	codeExport:         "The file is not an export.",
-	codeFailed:         "Any other error. See the message.",
-	codeFalseEvidence:  "The evidence file proves nothing.",
-	codeFalseSignature: "The checkpoint has an invalid signature.",
-	codeFile:           "A file named on the command line cannot be read or written.",
-	codeForeignData:    "The directory is not an Exonode data directory.",
-	codeFork:           "Two checkpoints of one log contradict each other.",
-	codeGenesis:        "Entry 0 does not match the genesis recorded in the data directory.",
-	codeHasState:       "The node has already been part of a cluster.",
-	codeInput:          "The input differs from the one that the run started with.",
-	codeInterrupted:    "The command was interrupted.",
-	codeMonitorState:   "The monitor's state directory is damaged or not writable.",
-	codeNewerData:      "The data was written by a newer version of Exonode.",
-	codeNoCheckpoint:   "The log's checkpoint is malformed.",
-	codeNoGenesis:      "The chain is empty.",
-	codeNoLedger:       "The directory does not contain a ledger.",
-	codeNoQuorum:       "The checkpoint lacks signatures that the policy requires.",
-	codeNoRecovery:     "The cluster cannot be recovered from this node.",
-	codeNotVerified:    "A node's response is inconsistent with itself or with an earlier one.",
-	codeOlderEpoch:     "The cluster was recovered after quorum loss without this node.",
-	codeOlderNote:      "The node returned an older final checkpoint than the published one.",
-	codeOtherCluster:   "The data directory or the peer belongs to another cluster.",
-	codeOtherLog:       "The directory contains another log or conflicting files.",
-	codePolicy:         "The file is not a policy.",
-	codeRaftBackend:    "The data directory uses a different `--raft-log` backend.",
-	codeReceipt:        "The file is not a receipt.",
-	codeRecovering:     "A recovery of this data directory was started but not completed.",
-	codeRemoved:        "The node was removed from the cluster.",
-	codeSource:         "The Go code cannot be analysed.",
-	codeStale:          "The log served an older checkpoint than before.",
-	codeTLS:            "A certificate or key cannot be loaded.",
-	codeTiles:          "The log's tiles or entries are missing or do not match its signed tree.",
-	codeTimeout:        "The command exceeded `--timeout`. Its outcome is unknown.",
-	codeUnknownNode:    "No member, or more than one, matches the name.",
-	codeUnreachable:    "No address responded.",
-	codeUnsigned:       "The checkpoint is not signed by any log in the policy.",
-	codeUsage:          "The command line is invalid.",
-	codeWrongSecret:    "The cluster file has the wrong secret.",
+var meanings = map[code]string{}
+
+func newCode(name code, meaning string) code {
+	meanings[name] = meaning
+	return name
 }
+
+var (
+	codeAddressInUse   = newCode("address_in_use", "Another process is listening on one of the node's addresses.")
+	codeAnchor         = newCode("anchor_fails", "A log is not consistent with one of its anchored checkpoints.")
+	codeBadReceipt     = newCode("receipt_false", "The receipt is forged or was altered.")
+	codeClusterFile    = newCode("cluster_file", "The cluster file is missing or invalid.")
+	codeConfiguration  = newCode("configuration", "The node's configuration is invalid.")
+	codeCorrupt        = newCode("corrupt", "Data on disk is corrupt.")
+	codeDataAccess     = newCode("data_access", "The data directory cannot be read or written.")
+	codeDataInUse      = newCode("data_in_use", "Another process is using the directory.")
+	codeDataMissing    = newCode("data_missing", "Parts of the data directory are missing or do not match.")
+	codeDiskFull       = newCode("disk_full", "The disk is full.")
+	codeEquivocation   = newCode("equivocation", "The log signed something that cannot be true. The evidence was saved.")
+	codeEvidence       = newCode("evidence_format", "The file is not an evidence file.")
+	codeExport         = newCode("export_format", "The file is not an export.")
+	codeFailed         = newCode("failed", "Any other error. See the message.")
+	codeFalseEvidence  = newCode("evidence_false", "The evidence file proves nothing.")
+	codeFalseSignature = newCode("signature_false", "The checkpoint has an invalid signature.")
+	codeFile           = newCode("file_access", "A file named on the command line cannot be read or written.")
+	codeForeignData    = newCode("foreign_data", "The directory is not an Exonode data directory.")
+	codeFork           = newCode("fork", "Two checkpoints of one log contradict each other.")
+	codeGenesis        = newCode("genesis_mismatch", "Entry 0 does not match the genesis recorded in the data directory.")
+	codeHasState       = newCode("has_state", "The node has already been part of a cluster.")
+	codeInput          = newCode("other_input", "The input differs from the one that the run started with.")
+	codeInterrupted    = newCode("interrupted", "The command was interrupted.")
+	codeMonitorState   = newCode("monitor_state", "The monitor's state directory is damaged or not writable.")
+	codeNewerData      = newCode("newer_data", "The data was written by a newer version of Exonode.")
+	codeNoCheckpoint   = newCode("checkpoint_format", "The log's checkpoint is malformed.")
+	codeNoGenesis      = newCode("no_genesis", "The chain is empty.")
+	codeNoLedger       = newCode("no_ledger", "The directory does not contain a ledger.")
+	codeNoQuorum       = newCode("no_quorum", "The checkpoint lacks signatures that the policy requires.")
+	codeNoRecovery     = newCode("not_recoverable", "The cluster cannot be recovered from this node.")
+	codeNotVerified    = newCode("not_verified", "A node's response is inconsistent with itself or with an earlier one.")
+	codeOlderEpoch     = newCode("older_epoch", "The cluster was recovered after quorum loss without this node.")
+	codeOlderNote      = newCode("older_checkpoint", "The node returned an older final checkpoint than the published one.")
+	codeOtherCluster   = newCode("other_cluster", "The data directory or the peer belongs to another cluster.")
+	codeOtherLog       = newCode("other_log", "The directory contains another log or conflicting files.")
+	codePolicy         = newCode("policy_format", "The file is not a policy.")
+	codeRaftBackend    = newCode("raft_log_backend", "The data directory uses a different `--raft-log` backend.")
+	codeReceipt        = newCode("receipt_format", "The file is not a receipt.")
+	codeRecovering     = newCode("recovery_interrupted", "A recovery of this data directory was started but not completed.")
+	codeRemoved        = newCode("removed", "The node was removed from the cluster.")
+	codeSource         = newCode("source_code", "The Go code cannot be analysed.")
+	codeStale          = newCode("checkpoint_stale", "The log served an older checkpoint than before.")
+	codeTLS            = newCode("tls_files", "A certificate or key cannot be loaded.")
+	codeTiles          = newCode("tiles_mismatch", "The log's tiles or entries are missing or do not match its signed tree.")
+	codeTimeout        = newCode("timeout", "The command exceeded `--timeout`. Its outcome is unknown.")
+	codeUnknownNode    = newCode("unknown_node", "No member, or more than one, matches the name.")
+	codeUnreachable    = newCode("unreachable", "No address responded.")
+	codeUnsigned       = newCode("unsigned", "The checkpoint is not signed by any log in the policy.")
+	codeUsage          = newCode("usage", "The command line is invalid.")
+	codeWrongSecret    = newCode("wrong_secret", "The cluster file has the wrong secret.")
+)
 
 // replaceDamaged says what to do about a node whose data is damaged.
 const replaceDamaged = "if other nodes work, remove this one (`exonode cluster remove NODE`), move its data directory away, and start it again: it joins as a new node; if it is the only node, restore a backup"
@@ -217,30 +171,24 @@ var known = []struct {
 
 // codeOf names an error for programs.
 func codeOf(err error) string {
-	var incomplete *client.IncompleteError
-	var unreachable *client.UnreachableError
-	var verify *client.VerifyError
-	var inconsistent *client.InconsistentError
-	var corrupt *ledger.CorruptError
-	var mismatch *ledger.RaftMismatchError
-	var own *failure
-	isOwn := errors.As(err, &own)
+	own, isOwn := errors.AsType[*failure](err)
+	incomplete, isIncomplete := errors.AsType[*client.IncompleteError](err)
 	switch {
 	case isOwn && own.code != "" && own.code != codeUsage:
 		return string(own.code)
 	case errors.Is(err, context.Canceled):
 		return string(codeInterrupted)
-	case errors.As(err, &incomplete):
+	case isIncomplete:
 		return incompleteCode(incomplete)
 	case api.CodeOf(err) != "":
 		return string(api.CodeOf(err))
-	case errors.As(err, &unreachable):
+	case is[*client.UnreachableError](err):
 		return string(codeUnreachable)
-	case errors.As(err, &verify), errors.As(err, &inconsistent):
+	case is[*client.VerifyError](err), is[*client.InconsistentError](err):
 		return string(codeNotVerified)
-	case errors.As(err, &corrupt):
+	case is[*ledger.CorruptError](err):
 		return string(codeCorrupt)
-	case errors.As(err, &mismatch):
+	case is[*ledger.RaftMismatchError](err):
 		return string(codeDataMissing)
 	}
 	for _, k := range known {
@@ -254,16 +202,21 @@ func codeOf(err error) string {
 	return string(codeFailed)
 }
 
+// is reports whether err wraps an error of type E.
+func is[E error](err error) bool {
+	_, ok := errors.AsType[E](err)
+	return ok
+}
+
 // incompleteCode returns why an event was not acknowledged. If a node may have received it, the
 // outcome is unknown. Otherwise, something kept it from being sent.
 func incompleteCode(e *client.IncompleteError) string {
-	var unreachable *client.UnreachableError
 	switch {
 	case e.Sent:
 		return string(api.UnknownOutcome)
 	case api.CodeOf(e) != "":
 		return string(api.CodeOf(e))
-	case errors.As(e, &unreachable):
+	case is[*client.UnreachableError](e):
 		return string(codeUnreachable)
 	}
 	return string(codeTimeout)
@@ -275,7 +228,8 @@ func (a *app) explain(err error) string {
 		return ""
 	}
 	if a.output == "json" {
-		return errorJSON(err)
+		b, _ := json.Marshal(map[string]errorView{"error": newErrorView(err)}) // strings and numbers always encode
+		return string(b)
 	}
 	text, hint := problem(err)
 	text = fmt.Sprintf("exonode: %s (%s)", text, codeOf(err))
@@ -297,17 +251,14 @@ func problem(err error) (text, hint string) {
 }
 
 func split(err error) (text, hint string) {
-	var line *client.LineError
-	if errors.As(err, &line) {
+	if line, ok := errors.AsType[*client.LineError](err); ok {
 		text, hint = split(line.Err)
 		return fmt.Sprintf("line %d: %s", line.Line, text), hint
 	}
-	var own *failure
-	if errors.As(err, &own) && own.hint != "" {
+	if own, ok := errors.AsType[*failure](err); ok && own.hint != "" {
 		return plainly(err), own.hint
 	}
-	var incomplete *client.IncompleteError
-	isIncomplete := errors.As(err, &incomplete)
+	incomplete, isIncomplete := errors.AsType[*client.IncompleteError](err)
 	if isIncomplete && !incomplete.Sent {
 		if e, ok := errors.AsType[*api.Error](incomplete); ok && e.Code == api.Unauthorized {
 			return e.Message + ": nothing was submitted", e.Hint
@@ -354,7 +305,7 @@ var packageNames = regexp.MustCompile(`(^|: )(?:(?:chain|checkpoint|checkpoints|
 
 // hintOf says what to do about an error of another package.
 func hintOf(err error) string {
-	if _, ok := errors.AsType[*ledger.CorruptError](err); ok {
+	if is[*ledger.CorruptError](err) {
 		return replaceDamaged
 	}
 	for _, k := range known {
@@ -386,14 +337,6 @@ func newErrorView(err error) errorView {
 	return v
 }
 
-func errorJSON(err error) string {
-	b, merr := json.Marshal(map[string]errorView{"error": newErrorView(err)})
-	if merr != nil {
-		return err.Error()
-	}
-	return string(b)
-}
-
 // statusError is an error with an exit status of its own.
 type statusError struct {
 	status int
@@ -407,8 +350,7 @@ func exitStatus(err error) int {
 	if e, ok := errors.AsType[*statusError](err); ok {
 		return e.status
 	}
-	var own *failure
-	if errors.As(err, &own) && own.usage || errors.Is(err, node.ErrConfig) || errors.Is(err, node.ErrClusterFile) {
+	if own, ok := errors.AsType[*failure](err); ok && own.usage || errors.Is(err, node.ErrConfig) || errors.Is(err, node.ErrClusterFile) {
 		return exitUsage
 	}
 	return exitFailure

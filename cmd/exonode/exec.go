@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -74,12 +75,7 @@ it was not run, because it was not permitted or the cluster was unreachable; 127
 was not found. See docs/GOVERNANCE.md.`,
 		Example: `  exonode exec --subject 'web 7.1' --effect risk=0.6 -- ./deploy.sh web 7.1
   exonode exec --kind app.remove --data '{"app_name":"web","version":"7.0"}' -- ./remove.sh web`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return usagef("no command is given: use `exonode exec -- COMMAND [ARG...]`")
-			}
-			return nil
-		},
+		Args:                  needCommand("exonode exec -- COMMAND [ARG...]"),
 		DisableFlagsInUseLine: true,
 		RunE:                  func(cmd *cobra.Command, args []string) error { return a.exec(cmd.Context(), &f, args) },
 	}
@@ -94,9 +90,19 @@ was not found. See docs/GOVERNANCE.md.`,
 	flags.StringVar(&f.data, "data", "", "further fields of the event, as a `JSON` object")
 	flags.DurationVar(&f.ttl, "ttl", 24*time.Hour, "time within which the command must start")
 	operands(cmd, "kind", "gate", "subject", "effect", "data", "ttl")
-	completeKinds(cmd)
-	completeGates(cmd)
+	completeFlag(cmd, "kind", kindNames)
+	completeFlag(cmd, "gate", gateNames)
 	return cmd
+}
+
+// needCommand refuses a command line that names no command to run.
+func needCommand(example string) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return usagef("no command is given: use `%s`", example)
+		}
+		return nil
+	}
 }
 
 // notRun marks an error as the reason why the command was not run. Usage errors stay as they are.
@@ -198,14 +204,8 @@ func (a *app) reported(p client.Permit, ack client.Ack, done *execution) {
 // action returns the action to request a permit for.
 func (f *execFlags) action(args []string) (client.Action, error) {
 	action := client.Action{
-		ID: strings.ToLower(rand.Text()), Workspace: f.workspace, Source: f.source, Subject: f.subject, TTL: f.ttl,
-		Command: args, Payload: []byte(f.data),
-	}
-	if action.Source == "" {
-		action.Source = defaultSource()
-	}
-	if action.Subject == "" {
-		action.Subject = filepath.Base(args[0])
+		ID: strings.ToLower(rand.Text()), Workspace: f.workspace, Source: cmp.Or(f.source, defaultSource()),
+		Subject: cmp.Or(f.subject, filepath.Base(args[0])), TTL: f.ttl, Command: args, Payload: []byte(f.data),
 	}
 	if f.ttl < time.Second {
 		return action, usagef("--ttl is %v: want at least 1s", f.ttl)
@@ -213,12 +213,9 @@ func (f *execFlags) action(args []string) (client.Action, error) {
 	if err := gates.CheckGate(f.gate); err != nil {
 		return action, misuse("", "", err)
 	}
-	if f.effect != "" {
-		effect, err := api.ParseEffect(f.effect)
-		if err != nil {
-			return action, misuse("", "", err)
-		}
-		action.Effect = &effect
+	var err error
+	if action.Effect, err = parseEffect(f.effect); err != nil {
+		return action, err
 	}
 	if f.data == "" {
 		return action, nil
@@ -266,11 +263,8 @@ func reportKind(ctx context.Context, c *client.Client, f *execFlags, payload []b
 	case len(kinds) == 0:
 		return "", usagef("no kind uses gate %s: register one with `exonode catalog register NAME --gate %[1]s`", f.gate)
 	}
-	names := make([]string, len(kinds))
-	for i := range kinds {
-		names[i] = kinds[i].Name
-	}
-	return "", usagef("several kinds use gate %s: set --kind to one of %s", f.gate, strings.Join(names, ", "))
+
+	return "", usagef("several kinds use gate %s: set --kind to one of %s", f.gate, strings.Join(namesOf(kinds), ", "))
 }
 
 // takes returns nil if the payload is valid for the kind.

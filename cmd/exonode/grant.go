@@ -11,16 +11,12 @@ import (
 )
 
 func (a *app) grantCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "grant",
-		Short: "Grant and revoke roles",
-	}
-	cmd.AddCommand(
+	return group("grant", "Grant and revoke roles",
+
 		a.changeGrantCommand("add", "Grant a role to a principal", "granted", (*client.Client).Grant),
 		a.changeGrantCommand("revoke", "Revoke a role from a principal", "revoked", (*client.Client).Revoke),
 		a.grantsCommand(),
 	)
-	return cmd
 }
 
 func (a *app) changeGrantCommand(name, short, done string, change func(*client.Client, context.Context, string, string, string) (uint64, error)) *cobra.Command {
@@ -63,14 +59,11 @@ func (a *app) grantsCommand() *cobra.Command {
 		Example: "  exonode grant list --at 1200",
 		Args:    cobra.MaximumNArgs(1),
 	}
-	at := atFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.principals(cmd, at(), args, func(p client.Principal) any { return client.Principal{Name: p.Name, Grants: p.Grants} }, []string{"PRINCIPAL", "ROLE", "SCOPE", "BY", "ENTRY"}, func(p client.Principal) (rows [][]string) {
-			for _, g := range p.Grants {
-				rows = append(rows, []string{p.Name, g.Role, everything(g.Scope), orDash(g.By), fmt.Sprint(g.Sequence)})
-			}
-			return rows
-		})
-	}
-	return cmd
+	pick := func(p client.Principal) client.Principal { return client.Principal{Name: p.Name, Grants: p.Grants} }
+	return a.listPrincipals(cmd, []string{"PRINCIPAL", "ROLE", "SCOPE", "BY", "ENTRY"}, pick, func(p client.Principal) (rows [][]string) {
+		for _, g := range p.Grants {
+			rows = append(rows, []string{p.Name, g.Role, everything(g.Scope), orDash(g.By), fmt.Sprint(g.Sequence)})
+		}
+		return rows
+	})
 }

@@ -2,8 +2,7 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,12 +14,8 @@ import (
 )
 
 func (a *app) holdCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "hold",
-		Short: "Manage legal holds",
-	}
-	cmd.AddCommand(a.addHoldCommand(), a.releaseHoldCommand(), a.listHoldsCommand())
-	return cmd
+	return group("hold", "Manage legal holds",
+		a.addHoldCommand(), a.releaseHoldCommand(), a.listHoldsCommand())
 }
 
 func (a *app) addHoldCommand() *cobra.Command {
@@ -34,21 +29,9 @@ hold covers the entries that match all of its flags, or every entry if there are
 		Example: "  exonode hold add --workspace trials --from 2026-01-01T00:00:00Z --reason 'case 7'",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if h.Reason == "" {
-				return usagef("--reason is missing: the chain records it")
-			}
-			now := time.Now()
-			for _, t := range []struct {
-				flag, text string
-				to         *time.Time
-			}{{"--from", from, &h.From}, {"--to", to, &h.To}} {
-				if t.text == "" {
-					continue
-				}
-				var err error
-				if *t.to, err = parseTime(t.text, now); err != nil {
-					return usagef("%s: %w", t.flag, err)
-				}
+			var err error
+			if h.From, h.To, err = parsePeriod("--from", from, "--to", to, time.Now()); err != nil {
+				return err
 			}
 			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
 				if err := checkHeld(ctx, c, h.Kind); err != nil {
@@ -68,8 +51,8 @@ hold covers the entries that match all of its flags, or every entry if there are
 	cmd.Flags().StringVar(&h.Kind, "kind", "", "`kind` of the entries")
 	cmd.Flags().StringVar(&from, "from", "", "start `time` (RFC 3339, or an age such as 2h or 7d)")
 	cmd.Flags().StringVar(&to, "to", "", "end `time`, exclusive")
-	cmd.Flags().StringVar(&h.Reason, "reason", "", "reason, for the record")
-	operands(cmd, "id", "workspace", "source", "kind", "from", "to", "reason")
+	requireReason(cmd, &h.Reason)
+	operands(cmd, "id", "workspace", "source", "kind", "from", "to")
 	return cmd
 }
 
@@ -81,12 +64,9 @@ func checkHeld(ctx context.Context, c *client.Client, kind string) error {
 	if err != nil || kind == "" {
 		return err
 	}
-	var names []string
-	for _, k := range kinds {
-		if k.Name == kind || family && strings.HasPrefix(k.Name, prefix) {
-			return nil
-		}
-		names = append(names, k.Name)
+	names := namesOf(kinds)
+	if slices.ContainsFunc(names, func(name string) bool { return name == kind || family && strings.HasPrefix(name, prefix) }) {
+		return nil
 	}
 	for _, err := range c.List(ctx, client.ListQuery{Filter: chain.Filter{Kind: kind}, PageSize: 1}) {
 		return err // nil: an entry has it
@@ -101,29 +81,20 @@ func (a *app) releaseHoldCommand() *cobra.Command {
 		Short:   "Release a legal hold (requires the judge role)",
 		Example: "  exonode hold release hold-5f0c2a9b1e77 --reason 'case 7 is closed'",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if reason == "" {
-				return usagef("--reason is missing: the chain records it")
+		RunE: a.online(func(ctx context.Context, c *client.Client, args []string) error {
+			seq, err := c.ReleaseHold(ctx, args[0], reason)
+			if err != nil {
+				return err
 			}
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				seq, err := c.ReleaseHold(ctx, args[0], reason)
-				if err != nil {
-					return err
-				}
-				return a.holdChanged("released", args[0], seq)
-			})
-		},
+			return a.holdChanged("released", args[0], seq)
+		}),
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "reason, for the record")
-	operands(cmd, "reason")
+	requireReason(cmd, &reason)
 	return cmd
 }
 
 func (a *app) holdChanged(what, id string, seq uint64) error {
-	return a.emit(map[string]any{"done": what, "id": id, "sequence": seq}, func(w io.Writer) error {
-		_, err := fmt.Fprintf(w, "%s hold %s by entry %d\n", what, id, seq)
-		return err
-	})
+	return a.say(map[string]any{"done": what, "id": id, "sequence": seq}, "%s hold %s by entry %d\n", what, id, seq)
 }
 
 func (a *app) listHoldsCommand() *cobra.Command {
@@ -131,21 +102,15 @@ func (a *app) listHoldsCommand() *cobra.Command {
 		Use:   "list",
 		Short: "List legal holds",
 		Args:  noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				holds, err := c.Holds(ctx)
-				if err != nil {
-					return err
-				}
-				return a.emit(holds, func(w io.Writer) error {
-					rows := [][]string{{"ID", "WORKSPACE", "SOURCE", "KIND", "FROM", "TO", "REASON"}}
-					for _, h := range holds {
-						rows = append(rows, []string{h.ID, orDash(h.Workspace), orDash(h.Source), orDash(h.Kind), holdTime(h.From), holdTime(h.To), h.Reason})
-					}
-					return table(w, rows)
-				})
+		RunE: a.online(func(ctx context.Context, c *client.Client, _ []string) error {
+			holds, err := c.Holds(ctx)
+			if err != nil {
+				return err
+			}
+			return showTable(a, holds, []string{"ID", "WORKSPACE", "SOURCE", "KIND", "FROM", "TO", "REASON"}, func(h client.Hold) []string {
+				return []string{h.ID, orDash(h.Workspace), orDash(h.Source), orDash(h.Kind), holdTime(h.From), holdTime(h.To), h.Reason}
 			})
-		},
+		}),
 	}
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"cmp"
+	"container/heap"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -132,49 +133,45 @@ func (r *idRun) read() error {
 	return nil
 }
 
+// idRuns implements heap.Interface. The run with the least id is first.
+type idRuns []*idRun
+
+func (h idRuns) Len() int           { return len(h) }
+func (h idRuns) Less(i, j int) bool { return compareIDs(h[i].next, h[j].next) < 0 }
+func (h idRuns) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *idRuns) Push(r any)        { *h = append(*h, r.(*idRun)) }
+
+func (h *idRuns) Pop() (last any) {
+	last, *h = (*h)[len(*h)-1], (*h)[:len(*h)-1]
+	return last
+}
+
 // twice calls found with each entry that uses an id again, and the first entry that used it.
 func (u *usedIDs) twice(found func(first, again uint64)) error {
-	var heap []*idRun // the run with the least id is at the top
-	down := func(i int) {
-		for {
-			least := i
-			for _, child := range [...]int{2*i + 1, 2*i + 2} {
-				if child < len(heap) && compareIDs(heap[child].next, heap[least].next) < 0 {
-					least = child
-				}
-			}
-			if least == i {
-				return
-			}
-			heap[i], heap[least] = heap[least], heap[i]
-			i = least
-		}
-	}
+	var runs idRuns
 	for _, r := range u.runs() {
 		if err := r.read(); err == nil {
-			heap = append(heap, r)
+			heap.Push(&runs, r)
 		} else if !errors.Is(err, io.EOF) {
 			return fmt.Errorf("compare ids: %w", err)
 		}
 	}
-	for i := len(heap)/2 - 1; i >= 0; i-- {
-		down(i)
-	}
+
 	var first usedID
-	for began := false; len(heap) > 0; began = true {
-		id := heap[0].next
+	for began := false; len(runs) > 0; began = true {
+		id := runs[0].next
 		if began && id.hash == first.hash {
 			found(first.seq, id.seq)
 		} else {
 			first = id
 		}
-		if err := heap[0].read(); errors.Is(err, io.EOF) {
-			heap[0] = heap[len(heap)-1]
-			heap = heap[:len(heap)-1]
+		if err := runs[0].read(); errors.Is(err, io.EOF) {
+			heap.Pop(&runs)
+			continue
 		} else if err != nil {
 			return fmt.Errorf("compare ids: %w", err)
 		}
-		down(0)
+		heap.Fix(&runs, 0)
 	}
 	return nil
 }

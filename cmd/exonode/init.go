@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -83,11 +82,9 @@ everything. Its nodes serve only this machine, unless they are started with --ap
 					a.note("warning: this cluster is open permanently: anyone who reaches its API may do everything. For production, create it with --principals")
 				}
 			}
-			return a.emit(result, func(w io.Writer) error {
-				if err := printFounders(w, dir, credentials); err != nil {
-					return err
-				}
-				_, err := fmt.Fprintf(w, `wrote %s
+			return a.show(result, func(p *page) {
+				printFounders(p, dir, credentials)
+				p.printf(`wrote %s
   chain    %s
   genesis  %s
   policy   %s
@@ -95,7 +92,6 @@ everything. Its nodes serve only this machine, unless they are started with --ap
 Copy this file to every node, keep it secret, and start each node with
   exonode serve --cluster %s --data DIR --bootstrap-expect 3 --seeds HOST:PORT,…
 `, out, result.Chain, result.Genesis, result.Environment, out)
-				return err
 			})
 		},
 	}
@@ -111,35 +107,30 @@ Copy this file to every node, keep it secret, and start each node with
 }
 
 // printFounders lists the first principals, with the files of their credentials.
-func printFounders(w io.Writer, dir string, all []credentials) error {
+func printFounders(p *page, dir string, all []credentials) {
 	if len(all) == 0 {
-		return nil
+		return
 	}
+	var operators []string
 	rows := [][]string{{"PRINCIPAL", "TOKEN", "KEY", "ROLES"}}
 	for _, c := range all {
 		rows = append(rows, []string{c.name, filepath.Join(dir, c.name+".token"), filepath.Join(dir, c.name+".key"), rolesOf(c.founder)})
-	}
-	if err := table(w, rows); err != nil {
-		return err
-	}
-	var operators []string
-	for _, c := range all {
 		if slices.Contains(c.roles, gates.Operator) {
 			operators = append(operators, c.name)
 		}
 	}
+	p.table(rows)
 	alone := ""
 	if len(operators) == 1 {
 		alone = fmt.Sprintf(`Only %s can issue tokens and grant roles. Appoint a second operator in case
 that token is lost: exonode grant add NAME operator
 `, operators[0])
 	}
-	_, err := fmt.Fprintf(w, `
+	p.printf(`
 Give each principal its two files, and keep no copy. Commands read the token from
 --token-file FILE.
 %s
 `, alone)
-	return err
 }
 
 // newClusterFile generates a secret, a chain ID and the first principals' credentials.

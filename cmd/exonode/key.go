@@ -1,11 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"encoding/hex"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,12 +16,8 @@ import (
 )
 
 func (a *app) keyCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "key",
-		Short: "Manage signing keys",
-	}
-	cmd.AddCommand(a.newKeyCommand(), a.registerKeyCommand(), a.vouchCommand(), a.keysCommand(), a.revokeKeyCommand())
-	return cmd
+	return group("key", "Manage signing keys",
+		a.newKeyCommand(), a.registerKeyCommand(), a.vouchCommand(), a.keysCommand(), a.revokeKeyCommand())
 }
 
 func (a *app) newKeyCommand() *cobra.Command {
@@ -40,10 +36,7 @@ func (a *app) newKeyCommand() *cobra.Command {
 			}
 			public := publicOf(key)
 			made := map[string]string{"file": args[0], "id": gates.KeyID(public), "public_key": publicHex(public)}
-			return a.emit(made, func(w io.Writer) error {
-				_, err := fmt.Fprintf(w, "wrote %s\n  id      %s\n  public  %s\n", args[0], made["id"], made["public_key"])
-				return err
-			})
+			return a.say(made, "wrote %s\n  id      %s\n  public  %s\n", args[0], made["id"], made["public_key"])
 		},
 	}
 }
@@ -68,9 +61,7 @@ principal that already had a key needs --voucher, as do some others (docs/ACCESS
 				if err != nil {
 					return err
 				}
-				if principal == "" {
-					principal = me.Name
-				}
+				principal = cmp.Or(principal, me.Name)
 				public := publicOf(key)
 				k := client.NewKey{Principal: principal, Public: public[:]}
 				k.ID, k.Proof = vouch(key, me.ChainID, principal, public)
@@ -81,10 +72,7 @@ principal that already had a key needs --voucher, as do some others (docs/ACCESS
 				if err != nil {
 					return err
 				}
-				return a.emit(map[string]any{"id": k.ID, "principal": principal, "sequence": seq}, func(w io.Writer) error {
-					_, err := fmt.Fprintf(w, "key %s is %s's, by entry %d\n", k.ID, principal, seq)
-					return err
-				})
+				return a.say(map[string]any{"id": k.ID, "principal": principal, "sequence": seq}, "key %s is %s's, by entry %d\n", k.ID, principal, seq)
 			})
 		},
 	}
@@ -138,10 +126,7 @@ the cluster.`,
 				}
 				id, proof := vouch(key, me.ChainID, args[0], [32]byte(b))
 				word := id + ":" + hex.EncodeToString(proof)
-				return a.emit(map[string]string{"voucher": word}, func(w io.Writer) error {
-					_, err := fmt.Fprintln(w, word)
-					return err
-				})
+				return a.say(map[string]string{"voucher": word}, "%s\n", word)
 			})
 		},
 	}
@@ -155,20 +140,17 @@ func (a *app) keysCommand() *cobra.Command {
 		Example: "  exonode key list alice",
 		Args:    cobra.MaximumNArgs(1),
 	}
-	at := atFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.principals(cmd, at(), args, func(p client.Principal) any { return client.Principal{Name: p.Name, Keys: p.Keys} }, []string{"PRINCIPAL", "ID", "STATE", "ENTRY"}, func(p client.Principal) (rows [][]string) {
-			for _, k := range p.Keys {
-				state := "good"
-				if k.Revoked {
-					state = "revoked"
-				}
-				rows = append(rows, []string{p.Name, k.ID, state, fmt.Sprint(k.Sequence)})
+	pick := func(p client.Principal) client.Principal { return client.Principal{Name: p.Name, Keys: p.Keys} }
+	return a.listPrincipals(cmd, []string{"PRINCIPAL", "ID", "STATE", "ENTRY"}, pick, func(p client.Principal) (rows [][]string) {
+		for _, k := range p.Keys {
+			state := "good"
+			if k.Revoked {
+				state = "revoked"
 			}
-			return rows
-		})
-	}
-	return cmd
+			rows = append(rows, []string{p.Name, k.ID, state, fmt.Sprint(k.Sequence)})
+		}
+		return rows
+	})
 }
 
 func (a *app) revokeKeyCommand() *cobra.Command {
@@ -179,9 +161,6 @@ func (a *app) revokeKeyCommand() *cobra.Command {
 		Example: "  exonode key revoke 5f0c2a9b1e773d42 --reason 'the laptop was stolen'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if reason == "" {
-				return usagef("--reason is missing: the chain records it")
-			}
 			return a.changePeople(cmd, "revoked key "+args[0], func(ctx context.Context, c *client.Client) (uint64, error) {
 				owner, err := ownerOf(ctx, c, args[0])
 				if err != nil {
@@ -191,8 +170,7 @@ func (a *app) revokeKeyCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "reason, for the record")
-	operands(cmd, "reason")
+	requireReason(cmd, &reason)
 	return cmd
 }
 

@@ -49,7 +49,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	if !a.started && wantsJSON(args) {
 		a.output = "json"
 	}
-	if own := (*failure)(nil); !a.started && !errors.As(err, &own) {
+	if !a.started && !is[*failure](err) {
 		text, similar, _ := strings.Cut(err.Error(), "\n\nDid you mean this?\n") // added by cobra
 		err = misuse(codeUsage, instead(root, strings.Fields(similar)), errors.New(text))
 	}

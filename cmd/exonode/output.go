@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -19,9 +20,52 @@ func (a *app) emit(v any, text func(w io.Writer) error) error {
 	return e.Encode(v)
 }
 
+// show prints a result: as indented JSON with -o json, and otherwise as the page that text writes.
+func (a *app) show(v any, text func(*page)) error {
+	return a.emit(v, func(w io.Writer) error {
+		_, err := io.WriteString(w, render(text))
+		return err
+	})
+}
+
+// say is show for a text that one format describes.
+func (a *app) say(v any, format string, args ...any) error {
+	return a.show(v, func(p *page) { p.printf(format, args...) })
+}
+
+// showTable is show for a list, with one row per item.
+func showTable[T any](a *app, items []T, head []string, row func(T) []string) error {
+	return a.show(items, func(p *page) {
+		rows := [][]string{head}
+		for _, item := range items {
+			rows = append(rows, row(item))
+		}
+		p.table(rows)
+	})
+}
+
+// page is a result as text. It is in memory, so writing to it never fails.
+type page struct{ strings.Builder }
+
+// render returns what text writes.
+func render(text func(*page)) string {
+	var p page
+	text(&p)
+	return p.String()
+}
+
+func (p *page) printf(format string, args ...any) { fmt.Fprintf(p, format, args...) }
+
+// field prints a value with its name, unless the value is empty.
+func (p *page) field(name, value string) {
+	if value != "" {
+		p.printf("%-10s %s\n", name, visible(value))
+	}
+}
+
 // table prints rows in columns. The first row has the headings.
-func table(w io.Writer, rows [][]string) error {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+func (p *page) table(rows [][]string) {
+	t := tabwriter.NewWriter(p, 0, 0, 2, ' ', 0)
 	for _, r := range rows {
 		cells := make([]string, len(r))
 		for i := range r {
@@ -29,7 +73,7 @@ func table(w io.Writer, rows [][]string) error {
 		}
 		fmt.Fprintln(t, strings.Join(cells, "\t"))
 	}
-	return t.Flush()
+	_ = t.Flush()
 }
 
 // emitLine prints one of several results, as a line of JSON.
@@ -45,9 +89,4 @@ func (a *app) note(format string, args ...any) {
 }
 
 // orDash returns "-" for an empty cell of a table.
-func orDash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
-}
+func orDash(s string) string { return cmp.Or(s, "-") }

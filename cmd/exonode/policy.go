@@ -1,12 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"regexp"
 	"slices"
 	"strconv"
@@ -43,50 +43,44 @@ type policyView struct {
 }
 
 func (a *app) policyShowCommand() *cobra.Command {
-	var at uint64
 	cmd := &cobra.Command{
 		Use:   "show",
 		Short: "Show the policy in force, or an earlier one",
 		Example: `  exonode policy show > policy.yaml
   exonode policy show --at 1042`,
 		Args: noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				p, policy, err := policyAt(ctx, c, at, cmd.Flags().Changed("at"))
-				if err != nil {
-					return err
-				}
-				return a.emit(policyView{p.Revision, p.Sequence, p.Hash, json.RawMessage(p.Document)}, func(w io.Writer) error {
-					document, err := policyfile.Format(policy)
-					if err != nil {
-						return err
-					}
-					older := ""
-					if !policy.KindsWait {
-						older = "# This policy is from an older release: approvals for a kind apply only if its gate or an override requires approval.\n"
-					}
-					is := "" // `policy amend` refuses to undo changes with an outdated file, unless it is meant to
-					if cmd.Flags().Changed("at") {
-						is = "which was "
-					}
-					_, err = fmt.Fprintf(w, "# Policy %d of the chain, %sin force from entry %d on.\n# %s\n%s%s", p.Revision, is, p.Sequence, p.Hash, older, document)
-					return err
-				})
-			})
-		},
 	}
-	cmd.Flags().Uint64Var(&at, "at", 0, "state after entry `sequence` (default: now)")
-	operands(cmd, "at")
+	at := atFlag(cmd)
+	cmd.RunE = a.online(func(ctx context.Context, c *client.Client, _ []string) error {
+		p, policy, err := policyAt(ctx, c, at())
+		if err != nil {
+			return err
+		}
+		document, err := policyfile.Format(policy)
+		if err != nil {
+			return err
+		}
+		older := ""
+		if !policy.KindsWait {
+			older = "# This policy is from an older release: approvals for a kind apply only if its gate or an override requires approval.\n"
+		}
+		was := "" // `policy amend` refuses to undo changes with an outdated file, unless it is meant to
+		if at() != nil {
+			was = "which was "
+		}
+		return a.say(policyView{p.Revision, p.Sequence, p.Hash, json.RawMessage(p.Document)},
+			"# Policy %d of the chain, %sin force from entry %d on.\n# %s\n%s%s", p.Revision, was, p.Sequence, p.Hash, older, document)
+	})
 	return cmd
 }
 
-// policyAt returns the policy in force. If past is set, it returns the one after entry at.
-func policyAt(ctx context.Context, c *client.Client, at uint64, past bool) (client.Policy, *gates.Policy, error) {
-	get := func() (client.Policy, error) { return c.Policy(ctx) }
-	if past {
-		get = func() (client.Policy, error) { return c.PolicyAt(ctx, at) }
+// policyAt returns the policy after an entry, or the one in force if at is nil.
+func policyAt(ctx context.Context, c *client.Client, at *uint64) (p client.Policy, _ *gates.Policy, err error) {
+	if at == nil {
+		p, err = c.Policy(ctx)
+	} else {
+		p, err = c.PolicyAt(ctx, *at)
 	}
-	p, err := get()
 	if err != nil {
 		return p, nil, err
 	}
@@ -114,21 +108,21 @@ two others, use --at twice, or --at with a file.`,
 			var to *gates.Policy
 			if len(args) == 1 {
 				var err error
-				if to, err = a.readPolicyFile(args[0]); err != nil {
+				if to, _, err = a.readPolicyText(args[0]); err != nil {
 					return err
 				}
 			}
 			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				var policies []*gates.Policy
+				var entries []*uint64
 				for _, seq := range at {
-					_, p, err := policyAt(ctx, c, uint64(seq), true)
-					if err != nil {
-						return err
-					}
-					policies = append(policies, p)
+					entries = append(entries, new(uint64(seq)))
 				}
 				if len(at)+len(args) == 1 {
-					_, p, err := policyAt(ctx, c, 0, false)
+					entries = append(entries, nil) // the policy in force
+				}
+				var policies []*gates.Policy
+				for _, seq := range entries {
+					_, p, err := policyAt(ctx, c, seq)
 					if err != nil {
 						return err
 					}
@@ -141,7 +135,7 @@ two others, use --at twice, or --at with a file.`,
 				if differences == nil {
 					differences = []policyfile.Difference{}
 				}
-				return a.emit(differences, func(w io.Writer) error { return printDifferences(w, differences) })
+				return a.say(differences, "%s", differenceText(differences))
 			})
 		},
 	}
@@ -150,32 +144,23 @@ two others, use --at twice, or --at with a file.`,
 	return cmd
 }
 
-func printDifferences(w io.Writer, differences []policyfile.Difference) error {
-	if len(differences) == 0 {
-		_, err := fmt.Fprintln(w, "no difference")
-		return err
-	}
+// differenceText returns one line per difference between two policies.
+func differenceText(differences []policyfile.Difference) string {
+	var p page
 	for _, d := range differences {
-		line := fmt.Sprintf("~ %s: %s -> %s", d.Path, d.From, d.To)
-		if d.From == "" {
-			line = fmt.Sprintf("+ %s: %s", d.Path, d.To)
-		} else if d.To == "" {
-			line = fmt.Sprintf("- %s: %s", d.Path, d.From)
-		}
-		if _, err := fmt.Fprintln(w, line); err != nil {
-			return err
+		switch {
+		case d.From == "":
+			p.printf("+ %s: %s\n", d.Path, d.To)
+		case d.To == "":
+			p.printf("- %s: %s\n", d.Path, d.From)
+		default:
+			p.printf("~ %s: %s -> %s\n", d.Path, d.From, d.To)
 		}
 	}
-	return nil
+	return cmp.Or(p.String(), "no difference\n")
 }
 
-// readPolicyFile reads a policy document. If the document has problems, it returns them as an
-// error.
-func (a *app) readPolicyFile(path string) (*gates.Policy, error) {
-	p, _, err := a.readPolicyText(path)
-	return p, err
-}
-
+// readPolicyText reads a policy document. If the document has problems, it returns them as an error.
 func (a *app) readPolicyText(path string) (*gates.Policy, []byte, error) {
 	b, err := a.readLimited(path, policyfile.MaxSize)
 	if err != nil {
@@ -240,8 +225,7 @@ json, the command prints a valid policy in the canonical form that the API accep
 			v := checkView{File: args[0]}
 			p, doubts, err := policyfile.Check(b, nil)
 			v.Doubts = doubts
-			var bad *policyfile.Error
-			if errors.As(err, &bad) {
+			if bad, ok := errors.AsType[*policyfile.Error](err); ok {
 				v.Problems = bad.Problems
 			} else {
 				canonical := p.Encode()
@@ -253,21 +237,17 @@ json, the command prints a valid policy in the canonical form that the API accep
 					}
 				}
 			}
-			err = a.emit(v, func(w io.Writer) error {
+			err = a.show(v, func(out *page) {
 				for _, d := range v.Doubts {
 					a.note("note: %s: %s", v.File, d)
 				}
 				if v.OK {
-					_, err := fmt.Fprintf(w, "good  %s: %s, %s, %s, %s\n", v.File, p.Environment,
+					out.printf("good  %s: %s, %s, %s, %s\n", v.File, p.Environment,
 						plural.Of(len(p.Overrides), "override"), plural.Of(len(p.Rules), "rule"), plural.Of(len(p.Approvals), "approval"))
-					return err
 				}
 				for _, problem := range v.Problems {
-					if _, err := fmt.Fprintf(w, "%s: %s\n", v.File, problem); err != nil {
-						return err
-					}
+					out.printf("%s: %s\n", v.File, problem)
 				}
-				return nil
 			})
 			if err == nil && !v.OK {
 				err = errSilent
@@ -312,9 +292,6 @@ docs/GATES.md.`,
 		Example: "  exonode policy amend policy.yaml --reason 'payments need a second pair of eyes'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if reason == "" {
-				return usagef("--reason is missing: the chain records it")
-			}
 			next, document, err := a.readPolicyText(args[0])
 			if err != nil {
 				return err
@@ -325,7 +302,7 @@ docs/GATES.md.`,
 			}
 			defer c.Close()
 			ctx, cancel := a.request(cmd)
-			from, now, err := policyAt(ctx, c, 0, false)
+			from, now, err := policyAt(ctx, c, nil)
 			if err == nil {
 				err = undoes(ctx, c, args[0], document, now, next)
 			}
@@ -337,9 +314,7 @@ docs/GATES.md.`,
 				return err
 			}
 			if !yes {
-				if err := printDifferences(a.stderr, policyfile.Compare(now, next)); err != nil {
-					return err
-				}
+				fmt.Fprint(a.stderr, differenceText(policyfile.Compare(now, next)))
 			}
 			// People may take longer to answer than a request may.
 			if err := a.confirm(yes, "Replace policy %d with this one?", from.Revision); err != nil {
@@ -352,9 +327,9 @@ docs/GATES.md.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "reason, for the record")
+	requireReason(cmd, &reason)
 	cmd.Flags().BoolVar(&supersede, "supersede", false, "require approval by all three branches")
-	operands(cmd, "reason", "supersede")
+	operands(cmd, "supersede")
 	yesFlag(cmd, &yes)
 	return cmd
 }
@@ -373,7 +348,7 @@ func undoes(ctx context.Context, c *client.Client, path string, document []byte,
 	if err != nil {
 		return nil // somebody edited the comment
 	}
-	from, base, err := policyAt(ctx, c, seq, true)
+	from, base, err := policyAt(ctx, c, &seq)
 	if api.CodeOf(err) != "" || err == nil && from.Hash.String() != string(m[3]) {
 		return nil // the file is from another cluster
 	} else if err != nil {
@@ -396,24 +371,18 @@ func undoes(ctx context.Context, c *client.Client, path string, document []byte,
 // amend submits an amendment of the policy in force. It succeeds even if others must approve it first.
 func (a *app) amend(ctx context.Context, c *client.Client, now *gates.Policy, amendment client.Amendment) error {
 	seq, err := c.Amend(ctx, amendment)
-	if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.Escalated {
-		return a.emit(map[string]any{"done": "requested", "request": e.Sequence}, func(w io.Writer) error {
-			kind, when := catalog.KindGovernanceAmend, "once"
-			if amendment.Supersede {
-				kind = catalog.KindGovernanceSupersede
-			}
-			if wait := now.NeedsOf(catalog.GateGovernanceAmend, catalog.SystemWorkspace, kind).Wait; wait > 0 {
-				when = policyfile.FormatDuration(wait) + " after"
-			}
-			_, err := fmt.Fprintf(w, "requested by entry %d: the policy takes effect %s that is approved\n", e.Sequence, when)
-			return err
-		})
+	if request, waits := escalated(err); waits {
+		kind, when := catalog.KindGovernanceAmend, "once"
+		if amendment.Supersede {
+			kind = catalog.KindGovernanceSupersede
+		}
+		if wait := now.NeedsOf(catalog.GateGovernanceAmend, catalog.SystemWorkspace, kind).Wait; wait > 0 {
+			when = policyfile.FormatDuration(wait) + " after"
+		}
+		return a.say(map[string]any{"done": "requested", "request": request}, "requested by entry %d: the policy takes effect %s that is approved\n", request, when)
 	}
 	if err != nil {
 		return err
 	}
-	return a.emit(map[string]any{"done": "amended", "revision": amendment.From + 1, "sequence": seq}, func(w io.Writer) error {
-		_, err := fmt.Fprintf(w, "policy %d is in force from entry %d on\n", amendment.From+1, seq)
-		return err
-	})
+	return a.say(map[string]any{"done": "amended", "revision": amendment.From + 1, "sequence": seq}, "policy %d is in force from entry %d on\n", amendment.From+1, seq)
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -33,7 +32,7 @@ See docs/GATES.md.`,
 			}
 			tried := fsm.NewShadowTrial
 			if len(args) == 1 {
-				p, err := a.readPolicyFile(args[0])
+				p, _, err := a.readPolicyText(args[0])
 				if err != nil {
 					return err
 				}
@@ -70,7 +69,7 @@ See docs/GATES.md.`,
 				return err
 			}
 			v := newTrialView(trial.From, to, trial.Report())
-			return a.emit(v, v.print)
+			return a.show(v, v.print)
 		},
 	}
 	t.register(cmd, a, true)
@@ -119,9 +118,10 @@ func newTrialView(from, to uint64, r fsm.TrialReport) *trialView {
 	return v
 }
 
-func (v *trialView) print(w io.Writer) error {
-	if _, err := fmt.Fprintf(w, "%d of %s of entries %d to %d would differ\n", v.Differ, plural.Of(v.Verdicts, "verdict"), v.From, v.To); err != nil || v.Differ == 0 {
-		return err
+func (v *trialView) print(p *page) {
+	p.printf("%d of %s of entries %d to %d would differ\n", v.Differ, plural.Of(v.Verdicts, "verdict"), v.From, v.To)
+	if v.Differ == 0 {
+		return
 	}
 	rows := [][]string{{"COUNT", "GATE", "KIND", "WAS", "WOULD BE", "BECAUSE", "SUCH AS ENTRY"}}
 	for _, c := range v.Changes {
@@ -130,5 +130,5 @@ func (v *trialView) print(w io.Writer) error {
 			strings.Trim(strings.ReplaceAll(fmt.Sprint(c.Examples), " ", ", "), "[]"),
 		})
 	}
-	return table(w, rows)
+	p.table(rows)
 }

@@ -1,10 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -15,12 +15,8 @@ import (
 )
 
 func (a *app) principalCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "principal",
-		Short: "Manage principals",
-	}
-	cmd.AddCommand(a.principalsCommand(), a.showPrincipalCommand(), a.suspendCommand(), a.restoreCommand())
-	return cmd
+	return group("principal", "Manage principals",
+		a.principalsCommand(), a.showPrincipalCommand(), a.suspendCommand(), a.restoreCommand())
 }
 
 // atFlag adds --at, which shows an earlier state.
@@ -36,26 +32,24 @@ func atFlag(cmd *cobra.Command) (at func() *uint64) {
 	}
 }
 
-// principals implements the listing commands. rows returns the table rows of a principal.
-func (a *app) principals(cmd *cobra.Command, at *uint64, args []string, pick func(client.Principal) any, head []string, rows func(client.Principal) [][]string) error {
-	return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-		all, err := c.Principals(ctx, at)
+// listPrincipals makes cmd list a part of each principal, or of the one in its argument. pick returns that
+// part, and rows its rows in the table.
+func (a *app) listPrincipals(cmd *cobra.Command, head []string, pick func(client.Principal) client.Principal, rows func(client.Principal) [][]string) *cobra.Command {
+	at := atFlag(cmd)
+	cmd.RunE = a.online(func(ctx context.Context, c *client.Client, args []string) error {
+		all, err := c.Principals(ctx, at())
 		if err != nil {
 			return err
 		}
-		picked := []any{}
-		lines := [][]string{head}
+		picked, lines := []client.Principal{}, [][]string{head}
 		for _, p := range all {
-			if len(args) > 0 && p.Name != args[0] {
-				continue
-			}
-			if r := rows(p); len(r) > 0 {
-				picked = append(picked, pick(p))
-				lines = append(lines, r...)
+			if r := rows(p); len(r) > 0 && (len(args) == 0 || p.Name == args[0]) {
+				picked, lines = append(picked, pick(p)), append(lines, r...)
 			}
 		}
-		return a.emit(picked, func(w io.Writer) error { return table(w, lines) })
+		return a.show(picked, func(p *page) { p.table(lines) })
 	})
+	return cmd
 }
 
 func (a *app) principalsCommand() *cobra.Command {
@@ -65,27 +59,24 @@ func (a *app) principalsCommand() *cobra.Command {
 		Example: "  exonode principal list --at 1200",
 		Args:    noArgs,
 	}
-	at := atFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.principals(cmd, at(), args, func(p client.Principal) any { return p }, []string{"PRINCIPAL", "ROLES", "KEYS", "TOKENS", "SUSPENDED"}, func(p client.Principal) [][]string {
-			var roles []string
-			for _, g := range p.Grants {
-				roles = append(roles, strings.TrimSpace(g.Role+" "+g.Scope))
+	pick := func(p client.Principal) client.Principal { return p }
+	return a.listPrincipals(cmd, []string{"PRINCIPAL", "ROLES", "KEYS", "TOKENS", "SUSPENDED"}, pick, func(p client.Principal) [][]string {
+		var roles []string
+		for _, g := range p.Grants {
+			roles = append(roles, strings.TrimSpace(g.Role+" "+g.Scope))
+		}
+		keys := 0
+		for _, k := range p.Keys {
+			if !k.Revoked {
+				keys++
 			}
-			keys := 0
-			for _, k := range p.Keys {
-				if !k.Revoked {
-					keys++
-				}
-			}
-			suspended := "-"
-			if len(p.Suspensions) > 0 {
-				suspended = "yes"
-			}
-			return [][]string{{p.Name, orDash(strings.Join(roles, ", ")), fmt.Sprint(keys), fmt.Sprint(len(p.Tokens)), suspended}}
-		})
-	}
-	return cmd
+		}
+		suspended := "-"
+		if len(p.Suspensions) > 0 {
+			suspended = "yes"
+		}
+		return [][]string{{p.Name, orDash(strings.Join(roles, ", ")), fmt.Sprint(keys), fmt.Sprint(len(p.Tokens)), suspended}}
+	})
 }
 
 func (a *app) showPrincipalCommand() *cobra.Command {
@@ -96,40 +87,36 @@ func (a *app) showPrincipalCommand() *cobra.Command {
 		Args:    cobra.MaximumNArgs(1),
 	}
 	at := atFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-			if len(args) == 0 && at() == nil {
-				me, err := c.WhoAmI(ctx)
-				if err != nil {
-					return err
-				}
-				return a.emit(me, func(w io.Writer) error {
-					if me.Open {
-						_, err := fmt.Fprintln(w, "local: the cluster is open, and anyone may do everything")
-						return err
-					}
-					return printPrincipal(w, me.Principal)
-				})
-			}
-			if len(args) == 0 {
-				return usagef("--at requires a NAME")
-			}
-			all, err := c.Principals(ctx, at())
+	cmd.RunE = a.online(func(ctx context.Context, c *client.Client, args []string) error {
+		if len(args) == 0 && at() == nil {
+			me, err := c.WhoAmI(ctx)
 			if err != nil {
 				return err
 			}
-			for _, p := range all {
-				if p.Name == args[0] {
-					return a.emit(p, func(w io.Writer) error { return printPrincipal(w, p) })
-				}
+			if me.Open {
+				return a.say(me, "local: the cluster is open, and anyone may do everything\n")
 			}
-			return &api.Error{Code: api.NotFound, Message: fmt.Sprintf("there is no principal %q", args[0]), Hint: "run `exonode principal list` to list all principals"}
-		})
-	}
+			return a.show(me, func(p *page) { p.table(describe(me.Principal)) })
+		}
+		if len(args) == 0 {
+			return usagef("--at requires a NAME")
+		}
+		all, err := c.Principals(ctx, at())
+		if err != nil {
+			return err
+		}
+		for _, p := range all {
+			if p.Name == args[0] {
+				return a.show(p, func(out *page) { out.table(describe(p)) })
+			}
+		}
+		return &api.Error{Code: api.NotFound, Message: fmt.Sprintf("there is no principal %q", args[0]), Hint: "run `exonode principal list` to list all principals"}
+	})
 	return cmd
 }
 
-func printPrincipal(w io.Writer, p client.Principal) error {
+// describe returns the rows that show a principal.
+func describe(p client.Principal) [][]string {
 	lines := [][]string{{"principal", p.Name}}
 	for _, g := range p.Grants {
 		lines = append(lines, []string{"role", fmt.Sprintf("%s of %s%s", g.Role, everything(g.Scope), since(g.By, g.Sequence))})
@@ -151,15 +138,10 @@ func printPrincipal(w io.Writer, p client.Principal) error {
 		}
 		lines = append(lines, []string{"suspended", fmt.Sprintf("from %s, %s, %s", everything(x.Scope), why, expiry(x.Until))})
 	}
-	return table(w, lines)
+	return lines
 }
 
-func everything(scope string) string {
-	if scope == "" {
-		return "everything"
-	}
-	return scope
-}
+func everything(scope string) string { return cmp.Or(scope, "everything") }
 
 func since(by string, seq uint64) string {
 	if by == "" {
@@ -230,10 +212,7 @@ func (a *app) changePeople(cmd *cobra.Command, done string, change func(context.
 		if err != nil {
 			return err
 		}
-		return a.emit(map[string]any{"done": done, "sequence": seq}, func(w io.Writer) error {
-			_, err := fmt.Fprintf(w, "%s, by entry %d\n", done, seq)
-			return err
-		})
+		return a.say(map[string]any{"done": done, "sequence": seq}, "%s, by entry %d\n", done, seq)
 	})
 }
 

@@ -279,7 +279,7 @@ func (v *provedView) print(w io.Writer, file string) error {
 		line("payload", "not in the receipt; the header has its hash")
 	} else {
 		line("payload", "%s", strings.TrimSuffix(fmt.Sprintf("%d bytes, %s", v.Payload.Size, v.Payload.ContentType), ", "))
-		var data strings.Builder
+		var data page
 		printData(&data, v.Payload.Data)
 		for text := range strings.Lines(data.String()) {
 			b.WriteString("  " + text) // deeper than the receipt's own lines, which a payload could imitate

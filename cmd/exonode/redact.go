@@ -1,9 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -48,9 +48,6 @@ approval ends its request. See docs/OPERATIONS.md.`,
 		Example: "  exonode redact 42 43 --reason 'erasure request 7'",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if reason == "" {
-				return usagef("--reason is missing: the chain records it")
-			}
 			seqs := make([]uint64, len(args))
 			for i, arg := range args {
 				var err error
@@ -64,9 +61,9 @@ approval ends its request. See docs/OPERATIONS.md.`,
 			return a.redact(cmd, reason, seqs, wait)
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "reason, for the record")
+	requireReason(cmd, &reason)
 	cmd.Flags().DurationVar(&wait, "wait", 5*time.Minute, "time to wait for the nodes to delete the bytes")
-	operands(cmd, "reason", "wait")
+	operands(cmd, "wait")
 	yesFlag(cmd, &yes)
 	return cmd
 }
@@ -99,7 +96,7 @@ func (a *app) redact(cmd *cobra.Command, reason string, seqs []uint64, wait time
 	}
 	v.Complete = len(v.OutOfReach) == 0 && !slices.ContainsFunc(v.Members, func(m client.Purge) bool { return m.Gone.IsZero() })
 	v.OutOfReach = append(v.OutOfReach, outOfReach(v.Members)...)
-	if err := a.emit(v, func(w io.Writer) error { return printPurge(w, &v) }); err != nil || v.Complete {
+	if err := a.show(v, v.print); err != nil || v.Complete {
 		return err
 	}
 	return &statusError{exitPending, errSilent}
@@ -152,14 +149,9 @@ func (a *app) awaitPurge(ctx context.Context, c *client.Client, sequence uint64)
 	}
 }
 
-func orNode(m client.Purge) string {
-	if m.Name == "" {
-		return m.NodeID
-	}
-	return m.Name
-}
+func orNode(m client.Purge) string { return cmp.Or(m.Name, m.NodeID) }
 
-func printPurge(w io.Writer, v *redactView) error {
+func (v *redactView) print(p *page) {
 	rows := [][]string{{"NODE", "NAME", "DELETED"}}
 	for _, m := range v.Members {
 		gone := "pending: the node is down, and will delete them when it returns"
@@ -173,9 +165,6 @@ func printPurge(w io.Writer, v *redactView) error {
 		}
 		rows = append(rows, []string{m.NodeID, orDash(m.Name), gone})
 	}
-	if err := table(w, rows); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(w, "out of reach:\n  %s\n", strings.Join(v.OutOfReach, "\n  "))
-	return err
+	p.table(rows)
+	p.printf("out of reach:\n  %s\n", strings.Join(v.OutOfReach, "\n  "))
 }

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -102,29 +101,18 @@ func TestCodesHaveMeanings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	declared := map[code]bool{}
 	ast.Inspect(file, func(n ast.Node) bool {
-		spec, ok := n.(*ast.ValueSpec)
-		if !ok {
-			return true
-		}
-		if typ, ok := spec.Type.(*ast.Ident); ok && typ.Name == "code" {
-			for _, v := range spec.Values {
-				name, err := strconv.Unquote(v.(*ast.BasicLit).Value)
-				if err != nil {
-					t.Fatal(err)
-				}
-				declared[code(name)] = true
+		if spec, ok := n.(*ast.ValueSpec); ok {
+			if typ, ok := spec.Type.(*ast.Ident); ok && typ.Name == "code" {
+				t.Errorf("%s has no meaning: declare it with newCode", spec.Names[0])
 			}
 		}
 		return true
 	})
-	documented := map[code]bool{}
-	for c := range meanings {
-		documented[c] = true
-	}
-	if diff := gocmp.Diff(declared, documented); diff != "" || len(declared) == 0 {
-		t.Errorf("codes without a meaning, or meanings without a code:\n%s", diff)
+	for c, meaning := range meanings {
+		if meaning == "" {
+			t.Errorf("%s has no meaning", c)
+		}
 	}
 }
 

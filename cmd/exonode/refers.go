@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
@@ -139,11 +138,11 @@ func referredTo(ctx context.Context, c *client.Client, e *client.Entry) (*referr
 }
 
 // print indents everything, so that no value looks like a line of the request.
-func (v *refersView) print(b *strings.Builder) {
-	var lines strings.Builder
+func (v *refersView) print(p *page) {
+	var lines page
 	line := func(name, value string) {
-		if value != "" && value != "-" { // no time
-			fmt.Fprintf(&lines, "%-10s %s\n", name, visible(value))
+		if value != "-" { // no time
+			lines.field(name, value)
 		}
 	}
 	switch {
@@ -156,7 +155,7 @@ func (v *refersView) print(b *strings.Builder) {
 		case e.Committed != 0:
 			what = fmt.Sprintf("the copy in request %d of the event of entry %d", e.Sequence, e.Committed)
 		}
-		fmt.Fprintf(b, "%-10s %s:\n", "deletes", what)
+		p.printf("%-10s %s:\n", "deletes", what)
 		line("kind", e.Kind)
 		line("workspace", e.Workspace)
 		line("source", e.Source)
@@ -171,14 +170,14 @@ func (v *refersView) print(b *strings.Builder) {
 		}
 	case v.Token != nil:
 		t := v.Token
-		fmt.Fprintf(b, "%-10s a token of %s:\n", "revokes", visible(t.Principal))
+		p.printf("%-10s a token of %s:\n", "revokes", visible(t.Principal))
 		line("name", t.Name)
 		line("id", t.ID)
 		line("issued by", t.By)
 		line("expires", holdTime(t.Expires))
 	case v.Hold != nil:
 		h := v.Hold
-		fmt.Fprintf(b, "%-10s hold %s:\n", "releases", visible(h.ID))
+		p.printf("%-10s hold %s:\n", "releases", visible(h.ID))
 		line("workspace", h.Workspace)
 		line("source", h.Source)
 		line("kind", h.Kind)
@@ -187,14 +186,14 @@ func (v *refersView) print(b *strings.Builder) {
 		line("reason", h.Reason)
 	case v.Request != nil:
 		r := v.Request
-		fmt.Fprintf(b, "%-10s request %d:\n", "vetoes", r.Sequence)
+		p.printf("%-10s request %d:\n", "vetoes", r.Sequence)
 		line("kind", r.Kind)
 		line("subject", subjectOf(r))
 		line("by", r.Actor)
 		line("workspace", r.Workspace)
 		line("id", r.ID)
 	default:
-		fmt.Fprintf(b, "%-10s not shown: %s\n", "target", visible(v.Unseen))
+		p.printf("%-10s not shown: %s\n", "target", visible(v.Unseen))
 	}
-	printLines(b, lines.String())
+	p.indent(lines.String())
 }

@@ -16,12 +16,8 @@ import (
 )
 
 func (a *app) requestCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "request",
-		Short: "Review and decide approval requests",
-	}
-	cmd.AddCommand(a.listRequestsCommand(), a.showRequestCommand(), a.approveCommand(), a.rejectCommand(), a.withdrawCommand())
-	return cmd
+	return group("request", "Review and decide approval requests",
+		a.listRequestsCommand(), a.showRequestCommand(), a.approveCommand(), a.rejectCommand(), a.withdrawCommand())
 }
 
 func (a *app) listRequestsCommand() *cobra.Command {
@@ -29,22 +25,15 @@ func (a *app) listRequestsCommand() *cobra.Command {
 		Use:   "list",
 		Short: "List pending requests",
 		Args:  noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				all, err := c.Requests(ctx)
-				if err != nil {
-					return err
-				}
-				return a.emit(all, func(w io.Writer) error {
-					rows := [][]string{{"REQUEST", "KIND", "SUBJECT", "BY", "EXPIRES", "STATE"}}
-					for i := range all {
-						r := &all[i]
-						rows = append(rows, []string{fmt.Sprint(r.Sequence), r.Kind, orDash(subjectOf(r)), r.Actor, r.Expires.Format(time.RFC3339), standing(r)})
-					}
-					return table(w, rows)
-				})
+		RunE: a.online(func(ctx context.Context, c *client.Client, _ []string) error {
+			all, err := c.Requests(ctx)
+			if err != nil {
+				return err
+			}
+			return showTable(a, all, []string{"REQUEST", "KIND", "SUBJECT", "BY", "EXPIRES", "STATE"}, func(r client.Request) []string {
+				return []string{fmt.Sprint(r.Sequence), r.Kind, orDash(subjectOf(&r)), r.Actor, r.Expires.Format(time.RFC3339), standing(&r)}
 			})
-		},
+		}),
 	}
 }
 
@@ -97,20 +86,14 @@ func (a *app) showRequestCommand() *cobra.Command {
 		Short:             "Show a request's event and missing approvals",
 		Example:           "  exonode request show 42",
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.completeRequests,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			seq, err := sequence(args[0])
+		ValidArgsFunction: a.completeOnline(requestWords),
+		RunE: a.onEntry(func(ctx context.Context, c *client.Client, seq uint64) error {
+			v, err := waitingRequest(ctx, c, seq)
 			if err != nil {
 				return err
 			}
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				v, err := waitingRequest(ctx, c, seq)
-				if err != nil {
-					return err
-				}
-				return a.emit(v, v.print)
-			})
-		},
+			return a.show(v, v.print)
+		}),
 	}
 }
 
@@ -122,7 +105,7 @@ func (a *app) approveCommand() *cobra.Command {
 		Short:             "Approve a request",
 		Example:           "  exonode request approve 42 --key-file alice.key",
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.completeRequests,
+		ValidArgsFunction: a.completeOnline(requestWords),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.decide(cmd, args[0], key, yes, client.Decision{Approve: true})
 		},
@@ -140,27 +123,19 @@ func (a *app) rejectCommand() *cobra.Command {
 		Short:             "Reject a request (one rejection is final)",
 		Example:           "  exonode request reject 42 --reason 'not on a Friday'",
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.completeRequests,
+		ValidArgsFunction: a.completeOnline(requestWords),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if reason == "" {
-				return usagef("--reason is missing: the chain records it")
-			}
 			return a.decide(cmd, args[0], key, yes, client.Decision{Reason: reason})
 		},
 	}
 	keyFlag(cmd, &key)
-	reasonFlag(cmd, &reason)
+	requireReason(cmd, &reason)
 	yesFlag(cmd, &yes)
 	return cmd
 }
 
 func keyFlag(cmd *cobra.Command, key *string) {
 	cmd.Flags().StringVar(key, "key-file", "", "private key `file` that signs the decision, unless the cluster has no principals")
-}
-
-func reasonFlag(cmd *cobra.Command, reason *string) {
-	cmd.Flags().StringVar(reason, "reason", "", "reason, for the record")
-	operands(cmd, "reason")
 }
 
 // decide approves or rejects a request. The signature covers the event that is in the chain.
@@ -212,15 +187,12 @@ func (a *app) decide(cmd *cobra.Command, request, keyFile string, yes bool, d cl
 		if d.Approve && result.Final {
 			result.State = inVain(ctx, c, &v.Request)
 		}
-		return a.emit(result, func(w io.Writer) error {
-			rest := ""
-			if result.State != "" {
-				rest = "; it " + result.State
-			}
-			what := strings.TrimSpace(v.Kind + " " + subjectOf(&v.Request))
-			_, err := fmt.Fprintf(w, "%s request %d, %s, by entry %d%s\n", word, seq, what, done.Sequence, rest)
-			return err
-		})
+		rest := ""
+		if result.State != "" {
+			rest = "; it " + result.State
+		}
+		what := strings.TrimSpace(v.Kind + " " + subjectOf(&v.Request))
+		return a.say(result, "%s request %d, %s, by entry %d%s\n", word, seq, what, done.Sequence, rest)
 	})
 }
 
@@ -250,7 +222,7 @@ func (a *app) confirmSeen(v *requestView, yes bool, question string, args ...any
 	if yes || !terminal(a.stdin) {
 		return nil
 	}
-	if err := v.print(a.stderr); err != nil {
+	if _, err := io.WriteString(a.stderr, render(v.print)); err != nil {
 		return err
 	}
 	return a.confirm(false, question, args...)
@@ -303,26 +275,16 @@ func (a *app) withdrawCommand() *cobra.Command {
 		Short:             "Withdraw your own request",
 		Example:           "  exonode request withdraw 42",
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.completeRequests,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			seq, err := sequence(args[0])
+		ValidArgsFunction: a.completeOnline(requestWords),
+		RunE: a.onEntry(func(ctx context.Context, c *client.Client, seq uint64) error {
+			by, err := c.Withdraw(ctx, seq, reason)
 			if err != nil {
 				return err
 			}
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				by, err := c.Withdraw(ctx, seq, reason)
-				if err != nil {
-					return err
-				}
-				return a.emit(map[string]any{"done": "withdrawn", "request": seq, "sequence": by}, func(w io.Writer) error {
-					_, err := fmt.Fprintf(w, "withdrew request %d by entry %d\n", seq, by)
-					return err
-				})
-			})
-		},
+			return a.say(map[string]any{"done": "withdrawn", "request": seq, "sequence": by}, "withdrew request %d by entry %d\n", seq, by)
+		}),
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "reason, for the record")
-	operands(cmd, "reason")
+	reasonFlag(cmd, &reason)
 	return cmd
 }
 
@@ -337,14 +299,11 @@ another judge to confirm, the veto is a request of its own. If that is approved,
 vetoed request ends. Otherwise, it continues, and its waiting period starts again.`,
 		Example:           "  exonode veto 42 --reason 'it takes the judges away'",
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.completeRequests,
+		ValidArgsFunction: a.completeOnline(requestWords),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			seq, err := sequence(args[0])
 			if err != nil {
 				return err
-			}
-			if reason == "" {
-				return usagef("--reason is missing: the chain records it")
 			}
 			if !yes && terminal(a.stdin) {
 				var v *requestView
@@ -364,18 +323,15 @@ vetoed request ends. Otherwise, it continues, and its waiting period starts agai
 				if err != nil {
 					return err
 				}
-				return a.emit(map[string]any{"request": seq, "sequence": by, "confirmed": confirmed}, func(w io.Writer) error {
-					if confirmed {
-						_, err := fmt.Fprintf(w, "request %d is vetoed by entry %d\n", seq, by)
-						return err
-					}
-					_, err := fmt.Fprintf(w, "request %d is suspended until another judge confirms the veto, which is request %d\n", seq, by)
-					return err
-				})
+				text := "request %d is suspended until another judge confirms the veto, which is request %d\n"
+				if confirmed {
+					text = "request %d is vetoed by entry %d\n"
+				}
+				return a.say(map[string]any{"request": seq, "sequence": by, "confirmed": confirmed}, text, seq, by)
 			})
 		},
 	}
-	reasonFlag(cmd, &reason)
+	requireReason(cmd, &reason)
 	yesFlag(cmd, &yes)
 	return cmd
 }

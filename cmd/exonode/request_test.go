@@ -32,9 +32,8 @@ func TestRequestShowsAll(t *testing.T) {
 				t.Fatal(err)
 			}
 			v := requestView{Request: client.Request{Kind: catalog.KindGovernancePermit}, Event: &eventView{Data: string(data)}}
-			var out strings.Builder
-			if err := v.print(&out); err != nil || !strings.Contains(out.String(), "\n"+test.want) {
-				t.Errorf("%v\n%s", err, out.String())
+			if out := render(v.print); !strings.Contains(out, "\n"+test.want) {
+				t.Error(out)
 			}
 		})
 	}
@@ -86,9 +85,8 @@ held       the policy requires approval of this kind; rule ops.night; risk is ab
 `},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			var out strings.Builder
-			if err := test.view.print(&out); err != nil || !strings.Contains(out.String(), test.want) {
-				t.Errorf("%v\n%s\nwant %s", err, &out, test.want)
+			if out := render(test.view.print); !strings.Contains(out, test.want) {
+				t.Errorf("%s\nwant %s", out, test.want)
 			}
 		})
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -110,7 +109,7 @@ func amends(ctx context.Context, c *client.Client, payload []byte) *amendsView {
 	if err != nil {
 		return nil
 	}
-	now, policy, err := policyAt(ctx, c, 0, false)
+	now, policy, err := policyAt(ctx, c, nil)
 	if err != nil {
 		return nil
 	}
@@ -129,34 +128,28 @@ func heldBy(v *chain.Verdict) string {
 	return text
 }
 
-func (v *requestView) print(w io.Writer) error {
-	var b strings.Builder
-	line := func(name, value string) {
-		if value != "" {
-			fmt.Fprintf(&b, "%-10s %s\n", name, visible(value))
-		}
-	}
-	line("request", fmt.Sprint(v.Sequence))
-	line("state", standing(&v.Request))
-	line("kind", v.Kind)
+func (v *requestView) print(p *page) {
+	p.field("request", fmt.Sprint(v.Sequence))
+	p.field("state", standing(&v.Request))
+	p.field("kind", v.Kind)
 	workspace, source := v.Workspace, v.Source
 	if v.Kind == catalog.KindGovernancePermit {
 		workspace, _, source, _ = gates.ParsePermitSubject(v.Subject) // scopes apply to those of the operation
-		line("allows", subjectOf(&v.Request))
+		p.field("allows", subjectOf(&v.Request))
 	} else {
-		line("subject", v.Subject)
+		p.field("subject", v.Subject)
 	}
 	runs, reports := v.allows()
-	line("runs", runs)
-	line("reports", reports)
-	line("gate", v.Gate)
-	line("held", v.Held)
-	line("by", v.Actor)
-	line("workspace", workspace)
-	line("source", source)
-	line("id", v.ID)
-	line("opened", v.Opened.Format(time.RFC3339))
-	line("expires", v.Expires.Format(time.RFC3339))
+	p.field("runs", runs)
+	p.field("reports", reports)
+	p.field("gate", v.Gate)
+	p.field("held", v.Held)
+	p.field("by", v.Actor)
+	p.field("workspace", workspace)
+	p.field("source", source)
+	p.field("id", v.ID)
+	p.field("opened", v.Opened.Format(time.RFC3339))
+	p.field("expires", v.Expires.Format(time.RFC3339))
 	for _, given := range v.Approvals {
 		branch := given.Branch
 		if branch != "" {
@@ -168,38 +161,32 @@ func (v *requestView) print(w io.Writer) error {
 		if given.Void {
 			branch += ", which no longer counts"
 		}
-		line("approved", fmt.Sprintf("by %s%s: entry %d", given.Principal, branch, given.Sequence))
+		p.field("approved", fmt.Sprintf("by %s%s: entry %d", given.Principal, branch, given.Sequence))
 	}
-	line("digest", v.Digest)
+	p.field("digest", v.Digest)
 	if v.Event != nil {
-		line("effect", v.Event.Effect)
-		line("causes", strings.Trim(fmt.Sprint(v.Event.Causes), "[]"))
+		p.field("effect", v.Event.Effect)
+		p.field("causes", strings.Trim(fmt.Sprint(v.Event.Causes), "[]"))
 		if v.Amends != nil {
-			v.Amends.print(&b)
+			v.Amends.print(p)
 		} else if v.Event.Data != "" {
-			line("data", v.Event.ContentType)
-			printText(&b, v.Event.Data)
+			p.field("data", v.Event.ContentType)
+			p.payload(v.Event.Data)
 		}
 		if v.Refers != nil {
-			v.Refers.print(&b)
+			v.Refers.print(p)
 		}
 	}
-	line("unseen", v.Unseen)
-	_, err := io.WriteString(w, b.String())
-	return err
+	p.field("unseen", v.Unseen)
 }
 
-func (v *amendsView) print(b *strings.Builder) {
-	if v.Reason != "" {
-		fmt.Fprintf(b, "%-10s %s\n", "reason", visible(v.Reason))
-	}
-	fmt.Fprintf(b, "%-10s to policy %d, which is in force\n", "changes", v.Revision)
+func (v *amendsView) print(p *page) {
+	p.field("reason", v.Reason)
+	p.field("changes", fmt.Sprintf("to policy %d, which is in force", v.Revision))
 	if v.From != v.Revision {
-		fmt.Fprintf(b, "  The amendment was written for policy %d, so it cannot take effect.\n", v.From)
+		p.printf("  The amendment was written for policy %d, so it cannot take effect.\n", v.From)
 	}
-	var changes strings.Builder
-	_ = printDifferences(&changes, v.Changes) // a Builder takes everything
-	printLines(b, changes.String())
+	p.indent(differenceText(v.Changes))
 }
 
 // allows describes what a requested permit would allow: the command, and the known fields of its

@@ -1,9 +1,6 @@
 package main
 
 import (
-	"fmt"
-	"io"
-
 	"github.com/spf13/cobra"
 
 	"github.com/exonode/exonode/node"
@@ -30,14 +27,11 @@ refuses a node that has been part of a cluster, and changes nothing else.`,
 			if err != nil {
 				return err
 			}
-			return a.emit(map[string]any{"data": data, "withdrawn": had}, func(w io.Writer) error {
-				text := "withdrawn: the node is free to form or join a cluster"
-				if !had {
-					text = "there was no promise"
-				}
-				_, err := fmt.Fprintln(w, text)
-				return err
-			})
+			text := "withdrawn: the node is free to form or join a cluster"
+			if !had {
+				text = "there was no promise"
+			}
+			return a.say(map[string]any{"data": data, "withdrawn": had}, "%s\n", text)
 		},
 	}
 	cmd.Flags().StringVar(&data, "data", "", "data `directory` of a stopped node")

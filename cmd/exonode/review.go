@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,47 +11,32 @@ import (
 )
 
 func (a *app) permitCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "permit",
-		Short: "Show open permits",
-	}
-	cmd.AddCommand(&cobra.Command{
+	return group("permit", "Show open permits", &cobra.Command{
 		Use:   "list",
 		Short: "List permits whose operation has not been reported",
 		Args:  noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				all, err := c.Permits(ctx)
-				if err != nil {
-					return err
+		RunE: a.online(func(ctx context.Context, c *client.Client, _ []string) error {
+			all, err := c.Permits(ctx)
+			if err != nil {
+				return err
+			}
+			return showTable(a, all, []string{"PERMIT", "WORKSPACE", "KIND", "SUBJECT", "PRINCIPAL", "EXPIRES", "STATE"}, func(p client.Permit) []string {
+				state := "open"
+				if p.Dangling {
+					state = "dangling"
 				}
-				return a.emit(all, func(w io.Writer) error {
-					rows := [][]string{{"PERMIT", "WORKSPACE", "KIND", "SUBJECT", "PRINCIPAL", "EXPIRES", "STATE"}}
-					for _, p := range all {
-						state := "open"
-						if p.Dangling {
-							state = "dangling"
-						}
-						if p.Emergency {
-							state += ", emergency"
-						}
-						rows = append(rows, []string{fmt.Sprint(p.Sequence), p.Workspace, p.Kind, orDash(p.Subject), p.Principal, p.Expires.Format(time.RFC3339), state})
-					}
-					return table(w, rows)
-				})
+				if p.Emergency {
+					state += ", emergency"
+				}
+				return []string{fmt.Sprint(p.Sequence), p.Workspace, p.Kind, orDash(p.Subject), p.Principal, p.Expires.Format(time.RFC3339), state}
 			})
-		},
+		}),
 	})
-	return cmd
 }
 
 func (a *app) reviewCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "review",
-		Short: "Review emergency operations",
-	}
-	cmd.AddCommand(a.listReviewsCommand(), a.closeReviewCommand())
-	return cmd
+	return group("review", "Review emergency operations",
+		a.listReviewsCommand(), a.closeReviewCommand())
 }
 
 func (a *app) listReviewsCommand() *cobra.Command {
@@ -60,25 +44,19 @@ func (a *app) listReviewsCommand() *cobra.Command {
 		Use:   "list",
 		Short: "List open reviews",
 		Args:  noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				all, err := c.Reviews(ctx)
-				if err != nil {
-					return err
+		RunE: a.online(func(ctx context.Context, c *client.Client, _ []string) error {
+			all, err := c.Reviews(ctx)
+			if err != nil {
+				return err
+			}
+			return showTable(a, all, []string{"REVIEW", "EMERGENCY", "OPERATION", "BY", "DEADLINE", "STATE"}, func(r client.Review) []string {
+				state := "open"
+				if r.Overdue {
+					state = "overdue"
 				}
-				return a.emit(all, func(w io.Writer) error {
-					rows := [][]string{{"REVIEW", "EMERGENCY", "OPERATION", "BY", "DEADLINE", "STATE"}}
-					for _, r := range all {
-						state := "open"
-						if r.Overdue {
-							state = "overdue"
-						}
-						rows = append(rows, []string{r.ID, fmt.Sprint(r.Sequence), r.Operation, r.Principal, r.Deadline.Format(time.RFC3339), state})
-					}
-					return table(w, rows)
-				})
+				return []string{r.ID, fmt.Sprint(r.Sequence), r.Operation, r.Principal, r.Deadline.Format(time.RFC3339), state}
 			})
-		},
+		}),
 	}
 }
 
@@ -100,10 +78,7 @@ the emergency, and must not have declared it; docs/GOVERNANCE.md has the excepti
 				if err != nil {
 					return err
 				}
-				return a.emit(map[string]any{"done": "closed", "review": args[0], "verdict": verdict, "sequence": seq}, func(w io.Writer) error {
-					_, err := fmt.Fprintf(w, "closed review %s as %s by entry %d\n", args[0], verdict, seq)
-					return err
-				})
+				return a.say(map[string]any{"done": "closed", "review": args[0], "verdict": verdict, "sequence": seq}, "closed review %s as %s by entry %d\n", args[0], verdict, seq)
 			})
 		},
 	}

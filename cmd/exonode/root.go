@@ -79,11 +79,10 @@ or not done (redact, status).`,
 		},
 	}
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		var bad *pflag.InvalidValueError
-		if errors.As(err, &bad) {
+		if bad, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 			err = badValue("--"+bad.GetFlag().Name, bad.GetFlag(), bad.GetValue(), err)
 		}
-		return misuse(codeUsage, fmt.Sprintf("see `%s --help`", cmd.CommandPath()), err)
+		return misuse(codeUsage, seeHelp(cmd), err)
 	})
 	root.Version = version()
 	root.SetVersionTemplate(versionText() + "\n")
@@ -124,6 +123,16 @@ or not done (redact, status).`,
 	explainArgs(root)
 	return root
 }
+
+// group returns a command that only has subcommands.
+func group(use, short string, commands ...*cobra.Command) *cobra.Command {
+	cmd := &cobra.Command{Use: use, Short: short}
+	cmd.AddCommand(commands...)
+	return cmd
+}
+
+// seeHelp returns the hint for an invalid command line.
+func seeHelp(cmd *cobra.Command) string { return "see `" + cmd.CommandPath() + " --help`" }
 
 // checkSecrets refuses a command line that contains a token or private key, before anything is
 // sent. Nodes check the events of submit, except their payloads.
@@ -166,7 +175,7 @@ func noArgs(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	hint := fmt.Sprintf("see `%s --help`", cmd.CommandPath())
+	hint := seeHelp(cmd)
 	if cmd.Flags().Lookup("file") != nil {
 		hint = fmt.Sprintf("to name a file, use `%s --file %s`", cmd.CommandPath(), quoted(args[:1]))
 	}
@@ -184,7 +193,7 @@ func exclusive(cmd *cobra.Command, flags ...string) {
 			}
 		}
 		if len(set) > 1 {
-			return misuse(codeUsage, fmt.Sprintf("see `%s --help`", cmd.CommandPath()), fmt.Errorf("%s cannot be combined: use only one of them", strings.Join(set, " and ")))
+			return misuse(codeUsage, seeHelp(cmd), fmt.Errorf("%s cannot be combined: use only one of them", strings.Join(set, " and ")))
 		}
 		return nil
 	}
@@ -196,10 +205,10 @@ func explainArgs(cmd *cobra.Command) {
 		if check := c.Args; check != nil {
 			c.Args = func(c *cobra.Command, args []string) error {
 				err := check(c, args)
-				if own := (*failure)(nil); err == nil || errors.As(err, &own) {
+				if err == nil || is[*failure](err) {
 					return err
 				}
-				return misuse(codeUsage, fmt.Sprintf("see `%s --help`", c.CommandPath()), fmt.Errorf("%s given, want `%s`", plural.Of(len(args), "argument"), c.UseLine()))
+				return misuse(codeUsage, seeHelp(c), fmt.Errorf("%s given, want `%s`", plural.Of(len(args), "argument"), c.UseLine()))
 			}
 		}
 		explainArgs(c)
@@ -227,7 +236,7 @@ func refuseUnknown(cmd *cobra.Command) {
 // instead returns a hint for an unknown subcommand of parent.
 func instead(parent *cobra.Command, similar []string) string {
 	if len(similar) == 0 {
-		return fmt.Sprintf("see `%s --help`", parent.CommandPath())
+		return seeHelp(parent)
 	}
 	for i, name := range similar {
 		similar[i] = fmt.Sprintf("`%s %s`", parent.CommandPath(), name)

@@ -1,6 +1,10 @@
 package main
 
 import (
+	"cmp"
+
+	"github.com/oklog/ulid/v2"
+
 	"context"
 	"encoding/json"
 	"errors"
@@ -45,10 +49,8 @@ type runState struct {
 
 // openRun begins a run, or reads the one that --resume names.
 func openRun(f *submitFlags) (*runState, error) {
-	fresh := &runState{Format: runFormat, Run: f.run, Workspace: f.workspace, Source: f.source, Kind: f.kind, Payloads: f.payloads, path: f.resume}
-	if fresh.Run == "" {
-		fresh.Run = newRunName()
-	}
+	fresh := &runState{Format: runFormat, Run: cmp.Or(f.run, ulid.Make().String()), Workspace: f.workspace, Source: f.source, Kind: f.kind, Payloads: f.payloads, path: f.resume}
+
 	if f.resume == "" {
 		return fresh, nil
 	}

@@ -103,7 +103,7 @@ each other by --seeds or --mdns. See docs/OPERATIONS.md.`,
 			if f.exitWithStdin {
 				ctx = untilEOF(ctx, a.stdin)
 			}
-			wait, err := servePprof(ctx, f.pprof, logger)
+			wait, err := serveLocally(ctx, "--pprof", f.pprof, profiles(), logger)
 			if err != nil {
 				return err
 			}
@@ -267,14 +267,11 @@ func (f *serveFlags) config(a *app, logger *slog.Logger) (node.Config, error) {
 			cfg.Checkpoints.WitnessLogs = append(cfg.Checkpoints.WitnessLogs, l.Key)
 		}
 	}
-	switch f.timing {
-	case "lan":
-		cfg.Timing = node.LAN()
-	case "loopback":
-		cfg.Timing = node.Loopback()
-	default:
+	timing := map[string]func() node.Timing{"lan": node.LAN, "loopback": node.Loopback}[f.timing]
+	if timing == nil {
 		return cfg, usagef("--timing is %q: choose lan or loopback", f.timing)
 	}
+	cfg.Timing = timing()
 	var err error
 	if cfg.Cluster, err = node.LoadClusterFile(f.cluster); err != nil {
 		if errors.Is(err, os.ErrNotExist) {

@@ -46,9 +46,7 @@ func similar(ctx context.Context, r client.Reader, f chain.Filter) string {
 		principals = append(principals, e.Header.Principal)
 	}
 	if registered, err := r.Kinds(ctx, ""); err == nil {
-		for _, k := range registered {
-			kinds = append(kinds, k.Name)
-		}
+		kinds = append(kinds, namesOf(registered)...)
 	}
 	if beginning := f.Kind + "."; !slices.Contains(kinds, f.Kind) && slices.ContainsFunc(kinds, func(k string) bool { return strings.HasPrefix(k, beginning) }) {
 		return fmt.Sprintf(`"%s*"`, visible(beginning))

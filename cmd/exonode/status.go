@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -66,29 +65,24 @@ func newFinalView(c client.CheckpointStatus) finalView {
 }
 
 // print prints the checkpoint's lines; names are those of the nodes.
-func (v *finalView) print(w io.Writer, name func(id string) string) error {
+func (v *finalView) print(p *page, name func(id string) string) {
 	text := "none yet"
 	if v.Size > 0 {
 		text = fmt.Sprintf("%s at %s, cosigned by %s", plural.Of(v.Size, "entry"), v.At, plural.Of(v.Cosigned, "voter"))
 	}
-	_, err := fmt.Fprintf(w, "final    %s\n", text)
-	if v.Witnessed > 0 && err == nil {
-		_, err = fmt.Fprintf(w, "         %s cosigned by outside witnesses\n", plural.Of(v.Witnessed, "entry"))
+	p.printf("final    %s\n", text)
+	if v.Witnessed > 0 {
+		p.printf("         %s cosigned by outside witnesses\n", plural.Of(v.Witnessed, "entry"))
 	}
 	for _, outside := range slices.Sorted(maps.Keys(v.Witnesses)) {
-		if err == nil {
-			_, err = fmt.Fprintf(w, "         witness %s has not cosigned it: %s\n", outside, v.Witnesses[outside])
-		}
+		p.printf("         witness %s has not cosigned it: %s\n", outside, v.Witnesses[outside])
 	}
-	if v.Problem != "" && err == nil {
-		_, err = fmt.Fprintf(w, "         nothing newer: %s\n", v.Problem)
+	if v.Problem != "" {
+		p.printf("         nothing newer: %s\n", v.Problem)
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.Refusals)) {
-		if err == nil {
-			_, err = fmt.Fprintf(w, "         %s has not cosigned it: %s\n", name(id), v.Refusals[id])
-		}
+		p.printf("         %s has not cosigned it: %s\n", name(id), v.Refusals[id])
 	}
-	return err
 }
 
 // docketView counts what waits for people, as far as the caller may know.
@@ -130,15 +124,6 @@ func docket(ctx context.Context, r client.Reader) *docketView {
 	return v
 }
 
-func (v *docketView) print(w io.Writer) error {
-	if v == nil {
-		return nil
-	}
-	_, err := fmt.Fprintf(w, "waiting  %s, %s, %s (%d overdue)\n",
-		plural.Of(v.Requests, "request"), plural.Of(v.DanglingPermits, "dangling permit"), plural.Of(v.Reviews, "review"), v.OverdueReviews)
-	return err
-}
-
 type catchUpView struct {
 	Have uint64 `json:"have"`
 	Want uint64 `json:"want"`
@@ -176,14 +161,6 @@ func newMemberView(m client.Member) memberView {
 	return v
 }
 
-func newMemberViews(members []client.Member) []memberView {
-	out := make([]memberView, len(members))
-	for i, m := range members {
-		out[i] = newMemberView(m)
-	}
-	return out
-}
-
 func (a *app) statusCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
@@ -206,24 +183,15 @@ two voters; 1 if it is down or no node responds.`,
 			if err != nil {
 				return err
 			}
-			if err := a.emit(v, v.print); err != nil {
+			if err := a.show(v, v.print); err != nil || v.Health.State == health.Healthy {
 				return err
 			}
-			return healthError(v.Health.State)
+			if v.Health.State == health.Degraded {
+				return &statusError{exitPending, errSilent}
+			}
+			return errSilent
 		},
 	}
-}
-
-// healthError returns an error with the exit status for a cluster's state. The text is already
-// printed.
-func healthError(s health.State) error {
-	switch s {
-	case health.Healthy:
-		return nil
-	case health.Degraded:
-		return &statusError{exitPending, errSilent}
-	}
-	return errSilent
 }
 
 func (a *app) clusterStatus(cmd *cobra.Command) (*clusterView, error) {
@@ -271,7 +239,7 @@ func newClusterView(all []answer) *clusterView {
 		Health: report, asked: shown.url,
 		Node: s.NodeID, Address: s.Address, Version: s.Version, Ready: s.Ready, NotReady: s.NotReady, Phase: s.Phase,
 		State: s.State, Leader: best.Leader, Term: s.Term, Commit: s.CommitIndex, Queue: s.QueueLength,
-		Started: s.Started.UTC().Format(time.RFC3339), Head: newHeadView(s.Head), Members: newMemberViews(best.Members),
+		Started: s.Started.UTC().Format(time.RFC3339), Head: newHeadView(s.Head), Members: []memberView{},
 		Final: newFinalView(best.Checkpoint), Warning: s.Warning,
 	}
 	if s.CatchUp != nil {
@@ -281,14 +249,15 @@ func newClusterView(all []answer) *clusterView {
 		v.ClockAhead = new(s.ClockAhead.Seconds())
 	}
 	most := s.Head.Size
-	for i := range v.Members {
-		m := &v.Members[i]
+	for _, member := range best.Members {
+		m := newMemberView(member)
 		if o := own[m.ID]; o != nil && !m.Answers {
 			m.Answers, m.State, m.Applied, m.Size = true, o.State, &o.AppliedIndex, &o.Head.Size
 		}
 		if m.Size != nil {
 			most = max(most, *m.Size)
 		}
+		v.Members = append(v.Members, m)
 	}
 	for i := range v.Members {
 		if size := v.Members[i].Size; size != nil {
@@ -308,24 +277,13 @@ func (v *clusterView) name(id string) string {
 	return id
 }
 
-// printHealth prints the summary, and each problem with its remedy.
-func printHealth(w io.Writer, r *health.Report) error {
-	var b strings.Builder
-	fmt.Fprintln(&b, visible(r.Summary))
-	for _, p := range r.Problems {
-		fmt.Fprintf(&b, "\n%s: %s\n", p.Severity, visible(p.Text))
-		if p.Remedy != "" {
-			fmt.Fprintf(&b, "  %s\n", visible(p.Remedy))
+func (v *clusterView) print(p *page) {
+	p.printf("%s\n", visible(v.Health.Summary))
+	for _, problem := range v.Health.Problems {
+		p.printf("\n%s: %s\n", problem.Severity, visible(problem.Text))
+		if problem.Remedy != "" {
+			p.printf("  %s\n", visible(problem.Remedy))
 		}
-	}
-	b.WriteString("\n")
-	_, err := io.WriteString(w, b.String())
-	return err
-}
-
-func (v *clusterView) print(w io.Writer) error {
-	if err := printHealth(w, &v.Health); err != nil {
-		return err
 	}
 	leader := "unknown"
 	for _, m := range v.Members {
@@ -340,30 +298,21 @@ func (v *clusterView) print(w io.Writer) error {
 	if !v.Ready {
 		ready = "not ready: " + v.NotReady
 	}
-	if _, err := fmt.Fprintf(w, "node     %s at %s, %s\nleader   %s\nterm     %d, commit index %d\n", v.Node, v.Address, ready, leader, v.Term, v.Commit); err != nil {
-		return err
-	}
+	p.printf("\nnode     %s at %s, %s\nleader   %s\nterm     %d, commit index %d\n", v.Node, v.Address, ready, leader, v.Term, v.Commit)
 	if v.CatchUp != nil {
-		if _, err := fmt.Fprintf(w, "catch-up %d of %d entries\n", v.CatchUp.Have, v.CatchUp.Want); err != nil {
-			return err
-		}
+		p.printf("catch-up %d of %d entries\n", v.CatchUp.Have, v.CatchUp.Want)
 	}
-	if err := v.Head.print(w); err != nil {
-		return err
+	v.Head.print(p)
+	v.Final.print(p, v.name)
+	if d := v.Docket; d != nil {
+		p.printf("waiting  %s, %s, %s (%d overdue)\n",
+			plural.Of(d.Requests, "request"), plural.Of(d.DanglingPermits, "dangling permit"), plural.Of(d.Reviews, "review"), d.OverdueReviews)
 	}
-	if err := v.Final.print(w, v.name); err != nil {
-		return err
-	}
-	if err := v.Docket.print(w); err != nil {
-		return err
-	}
-	if _, err := fmt.Fprintln(w); err != nil {
-		return err
-	}
-	return printMembers(w, v.Members)
+	p.printf("\n")
+	printMembers(p, v.Members)
 }
 
-func printMembers(w io.Writer, members []memberView) error {
+func printMembers(p *page, members []memberView) {
 	rows := [][]string{{"NAME", "ID", "ROLE", "GOSSIP", "STATE", "APPLIED", "ENTRIES", "LAG", "API", "PEER"}}
 	for _, m := range members {
 		role := m.Suffrage
@@ -378,7 +327,7 @@ func printMembers(w io.Writer, members []memberView) error {
 			numberOrDash(m.Lag), orDash(m.APIAddr), orDash(m.PeerAddr),
 		})
 	}
-	return table(w, rows)
+	p.table(rows)
 }
 
 func numberOrDash(n *uint64) string {

@@ -9,11 +9,10 @@ import (
 
 // TestRemovingIsShown: a voter whose removal is not made yet is told from the others.
 func TestRemovingIsShown(t *testing.T) {
-	var b strings.Builder
-	members := newMemberViews([]client.Member{{Name: "n1", Suffrage: "voter"}, {Name: "n2", Suffrage: "voter", Removing: true}})
-	if err := printMembers(&b, members); err != nil {
-		t.Fatal(err)
-	}
+	var b page
+	printMembers(&b, []memberView{
+		newMemberView(client.Member{Name: "n1", Suffrage: "voter"}), newMemberView(client.Member{Name: "n2", Suffrage: "voter", Removing: true}),
+	})
 	if strings.Count(b.String(), "voter") != 2 || strings.Count(b.String(), "voter, removing") != 1 {
 		t.Errorf("%s", &b)
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -103,9 +104,7 @@ that is approved. With --wait decided, the command waits for the decision.`,
 			if !slices.Contains(waits, f.wait) {
 				return usagef("--wait is %q: want %s", f.wait, strings.Join(waits, ", "))
 			}
-			if f.source == "" {
-				f.source = defaultSource()
-			}
+			f.source = cmp.Or(f.source, defaultSource())
 			lines, err := f.manyLines(cmd, a)
 			if err != nil {
 				return err
@@ -152,7 +151,7 @@ that is approved. With --wait decided, the command waits for the decision.`,
 	flags.StringVar(&f.sign, "sign", "", "private key `file` that signs each event; register the key first")
 	_ = cmd.RegisterFlagCompletionFunc("wait", cobra.FixedCompletions(waits, cobra.ShellCompDirectiveNoFileComp))
 	operands(cmd, "acks", "wait", "emergency", "sign", "kind", "id", "subject", "data", "content-type", "effect", "cause", "priority", "extension", "file", "data-lines", "run", "resume")
-	completeKinds(cmd)
+	completeFlag(cmd, "kind", kindNames)
 	return cmd
 }
 
@@ -246,12 +245,8 @@ func (f *submitFlags) event(stdin io.Reader) (chain.Event, error) {
 		}
 		return ev, misuse("", "", e)
 	}
-	if f.effect != "" {
-		effect, err := api.ParseEffect(f.effect)
-		if err != nil {
-			return ev, misuse("", "", err)
-		}
-		ev.DeclaredEffect = &effect
+	if ev.DeclaredEffect, err = parseEffect(f.effect); err != nil {
+		return ev, err
 	}
 	for _, c := range f.causes {
 		ev.Causes = append(ev.Causes, uint64(c))
@@ -270,25 +265,30 @@ func (f *submitFlags) event(stdin io.Reader) (chain.Event, error) {
 }
 
 // readData reads the payload that --data names.
-func readData(data string, stdin io.Reader) ([]byte, error) {
-	path, isFile := strings.CutPrefix(data, "@")
-	switch {
-	case data == "":
-		return nil, nil
-	case data == "-":
-		b, err := smallfile.ReadAll(stdin, "standard input", server.DefaultMaxRequest)
-		if err != nil {
-			return nil, misuse(codeFile, "", fmt.Errorf("read the payload: %w", err))
-		}
-		return b, nil
-	case isFile:
-		b, err := smallfile.Read(path, server.DefaultMaxRequest)
-		if err != nil {
-			return nil, misuse(codeFile, "", fmt.Errorf("read the payload: %w", err))
-		}
-		return b, nil
+func readData(data string, stdin io.Reader) (b []byte, err error) {
+	if path, isFile := strings.CutPrefix(data, "@"); isFile {
+		b, err = smallfile.Read(path, server.DefaultMaxRequest)
+	} else if data == "-" {
+		b, err = smallfile.ReadAll(stdin, "standard input", server.DefaultMaxRequest)
+	} else if data != "" {
+		b = []byte(data)
 	}
-	return []byte(data), nil
+	if err != nil {
+		return nil, misuse(codeFile, "", fmt.Errorf("read the payload: %w", err))
+	}
+	return b, nil
+}
+
+// parseEffect reads --effect. It returns nil if the flag is empty.
+func parseEffect(text string) (*chain.Effect, error) {
+	if text == "" {
+		return nil, nil
+	}
+	effect, err := api.ParseEffect(text)
+	if err != nil {
+		return nil, misuse("", "", err)
+	}
+	return &effect, nil
 }
 
 // ackView is the output for an acknowledged event.
@@ -409,11 +409,7 @@ func meantKinds(ctx context.Context, c *client.Client, submitted ...string) map[
 	if err != nil {
 		return nil // the suggestion is a courtesy
 	}
-	names := make([]string, len(kinds))
-	for i, k := range kinds {
-		names[i] = k.Name
-	}
-	meant := make(map[string]string)
+	names, meant := namesOf(kinds), make(map[string]string)
 	for _, kind := range submitted {
 		if name := gates.Similar(kind, names); name != "" && name != kind {
 			meant[kind] = name
@@ -437,7 +433,7 @@ func (a *app) appendDecided(ctx context.Context, c *client.Client, ev chain.Even
 		waits = r
 		a.tellWaiting(r)
 	})
-	if _, incomplete := errors.AsType[*client.IncompleteError](err); !incomplete && waits.Sequence != 0 && errors.Is(err, context.DeadlineExceeded) {
+	if !is[*client.IncompleteError](err) && waits.Sequence != 0 && errors.Is(err, context.DeadlineExceeded) {
 		return ack, failf(codeTimeout, "the request stays open; to wait again, run the same command with `--id "+quoted([]string{waits.ID})+"`",
 			"request %d was not decided within %v", waits.Sequence, a.timeout)
 	}
@@ -491,23 +487,17 @@ func (a *app) submitOne(outer context.Context, f *submitFlags, ev chain.Event) e
 			return err
 		}
 	}
-	return a.emit(v, func(w io.Writer) error {
+	return a.show(v, func(p *page) {
 		what := "sealed as entry"
 		if ack.Duplicate {
 			what = "a duplicate of entry"
 		}
-		if _, err := fmt.Fprintf(w, "%s %d\n  id       %s\n  hash     %s\n  time     %s\n", what, v.Sequence, v.ID, v.Hash, v.Time); err != nil {
-			return err
-		}
+		p.printf("%s %d\n  id       %s\n  hash     %s\n  time     %s\n", what, v.Sequence, v.ID, v.Hash, v.Time)
 		if v.Final > 0 {
-			if _, err := fmt.Fprintf(w, "  final    %s\n", v.text()); err != nil {
-				return err
-			}
+			p.printf("  final    %s\n", v.text())
 		}
-		if ack.Verdict == nil {
-			return nil
+		if ack.Verdict != nil {
+			p.printf("  verdict  %s\n", verdictText(ack.Verdict.Decision.String(), ack.Verdict.Gate, ack.Verdict.Reasons))
 		}
-		_, err := fmt.Fprintf(w, "  verdict  %s\n", verdictText(ack.Verdict.Decision.String(), ack.Verdict.Gate, ack.Verdict.Reasons))
-		return err
 	})
 }

@@ -12,8 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oklog/ulid/v2"
-
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
@@ -133,7 +131,7 @@ func (a *app) submitLines(ctx context.Context, f *submitFlags) error {
 	result.Sealed, result.Duplicates, result.Refused, result.Unfinished = state.Sealed, state.Duplicates, state.Refused, r.unfinished
 	result.Queued, result.Seconds = state.Queued, time.Since(began).Seconds()
 	if err != nil {
-		if _, unknown := errors.AsType[*client.IncompleteError](err); unknown || state.Done > result.Resumed || ctx.Err() != nil {
+		if is[*client.IncompleteError](err) || state.Done > result.Resumed || ctx.Err() != nil {
 			r.sayHowToGoOn(f)
 		}
 		return err
@@ -321,8 +319,7 @@ func (r *linesRun) acked(_ uint64, ack client.Ack, err error) error {
 		h, r.lines = r.lines[0], r.lines[1:]
 	}
 	r.mu.Unlock()
-	var incomplete *client.IncompleteError
-	if err != nil && (errors.As(err, &incomplete) || api.CodeOf(err) == "") {
+	if err != nil && (is[*client.IncompleteError](err) || api.CodeOf(err) == "") {
 		return err
 	}
 	// Print before counting: the next run prints what this one can't.
@@ -371,8 +368,7 @@ const maxRefusals = 100
 
 // refuse reports an event that was refused.
 func (r *linesRun) refuse(at linePlace, err error) {
-	var inLine *client.LineError
-	if errors.As(err, &inLine) {
+	if inLine, ok := errors.AsType[*client.LineError](err); ok {
 		err = inLine.Err
 	}
 	r.bar.aside(func() {
@@ -398,6 +394,3 @@ func (r *linesRun) refuse(at linePlace, err error) {
 }
 
 func (r *linesRun) checkpoint(uint64) error { return r.state.save() }
-
-// newRunName generates the name of a run.
-func newRunName() string { return ulid.Make().String() }

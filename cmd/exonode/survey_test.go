@@ -86,11 +86,9 @@ func TestStatusShows(t *testing.T) {
 	leader := nodeAt("a:1", "a", 1, members...)
 	leader.Answer.Status.Members[2].State = ""
 	cut.named, leader.named = true, true
-	var b strings.Builder
+	var b page
 	v := newClusterView([]answer{cut, leader})
-	if err := v.print(&b); err != nil {
-		t.Fatal(err)
-	}
+	v.print(&b)
 	lines := strings.Split(b.String(), "\n")
 	if lines[0] != "The cluster works but needs attention: it stops if another node fails." || lines[2] != "warning: c runs, but is cut off from the leader a" {
 		t.Errorf("%s", &b)

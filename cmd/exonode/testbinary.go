@@ -5,8 +5,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
+	"os/exec"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 )
@@ -34,7 +35,8 @@ func (a *app) testBinaryCommand() *cobra.Command {
 				if !ok {
 					continue
 				}
-				if err := copyMeta(old, dir); err != nil {
+				// go test has prepared files there.
+				if err := os.CopyFS(dir, os.DirFS(old)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 					return fmt.Errorf("copy the description of the coverage: %w", err)
 				}
 				args[i] = "-test.gocoverdir=" + dir
@@ -42,27 +44,12 @@ func (a *app) testBinaryCommand() *cobra.Command {
 			if err := os.Setenv("GOCOVERDIR", dir); err != nil {
 				return err
 			}
-			return become(args)
+			// Replace this process, so that signals and the exit status need no care.
+			path, err := exec.LookPath(args[0])
+			if err != nil {
+				return err
+			}
+			return syscall.Exec(path, args, os.Environ())
 		},
 	}
-}
-
-// copyMeta copies the files that go test has prepared for a test binary.
-func copyMeta(from, to string) error {
-	entries, err := os.ReadDir(from)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		b, err := os.ReadFile(filepath.Join(from, e.Name()))
-		if err != nil {
-			return err
-		}
-		if err := os.WriteFile(filepath.Join(to, e.Name()), b, 0o600); err != nil {
-			return err
-		}
-	}
-	return nil
 }

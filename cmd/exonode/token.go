@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"time"
@@ -146,16 +145,10 @@ func (a *app) showToken(t newBearer, principal, out string, seq, request uint64)
 	}
 	if out != "" {
 		shown["file"] = out
-		return a.emit(shown, func(w io.Writer) error {
-			_, err := fmt.Fprintf(w, "wrote token %s of %s to %s\n", t.id, principal, out)
-			return err
-		})
+		return a.say(shown, "wrote token %s of %s to %s\n", t.id, principal, out)
 	}
 	shown["token"] = t.text()
-	return a.emit(shown, func(w io.Writer) error {
-		_, err := fmt.Fprintln(w, t.text())
-		return err
-	})
+	return a.say(shown, "%s\n", t.text())
 }
 
 func (a *app) tokensCommand() *cobra.Command {
@@ -165,16 +158,13 @@ func (a *app) tokensCommand() *cobra.Command {
 		Example: "  exonode token list ci",
 		Args:    cobra.MaximumNArgs(1),
 	}
-	at := atFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.principals(cmd, at(), args, func(p client.Principal) any { return client.Principal{Name: p.Name, Tokens: p.Tokens} }, []string{"PRINCIPAL", "ID", "NAME", "VALID", "BY", "ENTRY"}, func(p client.Principal) (rows [][]string) {
-			for _, t := range p.Tokens {
-				rows = append(rows, []string{p.Name, t.ID, orDash(t.Name), expiry(t.Expires), orDash(t.By), fmt.Sprint(t.Sequence)})
-			}
-			return rows
-		})
-	}
-	return cmd
+	pick := func(p client.Principal) client.Principal { return client.Principal{Name: p.Name, Tokens: p.Tokens} }
+	return a.listPrincipals(cmd, []string{"PRINCIPAL", "ID", "NAME", "VALID", "BY", "ENTRY"}, pick, func(p client.Principal) (rows [][]string) {
+		for _, t := range p.Tokens {
+			rows = append(rows, []string{p.Name, t.ID, orDash(t.Name), expiry(t.Expires), orDash(t.By), fmt.Sprint(t.Sequence)})
+		}
+		return rows
+	})
 }
 
 func (a *app) revokeTokenCommand() *cobra.Command {

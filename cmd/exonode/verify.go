@@ -40,7 +40,7 @@ func (t *targetFlags) register(cmd *cobra.Command, a *app, file bool) {
 		operands(cmd, "file")
 	}
 	_ = cmd.RegisterFlagCompletionFunc("node", func(cmd *cobra.Command, _ []string, begun string) ([]string, cobra.ShellCompDirective) {
-		return a.completeNodes(cmd, nil, begun)
+		return a.completeOnline(nodeWords)(cmd, nil, begun)
 	})
 }
 

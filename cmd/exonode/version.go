@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"runtime"
 	"runtime/debug"
 
@@ -52,10 +51,7 @@ func (a *app) versionCommand() *cobra.Command {
 				Go       string `json:"go"`
 				Platform string `json:"platform"`
 			}{version(), build(), runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
-			return a.emit(v, func(w io.Writer) error {
-				_, err := fmt.Fprintln(w, versionText())
-				return err
-			})
+			return a.say(v, "%s\n", versionText())
 		},
 	}
 }

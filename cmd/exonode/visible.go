@@ -27,22 +27,20 @@ func visible(s string) string {
 	return b.String()
 }
 
-// printLines prints text indented, so that none of its lines looks like the command's own output.
-func printLines(b *strings.Builder, text string) {
+// indent prints text indented, so that none of its lines looks like the command's own output.
+func (p *page) indent(text string) {
 	for line := range strings.Lines(text) {
-		b.WriteString("  ")
-		b.WriteString(visible(strings.TrimSuffix(line, "\n")))
-		b.WriteString("\n")
+		p.printf("  %s\n", visible(strings.TrimSuffix(line, "\n")))
 	}
 }
 
-// printText prints a payload: JSON over several lines, and anything else as it is.
-func printText(b *strings.Builder, text string) {
+// payload prints a payload: JSON over several lines, and anything else as it is.
+func (p *page) payload(text string) {
 	var indented bytes.Buffer
 	if depth(text) <= maxIndented && json.Indent(&indented, []byte(text), "", "  ") == nil {
 		text = indented.String()
 	}
-	printLines(b, text)
+	p.indent(text)
 }
 
 // maxIndented is the maximum nesting depth of JSON that is indented. Each level makes all lines

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/pprof"
 	"time"
 
 	"github.com/exonode/exonode/faults"
@@ -33,9 +34,12 @@ func serveFaults(ctx context.Context, addr, plan string, set *faults.Set, logger
 	return serveLocally(ctx, "--chaos", addr, set.Handler(), logger)
 }
 
-// serveLocally serves a handler until ctx ends, at an address that checkLoopback accepted. Callers
-// wait for its end with wait.
+// serveLocally serves a handler until ctx ends, at an address that checkLoopback accepted; "" serves
+// nothing. Callers wait for its end with wait.
 func serveLocally(ctx context.Context, flag, addr string, handler http.Handler, logger *slog.Logger) (wait func(), err error) {
+	if addr == "" {
+		return func() {}, nil
+	}
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("listen for %s: %w", flag, err)
@@ -83,4 +87,13 @@ func checkLoopback(flag, addr string) error {
 		return usagef("%s %s: only this host may connect; use a loopback address, such as 127.0.0.1:6060", flag, addr)
 	}
 	return nil
+}
+
+// profiles serves Go's profiles. They reveal what is in memory.
+func profiles() http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("/debug/pprof/", pprof.Index)
+	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
+	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
+	return mux
 }
