@@ -83,12 +83,7 @@ func (cfg *Config) setDefaults() error {
 
 // wanted reports whether Only selects a name.
 func (cfg *Config) wanted(name string) bool {
-	for _, part := range cfg.Only {
-		if strings.Contains(name, part) {
-			return true
-		}
-	}
-	return len(cfg.Only) == 0
+	return len(cfg.Only) == 0 || slices.ContainsFunc(cfg.Only, func(part string) bool { return strings.Contains(name, part) })
 }
 
 // Report is the result of a run.
@@ -129,8 +124,8 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	r := &Report{Machine: Machine{CPUs: runtime.NumCPU(), Go: runtime.Version(), OS: runtime.GOOS + "/" + runtime.GOARCH}}
 	r.Machine.LoadBefore = loadAverage()
 	r.Config.Nodes, r.Config.Payload, r.Config.Duration = cfg.Nodes, cfg.Payload, cfg.Duration.Seconds()
-	b := &bench{cfg: cfg, report: r}
-	err := b.run(ctx)
+	b := &bench{cfg: cfg, report: r, ports: new(lab.Ports)}
+	err := errors.Join(b.run(ctx), b.ports.Close())
 	r.Machine.LoadAfter = loadAverage()
 	r.Took = time.Since(started)
 	return r, err
@@ -150,6 +145,7 @@ type bench struct {
 	done  int
 	// pprof contains the profiling addresses of the nodes by name.
 	pprof map[string]string
+	ports *lab.Ports
 }
 
 func (b *bench) run(ctx context.Context) (err error) {
@@ -189,7 +185,7 @@ func (b *bench) start(ctx context.Context, dir, environment string, args ...stri
 	b.dir = dir
 	cfg := lab.Config{Binary: b.cfg.Binary, Nodes: b.cfg.Nodes, Dir: dir, Environment: environment, Args: args}
 	if b.cfg.ProfileDir != "" {
-		cfg.NodeArgs = b.pprofArgs
+		b.pprof, cfg.NodeArgs = make(map[string]string), b.pprofArgs
 	}
 	if b.lab, err = lab.New(ctx, cfg); err != nil {
 		return err

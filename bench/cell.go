@@ -1,6 +1,10 @@
 package bench
 
 import (
+	"cmp"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +14,7 @@ import (
 	"github.com/oklog/ulid/v2"
 
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/wait"
 )
 
 // Row is the result of a cell.
@@ -54,7 +59,7 @@ func (m Millis) MarshalJSON() ([]byte, error) {
 
 // begin starts counting the events of a run, and returns a client for its cluster.
 func (b *bench) begin() (*client.Client, error) {
-	b.acked = newAcked("urn:exonode:bench:" + ulid.Make().String())
+	b.acked = &acked{source: "urn:exonode:bench:" + ulid.Make().String()}
 	return client.New(client.Config{Addresses: b.addrs, TLS: b.cfg.TLS, Workspace: workspace, Source: b.acked.source})
 }
 
@@ -127,8 +132,8 @@ func (b *bench) leaderFirst(ctx context.Context, admin *client.Client) error {
 			b.warn("none of the addresses belongs to the leader; cells for the leader use %s", b.addrs[0])
 			return nil
 		}
-		if err := pause(ctx, leaderEvery); err != nil {
-			return fmt.Errorf("no leader: %w", err)
+		if !wait.For(ctx, leaderEvery) {
+			return fmt.Errorf("no leader: %w", ctx.Err())
 		}
 	}
 }
@@ -136,40 +141,27 @@ func (b *bench) leaderFirst(ctx context.Context, admin *client.Client) error {
 // cell measures one cell.
 func (b *bench) cell(ctx context.Context, c Cell, prefix string) (row Row, err error) {
 	l := &load{
-		cell: c, prefix: prefix, lat: newLatencies(), acked: b.acked, some: make(chan struct{}),
+		cell: c, prefix: prefix, took: hdrhistogram.New(1, time.Minute.Microseconds(), 3), acked: b.acked, some: make(chan struct{}),
 		ev: event{source: b.acked.source, kind: c.kind(), payload: payload(c.Gated, b.cfg.Payload)},
 	}
 	ctx, l.fail = context.WithCancel(ctx)
 	defer l.fail()
-	wait, err := b.startLoad(ctx, l)
+	stop, err := b.startLoad(ctx, l)
 	if err != nil {
 		return row, err
 	}
-	joined := false
-	stop := func() error {
-		if joined {
-			return nil
-		}
-		joined = true
-		l.stop.Store(true)
-		return wait()
-	}
 	// The error of a writer says more than the end of ctx that it caused.
-	defer func() {
-		if serr := stop(); serr != nil {
-			err = serr
-		}
-	}()
-	if err := pause(ctx, min(b.cfg.Duration/4, time.Second)); err != nil {
-		return row, err
+	defer func() { err = cmp.Or(stop(), err) }()
+	if !wait.For(ctx, min(b.cfg.Duration/4, time.Second)) {
+		return row, ctx.Err()
 	}
 	profiles := b.startProfiles(ctx, c)
 	defer func() { err = errors.Join(err, profiles(&row)) }()
 	before := b.sample()
 	started := time.Now()
 	l.measuring.Store(true)
-	if err := pause(ctx, b.cfg.Duration); err != nil {
-		return row, err
+	if !wait.For(ctx, b.cfg.Duration) {
+		return row, ctx.Err()
 	}
 	select { // if the time is too short for one event, the cell takes longer
 	case <-l.some:
@@ -181,7 +173,7 @@ func (b *bench) cell(ctx context.Context, c Cell, prefix string) (row Row, err e
 	err = stop()
 	row = Row{
 		Cell: c, Name: c.Name(), Events: events, Seconds: elapsed.Seconds(), PerSecond: float64(events) / elapsed.Seconds(),
-		P50: Millis(l.lat.quantile(50)), P99: Millis(l.lat.quantile(99)), Max: Millis(l.lat.quantile(100)),
+		P50: l.quantile(50), P99: l.quantile(99), Max: l.quantile(100),
 	}
 	if len(b.procs) > 0 {
 		row.CPU = b.cpu(before, after, events)
@@ -212,15 +204,4 @@ func (b *bench) cpu(before, after []time.Duration, events int64) *CPU {
 		}
 	}
 	return cpu
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -6,57 +6,22 @@ import (
 	"encoding/json"
 	"fmt"
 	"os/exec"
-	"sync"
 	"time"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 )
 
-// samplesPerWriter and maxSamples limit the number of events to read back.
-const (
-	samplesPerWriter = 2
-	maxSamples       = 2000
-)
+// maxSamples limits the number of events to read back.
+const maxSamples = 2000
 
 // acked records what the cluster acknowledged during a run.
 type acked struct {
 	source string
 
-	mu      sync.Mutex // guards the fields below
+	// The mutex of the cell that is running guards these.
 	count   uint64
 	samples []receipt
-}
-
-func newAcked(source string) *acked { return &acked{source: source} }
-
-// sampler counts the acknowledgements of a writer, and keeps the first and the last ones.
-type sampler struct {
-	acked *acked
-	first receipt
-	last  receipt
-	n     uint64
-}
-
-func (a *acked) sampler() *sampler { return &sampler{acked: a} }
-
-func (s *sampler) keep(r receipt) {
-	if s.n == 0 {
-		s.first = r
-	}
-	s.last = r
-	s.n++
-}
-
-// done adds the sampler's results to acked. Each writer calls it at its end.
-func (s *sampler) done() {
-	if s.n == 0 {
-		return
-	}
-	s.acked.mu.Lock()
-	defer s.acked.mu.Unlock()
-	s.acked.count += s.n
-	s.acked.samples = append(s.acked.samples, s.first, s.last)
 }
 
 // Check is the result of the checks after the cells.

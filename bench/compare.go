@@ -81,7 +81,7 @@ func (b *bench) compare(ctx context.Context, admin *client.Client, c Comparison)
 		if c.Name == compareCheckpoints {
 			environment, args = "production", []string{"--no-checkpoints"}
 		}
-		beside := &bench{cfg: b.cfg, report: b.report}
+		beside := &bench{cfg: b.cfg, report: b.report, ports: b.ports}
 		if err := beside.start(ctx, filepath.Join(b.dir, "beside"), environment, args...); err != nil {
 			return err
 		}

@@ -15,107 +15,88 @@ import (
 	"github.com/exonode/exonode/client"
 )
 
-// latencies collects durations from 1 µs to a minute, with three significant digits.
-type latencies struct {
-	mu   sync.Mutex // guards hist
-	hist *hdrhistogram.Histogram
-}
-
-func newLatencies() *latencies {
-	return &latencies{hist: hdrhistogram.New(1, time.Minute.Microseconds(), 3)}
-}
-
-// shardSize is the number of durations that a writer collects before it takes the lock.
-const shardSize = 512
-
-// shard contains the durations of one writer.
-type shard struct {
-	all  *latencies
-	some []int64
-}
-
-func (l *latencies) shard() *shard { return &shard{all: l, some: make([]int64, 0, shardSize)} }
-
-func (s *shard) add(d time.Duration) {
-	if s.some = append(s.some, max(1, d.Microseconds())); len(s.some) == cap(s.some) {
-		s.flush()
-	}
-}
-
-func (s *shard) flush() {
-	s.all.mu.Lock()
-	defer s.all.mu.Unlock()
-	for _, us := range s.some {
-		// Longer durations count as a minute.
-		if s.all.hist.RecordValue(us) != nil {
-			_ = s.all.hist.RecordValue(time.Minute.Microseconds())
-		}
-	}
-	s.some = s.some[:0]
-}
-
-// quantile returns a quantile between 0 and 100.
-func (l *latencies) quantile(q float64) time.Duration {
-	return time.Duration(l.hist.ValueAtQuantile(q)) * time.Microsecond
-}
-
 // load is the state that the writers of a cell share.
 type load struct {
 	cell   Cell
 	ev     event
 	prefix string // of the ids
-	lat    *latencies
-	acked  *acked
+
 	// measuring is set while completed events count. stop ends the writers.
 	measuring, stop atomic.Bool
 	counted         atomic.Int64
 	// some is closed once an event has counted that also began during the measurement.
 	some     chan struct{}
 	someOnce sync.Once
-	// fail ends the writers' context. failure is the reason; read it after they have ended.
-	fail    context.CancelFunc
-	mu      sync.Mutex // guards failure
-	failure error
+	// fail ends the writers' context.
+	fail context.CancelFunc
+
+	mu sync.Mutex // guards the fields below
+	// took has the latencies in microseconds, up to a minute.
+	took  *hdrhistogram.Histogram
+	acked *acked
+}
+
+// quantile returns a quantile of the latencies, between 0 and 100.
+func (l *load) quantile(q float64) Millis {
+	return Millis(time.Duration(l.took.ValueAtQuantile(q)) * time.Microsecond)
+}
+
+// tallySize is the number of latencies that a writer collects before it takes the lock.
+const tallySize = 512
+
+// tally counts the acknowledgements of one writer, and keeps the first and the last ones.
+type tally struct {
+	*load
+	latencies   []int64
+	n           uint64
+	first, last receipt
 }
 
 // count counts an acknowledged event. Its latency only counts if it began during the measurement.
-func (l *load) count(s *shard, began bool, took time.Duration) {
-	if !l.measuring.Load() {
+func (t *tally) count(r receipt, began bool, took time.Duration) {
+	if t.n++; t.n == 1 {
+		t.first = r
+	}
+	t.last = r
+	if !t.measuring.Load() {
 		return
 	}
-	l.counted.Add(1)
+	t.counted.Add(1)
 	if began {
-		s.add(took)
-		l.someOnce.Do(func() { close(l.some) })
+		t.someOnce.Do(func() { close(t.some) })
+		if t.latencies = append(t.latencies, max(1, min(took, time.Minute).Microseconds())); len(t.latencies) == tallySize {
+			t.flush(false)
+		}
 	}
 }
 
-// failed ends the cell after the first failure.
-func (l *load) failed(err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.failure == nil {
-		l.failure = err
-		l.fail()
+// flush adds the latencies to those of the cell. At the writer's end, it also adds the acknowledgements.
+func (t *tally) flush(end bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, us := range t.latencies {
+		_ = t.took.RecordValue(us) // it is in range
+	}
+	t.latencies = t.latencies[:0]
+	if end && t.n > 0 {
+		t.acked.count += t.n
+		t.acked.samples = append(t.acked.samples, t.first, t.last)
 	}
 }
 
 // write submits one event after another until stop is set.
-func (l *load) write(ctx context.Context, s submitter, w int) error {
-	mine := l.lat.shard()
-	defer mine.flush()
-	sample := l.acked.sampler()
-	defer sample.done()
+func (l *load) write(ctx context.Context, submit submitter, w int) error {
+	mine := tally{load: l, latencies: make([]int64, 0, tallySize)}
+	defer mine.flush(true)
 	id := append([]byte(l.prefix), strconv.Itoa(w)...)
 	id = append(id, '-')
 	for n := 0; !l.stop.Load(); n++ {
 		started, counts := time.Now(), l.measuring.Load()
-		r, err := s.submit(ctx, w, string(strconv.AppendInt(id, int64(n), 10)))
+		r, err := submit(ctx, w, string(strconv.AppendInt(id, int64(n), 10)))
 		if err != nil {
 			return fmt.Errorf("writer %d, event %d: %w", w, n, err)
 		}
-		l.count(mine, counts, time.Since(started))
-		sample.keep(r)
+		mine.count(r, counts, time.Since(started))
 	}
 	return nil
 }
@@ -126,10 +107,8 @@ const streamWindow = 4096
 // pump submits events on one stream until stop is set. Latency is measured from when the stream
 // takes an event.
 func (l *load) pump(ctx context.Context, c *client.Client, w int) error {
-	mine := l.lat.shard()
-	defer mine.flush()
-	sample := l.acked.sampler()
-	defer sample.done()
+	mine := tally{load: l, latencies: make([]int64, 0, tallySize)}
+	defer mine.flush(true)
 	// The stream can have taken streamWindow events without an answer, and a few more that are on
 	// their way through Pump.
 	var taken [2 * streamWindow]atomic.Int64
@@ -147,53 +126,46 @@ func (l *load) pump(ctx context.Context, c *client.Client, w int) error {
 		if err != nil {
 			return fmt.Errorf("stream %d, event %d: %w", w, index, err)
 		}
-		l.count(mine, true, time.Duration(time.Now().UnixNano()-taken[index%uint64(len(taken))].Load()))
-		sample.keep(receipt{ack.Key.ID, ack.Sequence, ack.Hash})
+		mine.count(receipt{ack.Key.ID, ack.Sequence, ack.Hash}, true, time.Duration(time.Now().UnixNano()-taken[index%uint64(len(taken))].Load()))
 		return nil
 	}})
 	return err
 }
 
-// startLoad starts the writers of a cell. wait waits for them and releases their resources.
-func (b *bench) startLoad(ctx context.Context, l *load) (wait func() error, err error) {
-	var wg sync.WaitGroup
-	var writers []func() error
-	var release func() error
+// startLoad starts the writers of a cell. The first one that fails ends the cell. stop ends them, and
+// closes their connections; it may be called twice.
+func (b *bench) startLoad(ctx context.Context, l *load) (stop func() error, err error) {
+	var conns connections
+	var write func(w int) error
 	if l.cell.Client == GoStream {
-		var clients []*client.Client
-		release = func() (err error) {
-			for _, c := range clients {
-				err = errors.Join(err, c.Close())
+		clients := make([]*client.Client, l.cell.Writers)
+		for w := range clients {
+			if clients[w], err = conns.client(b.addrs[w%len(b.addrs):][:1], b.cfg.TLS, l.ev, false); err != nil {
+				return nil, errors.Join(err, conns.close())
 			}
-			return err
 		}
-		for w := range l.cell.Writers {
-			c, err := client.New(client.Config{Addresses: b.addrs[w%len(b.addrs):][:1], TLS: b.cfg.TLS, Workspace: workspace, Source: l.ev.source})
-			if err != nil {
-				return nil, errors.Join(err, release())
-			}
-			clients = append(clients, c)
-			writers = append(writers, func() error { return l.pump(ctx, c, w) })
-		}
+		write = func(w int) error { return l.pump(ctx, clients[w], w) }
 	} else {
-		s, err := b.submitter(l.cell, l.ev)
+		submit, err := b.submitter(&conns, l.cell, l.ev)
 		if err != nil {
 			return nil, err
 		}
-		release = s.close
-		for w := range l.cell.Writers {
-			writers = append(writers, func() error { return l.write(ctx, s, w) })
-		}
+		write = func(w int) error { return l.write(ctx, submit, w) }
 	}
-	for _, write := range writers {
-		wg.Go(func() {
-			if err := write(); err != nil {
-				l.failed(err)
+	var writers sync.WaitGroup
+	var first sync.Once
+	var failure error
+	for w := range l.cell.Writers {
+		writers.Go(func() {
+			if err := write(w); err != nil {
+				first.Do(func() { failure = err })
+				l.fail()
 			}
 		})
 	}
-	return func() error {
-		wg.Wait()
-		return errors.Join(l.failure, release())
-	}, nil
+	return sync.OnceValue(func() error {
+		l.stop.Store(true)
+		writers.Wait()
+		return errors.Join(failure, conns.close())
+	}), nil
 }

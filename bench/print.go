@@ -1,16 +1,22 @@
 package bench
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
 	"io"
+	"math"
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/exonode/exonode/internal/plural"
 )
 
 // Text writes the report as tables.
 func (r *Report) Text(w io.Writer) error {
-	p := &printer{w: tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)}
+	var text bytes.Buffer
+	p := printer{tabwriter.NewWriter(&text, 0, 0, 2, ' ', tabwriter.AlignRight)}
 	p.line("%d nodes, payloads of %d bytes, %g s per cell; %d CPUs, %s, %s, file system %s; load before %s, after %s",
 		r.Config.Nodes, r.Config.Payload, r.Config.Duration, r.Machine.CPUs, r.Machine.OS, r.Machine.Go,
 		orDash(r.Machine.FileSystem), orDash(r.Machine.LoadBefore), orDash(r.Machine.LoadAfter))
@@ -57,32 +63,20 @@ func (r *Report) Text(w io.Writer) error {
 	for _, text := range r.Warnings {
 		p.line("Warning: %s", text)
 	}
-	if p.err == nil {
-		p.err = p.w.Flush()
-	}
-	return p.err
+	_ = p.Flush()
+	_, err := text.WriteTo(w)
+	return err
 }
 
-// printer writes lines and rows. It keeps the first error.
-type printer struct {
-	w   *tabwriter.Writer
-	err error
+// printer writes lines and rows to memory, which never fails.
+type printer struct{ *tabwriter.Writer }
+
+func (p printer) line(format string, args ...any) {
+	_ = p.Flush() // a line ends the table above it
+	fmt.Fprintf(p, format+"\n", args...)
 }
 
-func (p *printer) line(format string, args ...any) {
-	if p.err == nil {
-		p.err = p.w.Flush() // a line ends the table above it
-	}
-	if p.err == nil {
-		_, p.err = fmt.Fprintf(p.w, format+"\n", args...)
-	}
-}
-
-func (p *printer) row(columns ...string) {
-	if p.err == nil {
-		_, p.err = fmt.Fprintln(p.w, strings.Join(columns, "\t"))
-	}
-}
+func (p printer) row(columns ...string) { fmt.Fprintln(p, strings.Join(columns, "\t")) }
 
 func (row Row) cells() []string {
 	gate := "no"
@@ -106,46 +100,29 @@ func (m Millis) text() string { return fmt.Sprintf("%.2f", float64(m)/float64(ti
 func megabytes(n uint64) string { return fmt.Sprintf("%.0f", float64(n)/1e6) }
 
 // number formats a rate with commas.
-func number(v float64) string {
-	s := fmt.Sprintf("%.0f", v)
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s
-}
+func number(v float64) string { return plural.Grouped(int(math.RoundToEven(v))) }
 
-func orDash(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return s
-}
+func orDash(s string) string { return cmp.Or(s, "-") }
 
 // Benchstat writes the report in the format of Go's benchmarks, with one line per cell and limit.
 // benchstat can compare such reports.
 func (r *Report) Benchstat(w io.Writer) error {
 	goos, goarch, _ := strings.Cut(r.Machine.OS, "/")
-	if _, err := fmt.Fprintf(w, "goos: %s\ngoarch: %s\npkg: github.com/exonode/exonode/bench\n", goos, goarch); err != nil {
-		return err
-	}
-	line := func(name string, n int64, perSecond float64, p50, p99 Millis, more string) error {
-		_, err := fmt.Fprintf(w, "BenchmarkExonode/%s-%d\t%d\t%.0f ns/op\t%.0f events/s\t%d p50-ns\t%d p99-ns%s\n",
+	text := fmt.Appendf(nil, "goos: %s\ngoarch: %s\npkg: github.com/exonode/exonode/bench\n", goos, goarch)
+	line := func(name string, n int64, perSecond float64, p50, p99 Millis, more string) {
+		text = fmt.Appendf(text, "BenchmarkExonode/%s-%d\t%d\t%.0f ns/op\t%.0f events/s\t%d p50-ns\t%d p99-ns%s\n",
 			name, r.Machine.CPUs, n, 1e9/perSecond, perSecond, p50, p99, more)
-		return err
 	}
 	for _, l := range r.Limits {
-		if err := line(l.Name, int64(l.PerSecond), l.PerSecond, l.P50, l.P99, ""); err != nil {
-			return err
-		}
+		line(l.Name, int64(l.PerSecond), l.PerSecond, l.P50, l.P99, "")
 	}
 	for _, c := range r.Rows {
 		more := ""
 		if c.CPU != nil {
 			more = fmt.Sprintf("\t%.0f cpu-ns/event", 1e3*c.CPU.total())
 		}
-		if err := line(c.Name, c.Events, c.PerSecond, c.P50, c.P99, more); err != nil {
-			return err
-		}
+		line(c.Name, c.Events, c.PerSecond, c.P50, c.P99, more)
 	}
-	return nil
+	_, err := w.Write(text)
+	return err
 }

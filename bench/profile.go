@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -18,25 +17,12 @@ import (
 
 // pprofArgs returns the arguments that make a node serve profiles.
 func (b *bench) pprofArgs(n lab.Node) []string {
-	return []string{"--pprof", b.pprofAddr(n.Name)}
-}
-
-// pprofAddr returns a node's profiling address. Its port was free when this was first called for
-// the node.
-func (b *bench) pprofAddr(name string) string {
-	if addr, ok := b.pprof[name]; ok {
-		return addr
-	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	addr, err := b.ports.Addr()
 	if err != nil {
-		return "127.0.0.1:0" // the node starts, but its profile will be missing
+		return nil // the node starts, but its profile will be missing
 	}
-	defer l.Close()
-	if b.pprof == nil {
-		b.pprof = make(map[string]string)
-	}
-	b.pprof[name] = l.Addr().String()
-	return b.pprof[name]
+	b.pprof[n.Name] = addr
+	return []string{"--pprof", addr}
 }
 
 // startProfiles takes a CPU profile of every process during a cell. wait waits for the profiles,
@@ -93,7 +79,7 @@ func (b *bench) heapProfiles(ctx context.Context) (err error) {
 }
 
 func (b *bench) fetchProfile(ctx context.Context, name, what, path string) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+b.pprofAddr(name)+"/debug/pprof/"+what, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+b.pprof[name]+"/debug/pprof/"+what, nil)
 	if err != nil {
 		return err
 	}

@@ -44,12 +44,9 @@ func (c Cell) kind() string {
 	return plainKind
 }
 
-// submitter submits one event at a time and waits for the answer. It is safe for concurrent use.
-type submitter interface {
-	// submit submits the payload as an event with an id. w is the number of the writer.
-	submit(ctx context.Context, w int, id string) (receipt, error)
-	close() error
-}
+// submitter submits the payload as an event with an id, and waits for the answer. w is the number of
+// the writer. It is safe for concurrent use.
+type submitter func(ctx context.Context, w int, id string) (receipt, error)
 
 // receipt is the content of an acknowledgement.
 type receipt struct {
@@ -64,35 +61,55 @@ type event struct {
 	payload      []byte
 }
 
-func (b *bench) submitter(c Cell, ev event) (submitter, error) {
+// connections are the clients of a cell.
+type connections struct {
+	clients    []*client.Client
+	transports []*http.Transport
+}
+
+func (c *connections) client(addrs []string, cfg *tls.Config, ev event, spread bool) (*client.Client, error) {
+	cl, err := client.New(client.Config{Addresses: addrs, TLS: cfg, Workspace: workspace, Source: ev.source, Spread: spread})
+	if err == nil {
+		c.clients = append(c.clients, cl)
+	}
+	return cl, err
+}
+
+func (c *connections) http(t *http.Transport) *http.Client {
+	c.transports = append(c.transports, t)
+	return &http.Client{Transport: t}
+}
+
+func (c *connections) close() (err error) {
+	for _, t := range c.transports {
+		t.CloseIdleConnections()
+	}
+	for _, cl := range c.clients {
+		err = errors.Join(err, cl.Close())
+	}
+	return err
+}
+
+func (b *bench) submitter(conns *connections, c Cell, ev event) (submitter, error) {
 	addrs := b.addrs
 	if c.Target == Leader {
 		addrs = addrs[:1]
 	}
 	switch c.Client {
 	case GRPC:
-		return newGRPC(addrs, b.cfg.TLS, ev, c.Writers), nil
-	case HTTP:
-		return newPlainHTTP(addrs, b.cfg.TLS, ev, c.Writers), nil
+		return grpcSubmitter(conns, addrs, b.cfg.TLS, ev, c.Writers), nil
+	case HTTP: // each writer has its own connection
+		plain := conns.http(&http.Transport{MaxIdleConnsPerHost: c.Writers, TLSClientConfig: b.cfg.TLS.Clone()})
+		return func(ctx context.Context, w int, id string) (receipt, error) {
+			return post(ctx, plain, addrs[w%len(addrs)], ev, id)
+		}, nil
 	}
-	cl, err := client.New(client.Config{Addresses: addrs, TLS: b.cfg.TLS, Workspace: workspace, Source: ev.source, Spread: c.Target == All})
-	if err != nil {
-		return nil, err
-	}
-	return &goClient{cl, ev}, nil
+	cl, err := conns.client(addrs, b.cfg.TLS, ev, c.Target == All)
+	return func(ctx context.Context, _ int, id string) (receipt, error) {
+		ack, err := cl.Append(ctx, chain.Event{ID: id, Kind: ev.kind, Payload: ev.payload})
+		return receipt{id, ack.Sequence, ack.Hash}, err
+	}, err
 }
-
-type goClient struct {
-	*client.Client
-	ev event
-}
-
-func (g *goClient) submit(ctx context.Context, _ int, id string) (receipt, error) {
-	ack, err := g.Append(ctx, chain.Event{ID: id, Kind: g.ev.kind, Payload: g.ev.payload})
-	return receipt{id, ack.Sequence, ack.Hash}, err
-}
-
-func (g *goClient) close() error { return g.Close() }
 
 // baseURL returns the URL for an address.
 func baseURL(addr string) string {
@@ -106,78 +123,37 @@ func baseURL(addr string) string {
 // moderate concurrency, instead of one with a thousand calls.
 const writersPerConn = 64
 
-// grpcClient uses gRPC over HTTP/2, with the client of Connect.
-type grpcClient struct {
-	ev      event
-	clients []exonodev1connect.LedgerServiceClient
-	conns   []*http.Transport
-}
-
-func newGRPC(addrs []string, cfg *tls.Config, ev event, writers int) *grpcClient {
-	g := &grpcClient{ev: ev}
-	n := max(len(addrs), (writers+writersPerConn-1)/writersPerConn)
-	for i := range n {
+// grpcSubmitter uses gRPC over HTTP/2, with the client of Connect.
+func grpcSubmitter(conns *connections, addrs []string, cfg *tls.Config, ev event, writers int) submitter {
+	clients := make([]exonodev1connect.LedgerServiceClient, max(len(addrs), (writers+writersPerConn-1)/writersPerConn))
+	for i := range clients {
 		t := &http.Transport{Protocols: new(http.Protocols), TLSClientConfig: cfg.Clone()}
 		t.Protocols.SetHTTP2(true)
 		t.Protocols.SetUnencryptedHTTP2(true)
-		g.conns = append(g.conns, t)
-		g.clients = append(g.clients, exonodev1connect.NewLedgerServiceClient(&http.Client{Transport: t}, baseURL(addrs[i%len(addrs)]), connect.WithGRPC()))
+		clients[i] = exonodev1connect.NewLedgerServiceClient(conns.http(t), baseURL(addrs[i%len(addrs)]), connect.WithGRPC())
 	}
-	return g
-}
-
-func (g *grpcClient) submit(ctx context.Context, w int, id string) (receipt, error) {
-	res, err := g.clients[w%len(g.clients)].Append(ctx, &exonodev1.AppendRequest{Event: &exonodev1.Event{
-		Workspace: workspace, Source: g.ev.source, Id: id, Kind: g.ev.kind,
-		Data: g.ev.payload, ContentType: "application/json",
-	}})
-	if err != nil {
-		return receipt{}, err
+	return func(ctx context.Context, w int, id string) (receipt, error) {
+		res, err := clients[w%len(clients)].Append(ctx, &exonodev1.AppendRequest{Event: &exonodev1.Event{
+			Workspace: workspace, Source: ev.source, Id: id, Kind: ev.kind, Data: ev.payload, ContentType: "application/json",
+		}})
+		r, hash := receipt{id: id, sequence: res.GetAck().GetSequence()}, res.GetAck().GetHash()
+		if err == nil && copy(r.hash[:], hash) != len(r.hash) {
+			err = fmt.Errorf("the acknowledgement of %s has a hash with %d bytes", id, len(hash))
+		}
+		return r, err
 	}
-	return newReceipt(id, res.GetAck().GetSequence(), res.GetAck().GetHash())
 }
 
-func newReceipt(id string, sequence uint64, hash []byte) (receipt, error) {
-	r := receipt{id: id, sequence: sequence}
-	if copy(r.hash[:], hash) != len(r.hash) {
-		return r, fmt.Errorf("the acknowledgement of %s has a hash with %d bytes", id, len(hash))
-	}
-	return r, nil
-}
-
-func (g *grpcClient) close() error {
-	for _, t := range g.conns {
-		t.CloseIdleConnections()
-	}
-	return nil
-}
-
-// plainHTTP posts CloudEvents in structured mode. Each writer has its own connection.
-type plainHTTP struct {
-	ev    event
-	urls  []string
-	http  *http.Client
-	conns *http.Transport
-}
-
-func newPlainHTTP(addrs []string, cfg *tls.Config, ev event, writers int) *plainHTTP {
-	p := &plainHTTP{ev: ev, conns: &http.Transport{MaxIdleConnsPerHost: writers, TLSClientConfig: cfg.Clone()}}
-	p.http = &http.Client{Transport: p.conns}
-	for _, a := range addrs {
-		p.urls = append(p.urls, baseURL(a)+"/v1/events")
-	}
-	return p
-}
-
-func (p *plainHTTP) submit(ctx context.Context, w int, id string) (receipt, error) {
+// post posts a CloudEvent in structured mode.
+func post(ctx context.Context, c *http.Client, addr string, ev event, id string) (receipt, error) {
 	body := fmt.Appendf(nil, `{"specversion":"1.0","id":%q,"source":%q,"type":%q,"workspace":%q,"datacontenttype":"application/json","data":%s}`,
-		id, p.ev.source, p.ev.kind, workspace, p.ev.payload)
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, p.urls[w%len(p.urls)], bytes.NewReader(body))
+		id, ev.source, ev.kind, workspace, ev.payload)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, baseURL(addr)+"/v1/events", bytes.NewReader(body))
 	if err != nil {
 		return receipt{}, err
 	}
 	req.Header.Set("Content-Type", "application/cloudevents+json")
-	res, err := p.http.Do(req)
+	res, err := c.Do(req)
 	if err != nil {
 		return receipt{}, err
 	}
@@ -197,9 +173,4 @@ func (p *plainHTTP) submit(ctx context.Context, w int, id string) (receipt, erro
 	}
 	seq, err := ack.Sequence.Int64()
 	return receipt{id, uint64(seq), ack.Hash}, err
-}
-
-func (p *plainHTTP) close() error {
-	p.conns.CloseIdleConnections()
-	return nil
 }

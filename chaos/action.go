@@ -1,8 +1,10 @@
 package chaos
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -61,9 +63,8 @@ var verbs = map[string]verb{
 		if len(w) < 2 {
 			return errWords
 		}
-		for len(w) > 0 {
-			var err error
-			if w, err = a.take(w); err != nil {
+		for i := range w {
+			if _, err := a.take(w[i:]); err != nil {
 				return err
 			}
 		}
@@ -90,7 +91,7 @@ var verbs = map[string]verb{
 	}},
 	"slow": {"slow NODES [NODES] DELAY [JITTER]", func(a *Action, w []string) (err error) {
 		if w, err = a.links(w); err != nil || len(w) == 0 || len(w) > 2 {
-			return or(err)
+			return cmp.Or(err, errWords)
 		}
 		if a.Delay, err = time.ParseDuration(w[0]); err == nil && len(w) == 2 {
 			a.Jitter, err = time.ParseDuration(w[1])
@@ -104,7 +105,7 @@ var verbs = map[string]verb{
 	"reorder": {"reorder NODES [NODES] PERCENT", part},
 	"throttle": {"throttle NODES [NODES] BYTES-PER-SECOND", func(a *Action, w []string) (err error) {
 		if w, err = a.links(w); err != nil || len(w) != 1 {
-			return or(err)
+			return cmp.Or(err, errWords)
 		}
 		if a.Rate, err = strconv.ParseInt(w[0], 10, 64); err == nil && a.Rate <= 0 {
 			return fmt.Errorf("%d bytes per second: want at least 1; to cut a link, use isolate or partition", a.Rate)
@@ -115,7 +116,7 @@ var verbs = map[string]verb{
 	"pause": {"pause NODES", oneGroup},
 	"disk": {"disk NODES slow DELAY|hang|eio|enospc|emfile [raft-log|raft-vote|ledger]", func(a *Action, w []string) (err error) {
 		if w, err = a.take(w); err != nil || len(w) == 0 {
-			return or(err)
+			return cmp.Or(err, errWords)
 		}
 		a.Disk, w = w[0], w[1:]
 		switch a.Disk {
@@ -138,18 +139,14 @@ var verbs = map[string]verb{
 		default:
 			return fmt.Errorf("%q is invalid: use slow, hang, eio, enospc or emfile", a.Disk)
 		}
-		switch len(w) {
-		case 0:
-			return nil
-		case 1:
-			a.Store = faults.Store(w[0])
-			return nil
+		if len(w) > 0 {
+			a.Store, w = faults.Store(w[0]), w[1:]
 		}
-		return errWords
+		return noWords(a, w)
 	}},
 	"clock": {"clock NODES OFFSET", func(a *Action, w []string) (err error) {
 		if w, err = a.take(w); err != nil || len(w) != 1 {
-			return or(err)
+			return cmp.Or(err, errWords)
 		}
 		if a.Offset, err = time.ParseDuration(w[0]); err == nil && a.Offset == 0 {
 			return errors.New("an offset of 0 has no effect; use heal to correct a clock")
@@ -158,7 +155,7 @@ var verbs = map[string]verb{
 	}},
 	"crash": {"crash NODES POINT [TIMES]", func(a *Action, w []string) (err error) {
 		if w, err = a.take(w); err != nil || len(w) == 0 || len(w) > 2 {
-			return or(err)
+			return cmp.Or(err, errWords)
 		}
 		a.Point = faults.Point(w[0])
 		if len(w) == 2 {
@@ -173,23 +170,13 @@ var verbs = map[string]verb{
 		}
 		return oneGroup(a, w)
 	}},
-	"join": {"join", func(_ *Action, w []string) error {
-		if len(w) > 0 {
-			return errWords
-		}
-		return nil
-	}},
+	"join":    {"join", noWords},
 	"remove":  {"remove NODE", oneGroup},
 	"leave":   {"leave NODE", oneGroup},
 	"replace": {"replace NODE", oneGroup},
 	loseDisk:  {"lose-disk NODE", oneGroup},
 	"start":   {"start NODES", oneGroup},
-	"heal": {"heal", func(_ *Action, w []string) error {
-		if len(w) > 0 {
-			return errWords
-		}
-		return nil
-	}},
+	"heal":    {"heal", noWords},
 }
 
 var (
@@ -222,19 +209,16 @@ func overlap(groups [][]string, selectors bool) error {
 	return nil
 }
 
-func or(err error) error {
-	if err == nil {
-		err = errWords
+func noWords(_ *Action, w []string) error {
+	if len(w) > 0 {
+		return errWords
 	}
-	return err
+	return nil
 }
 
 func oneGroup(a *Action, w []string) error {
 	w, err := a.take(w)
-	if err == nil && len(w) > 0 {
-		err = errWords
-	}
-	return err
+	return cmp.Or(err, noWords(a, w))
 }
 
 // links parses one or two groups for an action on links. The next parameter starts with a digit,
@@ -261,7 +245,7 @@ func (a *Action) apart() error {
 
 func part(a *Action, w []string) (err error) {
 	if w, err = a.links(w); err != nil || len(w) != 1 {
-		return or(err)
+		return cmp.Or(err, errWords)
 	}
 	percent, err := strconv.ParseFloat(strings.TrimSuffix(w[0], "%"), 64)
 	if err != nil || !(percent > 0 && percent <= 100) {
@@ -295,26 +279,19 @@ func ParseAction(words ...string) (Action, error) {
 		return Action{}, fmt.Errorf("%w: %q is unknown; use one of %s", ErrAction, words[0], strings.Join(Verbs(), ", "))
 	}
 	a := Action{Verb: words[0]}
-	if err := v.parse(&a, words[1:]); err != nil {
-		return Action{}, fmt.Errorf("%w: %q: %w; want: %s", ErrAction, strings.Join(words, " "), err, v.usage)
+	err := v.parse(&a, words[1:])
+	if err == nil { // also reject parameters that package faults would reject later
+		plan := faults.Plan{Links: map[string]faults.Link{"n": a.link()}, Disk: a.disk(), Crash: faults.Crash{Point: a.Point, After: a.After}}
+		err = plan.Validate()
 	}
-	// Also reject parameters that package faults would reject later.
-	plan := faults.Plan{Links: map[string]faults.Link{"n": a.link()}, Disk: a.disk(), Crash: faults.Crash{Point: a.Point, After: a.After}}
-	if err := plan.Validate(); err != nil {
+	if err != nil {
 		return Action{}, fmt.Errorf("%w: %q: %w; want: %s", ErrAction, strings.Join(words, " "), err, v.usage)
 	}
 	return a, nil
 }
 
 // Verbs returns all verbs, sorted.
-func Verbs() []string {
-	var names []string
-	for name := range verbs {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
-}
+func Verbs() []string { return slices.Sorted(maps.Keys(verbs)) }
 
 // Usage returns the syntax of a verb.
 func Usage(name string) string { return verbs[name].usage }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/internal/wait"
 )
 
 // A lab for manual use runs in its own process, the supervisor. It accepts actions on a socket in
@@ -77,12 +78,8 @@ func Supervise(ctx context.Context, l *lab.Lab, ready func()) error {
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(listener) }() // joined below
 	ready()
-	for ctx.Err() == nil {
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second):
-			_, _ = c.Revive(ctx) // the next attempt is in a second
-		}
+	for wait.For(ctx, time.Second) {
+		_, _ = c.Revive(ctx) // the next attempt is in a second
 	}
 	cerr := l.Close()
 	stop, cancelStop := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
@@ -97,32 +94,15 @@ func Supervise(ctx context.Context, l *lab.Lab, ready func()) error {
 func controlHandler(l *lab.Lab, c *Controller, stop func()) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /do", func(w http.ResponseWriter, r *http.Request) {
-		words, err := io.ReadAll(io.LimitReader(r.Body, 4096))
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
-			return
-		}
-		a, err := ParseAction(string(words))
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
-			return
-		}
-		_, text, err := c.Do(r.Context(), a)
+		text, err := c.obey(r.Context(), r.Body)
 		switch {
 		case errors.Is(err, ErrAction):
 			http.Error(w, err.Error(), http.StatusBadRequest)
-			return
 		case err != nil:
 			http.Error(w, err.Error(), http.StatusConflict)
-			return
+		default:
+			fmt.Fprintln(w, text)
 		}
-		if a.Verb == "heal" || a.Verb == "start" {
-			if ailing := c.awaitWell(r.Context()); len(ailing) > 0 {
-				http.Error(w, strings.Join(ailing, "; "), http.StatusConflict)
-				return
-			}
-		}
-		fmt.Fprintln(w, text)
 	})
 	mux.HandleFunc("GET /status", func(w http.ResponseWriter, r *http.Request) {
 		s := LabStatus{Dir: l.Dir(), Nodes: l.Nodes(), Sample: c.Sample(r.Context()), Active: []string{}, Gone: c.Gone()}
@@ -138,6 +118,23 @@ func controlHandler(l *lab.Lab, c *Controller, stop func()) http.Handler {
 		stop()
 	})
 	return mux
+}
+
+// obey carries out the action in a request. After a repair, it waits until the nodes answer.
+func (c *Controller) obey(ctx context.Context, request io.Reader) (string, error) {
+	words, err := io.ReadAll(io.LimitReader(request, 4096))
+	if err != nil {
+		return "", fmt.Errorf("%w: %w", ErrAction, err)
+	}
+	a, err := ParseAction(string(words))
+	if err != nil {
+		return "", err
+	}
+	_, text, err := c.Do(ctx, a)
+	if err == nil && !a.breaks() {
+		err = c.awaitWell(ctx)
+	}
+	return text, err
 }
 
 // ailing returns the nodes that don't answer although no action explains it.
@@ -159,8 +156,8 @@ func (c *Controller) ailing(s *history.Sample) (list []string) {
 // wellLimit is how long nodes may take to answer after they were started.
 const wellLimit = 10 * time.Second
 
-// awaitWell waits until no node is ailing. After wellLimit, it returns those that still are.
-func (c *Controller) awaitWell(ctx context.Context) []string {
+// awaitWell waits until no node is ailing. After wellLimit, its error names those that still are.
+func (c *Controller) awaitWell(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, wellLimit)
 	defer cancel()
 	for {
@@ -169,10 +166,8 @@ func (c *Controller) awaitWell(ctx context.Context) []string {
 		if len(ailing) == 0 {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
-			return ailing
-		case <-time.After(100 * time.Millisecond):
+		if !wait.For(ctx, 100*time.Millisecond) {
+			return errors.New(strings.Join(ailing, "; "))
 		}
 	}
 }
@@ -244,10 +239,8 @@ func (r *Remote) Leads(ctx context.Context, names []string) (string, error) {
 		if agree && (slices.Contains(names, leader) || leader != "" && slices.Contains(names, All)) {
 			return leader, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, 100*time.Millisecond) {
 			return "", fmt.Errorf("none of %s is the leader: %w", strings.Join(names, ", "), ctx.Err())
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }
@@ -263,10 +256,8 @@ func (r *Remote) Down(ctx context.Context) error {
 		if errors.Is(err, ErrNoLab) && !lab.Claimed(r.dir) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("the lab has not stopped: %w", ctx.Err())
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }

@@ -90,6 +90,13 @@ func (c *Controller) connect() error {
 	return nil
 }
 
+// client returns the current client for all nodes.
+func (c *Controller) client() *client.Client {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.admin
+}
+
 // Close closes the controller. It leaves the lab as it is.
 func (c *Controller) Close() error {
 	c.mu.Lock()
@@ -306,23 +313,16 @@ func (c *Controller) transfer(ctx context.Context, leader, to string) error {
 			return err
 		}
 	}
-	addrs := c.lab.Addrs()
-	slices.SortStableFunc(addrs, func(a, b string) int { return c.distance(leader, a) - c.distance(leader, b) })
+	first, err := c.lab.Node(leader)
+	if err != nil {
+		return err
+	}
+	addrs := append([]string{first.API}, without(c.lab.Addrs(), []string{first.API})...)
 	asker, err := client.New(client.Config{Addresses: addrs, RetryFor: 5 * time.Second})
 	if err != nil {
 		return err
 	}
 	return errors.Join(asker.Transfer(ctx, c.IDs()[to]), asker.Close())
-}
-
-// distance returns 0 for a node's own address.
-func (c *Controller) distance(name, addr string) int {
-	for _, n := range c.lab.Nodes() {
-		if n.Name == name && n.API == addr {
-			return 0
-		}
-	}
-	return 1
 }
 
 // ignoreDown ignores the error if the node isn't running, since another action may have crashed it.
@@ -437,14 +437,7 @@ func (c *Controller) held(name string) bool {
 // nodes; the others still have to get their plans. The caller holds c.mu. Plans are written before
 // any node starts, since the old plan could make it crash.
 func (c *Controller) arrange() (started []string, err error) {
-	werr := c.write()
-	started, err = c.revive()
-	return started, errors.Join(werr, err)
-}
-
-// revive starts every node that no action stops, and returns the nodes that it started.
-func (c *Controller) revive() (started []string, err error) {
-	var errs []error
+	errs := []error{c.write()}
 	for _, name := range c.Names() {
 		switch {
 		case !c.lab.Running(name):
@@ -465,45 +458,25 @@ func (c *Controller) removed(name string) bool { return c.gone[name] || c.lab.Re
 
 // identify gets the ids of the nodes that answer.
 func (c *Controller) identify(ctx context.Context) error {
+	var names, addrs []string
 	known := c.IDs()
-	nodes := slices.DeleteFunc(slices.Clone(c.lab.Nodes()), func(n lab.Node) bool { return known[n.Name] != "" })
-	found := make([]string, len(nodes))
-	var asking sync.WaitGroup
-	for i, n := range nodes {
-		asking.Go(func() {
-			if s, err := c.status(ctx, n); err == nil {
-				found[i] = s.NodeID
-			}
-		})
+	for _, n := range c.lab.Nodes() {
+		if known[n.Name] == "" {
+			names, addrs = append(names, n.Name), append(addrs, n.API)
+		}
 	}
-	asking.Wait()
+	answers := statuses(ctx, c.client(), addrs)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for i, n := range nodes {
-		if found[i] != "" {
-			c.ids[n.Name] = found[i]
+	for i, s := range answers {
+		if s.NodeID != "" {
+			c.ids[names[i]] = s.NodeID
 		}
 	}
 	if len(c.ids) == 0 {
 		return errors.New("no node answers")
 	}
 	return nil
-}
-
-// statusTimeout limits the time for a node's status.
-const statusTimeout = 500 * time.Millisecond
-
-func (c *Controller) status(ctx context.Context, n lab.Node) (client.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	c.mu.Lock()
-	admin := c.admin
-	c.mu.Unlock()
-	r, err := admin.On(n.API)
-	if err != nil {
-		return client.Status{}, err
-	}
-	return r.Status(ctx)
 }
 
 // Sample returns the current state of the lab.
@@ -516,7 +489,7 @@ func (c *Controller) Sample(ctx context.Context) history.Sample {
 func (c *Controller) sample(ctx context.Context) history.Sample {
 	nodes := c.lab.Nodes()
 	s := history.Sample{Nodes: make([]history.NodeSample, len(nodes)), Cut: make(map[string][]string), Bad: make(map[string][]string)}
-	names := make(map[string]string)
+	names, addrs := make(map[string]string), make([]string, len(nodes))
 	c.mu.Lock()
 	for name, id := range c.ids {
 		names[id] = name
@@ -525,6 +498,9 @@ func (c *Controller) sample(ctx context.Context) history.Sample {
 		out := &s.Nodes[i]
 		runs, paused := c.lab.Running(n.Name), c.paused(n.Name)
 		out.Name, out.Up, out.Paused = n.Name, runs && !paused, runs && paused
+		if out.Up {
+			addrs[i] = n.API
+		}
 		for _, other := range nodes {
 			switch l := c.linkOf(n.Name, other.Name); {
 			case l.Cut:
@@ -535,23 +511,7 @@ func (c *Controller) sample(ctx context.Context) history.Sample {
 		}
 	}
 	c.mu.Unlock()
-	var asking sync.WaitGroup
-	for i, n := range nodes {
-		out := &s.Nodes[i]
-		if !out.Up {
-			continue
-		}
-		asking.Go(func() {
-			st, err := c.status(ctx, n)
-			if err != nil {
-				return
-			}
-			answer := nodeSample(st, names)
-			answer.Name, answer.Up = out.Name, out.Up
-			*out = answer
-		})
-	}
-	asking.Wait()
+	note(s.Nodes, statuses(ctx, c.client(), addrs), names)
 	return s
 }
 

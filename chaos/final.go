@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -174,9 +173,7 @@ func (r *run) replica(ctx context.Context, admin *client.Client, addr string, si
 	digest := blake3.New()
 	tree := new(chain.Tree)
 	put := func(b []byte) {
-		var n [8]byte
-		binary.BigEndian.PutUint64(n[:], uint64(len(b)))
-		_, _ = digest.Write(n[:]) // never fails
+		_, _ = digest.Write(binary.BigEndian.AppendUint64(nil, uint64(len(b)))) // never fails
 		_, _ = digest.Write(b)
 	}
 	for e, err := range reader.List(ctx, client.ListQuery{To: size}) {
@@ -212,16 +209,9 @@ func (r *run) replica(ctx context.Context, admin *client.Client, addr string, si
 
 // verify runs `exonode verify` on a node's chain, including the verdicts.
 func (r *run) verify(ctx context.Context, addr string, out *history.Replica) {
-	binary := r.cfg.Binary
-	if binary == "" {
-		var err error
-		if binary, err = os.Executable(); err != nil {
-			out.Problems = append(out.Problems, err.Error())
-			return
-		}
-	}
+
 	args := append([]string{"verify", "--addr", addr, "--timeout", r.patience(readLimit).String(), "-o", "json"}, r.cfg.VerifyArgs...)
-	cmd := exec.CommandContext(ctx, binary, args...)
+	cmd := exec.CommandContext(ctx, r.cfg.Binary, args...)
 	if r.lab != nil {
 		cmd.Env = lab.Environment()
 	}

@@ -8,7 +8,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -42,7 +41,7 @@ type people map[string]principal
 const (
 	operatorName  = "operator" // the identity of calls without a token
 	approverName  = "approver"
-	responderName = "responder" // declares emergencies; in labs of older releases, the operator does
+	responderName = "responder" // declares emergencies
 	judgeName     = "judge"
 	secondJudge   = "judge2"
 	standIn       = "auditor" // has a key and gets the approver role, but never approves
@@ -53,9 +52,7 @@ func readPeople(dir string) (people, error) {
 	all := make(people)
 	for _, name := range []string{operatorName, approverName, judgeName, secondJudge, responderName} {
 		p, err := readPrincipal(filepath.Join(dir, name))
-		if name == responderName && errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
+
 		if err != nil {
 			return nil, fmt.Errorf("the credentials of %s: %w", name, err)
 		}
@@ -111,9 +108,7 @@ func (c *connection) as(name string) (*client.Client, error) {
 
 // responder returns the connection as used by the principal who declares emergencies.
 func (c *connection) responder() (*connection, error) {
-	if _, ok := c.people[responderName]; !ok {
-		return c, nil
-	}
+
 	cl, err := c.as(responderName)
 	own := *c
 	own.Client = cl
@@ -171,11 +166,11 @@ const permitLasts = 5 * time.Second
 
 // seal appends an event. If the event needs approval, seal decides the request, and submits the
 // event again after an approval. All of that is one operation.
-func (l *load) seal(cl *connection, worker int, e chain.Event, rng *rand.Rand) history.Op {
-	op := history.Op{Client: worker, Node: cl.home, Kind: history.Append, Call: l.rec.Now(), Key: e.Key(), SignedBy: e.ClientKeyID, Content: history.ContentOf(e)}
+func (l *load) seal(cl *connection, e chain.Event, rng *rand.Rand) history.Op {
+	op := l.begin(cl, e)
 	approved := false // perhaps
 	for try := 0; ; try++ {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(l.writing), l.Patience)
+		ctx, cancel := l.bounded()
 		ack, err := cl.Append(ctx, e)
 		request, waits := waitsFor(err)
 		again := false
@@ -268,7 +263,7 @@ func (l *load) veto(cl *connection, request uint64) {
 // authorize requests a permit for an event, and adds it to the event's causes. One permit in four
 // is left dangling.
 func (l *load) authorize(cl *connection, e *chain.Event, rng *rand.Rand) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(l.writing), l.Patience)
+	ctx, cancel := l.bounded()
 	defer cancel()
 	a := client.Action{ID: e.Source + "/" + e.ID, Workspace: e.Workspace, Source: e.Source, Kind: e.Kind, Subject: e.Subject, Effect: e.DeclaredEffect, TTL: permitLasts}
 	for range 3 {
@@ -311,16 +306,11 @@ const (
 
 // govern changes the policy of the lab's own cluster and its approvers, in turns. Approvals by a
 // principal who has lost the role don't count.
-func (l *load) govern() {
+func (l *load) govern(cl *connection) {
 	rng := l.rng(governor)
-	cl, err := l.connect(l.clients, client.Linearizable)
-	if err != nil {
-		return
-	}
-	defer func() { _ = cl.Close() }() // nothing is in flight
 	var left []uint64
 	for k := 0; l.pause(rng, governEvery); k++ {
-		cl = l.renew(cl, l.clients, client.Linearizable, 0)
+		l.renew(cl, 0)
 		if k%2 == 0 {
 			l.amend(cl, k)
 		} else {
@@ -345,7 +335,7 @@ func (l *load) amend(cl *connection, k int) {
 // revoke revokes the approver's role, and grants it again soon afterwards. It isn't used in
 // production, where the grant would need an approver.
 func (l *load) revoke(cl *connection, rng *rand.Rand) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(l.writing), l.Patience)
+	ctx, cancel := l.bounded()
 	p, err := cl.Policy(ctx)
 	if err != nil || strings.Contains(p.Document, `"environment":"production"`) {
 		cancel()
@@ -358,7 +348,7 @@ func (l *load) revoke(cl *connection, rng *rand.Rand) {
 		return err
 	})
 	for l.pause(rng, revokedFor) {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(l.writing), l.Patience)
+		ctx, cancel := l.bounded()
 		_, err := cl.Grant(ctx, approverName, approverName, "")
 		cancel()
 		if err == nil || api.CodeOf(err) == api.Conflict { // it is granted now, or still was
@@ -370,7 +360,7 @@ func (l *load) revoke(cl *connection, rng *rand.Rand) {
 // tidy withdraws the requests that were already pending at the last call, since nobody will decide
 // them and each principal can only have a limited number. It returns those that are pending now.
 func (l *load) tidy(cl *connection, before []uint64) (left []uint64) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(l.writing), l.Patience)
+	ctx, cancel := l.bounded()
 	defer cancel()
 	requests, err := cl.Requests(ctx)
 	if err != nil {

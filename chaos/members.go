@@ -10,6 +10,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/wait"
 )
 
 // errChanging rejects a membership change while another one is in progress.
@@ -55,11 +56,10 @@ func (c *Controller) change(ctx context.Context, a Action) (string, error) {
 	if text != "" {
 		text += ", "
 	}
-	text += old + map[string]string{"leave": " left"}[a.Verb]
-	if a.Verb != "leave" {
-		text += " was removed"
+	if a.Verb == "leave" {
+		return text + old + " left", c.takeOut(ctx, old, true)
 	}
-	return text, c.takeOut(ctx, old, a.Verb == "leave")
+	return text + old + " was removed", c.takeOut(ctx, old, false)
 }
 
 // loseDisk is the verb for a machine that loses its disk and is back immediately.
@@ -154,10 +154,7 @@ func (c *Controller) suffrage(ctx context.Context, id string) (string, error) {
 func (c *Controller) configuration(ctx context.Context) ([]client.Member, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	c.mu.Lock()
-	admin := c.admin
-	c.mu.Unlock()
-	members, err := admin.Members(ctx)
+	members, err := c.client().Members(ctx)
 	if err == nil && !slices.ContainsFunc(members, func(m client.Member) bool { return m.Leader }) {
 		err = errNoLeader // the node has just started, and knows no leader or only an old one
 	}
@@ -175,15 +172,13 @@ func suffrageOf(members []client.Member, id string) string {
 // takeOut permanently removes a node from the cluster: with leave it asks the node to leave,
 // otherwise it removes it. If policy requires approval, the approver approves the request.
 func (c *Controller) takeOut(ctx context.Context, name string, leave bool) error {
-	c.mu.Lock()
-	id, node := c.ids[name], ""
-	for _, n := range c.lab.Nodes() {
-		if n.Name == name {
-			node = n.API
-		}
+	node, err := c.lab.Node(name)
+	if err != nil {
+		return err
 	}
+	c.mu.Lock()
+	id := c.ids[name]
 	admin := &connection{cfg: client.Config{Addresses: c.lab.Addrs(), Stall: time.Second, RetryFor: 10 * time.Second}}
-	var err error
 	admin.Client, err = client.New(admin.cfg)
 	// From now on the node may be removed at any time, so don't start it again.
 	c.gone[name] = true
@@ -197,7 +192,7 @@ func (c *Controller) takeOut(ctx context.Context, name string, leave bool) error
 	}
 	return until(ctx, func() (bool, error) {
 		if leave {
-			err = admin.Leave(ctx, node, id)
+			err = admin.Leave(ctx, node.API, id)
 		} else {
 			err = admin.Remove(ctx, id)
 		}
@@ -220,10 +215,8 @@ func until(ctx context.Context, so func() (bool, error)) error {
 		if ok {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, changeEvery) {
 			return errors.Join(ctx.Err(), err)
-		case <-time.After(changeEvery):
 		}
 	}
 }

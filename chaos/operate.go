@@ -30,16 +30,11 @@ const (
 
 // operate carries out the tasks in turn. It starts with a redaction, so that even the shortest run
 // has one.
-func (l *load) operate(worker int) {
-	rng := l.rng(worker)
-	cl, err := l.connect(worker, client.Linearizable)
-	if err != nil {
-		return
-	}
-	defer func() { _ = cl.Close() }() // nothing is in flight
+func (l *load) operate(cl *connection) {
+	rng := l.rng(cl.worker)
 	duties := []func(cl *connection, k int, rng *rand.Rand){l.forget, l.hold, l.rotate, l.hurry}
 	for k := 0; l.pause(rng, dutyEvery); k++ {
-		cl = l.renew(cl, worker, client.Linearizable, 0)
+		l.renew(cl, 0)
 		if k > 0 && k%len(duties) == 0 {
 			rng.Shuffle(len(duties), func(i, j int) { duties[i], duties[j] = duties[j], duties[i] })
 		}
@@ -217,7 +212,7 @@ func (l *load) hurry(cl *connection, k int, rng *rand.Rand) {
 		return err
 	})
 	if op.Outcome == history.OK {
-		l.seal(responder, cl.worker, e, rng)
+		l.seal(responder, e, rng)
 	}
 	judge, err := cl.as(judgeName)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/wait"
 )
 
 // write writes each node's faults to disk, for its next start. The caller holds c.mu.
@@ -175,9 +176,6 @@ func putPlan(ctx context.Context, addr string, plan func() (p faults.Plan, wante
 			return errors.Join(rerr, fmt.Errorf("%s: %s", resp.Status, strings.TrimSpace(string(text))))
 		}
 		last = err
-		select { // the node may be about to listen
-		case <-ctx.Done():
-		case <-time.After(50 * time.Millisecond):
-		}
+		wait.For(ctx, 50*time.Millisecond) // the node may be about to listen
 	}
 }

@@ -4,8 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"log/slog"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/wait"
 )
 
 // RunConfig configures a run.
@@ -45,7 +45,6 @@ type RunConfig struct {
 	Version string
 	// Progress is called with a line for each event of the run, one call at a time. It may be nil.
 	Progress func(at time.Duration, text string)
-	Logger   *slog.Logger
 }
 
 // Time limits for the parts of a run.
@@ -92,12 +91,18 @@ func Run(ctx context.Context, cfg RunConfig) (result *history.Result, err error)
 	if cfg.Progress == nil {
 		cfg.Progress = func(time.Duration, string) {}
 	}
+	if cfg.Binary == "" {
+		if cfg.Binary, err = os.Executable(); err != nil {
+			return nil, fmt.Errorf("find the exonode binary: %w", err)
+		}
+	}
 	r := &run{cfg: cfg, unchecked: make(map[string][]string)}
 	began := time.Now()
 	plan, err := cfg.Scenario.Schedule(cfg.Seed)
 	if err != nil {
 		return nil, err
 	}
+	var by people
 	if len(cfg.Addrs) > 0 {
 		r.addrs = cfg.Addrs
 		for i := range r.addrs {
@@ -113,18 +118,12 @@ func Run(ctx context.Context, cfg RunConfig) (result *history.Result, err error)
 		if err := r.start(ctx); err != nil {
 			return nil, err
 		}
-	}
-	started := len(r.names)
-	var by people
-	if r.lab != nil {
-		// In directories of older labs without principals, the chain is open.
-		if by, err = readPeople(r.lab.Credentials()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if by, err = readPeople(r.lab.Credentials()); err != nil {
 			return nil, err
 		}
-	}
-	if by != nil {
 		r.cfg.VerifyArgs = []string{"--token-file", filepath.Join(r.lab.Credentials(), "auditor.token")}
 	}
+	started := len(r.names)
 	if r.load, err = startLoad(ctx, r.names, r.addrs, r.rec, &cfg, by); err != nil {
 		return nil, err
 	}
@@ -133,7 +132,7 @@ func Run(ctx context.Context, cfg RunConfig) (result *history.Result, err error)
 		r.say("the workload does little or nothing for the checks %s", strings.Join(idle, ", "))
 	}
 	if r.lab != nil { // don't change the policy of a cluster that isn't ours
-		r.load.writers.Go(r.load.govern)
+		r.load.writers.Go(func() { r.load.work(r.load.clients, client.Linearizable, r.load.govern) })
 	}
 	if err := r.suffer(ctx, plan); err != nil {
 		r.load.end()
@@ -194,7 +193,6 @@ func (r *run) say(format string, args ...any) {
 // suffer plays the schedule, and heals everything at the end.
 func (r *run) suffer(ctx context.Context, plan []Planned) error {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	var sampling sync.WaitGroup
 	defer sampling.Wait()
 	defer cancel()
@@ -203,7 +201,7 @@ func (r *run) suffer(ctx context.Context, plan []Planned) error {
 		r.calm(ctx)
 		return context.Cause(ctx)
 	}
-	if !sleepUntil(ctx, r.rec, r.rec.Now()+settle) {
+	if !wait.For(ctx, settle) {
 		return ctx.Err()
 	}
 	defer r.changes.Wait()
@@ -213,13 +211,11 @@ func (r *run) suffer(ctx context.Context, plan []Planned) error {
 	if _, _, err := r.control.Do(ctx, Action{Verb: "heal"}); err != nil {
 		r.trouble("failed to heal everything: %v", err)
 	}
-	for _, a := range r.armedNow() {
-		r.disarm(a)
-	}
+	r.disarmAll()
 	r.fault(history.Fault{Kind: "heal", Text: "healed everything"})
 	r.changes.Wait()
 	r.await(ctx)
-	if !sleepUntil(ctx, r.rec, r.rec.Now()+settle) {
+	if !wait.For(ctx, settle) {
 		return ctx.Err()
 	}
 	return nil
@@ -227,10 +223,8 @@ func (r *run) suffer(ctx context.Context, plan []Planned) error {
 
 // calm runs the workload against a cluster that isn't the lab's.
 func (r *run) calm(ctx context.Context) {
-	t := time.NewTimer(settle + r.cfg.Scenario.Length)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-time.After(settle + r.cfg.Scenario.Length):
 	case <-r.cfg.Enough:
 		r.say("the workload ends early")
 	case <-ctx.Done():
@@ -271,7 +265,7 @@ func (r *run) play(ctx context.Context, plan []Planned) error {
 	defer cancel()
 	steps.Go(func() { r.keep(playing) })
 	for _, p := range plan {
-		if !sleepUntil(ctx, r.rec, start+p.At) {
+		if !wait.For(ctx, start+p.At-r.rec.Now()) {
 			return context.Cause(ctx)
 		}
 		if changesMembers(p.Verb) {
@@ -282,7 +276,7 @@ func (r *run) play(ctx context.Context, plan []Planned) error {
 		steps.Go(func() { r.step(playing, p, sync.OnceFunc(func() { close(begun) })) })
 		<-begun // this makes the random choices of two simultaneous actions independent of the scheduler
 	}
-	if !sleepUntil(ctx, r.rec, end) {
+	if !wait.For(ctx, end-r.rec.Now()) {
 		return context.Cause(ctx)
 	}
 	return nil
@@ -299,7 +293,7 @@ func countFaults(plan []Planned) (n int) {
 }
 
 // breaks reports whether the action is a fault, and not a repair.
-func (p Planned) breaks() bool { return p.Verb != "heal" && p.Verb != "start" }
+func (a *Action) breaks() bool { return a.Verb != "heal" && a.Verb != "start" }
 
 // step carries out one action, and undoes it at its time. It calls begun when the next action can
 // start.
@@ -313,9 +307,7 @@ func (r *run) step(ctx context.Context, p Planned, begun func()) {
 	}
 	if act == nil || !p.breaks() {
 		if p.Verb == "heal" {
-			for _, a := range r.armedNow() {
-				r.disarm(a)
-			}
+			r.disarmAll()
 		}
 		switch {
 		case err == nil:
@@ -325,11 +317,7 @@ func (r *run) step(ctx context.Context, p Planned, begun func()) {
 			}
 			r.fault(f)
 		case p.breaks():
-			missed := history.Missed{Text: p.Action.String(), Why: err.Error(), Reason: history.NotDone}
-			if errors.Is(err, errOneEach) || errors.Is(err, errDown) {
-				missed.Reason = history.Busy
-			}
-			r.rec.Missed(missed)
+			r.miss(p.Action, err)
 		}
 		return
 	}
@@ -341,7 +329,7 @@ func (r *run) step(ctx context.Context, p Planned, begun func()) {
 	} else {
 		id = r.fault(history.Fault{Kind: p.Verb, Text: text, Nodes: act.Nodes})
 	}
-	if p.For == 0 || !sleepUntil(ctx, r.rec, r.rec.Now()+p.For) {
+	if p.For == 0 || !wait.For(ctx, p.For) {
 		return // the end of the run heals it
 	}
 	if err := r.control.Undo(ctx, act); err != nil && ctx.Err() == nil {
@@ -352,6 +340,15 @@ func (r *run) step(ctx context.Context, p Planned, begun func()) {
 		return
 	}
 	r.fault(history.Fault{Kind: "heal", Text: "healed: " + text, Nodes: act.Nodes, Mends: id})
+}
+
+// miss records that an error prevented a planned fault.
+func (r *run) miss(a Action, err error) {
+	reason := history.NotDone
+	if errors.Is(err, errOneEach) || errors.Is(err, errDown) || errors.Is(err, errChanging) {
+		reason = history.Busy
+	}
+	r.rec.Missed(history.Missed{Text: a.String(), Why: err.Error(), Reason: reason})
 }
 
 // armed is a crash point that was set, with its recorded faults.
@@ -413,9 +410,15 @@ func (r *run) disarm(a *armed) {
 	}
 }
 
+func (r *run) disarmAll() {
+	for _, a := range r.armedNow() {
+		r.disarm(a)
+	}
+}
+
 // keep restarts nodes that end by themselves, and records crashes, until ctx ends.
 func (r *run) keep(ctx context.Context) {
-	for sleepUntil(ctx, r.rec, r.rec.Now()+sampleEvery) {
+	for wait.For(ctx, sampleEvery) {
 		for _, a := range r.armedNow() {
 			r.crashes(a)
 		}
@@ -436,13 +439,9 @@ func (r *run) change(ctx context.Context, a Action) {
 	_, text, err := r.control.Do(ctx, a)
 	if err != nil {
 		r.say("not done: %s: %v", a, err)
-		missed := history.Missed{Text: a.String(), Why: err.Error(), Reason: history.NotDone}
-		if errors.Is(err, errChanging) {
-			missed.Reason = history.Busy
-			r.rec.Missed(missed)
+		if r.miss(a, err); errors.Is(err, errChanging) {
 			return
 		}
-		r.rec.Missed(missed)
 	}
 	if op.Return = r.rec.Now(); err != nil {
 		op.Outcome, op.Code = history.Unknown, err.Error()
@@ -451,17 +450,6 @@ func (r *run) change(ctx context.Context, a Action) {
 	}
 	r.rec.Op(op)
 	r.load.know(r.control.Members())
-}
-
-func sleepUntil(ctx context.Context, rec *history.Recorder, at time.Duration) bool {
-	t := time.NewTimer(at - rec.Now())
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
 }
 
 // await waits until all members serve again. The limit is healLimit, or lameLimit if a node has
@@ -485,7 +473,7 @@ func (r *run) await(ctx context.Context) {
 			r.say("not recovered yet: %s", text)
 			said = text
 		}
-		sleepUntil(ctx, r.rec, r.rec.Now()+changeEvery)
+		wait.For(ctx, changeEvery)
 	}
 }
 

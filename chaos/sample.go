@@ -3,9 +3,11 @@ package chaos
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/wait"
 )
 
 // sample records the state of the nodes until ctx ends.
@@ -14,13 +16,10 @@ func (r *run) sample(ctx context.Context) {
 	if r.control != nil {
 		look = r.control.Sample
 	}
-	for ctx.Err() == nil {
+	for ok := ctx.Err() == nil; ok; ok = wait.For(ctx, sampleEvery) {
 		s := look(ctx)
 		s.At = r.rec.Now()
 		r.rec.Sample(s)
-		if !sleepUntil(ctx, r.rec, s.At+sampleEvery) {
-			return
-		}
 	}
 }
 
@@ -29,41 +28,51 @@ func (r *run) sample(ctx context.Context) {
 func (r *run) look(ctx context.Context) history.Sample {
 	s := history.Sample{Nodes: make([]history.NodeSample, len(r.names))}
 	answers := make([]client.Status, len(r.names))
-	var asking sync.WaitGroup
-	for i, addr := range r.addrs {
-		asking.Go(func() {
-			own := r.cfg.Client
-			own.Addresses = []string{addr}
-			c, err := client.New(own)
-			if err != nil {
-				return
-			}
-			defer func() { _ = c.Close() }() // nothing is in flight
-			_ = within(ctx, statusTimeout, func(ctx context.Context) error {
-				answers[i], err = c.Status(ctx)
-				return err
-			})
-		})
+	own := r.cfg.Client
+	own.Addresses = r.addrs
+	if c, err := client.New(own); err == nil {
+		answers = statuses(ctx, c, r.addrs)
+		_ = c.Close() // nothing is in flight
 	}
-	asking.Wait()
 	names := make(map[string]string)
-	for i, st := range answers {
-		if st.NodeID != "" {
-			names[st.NodeID] = r.names[i]
+	for i, name := range r.names {
+		s.Nodes[i].Name, s.Nodes[i].Up = name, true
+		if id := answers[i].NodeID; id != "" {
+			names[id] = name
 		}
 	}
-	for i, st := range answers {
-		s.Nodes[i] = nodeSample(st, names)
-		s.Nodes[i].Name, s.Nodes[i].Up = r.names[i], true
-	}
+	note(s.Nodes, answers, names)
 	return s
 }
 
-// nodeSample returns the state of a node that answered. names maps node ids to names; nodes that
-// never answered are missing.
-func nodeSample(st client.Status, names map[string]string) history.NodeSample {
-	return history.NodeSample{
-		Answered: st.NodeID != "", Leads: st.State == "Leader", Term: st.Term,
-		Leader: names[st.Leader], Size: st.Head.Size, Applied: st.AppliedIndex,
+// statusTimeout limits the time for a node's status.
+const statusTimeout = 500 * time.Millisecond
+
+// statuses asks the nodes at some addresses at once. The status is empty if a node doesn't answer
+// in time, or if its address is "".
+func statuses(ctx context.Context, c *client.Client, addrs []string) []client.Status {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	all := make([]client.Status, len(addrs))
+	var asking sync.WaitGroup
+	for i, addr := range addrs {
+		if addr == "" {
+			continue
+		}
+		if node, err := c.On(addr); err == nil {
+			asking.Go(func() { all[i], _ = node.Status(ctx) })
+		}
+	}
+	asking.Wait()
+	return all
+}
+
+// note adds the nodes' answers to a sample. names maps node ids to names; nodes that never answered
+// are missing.
+func note(nodes []history.NodeSample, answers []client.Status, names map[string]string) {
+	for i, st := range answers {
+		n := &nodes[i]
+		n.Answered, n.Leads, n.Leader = st.NodeID != "", st.State == "Leader", names[st.Leader]
+		n.Term, n.Size, n.Applied = st.Term, st.Head.Size, st.AppliedIndex
 	}
 }

@@ -2,11 +2,11 @@ package chaos
 
 import (
 	"bytes"
+	"cmp"
 	"embed"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -88,16 +88,12 @@ const MaxNodes = 9
 var builtIn embed.FS
 
 // Scenarios returns the names of the built-in scenarios.
-func Scenarios() ([]string, error) {
-	entries, err := fs.ReadDir(builtIn, "scenarios")
-	if err != nil {
-		return nil, err
-	}
-	var names []string
+func Scenarios() (names []string) {
+	entries, _ := builtIn.ReadDir("scenarios") // it is embedded
 	for _, e := range entries {
 		names = append(names, strings.TrimSuffix(e.Name(), ".yaml"))
 	}
-	return names, nil
+	return names
 }
 
 // LoadScenario reads a built-in scenario by name, or a file.
@@ -105,11 +101,8 @@ func LoadScenario(name string) (*Scenario, error) {
 	b, err := builtIn.ReadFile(path.Join("scenarios", name+".yaml"))
 	if err != nil {
 		if b, err = smallfile.Text(name, smallfile.Settings); err != nil {
-			names, nerr := Scenarios()
-			if nerr != nil {
-				return nil, nerr
-			}
-			return nil, fmt.Errorf("%w: %q is neither a file (%w) nor one of %s", ErrScenario, name, err, strings.Join(names, ", "))
+
+			return nil, fmt.Errorf("%w: %q is neither a file (%w) nor one of %s", ErrScenario, name, err, strings.Join(Scenarios(), ", "))
 		}
 	}
 	s, err := ParseScenario(b)
@@ -134,12 +127,7 @@ func ParseScenario(b []byte) (*Scenario, error) {
 		s.Limits.Least = map[history.Kind]int{history.Append: 1}
 	}
 	if r := s.Random; r != nil {
-		if r.Every == 0 {
-			r.Every = defaultEvery
-		}
-		if r.For == 0 {
-			r.For = defaultFor
-		}
+		r.Every, r.For = cmp.Or(r.Every, defaultEvery), cmp.Or(r.For, defaultFor)
 	}
 	return s, s.Validate()
 }
@@ -387,14 +375,7 @@ func (r *Random) schedule(rng *rand.Rand, length time.Duration, nodes int) ([]Pl
 }
 
 // FaultKinds returns the kinds of faults for --faults and random.faults, sorted.
-func FaultKinds() []string {
-	var names []string
-	for name := range faultKinds {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
-}
+func FaultKinds() []string { return slices.Sorted(maps.Keys(faultKinds)) }
 
 // faultKind is a kind of random faults.
 type faultKind struct {

@@ -13,9 +13,9 @@ import (
 )
 
 func TestBuiltInScenarios(t *testing.T) {
-	names, err := chaos.Scenarios()
-	if err != nil || len(names) == 0 {
-		t.Fatal(names, err)
+	names := chaos.Scenarios()
+	if len(names) == 0 {
+		t.Fatal(names)
 	}
 	for _, name := range names {
 		s, err := chaos.LoadScenario(name)

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/exonode/exonode/chaos/history"
+	"github.com/exonode/exonode/internal/wait"
 )
 
 // resolve finds the nodes that an action's selectors currently mean, and rejects actions that would
@@ -129,10 +129,8 @@ func (c *Controller) waitLeader(ctx context.Context) (string, error) {
 		if leader := leaderOf(c.sample(ctx)); leader != "" {
 			return leader, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, leaderEvery) {
 			return "", errNoLeader
-		case <-time.After(leaderEvery):
 		}
 	}
 }

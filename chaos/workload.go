@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 	"github.com/exonode/exonode/chaos/check"
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/wait"
 )
 
 // Workload describes the clients of a run. The comment of each field gives its default.
@@ -124,25 +126,40 @@ func startLoad(ctx context.Context, names, addrs []string, rec *history.Recorder
 		}
 	}
 	l.watching, l.stopWatches = context.WithCancel(ctx)
-	client, operate := 0, 0
+	operate := 0
 	if by != nil && l.Writers > 0 {
 		operate = operators
 	}
 	for _, group := range []struct {
 		n   int
-		run func(int)
+		run func(*connection)
 	}{{l.Writers, l.write}, {l.Streams, l.stream}, {l.Readers, l.read}, {operate, l.operate}} {
 		for range group.n {
-			id := client
-			l.writers.Go(func() { group.run(id) })
-			client++
+			id, level := l.clients, client.Linearizable
+			if first := l.Writers + l.Streams; first <= id && id < first+l.Readers {
+				level = levels[id%len(levels)].level
+			}
+			l.writers.Go(func() { l.work(id, level, group.run) })
+			l.clients++
 		}
 	}
-	l.clients = client
 	for i := range l.Watches {
-		l.watches.Go(func() { l.watch(i) })
+		l.watches.Go(func() { l.work(i, client.Stale, l.watch) })
 	}
 	return l, nil
+}
+
+// work runs a worker with a connection of its own.
+func (l *load) work(worker int, level client.Consistency, run func(*connection)) {
+	if cl, err := l.connect(worker, level); err == nil {
+		run(cl)
+		_ = cl.Close() // nothing is in flight
+	}
+}
+
+// bounded returns a context for one operation. An operation in progress outlives the workload.
+func (l *load) bounded() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(l.writing), l.Patience)
 }
 
 // know updates the nodes that the clients use.
@@ -175,7 +192,7 @@ func (l *load) connect(worker int, level client.Consistency) (*connection, error
 	i := worker % len(c.addrs)
 	c.home = c.names[i]
 	var err error
-	addrs := append(append([]string(nil), c.addrs[i:]...), c.addrs[:i]...)
+	addrs := slices.Concat(c.addrs[i:], c.addrs[:i])
 	c.cfg = l.client
 	c.cfg.Addresses, c.cfg.Workspace, c.cfg.Consistency, c.cfg.Stall, c.cfg.RetryFor = addrs, "chaos", level, time.Second, l.Patience
 	c.Client, err = client.New(c.cfg)
@@ -184,27 +201,26 @@ func (l *load) connect(worker int, level client.Consistency) (*connection, error
 
 // renew replaces a connection if the nodes have changed. It keeps the session: the new client reads
 // last, the newest sequence that the old one knows. If that fails, the old connection stays.
-func (l *load) renew(c *connection, worker int, level client.Consistency, last uint64) *connection {
+func (l *load) renew(c *connection, last uint64) {
 	l.mu.Lock()
 	same := l.generation == c.generation
 	l.mu.Unlock()
 	if same {
-		return c
+		return
 	}
-	next, err := l.connect(worker, level)
+	next, err := l.connect(c.worker, c.cfg.Consistency)
 	if err != nil {
-		return c
+		return
 	}
-	if level == client.Session {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(l.writing), l.Patience)
+	if c.cfg.Consistency == client.Session {
+		ctx, cancel := l.bounded()
 		defer cancel()
-		if _, err := next.At(client.Linearizable).Get(ctx, last); err != nil {
-			_ = next.Close() // nothing is in flight
-			return c
-		}
+		_, err = next.At(client.Linearizable).Get(ctx, last)
 	}
-	_ = c.Close() // nothing is in flight
-	return next
+	if err == nil {
+		*c, *next = *next, *c
+	}
+	_ = next.Close() // nothing is in flight
 }
 
 // governor is the worker number that seeds the random choices of govern.
@@ -236,16 +252,11 @@ func spawn(worker, k int) (kind string, payload []byte) {
 
 // write appends one event after another, some of them with a permit. If an event may have been
 // written, it is sent again with the same id, sometimes by another client of the same worker.
-func (l *load) write(worker int) {
-	rng := l.rng(worker)
-	cl, err := l.connect(worker, client.Linearizable)
-	if err != nil {
-		return
-	}
-	defer func() { _ = cl.Close() }() // nothing is in flight
+func (l *load) write(cl *connection) {
+	rng := l.rng(cl.worker)
 	for k := 0; l.wait(rng); k++ {
-		cl = l.renew(cl, worker, client.Linearizable, 0)
-		e := l.event(worker, k, rng)
+		l.renew(cl, 0)
+		e := l.event(cl.worker, k, rng)
 		if first := k == escalatedFirst; e.Kind == "agent.spawn" && (first && l.noApprover || !first && rng.IntN(40) == 0) {
 			l.authorize(cl, &e, rng)
 		}
@@ -254,12 +265,12 @@ func (l *load) write(worker int) {
 		}
 		l.remember(e.Key())
 		for try := 0; try < 3; try++ {
-			if l.seal(cl, worker, e, rng).Outcome != history.Unknown || l.writing.Err() != nil || rng.IntN(2) == 0 {
+			if l.seal(cl, e, rng).Outcome != history.Unknown || l.writing.Err() != nil || rng.IntN(2) == 0 {
 				break
 			}
 		}
 		if rng.IntN(50) == 0 && l.writing.Err() == nil {
-			l.seal(cl, worker, e, rng) // the event is either in the chain already or not
+			l.seal(cl, e, rng) // the event is either in the chain already or not
 		}
 	}
 }
@@ -278,13 +289,18 @@ func (l *load) sign(cl *connection, e *chain.Event) {
 	}
 }
 
-func (l *load) append(cl *connection, worker int, e chain.Event) history.Op {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(l.writing), l.Patience)
+func (l *load) append(cl *connection, e chain.Event) history.Op {
+	ctx, cancel := l.bounded()
 	defer cancel()
-	op := history.Op{Client: worker, Node: cl.home, Kind: history.Append, Call: l.rec.Now(), Key: e.Key(), Content: history.ContentOf(e)}
+	op := l.begin(cl, e)
 	ack, err := cl.Append(ctx, e)
 	l.appended(&op, ack, err)
 	return op
+}
+
+// begin returns the operation for an append that starts now.
+func (l *load) begin(cl *connection, e chain.Event) history.Op {
+	return history.Op{Client: cl.worker, Node: cl.home, Kind: history.Append, Call: l.rec.Now(), Key: e.Key(), SignedBy: e.ClientKeyID, Content: history.ContentOf(e)}
 }
 
 // appended completes and records an append.
@@ -333,15 +349,11 @@ const streamWindow = 32
 
 // stream appends on one stream after another. Each stream ends with the first event whose outcome
 // is unknown.
-func (l *load) stream(worker int) {
-	rng := l.rng(worker)
-	cl, err := l.connect(worker, client.Linearizable)
-	if err != nil {
-		return
-	}
-	defer func() { _ = cl.Close() }() // nothing is in flight
+func (l *load) stream(cl *connection) {
+	rng := l.rng(cl.worker)
 	for k := 0; l.wait(rng); {
-		cl = l.renew(cl, worker, client.Linearizable, 0)
+		l.renew(cl, 0)
+		worker, home := cl.worker, cl.home // the stream may read events after the connection is renewed
 		var mu sync.Mutex
 		var flying []history.Op
 		events := iter.Seq2[chain.Event, error](func(yield func(chain.Event, error) bool) {
@@ -350,7 +362,7 @@ func (l *load) stream(worker int) {
 				k++
 				l.remember(e.Key())
 				mu.Lock()
-				flying = append(flying, history.Op{Client: worker, Node: cl.home, Kind: history.Append, Stream: true, Call: l.rec.Now(), Key: e.Key(), Content: history.ContentOf(e)})
+				flying = append(flying, history.Op{Client: worker, Node: home, Kind: history.Append, Stream: true, Call: l.rec.Now(), Key: e.Key(), Content: history.ContentOf(e)})
 				mu.Unlock()
 				if !yield(e, nil) {
 					return
@@ -380,14 +392,7 @@ func (l *load) wait(rng *rand.Rand) bool { return l.pause(rng, l.Pause) }
 
 // pause is wait with another average time.
 func (l *load) pause(rng *rand.Rand, average time.Duration) bool {
-	t := time.NewTimer(time.Duration(rng.ExpFloat64() * float64(average)))
-	defer t.Stop()
-	select {
-	case <-l.writing.Done():
-		return false
-	case <-t.C:
-		return l.writing.Err() == nil
-	}
+	return wait.For(l.writing, time.Duration(rng.ExpFloat64()*float64(average))) && l.writing.Err() == nil
 }
 
 func (l *load) remember(key chain.Key) {
@@ -416,30 +421,25 @@ var levels = []struct {
 // read reads at one consistency level, each time from a random node, as behind a load balancer. A
 // session reader takes its session to the next node. It also writes occasionally, and must see its
 // own writes.
-func (l *load) read(worker int) {
-	rng := l.rng(worker)
-	level := levels[worker%len(levels)]
-	cl, err := l.connect(worker, level.level)
-	if err != nil {
-		return
-	}
-	defer func() { _ = cl.Close() }() // nothing is in flight
-	var last uint64                   // the newest sequence that the reader knows
+func (l *load) read(cl *connection) {
+	rng := l.rng(cl.worker)
+	level := levels[cl.worker%len(levels)]
+	var last uint64 // the newest sequence that the reader knows
 	for k := 0; l.wait(rng); k++ {
 		if level.name == history.Session && k%20 == 0 {
-			e := l.event(worker, k, rng)
+			e := l.event(cl.worker, k, rng)
 			l.remember(e.Key())
-			if op := l.append(cl, worker, e); op.Outcome == history.OK { // read it at once from another node
+			if op := l.append(cl, e); op.Outcome == history.OK { // read it at once from another node
 				last = max(last, op.Sequence)
 			}
 		}
-		cl = l.renew(cl, worker, level.level, last)
+		l.renew(cl, last)
 		i := rng.IntN(len(cl.addrs))
 		at, err := cl.On(cl.addrs[i])
 		if err != nil {
 			return
 		}
-		op := history.Op{Client: worker, Node: cl.names[i], Consistency: level.name}
+		op := history.Op{Client: cl.worker, Node: cl.names[i], Consistency: level.name}
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(l.writing), l.patience())
 		op.Call = l.rec.Now()
 		key, known := l.some(rng)
@@ -501,16 +501,11 @@ func codeOf(err error) string {
 }
 
 // watch watches all entries until it has seen the last ones of the run.
-func (l *load) watch(id int) {
-	cl, err := l.connect(id, client.Stale)
-	if err != nil {
-		return
-	}
-	defer func() { _ = cl.Close() }() // nothing is in flight
+func (l *load) watch(cl *connection) {
 	next := uint64(0)
 	var refused []string
 	for l.watching.Err() == nil {
-		cl = l.renew(cl, id, client.Stale, 0)
+		l.renew(cl, 0)
 		for e, err := range cl.Watch(l.watching, client.WatchQuery{From: next}) {
 			var lie *client.VerifyError
 			if errors.As(err, &lie) && len(refused) < 5 {
@@ -520,18 +515,15 @@ func (l *load) watch(id int) {
 				break // it continues after the last entry
 			}
 			if until := l.until.Load(); until > 0 && e.Sequence >= until {
-				l.rec.Watched(history.Watch{ID: id, From: 0, Until: until, Disbelieved: refused})
+				l.rec.Watched(history.Watch{ID: cl.worker, From: 0, Until: until, Disbelieved: refused})
 				return
 			}
-			l.rec.Delivered(id, e.Sequence, e.Hash)
+			l.rec.Delivered(cl.worker, e.Sequence, e.Hash)
 			next = e.Sequence + 1
 		}
-		select {
-		case <-l.watching.Done():
-		case <-time.After(100 * time.Millisecond):
-		}
+		wait.For(l.watching, 100*time.Millisecond)
 	}
-	l.rec.Watched(history.Watch{ID: id, From: 0, Until: l.until.Load(), Disbelieved: refused})
+	l.rec.Watched(history.Watch{ID: cl.worker, From: 0, Until: l.until.Load(), Disbelieved: refused})
 }
 
 // end stops appends and reads, and waits for those in progress.

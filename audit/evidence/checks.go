@@ -1,10 +1,7 @@
 package evidence
 
 import (
-	"strings"
 	"time"
-
-	"github.com/exonode/exonode/internal/plural"
 )
 
 // The checks, as exceptions.csv and report.json name them.
@@ -54,9 +51,4 @@ var questions = []Check{
 	{Name: checkRefused, Title: "Are refused attempts recorded?", Thing: "refused attempt", Supports: "SOC 2 CC6.1; PCI DSS 10.2.1.4"},
 	{Name: checkRules, Title: "Is each change of the log's nodes explained?", Thing: "rule change", Supports: "SOC 2 CC8.1; ISO 27001 A.8.32; NIST 800-53 AU-9"},
 	{Name: checkKept, Title: "Were contents kept for 12 months?", Thing: "deleted content", Supports: "NIST 800-53 AU-11; PCI DSS 10.5.1; EU AI Act Art. 19, 26(6)"},
-}
-
-// some counts things.
-func some(n uint64, thing string) string {
-	return strings.Replace(plural.Of(n, thing), number(n), grouped(n), 1)
 }

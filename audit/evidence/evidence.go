@@ -107,13 +107,10 @@ func Write(ctx context.Context, in Input, out Output) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := in.save(out); err != nil {
-		return nil, errors.Join(err, c.lists.close())
+	if err = in.save(out); err == nil {
+		err = c.collect(ctx)
 	}
-	if err := c.collect(ctx); err != nil {
-		return nil, errors.Join(err, c.lists.close())
-	}
-	if err := c.lists.close(); err != nil {
+	if err := errors.Join(err, c.lists.close()); err != nil {
 		return nil, err
 	}
 	proofs, err := c.prove(ctx)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/plural"
 )
 
 // maxShown is how many exceptions of a check the report shows. exceptions.csv has all.
@@ -81,7 +82,7 @@ func (c *collector) redacted(e *chain.Entry, target uint64) {
 	}
 	c.checks[checkKept].Number++
 	if kept := time.Duration(h.Time - recorded); kept < year {
-		c.except(checkKept, h.Sequence, h.Time, "the content of entry %d was deleted after %s: %s", target, some(uint64(kept/day), "day"), factsOf(e).Reason)
+		c.except(checkKept, h.Sequence, h.Time, "the content of entry %d was deleted after %s: %s", target, plural.Long(uint64(kept/day), "day"), factsOf(e).Reason)
 	}
 }
 

@@ -2,14 +2,15 @@ package evidence
 
 import (
 	"bytes"
+	"cmp"
 	"embed"
-	"encoding/json"
 	"fmt"
 	"strings"
 	"text/template"
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/plural"
 )
 
 // Report is the content of report.json, and of report.md for people.
@@ -146,20 +147,17 @@ var pages embed.FS
 
 // page renders a template, in which all text from the chain is printed as code.
 var page = template.Must(template.New("").Funcs(template.FuncMap{
-	"code": code, "n": grouped, "some": some, "clock": clock, "rfc3339": instant,
+	"code": code, "n": plural.Grouped[uint64], "some": plural.Long[uint64], "clock": clock, "rfc3339": instant,
 	"time": func(t time.Time) string { return clock(instant(t)) },
 }).ParseFS(pages, "*.tmpl"))
 
 // write writes report.json and report.md. The latter comes last: a directory that has it is complete.
 func (r *Report) write(out Output) error {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	e.SetIndent("", "  ")
-	if err := e.Encode(r); err != nil {
+	b, err := readable(r)
+	if err != nil {
 		return err
 	}
-	if err := writeFile(out, "report.json", b.Bytes()); err != nil {
+	if err := writeFile(out, "report.json", b); err != nil {
 		return err
 	}
 	return render(out, "report.md", "report.md.tmpl", r)
@@ -179,10 +177,7 @@ func writeFile(out Output, name string, b []byte) error {
 		return err
 	}
 	_, err = f.Write(b)
-	if failed := f.Close(); err == nil {
-		err = failed
-	}
-	return err
+	return cmp.Or(err, f.Close())
 }
 
 // code prints text from the chain so that Markdown takes none of it as its own, also within a table.
@@ -199,15 +194,6 @@ func code(text any) string {
 		s = " " + s + " "
 	}
 	return fence + strings.ReplaceAll(s, "|", `\|`) + fence
-}
-
-// grouped writes a number with commas.
-func grouped(n uint64) string {
-	s := number(n)
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s
 }
 
 // clock writes an RFC 3339 time for people.

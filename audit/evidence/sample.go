@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/receipt"
 	"github.com/exonode/exonode/chain/view"
 )
@@ -63,10 +62,11 @@ func (c *collector) sample(t *ticket, p *proofs) (Sample, error) {
 			title = "The change"
 			s.Kind, s.Subject, s.RequestedBy, s.time = h.Kind, h.Subject, h.Principal, h.Time
 		}
-		x := part{Entry: seq, Title: cmp.Or(title, h.Kind), By: h.Principal, Time: stamp(h.Time), Deleted: e.Lacks()}
-		if x.JSON, err = readable(&e); err != nil {
+		text, err := readable(view.New(&e))
+		if err != nil {
 			return s, err
 		}
+		x := part{Entry: seq, Title: cmp.Or(title, h.Kind), By: h.Principal, Time: stamp(h.Time), Deleted: e.Lacks(), JSON: string(text)}
 		if seq < c.Covered {
 			r, err := receipt.Make(p.tiles, rec.Header, rec.Envelope, c.Checkpoint)
 			if err != nil {
@@ -79,14 +79,14 @@ func (c *collector) sample(t *ticket, p *proofs) (Sample, error) {
 	return s, nil
 }
 
-// readable is an entry as JSON for people.
-func readable(e *chain.Entry) (string, error) {
+// readable returns a value as JSON for people.
+func readable(v any) ([]byte, error) {
 	var b bytes.Buffer
 	j := json.NewEncoder(&b)
 	j.SetEscapeHTML(false)
 	j.SetIndent("", "  ")
-	err := j.Encode(view.New(e))
-	return b.String(), err
+	err := j.Encode(v)
+	return b.Bytes(), err
 }
 
 // Parts returns the entries that the sample shows, in order.

@@ -15,6 +15,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/exonode/exonode/internal/wait"
 )
 
 // Raft is a raft cluster in this process with an empty state machine. Each server has a raft-wal
@@ -78,9 +81,12 @@ func NewRaft(dir string, n int) (_ *Raft, err error) {
 }
 
 func (r *Raft) add(dir string, id raft.ServerID, t raft.Transport, servers []raft.Server) error {
-	log, err := openWAL(dir)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return fmt.Errorf("raft alone: %w", err)
+	}
+	log, err := wal.Open(dir, wal.WithSegmentSize(16<<20)) // as in a node
 	if err != nil {
-		return err
+		return fmt.Errorf("raft alone: %w", err)
 	}
 	r.closers = append(r.closers, log)
 	cache, err := raft.NewLogCache(128, log)
@@ -148,21 +154,16 @@ func (r *Raft) Measure(ctx context.Context, callers, payload int, grouped bool, 
 	var mu sync.Mutex // guards h
 	var n atomic.Int64
 	var stop, counting atomic.Bool
-	var first error
-	var wg sync.WaitGroup
+	var group errgroup.Group
 	for range callers {
-		wg.Go(func() {
+		group.Go(func() error {
 			b := make([]byte, payload)
 			var some []int64
 			for !stop.Load() {
 				begin := time.Now()
-				err := apply(b)
-				if err != nil {
-					mu.Lock()
-					first = err
-					mu.Unlock()
+				if err := apply(b); err != nil {
 					stop.Store(true)
-					break
+					return fmt.Errorf("raft alone: %w", err)
 				}
 				if counting.Load() {
 					some = append(some, max(1, time.Since(begin).Microseconds()))
@@ -174,32 +175,23 @@ func (r *Raft) Measure(ctx context.Context, callers, payload int, grouped bool, 
 			for _, us := range some {
 				_ = h.RecordValue(us) // after more than a minute, apply has failed
 			}
+			return nil
 		})
 	}
-	wait(ctx, d/4)
+	wait.For(ctx, d/4)
 	counting.Store(true)
 	started := time.Now()
 	// Continue if the machine is so slow that nothing was committed.
 	for ok := true; ok; ok = n.Load() == 0 && !stop.Load() && ctx.Err() == nil {
-		wait(ctx, d)
+		wait.For(ctx, d)
 	}
 	counting.Store(false)
 	count, took := n.Load(), time.Since(started)
 	stop.Store(true)
-	wg.Wait()
-	if first != nil {
-		return Result{}, fmt.Errorf("raft alone: %w", first)
+	if err := group.Wait(); err != nil {
+		return Result{}, err
 	}
 	return result(h, count, took), ctx.Err()
-}
-
-func wait(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }
 
 // waiting is one caller's payload.
@@ -249,16 +241,4 @@ func (g *grouper) run() {
 			c.done <- err
 		}
 	}
-}
-
-// openWAL opens a log as a node does.
-func openWAL(dir string) (*wal.WAL, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("raft alone: %w", err)
-	}
-	log, err := wal.Open(dir, wal.WithSegmentSize(16<<20))
-	if err != nil {
-		return nil, fmt.Errorf("raft alone: %w", err)
-	}
-	return log, nil
 }

@@ -130,10 +130,10 @@ func (r *run) linearizable() (history.Verdict, *conflict) {
 	counts := make(map[history.Kind]int)
 	for i := range r.h.Ops {
 		op := &r.h.Ops[i]
-		if n := shows(op); n > 0 && op.Kind != history.Append {
-			r.shown(&f, i, n)
-			b.thereBy(n-1, bound{op.Return, int32(i), none})
-		} else if n > 0 {
+		if n := shows(op); n > 0 {
+			if op.Kind != history.Append {
+				r.shown(&f, i, n)
+			}
 			b.thereBy(n-1, bound{op.Return, int32(i), none})
 		}
 		if op.Consistency != history.Linearizable || op.Kind == history.Append || op.Kind == history.Member {

@@ -154,15 +154,12 @@ func (r *run) workload(l Limits) history.Verdict {
 	f := find(Workload, "Enough operations of each kind succeeded, and at least half of the planned faults happened.")
 	f.suffered(r.h)
 	type count struct{ ok, failed, unknown int }
-	counts := make(map[history.Kind]*count)
+	counts := make(map[history.Kind]count)
 	reads := make(map[history.Consistency]int)
 	for i := range r.h.Ops {
 		op := &r.h.Ops[i]
 		c := counts[op.Kind]
-		if c == nil {
-			c = new(count)
-			counts[op.Kind] = c
-		}
+
 		switch op.Outcome {
 		case history.OK:
 			f.Checked++
@@ -175,12 +172,11 @@ func (r *run) workload(l Limits) history.Verdict {
 		default:
 			c.unknown++
 		}
+		counts[op.Kind] = c
 	}
 	for _, kind := range history.Kinds() {
-		var c count
-		if counts[kind] != nil {
-			c = *counts[kind]
-		} else if l.Least[kind] == 0 && kind.Governs() {
+		c, tried := counts[kind]
+		if !tried && l.Least[kind] == 0 && kind.Governs() {
 			continue // nobody operated the cluster
 		}
 		if c.ok < l.Least[kind] {

@@ -14,10 +14,9 @@ type run struct {
 	h *history.History
 	f *history.Final
 	// events are the distinct keys that were appended or looked up. eventOf maps each operation to
-	// its event, or -1. standing maps each entry to its event, or -1 if no client used its key.
-	events   []event
-	eventOf  []int32
-	standing []int32
+	// its event, or -1.
+	events  []event
+	eventOf []int32
 }
 
 // event collects everything about one key: one append with any number of attempts. A failed attempt
@@ -44,7 +43,7 @@ func read(h *history.History, f *history.Final) *run {
 	if f == nil {
 		f = new(history.Final)
 	}
-	r := &run{h: h, f: f, eventOf: make([]int32, len(h.Ops)), standing: make([]int32, len(f.Entries))}
+	r := &run{h: h, f: f, eventOf: make([]int32, len(h.Ops))}
 	places := make(map[chain.Key]int32, len(h.Ops)/2)
 	for i := range h.Ops {
 		op := &h.Ops[i]
@@ -66,10 +65,8 @@ func read(h *history.History, f *history.Final) *run {
 	for i := range f.Entries {
 		at, known := places[f.Entries[i].Key]
 		if !known {
-			r.standing[i] = none
 			continue
 		}
-		r.standing[i] = at
 		e := &r.events[at]
 		switch e.times++; e.times {
 		case 1:

@@ -2,6 +2,7 @@ package check
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -24,15 +25,10 @@ func (r *run) session() history.Verdict {
 			clients[r.h.Ops[i].Client] = append(ops, int32(i))
 		}
 	}
-	names := make([]int, 0, len(clients))
-	for name := range clients {
-		names = append(names, name)
-	}
-	slices.Sort(names) // this makes the evidence reproducible
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(clients)) { // the order makes the evidence reproducible
 		r.sessionOf(clients[name], &f)
 	}
-	f.note("%s", plural.Of(len(names), "client"))
+	f.note("%s", plural.Of(len(clients), "client"))
 	return f.verdict()
 }
 

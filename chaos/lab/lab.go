@@ -8,6 +8,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -91,15 +92,11 @@ func Exists(dir string) bool {
 
 // New prepares a lab without starting any nodes.
 func New(ctx context.Context, cfg Config) (_ *Lab, err error) {
-	if cfg.Nodes == 0 {
-		cfg.Nodes = 3
-	}
+	cfg.Nodes, cfg.Environment = cmp.Or(cfg.Nodes, 3), cmp.Or(cfg.Environment, "development")
 	if cfg.Nodes < 1 || cfg.Nodes > MaxNodes {
 		return nil, fmt.Errorf("a lab can have 1 to %d nodes, not %d", MaxNodes, cfg.Nodes)
 	}
-	if cfg.Environment == "" {
-		cfg.Environment = "development"
-	}
+
 	if cfg.Binary == "" {
 		if cfg.Binary, err = os.Executable(); err != nil {
 			return nil, fmt.Errorf("find the exonode binary: %w", err)
@@ -255,7 +252,8 @@ func (l *Lab) Addrs() []string {
 // Ended returns a channel with the processes that ended by themselves.
 func (l *Lab) Ended() <-chan Ended { return l.ended }
 
-func (l *Lab) node(name string) (Node, error) {
+// Node returns the node with a name.
+func (l *Lab) Node(name string) (Node, error) {
 	for _, n := range l.Nodes() {
 		if n.Name == name {
 			return n, nil
@@ -276,7 +274,7 @@ func (l *Lab) StartAll(ctx context.Context) error {
 
 // Start starts a node. It has no effect if the node is already running.
 func (l *Lab) Start(name string) error {
-	n, err := l.node(name)
+	n, err := l.Node(name)
 	if err != nil {
 		return err
 	}

@@ -95,50 +95,24 @@ func unused(addr string) bool {
 }
 
 // assignPorts assigns three ports to each of n nodes, starting with node number first, and another
-// one for chaos.
-func (l *Lab) assignPorts(first, n, base int) ([]Node, error) {
-	if base > 0 {
-		if nodes := fixedPorts(n, base, l.cfg.Chaos); nodes != nil {
-			return nodes, nil
-		}
-	}
-	var nodes []Node
+// one for chaos. It uses the ports from base on, unless base is 0 or one of them is taken.
+func (l *Lab) assignPorts(first, n, base int) (nodes []Node, err error) {
 	for i := range n {
 		node := Node{Name: "n" + strconv.Itoa(first+i)}
 		addrs := []*string{&node.Peer, &node.Gossip, &node.API}
 		if l.cfg.Chaos {
 			addrs = append(addrs, &node.Chaos)
 		}
-		for _, addr := range addrs {
-			var err error
-			if *addr, err = l.ports.Addr(); err != nil {
+		for k, addr := range addrs {
+			if base > 0 {
+				if *addr = loopback(base + 10*i + k); !unused(*addr) {
+					return l.assignPorts(first, n, 0)
+				}
+			} else if *addr, err = l.ports.Addr(); err != nil {
 				return nil, err
 			}
 		}
 		nodes = append(nodes, node)
 	}
 	return nodes, nil
-}
-
-// fixedPorts returns nil if one of the ports is taken.
-func fixedPorts(n, base int, chaos bool) []Node {
-	var nodes []Node
-	for i := range n {
-		at := func(k int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(base+10*i+k)) }
-		node := Node{Name: "n" + strconv.Itoa(i+1), Peer: at(0), Gossip: at(1), API: at(2)}
-		addrs := []string{node.Peer, node.Gossip, node.API}
-		if chaos {
-			node.Chaos = at(3)
-			addrs = append(addrs, node.Chaos)
-		}
-		for _, addr := range addrs {
-			l, err := net.Listen("tcp", addr)
-			if err != nil {
-				return nil
-			}
-			l.Close()
-		}
-		nodes = append(nodes, node)
-	}
-	return nodes
 }

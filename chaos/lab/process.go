@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -23,14 +23,11 @@ type Ended struct {
 // process is a run of the node program.
 type process struct {
 	cmd *exec.Cmd
-	// lifeline is the process's standard input. It is closed when this process ends for any reason,
-	// and then the node ends, too.
-	lifeline io.Closer
-	log      *os.File
-	done     chan struct{} // closed after Wait
-	err      error         // returned by Wait; valid after done is closed
-	wanted   bool          // this process stopped it
-	ended    time.Time     // when Wait returned; valid after done is closed
+
+	done   chan struct{} // closed after Wait
+	err    error         // returned by Wait; valid after done is closed
+	wanted bool          // this process stopped it
+	ended  time.Time     // when Wait returned; valid after done is closed
 }
 
 // Environment returns the environment for the lab's processes. It is that of the caller, without
@@ -48,12 +45,12 @@ func (l *Lab) run(name string, args []string) (*process, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the log of %s: %w", name, err)
 	}
-	p := &process{cmd: exec.Command(l.cfg.Binary, args...), log: log, done: make(chan struct{})}
+	p := &process{cmd: exec.Command(l.cfg.Binary, args...), done: make(chan struct{})}
 	p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = Environment(), log, log
-	detach(p.cmd)
-	stdin, err := p.cmd.StdinPipe()
-	if err == nil {
-		p.lifeline = stdin
+	// With a group of its own, the node doesn't get the terminal's Ctrl-C: this process stops it in order.
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	// The pipe is closed when this process ends for any reason, and then the node ends, too.
+	if _, err = p.cmd.StdinPipe(); err == nil {
 		err = p.cmd.Start()
 	}
 	if err != nil {
@@ -129,7 +126,7 @@ func (l *Lab) Stop(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := terminate(p.cmd.Process); err != nil && !errors.Is(err, os.ErrProcessDone) {
+	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("stop %s: %w", name, err)
 	}
 	select {
@@ -141,17 +138,17 @@ func (l *Lab) Stop(ctx context.Context, name string) error {
 }
 
 // Pause pauses a process. Resume continues it.
-func (l *Lab) Pause(name string) error { return l.signal(name, pauseProcess) }
+func (l *Lab) Pause(name string) error { return l.signal(name, syscall.SIGSTOP) }
 
 // Resume continues a paused process.
-func (l *Lab) Resume(name string) error { return l.signal(name, resumeProcess) }
+func (l *Lab) Resume(name string) error { return l.signal(name, syscall.SIGCONT) }
 
-func (l *Lab) signal(name string, send func(*os.Process) error) error {
+func (l *Lab) signal(name string, s os.Signal) error {
 	p, err := l.running(name, false)
 	if err != nil {
 		return err
 	}
-	return send(p.cmd.Process)
+	return p.cmd.Process.Signal(s)
 }
 
 // PID returns the process id of a running node.
@@ -178,4 +175,17 @@ func (l *Lab) Crashed(name string) time.Time {
 		return p.ended
 	}
 	return time.Time{}
+}
+
+// Detach puts a process into its own session, so it continues when the terminal is closed.
+func Detach(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }
+
+// killed reports whether an error from Wait means that SIGKILL ended the process.
+func killed(err error) bool {
+	var exit *exec.ExitError
+	if !errors.As(err, &exit) {
+		return false
+	}
+	status, ok := exit.Sys().(syscall.WaitStatus)
+	return ok && status.Signaled() && status.Signal() == syscall.SIGKILL
 }

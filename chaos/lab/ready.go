@@ -32,7 +32,7 @@ func (l *Lab) WaitReady(ctx context.Context, names ...string) error {
 }
 
 func (l *Lab) waitOne(ctx context.Context, name string) error {
-	n, err := l.node(name)
+	n, err := l.Node(name)
 	if err != nil {
 		return err
 	}

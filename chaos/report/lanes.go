@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/exonode/exonode/internal/plural"
 )
 
 // lane is a row of the timeline. The browser stretches it: its width is the run's length in seconds,
@@ -114,7 +116,7 @@ func times(in Interval) string {
 // rate formats a rate without its unit.
 func rate(f float64) string {
 	if f >= 100 || f == math.Trunc(f) {
-		return thousands(int(math.Round(f)))
+		return plural.Grouped(int(math.Round(f)))
 	}
 	return trimZero(fmt.Sprintf("%.1f", f))
 }

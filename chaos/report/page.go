@@ -2,6 +2,7 @@ package report
 
 import (
 	"bufio"
+	"cmp"
 	_ "embed"
 	"fmt"
 	"html/template"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/history"
+	"github.com/exonode/exonode/internal/plural"
 )
 
 var (
@@ -21,9 +23,9 @@ var (
 
 	pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
 		"style":     func() template.CSS { return template.CSS(pageStyle) },
-		"thousands": thousands,
-		"count":     func(n uint64) string { return thousands(int(n)) },
-		"plural":    plural,
+		"thousands": plural.Grouped[int],
+		"count":     plural.Grouped[uint64],
+		"plural":    plural.Long[int],
 		"clock":     func(s Seconds) string { return clock(s.Duration(), true) },
 		"span":      func(s Seconds) string { return span(s.Duration()) },
 		"lasted":    func(i Interval) string { return span(i.Duration()) },
@@ -64,13 +66,7 @@ type picture struct{ Name, Page string }
 func HTML(w io.Writer, r *history.Result) error {
 	s := Summarise(r)
 	b := bufio.NewWriter(w)
-	if err := pageTemplate.Execute(b, newPage(&s, r.Pictures)); err != nil {
-		return fmt.Errorf("write the report: %w", err)
-	}
-	if err := b.Flush(); err != nil {
-		return fmt.Errorf("write the report: %w", err)
-	}
-	return nil
+	return cmp.Or(pageTemplate.Execute(b, newPage(&s, r.Pictures)), b.Flush())
 }
 
 func newPage(s *Summary, pictures map[string][]byte) *page {
@@ -82,7 +78,7 @@ func newPage(s *Summary, pictures map[string][]byte) *page {
 	switch {
 	case s.Held:
 		p.Word, p.Class = "Held", "good"
-		p.Lead = plural(len(s.Verdicts), "checker") + " found nothing wrong."
+		p.Lead = plural.Long(len(s.Verdicts), "checker") + " found nothing wrong."
 		if len(s.Verdicts) > 1 {
 			p.Lead = "All " + p.Lead
 		}
@@ -91,7 +87,7 @@ func newPage(s *Summary, pictures map[string][]byte) *page {
 		p.Lead = "No checker ran, so this run proves nothing."
 	default:
 		p.Word, p.Class = "Failed", "bad"
-		p.Lead = fmt.Sprintf("%d of %s found problems.", len(p.Bad), plural(len(s.Verdicts), "checker"))
+		p.Lead = fmt.Sprintf("%d of %s found problems.", len(p.Bad), plural.Long(len(s.Verdicts), "checker"))
 	}
 	for _, v := range s.Verdicts {
 		c := check{Verdict: v, Shown: v.Evidence}

@@ -12,11 +12,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/exonode/exonode/chaos/history"
+	"github.com/exonode/exonode/internal/plural"
 )
 
 // maxEvidence is the maximum length of the evidence in a line.
@@ -28,10 +30,7 @@ const maxEvidence = 160
 func JSON(w io.Writer, r *history.Result) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", " ")
-	if err := e.Encode(Summarise(r)); err != nil {
-		return fmt.Errorf("write the report: %w", err)
-	}
-	return nil
+	return e.Encode(Summarise(r))
 }
 
 // Line describes the result of a run in one line, without a final newline. Failures come first,
@@ -61,9 +60,9 @@ func Line(r *history.Result) string {
 		s.Run.Length.Duration().Round(time.Second).String(),
 		s.Run.Size(),
 		fmt.Sprintf("seed %d", s.Run.Seed),
-		plural(s.Counts.Acknowledged, "event"),
-		plural(s.Counts.Faults, "fault") + s.Counts.missed(),
-		plural(s.Counts.Elections, "election"),
+		plural.Long(s.Counts.Acknowledged, "event"),
+		plural.Long(s.Counts.Faults, "fault") + s.Counts.missed(),
+		plural.Long(s.Counts.Elections, "election"),
 		"longest without a write " + strings.ReplaceAll(span(s.Longest.Duration()), "\u00a0", ""),
 	}
 	b.WriteString(strings.Join(parts, " · "))
@@ -74,10 +73,10 @@ func Line(r *history.Result) string {
 func (c *Counts) missed() string {
 	var parts []string
 	if c.NotDone > 0 {
-		parts = append(parts, thousands(c.NotDone)+" not carried out")
+		parts = append(parts, plural.Grouped(c.NotDone)+" not carried out")
 	}
 	if c.NeverReached > 0 {
-		parts = append(parts, plural(c.NeverReached, "crash point")+" never reached")
+		parts = append(parts, plural.Long(c.NeverReached, "crash point")+" never reached")
 	}
 	if len(parts) == 0 {
 		return ""
@@ -87,7 +86,7 @@ func (c *Counts) missed() string {
 
 // Size returns the initial number of nodes, and how many joined later.
 func (r Run) Size() string {
-	size := plural(len(r.Nodes)-r.Joined, "node")
+	size := plural.Long(len(r.Nodes)-r.Joined, "node")
 	if r.Joined > 0 {
 		size += fmt.Sprintf(" (+%d joined)", r.Joined)
 	}
@@ -107,13 +106,7 @@ func (s *Summary) name() string {
 
 // failed returns the verdicts that aren't OK.
 func (s *Summary) failed() []history.Verdict {
-	var failed []history.Verdict
-	for _, v := range s.Verdicts {
-		if !v.OK {
-			failed = append(failed, v)
-		}
-	}
-	return failed
+	return slices.DeleteFunc(slices.Clone(s.Verdicts), func(v history.Verdict) bool { return v.OK })
 }
 
 // printable removes everything that could move a terminal's cursor or end the line.
@@ -133,23 +126,6 @@ func shorten(s string, limit int) string {
 		return s
 	}
 	return string(runes[:limit-1]) + "…"
-}
-
-// plural returns a number with what it counts.
-func plural(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return thousands(n) + " " + what + "s"
-}
-
-// thousands formats n with commas.
-func thousands(n int) string {
-	s := fmt.Sprint(n)
-	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
-		s = s[:i] + "," + s[i:]
-	}
-	return s
 }
 
 // span formats a duration with up to three digits, and with a single unit below a minute. The space

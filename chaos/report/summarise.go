@@ -37,24 +37,21 @@ func Summarise(r *history.Result) Summary {
 		Run:      Run{Title: r.Title, Command: r.Command, Seed: r.Seed, Version: r.Version, Began: r.Began, Length: Seconds(max(0, h.Length)), Nodes: nodeNames(r.Nodes, h.Samples), Joined: r.Joined},
 		Verdicts: nonNil(r.Verdicts),
 		Missed:   []Missed{},
-		Pictures: slices.Sorted(maps.Keys(r.Pictures)),
+		Pictures: nonNil(slices.Sorted(maps.Keys(r.Pictures))),
 		States:   states(h.Samples, h.Length),
 		Cuts:     cuts(h.Samples, h.Length),
 		Replicas: replicas(r.Final, h.Samples),
 	}
-	s.Pictures = nonNil(s.Pictures)
-
-	t := newTally(h.Length)
-	for i := range h.Ops {
-		t.add(&h.Ops[i])
-	}
-	s.Series = t.series()
-	s.Operations, s.Codes = t.operations(), t.codeList()
+	s.Series, s.Operations, s.Codes = series(h), operations(h.Ops), codes(h.Ops)
 	writes := h.Writes()
 	s.Longest = longest(writes, 0, max(0, h.Length))
 	s.Faults = faults(h, writes, s.Series)
 
-	s.Counts.Duplicates = t.duplicates
+	for i := range h.Ops {
+		if op := &h.Ops[i]; op.Kind == history.Append && op.Outcome == history.OK && op.Duplicate {
+			s.Counts.Duplicates++
+		}
+	}
 	for _, o := range s.Operations {
 		switch o.Kind {
 		case history.Append:
@@ -85,14 +82,10 @@ func Summarise(r *history.Result) Summary {
 // nodeNames returns the nodes of the run, followed by those that only appear in samples.
 func nodeNames(nodes []string, samples []history.Sample) []string {
 	names := slices.Clone(nonNil(nodes))
-	known := make(map[string]bool, len(names))
-	for _, name := range names {
-		known[name] = true
-	}
+
 	for i := range samples {
 		for _, n := range samples[i].Nodes {
-			if !known[n.Name] {
-				known[n.Name] = true
+			if !slices.Contains(names, n.Name) {
 				names = append(names, n.Name)
 			}
 		}
@@ -108,48 +101,16 @@ func nonNil[T any](s []T) []T {
 	return s
 }
 
-// tally collects operations.
-type tally struct {
-	length time.Duration
-	width  time.Duration // of a bucket
-	acked  []bucket
-	// unknown and failed count appends per bucket. byNode counts acknowledged ones.
-	unknown, failed []int
-	byNode          map[string][]int
-	duplicates      int
-	kinds           map[kind]*outcomes
-	codes           map[string]int
-}
-
-// bucket contains the latencies of the acknowledged appends in a bucket.
-type bucket struct {
-	count   int
-	latency *histogram
-}
-
-// kind is the key by which operations are counted.
-type kind struct {
-	kind        history.Kind
-	stream      bool
-	consistency history.Consistency
-}
-
-type outcomes struct {
-	ok, unknown, failed int
-	latency             *histogram
-}
-
-// histogram is a histogram of latencies.
+// histogram is a histogram of latencies. The zero value is empty.
 type histogram struct {
 	h   *hdrhistogram.Histogram
 	max time.Duration
 }
 
-func newHistogram() *histogram {
-	return &histogram{h: hdrhistogram.New(1, maxLatency.Microseconds(), 2)}
-}
-
 func (h *histogram) add(d time.Duration) {
+	if h.h == nil {
+		h.h = hdrhistogram.New(1, maxLatency.Microseconds(), 2)
+	}
 	d = max(0, d)
 	h.max = max(h.max, d)
 	// It only rejects values outside its range.
@@ -157,7 +118,7 @@ func (h *histogram) add(d time.Duration) {
 }
 
 func (h *histogram) latency() Latency {
-	if h == nil || h.h.TotalCount() == 0 {
+	if h.h == nil {
 		return Latency{None, None, None}
 	}
 	at := func(q float64) Seconds {
@@ -165,17 +126,6 @@ func (h *histogram) latency() Latency {
 		return Seconds(min(h.max, time.Duration(h.h.ValueAtQuantile(q))*time.Microsecond))
 	}
 	return Latency{P50: at(50), P99: at(99), Max: Seconds(h.max)}
-}
-
-func newTally(length time.Duration) *tally {
-	length = max(0, length)
-	t := &tally{
-		length: length, width: bucketWidth(length), byNode: make(map[string][]int),
-		kinds: make(map[kind]*outcomes), codes: make(map[string]int),
-	}
-	n := int((length + t.width - 1) / t.width)
-	t.acked, t.unknown, t.failed = make([]bucket, n), make([]int, n), make([]int, n)
-	return t
 }
 
 // bucketWidth returns a second, or less for a short run, or more if there would be too many
@@ -192,118 +142,92 @@ func bucketWidth(length time.Duration) time.Duration {
 	return (length/maxBuckets + time.Hour).Truncate(time.Hour)
 }
 
-// add counts one operation.
-func (t *tally) add(op *history.Op) {
-	k := kind{op.Kind, op.Stream, op.Consistency}
-	o := t.kinds[k]
-	if o == nil {
-		o = &outcomes{latency: newHistogram()}
-		t.kinds[k] = o
-	}
-	switch op.Outcome {
-	case history.OK:
-		o.ok++
-		o.latency.add(op.Return - op.Call)
-	case history.Unknown:
-		o.unknown++
-	default:
-		o.failed++
-	}
-	if op.Outcome != history.OK {
-		t.codes[op.Code]++
-	}
-	if op.Kind == history.Append {
-		t.addAppend(op)
-	}
-}
-
-func (t *tally) addAppend(op *history.Op) {
-	if op.Duplicate && op.Outcome == history.OK {
-		t.duplicates++
-	}
-	if len(t.acked) == 0 {
-		return
-	}
-	at := min(max(0, op.Return), t.length)
-	i := min(int(at/t.width), len(t.acked)-1)
-	switch op.Outcome {
-	case history.OK:
-	case history.Unknown:
-		t.unknown[i]++
-		return
-	default:
-		t.failed[i]++
-		return
-	}
-	b := &t.acked[i]
-	if b.latency == nil {
-		b.latency = newHistogram()
-	}
-	b.count++
-	b.latency.add(op.Return - op.Call)
-	counts := t.byNode[op.Node]
-	if counts == nil {
-		counts = make([]int, len(t.acked))
-		t.byNode[op.Node] = counts
-	}
-	counts[i]++
-}
-
-func (t *tally) series() Series {
-	n := len(t.acked)
+// series counts the appends by when they ended.
+func series(h *history.History) Series {
+	length := max(0, h.Length)
+	width := bucketWidth(length)
+	n := int((length + width - 1) / width)
 	s := Series{
-		Bucket: Seconds(t.width), Unknown: t.unknown, Failed: t.failed, ByNode: t.byNode,
-		Acknowledged: make([]int, n), P50: make([]Seconds, n), P99: make([]Seconds, n), Max: make([]Seconds, n),
+		Bucket: Seconds(width), Acknowledged: make([]int, n), Unknown: make([]int, n), Failed: make([]int, n), ByNode: make(map[string][]int),
+		P50: make([]Seconds, n), P99: make([]Seconds, n), Max: make([]Seconds, n),
 	}
-	for i := range t.acked {
-		b := &t.acked[i]
-		l := b.latency.latency()
-		s.Acknowledged[i], s.P50[i], s.P99[i], s.Max[i] = b.count, l.P50, l.P99, l.Max
+	latencies := make([]histogram, n)
+	for k := range h.Ops {
+		op := &h.Ops[k]
+		if op.Kind != history.Append || n == 0 {
+			continue
+		}
+		switch i := min(int(max(0, op.Return)/width), n-1); op.Outcome {
+		case history.OK:
+			if s.ByNode[op.Node] == nil {
+				s.ByNode[op.Node] = make([]int, n)
+			}
+			s.ByNode[op.Node][i]++
+			s.Acknowledged[i]++
+			latencies[i].add(op.Return - op.Call)
+		case history.Unknown:
+			s.Unknown[i]++
+		default:
+			s.Failed[i]++
+		}
+	}
+	for i := range latencies {
+		l := latencies[i].latency()
+		s.P50[i], s.P99[i], s.Max[i] = l.P50, l.P99, l.Max
 	}
 	return s
 }
 
-// kindOrder is the order in which kinds are listed.
-var kindOrder = history.Kinds()
-
-func (t *tally) operations() []Operation {
-	ops := make([]Operation, 0, len(t.kinds))
-	for k, o := range t.kinds {
-		ops = append(ops, Operation{Kind: k.kind, Stream: k.stream, Consistency: k.consistency, OK: o.ok, Unknown: o.unknown, Failed: o.failed, Latency: o.latency.latency()})
+// operations counts operations by kind and by how they were sent. They are in the order of
+// history.Kinds, followed by unknown kinds.
+func operations(ops []history.Op) []Operation {
+	type tally struct {
+		Operation
+		took histogram
 	}
-	rank := func(o *Operation) int {
-		if i := slices.Index(kindOrder, o.Kind); i >= 0 {
-			return i
+	tallies := make(map[Operation]*tally)
+	for i := range ops {
+		op := &ops[i]
+		kind := Operation{Kind: op.Kind, Stream: op.Stream, Consistency: op.Consistency}
+		if tallies[kind] == nil {
+			tallies[kind] = &tally{Operation: kind}
 		}
-		return len(kindOrder)
+		switch t := tallies[kind]; op.Outcome {
+		case history.OK:
+			t.OK++
+			t.took.add(op.Return - op.Call)
+		case history.Unknown:
+			t.Unknown++
+		default:
+			t.Failed++
+		}
 	}
-	slices.SortFunc(ops, func(a, b Operation) int {
-		return cmp.Or(
-			cmp.Compare(rank(&a), rank(&b)), cmp.Compare(a.Kind, b.Kind),
-			cmp.Compare(a.Consistency, b.Consistency), compareBool(a.Stream, b.Stream))
+	list := []Operation{}
+	for _, t := range tallies {
+		t.Latency = t.took.latency()
+		list = append(list, t.Operation)
+	}
+	rank := func(o Operation) int { return slices.Index(append(history.Kinds(), o.Kind), o.Kind) }
+	slices.SortFunc(list, func(a, b Operation) int {
+		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Consistency, b.Consistency), cmp.Compare(a.What(), b.What()))
 	})
-	return ops
+	return list
 }
 
-func compareBool(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case b:
-		return -1
+// codes counts the error codes of unsuccessful operations.
+func codes(ops []history.Op) []Code {
+	counts := make(map[string]int)
+	for i := range ops {
+		if ops[i].Outcome != history.OK {
+			counts[ops[i].Code]++
+		}
 	}
-	return 1
-}
-
-func (t *tally) codeList() []Code {
-	codes := make([]Code, 0, len(t.codes))
-	for code, n := range t.codes {
-		codes = append(codes, Code{code, n})
+	list := []Code{}
+	for code, n := range counts {
+		list = append(list, Code{code, n})
 	}
-	slices.SortFunc(codes, func(a, b Code) int {
-		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Code, b.Code))
-	})
-	return codes
+	slices.SortFunc(list, func(a, b Code) int { return cmp.Or(b.Count-a.Count, cmp.Compare(a.Code, b.Code)) })
+	return list
 }
 
 // longest returns the longest time without a write that overlaps the given range.

@@ -17,3 +17,17 @@ func Of[N int | int64 | uint32 | uint64](n N, thing string) string {
 	}
 	return fmt.Sprintf("%d %ss", n, thing)
 }
+
+// Grouped returns a number with commas between its thousands.
+func Grouped[N int | uint64](n N) string {
+	s := fmt.Sprint(n)
+	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}
+
+// Long is Of with a Grouped number, such as "1,200 entries".
+func Long[N int | uint64](n N, thing string) string {
+	return strings.Replace(Of(n, thing), fmt.Sprint(n), Grouped(n), 1)
+}
