@@ -177,9 +177,6 @@ func (b *bench) run(ctx context.Context) (err error) {
 	return b.measure(ctx, cells, comparisons)
 }
 
-// formTimeout limits the time for starting the cluster.
-const formTimeout = time.Minute
-
 // start starts a cluster with a built-in policy. args are additional arguments for its nodes.
 func (b *bench) start(ctx context.Context, dir, environment string, args ...string) (err error) {
 	b.dir = dir
@@ -190,8 +187,6 @@ func (b *bench) start(ctx context.Context, dir, environment string, args ...stri
 	if b.lab, err = lab.New(ctx, cfg); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, formTimeout)
-	defer cancel()
 	if err := b.lab.StartAll(ctx); err != nil {
 		return errors.Join(err, b.lab.Close())
 	}

@@ -110,7 +110,7 @@ const leaderEvery = 100 * time.Millisecond
 
 // leaderFirst moves the leader's address to the front.
 func (b *bench) leaderFirst(ctx context.Context, admin *client.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, formTimeout)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for {
 		for i, addr := range b.addrs {

@@ -57,9 +57,7 @@ var ErrNoLab = errors.New("no chaos lab is running here")
 func Supervise(ctx context.Context, l *lab.Lab, ready func()) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	start, cancelStart := context.WithTimeout(ctx, startLimit)
-	defer cancelStart()
-	if err := l.StartAll(start); err != nil {
+	if err := l.StartAll(ctx); err != nil {
 		return errors.Join(err, l.Close())
 	}
 	defer l.Close() // in case of an error below

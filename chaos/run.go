@@ -49,7 +49,6 @@ type RunConfig struct {
 
 // Time limits for the parts of a run.
 const (
-	startLimit = time.Minute
 	healLimit  = time.Minute
 	watchLimit = 30 * time.Second
 	// readLimit is the time limit for reading a node's chain. lameLimit replaces it, and healLimit,
@@ -162,8 +161,6 @@ func (r *run) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
-	defer cancel()
 	if err := r.lab.StartAll(ctx); err != nil {
 		return err
 	}

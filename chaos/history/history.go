@@ -334,26 +334,24 @@ func NewRecorder() *Recorder { return &Recorder{began: time.Now()} }
 // Now returns the time since the start of the run.
 func (r *Recorder) Now() time.Duration { return time.Since(r.began) }
 
-// Op adds an operation that has ended, or whose client has stopped waiting.
-func (r *Recorder) Op(op Op) {
+func (r *Recorder) locked(change func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.h.Ops = append(r.h.Ops, op)
+	change()
 }
 
+// Op adds an operation that has ended, or whose client has stopped waiting.
+func (r *Recorder) Op(op Op) { r.locked(func() { r.h.Ops = append(r.h.Ops, op) }) }
+
 // Watched adds a watch that has ended.
-func (r *Recorder) Watched(w Watch) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.h.Watches = append(r.h.Watches, w)
-}
+func (r *Recorder) Watched(w Watch) { r.locked(func() { r.h.Watches = append(r.h.Watches, w) }) }
 
 // Delivered adds an entry that a watch delivered now.
 func (r *Recorder) Delivered(watch int, sequence uint64, hash chain.Hash) {
 	at := r.Now()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.h.Deliveries = append(r.h.Deliveries, Delivery{Watch: watch, At: at, Sequence: sequence, Hash: hash})
+	r.locked(func() {
+		r.h.Deliveries = append(r.h.Deliveries, Delivery{Watch: watch, At: at, Sequence: sequence, Hash: hash})
+	})
 }
 
 // Fault adds a fault or repair at the current time. It returns the fault's ID, which it sets unless
@@ -370,33 +368,19 @@ func (r *Recorder) Fault(f Fault) int {
 }
 
 // Plan records the number of planned faults.
-func (r *Recorder) Plan(faults int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.h.Planned = faults
-}
+func (r *Recorder) Plan(faults int) { r.locked(func() { r.h.Planned = faults }) }
 
 // Idle records the checkers for which the workload produces no data.
-func (r *Recorder) Idle(checkers []string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.h.Idle = checkers
-}
+func (r *Recorder) Idle(checkers []string) { r.locked(func() { r.h.Idle = checkers }) }
 
 // Missed adds a planned fault that didn't happen.
 func (r *Recorder) Missed(m Missed) {
 	m.At = r.Now()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.h.Missed = append(r.h.Missed, m)
+	r.locked(func() { r.h.Missed = append(r.h.Missed, m) })
 }
 
 // Sample adds the state of the cluster.
-func (r *Recorder) Sample(s Sample) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.h.Samples = append(r.h.Samples, s)
-}
+func (r *Recorder) Sample(s Sample) { r.locked(func() { r.h.Samples = append(r.h.Samples, s) }) }
 
 // Peek returns the operations so far. The caller must not change them.
 func (r *Recorder) Peek() []Op {

@@ -262,8 +262,10 @@ func (l *Lab) Node(name string) (Node, error) {
 	return Node{}, fmt.Errorf("the lab has no node %q", name)
 }
 
-// StartAll starts every node that isn't running, and waits until all of them serve.
+// StartAll starts every node that isn't running, and waits up to a minute until all of them serve.
 func (l *Lab) StartAll(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
 	for _, n := range l.Nodes() {
 		if err := l.Start(n.Name); err != nil {
 			return err

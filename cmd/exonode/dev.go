@@ -82,9 +82,7 @@ func (a *app) dev(ctx context.Context, cfg lab.Config) (err error) {
 	}()
 	fmt.Fprintf(a.stderr, "starting %s in %s\n", plural.Of(len(l.Nodes()), "node"), l.Dir())
 	start := time.Now()
-	wait, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	if err := l.StartAll(wait); err != nil {
+	if err := l.StartAll(ctx); err != nil {
 		if ctx.Err() != nil {
 			return nil
 		}

@@ -70,6 +70,7 @@ type demo struct {
 	exit              bool
 
 	lab     *lab.Lab
+	admin   *client.Client
 	commits []commit
 	source  string
 }
@@ -107,9 +108,13 @@ func (d *demo) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, d.lab.Close()) }()
-	if err := d.start(ctx); err != nil {
+	if err := d.lab.StartAll(ctx); err != nil {
 		return err
 	}
+	if d.admin, err = client.New(client.Config{Addresses: d.lab.Addrs()}); err != nil {
+		return err
+	}
+	defer d.admin.Close()
 	say("the cluster formed in %v", time.Since(start).Round(10*time.Millisecond))
 	for _, n := range d.lab.Nodes() {
 		say("%s  API http://%s  log %s", n.Name, n.API, d.lab.LogFile(n.Name))
@@ -127,12 +132,6 @@ func (d *demo) run(ctx context.Context) (err error) {
 		}
 	}
 	return d.linger(ctx)
-}
-
-func (d *demo) start(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	return d.lab.StartAll(ctx)
 }
 
 // history returns all commits that are reachable from HEAD, oldest first.
@@ -183,12 +182,7 @@ func (d *demo) event(c *commit) (chain.Event, error) {
 // submitAll submits all commits, a third of them to each node. It kills the leader while half of
 // them are being submitted.
 func (d *demo) submitAll(ctx context.Context) error {
-	admin, err := client.New(client.Config{Addresses: d.lab.Addrs()})
-	if err != nil {
-		return err
-	}
-	defer admin.Close()
-	seq, err := admin.RegisterKind(ctx, kind, "", schema)
+	seq, err := d.admin.RegisterKind(ctx, kind, "", schema)
 	if err != nil {
 		return fmt.Errorf("register %s: %w", kind, err)
 	}
@@ -226,7 +220,7 @@ func (d *demo) submitAll(ctx context.Context) error {
 		}
 		var err error
 		before = acked.Load()
-		if victim, err = d.killLeader(ctx, admin); err != nil {
+		if victim, err = d.killLeader(ctx); err != nil {
 			cancel(err)
 		}
 		close(h.over)
@@ -318,8 +312,8 @@ func (d *demo) submitShare(ctx context.Context, i int, h *halfTime, acked func()
 	return err
 }
 
-func (d *demo) killLeader(ctx context.Context, c *client.Client) (string, error) {
-	members, err := c.Members(ctx)
+func (d *demo) killLeader(ctx context.Context) (string, error) {
+	members, err := d.admin.Members(ctx)
 	if err != nil {
 		return "", fmt.Errorf("find the leader: %w", err)
 	}
@@ -342,18 +336,9 @@ func (d *demo) check(ctx context.Context, binary string) error {
 		}
 		say("%s: %s", n.Name, strings.ReplaceAll(strings.TrimSpace(string(out)), "\n", "\n      "))
 	}
-	c, err := client.New(client.Config{Addresses: d.lab.Addrs()})
-	if err != nil {
-		return err
-	}
-	defer c.Close()
 	var first client.Head
 	for i, n := range d.lab.Nodes() {
-		r, err := c.On(n.API)
-		if err != nil {
-			return err
-		}
-		head, err := r.Head(ctx)
+		head, err := d.head(ctx, n.API)
 		if err != nil {
 			return fmt.Errorf("head of %s: %w", n.Name, err)
 		}
@@ -364,7 +349,7 @@ func (d *demo) check(ctx context.Context, binary string) error {
 		}
 	}
 	seen := make(map[string]int)
-	for entry, err := range c.List(ctx, client.ListQuery{Filter: chain.Filter{Kind: kind, Source: d.source}}) {
+	for entry, err := range d.admin.List(ctx, client.ListQuery{Filter: chain.Filter{Kind: kind, Source: d.source}}) {
 		if err != nil {
 			return err
 		}
@@ -415,7 +400,8 @@ func (d *demo) checkPython(ctx context.Context, binary string) (err error) {
 			return err
 		}
 		if args[0] == "checkpoint" {
-			if err := errors.Join(os.WriteFile(file("checkpoint.txt"), out, 0o600), d.catchUp(ctx, node)); err != nil {
+			_, err := d.head(ctx, node)
+			if err := errors.Join(err, os.WriteFile(file("checkpoint.txt"), out, 0o600)); err != nil {
 				return err
 			}
 		}
@@ -454,20 +440,13 @@ func (d *demo) checkPython(ctx context.Context, binary string) (err error) {
 	return nil
 }
 
-// catchUp returns when a node has everything that was in the cluster at the time of the call. A
-// linearizable read waits for that.
-func (d *demo) catchUp(ctx context.Context, addr string) error {
-	c, err := client.New(client.Config{Addresses: d.lab.Addrs()})
+// head returns a node's head, once the node has everything that was in the cluster at the time of the call.
+func (d *demo) head(ctx context.Context, addr string) (client.Head, error) {
+	r, err := d.admin.On(addr)
 	if err != nil {
-		return err
+		return client.Head{}, err
 	}
-	defer c.Close()
-	r, err := c.On(addr)
-	if err != nil {
-		return err
-	}
-	_, err = r.Head(ctx)
-	return err
+	return r.Head(ctx)
 }
 
 // linger keeps the cluster running until the program is interrupted.
