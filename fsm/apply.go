@@ -29,6 +29,9 @@ var (
 	ErrWithheld = errors.New("the payload is missing, though the event was not denied")
 )
 
+// errOnBehalf means that an event uses the reserved field on_behalf_of.
+var errOnBehalf = fmt.Errorf("%w on behalf of another", gates.ErrNotSubmitter)
+
 // applier applies the log entries of one ApplyBatch call and commits the result as one Update. It
 // works on copies, so nothing is visible before the commit.
 type applier struct {
@@ -235,8 +238,11 @@ func (a *applier) event(b *Batch, p *Proposal, stored Slot, r *Result) error {
 // check rejects proposals that a correct leader never makes. granted means that p is the event of
 // the request that its verdict names. A request lets in no other event.
 func (a *applier) check(revision uint64, p *Proposal, granted bool) error {
+	if p.OnBehalfOf != "" {
+		return errOnBehalf
+	}
 	if p.Workspace == catalog.SystemWorkspace {
-		if sealedFrom[p.Kind] != "" {
+		if gates.ActOf(p.Workspace, p.Kind).By == gates.Machine {
 			return fmt.Errorf("%w: kind %s", ErrSealedHere, p.Kind)
 		}
 		if reserved(p.Source) {

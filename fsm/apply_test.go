@@ -229,7 +229,6 @@ func TestDuplicatesAndConflicts(t *testing.T) {
 		}), fsm.Conflict},
 		{"fewer extensions", set(func(p *fsm.Proposal) { p.Extensions = p.Extensions[:1] }), fsm.Conflict},
 		{"other principal", set(func(p *fsm.Proposal) { p.Principal = "mallory" }), fsm.Conflict},
-		{"on behalf of another", set(func(p *fsm.Proposal) { p.OnBehalfOf = "mallory" }), fsm.Conflict},
 	}
 	original := func(h *history, id string) fsm.Proposal {
 		p := h.event(id, `{"a":1}`)
@@ -365,10 +364,10 @@ func TestEscalationWaits(t *testing.T) {
 	again.Salt, again.Extensions = &[32]byte{42}, []chain.Extension{{Name: "n", Value: "5"}, {Name: "tracestate", Value: "vendor=a2"}}
 	other := p
 	other.Payload = []byte(`{"tool":"u"}`)
-	elsewhere, behalf := p, p
-	elsewhere.Principal, behalf.OnBehalfOf = "mallory", "mallory"
-	rs := r.results(h.batch(1, p, again, other, elsewhere, behalf))
-	rs = append(rs, r.results(h.batch(2, again, other, elsewhere, behalf))...)
+	elsewhere := p
+	elsewhere.Principal = "mallory"
+	rs := r.results(h.batch(1, p, again, other, elsewhere))
+	rs = append(rs, r.results(h.batch(2, again, other, elsewhere))...)
 	var got []fsm.Status
 	for _, x := range rs {
 		got = append(got, x.Status)
@@ -377,8 +376,8 @@ func TestEscalationWaits(t *testing.T) {
 		}
 	}
 	want := []fsm.Status{
-		fsm.Escalated, fsm.StillPending, fsm.Conflict, fsm.Conflict, fsm.Conflict,
-		fsm.StillPending, fsm.Conflict, fsm.Conflict, fsm.Conflict,
+		fsm.Escalated, fsm.StillPending, fsm.Conflict, fsm.Conflict,
+		fsm.StillPending, fsm.Conflict, fsm.Conflict,
 	}
 	if !cmp.Equal(got, want) {
 		t.Errorf("statuses %v, want %v", got, want)
@@ -412,9 +411,6 @@ func TestEscalationWaits(t *testing.T) {
 func TestStale(t *testing.T) {
 	r, h := begun(t, gates.Development)
 	register := h.system(r.View(), "r1", "catalog.register", `{"kind":"git.commit","schema":{},"gate":""}`)
-	if !fsm.Governs(register.Kind) || fsm.Governs("agent.exit") {
-		t.Error("what governs")
-	}
 	rs := r.results(h.batch(1, h.event("a", "{}"), register, h.event("b", "{}"), h.event("a", "{}")))
 	want := []fsm.Status{fsm.Appended, fsm.Appended, fsm.Stale, fsm.Duplicate}
 	for i := range rs {

@@ -60,7 +60,11 @@ func TestActsNeedRoles(t *testing.T) {
 			}
 		}
 		if e.Header.Kind == catalog.KindChainRelease {
-			e.Header.Principal = "olga" // as chains have it from before holds bound operators
+			forged := e
+			forged.Header.Principal = "olga"
+			if err := replay.Check(&forged); !errors.Is(err, gates.ErrNotAllowed) {
+				t.Errorf("a release by an operator: %v", err)
+			}
 		}
 		if err := replay.Check(&e); err != nil {
 			t.Fatal(err)

@@ -140,14 +140,7 @@ func (s *state) foldCheckpoint(f fact) (effects, error) {
 	if len(voters) == 0 || len(slices.Compact(slices.Clone(voters))) != len(voters) {
 		return effects{}, errors.New("cosigners are missing or duplicated")
 	}
-	now := s.voters()
-	older := slices.DeleteFunc(slices.Clone(now), func(v string) bool { return strings.HasPrefix(v+" ", s.spared+" ") })
-	switch {
-	case slices.Equal(voters, now):
-		if len(older) < len(now) {
-			s.spared = "" // later checkpoints must list it
-		}
-	case f.new || !slices.Equal(voters, older):
+	if now := s.voters(); !slices.Equal(voters, now) {
 		return effects{}, fmt.Errorf("%w: it names voters %q, want %q", ErrNotFinal, voters, now)
 	}
 	if err := s.checkFinal(note, voters, s.trusted); err != nil {

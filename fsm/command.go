@@ -15,9 +15,9 @@ import (
 // version first starts (see Renew).
 const CommandVersion = 4
 
-// oldestCommand is the oldest version that this build reads. After an upgrade, raft's log may end
+// oldestCommand is the CommandVersion of the first release. After an upgrade, raft's log may end
 // with commands that the previous build wrote but didn't apply.
-const oldestCommand = 1
+const oldestCommand = 3
 
 // MaxCommandSize limits the total size of a command's events in bytes, as ProposalSize counts them.
 // The last event may exceed the limit by up to its own size.
@@ -57,6 +57,7 @@ type Proposal struct {
 	chain.Event
 	Principal  string
 	Credential string
+	// OnBehalfOf is reserved. Apply refuses a proposal that has it.
 	OnBehalfOf string
 	// Attestation is a follower's attestation of a client certificate.
 	Attestation []byte

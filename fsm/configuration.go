@@ -157,21 +157,3 @@ type witness struct {
 func compareWitness(w witness, c change) int {
 	return cmp.Or(cmp.Compare(w.kind, c.kind), cmp.Compare(w.nodeID, c.nodeID))
 }
-
-// Node is what the chain says of a node: the record with which it was added,
-// with the addresses that it announced last.
-type Node struct {
-	ID, Name, Platform            string
-	PeerAddr, APIAddr, GossipAddr string
-	// TLSKey, CosignKey and MLDSAKey are the node's public keys, as it named
-	// them; "" where it did not.
-	TLSKey, CosignKey, MLDSAKey string
-	// Sequence is the entry that added it, where Added.
-	Sequence uint64
-	Added    bool
-}
-
-// NodePrincipal is the principal of what a node itself writes.
-func NodePrincipal(nodeID string) string { return "node:" + nodeID }
-
-func compareNode(n Node, id string) int { return cmp.Compare(n.ID, id) }

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
 )
 
 // errUnexplained means that all entries are staged, but some arrived without an envelope, and no
@@ -77,10 +77,10 @@ func (c *Catchup) redactedBeyond(ctx context.Context) ([]uint64, error) {
 			h := &e.header
 			epoch = h.Epoch
 			head = chain.Head{Size: h.Sequence + 1, Hash: e.hash, Time: h.Time}
-			if h.Workspace != catalog.SystemWorkspace || h.Kind != catalog.KindChainRedact {
+			if !gates.ActOf(h.Workspace, h.Kind).Redacts {
 				continue
 			}
-			target, err := redactTarget(h.Sequence, e.payload)
+			target, err := redactTarget(h, e.payload)
 			if err != nil {
 				return missing, err
 			}

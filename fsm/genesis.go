@@ -100,7 +100,7 @@ func (g *Genesis) found(s gates.State, policy *gates.Policy) (gates.State, error
 }
 
 // decides returns an error if the document's principals couldn't approve an amendment or a veto
-// under its policy. Validate doesn't check this, because older chains have such documents.
+// under its policy. Only new documents must pass it.
 func (g *Genesis) decides() error {
 	policy, err := gates.DecodePolicy(g.Policy)
 	if err != nil {
@@ -270,4 +270,26 @@ func parseGenesisPayload(payload []byte) (*GenesisFacts, *Genesis, error) {
 		LogKey:      logKey,
 	}
 	return facts, g, nil
+}
+
+func (s *state) foldGenesis(f fact) (effects, error) {
+	if f.header.Sequence != 0 {
+		return effects{}, errors.New("the chain already has a genesis")
+	}
+	facts, document, err := parseGenesisPayload(f.payload)
+	if err != nil {
+		return effects{}, err
+	}
+	if facts.ChainID != f.header.ChainID {
+		return effects{}, fmt.Errorf("the document belongs to chain %s", facts.ChainID)
+	}
+	policy, err := gates.DecodePolicy(document.Policy)
+	if err != nil {
+		return effects{}, err
+	}
+	if s.gates, err = document.found(s.gates, &policy); err != nil {
+		return effects{}, err
+	}
+	s.genesis, s.epoch, s.waiting = facts, f.header.Epoch, nil
+	return effects{changed: true}, nil
 }

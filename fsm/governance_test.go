@@ -137,7 +137,7 @@ type change struct {
 }
 
 // changes applies governance changes to a replica, and checks that a leader can predict each
-// outcome. Even a refused change must still fold, because older chains may contain it.
+// outcome.
 func (h *history) changes(r *replica, changes ...change) {
 	h.t.Helper()
 	for i, c := range changes {
@@ -152,13 +152,6 @@ func (h *history) changes(r *replica, changes ...change) {
 		}
 		if got := r.results(h.batch(v.Revision(), p))[0]; !errors.Is(got.Err, c.want) || (got.Status == fsm.Appended) != (c.want == nil) {
 			h.t.Errorf("change %d: %+v, want %v", i, got, c.want)
-		}
-		_, err := v.Gates().Fold(gates.Fact{
-			ChainID: v.Genesis().ChainID.String(), Sequence: v.Head().Size, Time: h.stamp, Workspace: p.Workspace, Kind: p.Kind,
-			Subject: p.Subject, Principal: p.Principal, Credential: p.Credential, Payload: p.Payload,
-		})
-		if err != nil {
-			h.t.Errorf("change %d does not fold: %v", i, err)
 		}
 	}
 	r.verify()

@@ -29,9 +29,9 @@ func (h *history) governs(t *rapid.T, r *replica) []fsm.Proposal {
 	case 1:
 		role, of := gates.Approver, rapid.SampledFrom([]string{"anna", "abel", "nina"}).Draw(t, "of")
 		if rapid.Bool().Draw(t, "revoked") {
-			return h.does(v, "olga", catalog.KindAuthRevoke, gates.RevokeSubject(role, of), catalog.AuthRevoke{Principal: of, Role: string(role), RevokedBy: "olga"})
+			return h.does(v, "olga", catalog.KindAuthRevoke, gates.RoleSubject(role, of), catalog.AuthRevoke{Principal: of, Role: string(role), RevokedBy: "olga"})
 		}
-		return h.does(v, "olga", catalog.KindAuthGrant, gates.RevokeSubject(role, of), catalog.AuthGrant{Principal: of, Role: string(role), GrantedBy: "olga"})
+		return h.does(v, "olga", catalog.KindAuthGrant, gates.RoleSubject(role, of), catalog.AuthGrant{Principal: of, Role: string(role), GrantedBy: "olga"})
 	case 2:
 		of := rapid.SampledFrom([]string{"sven", "anna", "luis"}).Draw(t, "of")
 		if rapid.Bool().Draw(t, "restored") {

@@ -11,7 +11,6 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
-	"github.com/exonode/exonode/gates"
 )
 
 // judge checks that an entry's event was rightly let in, held back or denied, given the chain
@@ -61,22 +60,10 @@ func (r *Replay) checkDecision(h *chain.Header, about subject, payload []byte) e
 	if err := m.result(); err != nil {
 		return replayError("entry %d: %w", h.Sequence, err)
 	}
-	forms := []gates.Needs{d.needs}
-	if about.state == Pending {
-		// In older chains, a request lists what the policy requires for any event of the kind.
-		forms = append(forms, r.state.gates.NeedsOfKind(h.Verdict.Gate, p.Workspace, p.Kind))
-		if !r.decides { // the oldest chains begin with requests that nobody can decide
-			forms = append(forms, gates.Needs{})
-		}
+	if want := d.payload(&p); !bytes.Equal(payload, want) {
+		return replayError("entry %d has a payload that does not match its verdict: %s", h.Sequence, differences(payload, want))
 	}
-	for _, d.needs = range forms {
-		if bytes.Equal(payload, d.payload(&p)) {
-			r.decides = r.decides || d.needs.Count > 0
-			return nil
-		}
-	}
-	d.needs = forms[0]
-	return replayError("entry %d has a payload that does not match its verdict: %s", h.Sequence, differences(payload, d.payload(&p)))
+	return nil
 }
 
 // verdictText returns a verdict as JSON, for error messages.

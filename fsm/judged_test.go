@@ -2,7 +2,6 @@ package fsm_test
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -111,8 +110,8 @@ func TestVerdictsCompared(t *testing.T) {
 	}
 }
 
-// TestOlderNeeds: chains have requests that do not name the branch which their subject asks for.
-func TestOlderNeeds(t *testing.T) {
+// TestNeedsReplay checks that a request must list exactly what it needs, including the branches.
+func TestNeedsReplay(t *testing.T) {
 	r, h := governed(t, gates.Production)
 	p := h.event("grant", `{"principal":"bob","role":"judge","scope":""}`)
 	p.Workspace, p.Source, p.Kind, p.Subject, p.Principal = "system", "exonode:api", catalog.KindAuthGrant, "judge bob", "olga"
@@ -122,7 +121,7 @@ func TestOlderNeeds(t *testing.T) {
 	}
 	const needs = `"needs":["approvals=1","role=approver","role=judge","branch=judicial"]`
 	for other, follows := range map[string]bool{
-		needs: true, `"needs":["approvals=1","role=approver"]`: true, `"needs":["approvals=1","role=judge"]`: false,
+		needs: true, `"needs":["approvals=1","role=approver"]`: false, `"needs":["approvals=1","role=judge"]`: false,
 	} {
 		list, replay := entries(r), fsm.NewReplay()
 		e := list[len(list)-1].Envelope
@@ -136,32 +135,6 @@ func TestOlderNeeds(t *testing.T) {
 		}
 		if follows != (err == nil) {
 			t.Errorf("%s: %v", other, err)
-		}
-	}
-}
-
-// TestUndecidable: chains begin with requests that nobody can decide, where they are from before anybody could. No
-// leader seals such a one later.
-func TestUndecidable(t *testing.T) {
-	r, h := begun(t, gates.Production)
-	v := r.View()
-	r.results(h.batch(v.Revision(), h.gated(v, "a", 6_000), h.gated(v, "b", 6_000)))
-	said := regexp.MustCompile(`"needs":\[[^]]+\],"expires_at":\d+`)
-	for _, test := range []struct {
-		older   []int
-		follows bool
-	}{{nil, true}, {[]int{3}, true}, {[]int{3, 4}, true}, {[]int{4}, false}} {
-		list, replay := entries(r), fsm.NewReplay()
-		for _, seq := range test.older {
-			e := list[seq].Envelope
-			e.Payload = said.ReplaceAll(e.Payload, []byte(`"needs":[],"expires_at":0`))
-		}
-		var err error
-		for i := range list {
-			err = errors.Join(err, replay.Check(&list[i]))
-		}
-		if test.follows != (err == nil) {
-			t.Errorf("entries %v: %v", test.older, err)
 		}
 	}
 }

@@ -94,7 +94,7 @@ func TestKeysOfNodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for at, want := range []error{nil, fsm.ErrFold} { // in the place of the first, and after it
+	for at := range 2 { // in the place of the first, and after it
 		replay := fsm.NewReplay()
 		for _, e := range entries(r)[:first+uint64(at)+1] {
 			if e.Header.Sequence == first+uint64(at) {
@@ -104,7 +104,7 @@ func TestKeysOfNodes(t *testing.T) {
 			}
 			err = replay.Check(&e)
 		}
-		if !errors.Is(err, want) {
+		if !errors.Is(err, fsm.ErrFold) {
 			t.Errorf("unsigned keys as number %d: %v", at+1, err)
 		}
 	}

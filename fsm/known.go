@@ -54,7 +54,7 @@ func Known(p *Proposal, slot Slot, record *chain.Record) (Result, error) {
 // which covers the salt. So it can only recognise an event whose submitter chose the salt, as for a
 // signature.
 func compareDenied(p *Proposal, h *chain.Header, record *chain.Record) (Status, error) {
-	if p.Salt == nil || record.Envelope == nil || p.Principal != h.Principal || p.OnBehalfOf != h.OnBehalfOf {
+	if p.Salt == nil || record.Envelope == nil || p.Principal != h.Principal {
 		return NotComparable, nil
 	}
 	m, err := membersOf(h, record)
@@ -86,7 +86,7 @@ func compareSealed(p *Proposal, h *chain.Header, record *chain.Record) (Status, 
 	same := p.Kind == h.Kind && p.Subject == h.Subject &&
 		p.ContentType == h.Envelope.ContentType && p.DataSchema == h.Envelope.DataSchema &&
 		uint64(len(p.Payload)) == h.Envelope.Size &&
-		p.Principal == h.Principal && p.OnBehalfOf == h.OnBehalfOf &&
+		p.Principal == h.Principal &&
 		p.Priority == h.Priority && p.ClientTime == h.ClientTime &&
 		slices.Equal(undeclared(p.Causes, h.Verdict), undeclared(h.Causes, h.Verdict)) &&
 		chain.SameExtensions(p.Extensions, h.Extensions) &&
@@ -160,7 +160,7 @@ func comparePending(p *Proposal, h *chain.Header, record *chain.Record) (Status,
 	if err != nil {
 		return 0, fmt.Errorf("entry %d: %w", h.Sequence, err)
 	}
-	if digest.String() != want || p.Principal != h.Principal || p.OnBehalfOf != h.OnBehalfOf {
+	if digest.String() != want || p.Principal != h.Principal {
 		return Conflict, nil
 	}
 	return StillPending, nil

@@ -67,14 +67,14 @@ func (m *Manifest) code(c *codec.Coder, version *uint64) {
 // DecodeManifest decodes a manifest that this build or an older one wrote.
 func DecodeManifest(data []byte) (*Manifest, error) {
 	m, _, err := decodeManifest(data)
-	if err != nil && !errors.Is(err, errOlder) {
+	if err != nil && !errors.Is(err, errUpgrade) {
 		return nil, err
 	}
 	return m, nil
 }
 
 // decodeManifest also returns the decoded state, if there is one. If an older build wrote the
-// manifest, it returns the manifest with errOlder, because this build may fold a state with another
+// manifest, it returns the manifest with errUpgrade, because this build may fold a state with another
 // digest.
 func decodeManifest(data []byte) (*Manifest, state, error) {
 	m := new(Manifest)
@@ -86,7 +86,7 @@ func decodeManifest(data []byte) (*Manifest, state, error) {
 		return nil, state{}, fmt.Errorf("%w: the saved state does not match its digest", ErrManifest)
 	}
 	if version < CommandVersion {
-		return m, state{}, fmt.Errorf("%w: %w", ErrManifest, errOlder)
+		return m, state{}, fmt.Errorf("%w: %w", ErrManifest, errUpgrade)
 	}
 	s, err := m.check()
 	if err != nil {

@@ -184,8 +184,8 @@ func (a *applier) ahead(now int64) (gates.Ahead, error) {
 func (a *applier) recover(r *Recovery, lost []string, ahead gates.Ahead) error {
 	a.state.epoch = r.Epoch
 	payload := recoverPayload(a.state.epoch, a.head, lost, r, ahead)
-	e := a.systemEvent(sourceCluster, recoverID(a.state.epoch), catalog.KindChainRecover, payload, nil, r.Index)
-	if err := a.seal(&chain.SealInput{Stamp: a.head.Time + 1 - ahead.By, Event: e, Principal: clusterPrincipal, RaftIndex: r.Index}, nil); err != nil {
+	e := a.systemEvent(gates.SourceCluster, recoverID(a.state.epoch), catalog.KindChainRecover, payload, nil, r.Index)
+	if err := a.seal(&chain.SealInput{Stamp: a.head.Time + 1 - ahead.By, Event: e, Principal: gates.ClusterPrincipal, RaftIndex: r.Index}, nil); err != nil {
 		return err
 	}
 	return a.sealConfiguration(&Configuration{RaftIndex: r.Index, Servers: []Server{r.Survivor}})
@@ -257,16 +257,16 @@ func (c *Command) Shows() (entries uint64, alone bool) {
 	}
 	for i := range c.Batch.Events {
 		p := &c.Batch.Events[i]
-		basis := gates.BasisOf(p.Verdict)
+		act, basis := gates.ActOf(p.Workspace, p.Kind), gates.BasisOf(p.Verdict)
 		named := append(slices.Clone(p.Causes), basis.Request, basis.Permit, basis.Emergency)
-		if p.Workspace == catalog.SystemWorkspace && p.Kind == catalog.KindChainRedact {
-			if target, err := redactTarget(math.MaxUint64, p.Payload); err == nil {
+		if act.Redacts {
+			if target, err := act.Target(p.Payload); err == nil {
 				named = append(named, target)
 			}
 		}
 		entries = max(entries, slices.Max(named)+1)
 		decided := p.Verdict == nil || p.Verdict.Decision != chain.Deny && p.Verdict.Decision != chain.Escalate // other entries don't govern anything
-		alone = alone || decided && (basis.Request != 0 || p.Workspace == catalog.SystemWorkspace && Governs(p.Kind))
+		alone = alone || decided && (basis.Request != 0 || act.Bumps)
 	}
 	return entries, alone
 }
@@ -274,7 +274,7 @@ func (c *Command) Shows() (entries uint64, alone bool) {
 // RecoveryKey returns the key of the chain.recover entry that started the current epoch.
 func (v *View) RecoveryKey() (key chain.Key, ok bool) {
 	epoch := v.Epoch()
-	return chain.Key{Workspace: catalog.SystemWorkspace, Source: sourceCluster, ID: recoverID(epoch)}, epoch > 0
+	return chain.Key{Workspace: catalog.SystemWorkspace, Source: gates.SourceCluster, ID: recoverID(epoch)}, epoch > 0
 }
 
 func recoverID(epoch uint64) string { return fmt.Sprintf("recover-%d", epoch) }
@@ -328,7 +328,7 @@ func (s *state) foldRecover(f fact) (effects, error) {
 	}
 	s.nodes = slices.DeleteFunc(slices.Clone(s.nodes), func(n Node) bool { return slices.Contains(lost, n.ID) })
 	if i := slices.IndexFunc(s.removed, func(id string) bool { return s.config.has(id) && !slices.Contains(lost, id) }); i >= 0 {
-		s.spared, s.removed = s.removed[i], slices.Delete(slices.Clone(s.removed), i, i+1)
+		s.removed = slices.Delete(slices.Clone(s.removed), i, i+1)
 	}
 	return effects{changed: true}, nil
 }

@@ -121,8 +121,8 @@ func TestRecoverRemoved(t *testing.T) {
 	r.verify()
 }
 
-// TestSparedByOlder: to older builds such a node stayed removed, and what their checkpoints name are the other voters.
-func TestSparedByOlder(t *testing.T) {
+// TestSurvivorVotesAgain checks that checkpoints must list a survivor whose removal was sealed.
+func TestSurvivorVotesAgain(t *testing.T) {
 	r, h := cluster3(t)
 	if got := r.results(h.batch(r.View().Revision(), h.system(r.View(), "remove", catalog.KindClusterPeerRemove, peer("n1"))))[0]; got.Status != fsm.Appended {
 		t.Fatalf("%+v", got)
@@ -186,7 +186,7 @@ func TestSparedByOlder(t *testing.T) {
 		back   int // from the end of the chain
 		voters []string
 		want   error
-	}{{2, voters[1:], nil}, {2, voters[:2], fsm.ErrNotFinal}, {1, voters[1:], fsm.ErrNotFinal}} { // the last one after one that names it
+	}{{2, voters[1:], fsm.ErrNotFinal}, {2, voters[:2], fsm.ErrNotFinal}, {1, voters[1:], fsm.ErrNotFinal}} {
 		list, replay := entries(r), fsm.NewReplay()
 		list[len(list)-test.back].Envelope.Payload = final(test.voters)
 		var err error

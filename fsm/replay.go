@@ -37,11 +37,8 @@ type Replay struct {
 	// recovery is set if the previous entry is a chain.recover. It describes the configuration that
 	// must come next.
 	recovery *recovery
-	// suspension is the payload of the auth.suspend entry that must come next, or nil.
+	// suspension is the payload of the suspension that must come next, or nil.
 	suspension []byte
-	// decides is set after the first request that can be decided. All later ones can be decided,
-	// too.
-	decides bool
 	// report is the result so far.
 	report ReplayReport
 	// alike contains the workspace, kind and encoded verdict of events that CheckRecord found to be
@@ -232,7 +229,7 @@ func (r *Replay) judgedAgain(o *chain.Outline) bool {
 		now  []byte
 	}{
 		{&e.Workspace, o.Workspace}, {&e.Source, o.Source}, {&e.Kind, o.Kind}, {&e.Subject, o.Subject},
-		{&e.Principal, o.Principal}, {&e.Credential, o.Credential}, {&e.OnBehalfOf, o.OnBehalfOf},
+		{&e.Principal, o.Principal}, {&e.Credential, o.Credential},
 	} {
 		if *f.text != string(f.now) {
 			*f.text = string(f.now)
@@ -281,10 +278,8 @@ func checkFirst(h *chain.Header, system bool) error {
 // no other entries do. Someone who rewrites the chain controls every field, so a source proves
 // nothing. The checks for each of these kinds verify the rest of the entry.
 func checkReserved(h *chain.Header, system bool) error {
-	if !system || h.Kind == catalog.KindAuthSuspend && h.Source == sourceGovernance { // checkSuspension checks those
-		return nil
-	}
-	if source, own := sealedFrom[h.Kind]; own && h.Source != source || !own && reserved(h.Source) {
+	act := gates.ActOf(h.Workspace, h.Kind)
+	if system && h.Source != act.Source && (act.By == gates.Machine || reserved(h.Source)) {
 		return replayError("entry %d is a %s from source %s: %w", h.Sequence, h.Kind, h.Source, ErrSealedHere)
 	}
 	return nil
@@ -320,6 +315,9 @@ func subjectOf(h *chain.Header, system bool, payload []byte) (subject, error) {
 // checkSubmitter checks that an event's principal was allowed to submit it. It skips approved
 // events that were denied because they could no longer be let in.
 func (r *Replay) checkSubmitter(h *chain.Header, about subject) error {
+	if h.OnBehalfOf != "" {
+		return replayError("entry %d: %w", h.Sequence, errOnBehalf)
+	}
 	if about.state == Denied && gates.BasisOf(h.Verdict).Request != 0 {
 		return nil
 	}
@@ -414,7 +412,7 @@ func (r *Replay) permitOf(entry *chain.Entry, e *gates.Event) *gates.OpenPermit 
 func eventOf(h *chain.Header, about subject) gates.Event {
 	return gates.Event{
 		Workspace: about.key.Workspace, Source: about.key.Source, ID: about.key.ID, Kind: about.kind, Subject: h.Subject,
-		Principal: h.Principal, OnBehalfOf: h.OnBehalfOf, Credential: h.Credential, SignedBy: h.ClientKeyID, Time: h.Time,
+		Principal: h.Principal, Credential: h.Credential, SignedBy: h.ClientKeyID, Time: h.Time,
 	}
 }
 
@@ -444,7 +442,7 @@ func (r *Replay) checkSealed(h *chain.Header, system bool, payload []byte) error
 // time back.
 func (r *Replay) checkOwn(h *chain.Header, back int64) error {
 	switch {
-	case h.SealingNode != "" || h.Principal != clusterPrincipal || h.Source != sourceCluster || h.RaftIndex == 0:
+	case h.SealingNode != "" || h.Principal != gates.ClusterPrincipal || h.Source != gates.SourceCluster || h.RaftIndex == 0:
 		return replayError("entry %d: a node submitted a %s, which only the cluster itself writes", h.Sequence, h.Kind)
 	case h.Time != r.time+1-back:
 		return replayError("entry %d: its time does not follow from the time of the previous entry", h.Sequence)

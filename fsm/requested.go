@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
@@ -16,7 +14,7 @@ import (
 func gateEvent(p *Proposal, now int64) gates.Event {
 	return gates.Event{
 		Workspace: p.Workspace, Source: p.Source, ID: p.ID, Kind: p.Kind, Subject: p.Subject,
-		Principal: p.Principal, OnBehalfOf: p.OnBehalfOf, Credential: p.Credential,
+		Principal: p.Principal, Credential: p.Credential,
 		Declared: p.DeclaredEffect, SignedBy: p.ClientKeyID, Time: now,
 	}
 }
@@ -44,22 +42,11 @@ func (a *applier) lets(p *Proposal) bool {
 		a.state.gates.Lapsed(permit) == slices.Contains(p.Verdict.Reasons, gates.ReasonPermitExpired)
 }
 
-// closed returns the effects of an entry that ends a request. The ID of the request's event stays
+// closed returns the effects of an act that ends a request. The ID of the request's event stays
 // used up.
-func (s *state) closed(f fact) (effects, error) {
-	m, err := readMembers(f.payload)
+func (s *state) closed(f fact, act *gates.Act) (effects, error) {
+	seq, err := act.Target(f.payload)
 	if err != nil {
-		return effects{}, err
-	}
-	var seq uint64
-	if f.header.Kind == catalog.KindGovernanceVeto {
-		target, err := strconv.ParseUint(m.text("target"), 10, 64)
-		m.fail("target", err)
-		seq = target
-	} else {
-		seq = m.uint("request_seq")
-	}
-	if err := m.result(); err != nil {
 		return effects{}, err
 	}
 	slots := s.close(seq, f.header)
@@ -97,7 +84,7 @@ func refused(v *chain.Verdict) *chain.Verdict {
 // obstacle to go away.
 func (a *applier) approved(b *Batch, p *Proposal) (status Status, why, err error) {
 	why = a.state.enters(p)
-	if why == nil && changesPeople(p) && b.Older == 0 { // other holders may have left since the request
+	if why == nil && gates.ActOf(p.Workspace, p.Kind).People && b.Older == 0 { // other holders may have left since the request
 		_, why = (&View{meta: Meta{Head: a.head}, state: a.state}).After(p, b.Stamp)
 	}
 	if why == nil {
@@ -175,7 +162,7 @@ func requested(h *chain.Header, payload []byte, beside *chain.Envelope) (Proposa
 			Causes: h.Causes, Priority: h.Priority, ClientTime: h.ClientTime, Traceparent: h.Traceparent, Extensions: h.Extensions,
 			Salt: &beside.Salt, ClientKeyID: h.ClientKeyID, ClientSignature: beside.ClientSignature,
 		},
-		Principal: h.Principal, Credential: h.Credential, OnBehalfOf: h.OnBehalfOf, Attestation: h.Attestation,
+		Principal: h.Principal, Credential: h.Credential, Attestation: h.Attestation,
 	}
 	if _, ok := m.m["schema_version"]; ok {
 		p.SchemaVersion = m.uint("schema_version")
@@ -224,7 +211,7 @@ func (r *Replay) checkApproved(e *chain.Entry) error {
 	if err := r.state.gates.Enters(eventOf(h, subject{key: h.Key(), kind: h.Kind})); err != nil {
 		return replayError("entry %d: %w", h.Sequence, err)
 	}
-	if h.Principal != request.Actor || h.OnBehalfOf != request.OnBehalfOf {
+	if h.Principal != request.Actor {
 		return replayError("entry %d is from %q, but request %d is from %q", h.Sequence, h.Principal, request.Sequence, request.Actor)
 	}
 	event, err := eventIn(e, subject{state: Sealed})
@@ -244,14 +231,14 @@ func (v *View) After(p *Proposal, now int64) (*View, error) {
 	h := chain.Header{
 		ChainID: v.state.genesisID(), Epoch: v.state.epoch, Sequence: v.meta.Head.Size, Time: max(now, v.meta.Head.Time+1),
 		Workspace: p.Workspace, Source: p.Source, ID: p.ID, Kind: p.Kind, Subject: p.Subject,
-		Principal: p.Principal, Credential: p.Credential, OnBehalfOf: p.OnBehalfOf, Verdict: p.Verdict,
+		Principal: p.Principal, Credential: p.Credential, Verdict: p.Verdict,
 	}
 	next := &View{meta: v.meta, state: v.state}
 	asked := p.Verdict != nil && p.Verdict.Decision == chain.Escalate
-	if _, err := next.state.fold(fact{header: &h, payload: p.Payload, new: true, asked: asked}); err != nil {
+	if _, err := next.state.fold(fact{header: &h, payload: p.Payload, asked: asked}); err != nil {
 		return nil, err
 	}
-	if !changesPeople(p) {
+	if !gates.ActOf(p.Workspace, p.Kind).People {
 		return next, nil
 	}
 	actor := p.Principal
@@ -262,11 +249,6 @@ func (v *View) After(p *Proposal, now int64) (*View, error) {
 		return nil, err
 	}
 	return next, nil
-}
-
-// changesPeople reports whether a proposal may change what principals can do.
-func changesPeople(p *Proposal) bool {
-	return p.Workspace == catalog.SystemWorkspace && strings.HasPrefix(p.Kind, "auth.") && gates.Bumps(p.Workspace, p.Kind)
 }
 
 func (s *state) genesisID() chain.ID {

@@ -18,7 +18,7 @@ import (
 // Before the chain has started, no entry records raft's configurations, so the state is written
 // with each of them.
 //
-// The store keeps [entries, state]. Some older builds kept only the state.
+// The store keeps [entries, state]. Version 0.1 sometimes kept only the state.
 
 // The state is written once the entries since the last copy reach both saveAfter bytes and
 // saveTimes times the size of that copy.
@@ -47,11 +47,11 @@ func (f *FSM) save(s *state, entries uint64) ([]byte, error) {
 }
 
 // decodeSaved decodes what save returned: the state, and how many of the store's entries are folded
-// into it. It returns errOlder if an older build wrote the copy.
+// into it. It returns errUpgrade if an older build wrote the copy.
 func decodeSaved(data []byte, size uint64) (state, uint64, error) {
 	r := cbor.NewReader(data)
 	if r.Peek() == cbor.Map {
-		return state{}, 0, errOlder
+		return state{}, 0, errUpgrade
 	}
 	if n := r.Array(); n != 2 {
 		r.Fail(0, fmt.Sprintf("%d items, want 2", n))
@@ -73,7 +73,7 @@ func decodeSaved(data []byte, size uint64) (state, uint64, error) {
 // by other rules, loadState folds all entries again.
 func (f *FSM) loadState(saved []byte, size uint64) (state, error) {
 	s, entries, err := decodeSaved(saved, size)
-	if errors.Is(err, errOlder) && size > 0 { // without entries, raft's configurations would be lost
+	if errors.Is(err, errUpgrade) && size > 0 { // without entries, raft's configurations would be lost
 		f.cfg.Logger.Info("rebuilding the state that an older build saved", "entries", size)
 		f.older = true
 		s, entries, err = newState(), 0, nil

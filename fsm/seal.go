@@ -15,32 +15,16 @@ import (
 // These constants are shared by the entries that the state machine itself seals. They must not
 // change once a chain exists.
 const (
-	sourceGenesis    = "exonode:genesis"
-	sourceCluster    = "exonode:cluster"
-	sourceGovernance = "exonode:governance"
-	// clusterPrincipal is the principal of entries that no caller submitted.
-	clusterPrincipal = "cluster"
-	contentTypeJSON  = "application/json"
+	contentTypeJSON = "application/json"
 	// sealedSchema is the schema version of these entries' payloads.
 	sealedSchema = 1
 	// contextSalt is the BLAKE3 derive-key context for their salts.
 	contextSalt = "exonode 2026 v1 derived salt"
 )
 
-// sealedFrom has the kinds that only the state machine may seal in workspace system, with their
-// sources. The state machine seals other kinds, too.
-var sealedFrom = map[string]string{
-	catalog.KindChainGenesis:       sourceGenesis,
-	catalog.KindGovernanceGenesis:  sourceGenesis,
-	catalog.KindClusterConfig:      sourceCluster,
-	catalog.KindChainRecover:       sourceCluster,
-	catalog.KindGovernanceDeny:     sourceGovernance,
-	catalog.KindGovernanceEscalate: sourceGovernance,
-}
-
 // reserved reports whether only the state machine may use a source in workspace system.
 func reserved(source string) bool {
-	return source == sourceGenesis || source == sourceCluster || source == sourceGovernance
+	return source == gates.SourceGenesis || source == gates.SourceCluster || source == gates.SourceGovernance
 }
 
 // deriveSalt returns the salt of an entry that the state machine seals. Apply can't use random
@@ -66,7 +50,6 @@ func (b *Batch) input(p *Proposal, e *chain.Event) *chain.SealInput {
 		Event:       e,
 		Principal:   p.Principal,
 		Credential:  p.Credential,
-		OnBehalfOf:  p.OnBehalfOf,
 		Attestation: p.Attestation,
 		Verdict:     p.Verdict,
 		SealingNode: b.Node,
@@ -89,7 +72,7 @@ func (a *applier) seal(in *chain.SealInput, beside []byte) error {
 		if err != nil {
 			return err
 		}
-		if folded, err = a.state.fold(fact{header: &h, hash: sealed.Head.Hash, payload: e.Payload, earlier: a.earlier, owner: a.owner, new: true}); err != nil {
+		if folded, err = a.state.fold(fact{header: &h, hash: sealed.Head.Hash, payload: e.Payload, earlier: a.earlier, owner: a.owner}); err != nil {
 			return err
 		}
 	} else {
@@ -170,7 +153,7 @@ func (a *applier) escalate(b *Batch, p *Proposal) error {
 // governance seals an entry in place of an event that isn't sealed. It has the header fields that
 // the event's own entry would have.
 func (a *applier) governance(b *Batch, p *Proposal, kind, idPrefix string, payload, beside []byte) error {
-	e := a.systemEvent(sourceGovernance, idPrefix+p.Key().Hash().String(), kind, payload, p.Causes, a.head.Size)
+	e := a.systemEvent(gates.SourceGovernance, idPrefix+p.Key().Hash().String(), kind, payload, p.Causes, a.head.Size)
 	e.Subject, e.Priority, e.ClientTime = p.Subject, p.Priority, p.ClientTime
 	e.Traceparent, e.Extensions, e.ClientKeyID = p.Traceparent, p.Extensions, p.ClientKeyID
 	if beside == nil {
@@ -185,7 +168,7 @@ func (a *applier) decisionPayload(b *Batch, p *Proposal, beside []byte) ([]byte,
 	event := p.Event
 	if p.withheld() && b.Older == 0 {
 		// A signed event needs a salt, but this one's was removed with its payload. The digest
-		// covers both. Older builds refuse the event instead.
+		// covers both. Version 0.1 refuses the event instead.
 		event.Salt = new([chain.SaltSize]byte)
 	}
 	if err := event.Validate(math.MaxInt); err != nil {
@@ -222,8 +205,7 @@ type decision struct {
 	// A denial has neither.
 	envelope string
 	size     uint64
-	// needs is what an escalation requires for approval, in the state before it. It is zero in
-	// chains from before requests could be decided.
+	// needs is what an escalation requires for approval, in the state before it.
 	needs gates.Needs
 }
 
@@ -240,13 +222,8 @@ func (d *decision) payload(p *Proposal) []byte {
 	if d.envelope != "" {
 		// The ID of a request is its own sequence.
 		j.text("request_id", fmt.Sprint(d.sequence))
-		if d.needs.Count > 0 {
-			j.texts("needs", d.needs.NeedsText())
-			j.uint("expires_at", uint64(d.time+int64(d.needs.TTL)))
-		} else {
-			j.texts("needs", nil)
-			j.uint("expires_at", 0)
-		}
+		j.texts("needs", d.needs.NeedsText())
+		j.uint("expires_at", uint64(d.time+int64(d.needs.TTL)))
 	}
 	j.texts("reasons", v.Reasons)
 	j.text("workspace", p.Workspace)
@@ -272,7 +249,6 @@ func (j *frozenJSON) escalated(p *Proposal) {
 	j.optional("content_type", p.ContentType)
 	j.optional("data_schema", p.DataSchema)
 	j.optional("credential", p.Credential)
-	j.optional("on_behalf_of", p.OnBehalfOf)
 	if p.DeclaredEffect != nil {
 		j.effect("declared_effect", *p.DeclaredEffect)
 	}

@@ -33,7 +33,7 @@ func (s *state) digest() (chain.Hash, error) {
 	return chain.StateDigest(encoded), nil
 }
 
-// decodeState accepts only what encode writes. Its error wraps errOlder if an older build wrote the
+// decodeState accepts only what encode writes. Its error wraps errUpgrade if an older build wrote the
 // state.
 func decodeState(data []byte) (state, error) {
 	var s state
@@ -49,7 +49,7 @@ func decodeState(data []byte) (state, error) {
 }
 
 // code defines the encoding of the state: a map in which empty fields are absent. governance is the
-// encoding of s.gates. A new field takes the next key and is optional, so that states without it
+// encoding of s.gates. Key 11 is reserved. A new field takes the next key and is optional, so that states without it
 // keep their digests.
 func (s *state) code(c *codec.Coder, governance *[]byte) {
 	c.Map()
@@ -57,7 +57,7 @@ func (s *state) code(c *codec.Coder, governance *[]byte) {
 	c.Key(0).Uint(&version)
 	c.Check(func() error {
 		if version < CommandVersion {
-			return errOlder
+			return errUpgrade
 		} else if version > CommandVersion {
 			return fmt.Errorf("state version %d, this build reads %d", version, CommandVersion)
 		}
@@ -91,9 +91,6 @@ func (s *state) code(c *codec.Coder, governance *[]byte) {
 	}
 	if c.Optional(10, s.rotated) {
 		c.Bool(&s.rotated)
-	}
-	if c.Optional(11, s.spared != "") {
-		c.Text(&s.spared)
 	}
 }
 

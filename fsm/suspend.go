@@ -19,8 +19,8 @@ func (a *applier) suspend(b *Batch, p *Proposal) error {
 		return nil
 	}
 	seq := a.head.Size - 1
-	e := a.systemEvent(sourceGovernance, fmt.Sprintf("suspend-%d", seq), catalog.KindAuthSuspend, suspensionPayload(&x), []uint64{seq}, a.head.Size)
-	if err := a.seal(&chain.SealInput{Stamp: b.Stamp, Event: e, Principal: clusterPrincipal, SealingNode: b.Node}, nil); err != nil {
+	e := a.systemEvent(gates.SourceGovernance, fmt.Sprintf("suspend-%d", seq), catalog.KindAuthSuspend, suspensionPayload(&x), []uint64{seq}, a.head.Size)
+	if err := a.seal(&chain.SealInput{Stamp: b.Stamp, Event: e, Principal: gates.ClusterPrincipal, SealingNode: b.Node}, nil); err != nil {
 		return fmt.Errorf("suspend %s: %w", x.Principal, err)
 	}
 	return nil
@@ -43,9 +43,9 @@ func (r *Replay) checkSuspension(h *chain.Header, system bool, payload []byte) e
 	due := r.suspension
 	r.suspension = nil
 	suspends := system && h.Kind == catalog.KindAuthSuspend
-	own := suspends && h.Source == sourceGovernance && h.Principal == clusterPrincipal
+	own := suspends && h.Source == gates.SourceGovernance && h.Principal == gates.ClusterPrincipal
 	switch {
-	case due == nil && (!suspends || h.Source != sourceGovernance && h.Principal != clusterPrincipal):
+	case due == nil && (!suspends || h.Source != gates.SourceGovernance && h.Principal != gates.ClusterPrincipal):
 		return nil
 	case due == nil:
 		return replayError("entry %d suspends a principal, but no critical rule fired", h.Sequence)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
 )
 
 // configuration seals a raft configuration. Before genesis, it keeps the configuration until the
@@ -26,9 +27,9 @@ func (a *applier) configuration(c Configuration) (*ConfigurationResult, error) {
 func (a *applier) sealConfiguration(c *Configuration) error {
 	causes, flagged := a.state.explain(c)
 	id := fmt.Sprintf("config-%d-%d", a.meta.RaftEpoch, c.RaftIndex)
-	e := a.systemEvent(sourceCluster, id, catalog.KindClusterConfig, configPayload(c, flagged), causes, c.RaftIndex)
+	e := a.systemEvent(gates.SourceCluster, id, catalog.KindClusterConfig, configPayload(c, flagged), causes, c.RaftIndex)
 	// The entry has no stamp, so its time is the previous entry's time plus one.
-	return a.seal(&chain.SealInput{Event: e, Principal: clusterPrincipal, RaftIndex: c.RaftIndex}, nil)
+	return a.seal(&chain.SealInput{Event: e, Principal: gates.ClusterPrincipal, RaftIndex: c.RaftIndex}, nil)
 }
 
 // genesis starts the chain with its first three entries.
@@ -81,8 +82,8 @@ func (a *applier) begin(c *GenesisCommand, g *Genesis) error {
 }
 
 func (a *applier) sealGenesis(c *GenesisCommand, kind, id string, payload []byte, causes []uint64) error {
-	e := a.systemEvent(sourceGenesis, id, kind, payload, causes, a.head.Size)
-	return a.seal(&chain.SealInput{Stamp: c.Stamp, Event: e, Principal: clusterPrincipal, SealingNode: c.Node}, nil)
+	e := a.systemEvent(gates.SourceGenesis, id, kind, payload, causes, a.head.Size)
+	return a.seal(&chain.SealInput{Stamp: c.Stamp, Event: e, Principal: gates.ClusterPrincipal, SealingNode: c.Node}, nil)
 }
 
 // governancePayload returns the payload of governance.genesis, which contains the whole policy.

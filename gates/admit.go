@@ -22,7 +22,7 @@ func (s State) Admit(workspace, kind, contentType string, payload []byte) error 
 	err := s.catalog.Validate(kind, contentType, payload)
 	switch {
 	case err == nil:
-		return s.admitCatalog(workspace, kind, payload)
+		return admitCatalog(s, workspace, kind, payload)
 	case !errors.Is(err, catalog.ErrUnknownKind):
 		return err
 	case !catalog.ValidName(kind):
@@ -40,37 +40,4 @@ func (s State) AdmitClient(workspace, kind, contentType string, payload []byte) 
 		return fmt.Errorf("gates: %w: only nodes write to %s", ErrReservedWorkspace, workspace)
 	}
 	return s.Admit(workspace, kind, contentType, payload)
-}
-
-// admitCatalog checks entries that change the catalog. It covers what Fold would reject, and
-// what Fold doesn't check.
-func (s State) admitCatalog(workspace, kind string, payload []byte) error {
-	if workspace != catalog.SystemWorkspace || kind != catalog.KindCatalogRegister && kind != catalog.KindCatalogRetire {
-		return nil
-	}
-	members, err := catalog.ReadObject(payload)
-	if err != nil {
-		return &catalog.FieldError{Kind: kind, Want: "well-formed JSON", Got: err.Error()}
-	}
-	if kind == catalog.KindCatalogRegister {
-		name, gate, schema, err := readRegister(members)
-		if err != nil {
-			return &catalog.FieldError{Kind: kind, Want: "kind, gate and schema", Got: err.Error()}
-		}
-		if err := s.catalog.CheckRegister(name, gate, schema); err != nil {
-			return err
-		}
-		return s.checkGate("", name, gate)
-	}
-	next := s
-	if err := next.foldRetire(nil, members); err != nil {
-		got := err.Error()
-		if name, err := catalog.ReadString(members["kind"]); err == nil {
-			if _, known := s.Kind(name); known {
-				got = "a built-in one"
-			}
-		}
-		return &catalog.FieldError{Kind: kind, Field: "kind", Want: "a registered kind", Got: got}
-	}
-	return nil
 }

@@ -54,7 +54,7 @@ func roomOf(workspace, kind string) room {
 	switch {
 	case workspace != catalog.SystemWorkspace || IsPermit(workspace, kind):
 		return roomOfEvents
-	case kind == catalog.KindGovernanceVeto:
+	case IsVeto(workspace, kind):
 		return roomOfVetoes
 	}
 	return roomOfSystem
@@ -73,22 +73,7 @@ var (
 // Covered returns the time up to which deadlines have passed, in Unix nanoseconds. It is the time
 // of the newest chain.checkpoint entry that a later final checkpoint covers. So a deadline passes
 // only by a clock that a quorum of voters has signed for. It is 0 at the beginning of a chain.
-func (s State) Covered() int64 { return s.docket.covered }
-
-// foldCheckpoint lets deadlines pass. The caller has already checked that the checkpoint is
-// final, since that takes keys that this package doesn't have.
-func (s *State) foldCheckpoint(f *Fact, members map[string][]byte) error {
-	r := memberReader{members: members}
-	size := r.number("tree_size")
-	if r.err != nil {
-		return r.err
-	}
-	if m := s.docket.mark; m.time > 0 && m.sequence < size {
-		s.docket.covered = max(s.docket.covered, m.time)
-	}
-	s.docket.mark = mark{f.Sequence, f.Time}
-	return nil
-}
+func (d docket) Covered() int64 { return d.covered }
 
 // Due is what must be done because time has passed.
 type Due struct {
@@ -151,14 +136,14 @@ func (s State) Due() Due {
 
 // askAgain voids the approvals of requests for events of a kind and subject, since the opposite
 // has been decided in the meantime.
-func (s *State) askAgain(kind, subject string) {
-	for i := range s.docket.requests {
-		if r := *s.docket.requests[i]; r.Workspace == catalog.SystemWorkspace && r.Kind == kind && r.Subject == subject {
+func (d *docket) askAgain(kind, subject string) {
+	for i := range d.requests {
+		if r := *d.requests[i]; r.Workspace == catalog.SystemWorkspace && r.Kind == kind && r.Subject == subject {
 			r.Approvals = slices.Clone(r.Approvals)
 			for k := range r.Approvals {
 				r.Approvals[k].Policy = [32]byte{}
 			}
-			s.docket.requests = replace(s.docket.requests, i, r)
+			d.requests = replace(d.requests, i, r)
 		}
 	}
 }
@@ -205,12 +190,5 @@ func count[E any](list []E, is func(*E) bool) (n int) {
 			n++
 		}
 	}
-	return n
-}
-
-// number reads an integer, which is required.
-func (r *memberReader) number(name string) uint64 {
-	n, err := strconv.ParseUint(string(r.members[name]), 10, 63)
-	r.fail(name, err)
 	return n
 }

@@ -178,7 +178,7 @@ func (s *State) enforce(v *chain.Verdict, e *Event) {
 	now.facts = rules.Facts{
 		Workspace: e.Workspace, Source: e.Source, Kind: e.Kind, Subject: e.Subject,
 		Principal: e.Principal, Credential: e.Credential, Gate: v.Gate,
-		Effect: v.Effective, Declared: v.Declared != nil, Signed: s.signed(e), Minute: now.counts.minute, Counts: &now.counts,
+		Effect: v.Effective, Declared: v.Declared != nil, Signed: s.Signs(e.Principal, e.SignedBy), Minute: now.counts.minute, Counts: &now.counts,
 	}
 	fired := now.fired
 	for _, i := range s.enforced.holdable(v.Gate) {
@@ -211,12 +211,6 @@ func (s *State) enforce(v *chain.Verdict, e *Event) {
 	*now = evaluation{fired: now.fired} // keep no reference to the event
 	s.enforced.idle.Put(now)
 	slices.SortFunc(v.Counts, func(a, b chain.Count) int { return strings.Compare(a.Name, b.Name) })
-}
-
-// signed reports whether an event is signed with a key of its principal.
-func (s *State) signed(e *Event) bool {
-	key, ok := s.Key(e.SignedBy)
-	return ok && !key.Revoked && key.Principal == e.Principal
 }
 
 // outcome is a rule's outcome with the mildest decision that it allows.

@@ -1,6 +1,7 @@
 package gates
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/exonode/exonode/catalog"
@@ -74,4 +75,29 @@ func Evaluate(in Input) chain.Verdict {
 func raise(v *chain.Verdict, d chain.Decision, reason string) {
 	v.Decision = max(v.Decision, d)
 	v.Reasons = append(v.Reasons, reason)
+}
+
+// Evaluate evaluates the gate of an event's kind. If there is no gate, gated is false and the
+// verdict is empty. The only error is ErrNoPolicy.
+func (s State) Evaluate(e Event) (v chain.Verdict, gated bool, err error) {
+	name := s.GateIn(e.Workspace, e.Kind)
+	if name == "" {
+		return chain.Verdict{}, false, nil
+	}
+	if s.policy == nil {
+		return chain.Verdict{}, true, fmt.Errorf("gates: evaluate %s: %w", e.Kind, ErrNoPolicy)
+	}
+	gate, known := lookupGate(name)
+	gate.Name = name
+	v = Evaluate(Input{
+		Policy: s.policy, PolicyHash: s.policyHash, Revision: s.revision,
+		Gate: gate, Workspace: e.Workspace, Kind: e.Kind, Declared: e.Declared,
+	})
+	s.enforce(&v, &e)
+	if !known {
+		// A later version registered a kind with a gate that this version doesn't have, so it
+		// can't evaluate it.
+		raise(&v, chain.Deny, ReasonGateUnknown)
+	}
+	return v, true, nil
 }

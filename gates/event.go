@@ -2,19 +2,30 @@ package gates
 
 import "github.com/exonode/exonode/chain"
 
-// Event is what a gate looks at of an event.
+// Event is the part of an event that a gate evaluates.
 type Event struct {
 	Workspace, Source, ID string
 	Kind, Subject         string
-	// Principal submits it, OnBehalfOf another where not "", by a Credential.
-	Principal, OnBehalfOf, Credential string
-	// Declared is the effect that the submitter declared, at most Scale each;
-	// nil is none.
+	// Principal submits the event, and has authenticated with Credential.
+	Principal, Credential string
+	// Declared is the effect that the submitter declared, or nil. Its elements are at most Scale.
 	Declared *chain.Effect
-	// SignedBy is the id of the key that a client says it signed it with, "" for
-	// none. It counts where the key is registered for the principal; whoever admits
-	// an event has checked the signature then.
+	// SignedBy is the ID of the key that signed the event, or "". It counts if the key is
+	// registered for the principal. The caller has then checked the signature.
 	SignedBy string
-	// Time is its entry's, in Unix nanoseconds.
+	// Time is the time of the event's entry, in Unix nanoseconds.
 	Time int64
 }
+
+// About returns what a gate decides about: the event itself, or the operation for which it
+// requests a permit.
+func (e *Event) About() Event {
+	a := *e
+	if IsPermit(e.Workspace, e.Kind) {
+		a.Workspace, a.Kind, a.Source, a.Subject = ParsePermitSubject(e.Subject)
+	}
+	return a
+}
+
+// Action returns the kind of the operation that a gate decides about.
+func (e *Event) Action() string { return e.About().Kind }

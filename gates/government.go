@@ -252,3 +252,19 @@ func (n *Needs) Check() error {
 	}
 	return nil
 }
+
+// NeedsText returns the requirements as governance.escalate has them: codes such as
+// "approvals=1", "role=approver", "branch=judicial", "wait=86400".
+func (n *Needs) NeedsText() []string {
+	codes := []string{fmt.Sprintf("approvals=%d", n.Count)}
+	for _, r := range n.Roles {
+		codes = append(codes, "role="+string(r))
+	}
+	for _, b := range n.Branches {
+		codes = append(codes, "branch="+string(b))
+	}
+	if n.Wait > 0 {
+		codes = append(codes, fmt.Sprintf("wait=%d", int64(n.Wait.Seconds())))
+	}
+	return codes
+}

@@ -58,9 +58,9 @@ func (s *State) capable(role Role, keyed bool, now int64) []string {
 }
 
 // signers returns a function that reports whether a principal has an active key.
-func (s *State) signers() func(principal string) bool {
+func (p *people) signers() func(principal string) bool {
 	signs := make(map[string]bool)
-	for _, k := range s.people.keys {
+	for _, k := range p.keys {
 		signs[k.Principal] = signs[k.Principal] || !k.Revoked
 	}
 	return func(principal string) bool { return signs[principal] }
@@ -70,8 +70,8 @@ func (s *State) signers() func(principal string) bool {
 func (x *Suspension) lasts(from int64) bool { return x.Until == 0 || x.Until-from > int64(MaxStop) }
 
 // leaves reports whether a principal has a lasting suspension at a gate in a workspace.
-func (s *State) leaves(principal, workspace, gate string, at int64) bool {
-	return slices.ContainsFunc(s.people.suspensions, func(x Suspension) bool { return x.lasts(at) && x.stops(principal, workspace, gate) })
+func (p *people) leaves(principal, workspace, gate string, at int64) bool {
+	return slices.ContainsFunc(p.suspensions, func(x Suspension) bool { return x.lasts(at) && x.stops(principal, workspace, gate) })
 }
 
 // Decides returns an error that wraps ErrHolders if nobody but the requester could approve an
@@ -92,7 +92,7 @@ func (s *State) decides(signs func(principal string) bool) error {
 	if err := s.approvable(Legislator, catalog.KindGovernanceAmend, signs); err != nil {
 		return err
 	}
-	return s.approvable(Judge, catalog.KindGovernanceVeto, signs)
+	return vetoApprovable(s, signs)
 }
 
 // approvable returns an error unless some holder of a role could request an act that others could

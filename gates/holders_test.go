@@ -113,10 +113,10 @@ func TestRulesSpareLastOfBranch(t *testing.T) {
 func TestAmendedWithKeys(t *testing.T) {
 	s := founded(t, gates.Development)
 	amend := act{by: "lena", kind: catalog.KindGovernanceAmend, payload: s.AmendPayload(builtIn(t, gates.Staging), "")}
-	if err := amend.anew(t, s); !errors.Is(err, gates.ErrHolders) || !strings.Contains(err.Error(), "currently registered keys") {
+	if err := amend.try(t, s); !errors.Is(err, gates.ErrHolders) || !strings.Contains(err.Error(), "currently registered keys") {
 		t.Errorf("no legislator has a key: %v", err)
 	}
-	if err := amend.anew(t, after(t, s, register("luis", "luis", "luis", ""))); err != nil {
+	if err := amend.try(t, after(t, s, register("luis", "luis", "luis", ""))); err != nil {
 		t.Errorf("one has: %v", err)
 	}
 }

@@ -36,56 +36,32 @@ func CheckGate(names ...string) error {
 	return nil
 }
 
-// CheckChange returns an error if a change of principals' rights would have no effect, since
-// its principal, gate or kinds don't exist. The error suggests the nearest name. The fold
-// doesn't check this. Callers do, once they know that the change folds.
-func (s State) CheckChange(kind string, payload []byte) error {
-	members, err := catalog.ReadObject(payload)
-	if err != nil {
-		return err
+// checkKnown returns an error unless the principal in an act's payload has a role, a token or a
+// key. The error suggests the nearest name.
+func checkKnown(s *State, f *Fact) error {
+	var names []string
+	for _, g := range s.grants {
+		names = append(names, g.Principal)
 	}
-	r := memberReader{members: members}
-	principal, scope := r.text("principal"), r.text("scope")
-	switch kind {
-	case catalog.KindAuthSuspend:
-		v, _ := parseSelector(suspensionParts, scope) // always valid, since the change folds
-		if err := CheckGate(v[1]); err != nil {
-			return err
-		}
-	case catalog.KindAuthKeyRegister:
-	case catalog.KindAuthGrant:
-		of, _ := ParseScope(scope)
-		return s.checkKinds(of.Kind)
-	default:
-		return nil
+	for _, t := range s.tokens {
+		names = append(names, t.Principal)
 	}
-	if known := s.known(); !slices.Contains(known, principal) {
-		return fmt.Errorf("%w: no principal is called %.80q: the nearest is %s", ErrUnknown, principal, Nearest(principal, known))
+	for _, k := range s.keys {
+		names = append(names, k.Principal)
+	}
+	if name := f.text("principal"); !slices.Contains(names, name) {
+		return fmt.Errorf("%w: no principal is called %.80q: the nearest is %s", ErrUnknown, name, Nearest(name, names))
 	}
 	return nil
 }
 
-// known returns all principals that have a role, a token or a key.
-func (s State) known() (names []string) {
-	for _, g := range s.people.grants {
-		names = append(names, g.Principal)
-	}
-	for _, t := range s.people.tokens {
-		names = append(names, t.Principal)
-	}
-	for _, k := range s.people.keys {
-		names = append(names, k.Principal)
-	}
-	return names
-}
-
 // checkKinds returns an error if a scope's prefix covers no kind that events can have.
-func (s State) checkKinds(prefix string) error {
-	if prefix == "" || s.policy == nil || s.policy.UnknownKinds == AcceptUnknown {
+func (book rulebook) checkKinds(prefix string) error {
+	if prefix == "" || book.policy == nil || book.policy.UnknownKinds == AcceptUnknown {
 		return nil
 	}
 	var all []string
-	for _, k := range s.catalog.Kinds() {
+	for _, k := range book.catalog.Kinds() {
 		if (Scope{Kind: prefix}).Covers(Scope{Kind: k.Name}) {
 			return nil
 		}

@@ -176,16 +176,9 @@ func CertificateToken(publicKey []byte) (id string, hash [32]byte) {
 	return "cert" + hex.EncodeToString(hash[:8]), hash
 }
 
-// KeyMessage is the message that the key with ID signer signs to register a public key for a
-// principal. The new key signs it to prove that the principal has it. An older key of the
-// principal, or a judge's key, signs it to vouch for the new one.
-func KeyMessage(chain, principal string, public [32]byte, signer string) []byte {
-	return fmt.Appendf(nil, "exonode/key/1\nchain %s\nprincipal %s\nkey %x\nsigned by %s\n", chain, principal, public, signer)
-}
-
 // Open reports whether the genesis document has no grants. Then callers are not authenticated:
 // each is "local" and may do everything.
-func (s State) Open() bool { return len(s.people.grants) == 0 }
+func (p people) Open() bool { return len(p.grants) == 0 }
 
 // Holds reports whether a principal has a role for a workspace, kind and source. "" stands for all
 // of them. It returns false while the principal is suspended there, and true in an open chain.
@@ -205,8 +198,8 @@ func (s State) Holds(principal string, role Role, workspace, kind, source string
 }
 
 // Has reports whether a principal has a role in any scope, or the chain is open.
-func (s State) Has(principal string, role Role) bool {
-	return s.Open() || slices.ContainsFunc(s.grantsOf(principal), func(g Grant) bool { return g.Role == role })
+func (p people) Has(principal string, role Role) bool {
+	return p.Open() || slices.ContainsFunc(p.grantsOf(principal), func(g Grant) bool { return g.Role == role })
 }
 
 // judges reports whether a principal is an active judge for everything in workspace system.
@@ -225,19 +218,19 @@ func (s State) Submits(principal string, e Event) bool {
 }
 
 // Acts reports whether a principal has a role of a branch.
-func (s State) Acts(principal string, b Branch) bool {
-	return slices.ContainsFunc(s.grantsOf(principal), func(g Grant) bool { return g.Role.Branch() == b })
+func (p people) Acts(principal string, b Branch) bool {
+	return slices.ContainsFunc(p.grantsOf(principal), func(g Grant) bool { return g.Role.Branch() == b })
 }
 
 // Holders returns the principals that have a role in any scope, sorted.
-func (s State) Holders(role Role) []string {
-	return s.holders(func(g Grant) bool { return g.Role == role })
+func (p people) Holders(role Role) []string {
+	return p.holders(func(g Grant) bool { return g.Role == role })
 }
 
 // holders returns the principals that have a grant for which want returns true, sorted.
-func (s State) holders(want func(Grant) bool) []string {
+func (p people) holders(want func(Grant) bool) []string {
 	var names []string
-	for _, g := range s.people.grants { // sorted by principal
+	for _, g := range p.grants { // sorted by principal
 		if want(g) && (len(names) == 0 || names[len(names)-1] != g.Principal) {
 			names = append(names, g.Principal)
 		}
@@ -247,16 +240,16 @@ func (s State) holders(want func(Grant) bool) []string {
 
 // Grants returns all grants, sorted by principal, role and scope. Callers must not change the
 // result, or that of Keys, Tokens and Suspensions.
-func (s State) Grants() []Grant { return s.people.grants }
+func (p people) Grants() []Grant { return p.grants }
 
 // Keys returns all keys, including revoked ones, sorted by ID.
-func (s State) Keys() []Key { return s.people.keys }
+func (p people) Keys() []Key { return p.keys }
 
 // Tokens returns the tokens that aren't revoked, sorted by ID.
-func (s State) Tokens() []Token { return s.people.tokens }
+func (p people) Tokens() []Token { return p.tokens }
 
 // past reports whether deadlines have passed up to a time. 0 means never.
-func (s State) past(t int64) bool { return t != 0 && t <= s.docket.covered }
+func (d docket) past(t int64) bool { return t != 0 && t <= d.covered }
 
 // Suspensions returns the suspensions that have not ended, sorted by principal, workspace
 // and gate.
@@ -266,14 +259,14 @@ func (s State) Suspensions() []Suspension {
 }
 
 // Key returns a key by its ID, even if it is revoked.
-func (s State) Key(id string) (Key, bool) {
-	return find(s.people.keys, id, compareKey)
+func (p people) Key(id string) (Key, bool) {
+	return find(p.keys, id, compareKey)
 }
 
 // Token returns a token by its ID. The caller must compare the hash of the shown secret, and
 // check Expires.
-func (s State) Token(id string) (Token, bool) {
-	return find(s.people.tokens, id, compareToken)
+func (p people) Token(id string) (Token, bool) {
+	return find(p.tokens, id, compareToken)
 }
 
 // Suspended reports whether a principal is suspended in a workspace and at a gate. "" stands
@@ -285,8 +278,8 @@ func (s State) Suspended(principal, workspace, gate string) bool {
 }
 
 // grantsOf returns the grants of a principal.
-func (s State) grantsOf(principal string) []Grant {
-	all := s.people.grants
+func (p people) grantsOf(principal string) []Grant {
+	all := p.grants
 	from := sort.Search(len(all), func(i int) bool { return all[i].Principal >= principal }) // copies no grant
 	to := from
 	for to < len(all) && all[to].Principal == principal {
@@ -295,20 +288,12 @@ func (s State) grantsOf(principal string) []Grant {
 	return all[from:to]
 }
 
-// separation returns how the policy in force keeps branches apart.
-func (s State) separation() Separation {
-	if s.policy == nil || s.policy.Separation == "" {
-		return NoSeparation
-	}
-	return s.policy.Separation
-}
-
 // Separated returns an error that wraps ErrSeparation if a principal has roles in two branches.
 // A policy with static separation can't take effect then.
-func (s State) Separated() error {
-	for i, g := range s.people.grants {
+func (p people) Separated() error {
+	for i, g := range p.grants {
 		b := g.Role.Branch()
-		for _, other := range s.people.grants[:i] {
+		for _, other := range p.grants[:i] {
 			if o := other.Role.Branch(); other.Principal == g.Principal && b != "" && o != "" && o != b {
 				return fmt.Errorf("%w: %s cannot be both %s and %s", ErrSeparation, g.Principal, other.Role, g.Role)
 			}
@@ -319,20 +304,20 @@ func (s State) Separated() error {
 
 // Satisfies returns an error if the holders of roles could never give an approval. It returns
 // nil in an open chain.
-func (s State) Satisfies(a *Approval) error {
-	if s.Open() {
+func (p people) Satisfies(a *Approval) error {
+	if p.Open() {
 		return nil
 	}
-	return s.satisfies(a, func(string) bool { return true })
+	return p.satisfies(a, func(string) bool { return true })
 }
 
 // satisfies is Satisfies, limited to the principals that count.
-func (s State) satisfies(a *Approval, counts func(principal string) bool) error {
+func (p people) satisfies(a *Approval, counts func(principal string) bool) error {
 	n, where := &a.Needs, Scope{Workspace: a.Workspace, Kind: a.Kind}
 	may := func(g Grant) bool {
 		return slices.Contains(n.Roles, g.Role) && g.Scope.meets(where) && counts(g.Principal)
 	}
-	can := s.holders(may)
+	can := p.holders(may)
 	if len(can) < n.Count {
 		return fmt.Errorf("%d must approve, but only %d eligible principals have one of the roles %v", n.Count, len(can), n.Roles)
 	}
@@ -344,7 +329,7 @@ func (s State) satisfies(a *Approval, counts func(principal string) bool) error 
 				branches = append(branches, b)
 			}
 		}
-		can := s.holders(func(g Grant) bool { return slices.Contains(branches, g.Role.Branch()) && may(g) })
+		can := p.holders(func(g Grant) bool { return slices.Contains(branches, g.Role.Branch()) && may(g) })
 		if len(can) < len(branches) {
 			return fmt.Errorf("branches %v must approve, but only %d eligible principals have one of the roles %v", branches, len(can), n.Roles)
 		}
@@ -360,7 +345,8 @@ func find[E any](list []E, id string, compare func(E, string) int) (e E, ok bool
 	return e, ok
 }
 
-func compareKey(k Key, id string) int     { return cmp.Compare(k.ID, id) }
+func compareKey(k Key, id string) int { return cmp.Compare(k.ID, id) }
+
 func compareToken(t Token, id string) int { return cmp.Compare(t.ID, id) }
 
 func compareGrants(a, b Grant) int {
@@ -369,4 +355,42 @@ func compareGrants(a, b Grant) int {
 
 func compareSuspensions(a, b Suspension) int {
 	return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Workspace, b.Workspace), cmp.Compare(a.Gate, b.Gate))
+}
+
+// operates returns an error unless a principal is an operator for a scope and isn't
+// suspended at the gate.
+func (s *State) operates(by string, gate string, scope Scope) error {
+	if s.Suspended(by, catalog.SystemWorkspace, gate) {
+		return fmt.Errorf("%w: %.80s is suspended", ErrNotAllowed, by)
+	}
+	if !s.gives(by, scope) {
+		return fmt.Errorf("%w: %.80s is not an operator for scope %q", ErrNotAllowed, by, scope)
+	}
+	return nil
+}
+
+// gives reports whether a principal is an operator for everything that a scope covers.
+func (p *people) gives(by string, scope Scope) bool {
+	return slices.ContainsFunc(p.grantsOf(by), func(g Grant) bool { return g.Role == Operator && g.Scope.Covers(scope) })
+}
+
+// givesAll reports whether a principal is an operator for everything that another
+// one's grants cover.
+func (p *people) givesAll(by, principal string) bool {
+	return p.Has(by, Operator) && !slices.ContainsFunc(p.grantsOf(principal), func(g Grant) bool { return !p.gives(by, g.Scope) })
+}
+
+// leavesRoom returns an error if a restricted operator has reached its own limit of grants or
+// tokens. It must not use up the room of all operators.
+func (p *people) leavesRoom(by string, given int) error {
+	if given >= MaxScoped && !p.gives(by, Scope{}) {
+		return fmt.Errorf("%w: %d were created by %s", ErrFull, given, by)
+	}
+	return nil
+}
+
+// Signs reports whether a key is registered for a principal, and not revoked.
+func (p people) Signs(principal, keyID string) bool {
+	key, ok := p.Key(keyID)
+	return ok && !key.Revoked && key.Principal == principal
 }

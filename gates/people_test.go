@@ -80,20 +80,21 @@ type act struct {
 	kind    string
 	payload any
 	subject string
+	asked   bool
 }
 
 func (a act) on(t testing.TB, s gates.State) (gates.State, error) {
 	return s.Fold(gates.Fact{
-		ChainID: town, Sequence: 7, Time: now, Workspace: "system", Kind: a.kind, Subject: a.subject, Principal: a.by, Payload: marshal(t, a.payload),
+		ChainID: town, Sequence: 7, Time: now, Workspace: "system", Kind: a.kind, Subject: a.subject, Principal: a.by, Payload: marshal(t, a.payload), Asked: a.asked,
 	})
 }
 
 func grant(by, to string, role gates.Role, scope string) act {
-	return act{by: by, kind: catalog.KindAuthGrant, subject: gates.RevokeSubject(role, to), payload: catalog.AuthGrant{Principal: to, Role: string(role), Scope: scope, GrantedBy: by}}
+	return act{by: by, kind: catalog.KindAuthGrant, subject: gates.RoleSubject(role, to), payload: catalog.AuthGrant{Principal: to, Role: string(role), Scope: scope, GrantedBy: by}}
 }
 
 func revoke(by, from string, role gates.Role, scope string) act {
-	return act{by: by, kind: catalog.KindAuthRevoke, subject: gates.RevokeSubject(role, from), payload: catalog.AuthRevoke{Principal: from, Role: string(role), Scope: scope, RevokedBy: by}}
+	return act{by: by, kind: catalog.KindAuthRevoke, subject: gates.RoleSubject(role, from), payload: catalog.AuthRevoke{Principal: from, Role: string(role), Scope: scope, RevokedBy: by}}
 }
 
 func issue(by, id, to string, ttl int64) act {
@@ -437,59 +438,6 @@ func FuzzFoldPeople(f *testing.F) {
 	})
 }
 
-// TestRevokeOtherBranch checks that the judicial branch must approve when an operator
-// revokes a judge's role.
-func TestRevokeOtherBranch(t *testing.T) {
-	s := founded(t, gates.Staging)
-	e := gates.Event{
-		Workspace: "system", Source: "x", ID: "1", Kind: catalog.KindAuthRevoke, Subject: gates.RevokeSubject(gates.Judge, "joel"), Principal: "olga",
-	}
-	payload := marshal(t, revoke("olga", "joel", gates.Judge, "").payload)
-	if v, _, err := s.Judge(e, nil); err != nil || v.Decision != chain.Escalate || !slices.Equal(v.Reasons, []string{gates.ReasonBranch}) {
-		t.Fatalf("verdict %+v, %v", v, err)
-	}
-	s, err := s.Fold(gates.Fact{
-		ChainID: town, Sequence: 10, Hash: hash([]byte("escalate")), Time: now, Workspace: "system", Kind: catalog.KindGovernanceEscalate, Principal: "olga",
-		Payload: marshal(t, catalog.GovernanceEscalate{
-			Gate: catalog.GateAuthRevoke, Workspace: e.Workspace, Source: e.Source, ID: e.ID, Kind: e.Kind, Subject: e.Subject, Digest: "d",
-			ExpiresAt: now + int64(time.Hour),
-		}),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	q, _ := s.Request(10)
-	if m := s.Missing(&q); m.Approvals != 1 || !slices.Equal(m.Branches, []gates.Branch{gates.Judicial}) {
-		t.Fatalf("the request lacks %+v", m)
-	}
-	approve := func(s gates.State, who string, branch gates.Branch) gates.State {
-		t.Helper()
-		return after(t, s, act{by: who, kind: catalog.KindGovernanceApprove, payload: catalog.GovernanceApprove{
-			RequestID: "10", Approver: who, Branch: string(branch), RequestSeq: 10, RequestHash: hexOf(q.Hash), Digest: q.Digest,
-			PolicyHash: hexOf(s.PolicyHash()), Decision: gates.Approve, ExpiresAt: q.Expires, KeyID: keyID(who),
-			Signature: hex.EncodeToString(ed25519.Sign(private(who), s.DecisionMessage(town, 0, &q, gates.Approve))),
-		}})
-	}
-	effect := gates.Fact{
-		ChainID: town, Sequence: 12, Time: now, Workspace: "system", Kind: e.Kind, Subject: e.Subject, Principal: "olga", Payload: payload,
-		Basis: gates.Basis{Request: 10},
-	}
-	one := approve(s, "anna", gates.Executive)
-	if err := one.Granted(10); !errors.Is(err, gates.ErrUnapproved) {
-		t.Errorf("approved by the executive alone: %v", err)
-	}
-	if _, err := one.Fold(effect); !errors.Is(err, gates.ErrBranch) {
-		t.Errorf("revoked without the judiciary: %v", err)
-	}
-	both := approve(s, "jane", gates.Judicial)
-	if err := both.Granted(10); err != nil {
-		t.Error(err)
-	}
-	if done, err := both.Fold(effect); err != nil || done.Has("joel", gates.Judge) {
-		t.Errorf("approved by the judiciary: %v", err)
-	}
-}
-
 // TestTokenID checks that an entry's credential has room for the longest token ID.
 func TestTokenID(t *testing.T) {
 	longest := strings.Repeat("a", chain.MaxCredential-len("token:"))
@@ -503,33 +451,6 @@ func TestCertificateToken(t *testing.T) {
 	id, hash := gates.CertificateToken([]byte("abc"))
 	if id != "certba7816bf8f01cfea" || !gates.ValidTokenID(id) || hexOf(hash) != "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad" {
 		t.Errorf("%s, %x", id, hash)
-	}
-}
-
-// TestCriticalRuleSuspends checks that a rule suspends a principal even if others are
-// suspended, unless it is the last one of its branch that can still act there.
-func TestCriticalRuleSuspends(t *testing.T) {
-	v := chain.Verdict{Gate: catalog.GateToolExecute, Rules: []chain.RuleOutcome{{ID: "a.b", Severity: string(gates.Critical)}}}
-	e := gates.Event{Workspace: "prod", Kind: catalog.KindToolExecute, Principal: "olga"}
-	for scope, want := range map[string]bool{
-		"workspace=junk": true, "workspace=prod gate=agent.spawn": true, "gate=agent.spawn": true,
-		"": false, "workspace=prod": false, "gate=tool.execute": false, "workspace=prod gate=tool.execute": false,
-	} {
-		s := founded(t, gates.Production)
-		for _, who := range []string{"omar", "anna", "abel"} {
-			s = after(t, s, suspend("jane", who, scope, "", now+1))
-		}
-		x, due := s.Suspends(e, &v, now)
-		if due != want {
-			t.Errorf("the others of the branch are suspended for %q: suspended %t", scope, due)
-		}
-		sealed := act{by: "cluster", kind: catalog.KindAuthSuspend, payload: catalog.AuthSuspend{Principal: x.Principal, Scope: x.Scope(), Rule: x.Rule, Until: x.Until}}
-		if err := sealed.anew(t, s); (err == nil) != due {
-			t.Errorf("the others of the branch are suspended for %q: suspended %t, and sealing it: %v", scope, due, err)
-		}
-		if _, due := passed(t, s, now+1).Suspends(e, &v, now+2); !due {
-			t.Errorf("the others' suspensions for %q are over: not suspended", scope)
-		}
 	}
 }
 
@@ -554,7 +475,7 @@ func TestCheckChange(t *testing.T) {
 		{gates.Development, grant("olga", "newcomer", gates.Reader, "kind=agnt"), ""},
 		{gates.Production, issue("olga", "newcomers1", "newcomer", 0), ""},
 	} {
-		err := founded(t, test.env).CheckChange(test.act.kind, marshal(t, test.act.payload))
+		err := founded(t, test.env).Check(test.act.kind, marshal(t, test.act.payload), now)
 		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s %+v: %v, want %q", test.act.kind, test.act.payload, err, test.want)
 		}

@@ -63,7 +63,7 @@ type Policy struct {
 	UnknownKinds UnknownKinds
 	// Overrides are sorted by (Gate, Workspace, Kind), without duplicates.
 	Overrides []Override
-	// Separation is "" in older chains, which means NoSeparation.
+	// Separation may be "", which means NoSeparation.
 	Separation Separation
 	// Rules are sorted by ID, without duplicates.
 	Rules []Rule
@@ -74,7 +74,7 @@ type Policy struct {
 	// and without duplicates.
 	ReadLogging []string
 	// KindsWait is set if an event waits whenever an approval names its kind, whatever its
-	// gate decides. Policies of older releases don't have this: there, only events that a
+	// gate decides. Policies of version 0.1 don't have this: there, only events that a
 	// gate escalates wait.
 	KindsWait bool
 }
@@ -138,8 +138,11 @@ func BuiltIn(env Environment) (Policy, error) {
 		for _, gate := range []string{catalog.GateChainEmergency, catalog.GateGovernanceAmend, catalog.GateGovernanceVeto} {
 			p.Overrides = append(p.Overrides, Override{Gate: gate, Reject: &chain.Effect{9500, 9000, 7500, 7500, 9000}})
 		}
-		for _, kind := range []string{catalog.KindCatalogRegister, catalog.KindCatalogRetire, catalog.KindChainRedact, catalog.KindClusterPeerRemove, catalog.KindWorkspaceDelete} {
-			p.Overrides = append(p.Overrides, Override{Kind: kind, AtLeast: chain.Escalate})
+		p.Overrides = append(p.Overrides, Override{Kind: catalog.KindWorkspaceDelete, AtLeast: chain.Escalate})
+		for _, a := range Acts() {
+			if a.Guarded {
+				p.Overrides = append(p.Overrides, Override{Kind: a.Kind, AtLeast: chain.Escalate})
+			}
 		}
 		slices.SortFunc(p.Overrides, CompareOverrides)
 		return p, nil

@@ -51,7 +51,7 @@ func (p *Policy) CheckOverride(o *Override) error {
 
 // CheckApproval returns an error if no event could ever need one of the policy's approvals.
 func (p *Policy) CheckApproval(a *Approval) error {
-	_, act := acts[a.Kind]
+	act := ActOf(catalog.SystemWorkspace, a.Kind).By&Caller != 0
 	if k, _ := catalog.Lookup(a.Kind); act && k.Gate == "" && a.Workspace == "" {
 		return errUngated(a.Kind)
 	}
@@ -90,11 +90,11 @@ func (p *Policy) checkSelector(workspace, kind string) error {
 		return nil
 	case (reserved || system) && known && k.Gate == "":
 		return errUngated(kind)
-	case reserved && !Written(kind):
+	case reserved && !ActOf(catalog.SystemWorkspace, kind).Proposed():
 		return fmt.Errorf("the cluster submits no events of kind %s", kind)
 	case reserved && workspace != "" && !system:
 		return fmt.Errorf("events of kind %s are always in workspace %s, whatever they are about: leave workspace out", kind, catalog.SystemWorkspace)
-	case system && !Written(kind):
+	case system && !ActOf(catalog.SystemWorkspace, kind).Proposed():
 		return fmt.Errorf("only the cluster submits events to workspace %s, and none of kind %s: leave workspace out", catalog.SystemWorkspace, kind)
 	case known && k.Gate == "" && !p.Approves(workspace, kind):
 		return fmt.Errorf("events of kind %s pass no gate: add an approval for the kind to have them wait", kind)
@@ -117,7 +117,7 @@ func (p *Policy) Approves(workspace, kind string) bool {
 // neverWaits returns an error if the cluster permits an event even though its gate requires
 // approval. See Judge.
 func neverWaits(gate, workspace, kind string) error {
-	_, act := acts[kind]
+	act := ActOf(catalog.SystemWorkspace, kind).By&Caller != 0
 	switch {
 	case kind == catalog.KindChainEmergency || gate == catalog.GateChainEmergency:
 		return errors.New("an emergency never waits for approval: to forbid emergencies, write an override with at_least: deny")
@@ -130,6 +130,6 @@ func neverWaits(gate, workspace, kind string) error {
 // OnlyClients reports whether a selector includes only events that clients submit. The
 // cluster's own events of the kind are in workspace system, which the selector leaves out.
 func OnlyClients(workspace, kind string) bool {
-	_, act := acts[kind]
+	act := ActOf(catalog.SystemWorkspace, kind).By&Caller != 0
 	return act && !catalog.Reserved(kind) && workspace != "" && workspace != catalog.SystemWorkspace
 }

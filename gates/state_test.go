@@ -248,20 +248,6 @@ func TestFold(t *testing.T) {
 	}
 }
 
-func TestBumps(t *testing.T) {
-	for kind, want := range map[string]bool{
-		catalog.KindGovernanceGenesis: true, catalog.KindCatalogRegister: true, catalog.KindCatalogRetire: true,
-		catalog.KindAgentSpawn: false, catalog.KindGovernanceDeny: false, "x.y": false,
-	} {
-		if got := gates.Bumps("system", kind); got != want {
-			t.Errorf("%s: %t", kind, got)
-		}
-		if gates.Bumps("w", kind) {
-			t.Errorf("%s bumps from another workspace", kind)
-		}
-	}
-}
-
 func TestFoldRefuses(t *testing.T) {
 	good := gates.GenesisPayload(builtIn(t, gates.Staging), hash)
 	change := func(f func(*catalog.GovernanceGenesis)) catalog.GovernanceGenesis {
@@ -310,7 +296,7 @@ func TestFoldRefuses(t *testing.T) {
 func TestFoldIgnoresVersion(t *testing.T) {
 	s := genesis(t, gates.Development)
 	for _, payload := range []catalog.CatalogRegister{
-		{Kind: catalog.KindAgentSpawn},
+		{Kind: catalog.KindAgentExit},
 		{Kind: "x.y", Gate: "gate.of.tomorrow"},
 		{Kind: "x.z", Schema: catalog.Object(`{"type":"strange"}`)},
 	} {
@@ -460,7 +446,7 @@ func TestAdmittedFolds(t *testing.T) {
 			if s.Admit("system", kind, "", payload) != nil {
 				continue
 			}
-			next, err := s.Fold(gates.Fact{Workspace: "system", Kind: kind, Payload: payload})
+			next, err := s.Fold(gates.Fact{Workspace: "system", Kind: kind, Subject: s.Subject(kind, payload), Payload: payload})
 			if err != nil {
 				r.Fatalf("%s was admitted: %v", payload, err)
 			}

@@ -30,17 +30,17 @@ const (
 
 // Refuses returns why policy has an event refused that a client submits, "" where it does not.
 // Whoever admits events asks Admit and MustSign, and answers for each.
-func (s State) Refuses(e Event) string {
+func (book rulebook) Refuses(e Event) string {
 	about := e.About()
-	_, known := s.Kind(about.Kind)
+	_, known := book.Kind(about.Kind)
 	switch {
 	case about.Workspace == catalog.SystemWorkspace:
 		return ""
-	case !known && s.policy.UnknownKinds != AcceptUnknown:
+	case !known && book.policy.UnknownKinds != AcceptUnknown:
 		return ReasonKindUnknown
-	case s.CheckGate(about.Workspace, about.Kind) != nil:
+	case book.CheckGate(about.Workspace, about.Kind) != nil:
 		return ReasonNoGate
-	case e.SignedBy == "" && s.MustSign(e):
+	case e.SignedBy == "" && book.MustSign(e):
 		return ReasonUnsigned
 	}
 	return ""

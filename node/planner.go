@@ -260,7 +260,7 @@ func (p *planner) sealChange(ctx context.Context, a membership.Action) error {
 	default:
 		return fmt.Errorf("no event kind for %q", a.Witness)
 	}
-	return p.witness.commit(ctx, p.pipeline, server.Act{ID: p.witness.id("change/" + acts.CallID()), Subject: a.NodeID, Payload: payload})
+	return p.witness.commit(ctx, p.pipeline, p.store.view().Gates(), server.Act{ID: p.witness.id("change/" + acts.CallID()), Payload: payload})
 }
 
 // sealPeer commits the entry for a joining node, on the leader. Each incarnation gets one
@@ -274,7 +274,7 @@ func (p *planner) sealPeer(ctx context.Context, m membership.Member) error {
 		return err
 	case !known:
 		g := p.net.heard(m.NodeID).Meta
-		err = p.witness.commit(ctx, p.pipeline, server.Act{ID: id, Subject: m.NodeID, Payload: catalog.ClusterPeerAdd{
+		err = p.witness.commit(ctx, p.pipeline, p.store.view().Gates(), server.Act{ID: id, Payload: catalog.ClusterPeerAdd{
 			NodeID: m.NodeID, ServerID: m.ServerID, Name: cmp.Or(g.Name, short(m.NodeID)), Platform: runtime.GOOS + "/" + runtime.GOARCH,
 			PeerAddr: m.PeerAddr, APIAddr: g.APIAddr,
 		}})

@@ -136,7 +136,7 @@ func (p *planner) sealRemoval(ctx context.Context, caller server.Caller, nodeID 
 		}
 	}
 	_, err := p.acts.SealHere(ctx, caller, server.Act{
-		ID: "remove/" + nodeID + "/" + acts.CallID(), Subject: nodeID, Payload: catalog.ClusterPeerRemove{NodeID: nodeID, Name: p.net.nameOf(nodeID)},
+		ID: "remove/" + nodeID + "/" + acts.CallID(), Payload: catalog.ClusterPeerRemove{NodeID: nodeID, Name: p.net.nameOf(nodeID)},
 	})
 	if api.CodeOf(err) == api.Escalated {
 		return acts.WaitsFor("the removal", api.AsError(err).Sequence)

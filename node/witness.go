@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/outbox"
 	"github.com/exonode/exonode/server"
@@ -180,14 +181,15 @@ func submit(ctx context.Context, p *pipeline.Pipeline, proposals []fsm.Proposal)
 }
 
 // commit commits events of this node without the outbox, on the leader. It returns the first error.
-func (w *witness) commit(ctx context.Context, p *pipeline.Pipeline, events ...server.Act) error {
+func (w *witness) commit(ctx context.Context, p *pipeline.Pipeline, state gates.State, events ...server.Act) error {
 	var proposals []fsm.Proposal
 	for _, e := range events {
 		b, err := json.Marshal(e.Payload)
 		if err != nil {
 			return err
 		}
-		n := note{Kind: catalog.KindOf(e.Payload), ID: e.ID, Subject: e.Subject, Time: w.clock().UnixNano(), Payload: b}
+		kind := catalog.KindOf(e.Payload)
+		n := note{Kind: kind, ID: e.ID, Subject: state.Subject(kind, b), Time: w.clock().UnixNano(), Payload: b}
 		proposals = append(proposals, n.proposal(w.nodeID))
 	}
 	acks, err := submit(ctx, p, proposals)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"iter"
 	"slices"
-	"strconv"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
@@ -70,35 +69,23 @@ func (g *guarded) shows(ctx context.Context, who string, r *chain.Record) (bool,
 // subject describes the event that an entry of workspace system is about.
 type subject struct{ Workspace, Kind, Source string }
 
-// subject returns the event that an entry denied or sent to approval, or whose request it ended. For any other
-// entry, it returns workspace system.
+// subject returns the event whose outcome an act records. For any other entry, it returns workspace system.
 func (g *guarded) subject(ctx context.Context, h *chain.Header, r *chain.Record) (subject, error) {
-	none := subject{Workspace: catalog.SystemWorkspace}
-	if h.Workspace != catalog.SystemWorkspace {
+	none, act := subject{Workspace: catalog.SystemWorkspace}, gates.ActOf(h.Workspace, h.Kind)
+	if act.Outcome == "" {
 		return none, nil
 	}
-	var request struct {
-		Decided uint64 `json:"request_seq"`
-		Vetoed  string `json:"target"`
-		Gone    uint64 `json:"target_seq"`
+	envelope, err := chain.DecodeEnvelope(r.Envelope) // acts are never redacted
+	if err != nil {
+		return none, err
 	}
-	switch h.Kind {
-	case catalog.KindGovernanceDeny, catalog.KindGovernanceEscalate:
+	if !act.Ends() { // a denial or request names the event itself
 		var e subject
-		return e, payloadOf(r, &e)
-	case catalog.KindGovernanceReject, catalog.KindGovernanceWithdraw, catalog.KindGovernanceExpire, catalog.KindGovernanceVeto, catalog.KindChainRedact:
-		if err := payloadOf(r, &request); err != nil {
-			return none, err
-		}
-	default:
-		return none, nil
+		return e, json.Unmarshal(envelope.Payload, &e)
 	}
-	seq := max(request.Decided, request.Gone)
-	if request.Vetoed != "" {
-		var err error
-		if seq, err = strconv.ParseUint(request.Vetoed, 10, 64); err != nil {
-			return none, err
-		}
+	seq, err := act.Target(envelope.Payload)
+	if err != nil {
+		return none, err
 	}
 	asked, err := g.Node.Record(ctx, seq)
 	if err != nil {
@@ -109,15 +96,6 @@ func (g *guarded) subject(ctx context.Context, h *chain.Header, r *chain.Record)
 		return none, err
 	}
 	return g.subject(ctx, &of, &asked)
-}
-
-// payloadOf decodes the payload of an entry of workspace system, which is never redacted.
-func payloadOf(r *chain.Record, into any) error {
-	envelope, err := chain.DecodeEnvelope(r.Envelope)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(envelope.Payload, into)
 }
 
 // Record implements Reader.

@@ -73,14 +73,14 @@ func principals(s gates.State) map[string]*exonodev1.Principal {
 }
 
 // seal commits an act of the caller. Each call has a new ID, so a repeated change is refused as already made.
-func (a *accessService) seal(ctx context.Context, subject string, payload any) (uint64, error) {
-	ack, err := a.node.Seal(ctx, callerOf(ctx), Act{Subject: subject, Payload: payload})
+func (a *accessService) seal(ctx context.Context, payload any) (uint64, error) {
+	ack, err := a.node.Seal(ctx, callerOf(ctx), Act{Payload: payload})
 	return ack.Sequence, err
 }
 
 // Grant implements exonodev1connect.AccessServiceHandler.
 func (a *accessService) Grant(ctx context.Context, req *exonodev1.GrantRequest) (*exonodev1.GrantResponse, error) {
-	seq, err := a.seal(ctx, req.GetRole()+" "+req.GetPrincipal(), catalog.AuthGrant{
+	seq, err := a.seal(ctx, catalog.AuthGrant{
 		Principal: req.GetPrincipal(), Role: req.GetRole(), Scope: req.GetScope(), GrantedBy: callerOf(ctx).Principal,
 	})
 	return &exonodev1.GrantResponse{Sequence: seq}, err
@@ -88,7 +88,7 @@ func (a *accessService) Grant(ctx context.Context, req *exonodev1.GrantRequest) 
 
 // Revoke implements exonodev1connect.AccessServiceHandler.
 func (a *accessService) Revoke(ctx context.Context, req *exonodev1.RevokeRequest) (*exonodev1.RevokeResponse, error) {
-	seq, err := a.seal(ctx, req.GetRole()+" "+req.GetPrincipal(), catalog.AuthRevoke{
+	seq, err := a.seal(ctx, catalog.AuthRevoke{
 		Principal: req.GetPrincipal(), Role: req.GetRole(), Scope: req.GetScope(), RevokedBy: callerOf(ctx).Principal,
 	})
 	return &exonodev1.RevokeResponse{Sequence: seq}, err
@@ -99,7 +99,7 @@ func (a *accessService) IssueToken(ctx context.Context, req *exonodev1.IssueToke
 	if req.GetTtlSeconds() < 0 {
 		return nil, &api.Error{Code: api.BadField, Field: "ttl_seconds", Message: "ttl_seconds is negative", Hint: "use 0 for a token that does not expire"}
 	}
-	seq, err := a.seal(ctx, gates.TokenSubject(req.GetPrincipal()), catalog.AuthTokenIssue{
+	seq, err := a.seal(ctx, catalog.AuthTokenIssue{
 		TokenID: req.GetTokenId(), CredentialName: req.GetName(), AgentID: req.GetPrincipal(), TTLSecs: req.GetTtlSeconds(),
 		TokenHash: hex.EncodeToString(req.GetTokenHash()),
 	})
@@ -108,17 +108,13 @@ func (a *accessService) IssueToken(ctx context.Context, req *exonodev1.IssueToke
 
 // RevokeToken implements exonodev1connect.AccessServiceHandler.
 func (a *accessService) RevokeToken(ctx context.Context, req *exonodev1.RevokeTokenRequest) (*exonodev1.RevokeTokenResponse, error) {
-	subject := ""
-	if gates.ValidTokenID(req.GetTokenId()) { // otherwise, it may be a secret
-		subject = gates.TokenSubject(req.GetTokenId())
-	}
-	seq, err := a.seal(ctx, subject, catalog.AuthTokenRevoke{TokenID: req.GetTokenId()})
+	seq, err := a.seal(ctx, catalog.AuthTokenRevoke{TokenID: req.GetTokenId()})
 	return &exonodev1.RevokeTokenResponse{Sequence: seq}, err
 }
 
 // RegisterKey implements exonodev1connect.AccessServiceHandler.
 func (a *accessService) RegisterKey(ctx context.Context, req *exonodev1.RegisterKeyRequest) (*exonodev1.RegisterKeyResponse, error) {
-	seq, err := a.seal(ctx, req.GetPrincipal(), catalog.AuthKeyRegister{
+	seq, err := a.seal(ctx, catalog.AuthKeyRegister{
 		Principal: req.GetPrincipal(), KeyID: req.GetKeyId(), PublicKey: hex.EncodeToString(req.GetPublicKey()), Proof: hex.EncodeToString(req.GetProof()),
 		VoucherID: req.GetVoucherId(), VoucherProof: hex.EncodeToString(req.GetVoucherProof()),
 	})
@@ -127,7 +123,7 @@ func (a *accessService) RegisterKey(ctx context.Context, req *exonodev1.Register
 
 // RevokeKey implements exonodev1connect.AccessServiceHandler.
 func (a *accessService) RevokeKey(ctx context.Context, req *exonodev1.RevokeKeyRequest) (*exonodev1.RevokeKeyResponse, error) {
-	seq, err := a.seal(ctx, req.GetPrincipal(), catalog.AuthKeyRevoke{
+	seq, err := a.seal(ctx, catalog.AuthKeyRevoke{
 		Principal: req.GetPrincipal(), KeyID: req.GetKeyId(), Reason: req.GetReason(),
 	})
 	return &exonodev1.RevokeKeyResponse{Sequence: seq}, err
@@ -135,7 +131,7 @@ func (a *accessService) RevokeKey(ctx context.Context, req *exonodev1.RevokeKeyR
 
 // Suspend implements exonodev1connect.AccessServiceHandler.
 func (a *accessService) Suspend(ctx context.Context, req *exonodev1.SuspendRequest) (*exonodev1.SuspendResponse, error) {
-	seq, err := a.seal(ctx, req.GetPrincipal(), catalog.AuthSuspend{
+	seq, err := a.seal(ctx, catalog.AuthSuspend{
 		Principal: req.GetPrincipal(), Scope: req.GetScope(), Until: req.GetUntilUnixNano(),
 	})
 	return &exonodev1.SuspendResponse{Sequence: seq}, err
@@ -143,7 +139,7 @@ func (a *accessService) Suspend(ctx context.Context, req *exonodev1.SuspendReque
 
 // Restore implements exonodev1connect.AccessServiceHandler.
 func (a *accessService) Restore(ctx context.Context, req *exonodev1.RestoreRequest) (*exonodev1.RestoreResponse, error) {
-	seq, err := a.seal(ctx, req.GetPrincipal(), catalog.AuthRestore{
+	seq, err := a.seal(ctx, catalog.AuthRestore{
 		Principal: req.GetPrincipal(), Scope: req.GetScope(), Judge: callerOf(ctx).Principal,
 	})
 	return &exonodev1.RestoreResponse{Sequence: seq}, err

@@ -53,9 +53,10 @@ type Acts interface {
 
 // Act is an event of workspace system.
 type Act struct {
-	// Payload is a payload of package catalog. Its type determines the kind, unless Kind is set.
-	Payload       any
-	Kind, Subject string
+	// Payload is a payload of package catalog. Its type determines the kind, unless Kind is set. The
+	// subject follows from the payload; see gates.Act.
+	Payload any
+	Kind    string
 	// ID is random if it is "". A repeated act is then evaluated again.
 	ID string
 	// Effect is what the caller declared, beyond the gate's effect. It may be nil.

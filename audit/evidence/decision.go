@@ -61,7 +61,7 @@ func granted(request uint64, s gates.State) decision {
 			continue
 		}
 		name := g.Principal
-		if r.Asked(name) {
+		if r.Actor == name {
 			name += " (also the requester)"
 		} else {
 			d.byOther = true

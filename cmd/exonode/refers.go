@@ -13,7 +13,6 @@ import (
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/gates"
 )
 
 // refersView describes what a request's event identifies only by a number or an ID. Approvers must
@@ -88,7 +87,7 @@ func refers(ctx context.Context, c *client.Client, kind string, payload []byte) 
 // referring calls find if P is the payload of the event's kind. Otherwise it returns nil.
 func referring[P any](kind string, payload []byte, find func(P) (*refersView, error)) (v *refersView) {
 	var p P
-	if gates.KindOf(p) != kind {
+	if catalog.KindOf(p) != kind {
 		return nil
 	}
 	err := json.Unmarshal(payload, &p)

@@ -94,7 +94,7 @@ func TestAgainstLibrary(t *testing.T) {
 	for i, f := range events() {
 		values[i] = map[string]any{
 			"workspace": f.Workspace, "source": f.Source, "kind": f.Kind, "subject": f.Subject, "principal": f.Principal,
-			"on_behalf_of": "", "credential": f.Credential, "gate": f.Gate,
+			"on_behalf_of": f.OnBehalfOf, "credential": f.Credential, "gate": f.Gate,
 			"risk": int64(f.Effect[0]), "fairness": int64(f.Effect[1]), "privacy": int64(f.Effect[2]),
 			"novelty": int64(f.Effect[3]), "security": int64(f.Effect[4]),
 			"hour": f.Minute / 60 % 24, "weekday": (f.Minute/1440 + 4) % 7, "minute": f.Minute % 1440,

@@ -13,6 +13,8 @@ const Profile = "cel/1"
 // Facts are what a condition can read about an event.
 type Facts struct {
 	Workspace, Source, Kind, Subject, Principal, Credential, Gate string
+	// OnBehalfOf is reserved. The profile has the variable, but gates leave it empty.
+	OnBehalfOf string
 	// Effect is the effective effect in ten-thousandths: risk, fairness, privacy,
 	// novelty, security.
 	Effect           [5]uint16
@@ -83,7 +85,7 @@ var textVariables = []variable[string]{
 	{"kind", "the event's kind", func(f *Facts) string { return f.Kind }},
 	{"subject", "the event's subject", func(f *Facts) string { return f.Subject }},
 	{"principal", "the submitter", func(f *Facts) string { return f.Principal }},
-	{"on_behalf_of", "reserved and always empty", func(*Facts) string { return "" }},
+	{"on_behalf_of", "reserved and always empty", func(f *Facts) string { return f.OnBehalfOf }},
 	{"credential", "the type of the submitter's credential", func(f *Facts) string { return f.Credential }},
 	{varGate, "the event's gate", func(f *Facts) string { return f.Gate }},
 }

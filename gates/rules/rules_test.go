@@ -53,7 +53,7 @@ func events() []rules.Facts {
 			Counts: counts{rate: 2, all: 10},
 		},
 		{
-			Workspace: "default", Source: "a \"b\" ü", Kind: "agent.spawn", Principal: "node:n1", Gate: "agent.spawn",
+			Workspace: "default", Source: "a \"b\" ü", Kind: "agent.spawn", Principal: "node:n1", OnBehalfOf: "bob", Gate: "agent.spawn",
 			Effect: [5]uint16{0, 10_000, 1, 2, 3}, Declared: true,
 			Minute: 0, // a Thursday
 			Counts: counts{first: true},

@@ -10,7 +10,6 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/server"
 )
 
@@ -24,8 +23,7 @@ func (a *Acts) RegisterKind(ctx context.Context, caller server.Caller, name, gat
 	if err != nil {
 		return 0, err
 	}
-	from := set.GateOf(name)
-	if gate = cmp.Or(gate, from); gate == catalog.NoGate {
+	if gate = cmp.Or(gate, set.GateOf(name)); gate == catalog.NoGate {
 		gate = ""
 	}
 	if !last.Retired && last.Gate == gate && bytes.Equal(last.Schema, schema) {
@@ -35,7 +33,7 @@ func (a *Acts) RegisterKind(ctx context.Context, caller server.Caller, name, gat
 		}
 	}
 	return a.changeKind(ctx, caller, name, server.Act{
-		ID: fmt.Sprintf("register/%s/%d", name, last.Version+1), Subject: gates.RegisterSubject(name, from, gate),
+		ID:      fmt.Sprintf("register/%s/%d", name, last.Version+1),
 		Payload: catalog.CatalogRegister{Kind: name, Gate: gate, Schema: catalog.Object(schema)},
 	})
 }
@@ -47,7 +45,7 @@ func (a *Acts) RetireKind(ctx context.Context, caller server.Caller, name, reaso
 		return 0, err
 	}
 	return a.changeKind(ctx, caller, name, server.Act{
-		ID: fmt.Sprintf("retire/%s/%d", name, last.Version), Subject: name, Payload: catalog.CatalogRetire{Kind: name, Reason: reason},
+		ID: fmt.Sprintf("retire/%s/%d", name, last.Version), Payload: catalog.CatalogRetire{Kind: name, Reason: reason},
 	})
 }
 

@@ -22,7 +22,7 @@ func (a *Acts) AddHold(ctx context.Context, caller server.Caller, h catalog.Chai
 		return 0, err
 	case slot.State != chain.SlotSealed:
 		h.Scope = scope(&h)
-		ack, err := a.seal(ctx, caller, sourceRedaction, server.Act{ID: id, Subject: h.HoldID, Payload: h})
+		ack, err := a.seal(ctx, caller, sourceRedaction, server.Act{ID: id, Payload: h})
 		return ack.Sequence, err
 	case active != gates.Hold{ID: h.HoldID, Workspace: h.Workspace, Source: h.Source, Kind: h.Kind, From: h.From, To: h.To, Reason: h.Reason}:
 		e := errorAt(slot.Sequence, api.Conflict, fmt.Sprintf("id %q is already used by another hold", h.HoldID), "use another id")
@@ -44,7 +44,7 @@ func (a *Acts) ReleaseHold(ctx context.Context, caller server.Caller, holdID, re
 			Code: api.NotFound, Field: "id", Message: fmt.Sprintf("there is no active hold %q", holdID), Hint: "run `exonode hold list` to see the active holds",
 		})
 	}
-	ack, err := a.seal(ctx, caller, sourceRedaction, server.Act{ID: id, Subject: holdID, Payload: release})
+	ack, err := a.seal(ctx, caller, sourceRedaction, server.Act{ID: id, Payload: release})
 	if api.CodeOf(err) == api.Conflict { // another call has just released the hold
 		return api.AsError(err).Sequence, nil
 	}

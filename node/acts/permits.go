@@ -37,7 +37,7 @@ func (a *Acts) Authorize(ctx context.Context, caller server.Caller, q server.Aut
 	}
 	expires = a.chain.Now().Add(q.TTL).UnixNano()
 	ack, err = a.Seal(ctx, caller, server.Act{
-		ID: key.ID, Subject: gates.PermitSubject(q.Workspace, q.Kind, q.Source, q.Subject), Effect: q.Effect,
+		ID: key.ID, Effect: q.Effect,
 		Payload: catalog.GovernancePermit{
 			Gate: gate, Action: q.Kind, Actor: caller.Principal, Effect: gates.AppendEffect(nil, effect, false), PolicyRevision: int64(state.Revision()),
 			Kind: q.Kind, Subject: q.Subject, Workspace: q.Workspace, ArgsHash: q.ArgsHash, ExpiresAt: expires,
@@ -138,7 +138,7 @@ func (a *Acts) DeclareEmergency(ctx context.Context, caller server.Caller, e ser
 		id += fmt.Sprintf("-%d", before.Sequence)
 	}
 	name := cmp.Or(review.ID, id)
-	ack, err := a.Seal(ctx, caller, server.Act{ID: id, Subject: ev.Kind, Payload: catalog.ChainEmergency{
+	ack, err := a.Seal(ctx, caller, server.Act{ID: id, Payload: catalog.ChainEmergency{
 		Operation: ev.Kind, Reason: e.Reason, ReviewID: name, ReviewDeadline: a.chain.Now().Add(e.Review).UnixNano(),
 		Workspace: key.Workspace, Source: key.Source, ID: key.ID, Kind: ev.Kind, Digest: digest.String(),
 	}})
@@ -154,7 +154,7 @@ func (a *Acts) DeclareEmergency(ctx context.Context, caller server.Caller, e ser
 
 // CloseReview implements server.Acts.
 func (a *Acts) CloseReview(ctx context.Context, caller server.Caller, id, verdict, reason string) (uint64, error) {
-	ack, err := a.Seal(ctx, caller, server.Act{ID: "close/" + id + "/" + CallID(), Subject: id, Payload: catalog.GovernanceReviewClose{
+	ack, err := a.Seal(ctx, caller, server.Act{ID: "close/" + id + "/" + CallID(), Payload: catalog.GovernanceReviewClose{
 		ReviewID: id, Verdict: verdict, Reviewer: caller.Principal, Reason: reason,
 	}})
 	return ack.Sequence, err

@@ -23,7 +23,7 @@ func (a *Acts) Amend(ctx context.Context, caller server.Caller, m server.Amendme
 		return 0, &api.Error{Code: api.BadField, Field: "policy", Message: err.Error(), Hint: "run `exonode policy check FILE -o json` to convert the document to its canonical form"}
 	}
 	p.KindsWait = true // older clients don't know this field
-	state, act := view.Gates(), server.Act{ID: m.ID, Subject: gates.AmendSubject(m.From)}
+	state, act := view.Gates(), server.Act{ID: m.ID}
 	if m.Supersede {
 		s := state.SupersedePayload(&p, m.Reason)
 		s.FromRevision, s.ToRevision = int64(m.From), int64(m.From)+1
@@ -33,7 +33,7 @@ func (a *Acts) Amend(ctx context.Context, caller server.Caller, m server.Amendme
 		s.FromRevision, s.ToRevision = int64(m.From), int64(m.From)+1
 		act.Payload = s
 	}
-	b, err := encode(sourceAPI, act)
+	b, err := a.encode(sourceAPI, act)
 	if err != nil {
 		return 0, err
 	}

@@ -53,11 +53,11 @@ func (a *Acts) Redact(ctx context.Context, caller server.Caller, seqs []uint64, 
 			}
 			done = append(done, server.Redaction{Target: target, Sequence: slot.Sequence, Kept: kept})
 		default:
-			act := server.Act{ID: id, Subject: fmt.Sprint(target), Payload: catalog.ChainRedact{
+			act := server.Act{ID: id, Payload: catalog.ChainRedact{
 				TargetSeq: int64(target), PayloadHash: hash.String(), Reason: reason, Method: "delete",
 			}}
 			if err := refusal(view.Redactable(h)); err != nil {
-				return nil, a.refuse(caller, act.Payload, act.Subject, err)
+				return nil, a.refuse(caller, act.Payload, fmt.Sprint(target), err)
 			}
 			todo = append(todo, act)
 		}

@@ -48,7 +48,7 @@ func (a *Acts) Decide(ctx context.Context, caller server.Caller, d server.Decisi
 		}
 	}
 	// An approval has the payload of a rejection, since approvers can give a reason too.
-	ack, err := a.Seal(ctx, caller, server.Act{ID: word + "/" + id + "/" + CallID(), Kind: gates.KindOf(kind), Subject: id, Payload: catalog.GovernanceReject{
+	ack, err := a.Seal(ctx, caller, server.Act{ID: word + "/" + id + "/" + CallID(), Kind: catalog.KindOf(kind), Payload: catalog.GovernanceReject{
 		RequestID: id, Approver: caller.Principal, Branch: d.Branch, Reason: d.Reason,
 		RequestSeq: int64(r.Sequence), RequestHash: hex.EncodeToString(r.Hash[:]), Digest: r.Digest,
 		PolicyHash: hex.EncodeToString(policy[:]), Decision: word, ExpiresAt: r.Expires,
@@ -80,7 +80,7 @@ func (a *Acts) end(ctx context.Context, caller server.Caller, verb string, seq u
 	if _, _, err := a.request(ctx, caller, payload, seq); err != nil {
 		return 0, err
 	}
-	ack, err := a.Seal(ctx, caller, server.Act{ID: fmt.Sprintf("%s/%d/%s", verb, seq, CallID()), Subject: fmt.Sprint(seq), Payload: payload})
+	ack, err := a.Seal(ctx, caller, server.Act{ID: fmt.Sprintf("%s/%d/%s", verb, seq, CallID()), Payload: payload})
 	return ack.Sequence, err
 }
 
@@ -126,7 +126,7 @@ func (a *Acts) became(ctx context.Context, slot chain.Slot, asked *catalog.Gover
 		switch {
 		case asked == nil || h.Time >= asked.ExpiresAt:
 			return "has expired", nil
-		case asked.Kind == gates.KindOf(catalog.GovernanceVeto{}):
+		case gates.IsVeto(asked.Workspace, asked.Kind):
 			return "has ended, together with the request that it blocked", nil
 		}
 		return "has lapsed, because the policy was amended", nil

@@ -15,8 +15,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -90,15 +88,15 @@ type encoded struct {
 	Effect  *chain.Effect   `json:"effect,omitempty"`
 }
 
-func encode(source string, acts ...server.Act) (batch, error) {
-	b := batch{Source: source}
+func (a *Acts) encode(source string, acts ...server.Act) (batch, error) {
+	b, state := batch{Source: source}, a.chain.View().Gates()
 	for _, act := range acts {
-		kind := cmp.Or(act.Kind, gates.KindOf(act.Payload))
+		kind := cmp.Or(act.Kind, catalog.KindOf(act.Payload))
 		payload, err := json.Marshal(act.Payload)
 		if err != nil {
 			return b, fmt.Errorf("encode %s: %w", kind, err)
 		}
-		b.Acts = append(b.Acts, encoded{kind, cmp.Or(act.ID, rand.Text()), act.Subject, payload, act.Effect})
+		b.Acts = append(b.Acts, encoded{kind, cmp.Or(act.ID, rand.Text()), state.Subject(kind, payload), payload, act.Effect})
 	}
 	return b, nil
 }
@@ -110,7 +108,7 @@ func (a *Acts) Seal(ctx context.Context, caller server.Caller, act server.Act) (
 
 // SealHere is like Seal, for acts that only the leader can prepare. It fails if this node does not lead.
 func (a *Acts) SealHere(ctx context.Context, caller server.Caller, act server.Act) (server.Ack, error) {
-	b, err := encode(sourceAPI, act)
+	b, err := a.encode(sourceAPI, act)
 	if err != nil {
 		return server.Ack{}, err
 	}
@@ -121,7 +119,7 @@ func (a *Acts) SealHere(ctx context.Context, caller server.Caller, act server.Ac
 // refused act, or else of the last act. This node has applied the result's entry by then, so that the caller can
 // use it at once.
 func (a *Acts) seal(ctx context.Context, caller server.Caller, source string, acts ...server.Act) (server.Ack, error) {
-	b, err := encode(source, acts...)
+	b, err := a.encode(source, acts...)
 	if err != nil {
 		return server.Ack{}, err
 	}
@@ -173,29 +171,26 @@ func (a *Acts) commit(ctx context.Context, caller server.Caller, b batch) (ack s
 	return ack, err
 }
 
-// possible returns an error if there is no point in asking for approval. A decision may be too
-// late. A change to principals or their permissions may be refused in the current state, or
-// have no effect. The state machine checks again when the change takes effect.
+// possible returns an error if there is no point in proposing an act, or in asking for its approval.
+// The state machine checks again when the act takes effect.
 func (a *Acts) possible(p *fsm.Proposal) error {
-	word := map[string]string{catalog.KindGovernanceApprove: gates.Approve, catalog.KindGovernanceReject: gates.Reject}[p.Kind]
-	if word == "" && !strings.HasPrefix(p.Kind, "auth.") {
+	act := gates.ActOf(p.Workspace, p.Kind)
+	if !act.People && !act.Checked() {
 		return nil
 	}
 	if _, known, err := a.chain.Slot(p.Key()); err != nil || known {
 		return err // a repeated request gets its previous answer
 	}
 	view := a.chain.View()
-	if word != "" {
-		request, _ := strconv.ParseUint(p.Subject, 10, 64) // no request has the number that an invalid subject gives
-		return refusal(view.Gates().InTime(request, word, a.cfg.Clock().UnixNano()))
+	if act.People {
+		now, tried := a.chain.Now().UnixNano(), *p
+		tried.Verdict = view.Evaluate(p, now)
+		// A denial for lack of a branch's approval gets its own entry.
+		if _, err := view.After(&tried, now); err != nil && !errors.Is(err, gates.ErrBranch) {
+			return refusal(err)
+		}
 	}
-	now, judged := a.chain.Now().UnixNano(), *p
-	judged.Verdict = view.Evaluate(p, now)
-	_, err := view.After(&judged, now)
-	if err == nil || errors.Is(err, gates.ErrBranch) { // a denial for lack of a branch's approval gets its own entry
-		err = view.Gates().CheckChange(p.Kind, p.Payload)
-	}
-	return refusal(err)
+	return refusal(view.Gates().Check(p.Kind, p.Payload, a.cfg.Clock().UnixNano()))
 }
 
 // refusal converts an error of the governance state, or nil, for the API.
@@ -208,7 +203,7 @@ func refusal(err error) error {
 
 // refuse records that an act with a payload's type was refused before it was sealed, and returns err.
 func (a *Acts) refuse(caller server.Caller, payload any, subject string, err error) error {
-	a.cfg.Refused(caller, gates.KindOf(payload), subject, err)
+	a.cfg.Refused(caller, catalog.KindOf(payload), subject, err)
 	return err
 }
 

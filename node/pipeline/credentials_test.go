@@ -120,7 +120,7 @@ func TestGovernedBeforeCommit(t *testing.T) {
 		payload           func(gates.State) any
 		want              api.Code
 	}{
-		"revocation": {"olga", catalog.KindAuthRevoke, gates.RevokeSubject(gates.Submitter, "sven"), func(gates.State) any {
+		"revocation": {"olga", catalog.KindAuthRevoke, gates.RoleSubject(gates.Submitter, "sven"), func(gates.State) any {
 			return catalog.AuthRevoke{Principal: "sven", Role: "submitter", Scope: "workspace=default", RevokedBy: "olga"}
 		}, api.Unauthorized},
 		"suspension": {"jane", catalog.KindAuthSuspend, "sven", func(gates.State) any { return catalog.AuthSuspend{Principal: "sven"} }, api.Unauthorized},

@@ -206,7 +206,7 @@ func (p *Pipeline) serveAppend(ctx context.Context, peer string, at place, encod
 func (p *Pipeline) accept(peer string, events []fsm.Proposal, shown []server.Secret) (*Pending, error) {
 	return p.enqueue(context.Background(), events, origin{
 		internal: func(e *fsm.Proposal) bool {
-			return e.Workspace == SystemWorkspace && e.Principal == fsm.NodePrincipal(peer) && gates.Witnesses(e.Kind)
+			return e.Workspace == SystemWorkspace && e.Principal == fsm.NodePrincipal(peer) && gates.ActOf(e.Workspace, e.Kind).By&gates.AnyNode != 0
 		},
 		bound: func(*fsm.Proposal) bool { return true },
 		vouch: p.vouch(peer, shown),

@@ -290,7 +290,7 @@ func (p *Pipeline) Witness(proposals []fsm.Proposal) (server.Pending, error) {
 	return p.enqueue(context.Background(), proposals, origin{
 		internal: func(*fsm.Proposal) bool { return true },
 		bound: func(e *fsm.Proposal) bool {
-			return e.Principal != fsm.NodePrincipal(p.cfg.NodeID) || !gates.Witnesses(e.Kind)
+			return e.Principal != fsm.NodePrincipal(p.cfg.NodeID) || gates.ActOf(SystemWorkspace, e.Kind).By&gates.AnyNode == 0
 		},
 	})
 }

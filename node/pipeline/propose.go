@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -127,7 +128,7 @@ func (p *Pipeline) free(n int) {
 // alone reports whether an item's own entry changes the governance revision, or the item belongs
 // to an approved request, which a redaction in flight may end.
 func alone(it *item) bool {
-	return it.request != 0 || it.internal && gates.Bumps(it.proposal.Workspace, it.proposal.Kind)
+	return it.request != 0 || it.internal && gates.ActOf(it.proposal.Workspace, it.proposal.Kind).Bumps
 }
 
 // together reports whether two items may share a command. Expiries of requests may, since
@@ -275,13 +276,7 @@ func ackOf(p *fsm.Proposal, r *fsm.Result) server.Ack {
 // earlier describes the outcome of an earlier event with the same ID, if it can't be compared
 // with the new event.
 func earlier(r *fsm.Result) string {
-	how, ended := map[string]string{
-		catalog.KindGovernanceDeny: "was denied", catalog.KindGovernanceReject: "was rejected", catalog.KindGovernanceVeto: "was vetoed",
-		catalog.KindGovernanceWithdraw: "was withdrawn", catalog.KindGovernanceExpire: "was not approved in time", catalog.KindChainRedact: "was redacted",
-	}[r.Kind]
-	if !ended {
-		how = "is redacted"
-	}
+	how := cmp.Or(gates.ActOf(SystemWorkspace, r.Kind).Outcome, "is redacted")
 	return fmt.Sprintf("its event %s (entry %d)", how, r.Sequence)
 }
 

@@ -126,7 +126,7 @@ func refusing(kinds []string, unknown bool) (gates.Policy, error) {
 			continue
 		}
 		workspace := ""
-		if gates.Written(kind) { // the cluster's own events must pass
+		if gates.ActOf(catalog.SystemWorkspace, kind).Proposed() { // the cluster's own events must pass
 			workspace = api.DefaultWorkspace
 		}
 		p.Overrides = append(p.Overrides, gates.Override{Workspace: workspace, Kind: kind, AtLeast: chain.Deny})

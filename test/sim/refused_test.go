@@ -29,13 +29,13 @@ func (c *court) signs(at *life, who string, request uint64, key, message string)
 }
 
 // changes submits an event that changes roles, tokens, keys or the like, as who.
-func (c *court) changes(at *life, who, subject string, payload any) error {
-	_, err := at.node.Seal(c.ctx, as(who), server.Act{Subject: subject, Payload: payload})
+func (c *court) changes(at *life, who string, payload any) error {
+	_, err := at.node.Seal(c.ctx, as(who), server.Act{Payload: payload})
 	return err
 }
 
 func (c *court) grants(at *life, by, to string, role gates.Role, scope string) error {
-	return c.changes(at, by, gates.RevokeSubject(role, to), catalog.AuthGrant{Principal: to, Role: string(role), Scope: scope, GrantedBy: by})
+	return c.changes(at, by, catalog.AuthGrant{Principal: to, Role: string(role), Scope: scope, GrantedBy: by})
 }
 
 // TestRefusedOnRecord checks that refused callers are told why, and that the chain records each
@@ -48,7 +48,7 @@ func TestRefusedOnRecord(t *testing.T) {
 		id, secret := tokenOf("omar")
 		hash := gates.TokenHash(id, secret)
 		for _, err := range []error{
-			c.changes(at, "olga", gates.TokenSubject("omar"), catalog.AuthTokenIssue{TokenID: id, AgentID: "omar", CredentialName: "his", TokenHash: hex.EncodeToString(hash[:])}),
+			c.changes(at, "olga", catalog.AuthTokenIssue{TokenID: id, AgentID: "omar", CredentialName: "his", TokenHash: hex.EncodeToString(hash[:])}),
 			c.grants(at, "olga", "sven", gates.Approver, ""),
 			c.grants(at, "olga", "omar", gates.Operator, "workspace=app"),
 		} {
@@ -93,14 +93,14 @@ func TestRefusedOnRecord(t *testing.T) {
 			{"of another epoch", "anna", c.signs(at, "anna", one, "anna", strings.Replace(message, "epoch 0", "epoch 1", 1)), `the signature is for "epoch 1", want "epoch 0"`},
 			{"twice", "abel", c.signs(at, "abel", one, "abel", message), "has already approved"},
 			{"with another's key", "anna", c.signs(at, "anna", one, "abel", message), `"anna" has no key`},
-			{"another's key as one's own", "anna", c.changes(at, "anna", "anna", catalog.AuthKeyRegister{
+			{"another's key as one's own", "anna", c.changes(at, "anna", catalog.AuthKeyRegister{
 				Principal: "anna", KeyID: gates.KeyID(publicOf("abel")), PublicKey: fmt.Sprintf("%x", publicOf("abel")), Proof: hex.EncodeToString(make([]byte, 64)),
 			}), "the key is already registered"},
 			{"once it was withdrawn", "anna", approves("anna", withdrawn), fmt.Sprintf("request %d was withdrawn by sven: r", withdrawn)},
 			{"what there never was", "anna", approves("anna", 1<<40), fmt.Sprintf("no pending request %d", 1<<40)},
 			{"while suspended", "anna", func() error {
 				scope := catalog.AuthSuspend{Principal: "anna", Scope: ""}
-				if err := c.changes(at, "jane", "anna", scope); err != nil {
+				if err := c.changes(at, "jane", scope); err != nil {
 					return err
 				}
 				return c.signs(at, "anna", one, "anna", message)
@@ -118,8 +118,8 @@ func TestRefusedOnRecord(t *testing.T) {
 			{"emergency for an amendment", "olga", emergency(catalog.KindGovernanceAmend), "no emergency can be declared for a kind that governs the chain: governance.amend"},
 			{"emergency for a grant", "olga", emergency(catalog.KindAuthGrant), "no emergency can be declared for a kind that governs the chain: auth.grant"},
 			{"emergency for a redaction", "olga", emergency(catalog.KindChainRedact), "no emergency can be declared for a kind that governs the chain: chain.redact"},
-			{"a redaction by a submitter", "sven", c.changes(at, "sven", "3", catalog.ChainRedact{TargetSeq: 3, Reason: "r", Method: "delete"}), "sven needs an unrestricted role: one of [operator]"},
-			{"what nodes alone say", "abel", c.changes(at, "abel", "n", catalog.MeshDisconnect{NodeID: "n"}), "abel cannot submit mesh.disconnect"},
+			{"a redaction by a submitter", "sven", c.changes(at, "sven", catalog.ChainRedact{TargetSeq: 3, Reason: "r", Method: "delete"}), "sven needs an unrestricted role: one of [operator]"},
+			{"what nodes alone say", "abel", c.changes(at, "abel", catalog.MeshDisconnect{NodeID: "n"}), "abel cannot submit mesh.disconnect"},
 			{"into workspace system", "sven", c.submit(at, chain.Event{Workspace: "system", Source: "test", ID: "s", Kind: "tool.register", Payload: []byte(`{"tool_name":"t"}`)})[0].Err,
 				"reserved for the cluster"},
 			{"a redaction of what is held", "olga", func() error {
@@ -181,14 +181,14 @@ func TestAskedForWhatNobodyDoesAlone(t *testing.T) {
 		hash := gates.TokenHash(id, secret)
 		for _, err := range []error{
 			c.grants(at, "olga", "omar", gates.Operator, ""),
-			c.changes(at, "olga", gates.TokenSubject("omar"), catalog.AuthTokenIssue{TokenID: id, AgentID: "omar", CredentialName: "his", TokenHash: hex.EncodeToString(hash[:])}),
+			c.changes(at, "olga", catalog.AuthTokenIssue{TokenID: id, AgentID: "omar", CredentialName: "his", TokenHash: hex.EncodeToString(hash[:])}),
 		} {
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
 		revokes := func(role gates.Role, from string) error {
-			return c.changes(at, "olga", gates.RevokeSubject(role, from), catalog.AuthRevoke{Principal: from, Role: string(role), RevokedBy: "olga"})
+			return c.changes(at, "olga", catalog.AuthRevoke{Principal: from, Role: string(role), RevokedBy: "olga"})
 		}
 		err := revokes(gates.Operator, "omar")
 		if api.CodeOf(err) != api.Escalated {
@@ -215,7 +215,7 @@ func TestLastHolderAfterApproval(t *testing.T) {
 		at := c.follower()
 		var requests []uint64
 		for _, who := range []string{"abel", "anna"} {
-			err := c.changes(at, "olga", gates.RevokeSubject(gates.Approver, who), catalog.AuthRevoke{Principal: who, Role: "approver", RevokedBy: "olga"})
+			err := c.changes(at, "olga", catalog.AuthRevoke{Principal: who, Role: "approver", RevokedBy: "olga"})
 			if api.CodeOf(err) != api.Escalated {
 				t.Fatal(err)
 			}

@@ -186,12 +186,12 @@ func TestLeaderAsksWhoRemoves(t *testing.T) {
 		followers := c.without(leader.m)
 		at, id := followers[0].running(), followers[1].running().node.NodeID()
 		token, _ := tokenOf("olga")
-		if err := c.changes(leader, "olga", gates.TokenSubject("olga"), catalog.AuthTokenIssue{
+		if err := c.changes(leader, "olga", catalog.AuthTokenIssue{
 			TokenID: "another1", AgentID: "olga", TokenHash: strings.Repeat("00", 32), // the last token can't be revoked
 		}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := leader.node.Seal(c.ctx, as("olga"), server.Act{Subject: gates.TokenSubject(token), Payload: catalog.AuthTokenRevoke{TokenID: token}}); err != nil {
+		if _, err := leader.node.Seal(c.ctx, as("olga"), server.Act{Payload: catalog.AuthTokenRevoke{TokenID: token}}); err != nil {
 			t.Fatal(err)
 		}
 		for name, call := range map[string]func() error{

@@ -200,7 +200,7 @@ func TestAmendKeepsGovernable(t *testing.T) {
 }
 
 // TestAmendKeepsVetoes checks that a policy is rejected if judges could never veto anything
-// under it. Older chains that have such a policy must still fold.
+// under it.
 func TestAmendKeepsVetoes(t *testing.T) {
 	s := founded(t, gates.Production)
 	for name, test := range map[string]struct {
@@ -222,10 +222,6 @@ func TestAmendKeepsVetoes(t *testing.T) {
 			t.Errorf("%s, checked beforehand: %v, want %v", name, err, test.want)
 		}
 		f := gates.Fact{Sequence: 9, Workspace: "system", Kind: catalog.KindGovernanceAmend, Principal: "lena", Payload: payload}
-		if _, err := s.Fold(f); err != nil {
-			t.Errorf("%s, of old: %v", name, err)
-		}
-		f.New = true
 		if _, err := s.Fold(f); !errors.Is(err, test.want) {
 			t.Errorf("%s: %v, want %v", name, err, test.want)
 		}

@@ -4,11 +4,22 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/exonode/exonode/catalog"
 )
+
+func init() {
+	define(Act{
+		Kind: catalog.KindChainHold, Gate: catalog.GateConfigMutate, By: Caller, Roles: []Role{Operator, Judge}, Bumps: true,
+		subject: field("hold_id"), fold: foldHold,
+	})
+	// Operators can't release holds, since holds must bind those who redact.
+	define(Act{
+		Kind: catalog.KindChainRelease, Gate: catalog.GateConfigMutate, By: Caller, Roles: []Role{Judge}, Bumps: true,
+		subject: field("hold_id"), fold: foldRelease,
+	})
+}
 
 // Hold is a legal hold: the entries that it covers can't be redacted until it is released. It
 // covers the entries that match all its fields; an empty field matches every entry.
@@ -58,14 +69,13 @@ func compareHold(h Hold, id string) int { return strings.Compare(h.ID, id) }
 
 // foldHold applies a chain.hold entry. It ignores the scope, which only describes the other
 // fields in words.
-func (s *State) foldHold(f *Fact, members map[string][]byte) error {
-	r := memberReader{members: members}
+func foldHold(s *State, f *Fact) error {
 	h := Hold{
-		ID: r.text("hold_id"), Workspace: r.text("workspace"), Source: r.text("source"), Kind: r.text("kind"),
-		From: r.time("from"), To: r.time("to"), Reason: r.text("reason"),
+		ID: f.text("hold_id"), Workspace: f.text("workspace"), Source: f.text("source"), Kind: f.text("kind"),
+		From: f.time("from"), To: f.time("to"), Reason: f.text("reason"),
 	}
-	if r.err != nil {
-		return r.err
+	if f.err != nil {
+		return f.err
 	}
 	if err := h.check(); err != nil {
 		return err
@@ -76,18 +86,17 @@ func (s *State) foldHold(f *Fact, members map[string][]byte) error {
 		return fmt.Errorf("hold %q already exists", h.ID)
 	case len(s.holds) == MaxHolds:
 		return fmt.Errorf("%w: %d active holds; ask a judge to release some", ErrFull, MaxHolds)
-	case f.New && len(s.holds) >= MaxOperatorsHolds && !s.Holds(f.Principal, Judge, "", "", ""):
+	case len(s.holds) >= MaxOperatorsHolds && !s.Holds(f.Principal, Judge, "", "", ""):
 		return fmt.Errorf("%w: %d active holds; ask a judge to release some, or to place this one", ErrFull, len(s.holds))
 	}
 	s.holds = slices.Insert(slices.Clone(s.holds), at, h)
 	return nil
 }
 
-func (s *State) foldRelease(_ *Fact, members map[string][]byte) error {
-	r := memberReader{members: members}
-	id := r.text("hold_id")
-	if r.err != nil {
-		return r.err
+func foldRelease(s *State, f *Fact) error {
+	id := f.text("hold_id")
+	if f.err != nil {
+		return f.err
 	}
 	at, found := slices.BinarySearchFunc(s.holds, id, compareHold)
 	if !found {
@@ -121,16 +130,4 @@ func (h *Hold) check() error {
 		return errors.New("the hold ends before it starts")
 	}
 	return nil
-}
-
-// time reads a number of nanoseconds. It returns 0 if there is none.
-func (r *memberReader) time(name string) int64 {
-	value, ok := r.members[name]
-	if !ok {
-		return 0
-	}
-	// ParseUint is strict enough: JSON has no sign but "-", and no base but ten.
-	n, err := strconv.ParseUint(string(value), 10, 63)
-	r.fail(name, err)
-	return int64(n)
 }

@@ -111,7 +111,7 @@ func TestRoomForJudgesHolds(t *testing.T) {
 	fill := func(by string) (n int, err error) {
 		for ; err == nil; n++ {
 			s, err = s.Fold(gates.Fact{
-				Workspace: "system", Kind: catalog.KindChainHold, Principal: by, Payload: marshal(t, catalog.ChainHold{HoldID: fmt.Sprint(by, n)}), New: true,
+				Workspace: "system", Kind: catalog.KindChainHold, Principal: by, Payload: marshal(t, catalog.ChainHold{HoldID: fmt.Sprint(by, n)}),
 			})
 		}
 		return n - 1, err

@@ -16,8 +16,8 @@ func registers(subject, kind, gate string) act {
 	return act{by: "olga", kind: catalog.KindCatalogRegister, subject: subject, payload: catalog.CatalogRegister{Kind: kind, Gate: gate}}
 }
 
-// TestKindsKeepTheirGates: an operator alone takes no kind from its gate, not even by retiring it.
-// Chains in which one did fold as before.
+// TestKindsKeepTheirGates checks that an operator alone can't move a kind from its gate, not even by
+// retiring it first.
 func TestKindsKeepTheirGates(t *testing.T) {
 	const kind, gate, milder = "deploy.prod", catalog.GateChainEmergency, catalog.GateAssessRun
 	gated := after(t, founded(t, gates.Staging), registers(kind, kind, gate), registers("my.note", "my.note", ""))
@@ -40,11 +40,8 @@ func TestKindsKeepTheirGates(t *testing.T) {
 			{catalog.KindToolExecute, catalog.KindToolExecute, "", "subject is"}, // by a leader who asks no catalog
 		} {
 			a := registers(test.subject, test.kind, test.gate)
-			if err := a.anew(t, s); test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
+			if err := a.try(t, s); test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
 				t.Errorf("%q with gate %q: %v, want %q", test.subject, test.gate, err, test.want)
-			}
-			if _, err := a.on(t, s); err != nil {
-				t.Errorf("%q with gate %q, of an older chain: %v", test.subject, test.gate, err)
 			}
 			e := gates.Event{Workspace: "system", Kind: a.kind, Subject: a.subject, Principal: a.by}
 			v, _, err := s.Judge(e, nil)
@@ -56,7 +53,7 @@ func TestKindsKeepTheirGates(t *testing.T) {
 				t.Errorf("%q needs %+v", test.subject, needs)
 			}
 		}
-		if err := registers(gates.RegisterSubject(kind, gate, ""), kind, "").anew(t, s.Under(&free)); err != nil {
+		if err := registers(gates.RegisterSubject(kind, gate, ""), kind, "").try(t, s.Under(&free)); err != nil {
 			t.Errorf("without separation: %v", err)
 		}
 	}
@@ -78,7 +75,7 @@ func TestOverridesNeedGates(t *testing.T) {
 		p.Overrides = []gates.Override{test.override}
 		s := founded(t, gates.Development).Under(&p)
 		bare, gated := registers("deploy.prod", "deploy.prod", ""), registers("deploy.prod", "deploy.prod", catalog.GateAssessRun)
-		if err := bare.anew(t, s); errors.Is(err, gates.ErrNeedsGate) != test.binds {
+		if err := bare.try(t, s); errors.Is(err, gates.ErrNeedsGate) != test.binds {
 			t.Errorf("%+v: %v", test.override, err)
 		}
 		if err := s.Admit("system", bare.kind, "", marshal(t, bare.payload)); errors.Is(err, gates.ErrNeedsGate) != test.binds {
@@ -89,11 +86,8 @@ func TestOverridesNeedGates(t *testing.T) {
 				t.Errorf("%+v: an event in workspace %s: %v", test.override, workspace, err)
 			}
 		}
-		if err := gated.anew(t, s); err != nil {
+		if err := gated.try(t, s); err != nil {
 			t.Errorf("%+v, with a gate: %v", test.override, err)
-		}
-		if _, err := bare.on(t, s); err != nil {
-			t.Errorf("%+v, of an older chain: %v", test.override, err)
 		}
 	}
 }

@@ -11,19 +11,19 @@ import (
 
 // Errors that refuse a redaction before it is sealed.
 var (
-	// ErrNotRedactable means that a chain.redact names an entry of workspace system. The only
+	// ErrNotRedactable means that a redaction names an entry of workspace system. The only
 	// envelope that can be redacted there is the one beside an escalation. Name another entry.
 	ErrNotRedactable = errors.New("this entry cannot be redacted")
-	// ErrHeld means that a legal hold covers the entry that a chain.redact names. Release the hold
+	// ErrHeld means that a legal hold covers the entry that a redaction names. Release the hold
 	// first.
 	ErrHeld = errors.New("a legal hold covers the entry")
 	// ErrRequestHeld is ErrHeld for a request, which has a copy of the event. Replace the hold with
 	// one whose time range doesn't include the request.
 	ErrRequestHeld = fmt.Errorf("%w: it is a request, and a hold covers all requests of its time range", ErrHeld)
-	// ErrUndecided means that a chain.redact names a pending request about an event of workspace
+	// ErrUndecided means that a redaction names a pending request about an event of workspace
 	// system. The redaction would end the request. Decide or withdraw it first.
 	ErrUndecided = errors.New("the request is still undecided")
-	// ErrUnderReview means that a chain.redact names an event that an emergency let in, and the
+	// ErrUnderReview means that a redaction names an event that an emergency let in, and the
 	// review of the emergency is still open. A judge must close it first.
 	ErrUnderReview = errors.New("the event is needed for the review of its emergency")
 )
@@ -53,8 +53,7 @@ func (s *state) redaction(h *chain.Header) (Redaction, error) {
 
 // decided returns ErrUndecided if a redaction would end a pending request about workspace system:
 // an operator could use it to cancel a veto. It returns ErrUnderReview if a redaction would delete
-// an event that a judge has to review. It applies only to new entries, because older chains have
-// such redactions.
+// an event that a judge has to review.
 func (s *state) decided(h *chain.Header) error {
 	if r, waits := s.gates.Request(h.Sequence); waits && r.Workspace == catalog.SystemWorkspace {
 		return fmt.Errorf("target_seq %d: %w", h.Sequence, ErrUndecided)
@@ -74,4 +73,29 @@ func (v *View) Redactable(h *chain.Header) error {
 		return err
 	}
 	return v.state.decided(h)
+}
+
+// redactTarget returns the sequence of the entry that a redaction deletes, which must be an earlier one.
+func redactTarget(h *chain.Header, payload []byte) (uint64, error) {
+	target, err := gates.ActOf(h.Workspace, h.Kind).Target(payload)
+	if err == nil && target >= h.Sequence {
+		err = fmt.Errorf("target_seq %d is not below the entry's own sequence", target)
+	}
+	return target, err
+}
+
+func (s *state) foldRedact(f fact) (effects, error) {
+	target, err := redactTarget(f.header, f.payload)
+	if err != nil || f.earlier == nil {
+		return effects{}, err
+	}
+	h, err := f.earlier(target)
+	if err != nil {
+		return effects{}, err
+	}
+	redaction, err := s.redaction(h)
+	if err == nil {
+		err = s.decided(h)
+	}
+	return effects{slots: s.close(target, f.header), redact: []Redaction{redaction}}, err
 }

@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// errOlder means that an older build folded the state, possibly by other rules. Fold the entries
-// again.
-var errOlder = fmt.Errorf("%w: an older build's", ErrState)
+// errUpgrade means that a release with a lower CommandVersion folded the state, possibly by other
+// rules. Fold the entries again.
+var errUpgrade = fmt.Errorf("%w: an older build's", ErrState)
 
 // Renew completes the first start after an upgrade. It drops staged entries whose state an older
 // build folded. If New had to fold the state again for the same reason, Renew calls before and then
@@ -15,7 +15,7 @@ var errOlder = fmt.Errorf("%w: an older build's", ErrState)
 func (f *FSM) Renew(before func() error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if _, err := f.staged(); f.older || errors.Is(err, errOlder) {
+	if _, err := f.staged(); f.older || errors.Is(err, errUpgrade) {
 		if err := f.cfg.Staging.DropStaging(); err != nil {
 			return fmt.Errorf("fsm: drop staging: %w", err)
 		}

@@ -11,12 +11,16 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// anew folds an act as one that is about to be sealed.
-func (a act) anew(t testing.TB, s gates.State) error {
-	_, err := s.Fold(gates.Fact{
-		ChainID: town, Sequence: 7, Time: now, Workspace: "system", Kind: a.kind, Subject: a.subject, Principal: a.by, Payload: marshal(t, a.payload), New: true,
-	})
+// try returns the error from folding an act.
+func (a act) try(t testing.TB, s gates.State) error {
+	_, err := a.on(t, s)
 	return err
+}
+
+// approved returns an act that all branches have approved.
+func approved(a act) act {
+	a.asked = true
+	return a
 }
 
 // TestBranchesHaveASayInTokens: who gets a token of somebody may keep it, and who takes the last one
@@ -25,8 +29,8 @@ func TestBranchesHaveASayInTokens(t *testing.T) {
 	out := founded(t, gates.Staging, gates.FirstGrant{Principal: "otto", Role: gates.Operator}, gates.FirstGrant{Principal: "otto", Role: gates.Judge, Scope: "workspace=prod"},
 		gates.FirstGrant{Principal: "omar", Role: gates.Judge}, gates.FirstGrant{Principal: "paul", Role: gates.Approver, Scope: "workspace=prod"})
 	s := after(t, out,
-		issue("olga", "janetoken", "jane", 0), issue("olga", "janehour", "jane", 3600), issue("olga", "annatoken", "anna", 0),
-		issue("olga", "lenatoken", "lena", 0), register("lena", "lena", "lena", ""),
+		approved(issue("olga", "janetoken", "jane", 0)), approved(issue("olga", "janehour", "jane", 3600)), issue("olga", "annatoken", "anna", 0),
+		approved(issue("olga", "lenatoken", "lena", 0)), register("lena", "lena", "lena", ""),
 	)
 	for _, test := range []struct {
 		name  string
@@ -43,7 +47,7 @@ func TestBranchesHaveASayInTokens(t *testing.T) {
 		{"an approver's, by a judge who operates all that he may do", s, issue("omar", "token001", "paul", 0), false, nil},
 		{"by a judge who does not", s, issue("omar", "token001", "anna", 0), true, []gates.Branch{gates.Executive}},
 		{"a judge's, where none comes in", out, issue("olga", "token001", "jane", 0), true, nil},
-		{"a judge's, unseparated", after(t, founded(t, gates.Development), issue("olga", "janetoken", "jane", 0)), issue("olga", "token001", "jane", 0), false, nil},
+		{"a judge's, unseparated", after(t, founded(t, gates.Development), approved(issue("olga", "janetoken", "jane", 0))), approved(issue("olga", "token001", "jane", 0)), false, nil},
 
 		{"a judge's last one", s, end("olga", "janetoken"), true, []gates.Branch{gates.Judicial}},
 		{"a judge's other one", s, end("olga", "janehour"), false, nil},
@@ -61,7 +65,7 @@ func TestBranchesHaveASayInTokens(t *testing.T) {
 		if got := test.state.NeedsOf(v.Gate, e).Branches; !slices.Equal(got, test.needs) {
 			t.Errorf("%s needs %v, want %v", test.name, got, test.needs)
 		}
-		if err := a.anew(t, test.state); errors.Is(err, gates.ErrBranch) != (test.needs != nil) {
+		if err := a.try(t, test.state); errors.Is(err, gates.ErrBranch) != (test.needs != nil) {
 			t.Errorf("%s, unapproved: %v", test.name, err)
 		}
 		// Entries from before name nobody, and asked nobody.
@@ -69,7 +73,7 @@ func TestBranchesHaveASayInTokens(t *testing.T) {
 		if v, _, _ := test.state.Judge(e, nil); v.Decision != chain.Permit {
 			t.Errorf("%s, of old: %v", test.name, v.Decision)
 		}
-		if a.subject = ""; a.anew(t, test.state) == nil {
+		if a.subject = ""; a.try(t, test.state) == nil {
 			t.Errorf("%s is sealed without its subject", test.name)
 		}
 	}
@@ -78,17 +82,17 @@ func TestBranchesHaveASayInTokens(t *testing.T) {
 // TestKeptTokenIsNoJudge: who issued a token before its principal was a judge is none by it, nor by a
 // key that he registers with it.
 func TestKeptTokenIsNoJudge(t *testing.T) {
-	s := after(t, founded(t, gates.Staging), issue("olga", "rosatoken", "rosa", 0), issue("olga", "joeltoken", "joel", 0))
-	if err := grant("olga", "rosa", gates.Judge, "workspace=prod").anew(t, s); !errors.Is(err, gates.ErrTokenKept) {
+	s := after(t, founded(t, gates.Staging), issue("olga", "rosatoken", "rosa", 0), approved(issue("olga", "joeltoken", "joel", 0)))
+	if err := grant("olga", "rosa", gates.Judge, "workspace=prod").try(t, s); !errors.Is(err, gates.ErrTokenKept) {
 		t.Errorf("a grant: %v", err)
 	}
-	if err := grant("olga", "rosa", gates.Approver, "workspace=prod").anew(t, s); err != nil {
+	if err := grant("olga", "rosa", gates.Approver, "workspace=prod").try(t, s); err != nil {
 		t.Errorf("a grant that she could give alone: %v", err)
 	}
 	key := register("joel", "joel", "joel", "")
 	for credential, want := range map[string]error{"token:joeltoken": gates.ErrKeyProof, "": nil} {
 		_, err := s.Fold(gates.Fact{
-			ChainID: town, Sequence: 7, Time: now, Workspace: "system", Kind: key.kind, Principal: "joel", Credential: credential, Payload: marshal(t, key.payload), New: true,
+			ChainID: town, Sequence: 7, Time: now, Workspace: "system", Kind: key.kind, Principal: "joel", Credential: credential, Payload: marshal(t, key.payload),
 		})
 		if !errors.Is(err, want) {
 			t.Errorf("a judge's first key by %q: %v, want %v", credential, err, want)
@@ -100,7 +104,7 @@ func TestKeptTokenIsNoJudge(t *testing.T) {
 // the one entry that gives the operator another token ends all that she had.
 func TestJudgeReplacesStolenToken(t *testing.T) {
 	for _, env := range []gates.Environment{gates.Staging, gates.Production} {
-		s := after(t, founded(t, env), issue("olga", "annatoken", "anna", 0), issue("olga", "janetoken", "jane", 0), issue("olga", "joeltoken", "joel", 0))
+		s := after(t, founded(t, env), issue("olga", "annatoken", "anna", 0), approved(issue("olga", "janetoken", "jane", 0)), approved(issue("olga", "joeltoken", "joel", 0)))
 		if env == gates.Staging { // where the thief can make the judges operators of something, they are judges still
 			s = after(t, s, grant("olga", "jane", gates.Operator, "workspace=any"), grant("olga", "joel", gates.Operator, "workspace=any"))
 		}
@@ -109,7 +113,7 @@ func TestJudgeReplacesStolenToken(t *testing.T) {
 		if v, _, err := s.Judge(e, nil); err != nil || v.Decision != chain.Escalate {
 			t.Errorf("%s: %v, %v", env, v.Decision, err)
 		}
-		if err := another.anew(t, s); !errors.Is(err, gates.ErrBranch) {
+		if err := another.try(t, s); !errors.Is(err, gates.ErrBranch) {
 			t.Errorf("%s, unapproved: %v", env, err)
 		}
 		if _, err := another.on(t, s); !errors.Is(err, gates.ErrBranch) {
@@ -121,10 +125,10 @@ func TestJudgeReplacesStolenToken(t *testing.T) {
 			p.Actor, p.Gate, p.Workspace, p.Kind, p.Subject = "jane", catalog.GateAuthGrant, "system", another.kind, another.subject
 		})
 		withdraw := act{by: "olga", kind: catalog.KindGovernanceWithdraw, payload: catalog.GovernanceWithdraw{RequestID: "10", RequestSeq: 10}}
-		if err := withdraw.anew(t, s); !errors.Is(err, gates.ErrNotRequester) {
+		if err := withdraw.try(t, s); !errors.Is(err, gates.ErrNotRequester) {
 			t.Errorf("%s, withdrawn: %v", env, err)
 		}
-		if err := end("olga", "annatoken").anew(t, s); err == nil {
+		if err := end("olga", "annatoken").try(t, s); err == nil {
 			t.Errorf("%s: the approver's token is revoked", env)
 		}
 		s, err := approves("anna", 10).on(t, s)
@@ -133,7 +137,7 @@ func TestJudgeReplacesStolenToken(t *testing.T) {
 		}
 		s, err = s.Fold(gates.Fact{
 			ChainID: town, Sequence: 12, Time: now, Workspace: "system", Kind: another.kind, Subject: another.subject, Principal: "jane",
-			Basis: gates.Basis{Request: 10}, Payload: marshal(t, another.payload), New: true,
+			Basis: gates.Basis{Request: 10}, Payload: marshal(t, another.payload),
 		})
 		_, stolen := s.Token("olgatoken")
 		if _, ok := s.Token("another1"); err != nil || !ok || stolen {
@@ -141,8 +145,8 @@ func TestJudgeReplacesStolenToken(t *testing.T) {
 		}
 	}
 	// Judges whom the thief makes operators of everything need nobody.
-	s := after(t, founded(t, gates.Staging), issue("olga", "janetoken", "jane", 0), issue("olga", "joeltoken", "joel", 0), grant("olga", "jane", gates.Operator, ""), grant("olga", "joel", gates.Operator, ""))
-	if err := end("jane", "olgatoken").anew(t, s); err != nil {
+	s := after(t, founded(t, gates.Staging), approved(issue("olga", "janetoken", "jane", 0)), approved(issue("olga", "joeltoken", "joel", 0)), grant("olga", "jane", gates.Operator, ""), grant("olga", "joel", gates.Operator, ""))
+	if err := end("jane", "olgatoken").try(t, s); err != nil {
 		t.Errorf("by operators of everything: %v", err)
 	}
 	for name, refused := range map[string]act{
@@ -162,22 +166,22 @@ func TestJudgeReplacesStolenToken(t *testing.T) {
 // TestJudgeReplacesJudgesToken: whoever stole the token of one of two judges suspends everybody but the other one,
 // as fast as that one restores them. The two put him out: one asks, and the other one has his key.
 func TestJudgeReplacesJudgesToken(t *testing.T) {
-	s := after(t, founded(t, gates.Production), issue("olga", "janetoken", "jane", 0), issue("olga", "joeltoken", "joel", 0), register("joel", "joel", "joel", ""))
+	s := after(t, founded(t, gates.Production), approved(issue("olga", "janetoken", "jane", 0)), approved(issue("olga", "joeltoken", "joel", 0)), register("joel", "joel", "joel", ""))
 	for _, who := range []string{"olga", "anna", "abel", "lena", "luis"} {
 		s = after(t, s, suspend("jane", who, "", "", now+1))
 	}
 	another := issue("joel", "another1", "jane", 0)
-	if err := another.anew(t, s); !errors.Is(err, gates.ErrBranch) {
+	if err := another.try(t, s); !errors.Is(err, gates.ErrBranch) {
 		t.Errorf("by one judge alone: %v", err)
 	}
 	s = asks(t, s, 10, func(p *catalog.GovernanceEscalate) {
 		p.Actor, p.Gate, p.Workspace, p.Kind, p.Subject = "joel", catalog.GateAuthGrant, "system", another.kind, another.subject
 	})
-	if err := (decides{by: "joel", key: "joel", branch: "judicial", word: gates.Approve, request: 10}).anew(t, s); !errors.Is(err, gates.ErrOwnRequest) {
+	if err := (decides{by: "joel", key: "joel", branch: "judicial", word: gates.Approve, request: 10}).try(t, s); !errors.Is(err, gates.ErrOwnRequest) {
 		t.Errorf("approved by who asks: %v", err)
 	}
 	approves := decides{by: "jane", key: "jane", branch: "judicial", word: gates.Approve, request: 10}
-	if err := approves.anew(t, s); err != nil {
+	if err := approves.try(t, s); err != nil {
 		t.Errorf("approved by whose it is: %v", err)
 	}
 	s, err := approves.on(t, s)
@@ -198,7 +202,7 @@ func TestJudgeReplacesJudgesToken(t *testing.T) {
 	}
 	s, err = s.Fold(gates.Fact{
 		ChainID: town, Sequence: 12, Time: now, Workspace: "system", Kind: another.kind, Subject: another.subject, Principal: "joel",
-		Basis: gates.Basis{Request: 10}, Payload: marshal(t, another.payload), New: true,
+		Basis: gates.Basis{Request: 10}, Payload: marshal(t, another.payload),
 	})
 	if _, stolen := s.Token("janetoken"); err != nil || stolen {
 		t.Errorf("%v; the stolen one is there: %t", err, stolen)
@@ -208,7 +212,7 @@ func TestJudgeReplacesJudgesToken(t *testing.T) {
 // TestOperatorEndsJudgesToken: whoever stole one of a judge's tokens can end her others, so that she approves
 // nothing. An operator and the other judge put him out.
 func TestOperatorEndsJudgesToken(t *testing.T) {
-	s := after(t, founded(t, gates.Production), issue("olga", "janetoken", "jane", 0), issue("olga", "stolen01", "jane", 0), issue("olga", "joeltoken", "joel", 0),
+	s := after(t, founded(t, gates.Production), approved(issue("olga", "janetoken", "jane", 0)), approved(issue("olga", "stolen01", "jane", 0)), approved(issue("olga", "joeltoken", "joel", 0)),
 		register("joel", "joel", "joel", ""), suspend("jane", "olga", "", "", now+1), end("jane", "janetoken"), restore("joel", "olga", ""))
 	for i, a := range []act{end("olga", "stolen01"), issue("olga", "another1", "jane", 0)} {
 		request := uint64(10 + i)
@@ -216,13 +220,13 @@ func TestOperatorEndsJudgesToken(t *testing.T) {
 			p.Actor, p.Gate, p.Workspace, p.Kind, p.Subject = "olga", s.Gate(a.kind), "system", a.kind, a.subject
 		})
 		var err error
-		if s, err = (decides{by: "joel", key: "joel", branch: "judicial", word: gates.Approve, request: request}).fold(t, s, true); err != nil || s.Granted(request) != nil {
+		if s, err = (decides{by: "joel", key: "joel", branch: "judicial", word: gates.Approve, request: request}).on(t, s); err != nil || s.Granted(request) != nil {
 			t.Fatalf("%s: %v, %v", a.kind, err, s.Granted(request))
 		}
 		sealed := func(s gates.State) (gates.State, error) {
 			return s.Fold(gates.Fact{
 				ChainID: town, Sequence: 20 + request, Time: now, Workspace: "system", Kind: a.kind, Subject: a.subject, Principal: "olga",
-				Basis: gates.Basis{Request: request}, Payload: marshal(t, a.payload), New: true,
+				Basis: gates.Basis{Request: request}, Payload: marshal(t, a.payload),
 			})
 		}
 		if _, err := sealed(after(t, s, suspend("jane", "olga", "", "", now+1))); !errors.Is(err, gates.ErrNotAllowed) {
@@ -247,7 +251,7 @@ func TestWayBackIn(t *testing.T) {
 	s = asks(t, after(t, s, enact(s, &next)), 10, func(p *catalog.GovernanceEscalate) {
 		p.Actor, p.Gate, p.Workspace, p.Kind, p.Subject = "jane", catalog.GateAuthGrant, "system", another.kind, another.subject
 	})
-	if err := another.anew(t, s); !errors.Is(err, gates.ErrBranch) {
+	if err := another.try(t, s); !errors.Is(err, gates.ErrBranch) {
 		t.Errorf("unapproved: %v", err)
 	}
 	s, err := decides{by: "joel", key: "joel", branch: "judicial", word: gates.Approve, request: 10}.on(t, s)
@@ -256,7 +260,7 @@ func TestWayBackIn(t *testing.T) {
 	}
 	if _, err := s.Fold(gates.Fact{
 		ChainID: town, Sequence: 12, Time: now, Workspace: "system", Kind: another.kind, Subject: another.subject, Principal: "jane",
-		Basis: gates.Basis{Request: 10}, Payload: marshal(t, another.payload), New: true,
+		Basis: gates.Basis{Request: 10}, Payload: marshal(t, another.payload),
 	}); err != nil {
 		t.Error(err)
 	}

@@ -1,0 +1,162 @@
+package fsm
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/exonode/exonode/catalog"
+)
+
+// Node is what the chain says of a node: the record with which it was added,
+// with the addresses that it announced last.
+type Node struct {
+	ID, Name, Platform            string
+	PeerAddr, APIAddr, GossipAddr string
+	// TLSKey, CosignKey and MLDSAKey are the node's public keys, as it named
+	// them; "" where it did not.
+	TLSKey, CosignKey, MLDSAKey string
+	// Sequence is the entry that added it, where Added.
+	Sequence uint64
+	Added    bool
+}
+
+// NodePrincipal is the principal of what a node itself writes.
+func NodePrincipal(nodeID string) string { return "node:" + nodeID }
+
+func compareNode(n Node, id string) int { return cmp.Compare(n.ID, id) }
+
+func (s *state) foldConfig(f fact) (effects, error) {
+	c, _, err := parseConfigPayload(f.payload)
+	if err != nil {
+		return effects{}, err
+	}
+	if c.RaftIndex != f.header.RaftIndex {
+		return effects{}, fmt.Errorf("raft index %d, the header's is %d", c.RaftIndex, f.header.RaftIndex)
+	}
+	// The witnesses that explained this change are used up.
+	kept := make([]witness, 0, len(s.witnesses))
+	for _, w := range s.witnesses {
+		if !slices.Contains(f.header.Causes, w.sequence) {
+			kept = append(kept, w)
+		}
+	}
+	s.config, s.witnesses = c, kept
+	return effects{changed: true}, nil
+}
+
+func (s *state) foldPeer(f fact) (effects, error) {
+	m, err := readMembers(f.payload)
+	if err != nil {
+		return effects{}, err
+	}
+	id := m.text("node_id")
+	n := Node{
+		ID: id, Name: m.text("name"), Platform: m.text("platform"),
+		PeerAddr: m.text("peer_addr"), APIAddr: m.text("api_addr"),
+		Sequence: f.header.Sequence, Added: true,
+	}
+	if err := m.result(); err != nil {
+		return effects{}, err
+	}
+	if id == "" {
+		return effects{}, errors.New("node_id is missing")
+	}
+	change := change{f.header.Kind, id}
+	s.witnesses = put(s.witnesses, witness{change, f.header.Sequence}, change, compareWitness)
+	at, known := slices.BinarySearchFunc(s.nodes, id, compareNode)
+	gone, removed := slices.BinarySearch(s.removed, id)
+	switch f.header.Kind {
+	case catalog.KindClusterPeerAdd:
+		if known {
+			// Keep what the node announced unless the entry specifies it.
+			old := s.nodes[at]
+			n.PeerAddr = cmp.Or(n.PeerAddr, old.PeerAddr)
+			n.APIAddr = cmp.Or(n.APIAddr, old.APIAddr)
+			n.GossipAddr = old.GossipAddr
+			n.TLSKey, n.CosignKey, n.MLDSAKey = old.TLSKey, old.CosignKey, old.MLDSAKey
+		}
+		s.nodes = put(s.nodes, n, id, compareNode)
+		if removed {
+			s.removed = slices.Delete(slices.Clone(s.removed), gone, gone+1)
+		}
+	case catalog.KindClusterPeerRemove:
+		if known {
+			s.nodes = slices.Delete(slices.Clone(s.nodes), at, at+1)
+		}
+		if !removed {
+			before := len(s.voters())
+			s.removed = slices.Insert(slices.Clone(s.removed), gone, id)
+			if before == 1 && len(s.voters()) == 0 {
+				return effects{}, ErrLastVoter
+			}
+		}
+	}
+	return effects{changed: true}, nil
+}
+
+// peerReplaced is the state of a node's previous incarnation once the node has returned with an
+// empty disk (membership.PeerReplaced).
+const peerReplaced = "replaced"
+
+// foldPeerState records that a node was replaced. This explains the removal of its old server. A
+// cluster.peer.remove entry would explain it, too, but would also lock the node out.
+func (s *state) foldPeerState(f fact) (effects, error) {
+	m, err := readMembers(f.payload)
+	if err != nil {
+		return effects{}, err
+	}
+	id, to := m.text("node_id"), m.text("to")
+	if err := m.result(); err != nil {
+		return effects{}, err
+	}
+	if to != peerReplaced {
+		return effects{}, nil
+	}
+	if id == "" {
+		return effects{}, errors.New("node_id is missing")
+	}
+	change := change{catalog.KindClusterPeerRemove, id}
+	s.witnesses = put(s.witnesses, witness{change, f.header.Sequence}, change, compareWitness)
+	return effects{changed: true}, nil
+}
+
+// foldAddresses records the addresses that a node announced at boot.
+func (s *state) foldAddresses(f fact) (effects, error) {
+	m, err := readMembers(f.payload)
+	if err != nil {
+		return effects{}, err
+	}
+	id, peer, api, gossip := m.text("node_id"), m.text("peer_addr"), m.text("api_addr"), m.text("gossip_addr")
+	if err := m.result(); err != nil {
+		return effects{}, err
+	}
+	if want := NodePrincipal(id); id == "" || f.header.Principal != want {
+		return effects{}, fmt.Errorf("%s's addresses were submitted by %s", want, f.header.Principal)
+	}
+	var n Node
+	if at, known := slices.BinarySearchFunc(s.nodes, id, compareNode); known {
+		n = s.nodes[at]
+		if n.PeerAddr == peer && n.APIAddr == api && n.GossipAddr == gossip {
+			return effects{}, nil
+		}
+	}
+	if _, removed := slices.BinarySearch(s.removed, id); removed {
+		return effects{}, nil
+	}
+	n.ID, n.PeerAddr, n.APIAddr, n.GossipAddr = id, peer, api, gossip
+	s.nodes = put(s.nodes, n, id, compareNode)
+	return effects{changed: true}, nil
+}
+
+// put returns a copy of a sorted list in which e is inserted, or replaces the element with its key.
+func put[E, K any](list []E, e E, key K, compare func(E, K) int) []E {
+	i, found := slices.BinarySearchFunc(list, key, compare)
+	list = slices.Clone(list)
+	if found {
+		list[i] = e
+		return list
+	}
+	return slices.Insert(list, i, e)
+}

@@ -1,0 +1,121 @@
+package gates
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/exonode/exonode/catalog"
+)
+
+func init() {
+	define(Act{
+		Kind: catalog.KindCatalogRegister, Gate: catalog.GateConfigMutate, By: Caller, Roles: []Role{Operator}, Bumps: true, Guarded: true,
+		subject: registerSubject, fold: foldRegister, branches: registerBranches,
+	})
+	define(Act{
+		Kind: catalog.KindCatalogRetire, Gate: catalog.GateConfigMutate, By: Caller, Roles: []Role{Operator}, Bumps: true, Guarded: true,
+		subject: field("kind"), fold: foldRetire,
+	})
+}
+
+// RegisterSubject returns the subject of a catalog.register event. If the kind leaves a gate,
+// the subject names the old gate and the new one. So legislators must approve the change, and
+// approvers see it. "" means no gate.
+func RegisterSubject(kind, from, to string) string {
+	if from == "" || from == to {
+		return kind
+	}
+	return kind + " from gate " + from + " to " + cmp.Or(to, catalog.NoGate)
+}
+
+// leavesGate reports whether the subject of a catalog.register event says that the
+// kind leaves a gate.
+func leavesGate(subject string) bool { return strings.Contains(subject, " ") }
+
+func registerSubject(s *State, f *Fact) string {
+	kind := f.text("kind")
+	return RegisterSubject(kind, s.catalog.GateOf(kind), f.text("gate"))
+}
+
+// registerBranches gives legislators a say if a kind leaves its gate.
+func registerBranches(s *State, e *Event) []Branch {
+	if !leavesGate(e.Subject) || s.separation() == NoSeparation {
+		return nil
+	}
+	return []Branch{Legislative}
+}
+
+func foldRegister(s *State, f *Fact) error {
+	kind, gate, schema, err := readRegister(f.members)
+	if err != nil {
+		return err
+	}
+	if err := s.checkGate("", kind, gate); err != nil {
+		return err
+	}
+	if leavesGate(registerSubject(s, f)) { // approvers must see the change of gate
+		if err := f.checkSubject(s); err != nil {
+			return err
+		}
+	}
+	s.catalog, err = s.catalog.Register(kind, gate, schema)
+	return err
+}
+
+func foldRetire(s *State, f *Fact) error {
+	kind, err := catalog.ReadString(f.members["kind"])
+	if err != nil {
+		return fmt.Errorf("kind: %w", err)
+	}
+	s.catalog, err = s.catalog.Retire(kind)
+	return err
+}
+
+// readRegister reads the payload of catalog.register. The returned schema is a copy.
+func readRegister(members map[string][]byte) (kind, gate string, schema []byte, err error) {
+	r := memberReader{members: members}
+	for _, name := range [...]string{"kind", "schema", "gate"} {
+		if _, ok := members[name]; !ok {
+			return "", "", nil, errors.New("no field " + strconv.Quote(name))
+		}
+	}
+	kind, gate = r.text("kind"), r.text("gate")
+	if r.err != nil {
+		return "", "", nil, r.err
+	}
+	if _, err := catalog.ReadObject(members["schema"]); err != nil {
+		return "", "", nil, fmt.Errorf("schema: %w", err)
+	}
+	return kind, gate, append([]byte(nil), members["schema"]...), nil
+}
+
+// admitCatalog checks the acts that change the catalog. It covers what Fold would reject, and what
+// Fold doesn't check.
+func admitCatalog(s State, workspace, kind string, payload []byte) error {
+	if workspace != catalog.SystemWorkspace || kind != catalog.KindCatalogRegister && kind != catalog.KindCatalogRetire {
+		return nil
+	}
+	f := Fact{Payload: payload}
+	if err := f.read(); err != nil {
+		return &catalog.FieldError{Kind: kind, Want: "well-formed JSON", Got: err.Error()}
+	}
+	if kind == catalog.KindCatalogRegister {
+		name, gate, schema, err := readRegister(f.members)
+		if err != nil {
+			return &catalog.FieldError{Kind: kind, Want: "kind, gate and schema", Got: err.Error()}
+		}
+		return cmp.Or(s.catalog.CheckRegister(name, gate, schema), s.checkGate("", name, gate))
+	}
+	_, known := s.Kind(f.text("kind"))
+	if err := foldRetire(&s, &f); err != nil {
+		got := err.Error()
+		if known {
+			got = "a built-in one"
+		}
+		return &catalog.FieldError{Kind: kind, Field: "kind", Want: "a registered kind", Got: got}
+	}
+	return nil
+}

@@ -1,0 +1,112 @@
+package gates
+
+import (
+	"slices"
+
+	"github.com/exonode/exonode/catalog"
+)
+
+// rulebook is the part of a State that gates evaluate events against: the policy in force and the
+// chain's kinds.
+type rulebook struct {
+	hash Hasher
+	// policy is nil before governance.genesis. It is never modified in place.
+	policy     *Policy
+	policyHash [32]byte
+	amendments amendments
+	// enforced holds the policy's rules, or is nil if there are none.
+	enforced *enforced
+	// signs is set if the policy requires signatures for events of some kinds.
+	signs   bool
+	catalog catalog.Set
+}
+
+// Policy returns the policy in force, or nil before governance.genesis. Callers must not change it.
+func (book rulebook) Policy() *Policy { return book.policy }
+
+// PolicyHash returns the hash of the policy in force, or zero if there is none.
+func (book rulebook) PolicyHash() [32]byte { return book.policyHash }
+
+// amendments counts the changes since the first policy.
+type amendments struct {
+	count uint64
+	// last is the sequence of the entry that put the current policy in force.
+	last uint64
+}
+
+// genesisSequence is the sequence of governance.genesis in every chain.
+const genesisSequence = 2
+
+// PolicyRevision returns the number of the policy in force. The policy of governance.genesis is
+// 1, and each amendment or supersession adds 1. It is 0 if there is no policy. Unlike Revision,
+// it doesn't count other entries.
+func (book rulebook) PolicyRevision() uint64 {
+	if book.policy == nil {
+		return 0
+	}
+	return 1 + book.amendments.count
+}
+
+// PolicySequence returns the sequence of the entry that put the current policy in force.
+func (book rulebook) PolicySequence() uint64 {
+	if book.amendments.count == 0 {
+		return genesisSequence
+	}
+	return book.amendments.last
+}
+
+// Catalog returns the chain's kinds.
+func (book rulebook) Catalog() catalog.Set { return book.catalog }
+
+// Kind returns a kind that events can have. It returns false if the kind is unknown or retired.
+func (book rulebook) Kind(kind string) (catalog.Kind, bool) { return book.catalog.Lookup(kind) }
+
+// Gate returns the name of the gate that a kind passes, or "" if there is none.
+func (book rulebook) Gate(kind string) string {
+	k, _ := book.catalog.Lookup(kind)
+	return k.Gate
+}
+
+// GateIn returns the name of the gate that events of a kind pass in a workspace, or "" if there
+// is none. A kind without a gate of its own passes GateEventSubmit if the policy requires
+// approval for its events.
+func (book rulebook) GateIn(workspace, kind string) string {
+	gate := book.Gate(kind)
+	if gate == "" && workspace != catalog.SystemWorkspace && book.policy != nil && book.policy.waits(workspace, kind) {
+		return GateEventSubmit
+	}
+	return gate
+}
+
+// GateOf returns the name of an event's gate, or "".
+func (book rulebook) GateOf(e Event) string {
+	about := e.About()
+	return book.GateIn(about.Workspace, about.Kind)
+}
+
+// MustSign reports whether the policy requires the submitter's signature on an event. Such
+// events can't have a permit, which would be as good as the event but has no signature. Events
+// in workspace system are exempt, since they come from nodes, which have no registered keys.
+func (book rulebook) MustSign(e Event) bool {
+	if !book.signs {
+		return false
+	}
+	about := e.About()
+	if about.Workspace == catalog.SystemWorkspace {
+		return false
+	}
+	for _, selector := range [...]Override{{Kind: about.Kind}, {Workspace: about.Workspace, Kind: about.Kind}} {
+		if i, ok := slices.BinarySearchFunc(book.policy.Overrides, selector, CompareOverrides); ok && book.policy.Overrides[i].Signed {
+			return true
+		}
+	}
+	return false
+}
+
+// separation returns how the policy in force keeps branches apart.
+func (book rulebook) separation() Separation {
+	if book.policy == nil || book.policy.Separation == "" {
+		return NoSeparation
+	}
+	return book.policy.Separation
+}
