@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"time"
 
@@ -23,10 +22,10 @@ import (
 type anchorFlags struct{ policy, workspace, evidence string }
 
 func (f *anchorFlags) register(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.policy, "policy", "", "trust policy `file`, from exonode trust export")
+	policyFlag(cmd, &f.policy)
 	cmd.Flags().StringVar(&f.workspace, "workspace", api.DefaultWorkspace, "`workspace` of the events")
 	cmd.Flags().StringVar(&f.evidence, "evidence", ".", "`directory` for evidence files")
-	operands(cmd, "policy", "evidence")
+	operands(cmd, "evidence")
 }
 
 // withAnchors calls do with the configuration for a log's anchors in the cluster at --addr.
@@ -45,12 +44,10 @@ func (a *app) withAnchors(ctx context.Context, log string, f *anchorFlags, do fu
 	}
 	defer c.Close()
 	err = do(&anchor.Config{Log: source, Policy: policy, Ledger: c, Workspace: f.workspace})
-	var fork *anchor.ForkError
-	var own *failure
-	switch {
-	case errors.As(err, &fork):
+	if fork, ok := errors.AsType[*anchor.ForkError](err); ok {
 		return f.caught(fork)
-	case errors.As(err, &own):
+	}
+	if is[*failure](err) {
 		return err // it has a code already
 	}
 	return monitorFailure(err, "")
@@ -169,21 +166,15 @@ func anchorSchedule(every time.Duration, spec string) (anchor.Schedule, error) {
 	return s, nil
 }
 
-// keepAnchoring anchors checkpoints until ctx ends. It prints an error once, and again if it
-// changes.
+// keepAnchoring anchors checkpoints until ctx ends.
 func (a *app) keepAnchoring(ctx context.Context, c *anchor.Config, schedule anchor.Schedule) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	last := ""
+	var problems problems
 	err := c.Run(ctx, schedule, func(r *anchor.Result, err error) {
-		if err != nil {
-			if text := a.explain(monitorFailure(err, "")); text != last {
-				a.note("%s", text)
-				last = text
-			}
+		if problems.print(a, monitorFailure(err, "")); err != nil {
 			return
 		}
-		last = ""
 		if err := a.anchored(r); err != nil {
 			stop(err)
 		}
@@ -239,13 +230,11 @@ func (a *app) held(now *checkpoint.Checkpoint, found []anchor.Verified, workspac
 		}
 	}
 	out := map[string]any{"ok": len(failed) == 0, "origin": now.Origin, "size": now.Size, "anchors": views}
-	if err := a.emit(out, func(w io.Writer) error { return printAnchors(w, views) }); err != nil {
+	if err := a.show(out, func(p *page) { printAnchors(p, views) }); err != nil {
 		return err
 	}
-	for _, err := range failed {
-		if fork := (*anchor.ForkError)(nil); errors.As(err, &fork) {
-			return fork
-		}
+	if fork, ok := errors.AsType[*anchor.ForkError](errors.Join(failed...)); ok {
+		return fork
 	}
 	switch {
 	case len(failed) > 0:
@@ -262,15 +251,12 @@ func (a *app) held(now *checkpoint.Checkpoint, found []anchor.Verified, workspac
 	return nil
 }
 
-func printAnchors(w io.Writer, views []anchoredView) error {
+func printAnchors(p *page, views []anchoredView) {
 	for _, v := range views {
 		state := "holds"
 		if !*v.OK {
 			state = "FAILS"
 		}
-		if _, err := fmt.Fprintf(w, "%s  entry %d of %s: %d entries of %s\n", state, v.Sequence, v.Time, v.Size, v.Origin); err != nil {
-			return err
-		}
+		p.printf("%s  entry %d of %s: %d entries of %s\n", state, v.Sequence, v.Time, v.Size, v.Origin)
 	}
-	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"time"
@@ -92,14 +91,11 @@ one, the evidence is in DIR.fork. See docs/TRANSPARENCY.md.`,
 				Root    chain.Hash `json:"root"`
 				Seconds float64    `json:"seconds"`
 			}{out, format, x.from, x.to, end.Head.Hash, end.Root, time.Since(began).Seconds()}
-			return a.emit(result, func(w io.Writer) error {
-				what := "no entries"
-				if x.from < x.to {
-					what = fmt.Sprintf("entries %d to %d", x.from, x.to-1)
-				}
-				_, err := fmt.Fprintf(w, "wrote %s: %s, verified\n  head  %s\n  root  %s\n", out, what, result.Hash, result.Root)
-				return err
-			})
+			what := "no entries"
+			if x.from < x.to {
+				what = fmt.Sprintf("entries %d to %d", x.from, x.to-1)
+			}
+			return a.say(result, "wrote %s: %s, verified\n  head  %s\n  root  %s\n", out, what, result.Hash, result.Root)
 		},
 	}
 	t.register(cmd, a, false)
@@ -109,8 +105,8 @@ one, the evidence is in DIR.fork. See docs/TRANSPARENCY.md.`,
 	flags.Uint64Var(&from, "from", 0, "first `sequence`")
 	flags.Uint64Var(&to, "to", 0, "stop before this `sequence` (default: the end of the chain)")
 	flags.StringVar(&tiles.dir, "tiles", "", "`directory` for the log as static files")
-	flags.StringVar(&tiles.policy, "policy", "", "trust policy `file`, from exonode trust export")
-	operands(cmd, "out", "format", "from", "to", "tiles", "policy")
+	policyFlag(cmd, &tiles.policy)
+	operands(cmd, "out", "format", "from", "to", "tiles")
 	return cmd
 }
 

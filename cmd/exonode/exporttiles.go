@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -96,7 +95,11 @@ func (a *app) exportTiles(ctx context.Context, node string, f *tilesFlags) error
 	if v.Restored > 0 {
 		a.note("restored missing files of earlier runs: %s of entries", plural.Of(v.Restored, "bundle"))
 	}
-	return a.emit(v, v.print)
+	if v.From == v.To {
+		return a.say(v, "%s is up to date: %s\n  log   %s\n  root  %s\n", v.Directory, plural.Of(v.To, "entry"), v.Origin, v.Root)
+	}
+	return a.say(v, "wrote %s: entries %d to %d, %s, %d bytes\n  log   %s\n  root  %s\n  rate  %.0f entries/s in %.2f s\n",
+		v.Directory, v.From, v.To-1, plural.Of(v.Files, "file"), v.Bytes, v.Origin, v.Root, v.Rate, v.Seconds)
 }
 
 // newestCheckpoint returns the newest final checkpoint that a policy accepts; nil accepts any.
@@ -119,31 +122,15 @@ func (a *app) newestCheckpoint(ctx context.Context, c *client.Client, policy *ch
 		}
 	}
 	if refused != nil {
-		return nil, untrusted(refused)
+		return nil, untrusted.wrap(refused, "nothing was exported: ")
 	}
 	return note, nil
 }
 
-func (v *tilesView) print(w io.Writer) error {
-	if v.From == v.To {
-		_, err := fmt.Fprintf(w, "%s is up to date: %s\n  log   %s\n  root  %s\n", v.Directory, plural.Of(v.To, "entry"), v.Origin, v.Root)
-		return err
-	}
-	_, err := fmt.Fprintf(w, "wrote %s: entries %d to %d, %s, %d bytes\n  log   %s\n  root  %s\n  rate  %.0f entries/s in %.2f s\n",
-		v.Directory, v.From, v.To-1, plural.Of(v.Files, "file"), v.Bytes, v.Origin, v.Root, v.Rate, v.Seconds)
-	return err
-}
-
-// untrusted adds a hint to the error of a policy that rejects a checkpoint.
-func untrusted(err error) error {
-	switch {
-	case errors.Is(err, checkpoint.ErrQuorum):
-		return failf(codeNoQuorum, "the policy may be outdated, or for another cluster: "+renewPolicy,
-			"nothing was exported: %w", err)
-	case errors.Is(err, checkpoint.ErrSignature):
-		return failf(codeNotVerified, "the node returned a false signature: choose another one with --node", "nothing was exported: %w", err)
-	}
-	return err
+// untrusted are the codes and hints for a checkpoint that the policy rejects.
+var untrusted = errorCodes{
+	{checkpoint.ErrQuorum, codeNoQuorum, "the policy may be outdated, or for another cluster: " + renewPolicy},
+	{checkpoint.ErrSignature, codeNotVerified, "the node returned a false signature: choose another one with --node"},
 }
 
 // tilesFailed returns the error of an export that left the published log as it was.
@@ -161,9 +148,7 @@ func tilesFailed(dir string, err error) error {
 		return failf(codeFork, fmt.Sprintf("keep %s as evidence, and check it with `exonode evidence verify %[1]s --policy POLICY`; `exonode verify --node` shows which chain each node has",
 			file), "nothing was exported: %w", err)
 	}
-	var path *fs.PathError
-	var link *os.LinkError
-	if (errors.As(err, &path) || errors.As(err, &link)) && !errors.Is(err, tiledir.ErrDamaged) && !errors.Is(err, tiledir.ErrBusy) {
+	if (is[*fs.PathError](err) || is[*os.LinkError](err)) && !errors.Is(err, tiledir.ErrDamaged) && !errors.Is(err, tiledir.ErrBusy) {
 		return failf(codeFile, "", "%s was not updated: %w", dir, err)
 	}
 	return fmt.Errorf("%s was not updated: %w", dir, err)

@@ -93,8 +93,8 @@ func TestTilesFailures(t *testing.T) {
 		{tilesFailed("d", fmt.Errorf("%w: %w", tiledir.ErrBusy, file)), codeDataInUse, true},
 		{tilesFailed("d", file), codeFile, false},
 		{tilesFailed("d", &os.LinkError{Op: "rename", Err: syscall.EROFS}), codeFile, false},
-		{untrusted(fmt.Errorf("x: %w", checkpoint.ErrQuorum)), codeNoQuorum, true},
-		{untrusted(fmt.Errorf("x: %w", checkpoint.ErrSignature)), codeNotVerified, true},
+		{untrusted.wrap(fmt.Errorf("x: %w", checkpoint.ErrQuorum), ""), codeNoQuorum, true},
+		{untrusted.wrap(fmt.Errorf("x: %w", checkpoint.ErrSignature), ""), codeNotVerified, true},
 	} {
 		if _, hint := problem(c.err); codeOf(c.err) != string(c.code) || (hint != "") != c.hint {
 			t.Errorf("%v: code %s, want %s, hint %q", c.err, codeOf(c.err), c.code, hint)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -38,11 +37,7 @@ type verifiedView struct {
 }
 
 // monitorCodes gives a monitor's errors their codes and hints.
-var monitorCodes = []struct {
-	err  error
-	code code
-	hint string
-}{
+var monitorCodes = errorCodes{
 	{monitor.ErrRefused, code(api.Unauthorized), "use an auditor's token with --token-file, or start the log's nodes with `exonode serve --public-log`"},
 	{monitor.ErrUnreachable, codeUnreachable, "use the URL of a node or web server that serves /checkpoint and /tile/, or a directory with these files"},
 	{monitor.ErrCheckpoint, codeNoCheckpoint, "check the URL: a log serves its checkpoint at /checkpoint below it"},
@@ -63,9 +58,6 @@ const renewPolicy = "update it with `exonode trust follow`, or export it again f
 const addLogLine = "add the old key's `log` line, from a policy of that time, to a copy of yours"
 
 func misbehaviour(m *monitor.MisbehaviourError, dir string) error {
-	if m.File == "" {
-		return failf(codeEquivocation, "keep a copy of what the log serves now: its name doesn't promise these rules, so an evidence file alone would prove nothing", "%w", m)
-	}
 	file := filepath.Join(dir, m.File)
 	hint := fmt.Sprintf("keep this file as proof: anyone can check it with `exonode evidence verify %s --policy POLICY`", file)
 	switch {
@@ -79,15 +71,10 @@ func misbehaviour(m *monitor.MisbehaviourError, dir string) error {
 }
 
 func monitorFailure(err error, dir string) error {
-	if m := (*monitor.MisbehaviourError)(nil); errors.As(err, &m) {
+	if m, ok := errors.AsType[*monitor.MisbehaviourError](err); ok {
 		return misbehaviour(m, dir)
 	}
-	for _, c := range monitorCodes {
-		if errors.Is(err, c.err) {
-			return failf(c.code, c.hint, "%w", err)
-		}
-	}
-	return err
+	return monitorCodes.wrap(err, "")
 }
 
 func (a *app) monitorCommand() *cobra.Command {
@@ -123,7 +110,6 @@ See docs/TRANSPARENCY.md.`,
 			}
 			var token func(context.Context) (string, error)
 			if a.tokenFile != "" { // the one in the environment may be for another cluster
-				var err error
 				if token, err = a.bearer(); err != nil {
 					return err
 				}
@@ -162,11 +148,11 @@ See docs/TRANSPARENCY.md.`,
 			return monitorFailure(err, dir)
 		},
 	}
-	cmd.Flags().StringVar(&policyFile, "policy", "", "trust policy `file`, from exonode trust export")
+	policyFlag(cmd, &policyFile)
 	cmd.Flags().StringVar(&dir, "state", "", "`directory` for verified state and evidence, created if missing")
 	cmd.Flags().DurationVar(&interval, "interval", 10*time.Second, "time between requests for the log's checkpoint")
 	cmd.Flags().BoolVar(&once, "once", false, "process the current checkpoint, then exit")
-	operands(cmd, "policy", "state", "interval", "once")
+	operands(cmd, "state", "interval", "once")
 	return cmd
 }
 
@@ -222,15 +208,30 @@ func (a *app) logSource(where string, token func(context.Context) (string, error
 	return monitor.Dir(where), nil
 }
 
+// problems prints the errors of a command that keeps running.
+type problems struct{ last string }
+
+// print prints an error once, and again if it changes or if there was a success (nil) in between.
+func (p *problems) print(a *app, err error) {
+	text := ""
+	if err != nil {
+		text = a.explain(err)
+	}
+	if text != "" && text != p.last {
+		a.note("%s", text)
+	}
+	p.last = text
+}
+
 // watch prints a monitor's results. It is not safe for concurrent use.
 type watch struct {
 	*app
-	dir    string
-	bar    progress
-	total  uint64 // of bar; 0 if there is none
-	any    bool   // a checkpoint was printed
-	last   string // the last problem that was printed
-	failed error  // error of standard output
+	dir      string
+	bar      progress
+	total    uint64 // of bar; 0 if there is none
+	any      bool   // a checkpoint was printed
+	problems problems
+	failed   error // error of standard output
 }
 
 // progress shows a bar if there is much to read.
@@ -252,15 +253,9 @@ func (w *watch) end() {
 
 func (w *watch) report(r *monitor.Result, err error) {
 	w.end()
-	if err != nil {
-		// Print an error once, and again if it changes.
-		if text := w.explain(monitorFailure(err, w.dir)); text != w.last {
-			w.note("%s", text)
-			w.last = text
-		}
+	if w.problems.print(w.app, monitorFailure(err, w.dir)); err != nil {
 		return
 	}
-	w.last = ""
 	if w.failed == nil && (!w.any || r.From != r.Note.Checkpoint.Size || len(r.Epochs) > 0) {
 		w.failed = w.verified(r)
 	}
@@ -283,27 +278,20 @@ func (w *watch) verified(r *monitor.Result) error {
 	if v.Headers {
 		what = "headers"
 	}
-	_, err := fmt.Fprintf(w.stdout, "%s verified %s of %s (%d new, %s), root %s, %s\n",
-		v.Time, plural.Of(v.Size, "entry"), v.Origin, v.Size-(v.From-v.Dropped), what, v.Root, plural.Of(len(v.Cosigned), "cosignature"))
-	for _, e := range v.Epochs {
-		if err == nil {
-			_, err = fmt.Fprintf(w.stdout, "  epoch %d began: the chain declares a recovery from quorum loss\n", e)
+	return w.show(v, func(p *page) {
+		p.printf("%s verified %s of %s (%d new, %s), root %s, %s\n",
+			v.Time, plural.Of(v.Size, "entry"), v.Origin, v.Size-(v.From-v.Dropped), what, v.Root, plural.Of(len(v.Cosigned), "cosignature"))
+		for _, e := range v.Epochs {
+			p.printf("  epoch %d began: the chain declares a recovery from quorum loss\n", e)
 		}
-	}
-	if v.Dropped > 0 && err == nil {
-		_, err = fmt.Fprintf(w.stdout, "  the recovery left %s behind that had been signed and verified\n", plural.Of(v.Dropped, "entry"))
-	}
-	return err
+		if v.Dropped > 0 {
+			p.printf("  the recovery left %s behind that had been signed and verified\n", plural.Of(v.Dropped, "entry"))
+		}
+	})
 }
 
 func (a *app) evidenceCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "evidence",
-		Short: "Verify evidence of a log's misbehaviour",
-		Args:  noArgs,
-	}
-	cmd.AddCommand(a.evidenceVerifyCommand())
-	return cmd
+	return group("evidence", "Verify evidence of a log's misbehaviour", a.evidenceVerifyCommand())
 }
 
 // evidenceView is genuine evidence as it is printed.
@@ -327,21 +315,13 @@ type signedView struct {
 
 func newSignedView(n *checkpoint.Note, j *checkpoint.Judgement, policy *checkpoint.Policy) signedView {
 	c := &n.Checkpoint
-	v := signedView{
-		Origin: c.Origin, Size: c.Size, Root: c.Root, LogKey: j.Log.Key.String(), Cosigned: []cosignView{}, Cosigners: len(policy.Witnesses),
+	return signedView{
+		Origin: c.Origin, Size: c.Size, Root: c.Root, LogKey: j.Log.Key.String(), Cosigned: cosignViews(j), Cosigners: len(policy.Witnesses),
 	}
-	for _, by := range j.Cosigned {
-		v.Cosigned = append(v.Cosigned, cosignView{by.Witness, time.Unix(int64(by.Time), 0).UTC().Format(time.RFC3339)})
-	}
-	return v
 }
 
 // evidenceCodes gives the errors of false evidence their codes and hints.
-var evidenceCodes = []struct {
-	err  error
-	code code
-	hint string
-}{
+var evidenceCodes = errorCodes{
 	{evidence.ErrFormat, codeEvidence, "use a file from `exonode monitor`, `anchor` or `export --tiles`"},
 	{evidence.ErrNotEvidence, codeFalseEvidence, "the log's statements in it do not contradict each other, so it proves nothing against the log"},
 	{checkpoint.ErrQuorum, codeUnsigned, "the policy is for another log, or lacks an older key of this one: " + addLogLine + ". Otherwise, the log did not sign this, and the file proves nothing"},
@@ -379,18 +359,12 @@ policies that you trust.`,
 			}
 			v, err := verifyEvidence(b, policy)
 			if err != nil {
-				for _, c := range evidenceCodes {
-					if errors.Is(err, c.err) {
-						return failf(c.code, c.hint, "%s is not evidence: %w", fileName(args[0]), err)
-					}
-				}
-				return err
+				return evidenceCodes.wrap(err, fileName(args[0])+" is not evidence: ")
 			}
-			return a.emit(v, func(w io.Writer) error { return v.print(w, fileName(args[0])) })
+			return a.show(v, func(p *page) { v.print(p, fileName(args[0])) })
 		},
 	}
-	cmd.Flags().StringVar(&policyFile, "policy", "", "trust policy `file`, from exonode trust export")
-	operands(cmd, "policy")
+	policyFlag(cmd, &policyFile)
 	return cmd
 }
 
@@ -411,27 +385,17 @@ func verifyEvidence(b []byte, policy *checkpoint.Policy) (*evidenceView, error) 
 	return v, nil
 }
 
-func (v *evidenceView) print(w io.Writer, file string) error {
-	_, err := fmt.Fprintf(w, "%s is genuine: the log signed something that cannot be true (%s)\n  %s\n", file, v.Kind, v.What)
+func (v *evidenceView) print(p *page, file string) {
+	p.printf("%s is genuine: the log signed something that cannot be true (%s)\n  %s\n", file, v.Kind, v.What)
 	for _, n := range v.Notes {
-		if err == nil {
-			_, err = fmt.Fprintf(w, "  checkpoint  %s of %s\n    root      %s\n    signed    %s\n    cosigned  %s\n",
-				plural.Of(n.Size, "entry"), n.Origin, n.Root, n.LogKey, n.cosigned())
+		p.printf("  checkpoint  %s of %s\n    root      %s\n    signed    %s\n", plural.Of(n.Size, "entry"), n.Origin, n.Root, n.LogKey)
+		p.printf("    cosigned  by %d of %d witnesses in the policy", len(n.Cosigned), n.Cosigners)
+		if len(n.Cosigned) == 0 {
+			p.printf(": anyone with the log's key could have made this checkpoint")
 		}
+		p.printf("\n")
 		for _, c := range n.Cosigned {
-			if err == nil {
-				_, err = fmt.Fprintf(w, "      %s at %s\n", c.Witness, c.Time)
-			}
+			p.printf("      %s at %s\n", c.Witness, c.Time)
 		}
 	}
-	return err
-}
-
-// cosigned describes the signatures on a checkpoint besides the log's own.
-func (v *signedView) cosigned() string {
-	by := fmt.Sprintf("by %d of %d witnesses in the policy", len(v.Cosigned), v.Cosigners)
-	if len(v.Cosigned) == 0 {
-		by += ": anyone with the log's key could have made this checkpoint"
-	}
-	return by
 }

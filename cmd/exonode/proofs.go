@@ -1,10 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -16,9 +16,7 @@ import (
 	"github.com/exonode/exonode/chain/receipt"
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/plaintext"
 	"github.com/exonode/exonode/internal/plural"
-	"github.com/exonode/exonode/internal/smallfile"
 	"github.com/exonode/exonode/node/checkpoints"
 )
 
@@ -39,19 +37,14 @@ func (a *app) checkpointCommand() *cobra.Command {
 with the cosignatures of a quorum of voters (C2SP tlog-checkpoint and tlog-cosignature).`,
 		Example: "  exonode checkpoint --size 1000 > checkpoint.txt",
 		Args:    noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				n, err := c.Checkpoint(ctx, size)
-				if err != nil {
-					return err
-				}
-				p := &n.Checkpoint
-				return a.emit(checkpointView{p.Origin, p.Size, p.Root, string(n.Bytes())}, func(w io.Writer) error {
-					_, err := w.Write(n.Bytes())
-					return err
-				})
-			})
-		},
+		RunE: a.online(func(ctx context.Context, c *client.Client, _ []string) error {
+			n, err := c.Checkpoint(ctx, size)
+			if err != nil {
+				return err
+			}
+			p := &n.Checkpoint
+			return a.say(checkpointView{p.Origin, p.Size, p.Root, string(n.Bytes())}, "%s", n.Bytes())
+		}),
 	}
 	cmd.Flags().Uint64Var(&size, "size", 0, "wait for a checkpoint with at least this many entries")
 	operands(cmd, "size")
@@ -100,10 +93,7 @@ policy requires outside witnesses, use --wait witnessed.`,
 					return misuse(codeFile, "", fmt.Errorf("write the receipt: %w", err))
 				}
 				out := map[string]any{"file": file, "bytes": len(r.Bytes()), "sequence": seq, "size": r.Note.Checkpoint.Size}
-				return a.emit(out, func(w io.Writer) error {
-					_, err := fmt.Fprintf(w, "%s proves entry %d in the tree of %d entries (%d bytes)\n", file, seq, r.Note.Checkpoint.Size, len(r.Bytes()))
-					return err
-				})
+				return a.say(out, "%s proves entry %d in the tree of %d entries (%d bytes)\n", file, seq, r.Note.Checkpoint.Size, len(r.Bytes()))
 			})
 		},
 	}
@@ -143,12 +133,33 @@ type cosignView struct {
 	Time    string `json:"time"`
 }
 
-// receiptCodes are the codes and hints for receipts that don't verify.
-var receiptCodes = []struct {
+func cosignViews(j *checkpoint.Judgement) []cosignView {
+	views := []cosignView{}
+	for _, by := range j.Cosigned {
+		views = append(views, cosignView{by.Witness, time.Unix(int64(by.Time), 0).UTC().Format(time.RFC3339)})
+	}
+	return views
+}
+
+// errorCodes gives errors their codes and hints in one command. The first match counts.
+type errorCodes []struct {
 	err  error
 	code code
 	hint string
-}{
+}
+
+// wrap returns err with its code and hint, and a prefix for its text. It returns other errors unchanged.
+func (codes errorCodes) wrap(err error, prefix string) error {
+	for _, c := range codes {
+		if errors.Is(err, c.err) {
+			return failf(c.code, c.hint, "%s%w", prefix, err)
+		}
+	}
+	return err
+}
+
+// receiptCodes are the codes and hints for receipts that don't verify.
+var receiptCodes = errorCodes{
 	{receipt.ErrFormat, codeReceipt, "use a file that `exonode receipt` wrote"},
 	{receipt.ErrNoEntry, codeReceipt, "the file is a proof without its entry: use a file that `exonode receipt` wrote, or check it with scripts/verify.py and an export"},
 	{checkpoint.ErrQuorum, codeNoQuorum, "use the policy from the time of the receipt, or ask for a new receipt; if the policy is older than the receipt, update it with `exonode trust follow`; also check that both are from the same cluster"},
@@ -181,52 +192,13 @@ Keep old policies, or ask for a new receipt of the same entry.`,
 			}
 			v, err := verifyReceipt(b, policy)
 			if err != nil {
-				for _, c := range receiptCodes {
-					if errors.Is(err, c.err) {
-						return failf(c.code, c.hint, "%s does not verify: %w", fileName(args[0]), err)
-					}
-				}
-				return err
+				return receiptCodes.wrap(err, fileName(args[0])+" does not verify: ")
 			}
-			return a.emit(v, func(w io.Writer) error { return v.print(w, fileName(args[0])) })
+			return a.show(v, func(p *page) { v.print(p, fileName(args[0])) })
 		},
 	}
-	cmd.Flags().StringVar(&policyFile, "policy", "", "trust policy `file`, from exonode trust export")
-	operands(cmd, "policy")
+	policyFlag(cmd, &policyFile)
 	return cmd
-}
-
-// readLimited reads a text file of at most limit bytes, or standard input for -.
-func (a *app) readLimited(path string, limit int64) (text []byte, err error) {
-	if path == "-" {
-		text, err = smallfile.TextOf(a.stdin, fileName(path), limit)
-	} else {
-		text, err = smallfile.Text(path, limit)
-	}
-	return plaintext.Signed(printed(text)), err
-}
-
-// fileName is the name of a file that readLimited reads, for people.
-func fileName(path string) string {
-	if path == "-" {
-		return "standard input"
-	}
-	return path
-}
-
-func (a *app) readTrustPolicy(file string) (*checkpoint.Policy, error) {
-	if file == "" {
-		return nil, usagef("--policy is missing: give a policy file, such as `exonode trust export` writes")
-	}
-	b, err := a.readLimited(file, checkpoint.MaxPolicy)
-	if err != nil {
-		return nil, misuse(codeFile, "`exonode trust export` writes one", fmt.Errorf("read the policy: %w", err))
-	}
-	p, err := checkpoint.ParsePolicy(b)
-	if err != nil {
-		return nil, misuse(codePolicy, "use a C2SP tlog-policy file, such as `exonode trust export` writes", fmt.Errorf("policy %s: %w", file, err))
-	}
-	return p, nil
 }
 
 func verifyReceipt(b []byte, policy *checkpoint.Policy) (*provedView, error) {
@@ -242,23 +214,19 @@ func verifyReceipt(b []byte, policy *checkpoint.Policy) (*provedView, error) {
 	v := &provedView{
 		OK: true, Origin: c.Origin, Size: c.Size, Sequence: e.Sequence, Hash: e.Hash, Time: e.Time,
 		Source: e.Source, ID: e.ID, Kind: e.Kind, Workspace: e.Workspace, Subject: e.Subject, Principal: e.Principal,
-		Verdict: e.Verdict, Envelope: p.Envelope != nil, Cosigned: []cosignView{},
+		Verdict: e.Verdict, Envelope: p.Envelope != nil, Cosigned: cosignViews(&p.By),
 	}
 	if p.Envelope != nil {
 		v.Payload = &e.Payload
 	}
-	for _, by := range p.By.Cosigned {
-		v.Cosigned = append(v.Cosigned, cosignView{by.Witness, time.Unix(int64(by.Time), 0).UTC().Format(time.RFC3339)})
-	}
 	return v, nil
 }
 
-func (v *provedView) print(w io.Writer, file string) error {
-	var b strings.Builder
+func (v *provedView) print(p *page, file string) {
 	line := func(name, format string, args ...any) {
-		fmt.Fprintf(&b, "  %-9s %s\n", name, visible(fmt.Sprintf(format, args...)))
+		p.printf("  %-9s %s\n", name, visible(fmt.Sprintf(format, args...)))
 	}
-	fmt.Fprintf(&b, "%s is genuine\n", file)
+	p.printf("%s is genuine\n", file)
 	line("log", "%s", v.Origin)
 	line("entry", "%d of %d", v.Sequence, v.Size)
 	line("hash", "%s", v.Hash)
@@ -282,11 +250,9 @@ func (v *provedView) print(w io.Writer, file string) error {
 		var data page
 		printData(&data, v.Payload.Data)
 		for text := range strings.Lines(data.String()) {
-			b.WriteString("  " + text) // deeper than the receipt's own lines, which a payload could imitate
+			p.WriteString("  " + text) // deeper than the receipt's own lines, which a payload could imitate
 		}
 	}
-	_, err := io.WriteString(w, b.String())
-	return err
 }
 
 func (a *app) trustCommand() *cobra.Command {
@@ -306,29 +272,28 @@ Get this file once, from a node and over a connection that you trust: all later
 verification relies on it.`,
 		Example: "  exonode trust export > policy.txt",
 		Args:    noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-				p, err := c.TrustPolicy(ctx)
-				if err != nil {
-					return err
-				}
-				if file != "" {
-					if err := writeBytes(ctx, file, 0o644, []byte(p.String())); err != nil {
-						return misuse(codeFile, "", fmt.Errorf("write the policy: %w", err))
-					}
-					return nil
-				}
-				return a.emit(map[string]string{"policy": p.String()}, func(w io.Writer) error {
-					_, err := io.WriteString(w, p.String())
-					return err
-				})
-			})
-		},
+		RunE: a.online(func(ctx context.Context, c *client.Client, _ []string) error {
+			p, err := c.TrustPolicy(ctx)
+			if err != nil {
+				return err
+			}
+			if file != "" {
+				return writePolicy(ctx, file, p)
+			}
+			return a.say(map[string]string{"policy": p.String()}, "%s", p.String())
+		}),
 	}
 	export.Flags().StringVar(&file, "file", "", "output `file` (default: standard output)")
 	operands(export, "file")
 	cmd.AddCommand(export, a.trustFollowCommand())
 	return cmd
+}
+
+func writePolicy(ctx context.Context, file string, p *checkpoint.Policy) error {
+	if err := writeBytes(ctx, file, 0o644, []byte(p.String())); err != nil {
+		return misuse(codeFile, "", fmt.Errorf("write the policy: %w", err))
+	}
+	return nil
 }
 
 // followView is the JSON output of trust follow.
@@ -361,10 +326,7 @@ log, which it cannot follow: get a new policy from someone you trust.`,
 		Example: "  exonode trust follow --policy policy.txt --file chain.bin --out newer.txt",
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := t.check(); err != nil {
-				return err
-			}
-			if err := t.again(); err != nil {
+			if err := cmp.Or(t.check(), t.again()); err != nil {
 				return err
 			}
 			policy, err := a.readTrustPolicy(policyFile)
@@ -377,8 +339,8 @@ log, which it cannot follow: get a new policy from someone you trust.`,
 			}
 			v := followView{OK: true, Origin: f.Origin, Entries: f.Entries, Last: f.Last, Policy: f.Policy.String(), Changes: append([]checkpoints.Change{}, f.Changes...)}
 			if out != "" {
-				if err := writeBytes(cmd.Context(), out, 0o644, []byte(v.Policy)); err != nil {
-					return misuse(codeFile, "", fmt.Errorf("write the policy: %w", err))
+				if err := writePolicy(cmd.Context(), out, f.Policy); err != nil {
+					return err
 				}
 			}
 			a.note("followed %s from entry %d: %s", v.Origin, policy.Size, plural.Of(len(v.Changes), "change"))
@@ -393,19 +355,17 @@ log, which it cannot follow: get a new policy from someone you trust.`,
 			if voters && policy.Quorum != "cluster" {
 				a.note("only the voters confirmed the changes, not the outside witnesses in your policy: checkpoints in the chain don't have their signatures")
 			}
-			return a.emit(v, func(w io.Writer) error {
-				if out != "" {
-					return nil
+			return a.show(v, func(p *page) {
+				if out == "" {
+					p.WriteString(v.Policy)
 				}
-				_, err := io.WriteString(w, v.Policy)
-				return err
 			})
 		},
 	}
 	t.register(cmd, a, true)
-	cmd.Flags().StringVar(&policyFile, "policy", "", "trust policy `file`, from exonode trust export")
+	policyFlag(cmd, &policyFile)
 	cmd.Flags().StringVar(&out, "out", "", "output `file` (default: standard output)")
-	operands(cmd, "policy", "out")
+	operands(cmd, "out")
 	return cmd
 }
 
@@ -426,24 +386,17 @@ func (a *app) followFrom(ctx context.Context, open func() (chain.Source, func(),
 	bar := a.progress("following", 0, false)
 	f, err := checkpoints.Follow(ctx, open, policy, beside, func(p chain.Progress) { bar.set(p.Done) })
 	bar.done()
-	for _, c := range followCodes {
-		if errors.Is(err, c.err) {
-			return nil, failf(c.code, c.hint, "%w", err)
-		}
+	if err = followCodes.wrap(err, ""); is[*failure](err) {
+		return nil, err
 	}
-	var bad *chain.BadEntryError
-	if errors.As(err, &bad) {
+	if is[*chain.BadEntryError](err) {
 		return nil, failf(codeNotVerified, "run `exonode verify` for details, and get the chain from another source", "%w", err)
 	}
 	return f, err
 }
 
 // followCodes are the codes and hints for a chain that doesn't continue from a policy.
-var followCodes = []struct {
-	err  error
-	code code
-	hint string
-}{
+var followCodes = errorCodes{
 	{checkpoints.ErrNoAnchor, codeNoQuorum, "the policy is from another cluster: run `exonode trust export` against a node that you trust"},
 	{checkpoints.ErrUnsigned, codeNoQuorum, "the chain may be forged. A cluster records a checkpoint seconds after a change of voters or of the log's key: use a newer export, or get a newer policy from someone you trust"},
 	{checkpoints.ErrPlace, codePolicy, "start from a file that `exonode trust export` wrote, and keep its first line and its group \"cluster\""},

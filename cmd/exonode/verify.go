@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -133,7 +132,7 @@ link.`,
 					return err
 				}
 			}
-			if err := a.emit(v, v.print); err != nil {
+			if err := a.show(v, v.print); err != nil {
 				return err
 			}
 			if v.isBad() && v.err == nil {
@@ -143,11 +142,10 @@ link.`,
 		},
 	}
 	t.register(cmd, a, true)
-	cmd.Flags().StringVar(&trust.policy, "policy", "", "trust policy `file`, from exonode trust export")
+	policyFlag(cmd, &trust.policy)
 	cmd.Flags().StringVar(&trust.checkpoint, "checkpoint", "", "`file` with a checkpoint of the chain; requires --policy")
-	operands(cmd, "policy", "checkpoint")
 	cmd.Flags().BoolVar(&fullCoverage, "full-coverage", false, "fail unless a checkpoint that satisfies the policy covers all entries")
-	operands(cmd, "full-coverage")
+	operands(cmd, "checkpoint", "full-coverage")
 	return cmd
 }
 
@@ -171,18 +169,6 @@ func (f *trustFlags) read(a *app) (*checkpoint.Policy, *checkpoint.Note, error) 
 	}
 	note, err := a.readCheckpoint(f.checkpoint)
 	return policy, note, err
-}
-
-func (a *app) readCheckpoint(path string) (*checkpoint.Note, error) {
-	b, err := a.readLimited(path, checkpoint.MaxNote)
-	if err != nil {
-		return nil, misuse(codeFile, "", fmt.Errorf("read the checkpoint: %w", err))
-	}
-	note, err := checkpoint.ParseNote(b)
-	if err != nil {
-		return nil, misuse(codeNoCheckpoint, "create one with `exonode checkpoint`", fmt.Errorf("%s: %w", path, err))
-	}
-	return note, nil
 }
 
 // target is a chain to verify.
@@ -307,7 +293,7 @@ func (a *app) badTarget(t *targetFlags, err error) error {
 	} else {
 		v.found(nil, c.Part, err)
 	}
-	if err := a.emit(v, v.print); err != nil {
+	if err := a.show(v, v.print); err != nil {
 		return err
 	}
 	return errSilent
@@ -455,9 +441,8 @@ func (a *app) verify(ctx context.Context, t *target) *verification {
 // maxBad is how many bad entries are printed besides the last, which may have ended verification.
 const maxBad = 20
 
-func (v *verification) printBad(w io.Writer) error {
-	var b strings.Builder
-	fmt.Fprintf(&b, "NOT VERIFIED  %s\n", v.Source)
+func (v *verification) printBad(p *page) {
+	p.printf("NOT VERIFIED  %s\n", v.Source)
 	for i, bad := range v.AllBad {
 		if i >= maxBad && i < len(v.AllBad)-1 {
 			continue
@@ -469,82 +454,69 @@ func (v *verification) printBad(w io.Writer) error {
 		if bad.Sequence != nil {
 			at = fmt.Sprintf("entry %d", *bad.Sequence)
 		}
-		fmt.Fprintf(&b, "  %s  %s (%s)\n  problem    %s\n", which, at, bad.Part, visible(bad.Problem))
+		p.printf("  %s  %s (%s)\n  problem    %s\n", which, at, bad.Part, visible(bad.Problem))
 		if i == 0 {
-			fmt.Fprintf(&b, "  good       %s before it\n", plural.Of(v.Entries, "entry"))
+			p.printf("  good       %s before it\n", plural.Of(v.Entries, "entry"))
 		}
 	}
 	if n := len(v.AllBad); n > maxBad+1 {
-		fmt.Fprintf(&b, "  in total   %d are bad: -o json names %d\n", n+v.MoreBad, n)
+		p.printf("  in total   %d are bad: -o json names %d\n", n+v.MoreBad, n)
 	} else if n > 1 {
-		fmt.Fprintf(&b, "  in total   %d are bad\n", n)
+		p.printf("  in total   %d are bad\n", n)
 	}
 	if v.Replayed {
-		fmt.Fprintf(&b, "  verdicts   %s\n", v.verdicts())
+		p.printf("  verdicts   %s\n", v.verdicts())
 	}
-	_, err := io.WriteString(w, b.String())
-	return errors.Join(err, v.printAhead(w))
+	v.printAhead(p)
 }
 
-func (v *verification) print(w io.Writer) error {
+func (v *verification) print(p *page) {
 	if v.isBad() {
-		return v.printBad(w)
+		v.printBad(p)
+		return
 	}
 	rate := ""
 	if v.Seconds >= 1 { // otherwise, it is mostly the start
 		rate = fmt.Sprintf(": %.0f entries/s", float64(v.Entries)/v.Seconds)
 	}
-	if _, err := fmt.Fprintf(w, `verified   %s
+	p.printf(`verified   %s
   chain      %s, epoch %d
   entries    %d (%d bytes) in %.2f s%s
   head       %d entries, %s
   time       %s
   root       %s
   redacted   %d
-`, v.Source, v.Chain, v.Epoch, v.Entries, v.Bytes, v.Seconds, rate, v.Size, v.Hash, orDash(v.Time), v.Root, v.Redacted); err != nil {
-		return err
-	}
+`, v.Source, v.Chain, v.Epoch, v.Entries, v.Bytes, v.Seconds, rate, v.Size, v.Hash, orDash(v.Time), v.Root, v.Redacted)
 	if v.ReadOn > 0 {
-		if _, err := fmt.Fprintf(w, "  read on    by %d, to the redaction of a payload that was deleted meanwhile\n", v.ReadOn); err != nil {
-			return err
-		}
+		p.printf("  read on    by %d, to the redaction of a payload that was deleted meanwhile\n", v.ReadOn)
 	}
 	if v.Checkpoints > 0 {
-		if _, err := fmt.Fprintf(w, "  recorded   %s in the chain, consistent with it\n", plural.Of(v.Checkpoints, "checkpoint")); err != nil {
-			return err
-		}
+		p.printf("  recorded   %s in the chain, consistent with it\n", plural.Of(v.Checkpoints, "checkpoint"))
 	}
 	if v.Tiles > 0 {
-		if _, err := fmt.Fprintf(w, "  tiles      %d compared\n", v.Tiles); err != nil {
-			return err
+		p.printf("  tiles      %d compared\n", v.Tiles)
+	}
+	v.printAhead(p)
+	switch {
+	case v.Covered == nil:
+		p.printf("  owner      not checked: to check who signed the chain, pass --policy FILE, from `exonode trust export`\n")
+	case *v.Covered < v.Size:
+		p.printf("  owner      the checkpoints in the chain cover only the first %d of %d entries: %s\n", *v.Covered, v.Size, v.more)
+	default:
+		p.printf("  owner      a checkpoint that satisfies the policy covers all %d entries\n", v.Size)
+	}
+	if v.Replayed {
+		p.printf("  payloads   all fit the schemas of their kinds")
+		if v.UnknownPayloads > 0 {
+			p.printf(", except %d that can't be checked: redacted, withheld, or of an unknown kind", v.UnknownPayloads)
 		}
-	}
-	if err := v.printAhead(w); err != nil {
-		return err
-	}
-	text := v.verdicts()
-	if !v.Replayed {
-		text = fmt.Sprintf("not evaluated again: the export begins at entry %d", v.From)
+		p.printf("\n  verdicts   %s\n", v.verdicts())
+	} else {
+		p.printf("  verdicts   not evaluated again: the export begins at entry %d\n", v.From)
 	}
 	if v.Signed > 0 {
-		text += fmt.Sprintf("\n  signatures %d by registered keys", v.Signed)
+		p.printf("  signatures %d by registered keys\n", v.Signed)
 	}
-	whose := "not checked: to check who signed the chain, pass --policy FILE, from `exonode trust export`"
-	if v.Covered != nil {
-		whose = fmt.Sprintf("a checkpoint that satisfies the policy covers all %d entries", v.Size)
-		if *v.Covered < v.Size {
-			whose = fmt.Sprintf("the checkpoints in the chain cover only the first %d of %d entries: %s", *v.Covered, v.Size, v.more)
-		}
-	}
-	payloads := ""
-	if v.Replayed {
-		payloads = "  payloads   all fit the schemas of their kinds\n"
-		if v.UnknownPayloads > 0 {
-			payloads = fmt.Sprintf("  payloads   all fit the schemas of their kinds, except %d that can't be checked: redacted, withheld, or of an unknown kind\n", v.UnknownPayloads)
-		}
-	}
-	_, err := fmt.Fprintf(w, "  owner      %s\n%s  verdicts   %s\n", whose, payloads, text)
-	return err
 }
 
 // verdicts counts the replayed verdicts, and those that can't be checked because of a redaction.
@@ -558,10 +530,8 @@ func (v *verification) verdicts() string {
 
 // printAhead mentions commands that may still change the result, such as the redaction of a missing
 // payload.
-func (v *verification) printAhead(w io.Writer) error {
-	if v.Ahead == nil || v.Ahead.Commands == 0 {
-		return nil
+func (v *verification) printAhead(p *page) {
+	if v.Ahead != nil && v.Ahead.Commands > 0 {
+		p.printf("  raft log   %s, up to index %d: the node applies what is committed at its next start\n", plural.Of(v.Ahead.Commands, "more command"), v.Ahead.Last)
 	}
-	_, err := fmt.Fprintf(w, "  raft log   %s, up to index %d: the node applies what is committed at its next start\n", plural.Of(v.Ahead.Commands, "more command"), v.Ahead.Last)
-	return err
 }

@@ -136,11 +136,7 @@ func TestBadEntries(t *testing.T) {
 	}
 	missing := uint64(7)
 	v.found(&missing, "envelope", errors.New("missing"))
-	var b strings.Builder
-	if err := v.print(&b); err != nil {
-		t.Fatal(err)
-	}
-	text := b.String()
+	text := render(v.print)
 	if strings.Count(text, "problem") != maxBad+1 || !strings.Contains(text, "entry 7 (envelope)") || !strings.Contains(text, "entry 99 (check)") || !strings.Contains(text, "101 are bad") {
 		t.Error(text)
 	}
@@ -159,9 +155,8 @@ func TestManyBad(t *testing.T) {
 		if !named || len(v.AllBad) != maxNamed+1 || v.MoreBad != 10_000-maxNamed || *v.AllBad[500].Sequence > 500 {
 			t.Errorf("%d: %d are named, %d more", end, len(v.AllBad), v.MoreBad)
 		}
-		var b strings.Builder
-		if err := v.print(&b); err != nil || !strings.Contains(b.String(), "10001 are bad: -o json names 1001\n") {
-			t.Errorf("%s%v", &b, err)
+		if text := render(v.print); !strings.Contains(text, "10001 are bad: -o json names 1001\n") {
+			t.Error(text)
 		}
 	}
 }
