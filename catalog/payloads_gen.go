@@ -394,6 +394,7 @@ type ChainRecover struct {
 	LogKey    string       `json:"log_key,omitempty"`
 	AheadFrom int64        `json:"ahead_from,omitempty"`
 	AheadBy   int64        `json:"ahead_by,omitempty"`
+	Grants    List[Object] `json:"grants,omitempty"`
 }
 
 // ChainRedact is the payload of kind chain.redact.

@@ -36,6 +36,9 @@ type Recovery struct {
 	// order. Any that were not committed may be missing or in another order on other nodes, so all
 	// of them are applied in the new epoch.
 	Tail [][]byte
+	// Grants repair a lock-out, and must pass View.CheckGrants. They require an empty Tail, whose
+	// verdicts they would make stale.
+	Grants []gates.Regrant
 }
 
 // ErrNotRecoverable means that the node isn't in the configuration that the recovery would replace,
@@ -54,6 +57,21 @@ const maxEpochStep = 1000
 // epochs, because a lost copy of the chain may have started them.
 func (v *View) CheckEpoch(epoch uint64) error { return v.state.checkEpoch(epoch) }
 
+// CheckGrants returns an error unless a recovery could apply the given grants now.
+func (v *View) CheckGrants(grants []gates.Regrant) error {
+	s := v.state
+	return s.regrant(grants, v.meta.Head.Size)
+}
+
+func (s *state) regrant(grants []gates.Regrant, sequence uint64) (err error) {
+	for _, g := range grants {
+		if s.gates, err = s.gates.Regranted(g, sequence); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (s *state) checkEpoch(epoch uint64) error {
 	if epoch <= s.epoch || epoch-s.epoch > maxEpochStep {
 		return fmt.Errorf("a recovery cannot go from epoch %d to %d: the new epoch must be later, by at most %d", s.epoch, epoch, maxEpochStep)
@@ -67,10 +85,6 @@ func (s *state) checkEpoch(epoch uint64) error {
 //
 // Everything is derived from the state and r. If a crash loses the first attempt, a second one
 // therefore creates the same entries. The result is durable once the store is flushed.
-//
-// Recover always starts a new epoch. If the chain extends the highest checkpoint that any survivor,
-// witness or anchor knows, nothing final was lost, and the epoch could stay. Only a caller that has
-// these checkpoints can decide that, before it calls Recover.
 func (f *FSM) Recover(r Recovery) error {
 	if err := f.Halted(); err != nil {
 		return fmt.Errorf("fsm: recover a halted node: %w", err)
@@ -119,6 +133,8 @@ func (s *state) checkRecovery(r *Recovery) ([]string, error) {
 		return nil, fmt.Errorf("fsm: recover with the old server id %s", r.Survivor.ID)
 	case r.LogKey == s.genesis.LogKey && r.LogKey != [ed25519.PublicKeySize]byte{}:
 		return nil, errors.New("fsm: recover with the current log key as the new one")
+	case len(r.Grants) > 0 && len(r.Tail) > 0:
+		return nil, errors.New("fsm: recover with both grants and commands")
 	}
 	if err := s.checkEpoch(r.Epoch); err != nil {
 		return nil, fmt.Errorf("fsm: %w", err)
@@ -296,8 +312,31 @@ func recoverPayload(epoch uint64, kept chain.Head, lost []string, r *Recovery, a
 		j.uint("ahead_from", ahead.From)
 		j.uint("ahead_by", uint64(ahead.By))
 	}
+	if len(r.Grants) > 0 {
+		j.name("grants")
+		j.open('[')
+		for _, g := range r.Grants {
+			j.regrant(g)
+		}
+		j.close(']')
+	}
 	j.close('}')
 	return j.b
+}
+
+func (j *frozenJSON) regrant(g gates.Regrant) {
+	j.open('{')
+	j.text("principal", g.Principal)
+	j.name("roles")
+	j.open('[')
+	for _, role := range g.Roles {
+		j.element(string(role))
+	}
+	j.close(']')
+	j.text("token_id", g.TokenID)
+	j.text("token_hash", g.TokenHash)
+	j.text("public_key", g.PublicKey)
+	j.close('}')
 }
 
 // foldRecover starts an epoch. The entry explains every change in the forced configuration, and
@@ -306,12 +345,15 @@ func recoverPayload(epoch uint64, kept chain.Head, lost []string, r *Recovery, a
 // The nodes that are given up aren't locked out: they may return with an empty disk. Nor is the
 // survivor, even if its removal was sealed, because no other node can make anything final.
 func (s *state) foldRecover(f fact) (effects, error) {
-	lost, key, ahead, err := readRecovery(f.header, f.payload)
+	r, err := ReadRecovered(f.header, f.payload)
 	if err != nil {
 		return effects{}, err
 	}
-	s.gates = s.gates.Back(ahead, f.header.Time)
-	if key != nil {
+	s.gates = s.gates.Back(r.Ahead, f.header.Time)
+	if err := s.regrant(r.Grants, f.header.Sequence); err != nil {
+		return effects{}, err
+	}
+	if key := r.LogKey; key != nil {
 		if s.genesis == nil || s.genesis.LogKey == *key {
 			return effects{}, errors.New("its log key is the previous one")
 		}
@@ -326,37 +368,73 @@ func (s *state) foldRecover(f fact) (effects, error) {
 			s.witnesses = append(s.witnesses, witness{change{kind, id}, f.header.Sequence})
 		}
 	}
-	s.nodes = slices.DeleteFunc(slices.Clone(s.nodes), func(n Node) bool { return slices.Contains(lost, n.ID) })
-	if i := slices.IndexFunc(s.removed, func(id string) bool { return s.config.has(id) && !slices.Contains(lost, id) }); i >= 0 {
+	s.nodes = slices.DeleteFunc(slices.Clone(s.nodes), func(n Node) bool { return slices.Contains(r.Lost, n.ID) })
+	if i := slices.IndexFunc(s.removed, func(id string) bool { return s.config.has(id) && !slices.Contains(r.Lost, id) }); i >= 0 {
 		s.removed = slices.Delete(slices.Clone(s.removed), i, i+1)
 	}
 	return effects{changed: true}, nil
 }
 
-// readRecovery returns the contents of a chain.recover entry: the IDs of the nodes that it gives
-// up, the log's new key or nil, and which entries were stamped by a clock that was ahead. It checks
-// that the remaining fields match the header.
-func readRecovery(h *chain.Header, payload []byte) (lost []string, key *[ed25519.PublicKeySize]byte, ahead gates.Ahead, err error) {
+// Recovered is the content of a chain.recover entry.
+type Recovered struct {
+	// Lost has the IDs of the nodes that the recovery gives up.
+	Lost []string
+	// LogKey is the log's new key, or nil.
+	LogKey *[ed25519.PublicKeySize]byte
+	// Ahead says which entries were stamped by a clock that was ahead.
+	Ahead  gates.Ahead
+	Grants []gates.Regrant
+}
+
+// ReadRecovered reads the payload of a chain.recover entry, and checks that it matches the header.
+func ReadRecovered(h *chain.Header, payload []byte) (r Recovered, err error) {
 	m, err := readMembers(payload)
 	if err != nil {
-		return nil, nil, ahead, err
+		return r, err
 	}
-	epoch, last, hash, lost := m.uint("epoch"), m.uint("last_seq"), m.text("head_hash"), m.texts("lost_peers")
-	if _, named := m.m["log_key"]; named {
-		named := m.logKey("log_key")
-		key = &named
+	epoch, last, hash := m.uint("epoch"), m.uint("last_seq"), m.text("head_hash")
+	r.Lost = m.texts("lost_peers")
+	if _, ok := m.m["log_key"]; ok {
+		key := m.logKey("log_key")
+		r.LogKey = &key
 	}
-	if _, back := m.m["ahead_by"]; back {
-		ahead = gates.Ahead{From: m.uint("ahead_from"), By: int64(min(m.uint("ahead_by"), math.MaxInt64))}
+	if _, ok := m.m["ahead_by"]; ok {
+		r.Ahead = gates.Ahead{From: m.uint("ahead_from"), By: int64(min(m.uint("ahead_by"), math.MaxInt64))}
+	}
+	if raw, ok := m.m["grants"]; ok {
+		r.Grants, err = readRegrants(raw)
+		m.fail("grants", err)
 	}
 	if err := m.result(); err != nil {
-		return nil, nil, ahead, err
+		return r, err
 	}
 	if epoch != h.Epoch || last+1 != h.Sequence || hash != h.Previous.String() {
-		return nil, nil, ahead, fmt.Errorf("it names epoch %d after entry %d with hash %s, want epoch %d after entry %d with hash %v",
+		return r, fmt.Errorf("it names epoch %d after entry %d with hash %s, want epoch %d after entry %d with hash %v",
 			epoch, last, hash, h.Epoch, h.Sequence-1, h.Previous)
 	}
-	return lost, key, ahead, nil
+	return r, nil
+}
+
+func readRegrants(raw []byte) (grants []gates.Regrant, err error) {
+	list, err := catalog.ReadArray(raw)
+	if err != nil {
+		return nil, err
+	}
+	for _, object := range list {
+		m, err := readMembers(object)
+		if err != nil {
+			return nil, err
+		}
+		g := gates.Regrant{Principal: m.text("principal"), TokenID: m.text("token_id"), TokenHash: m.text("token_hash"), PublicKey: m.text("public_key")}
+		for _, role := range m.texts("roles") {
+			g.Roles = append(g.Roles, gates.Role(role))
+		}
+		if err := m.result(); err != nil {
+			return nil, err
+		}
+		grants = append(grants, g)
+	}
+	return grants, nil
 }
 
 func (m *members) texts(name string) []string {

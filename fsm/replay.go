@@ -477,11 +477,11 @@ type recovery struct {
 
 // checkRecover checks that a recovery may start its epoch, and that it gives up all nodes but one.
 func (r *Replay) checkRecover(h *chain.Header, payload []byte) error {
-	lost, _, ahead, err := readRecovery(h, payload)
+	recovered, err := ReadRecovered(h, payload)
 	if err != nil {
 		return replayError("entry %d: %w", h.Sequence, err)
 	}
-	if err := r.checkOwn(h, ahead.By); err != nil {
+	if err := r.checkOwn(h, recovered.Ahead.By); err != nil {
 		return err
 	}
 	if err := r.state.checkEpoch(h.Epoch); err != nil {
@@ -491,12 +491,12 @@ func (r *Replay) checkRecover(h *chain.Header, payload []byte) error {
 		return replayError("entry %d: a recovery that starts epoch %d has the wrong id %s", h.Sequence, h.Epoch, h.ID)
 	}
 	for _, id := range r.state.config.nodes() {
-		if slices.Equal(lost, r.state.config.Others(id)) {
+		if slices.Equal(recovered.Lost, r.state.config.Others(id)) {
 			r.recovery = &recovery{h.RaftIndex, id}
 			return nil
 		}
 	}
-	return replayError("entry %d: a recovery drops nodes %v of %v, want all but one", h.Sequence, lost, r.state.config.nodes())
+	return replayError("entry %d: a recovery drops nodes %v of %v, want all but one", h.Sequence, recovered.Lost, r.state.config.nodes())
 }
 
 // checkSlot compares an entry with the index of keys.

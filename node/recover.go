@@ -1,7 +1,9 @@
 package node
 
 import (
+	"cmp"
 	"crypto/ed25519"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,8 +16,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/raftstore"
 	"github.com/exonode/exonode/transport"
@@ -27,6 +29,9 @@ var ErrRecovering = errors.New("a recovery after quorum loss was interrupted")
 
 // ErrEpoch means that a recovery can't start the requested epoch. Choose another one.
 var ErrEpoch = errors.New("cannot start the new epoch")
+
+// ErrGrant means that a recovery can't grant the requested roles. Choose others.
+var ErrGrant = errors.New("cannot grant the roles")
 
 // RecoverConfig configures the recovery of a cluster from one stopped node, the survivor.
 type RecoverConfig struct {
@@ -41,6 +46,9 @@ type RecoverConfig struct {
 	// Seen is the origin of a checkpoint of this log that clients have seen. If Epoch is 0, the
 	// new epoch is later than the checkpoint's.
 	Seen string
+	// Grants repair a lock-out. The caller stores their secrets first, unless the plan is Resumed:
+	// then the tokens and keys of the interrupted attempt apply.
+	Grants []gates.Regrant
 
 	// Now is this machine's clock; nil means time.Now. If entries are stamped far ahead of it,
 	// the new epoch starts at the clock's time.
@@ -57,6 +65,9 @@ type RecoverConfig struct {
 //   - It commits the entry that starts a new epoch, followed by the events in the rest of
 //     raft's log.
 //   - It leaves the node as the only voter, under a new incarnation.
+//
+// The entry also has the grants. If raft's log still has events, the grants would make their
+// verdicts stale. A second recovery then follows at once, and has the grants instead.
 //
 // Errors wrap fsm.ErrNotRecoverable, or describe what is wrong with the directory. If another
 // process uses the directory, that is ErrDataInUse.
@@ -111,12 +122,14 @@ type recoveryDecision struct {
 	// older epoch, in either direction, even if the nodes know each other.
 	Incarnation string `json:"incarnation"`
 	Reason      string `json:"reason"`
-	// Now is the time on the machine's clock, in Unix nanoseconds; 0 in an earlier version's
-	// file.
-	Now int64 `json:"now,omitempty"`
+	// Now is the time on the machine's clock, in Unix nanoseconds.
+	Now int64 `json:"now"`
 	// LogSeed is the 32-byte seed of the log's new signing key, in case the node doesn't have
 	// the current one. It is as secret as the key files beside it.
 	LogSeed []byte `json:"log_seed"`
+	// Grants are recorded in Epoch, or by a second recovery if GrantLater is set.
+	Grants     []gates.Regrant `json:"grants,omitempty"`
+	GrantLater bool            `json:"grant_later,omitempty"`
 }
 
 // checkRecovered returns an error if a recovery of the directory was started but not completed.
@@ -136,6 +149,9 @@ func openSurvivor(cfg RecoverConfig) (_ *survivor, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
 	s := &survivor{storage: &storage{process: &process{cfg: Config{DataDir: cfg.DataDir, Ground: cfg.ground}, log: slog.New(slog.DiscardHandler)}}, cfg: cfg}
 	defer func() {
 		if err != nil {
@@ -145,7 +161,7 @@ func openSurvivor(cfg RecoverConfig) (_ *survivor, err error) {
 	if s.dir, err = openDataDir(cfg.DataDir, genesis); err != nil {
 		return nil, err
 	}
-	for _, step := range []func() error{s.openStores, s.readDecision, s.mend, s.openState, s.renew, s.settle, s.decide} {
+	for _, step := range []func() error{s.openStores, s.readDecision, s.mend, s.openState, s.renew, s.applyCommitted, s.decide} {
 		if err := step(); err != nil {
 			return nil, err
 		}
@@ -227,24 +243,34 @@ func (s *survivor) decide() error {
 		}
 	}
 	if s.begun {
-		if s.decision.Epoch == 0 { // an earlier version's, which always started the next epoch
-			s.decision.Epoch = v.Epoch()
-			if !s.sealed() {
-				s.decision.Epoch++
-			}
-		}
-		if e := s.decision.Epoch; s.cfg.Epoch != 0 && s.cfg.Epoch != e || seen >= e {
-			return fmt.Errorf("%w: an earlier attempt on this directory chose epoch %d; use another copy of the directory", ErrEpoch, e)
-		}
-		return nil
+		return s.decision.permits(s.cfg, seen)
 	}
 	// Raft's log contains no recovery, so the ledger has the newest epoch.
-	epoch := s.cfg.Epoch
-	if epoch == 0 {
-		epoch = max(v.Epoch(), seen) + 1
+	return s.decideOn(cmp.Or(s.cfg.Epoch, max(v.Epoch(), seen)+1), cmp.Or(s.cfg.Reason, "quorum lost"), s.cfg.Grants)
+}
+
+// permits returns an error if a later attempt asks for something else than was decided. seen is
+// the epoch of its checkpoint.
+func (d *recoveryDecision) permits(cfg RecoverConfig, seen uint64) error {
+	// The attempt may have reached its second recovery.
+	asked := cfg.Epoch == 0 || cfg.Epoch == d.Epoch || cfg.Epoch == d.Epoch-1 && len(d.Grants) > 0 && !d.GrantLater
+	if !asked || seen >= d.Epoch {
+		return fmt.Errorf("%w: an earlier attempt on this directory chose epoch %d; use another copy of the directory", ErrEpoch, d.Epoch)
 	}
-	if err := v.CheckEpoch(epoch); err != nil {
+	same := func(a, b gates.Regrant) bool { return a.Principal == b.Principal && slices.Equal(a.Roles, b.Roles) }
+	if len(cfg.Grants) > 0 && !slices.EqualFunc(cfg.Grants, d.Grants, same) {
+		return fmt.Errorf("%w: an interrupted attempt on this directory has other grants; complete it without any, then recover again", ErrGrant)
+	}
+	return nil
+}
+
+// decideOn makes a new decision, which is not on disk yet.
+func (s *survivor) decideOn(epoch uint64, reason string, grants []gates.Regrant) error {
+	if err := s.fsm.View().CheckEpoch(epoch); err != nil {
 		return fmt.Errorf("%w: %w", ErrEpoch, err)
+	}
+	if err := s.fsm.View().CheckGrants(grants); err != nil {
+		return fmt.Errorf("%w: %w", ErrGrant, err)
 	}
 	incarnation, err := transport.NewIncarnation()
 	if err != nil {
@@ -254,35 +280,14 @@ func (s *survivor) decide() error {
 	if err != nil {
 		return err
 	}
-	_, key, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		return err
+	s.begun, s.decision = false, recoveryDecision{
+		Format: recoveryFormat, Index: index + 1, Term: term, RaftEpoch: s.ledger.Meta().RaftEpoch + 1, Epoch: epoch,
+		Incarnation: incarnation, Reason: reason, Now: s.cfg.Now().UnixNano(), LogSeed: make([]byte, ed25519.SeedSize), Grants: grants,
 	}
-	s.decision = recoveryDecision{
-		Format: recoveryFormat, Index: index + 1, Term: term, RaftEpoch: s.ledger.Meta().RaftEpoch + 1,
-		Epoch: epoch, Incarnation: incarnation, Reason: s.cfg.Reason, LogSeed: key.Seed(),
-	}
-	if s.cfg.Now == nil {
-		s.cfg.Now = time.Now
-	}
-	s.decision.Now = s.cfg.Now().UnixNano()
-	if s.decision.Reason == "" {
-		s.decision.Reason = "quorum lost"
-	}
-	return nil
-}
-
-// end returns the position of the last entry in raft's log, or of the snapshot that replaced
-// it.
-func (s *survivor) end() (index, term uint64, err error) {
-	if s.state.LastLog <= s.state.SnapshotIndex {
-		return s.state.SnapshotIndex, s.state.SnapshotTerm, nil
-	}
-	var last raft.Log
-	if err := s.stores.Log.GetLog(s.state.LastLog, &last); err != nil {
-		return 0, 0, fmt.Errorf("read the end of raft's log: %w", err)
-	}
-	return last.Index, last.Term, nil
+	rand.Read(s.decision.LogSeed)
+	tail, err := s.tail()
+	s.decision.GrantLater = len(grants) > 0 && len(tail) > 0
+	return err
 }
 
 // sealed reports whether the ledger is already in the epoch that an earlier attempt chose.
@@ -312,124 +317,6 @@ func (s *survivor) openState() error {
 		Fatal: func(error) {}, Logger: s.log,
 	})
 	return err
-}
-
-// chainID returns the chain ID from entry 0, or from a genesis command that isn't applied yet.
-func (s *survivor) chainID() (chain.ID, error) {
-	if s.ledger.Meta().Head.Size > 0 {
-		rec, err := s.ledger.Record(0)
-		if err != nil {
-			return chain.ID{}, err
-		}
-		h, err := chain.DecodeHeader(rec.Header)
-		return h.ChainID, err
-	}
-	var id chain.ID
-	err := s.behind(func(l *raft.Log) error {
-		var c fsm.Command
-		if l.Type != raft.LogCommand {
-			return nil
-		}
-		if err := c.UnmarshalBinary(l.Data); err != nil || c.Genesis == nil {
-			return err
-		}
-		g, err := fsm.ParseGenesis(c.Genesis.Document)
-		if err == nil {
-			id = g.ChainID
-		}
-		return err
-	})
-	if err == nil && id == (chain.ID{}) {
-		err = fmt.Errorf("%w: the chain is empty", fsm.ErrNotRecoverable)
-	}
-	return id, err
-}
-
-// behind yields the entries of raft's log that are not applied yet. None is missing: checkBoot
-// made sure that the log, the snapshot and the ledger fit together.
-func (s *survivor) behind(yield func(*raft.Log) error) error {
-	if s.sealed() {
-		return nil
-	}
-	for i := max(s.ledger.Meta().Applied, s.state.SnapshotIndex) + 1; i <= s.state.LastLog; i++ {
-		l := new(raft.Log)
-		if err := s.stores.Log.GetLog(i, l); err != nil {
-			return fmt.Errorf("read entry %d of raft's log: %w", i, err)
-		}
-		if err := yield(l); err != nil {
-			return fmt.Errorf("entry %d of raft's log: %w", i, err)
-		}
-	}
-	return nil
-}
-
-// settle applies the entries of raft's log that are known to be committed. They stay in the
-// current epoch. The rest may come from a leader that never reached a quorum. The other nodes
-// may have continued differently, and an epoch must have only one history.
-func (s *survivor) settle() error {
-	index, size, err := s.shown()
-	if err == nil {
-		err = s.apply(index, size)
-	}
-	if err == nil {
-		size, err = checkpoints.Signed(s.dir.sub("signed"), s.cfg.ground.Signing, s.fsm.View().Origin())
-	}
-	if err == nil {
-		err = s.apply(0, size)
-	}
-	if err != nil {
-		return err
-	}
-	return s.ledger.Flush() // so that every attempt finds the same entries after it
-}
-
-// shown returns an index and a chain size up to which raft's log is known to be committed. It
-// uses what the node had applied when it was killed, and what the log itself proves.
-func (s *survivor) shown() (index, size uint64, err error) {
-	if index, err = readMark(s.dir.sub("raft")); err != nil {
-		return 0, 0, err
-	}
-	size = 1 // every epoch has a first entry
-	members, alone := s.fsm.View().Configuration(), false
-	err = s.behind(func(l *raft.Log) (err error) {
-		switch l.Type {
-		case raft.LogNoop, raft.LogBarrier:
-		case raft.LogConfiguration:
-			members, err = fsm.DecodeConfiguration(l.Index, l.Data)
-		case raft.LogCommand:
-			var c fsm.Command
-			if err := c.UnmarshalBinary(l.Data); err != nil {
-				return err
-			}
-			before := alone
-			var entries uint64
-			if entries, alone = c.Shows(); alone || before {
-				index = max(index, l.Index-1)
-			}
-			size = max(size, entries)
-		default:
-			return fmt.Errorf("unknown type %v", l.Type)
-		}
-		return err
-	})
-	voters := slices.DeleteFunc(slices.Clone(members.Servers), func(m fsm.Server) bool { return !m.Voter })
-	if len(voters) == 1 && fsm.NodeID(voters[0].ID) == s.identity.NodeID() {
-		index = s.state.LastLog // this node alone is a quorum
-	}
-	return index, size, err
-}
-
-// apply applies raft's log up to an index, and further until the chain has the given size.
-func (s *survivor) apply(index, size uint64) error {
-	return s.behind(func(l *raft.Log) error {
-		if l.Index > index && s.ledger.Meta().Head.Size >= size || l.Type != raft.LogCommand && l.Type != raft.LogConfiguration {
-			return nil
-		}
-		if h, halted := s.fsm.Apply(l).(*fsm.Halted); halted {
-			return h.Err
-		}
-		return nil
-	})
 }
 
 // recover performs the recovery. Each step is durable before the next one starts, except that
@@ -506,13 +393,10 @@ func (s *survivor) seal() error {
 	if lacks {
 		copy(r.LogKey[:], ed25519.NewKeyFromSeed(s.decision.LogSeed).Public().(ed25519.PublicKey))
 	}
-	err = s.behind(func(l *raft.Log) error {
-		if l.Type == raft.LogCommand {
-			r.Tail = append(r.Tail, l.Data)
-		}
-		return nil
-	})
-	if err != nil {
+	if !s.decision.GrantLater {
+		r.Grants = s.decision.Grants
+	}
+	if r.Tail, err = s.tail(); err != nil {
 		return err
 	}
 	return s.fsm.Recover(r)
@@ -547,10 +431,24 @@ func (s *survivor) truncate() error {
 	return err
 }
 
-// finish removes the decision's file, so that the node can start again.
-func (s *survivor) finish() error {
+// finish removes the decision's file, so that the node can start again. If grants are left, it
+// continues with a second recovery instead, whose decision replaces the file.
+func (s *survivor) finish() (err error) {
+	if d := s.decision; d.GrantLater {
+		if s.state, err = s.stores.State(); err != nil {
+			return err
+		}
+		if err = s.decideOn(d.Epoch+1, d.Reason, d.Grants); err == nil {
+			return s.recover()
+		}
+		if !errors.Is(err, ErrGrant) {
+			return err
+		}
+		// The events from raft's log conflict with the grants. That must not block the directory.
+		err = fmt.Errorf("epoch %d has begun without the grants: %w", d.Epoch, err)
+	}
 	if err := os.Remove(s.dir.sub(recoveryFile)); err != nil {
 		return err
 	}
-	return syncDir(s.dir.path)
+	return errors.Join(err, syncDir(s.dir.path))
 }

@@ -361,59 +361,6 @@ func TestRecoverCrash(t *testing.T) {
 	}
 }
 
-// TestRecoverOldDecision carries on with a recovery whose decision does not say which epoch begins, as
-// those of earlier versions: it is the next, by whatever name, and another log's checkpoint says nothing.
-func TestRecoverOldDecision(t *testing.T) {
-	t.Parallel()
-	for _, last := range []string{"decide", "manifest"} {
-		t.Run(last, func(t *testing.T) {
-			n := startCluster(t, gates.Development, 1, nil)[0]
-			if _, err := n.append(t.Context(), event("test", 1)); err != nil {
-				t.Fatal(err)
-			}
-			n.stop(t)
-			cfg := node.RecoverConfig{DataDir: n.cfg.DataDir}
-			_, err := node.Recover(cfg.RecoverOn(node.Ground{}, func(step string) error {
-				if step == last {
-					return errPower
-				}
-				return nil
-			}))
-			if !errors.Is(err, errPower) {
-				t.Fatal(err)
-			}
-			path := filepath.Join(cfg.DataDir, "recovery.json")
-			b, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			old := bytes.Replace(b, []byte("  \"epoch\": 1,\n"), nil, 1)
-			if len(old) == len(b) {
-				t.Fatalf("the decision names no epoch: %s", b)
-			}
-			if err := os.WriteFile(path, old, 0o600); err != nil {
-				t.Fatal(err)
-			}
-			foreign := cfg
-			foreign.Seen = "exonode/another/0"
-			if _, err := node.PlanRecovery(foreign); !errors.Is(err, node.ErrEpoch) {
-				t.Errorf("with another log's checkpoint: %v", err)
-			}
-			plan, err := node.PlanRecovery(cfg)
-			if err != nil || !plan.Resumed || plan.Epoch != 1 {
-				t.Fatalf("plan %+v, %v", plan, err)
-			}
-			cfg.Epoch = plan.Epoch // as the command says
-			if _, err := node.Recover(cfg); err != nil {
-				t.Fatal(err)
-			}
-			if head, err := n.again().Head(t.Context()); err != nil || head.Epoch != 1 {
-				t.Errorf("epoch %d, %v", head.Epoch, err)
-			}
-		})
-	}
-}
-
 // TestOldMajority recovers a node whose cluster is well. The two others go on in their
 // epoch although they meet it, as it does in its own, and no raft RPC passes; once one of
 // them has no leader any more, it ends.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/checkpoints"
 )
 
@@ -50,8 +51,12 @@ type RecoveryPlan struct {
 	// continues.
 	Begins time.Time     `json:"begins,omitzero"`
 	Ahead  time.Duration `json:"ahead_ns,omitempty"`
-	// Resumed is set if this recovery completes an interrupted attempt. The reason given for
-	// that attempt applies.
+	// Grants are recorded at the start of GrantEpoch. That is the epoch after Epoch if there are
+	// Commands.
+	Grants     []gates.Regrant `json:"grants,omitempty"`
+	GrantEpoch uint64          `json:"grant_epoch,omitempty"`
+	// Resumed is set if this recovery completes an interrupted attempt. The reason and the grants
+	// of that attempt apply.
 	Resumed bool `json:"resumed,omitempty"`
 }
 
@@ -77,6 +82,11 @@ func (s *survivor) plan() (RecoveryPlan, error) {
 	p := RecoveryPlan{
 		NodeID: self, Entries: v.Head().Size, Hash: v.Head().Hash, Applied: v.Meta().Applied,
 		LastTerm: s.decision.Term, LastIndex: s.decision.Index - 1, Epoch: s.decision.Epoch, Lost: []LostNode{}, Resumed: s.begun,
+	}
+	if p.Grants = s.decision.Grants; s.decision.GrantLater {
+		p.GrantEpoch = p.Epoch + 1
+	} else if len(p.Grants) > 0 {
+		p.GrantEpoch = p.Epoch
 	}
 	if s.sealed() {
 		return p, nil

@@ -22,14 +22,22 @@ class Clients:
         self.asked: dict[int, tuple[str, int]] = {}  # by the sequence of a request: the id of its key, and its epoch
 
     def learn(self, kind: str, envelope: Fields) -> None:
-        """Reads the keys in a genesis entry, or the key that an entry registers or revokes."""
+        """Reads the keys in a genesis or recovery entry, or the key that an entry registers or revokes."""
         said = json_object(envelope["payload"])
         try:
             if kind == "auth.key.revoke":
                 principal, public, _ = self.keys[said["key_id"]]
                 self.keys[said["key_id"]] = (principal, public, False)
                 return
-            for key in json_object(said.get("document", "{}")).get("keys", []) if kind == "chain.genesis" else [said]:
+            keys = [said]
+            if kind == "chain.genesis":
+                keys = json_object(said.get("document", "{}")).get("keys", [])
+            elif kind == "chain.recover":
+                keys = said.get("grants", [])
+            for key in keys:
+                if kind == "chain.recover":  # it revokes the principal's earlier keys
+                    self.keys = {i: (who, public, good and who != key["principal"])
+                                 for i, (who, public, good) in self.keys.items()}
                 public = bytes.fromhex(key["public_key"])
                 key_id = hashlib.sha256(b"exonode/key-id/1\n" + public).hexdigest()[:16]
                 need_secret(public)

@@ -337,7 +337,7 @@ def verify_entry(chain: Chain, export: Export, sequence: int, number: int, encod
         chain.voters.learn(kind, json_object(envelope["payload"]))
     if header["client key id"] is not None:  # 14
         chain.signatures += chain.clients.signed(header, kind, envelope, beside)
-    if kind in ("chain.genesis", "auth.key.register", "auth.key.revoke"):
+    if kind in ("chain.genesis", "chain.recover", "auth.key.register", "auth.key.revoke"):
         chain.clients.learn(kind, envelope)
     chain.headers.append(encoded_header)  # 15
     chain.leaves.append(leaf_hash(encoded_header))

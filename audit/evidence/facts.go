@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
 )
 
 // facts are the members of governance payloads that the lists show.
@@ -11,6 +12,7 @@ type facts struct {
 	Principal, Resource, Reason, Scope, Verdict string
 	Workspace, Source, ID, Kind, Outcome, Code  string
 	Success, Allowed, Flagged                   bool
+	Grants                                      []gates.Regrant
 	Count                                       uint64
 }
 

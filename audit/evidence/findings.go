@@ -61,6 +61,9 @@ func (c *collector) count(e *chain.Entry, d *decision, f *facts, list string) {
 	case listEmergencies:
 		if h.Kind == catalog.KindChainRecover {
 			c.except(checkRunning, h.Sequence, h.Time, "the log lost most of its nodes, and continued from one of them: what the others alone had is lost (reason: %s)", f.Reason)
+			for _, g := range f.Grants {
+				c.except(checkAccess, h.Sequence, h.Time, "a recovery gave %s the roles %v and new credentials, and nobody approved it", g.Principal, g.Roles)
+			}
 		}
 	case ownRecords:
 		if h.Kind == catalog.KindClusterLeader {

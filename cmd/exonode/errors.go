@@ -148,6 +148,7 @@ var known = []struct {
 	{node.ErrRecovering, codeRecovering, ""},
 	{node.ErrOlderEpoch, codeOlderEpoch, ""},
 	{node.ErrEpoch, codeUsage, ""},
+	{node.ErrGrant, codeUsage, ""},
 	{fsm.ErrNotRecoverable, codeNoRecovery, "use the data directory of a stopped node that was a member of the cluster"},
 	{raftstore.ErrBackend, codeRaftBackend, "omit --raft-log to use the backend that the data directory was created with"},
 	{raftstore.ErrDamaged, codeCorrupt, replaceDamaged},

@@ -42,7 +42,7 @@ everything. Its nodes serve only this machine, unless they are started with --ap
   exonode serve --cluster cluster.json --data /var/lib/exonode --bootstrap-expect 3 --mdns`,
 		Args: noArgs,
 		RunE: func(*cobra.Command, []string) error {
-			founders, err := parseFounders(named)
+			founders, err := parseFounders("--principal", named)
 			if err != nil {
 				return err
 			}

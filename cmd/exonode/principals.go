@@ -42,22 +42,22 @@ func defaultFounders(separation gates.Separation) []founder {
 	}
 }
 
-// parseFounders reads --principal NAME=role,role.
-func parseFounders(texts []string) ([]founder, error) {
+// parseFounders reads the values of a flag, each NAME=role,role.
+func parseFounders(flag string, texts []string) ([]founder, error) {
 	var all []founder
 	for _, text := range texts {
 		name, list, ok := strings.Cut(text, "=")
 		if !ok || !gates.ValidPrincipal(name) {
-			return nil, usagef("--principal %q: want NAME=role,role; a name consists of a-z, 0-9, and . _ - @", text)
+			return nil, usagef("%s %q: want NAME=role,role; a name consists of a-z, 0-9, and . _ - @", flag, text)
 		}
 		if slices.ContainsFunc(all, func(f founder) bool { return f.name == name }) {
-			return nil, usagef("--principal %s is given twice", name)
+			return nil, usagef("%s %s is given twice", flag, name)
 		}
 		f := founder{name: name}
 		for role := range strings.SplitSeq(list, ",") {
 			r, err := gates.ParseRole(strings.TrimSpace(role))
 			if err != nil {
-				return nil, usagef("--principal %s: %w", name, err)
+				return nil, usagef("%s %s: %w", flag, name, err)
 			}
 			f.roles = append(f.roles, r)
 		}
@@ -113,7 +113,7 @@ func writeCredentials(dir string, all []credentials) error {
 			return err
 		}
 	}
-	return nil
+	return errors.Join(syncDirectory(dir), syncDirectory(filepath.Dir(filepath.Clean(dir))))
 }
 
 // rolesOf lists a founder's roles for people.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/ed25519"
 	"fmt"
 	"io"
 	"strings"
@@ -9,6 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/plural"
 	"github.com/exonode/exonode/node"
 )
@@ -19,7 +24,8 @@ const maxReason = 1000
 
 func (a *app) recoverCommand() *cobra.Command {
 	var cfg node.RecoverConfig
-	var seen string
+	var seen, dir string
+	var grants []string
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "recover",
@@ -39,10 +45,14 @@ The new epoch's number must never have been used before. For a backup or another
 copy, pass --checkpoint or --epoch. If a clock was ahead, the new epoch returns to this
 machine's time.
 
+--grant repairs a lock-out. It gives a principal roles, a new token and a new key, and
+ends its suspensions and its earlier tokens and keys. Auditors see this in the chain.
+
 If the command is interrupted, run it again: until it is done, no node starts on the
 directory.`,
 		Example: "  exonode cluster recover --data exonode-data --reason \"site B burnt\" --yes\n" +
-			"  exonode cluster recover --data restored --checkpoint newest.txt --reason \"restored from a backup\" --yes",
+			"  exonode cluster recover --data restored --checkpoint newest.txt --reason \"restored from a backup\" --yes\n" +
+			"  exonode cluster recover --data exonode-data --grant olga=operator --reason \"token lost\" --yes",
 		Args: noArgs,
 		RunE: func(*cobra.Command, []string) error {
 			if cfg.DataDir == "" {
@@ -58,15 +68,14 @@ directory.`,
 				}
 				cfg.Seen = note.Checkpoint.Origin
 			}
-			do := node.PlanRecovery
-			if yes {
-				do = node.Recover
-			}
-			plan, err := do(cfg)
+			secrets, err := regrant(&cfg, grants)
 			if err != nil {
 				return err
 			}
-			v := recoveryView{RecoveryPlan: plan, Done: yes}
+			v := recoveryView{Done: yes}
+			if err := v.run(cfg, dir, secrets); err != nil {
+				return err
+			}
 			return a.emit(v, func(w io.Writer) error { return v.print(w, cfg.DataDir) })
 		},
 	}
@@ -75,16 +84,102 @@ directory.`,
 	flags.StringVar(&cfg.Reason, "reason", "quorum lost", "what happened, for the record")
 	flags.Uint64Var(&cfg.Epoch, "epoch", 0, "`number` of the new epoch (default: the next one)")
 	flags.StringVar(&seen, "checkpoint", "", "`file` with the newest known checkpoint, or a receipt or a monitor's state.json; the new epoch follows its epoch")
+	flags.StringArrayVar(&grants, "grant", nil, "give a principal these roles, and new credentials: `NAME=role,role`; repeatable")
+	flags.StringVar(&dir, "credentials", "recovered-credentials", "new `directory` for the tokens and signing keys of --grant")
 	flags.BoolVar(&yes, "yes", false, "recover, instead of only reporting")
 	exclusive(cmd, "epoch", "checkpoint")
-	operands(cmd, "data", "reason", "epoch", "checkpoint", "yes")
+	operands(cmd, "data", "reason", "epoch", "checkpoint", "grant", "credentials", "yes")
 	return cmd
+}
+
+// regrant adds the values of --grant to cfg, each with a new token and key. It returns their secrets.
+func regrant(cfg *node.RecoverConfig, texts []string) ([]credentials, error) {
+	principals, err := parseFounders("--grant", texts)
+	if err != nil {
+		return nil, err
+	}
+	var all []credentials
+	for _, p := range principals {
+		_, key, err := ed25519.GenerateKey(nil)
+		if err != nil {
+			return nil, err
+		}
+		c := credentials{founder: p, token: newToken(), key: key}
+		cfg.Grants = append(cfg.Grants, gates.Regrant{
+			Principal: p.name, Roles: p.roles, TokenID: c.token.id, TokenHash: publicHex(c.token.hash()), PublicKey: publicHex(publicOf(key)),
+		})
+		all = append(all, c)
+	}
+	return all, nil
+}
+
+// grantText returns a grant in the form of --grant.
+func grantText(g gates.Regrant) string {
+	roles := make([]string, len(g.Roles))
+	for i, r := range g.Roles {
+		roles[i] = string(r)
+	}
+	return g.Principal + "=" + strings.Join(roles, ",")
+}
+
+// pastRecovery is a recovery that verify found in a chain.
+type pastRecovery struct {
+	Sequence uint64          `json:"sequence"`
+	Epoch    uint64          `json:"epoch"`
+	Grants   []gates.Regrant `json:"grants,omitempty"`
+}
+
+// pastRecoveries lists the recoveries of a chain in order.
+type pastRecoveries []pastRecovery
+
+// note adds an entry if it is a recovery. It leaves errors in the entry to the verifier.
+func (all *pastRecoveries) note(e *chain.Entry) {
+	if h := &e.Header; h.Workspace == catalog.SystemWorkspace && h.Kind == catalog.KindChainRecover && e.Envelope != nil {
+		r, _ := fsm.ReadRecovered(h, e.Envelope.Payload)
+		*all = append(*all, pastRecovery{h.Sequence, h.Epoch, r.Grants})
+	}
+}
+
+func (all pastRecoveries) print(p *page) {
+	for _, r := range all {
+		p.printf("  recovery   entry %d begins epoch %d\n", r.Sequence, r.Epoch)
+		for _, g := range r.Grants {
+			p.printf("  granted    %s by that recovery, without approval, with a new token and key\n", visible(grantText(g)))
+		}
+	}
 }
 
 // recoveryView is the output for a recovery, planned or done.
 type recoveryView struct {
 	node.RecoveryPlan
-	Done bool `json:"done"`
+	// Credentials is the directory for the secrets of the grants. It is unknown if an earlier
+	// attempt wrote them.
+	Credentials string `json:"credentials,omitempty"`
+	Done        bool   `json:"done"`
+}
+
+// run plans a recovery, and performs it if v.Done is set. It writes the secrets of the grants to
+// dir before the chain names them.
+func (v *recoveryView) run(cfg node.RecoverConfig, dir string, secrets []credentials) (err error) {
+	if v.RecoveryPlan, err = node.PlanRecovery(cfg); err != nil {
+		return err
+	}
+	if len(secrets) > 0 && !v.Resumed {
+		v.Credentials = dir
+	}
+	if !v.Done {
+		for i, g := range v.Grants { // the tokens and keys are not final yet
+			v.Grants[i] = gates.Regrant{Principal: g.Principal, Roles: g.Roles}
+		}
+		return nil
+	}
+	if v.Credentials != "" {
+		if err := writeCredentials(dir, secrets); err != nil {
+			return err
+		}
+	}
+	v.RecoveryPlan, err = node.Recover(cfg)
+	return err
 }
 
 func (v *recoveryView) print(w io.Writer, data string) error {
@@ -114,10 +209,25 @@ func (v *recoveryView) print(w io.Writer, data string) error {
 	if v.NewLogKey {
 		b.WriteString("log key   a new one: this node never received the log's key\n")
 	}
-	if v.Resumed {
-		b.WriteString("\nThis completes an earlier attempt that was interrupted, with its epoch and reason.\n")
+	again := "" // the flags that the suggested command must repeat
+	for _, g := range v.Grants {
+		fmt.Fprintf(&b, "grant     %s, with a new token and key\n", grantText(g))
+		again += " --grant " + grantText(g)
 	}
-	if len(v.Lost) == 0 && !v.Resumed && !v.Done {
+	if v.Credentials != "" {
+		fmt.Fprintf(&b, "secrets   NAME.token and NAME.key in %s\n", v.Credentials)
+		again += " --credentials " + v.Credentials
+	}
+	if len(v.Grants) > 0 {
+		b.WriteString("\nThe earlier tokens, keys and suspensions of these principals end. Auditors see the grants.\n")
+	}
+	if v.GrantEpoch > v.Epoch {
+		fmt.Fprintf(&b, "They follow the events that are still to apply, so they begin a further epoch, %d.\n", v.GrantEpoch)
+	}
+	if v.Resumed {
+		b.WriteString("\nThis completes an earlier attempt that was interrupted, with its epoch and reason.\nIf it has grants, use the credentials that it wrote.\n")
+	}
+	if len(v.Lost) == 0 && len(v.Grants) == 0 && !v.Resumed && !v.Done {
 		b.WriteString("\nNo node is given up: the cluster works without a recovery.\nStart the node. With --yes, this command would only begin another epoch.\n")
 	}
 	if !v.Resumed && !v.Done {
@@ -144,8 +254,8 @@ its epoch. You can also pass a receipt or a monitor's state.json.
 Nothing was done. If the quorum is lost for good, and no survivor's log ends with a
 greater (term, index), make sure that no other node runs. Then run:
 
-  exonode cluster recover --data %s --epoch %d --yes
-`, data, v.Epoch)
+  exonode cluster recover --data %s --epoch %d%s --yes
+`, data, v.Epoch, again)
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

@@ -328,6 +328,8 @@ type verification struct {
 	UnknownPayloads uint64 `json:"payloads_unknown"`
 	// Signed are events with a client's signature by a registered key.
 	Signed uint64 `json:"signatures"`
+	// Recoveries lists the entries that begin epochs, with the roles that they grant.
+	Recoveries pastRecoveries `json:"recoveries,omitempty"`
 	// Covered is how many of the first entries are covered by a checkpoint that satisfies the trusted
 	// policy; nil without one.
 	Covered *uint64 `json:"covered,omitempty"`
@@ -393,6 +395,7 @@ func (a *app) verify(ctx context.Context, t *target) *verification {
 	}
 	v.Replayed = v.From == 0 // governance folds from entry 0
 	options.Check = func(e *chain.Entry) error {
+		v.Recoveries.note(e)
 		if t.lookup == nil || !v.Replayed { // otherwise the replay looks up ids
 			if err := ids.note(e); err != nil {
 				return err
@@ -496,6 +499,7 @@ func (v *verification) print(p *page) {
 	if v.Tiles > 0 {
 		p.printf("  tiles      %d compared\n", v.Tiles)
 	}
+	v.Recoveries.print(p)
 	v.printAhead(p)
 	switch {
 	case v.Covered == nil:

@@ -376,6 +376,14 @@ func TestClientSignatures(t *testing.T) {
 		"a revoked key, by a request that is none": {before: func(m *made) {
 			m.system("auth.key.revoke", `{"key_id":"`+gates.KeyID(public)+`"}`)
 		}, grant: 1, bad: true},
+		"a key that a recovery revoked": {before: func(m *made) {
+			other := ed25519.NewKeyFromSeed(make([]byte, 32)).Public()
+			m.recovery(1, strings.TrimSuffix(m.recovered(1), "}")+fmt.Sprintf(`,"grants":[{"principal":"ann","public_key":"%x"}]}`, other))
+		}, bad: true},
+		"a key that a recovery granted": {before: func(m *made) {
+			m.system("auth.key.revoke", `{"key_id":"`+gates.KeyID(public)+`"}`)
+			m.recovery(1, strings.TrimSuffix(m.recovered(1), "}")+`,"grants":[`+register+`]}`)
+		}},
 		"of somebody else": {before: func(m *made) {
 			m.system("auth.key.register", strings.Replace(register, "ann", "bob", 1))
 		}, bad: true},
@@ -386,19 +394,20 @@ func TestClientSignatures(t *testing.T) {
 			if test.before != nil {
 				test.before(m)
 			}
+			epoch := sure(chain.DecodeHeader(m.recs[len(m.recs)-1].Header)).Epoch
 			e := chain.Event{
 				Workspace: "default", Source: "test", ID: "signed", Kind: "test.event", Subject: "s", Payload: []byte("{}"), ContentType: "application/json",
 				Causes: []uint64{0}, ClientTime: 1 << 40, Salt: &[32]byte{7}, ClientKeyID: gates.KeyID(public), DeclaredEffect: &chain.Effect{0, 300},
 				Extensions: []chain.Extension{{Name: "a", Value: int64(-300)}, {Name: "bb", Value: false}, {Name: "c", Value: ""}},
 			}
-			digest := sure(chain.EventDigest(chainID, 0, &e))
+			digest := sure(chain.EventDigest(chainID, epoch, &e))
 			e.ClientSignature = ed25519.Sign(key, digest[:])
 			if test.forge != nil {
 				test.forge(&e)
 			}
-			digest = sure(chain.EventDigest(chainID, 0, &e))
+			digest = sure(chain.EventDigest(chainID, epoch, &e))
 			in := chain.SealInput{
-				ChainID: chainID, Prev: m.head, Event: &e, Principal: "ann",
+				ChainID: chainID, Epoch: epoch, Prev: m.head, Event: &e, Principal: "ann",
 				Verdict: &chain.Verdict{Gate: "g", Decision: chain.Permit, Declared: e.DeclaredEffect, Request: test.grant},
 			}
 			var beside []byte
