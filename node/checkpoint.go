@@ -20,6 +20,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/signing"
@@ -268,10 +269,7 @@ func (n *notary) rotate(ctx context.Context, caller server.Caller) ([]byte, erro
 }
 
 // ledgerTree gives the signers of checkpoints access to the ledger's Merkle tree.
-type ledgerTree struct{ proofs chainStore }
+type ledgerTree struct{ *ledger.Store }
 
 // Size implements signing.Tree.
-func (t ledgerTree) Size() uint64 { return t.proofs.Meta().Head.Size }
-
-// RootAt implements signing.Tree.
-func (t ledgerTree) RootAt(size uint64) (chain.Hash, error) { return t.proofs.RootAt(size) }
+func (t ledgerTree) Size() uint64 { return t.Meta().Head.Size }

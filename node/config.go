@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/tls"
 	"encoding/hex"
@@ -127,27 +128,15 @@ type Storage struct {
 }
 
 func (c *Config) setDefaults() {
-	if c.Storage.WriteTimeout == 0 {
-		c.Storage.WriteTimeout = 10 * time.Second
-	}
-	if c.Storage.ApplyTimeout == 0 {
-		c.Storage.ApplyTimeout = 30 * time.Second
-	}
-	if c.Storage.SnapshotBytes == 0 {
-		c.Storage.SnapshotBytes = 64 << 20
-	}
-	if c.Storage.SnapshotLogs == 0 {
-		c.Storage.SnapshotLogs = 16384
-	}
-	if c.Timing == (Timing{}) {
-		c.Timing = LAN()
-	}
+	c.Storage.WriteTimeout = cmp.Or(c.Storage.WriteTimeout, 10*time.Second)
+	c.Storage.ApplyTimeout = cmp.Or(c.Storage.ApplyTimeout, 30*time.Second)
+	c.Storage.SnapshotBytes = cmp.Or(c.Storage.SnapshotBytes, 64<<20)
+	c.Storage.SnapshotLogs = cmp.Or(c.Storage.SnapshotLogs, 16384)
+	c.Timing = cmp.Or(c.Timing, LAN())
 	if fatal := c.Fatal; c.Ground.Ledger == nil {
 		c.Ground.Ledger = func(o *ledger.Options) { o.Fatal = fatal }
 	}
-	if c.Limits.Leaderless == 0 {
-		c.Limits.Leaderless = leaderlessElections * c.Timing.Election
-	}
+	c.Limits.Leaderless = cmp.Or(c.Limits.Leaderless, leaderlessElections*c.Timing.Election)
 }
 
 // leaderlessElections is the number of election timeouts after which a node reports that there
@@ -229,4 +218,20 @@ func (c *Config) hash() (string, error) {
 	}
 	sum := sha256.Sum256(b)
 	return hex.EncodeToString(sum[:]), nil
+}
+
+// Exposed reports whether other machines can reach the API of a cluster without principals.
+// Anyone on these machines can then do everything.
+func (c *Config) Exposed() bool {
+	return len(c.Cluster.Genesis.Grants) == 0 && server.CheckListen(c.API.Listen, false, false) != nil
+}
+
+// checkExposure refuses to serve a cluster without principals beyond loopback, unless the
+// operator accepts the risk.
+func (c *Config) checkExposure() error {
+	if !c.Exposed() || c.API.Open || c.API.Insecure {
+		return nil
+	}
+	return fmt.Errorf("%w: this cluster has no principals, and the API would listen on %s, where anyone could do everything: create a new cluster with `exonode init --principals`, listen on 127.0.0.1, or pass --api-open to accept the risk",
+		ErrConfig, c.API.Listen)
 }

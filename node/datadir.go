@@ -9,6 +9,9 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/raftstore"
 )
 
 // dataFormat is the first line of a data directory's FORMAT file. The second line is the
@@ -83,7 +86,7 @@ func openDataDir(path, genesis string) (_ *dataDir, err error) {
 	// Check again: another process may have used the directory in the meantime.
 	fresh, err := d.inspect(genesis)
 	if err == nil && fresh {
-		if werr := writeFileSynced(d.sub("FORMAT"), []byte(dataFormat+"\n"+genesis+"\n"), 0o600); werr != nil {
+		if werr := writeFileSynced(d.sub("FORMAT"), []byte(dataFormat+"\n"+genesis+"\n")); werr != nil {
 			err = accessError(path, werr)
 		}
 	}
@@ -158,25 +161,13 @@ func checkFormat(path, format, genesis string) error {
 	return nil
 }
 
-// writeFileSynced writes a file under a temporary name, syncs it and renames it. It then syncs
-// the directory, which is the commit point.
-func writeFileSynced(path string, b []byte, perm fs.FileMode) error {
-	tmp := path + ".tmp"
-	f, err := os.OpenFile(tmp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, perm)
-	if err != nil {
+// writeFileSynced writes a file that only its owner can read under a temporary name, syncs it and renames it.
+// It then syncs the directory, which is the commit point.
+func writeFileSynced(path string, b []byte) error {
+	if err := (membership.OSFS{}).WriteFile(path+".tmp", b); err != nil {
 		return err
 	}
-	_, err = f.Write(b)
-	if err == nil {
-		err = f.Sync()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	if err != nil {
-		return err
-	}
-	if err := os.Rename(tmp, path); err != nil {
+	if err := os.Rename(path+".tmp", path); err != nil {
 		return err
 	}
 	return syncDir(filepath.Dir(path))
@@ -197,14 +188,13 @@ func makeSynced(path string, sync func(dir string) error) error {
 	return sync(parent)
 }
 
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
+func syncDir(path string) error { return membership.OSFS{}.SyncDir(path) }
+
+// raftBackend returns the backend of the raft stores in a directory, or "" if they were never opened there.
+func raftBackend(dir string) (raftstore.Backend, error) {
+	backend, err := os.ReadFile(filepath.Join(dir, "backend"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", accessError(dir, err)
 	}
-	err = dir.Sync()
-	if cerr := dir.Close(); err == nil {
-		err = cerr
-	}
-	return err
+	return raftstore.Backend(backend), nil
 }

@@ -20,8 +20,6 @@ const docketEvery = time.Second
 // and overdue reviews. It runs on the leader. Two leaders may do the same work: the state
 // machine accepts each event once.
 func (l *leadership) runDocket(ctx context.Context) {
-	tick := time.NewTicker(docketEvery)
-	defer tick.Stop()
 	for {
 		state := l.store.view().Gates()
 		due := state.Due()
@@ -52,10 +50,8 @@ func (l *leadership) runDocket(ctx context.Context) {
 				l.log.Warn("failed to record expired requests or overdue reviews; will retry", "error", err)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, docketEvery) {
 			return
-		case <-tick.C:
 		}
 	}
 }

@@ -90,15 +90,12 @@ func ReadLogAhead(path string, applied uint64) (ahead LogAhead, err error) {
 
 // openLogReadOnly opens raft's log. It returns nil if there is none.
 func openLogReadOnly(dir string) (raft.LogStore, func() error, error) {
-	backend, err := os.ReadFile(filepath.Join(dir, "backend"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, nil
-	}
-	if err != nil {
-		return nil, nil, accessError(dir, err)
+	backend, err := raftBackend(dir)
+	if backend == "" {
+		return nil, nil, err
 	}
 	readOnly := &bbolt.Options{ReadOnly: true, Timeout: time.Second}
-	if raftstore.Backend(backend) == raftstore.BoltDB {
+	if backend == raftstore.BoltDB {
 		store, err := raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, "raft.db"), BoltOptions: readOnly})
 		if err != nil {
 			return nil, nil, fmt.Errorf("open raft's log: %w", err)

@@ -138,7 +138,10 @@ func (n *Node) connect() (err error) {
 		Clock: n.clocks.Time, Steady: n.clocks.Steady, Limits: n.cfg.Limits, Logger: n.log,
 	})
 	servePipeline(trans, n.pipeline)
-	n.reader = &reader{store: store.ledger, growth: store.growth, pipeline: n.pipeline, view: store.view, clock: store.clock, chainID: n.cfg.Cluster.Genesis.ChainID}
+	n.reader = &reader{
+		Prover: store.ledger, store: store.ledger, growth: store.growth, pipeline: n.pipeline, view: store.view, clock: store.clock,
+		chainID: n.cfg.Cluster.Genesis.ChainID,
+	}
 	n.Acts = acts.New(acts.Config{
 		NodeID: n.id, Chain: n.reader, Pipeline: n.pipeline, Transport: trans, Leader: members.Leader,
 		Clock: n.faults.Now, Check: n.access.again, Refused: n.access.refusedAct,
@@ -206,27 +209,19 @@ func (n *Node) Run(ctx context.Context) error {
 	pipelineDone := make(chan struct{})
 	group.Go(func() error { defer close(pipelineDone); return n.pipeline.Run(pipelineCtx) })
 
-	boot := make(chan error, 1)
-	go func() { boot <- n.bootNetwork(ctx, run) }() // ends with ctx; joined below
-	var err error
-	booted := false
-	select {
-	case err = <-boot:
-		booted = true
-	case <-groupCtx.Done():
-	case <-n.operator.left:
-	}
-	if booted && err == nil {
+	go func() { // ends with ctx
 		select {
 		case <-ctx.Done():
 		case <-groupCtx.Done():
 		case <-n.operator.left:
 		}
+		cancel()
+	}()
+	err := n.bootNetwork(ctx, run)
+	if err == nil {
+		<-ctx.Done()
 	}
 	cancel()
-	if !booted {
-		err = <-boot
-	}
 	if errors.Is(err, ctx.Err()) {
 		err = nil
 	}

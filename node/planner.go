@@ -361,8 +361,6 @@ var errNotLeader = fmt.Errorf("%w: this node is not the leader", membership.ErrU
 // until wakes the leader's loop, and waits until done returns true or the leader refuses the
 // change.
 func (p *planner) until(ctx context.Context, nodeID string, done func() bool) error {
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
 	p.wake()
 	for !done() {
 		p.mu.Lock()
@@ -375,10 +373,8 @@ func (p *planner) until(ctx context.Context, nodeID string, done func() bool) er
 		case !leading && !p.host.get().leads():
 			return errNotLeader
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("%w: %w", membership.ErrUnavailable, ctx.Err())
-		case <-tick.C:
 		}
 	}
 	return nil

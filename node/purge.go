@@ -162,7 +162,7 @@ func (p *purge) purgeNew(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := writeFileSynced(p.path, b, 0o600); err != nil {
+		if err := writeFileSynced(p.path, b); err != nil {
 			return accessError(p.path, err)
 		}
 		p.log.Info("purged redacted payloads from disk", "entries", len(targets), "took", time.Since(began).Round(time.Millisecond))

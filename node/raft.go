@@ -321,10 +321,8 @@ func (l rootedLog) GetLog(index uint64, log *raft.Log) error {
 
 // awaitApplied gives raft time to learn which entries in its log are committed, and to apply
 // them. Without a leader, it learns nothing more. This matters if a newer build starts next:
-// other nodes may have applied these entries by the older rules (see forgetOlder).
+// other nodes may have applied these entries by the older rules (see storage.forgetOlder).
 func (h *raftHost) awaitApplied(ctx context.Context) {
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
 	r := h.get()
 	for last := r.LastIndex(); ; { // ignore later entries, which may keep coming
 		last = min(last, r.LastIndex()) // the next leader truncates uncommitted entries
@@ -334,10 +332,8 @@ func (h *raftHost) awaitApplied(ctx context.Context) {
 		if h.appliedTo(r, last) {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, 20*time.Millisecond) {
 			return
-		case <-tick.C:
 		}
 	}
 }

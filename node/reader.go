@@ -76,19 +76,12 @@ type chainStore interface {
 	Find(chain.Key) (chain.Slot, bool, error)
 	Record(seq uint64) (chain.Record, error)
 	ScanContext(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error]
-	proofStore
-}
-
-// proofStore reads the Merkle tree.
-type proofStore interface {
 	ReadTile(level int, index uint64, width int) ([]byte, error)
-	InclusionProof(seq, size uint64) ([]chain.Hash, error)
-	ConsistencyProof(from, to uint64) ([]chain.Hash, error)
-	RootAt(size uint64) (chain.Hash, error)
 }
 
 // reader implements server.Reader over the ledger.
 type reader struct {
+	server.Prover
 	store    chainStore
 	growth   *growth
 	pipeline *pipeline.Pipeline
@@ -109,7 +102,7 @@ func (r *reader) AwaitSize(ctx context.Context, size uint64) error { return r.gr
 // Slot implements acts.Chain.
 func (r *reader) Slot(key chain.Key) (chain.Slot, bool, error) {
 	slot, ok, err := r.store.Find(key)
-	return slot, ok, storeError(err)
+	return slot, ok, server.StoreError(err)
 }
 
 // Await implements server.Reader.
@@ -154,19 +147,7 @@ func (r *reader) Record(_ context.Context, seq uint64) (chain.Record, error) {
 			Message: fmt.Sprintf("entry %d does not exist; this node has %d entries", seq, r.store.Meta().Head.Size),
 		}
 	}
-	return rec, storeError(err)
-}
-
-// storeError converts a store's own errors to api.Internal. It keeps API and context errors.
-func storeError(err error) error {
-	if err == nil {
-		return nil
-	}
-	var known *api.Error
-	if errors.As(err, &known) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return err
-	}
-	return &api.Error{Code: api.Internal, Message: err.Error(), Hint: "check the node's log, and run `exonode verify` to check its disk"}
+	return rec, server.StoreError(err)
 }
 
 // Lookup implements server.Reader.
@@ -191,7 +172,7 @@ func (r *reader) Scan(ctx context.Context, f chain.Filter, from, to uint64, reve
 			if i, ok := errors.AsType[*ledger.Interrupted](err); ok {
 				err = &server.Interrupted{Next: i.Next, Err: i.Err}
 			}
-			if !yield(rec, storeError(err)) || err != nil {
+			if !yield(rec, server.StoreError(err)) || err != nil {
 				return
 			}
 		}
@@ -201,53 +182,13 @@ func (r *reader) Scan(ctx context.Context, f chain.Filter, from, to uint64, reve
 // Grown implements server.Reader.
 func (r *reader) Grown(size uint64) <-chan struct{} { return r.growth.beyond(size) }
 
-// InclusionProof implements server.Reader.
-func (r *reader) InclusionProof(_ context.Context, seq, size uint64) ([]chain.Hash, error) {
-	if err := r.within(size); err != nil {
-		return nil, err
-	}
-	if seq >= size {
-		return nil, &api.Error{Code: api.BadField, Field: "sequence", Message: fmt.Sprintf("entry %d is not in a tree of size %d", seq, size)}
-	}
-	proof, err := r.store.InclusionProof(seq, size)
-	return proof, storeError(err)
-}
-
-// ConsistencyProof implements server.Reader.
-func (r *reader) ConsistencyProof(_ context.Context, from, to uint64) ([]chain.Hash, error) {
-	if err := r.within(to); err != nil {
-		return nil, err
-	}
-	if from > to {
-		return nil, &api.Error{Code: api.BadField, Field: "from", Message: fmt.Sprintf("size %d is greater than size %d", from, to)}
-	}
-	proof, err := r.store.ConsistencyProof(from, to)
-	return proof, storeError(err)
-}
-
-// RootAt implements server.Reader.
-func (r *reader) RootAt(_ context.Context, size uint64) (chain.Hash, error) {
-	if err := r.within(size); err != nil {
-		return chain.Hash{}, err
-	}
-	root, err := r.store.RootAt(size)
-	return root, storeError(err)
-}
-
-func (r *reader) within(size uint64) error {
-	if have := r.store.Meta().Head.Size; size > have {
-		return &api.Error{Code: api.NotFound, Field: "size", Message: fmt.Sprintf("this node has %d entries, fewer than %d", have, size)}
-	}
-	return nil
-}
-
 // TreeSize implements server.Tiles.
 func (r *reader) TreeSize(context.Context) (uint64, error) { return r.store.Meta().Head.Size, nil }
 
 // ReadTile implements server.Tiles.
 func (r *reader) ReadTile(_ context.Context, level int, index uint64, width int) ([]byte, error) {
 	tile, err := r.store.ReadTile(level, index, width)
-	return tile, storeError(err)
+	return tile, server.StoreError(err)
 }
 
 // Headers implements server.Tiles.

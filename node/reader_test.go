@@ -67,7 +67,7 @@ func TestGrowth(t *testing.T) {
 // store is a ledger in memory, without proofs and scans.
 type store struct {
 	*ledgertest.Memory
-	proofStore
+	chain.TileReader
 }
 
 func (store) ScanContext(context.Context, chain.Filter, uint64, uint64, bool) iter.Seq2[chain.Record, error] {
@@ -100,9 +100,6 @@ func TestReaderSaysWhy(t *testing.T) {
 		_, behind := r.Await(ctx, server.Consistency{Level: server.Session, Sequence: 3})
 		_, missing := r.Record(ctx, 3)
 		_, unknown := r.Lookup(ctx, chain.Key{Workspace: "w", Source: "s", ID: "i"})
-		_, beyond := r.RootAt(ctx, 4)
-		_, outside := r.InclusionProof(ctx, 3, 3)
-		_, backward := r.ConsistencyProof(ctx, 3, 2)
 		for _, test := range []struct {
 			name string
 			err  error
@@ -111,9 +108,6 @@ func TestReaderSaysWhy(t *testing.T) {
 			{"a session that is ahead", behind, api.BehindSession},
 			{"an entry that is not there", missing, api.NotFound},
 			{"a key that is not there", unknown, api.NotFound},
-			{"a tree that is not there", beyond, api.NotFound},
-			{"an entry outside of the tree", outside, api.BadField},
-			{"from the larger to the smaller", backward, api.BadField},
 		} {
 			if got := codeOf(test.err); got != test.want {
 				t.Errorf("%s: %v, want code %s", test.name, test.err, test.want)
@@ -124,10 +118,10 @@ func TestReaderSaysWhy(t *testing.T) {
 		if _, err := r.Await(gone, server.Consistency{Level: server.Session, Sequence: 3}); !errors.Is(err, context.Canceled) {
 			t.Errorf("a caller that left: %v", err)
 		}
-		if err := storeError(errors.New("disk")); codeOf(err) != api.Internal {
+		if err := server.StoreError(errors.New("disk")); codeOf(err) != api.Internal {
 			t.Errorf("a store's error: %v", err)
 		}
-		if err := storeError(context.DeadlineExceeded); !errors.Is(err, context.DeadlineExceeded) {
+		if err := server.StoreError(context.DeadlineExceeded); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("a deadline: %v", err)
 		}
 	})

@@ -356,7 +356,7 @@ func (s *survivor) keepDecision() error {
 	if err != nil {
 		return err
 	}
-	return writeFileSynced(s.dir.sub(recoveryFile), append(b, '\n'), 0o600)
+	return writeFileSynced(s.dir.sub(recoveryFile), append(b, '\n'))
 }
 
 // server returns the survivor as it appears in the forced configuration.
@@ -422,7 +422,7 @@ func (s *survivor) writeManifest() error {
 }
 
 func (s *survivor) replaceIncarnation() error {
-	return writeFileSynced(filepath.Join(s.dir.sub("raft"), transport.IncarnationFile), []byte(s.decision.Incarnation+"\n"), 0o600)
+	return writeFileSynced(filepath.Join(s.dir.sub("raft"), transport.IncarnationFile), []byte(s.decision.Incarnation+"\n"))
 }
 
 // truncate drops raft's log, which ends before the manifest.

@@ -106,9 +106,9 @@ func (p *planner) remove(ctx context.Context, caller server.Caller, nodeID strin
 		}
 	}
 	defer p.ask(nodeID, func() {})()
-	patience, cancel := context.WithTimeout(ctx, patience(ctx))
+	waiting, cancel := context.WithTimeout(ctx, patience(ctx))
 	defer cancel()
-	err = p.until(patience, nodeID, func() bool {
+	err = p.until(waiting, nodeID, func() bool {
 		_, member := p.members.server(nodeID)
 		return !member
 	})

@@ -2,19 +2,15 @@ package node
 
 import (
 	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/raftstore"
 )
 
-// ResetFormation removes what the stopped node of a data directory promised
-// while a cluster formed, for an operator who knows that the proposer is gone for
-// good. It reports whether there was a promise. Where raft has state the promise
-// may have been kept: it refuses with membership.ErrHasState.
+// ResetFormation removes what a stopped node promised while a cluster formed. It is for operators who know
+// that the proposer is gone for good. It reports whether there was a promise. If raft has state, the promise
+// may have been kept, and the error is membership.ErrHasState.
 func ResetFormation(path string) (had bool, err error) {
 	genesis, err := DataGenesis(path)
 	if err != nil {
@@ -32,18 +28,14 @@ func ResetFormation(path string) (had bool, err error) {
 	return membership.ResetPromise(d.sub("formation"), nil, state)
 }
 
-// hasRaftState looks into a stopped node's raft stores. A directory that they
-// were never opened in has none.
+// hasRaftState reports whether the raft stores of a stopped node contain anything.
 func hasRaftState(dir string) (_ bool, err error) {
-	backend, err := os.ReadFile(filepath.Join(dir, "backend"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	if err != nil {
-		return false, accessError(dir, err)
+	backend, err := raftBackend(dir)
+	if backend == "" {
+		return false, err
 	}
 	stores, err := raftstore.Open(raftstore.Config{
-		Dir: dir, Backend: raftstore.Backend(backend), WriteTimeout: 10 * time.Second, Fatal: func(error) {},
+		Dir: dir, Backend: backend, WriteTimeout: 10 * time.Second, Fatal: func(error) {},
 	})
 	if err != nil {
 		return false, err

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -159,16 +160,10 @@ func (w *witness) deliver(ctx context.Context, p *pipeline.Pipeline, items []out
 	return nil
 }
 
+// retriable reports whether an event may still commit if it is submitted again.
 func retriable(ack server.Ack) bool {
-	e, ok := ack.Err.(*api.Error)
-	if !ok {
-		return true
-	}
-	switch e.Code {
-	case api.NoLeader, api.NotReady, api.UnknownOutcome, api.QueueFull, api.DeadlineExceeded:
-		return true
-	}
-	return false
+	e, ok := errors.AsType[*api.Error](ack.Err)
+	return !ok || slices.Contains([]api.Code{api.NoLeader, api.NotReady, api.UnknownOutcome, api.QueueFull, api.DeadlineExceeded}, e.Code)
 }
 
 // submit submits events of workspace system, and waits for their results.

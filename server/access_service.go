@@ -9,36 +9,30 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 )
 
-// accessService is exonode.v1.AccessService over a node.
-type accessService struct{ node *guarded }
-
-var _ exonodev1connect.AccessServiceHandler = (*accessService)(nil)
-
 // WhoAmI implements exonodev1connect.AccessServiceHandler.
-func (a *accessService) WhoAmI(ctx context.Context, _ *exonodev1.WhoAmIRequest) (*exonodev1.WhoAmIResponse, error) {
-	head, err := a.node.Head(ctx)
+func (s *service) WhoAmI(ctx context.Context, _ *exonodev1.WhoAmIRequest) (*exonodev1.WhoAmIResponse, error) {
+	head, err := s.node.Head(ctx)
 	name := callerOf(ctx).Principal
-	me := cmp.Or(principals(a.node.View().Gates())[name], &exonodev1.Principal{Name: name})
-	return &exonodev1.WhoAmIResponse{Principal: me, Open: a.node.access.Open(), ChainId: head.Chain.String()}, err
+	me := cmp.Or(principals(s.node.View().Gates())[name], &exonodev1.Principal{Name: name})
+	return &exonodev1.WhoAmIResponse{Principal: me, Open: s.node.access.Open(), ChainId: head.Chain.String()}, err
 }
 
 // ListPrincipals implements exonodev1connect.AccessServiceHandler.
-func (a *accessService) ListPrincipals(ctx context.Context, req *exonodev1.ListPrincipalsRequest) (_ *exonodev1.ListPrincipalsResponse, err error) {
-	view := a.node.View()
+func (s *service) ListPrincipals(ctx context.Context, req *exonodev1.ListPrincipalsRequest) (_ *exonodev1.ListPrincipalsResponse, err error) {
+	view := s.node.View()
 	state := view.Gates()
 	if at := req.GetAt(); req.At != nil {
 		if at >= view.Head().Size {
 			return nil, &api.Error{Code: api.NotFound, Message: "the chain does not have this entry yet", Sequence: at, HasSequence: true}
 		}
 		// The fold needs all entries, including those that the caller may not read.
-		if state, err = fsm.GatesAt(a.node.Node.Scan(ctx, chain.Filter{}, 0, at+1, false)); err != nil {
+		if state, err = fsm.GatesAt(s.node.Node.Scan(ctx, chain.Filter{}, 0, at+1, false)); err != nil {
 			return nil, err
 		}
 	}
@@ -73,33 +67,33 @@ func principals(s gates.State) map[string]*exonodev1.Principal {
 }
 
 // seal commits an act of the caller. Each call has a new ID, so a repeated change is refused as already made.
-func (a *accessService) seal(ctx context.Context, payload any) (uint64, error) {
-	ack, err := a.node.Seal(ctx, callerOf(ctx), Act{Payload: payload})
+func (s *service) seal(ctx context.Context, payload any) (uint64, error) {
+	ack, err := s.node.Seal(ctx, callerOf(ctx), Act{Payload: payload})
 	return ack.Sequence, err
 }
 
 // Grant implements exonodev1connect.AccessServiceHandler.
-func (a *accessService) Grant(ctx context.Context, req *exonodev1.GrantRequest) (*exonodev1.GrantResponse, error) {
-	seq, err := a.seal(ctx, catalog.AuthGrant{
+func (s *service) Grant(ctx context.Context, req *exonodev1.GrantRequest) (*exonodev1.GrantResponse, error) {
+	seq, err := s.seal(ctx, catalog.AuthGrant{
 		Principal: req.GetPrincipal(), Role: req.GetRole(), Scope: req.GetScope(), GrantedBy: callerOf(ctx).Principal,
 	})
 	return &exonodev1.GrantResponse{Sequence: seq}, err
 }
 
 // Revoke implements exonodev1connect.AccessServiceHandler.
-func (a *accessService) Revoke(ctx context.Context, req *exonodev1.RevokeRequest) (*exonodev1.RevokeResponse, error) {
-	seq, err := a.seal(ctx, catalog.AuthRevoke{
+func (s *service) Revoke(ctx context.Context, req *exonodev1.RevokeRequest) (*exonodev1.RevokeResponse, error) {
+	seq, err := s.seal(ctx, catalog.AuthRevoke{
 		Principal: req.GetPrincipal(), Role: req.GetRole(), Scope: req.GetScope(), RevokedBy: callerOf(ctx).Principal,
 	})
 	return &exonodev1.RevokeResponse{Sequence: seq}, err
 }
 
 // IssueToken implements exonodev1connect.AccessServiceHandler.
-func (a *accessService) IssueToken(ctx context.Context, req *exonodev1.IssueTokenRequest) (*exonodev1.IssueTokenResponse, error) {
+func (s *service) IssueToken(ctx context.Context, req *exonodev1.IssueTokenRequest) (*exonodev1.IssueTokenResponse, error) {
 	if req.GetTtlSeconds() < 0 {
 		return nil, &api.Error{Code: api.BadField, Field: "ttl_seconds", Message: "ttl_seconds is negative", Hint: "use 0 for a token that does not expire"}
 	}
-	seq, err := a.seal(ctx, catalog.AuthTokenIssue{
+	seq, err := s.seal(ctx, catalog.AuthTokenIssue{
 		TokenID: req.GetTokenId(), CredentialName: req.GetName(), AgentID: req.GetPrincipal(), TTLSecs: req.GetTtlSeconds(),
 		TokenHash: hex.EncodeToString(req.GetTokenHash()),
 	})
@@ -107,14 +101,14 @@ func (a *accessService) IssueToken(ctx context.Context, req *exonodev1.IssueToke
 }
 
 // RevokeToken implements exonodev1connect.AccessServiceHandler.
-func (a *accessService) RevokeToken(ctx context.Context, req *exonodev1.RevokeTokenRequest) (*exonodev1.RevokeTokenResponse, error) {
-	seq, err := a.seal(ctx, catalog.AuthTokenRevoke{TokenID: req.GetTokenId()})
+func (s *service) RevokeToken(ctx context.Context, req *exonodev1.RevokeTokenRequest) (*exonodev1.RevokeTokenResponse, error) {
+	seq, err := s.seal(ctx, catalog.AuthTokenRevoke{TokenID: req.GetTokenId()})
 	return &exonodev1.RevokeTokenResponse{Sequence: seq}, err
 }
 
 // RegisterKey implements exonodev1connect.AccessServiceHandler.
-func (a *accessService) RegisterKey(ctx context.Context, req *exonodev1.RegisterKeyRequest) (*exonodev1.RegisterKeyResponse, error) {
-	seq, err := a.seal(ctx, catalog.AuthKeyRegister{
+func (s *service) RegisterKey(ctx context.Context, req *exonodev1.RegisterKeyRequest) (*exonodev1.RegisterKeyResponse, error) {
+	seq, err := s.seal(ctx, catalog.AuthKeyRegister{
 		Principal: req.GetPrincipal(), KeyID: req.GetKeyId(), PublicKey: hex.EncodeToString(req.GetPublicKey()), Proof: hex.EncodeToString(req.GetProof()),
 		VoucherID: req.GetVoucherId(), VoucherProof: hex.EncodeToString(req.GetVoucherProof()),
 	})
@@ -122,24 +116,24 @@ func (a *accessService) RegisterKey(ctx context.Context, req *exonodev1.Register
 }
 
 // RevokeKey implements exonodev1connect.AccessServiceHandler.
-func (a *accessService) RevokeKey(ctx context.Context, req *exonodev1.RevokeKeyRequest) (*exonodev1.RevokeKeyResponse, error) {
-	seq, err := a.seal(ctx, catalog.AuthKeyRevoke{
+func (s *service) RevokeKey(ctx context.Context, req *exonodev1.RevokeKeyRequest) (*exonodev1.RevokeKeyResponse, error) {
+	seq, err := s.seal(ctx, catalog.AuthKeyRevoke{
 		Principal: req.GetPrincipal(), KeyID: req.GetKeyId(), Reason: req.GetReason(),
 	})
 	return &exonodev1.RevokeKeyResponse{Sequence: seq}, err
 }
 
 // Suspend implements exonodev1connect.AccessServiceHandler.
-func (a *accessService) Suspend(ctx context.Context, req *exonodev1.SuspendRequest) (*exonodev1.SuspendResponse, error) {
-	seq, err := a.seal(ctx, catalog.AuthSuspend{
+func (s *service) Suspend(ctx context.Context, req *exonodev1.SuspendRequest) (*exonodev1.SuspendResponse, error) {
+	seq, err := s.seal(ctx, catalog.AuthSuspend{
 		Principal: req.GetPrincipal(), Scope: req.GetScope(), Until: req.GetUntilUnixNano(),
 	})
 	return &exonodev1.SuspendResponse{Sequence: seq}, err
 }
 
 // Restore implements exonodev1connect.AccessServiceHandler.
-func (a *accessService) Restore(ctx context.Context, req *exonodev1.RestoreRequest) (*exonodev1.RestoreResponse, error) {
-	seq, err := a.seal(ctx, catalog.AuthRestore{
+func (s *service) Restore(ctx context.Context, req *exonodev1.RestoreRequest) (*exonodev1.RestoreResponse, error) {
+	seq, err := s.seal(ctx, catalog.AuthRestore{
 		Principal: req.GetPrincipal(), Scope: req.GetScope(), Judge: callerOf(ctx).Principal,
 	})
 	return &exonodev1.RestoreResponse{Sequence: seq}, err

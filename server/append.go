@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,43 +39,38 @@ type submission struct {
 	weight  int64
 }
 
-// submit converts events and passes them to the node. An event that can't be converted gets its error in its
-// Ack, like events that the node refuses.
-func submit(ctx context.Context, w Writer, caller Caller, list []*exonodev1.Event) (submission, error) {
-	s := submission{count: len(list)}
-	if len(list) > maxEvents {
-		return s, &api.Error{Code: api.TooLarge, Field: "events", Message: fmt.Sprintf("%d events in one message, the limit is %d", len(list), maxEvents), Hint: "send several messages"}
-	}
-	events := make([]chain.Event, len(list))
+// submit converts count events with fill, and passes them to the node. An event that can't be converted gets its
+// error in its Ack, like events that the node refuses.
+func submit(ctx context.Context, w Writer, count int, fill func(i int, e *chain.Event) error) (s submission, err error) {
+	s.count = count
+	events := make([]chain.Event, count)
 	n := 0
-	for i, p := range list {
-		if err := api.FillEvent(&events[n], p); err != nil {
+	for i := range count {
+		if err := fill(i, &events[n]); err != nil {
 			if s.refused == nil {
 				s.refused = make(map[int]error)
 			}
-			s.refused[i] = err
-			events[n] = chain.Event{}
+			s.refused[i], events[n] = err, chain.Event{}
 			continue
 		}
 		n++
 	}
-	return s, s.hand(ctx, w, caller, events[:n])
+	if n > 0 {
+		s.pending, err = w.Submit(ctx, callerOf(ctx), events[:n])
+	}
+	return s, err
 }
 
-func (s *submission) hand(ctx context.Context, w Writer, caller Caller, events []chain.Event) error {
-	if len(events) == 0 {
-		return nil
+// submitProto is like submit, for the events of a message.
+func submitProto(ctx context.Context, w Writer, list []*exonodev1.Event) (submission, error) {
+	if len(list) > maxEvents {
+		return submission{}, &api.Error{Code: api.TooLarge, Field: "events", Message: fmt.Sprintf("%d events in one message, the limit is %d", len(list), maxEvents), Hint: "send several messages"}
 	}
-	var err error
-	s.pending, err = w.Submit(ctx, caller, events)
-	return err
+	return submit(ctx, w, len(list), func(i int, e *chain.Event) error { return api.FillEvent(e, list[i]) })
 }
 
 // wait returns one Ack for each event, in order.
 func (s *submission) wait(ctx context.Context) ([]Ack, error) {
-	if s.pending == nil && len(s.refused) == 0 {
-		return nil, nil
-	}
 	var taken []Ack
 	if s.pending != nil {
 		var err error
@@ -128,7 +124,7 @@ func (l *ledgerService) Append(ctx context.Context, req *exonodev1.AppendRequest
 
 // AppendBatch implements exonodev1connect.LedgerServiceHandler.
 func (l *ledgerService) AppendBatch(ctx context.Context, req *exonodev1.AppendBatchRequest) (*exonodev1.AppendBatchResponse, error) {
-	s, err := submit(ctx, l.node, callerOf(ctx), req.GetEvents())
+	s, err := submitProto(ctx, l.node, req.GetEvents())
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +150,6 @@ func acksToProto(list []*exonodev1.Ack, acks []Ack) []*exonodev1.Ack {
 // their results in the same order, and the handler's own goroutine sends all available results in one message.
 type appendStream struct {
 	node    Writer
-	caller  Caller
 	metrics *metrics
 	// window limits the reader.
 	window *semaphore.Weighted
@@ -178,7 +173,6 @@ func (l *ledgerService) AppendStream(ctx context.Context, stream *connect.BidiSt
 	defer cancel()
 	a := &appendStream{
 		node:    l.node,
-		caller:  callerOf(ctx),
 		metrics: l.metrics,
 		window:  semaphore.NewWeighted(streamWindow),
 		pending: make(chan submission, streamPendings),
@@ -203,11 +197,8 @@ func (l *ledgerService) AppendStream(ctx context.Context, stream *connect.BidiSt
 		cancel()
 	}
 	// The waiter ends after the reader, or with ctx.
-	if err := <-waited; sent == nil && err != nil {
+	if err := cmp.Or(sent, <-waited); err != nil {
 		return err
-	}
-	if sent != nil {
-		return sent
 	}
 	return <-read
 }
@@ -253,7 +244,7 @@ func (a *appendStream) submit(ctx context.Context, list []*exonodev1.Event) (sub
 		return submission{}, err
 	}
 	for {
-		s, err := submit(ctx, a.node, a.caller, list)
+		s, err := submitProto(ctx, a.node, list)
 		s.weight = weight
 		if api.CodeOf(err) != api.QueueFull {
 			return s, err

@@ -9,19 +9,13 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/cloudevents"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/catalog"
 )
 
-// catalogService is exonode.v1.CatalogService over a node.
-type catalogService struct{ node Node }
-
-var _ exonodev1connect.CatalogServiceHandler = (*catalogService)(nil)
-
 // ListKinds implements exonodev1connect.CatalogServiceHandler.
-func (c *catalogService) ListKinds(_ context.Context, req *exonodev1.ListKindsRequest) (*exonodev1.ListKindsResponse, error) {
+func (s *service) ListKinds(_ context.Context, req *exonodev1.ListKindsRequest) (*exonodev1.ListKindsResponse, error) {
 	resp := new(exonodev1.ListKindsResponse)
-	for _, k := range c.node.View().Gates().Catalog().Kinds() {
+	for _, k := range s.node.View().Gates().Catalog().Kinds() {
 		if strings.HasPrefix(k.Name, req.GetPrefix()) {
 			resp.Kinds = append(resp.Kinds, &exonodev1.Kind{
 				Name: k.Name, Gate: k.Gate, Schema: string(k.JSONSchema()), Subsystem: k.Subsystem, Item: k.Item,
@@ -33,7 +27,7 @@ func (c *catalogService) ListKinds(_ context.Context, req *exonodev1.ListKindsRe
 }
 
 // RegisterKind implements exonodev1connect.CatalogServiceHandler.
-func (c *catalogService) RegisterKind(ctx context.Context, req *exonodev1.RegisterKindRequest) (*exonodev1.RegisterKindResponse, error) {
+func (s *service) RegisterKind(ctx context.Context, req *exonodev1.RegisterKindRequest) (*exonodev1.RegisterKindResponse, error) {
 	k := req.GetKind()
 	if k.GetName() == "" {
 		return nil, &api.Error{Code: api.BadField, Field: "kind.name", Message: "kind.name is required"}
@@ -45,15 +39,15 @@ func (c *catalogService) RegisterKind(ctx context.Context, req *exonodev1.Regist
 			Hint:    "register " + cloudevents.Kind(k.GetName()) + ", which is also the kind of CloudEvents of this type",
 		}
 	}
-	seq, err := c.node.RegisterKind(ctx, callerOf(ctx), k.GetName(), k.GetGate(), []byte(cmp.Or(k.GetSchema(), "{}")))
+	seq, err := s.node.RegisterKind(ctx, callerOf(ctx), k.GetName(), k.GetGate(), []byte(cmp.Or(k.GetSchema(), "{}")))
 	return &exonodev1.RegisterKindResponse{Sequence: seq}, err
 }
 
 // RetireKind implements exonodev1connect.CatalogServiceHandler.
-func (c *catalogService) RetireKind(ctx context.Context, req *exonodev1.RetireKindRequest) (*exonodev1.RetireKindResponse, error) {
+func (s *service) RetireKind(ctx context.Context, req *exonodev1.RetireKindRequest) (*exonodev1.RetireKindResponse, error) {
 	if err := cmp.Or(required("name", req.GetName(), ""), requiredReason(req.GetReason())); err != nil {
 		return nil, err
 	}
-	seq, err := c.node.RetireKind(ctx, callerOf(ctx), req.GetName(), req.GetReason())
+	seq, err := s.node.RetireKind(ctx, callerOf(ctx), req.GetName(), req.GetReason())
 	return &exonodev1.RetireKindResponse{Sequence: seq}, err
 }

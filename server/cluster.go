@@ -6,43 +6,37 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 )
 
-// clusterService is exonode.v1.ClusterService over a node.
-type clusterService struct{ node Node }
-
-var _ exonodev1connect.ClusterServiceHandler = (*clusterService)(nil)
-
 // Status implements exonodev1connect.ClusterServiceHandler.
-func (c *clusterService) Status(ctx context.Context, req *exonodev1.StatusRequest) (*exonodev1.StatusResponse, error) {
-	status, err := c.node.Status(ctx)
+func (s *service) Status(ctx context.Context, req *exonodev1.StatusRequest) (*exonodev1.StatusResponse, error) {
+	status, err := s.node.Status(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if req.GetAskMembers() {
-		c.node.AskMembers(ctx, &status)
+		s.node.AskMembers(ctx, &status)
 	}
-	return statusToProto(status, c.node.Ready()), nil
+	return statusToProto(status, s.node.Ready()), nil
 }
 
 // Members implements exonodev1connect.ClusterServiceHandler.
-func (c *clusterService) Members(ctx context.Context, _ *exonodev1.MembersRequest) (*exonodev1.MembersResponse, error) {
-	status, err := c.node.Status(ctx)
+func (s *service) Members(ctx context.Context, _ *exonodev1.MembersRequest) (*exonodev1.MembersResponse, error) {
+	status, err := s.node.Status(ctx)
 	return &exonodev1.MembersResponse{Members: membersToProto(status.Members)}, err
 }
 
 // Remove implements exonodev1connect.ClusterServiceHandler.
-func (c *clusterService) Remove(ctx context.Context, req *exonodev1.RemoveRequest) (*exonodev1.RemoveResponse, error) {
+func (s *service) Remove(ctx context.Context, req *exonodev1.RemoveRequest) (*exonodev1.RemoveResponse, error) {
 	if req.GetNodeId() == "" {
 		return nil, &api.Error{Code: api.BadField, Field: "node_id", Message: "node_id is required", Hint: "Members lists the nodes"}
 	}
-	return &exonodev1.RemoveResponse{}, c.node.Remove(ctx, callerOf(ctx), req.GetNodeId())
+	return &exonodev1.RemoveResponse{}, s.node.Remove(ctx, callerOf(ctx), req.GetNodeId())
 }
 
 // Leave implements exonodev1connect.ClusterServiceHandler.
-func (c *clusterService) Leave(ctx context.Context, req *exonodev1.LeaveRequest) (*exonodev1.LeaveResponse, error) {
-	status, err := c.node.Status(ctx)
+func (s *service) Leave(ctx context.Context, req *exonodev1.LeaveRequest) (*exonodev1.LeaveResponse, error) {
+	status, err := s.node.Status(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -54,16 +48,16 @@ func (c *clusterService) Leave(ctx context.Context, req *exonodev1.LeaveRequest)
 			Hint:    "send the request to the node that should leave",
 		}
 	}
-	return &exonodev1.LeaveResponse{}, c.node.Leave(ctx, callerOf(ctx))
+	return &exonodev1.LeaveResponse{}, s.node.Leave(ctx, callerOf(ctx))
 }
 
 // RotateLogKey implements exonodev1connect.ClusterServiceHandler.
-func (c *clusterService) RotateLogKey(ctx context.Context, _ *exonodev1.RotateLogKeyRequest) (*exonodev1.RotateLogKeyResponse, error) {
-	key, err := c.node.RotateLogKey(ctx, callerOf(ctx))
+func (s *service) RotateLogKey(ctx context.Context, _ *exonodev1.RotateLogKeyRequest) (*exonodev1.RotateLogKeyResponse, error) {
+	key, err := s.node.RotateLogKey(ctx, callerOf(ctx))
 	return &exonodev1.RotateLogKeyResponse{PublicKey: key}, err
 }
 
 // Transfer implements exonodev1connect.ClusterServiceHandler.
-func (c *clusterService) Transfer(ctx context.Context, req *exonodev1.TransferRequest) (*exonodev1.TransferResponse, error) {
-	return &exonodev1.TransferResponse{}, c.node.Transfer(ctx, callerOf(ctx), req.GetNodeId())
+func (s *service) Transfer(ctx context.Context, req *exonodev1.TransferRequest) (*exonodev1.TransferResponse, error) {
+	return &exonodev1.TransferResponse{}, s.node.Transfer(ctx, callerOf(ctx), req.GetNodeId())
 }

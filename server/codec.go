@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,7 +18,7 @@ import (
 
 // refusals contains the errors of request messages that couldn't be decoded, until the interceptor
 // takes them. If a codec returned such an error, Connect would answer before any interceptor runs,
-// without an ErrorDetail. Therefore the codecs below return no error.
+// without an ErrorDetail. Therefore the codecs return no error.
 type refusals struct{ messages sync.Map }
 
 func (r *refusals) note(message any, err *api.Error) { r.messages.Store(message, err) }
@@ -48,25 +49,59 @@ func (c checked) Receive(message any) error {
 	return c.refused.take(message)
 }
 
-// decoding is the shared part of the codecs.
-type decoding struct {
+// codec is a connect.Codec that limits the size of requests, and keeps their errors in refused.
+type codec struct {
+	name    string // "proto", or a name of JSON
 	refused *refusals
 	limit   int
 }
 
-// into decodes a message, or records the error.
-func (d decoding) into(message any, body []byte, decode func(proto.Message) error) error {
-	m, err := protoMessage(message)
-	if err != nil {
+// Name implements connect.Codec.
+func (c codec) Name() string { return c.name }
+
+// Marshal implements connect.Codec.
+func (c codec) Marshal(message any) ([]byte, error) { return c.MarshalAppend(nil, message) }
+
+// MarshalAppend lets Connect reuse its buffers.
+func (c codec) MarshalAppend(b []byte, message any) ([]byte, error) {
+	if c.name == "proto" {
+		return proto.MarshalOptions{}.MarshalAppend(b, message.(proto.Message))
+	}
+	return protojson.MarshalOptions{}.MarshalAppend(b, message.(proto.Message))
+}
+
+// Unmarshal implements connect.Codec.
+func (c codec) Unmarshal(body []byte, message any) error {
+	m, decode := message.(proto.Message), decodeProto
+	if c.name != "proto" {
+		body, decode = bytes.TrimPrefix(body, byteOrderMark), decodeJSON
+	}
+	if len(body) > c.limit {
+		c.refused.note(message, errTooLarge(c.limit))
+	} else if err := decode(body, m); err != nil {
+		proto.Reset(m)
+		c.refused.note(message, notDecoded(err))
+	}
+	return nil
+}
+
+func decodeProto(body []byte, m proto.Message) error {
+	if err := countProto(body, m.ProtoReflect().Descriptor()); err != nil {
 		return err
 	}
-	if len(body) > d.limit {
-		d.refused.note(message, errTooLarge(d.limit))
-		return nil
+	return proto.Unmarshal(body, m)
+}
+
+// decodeJSON refuses unknown fields, unlike Connect's codec: a misspelt "effect" must not be ignored.
+func decodeJSON(text []byte, m proto.Message) error {
+	if len(text) == 0 {
+		return errors.New("the body is empty; send at least {}")
 	}
-	if err := decode(m); err != nil {
-		proto.Reset(m)
-		d.refused.note(message, notDecoded(err))
+	if err := countJSON(text); err != nil {
+		return err
+	}
+	if err := protojson.Unmarshal(text, m); err != nil {
+		return cmp.Or(effectOutside(text), err)
 	}
 	return nil
 }
@@ -82,82 +117,6 @@ func notDecoded(err error) *api.Error {
 	// The library adds a prefix, with a normal or a non-breaking space.
 	text := strings.TrimLeft(strings.TrimPrefix(err.Error(), "proto:"), " \u00a0")
 	return &api.Error{Code: api.Malformed, Message: "the body is not a valid request for this method: " + text}
-}
-
-// strictProto is the protobuf codec.
-type strictProto struct{ decoding }
-
-// Name implements connect.Codec.
-func (strictProto) Name() string { return "proto" }
-
-// Marshal implements connect.Codec.
-func (c strictProto) Marshal(message any) ([]byte, error) { return c.MarshalAppend(nil, message) }
-
-// MarshalAppend lets Connect reuse its buffers.
-func (strictProto) MarshalAppend(b []byte, message any) ([]byte, error) {
-	m, err := protoMessage(message)
-	if err != nil {
-		return nil, err
-	}
-	return proto.MarshalOptions{}.MarshalAppend(b, m)
-}
-
-// Unmarshal implements connect.Codec.
-func (c strictProto) Unmarshal(body []byte, message any) error {
-	return c.into(message, body, func(m proto.Message) error {
-		if err := countProto(body, m.ProtoReflect().Descriptor()); err != nil {
-			return err
-		}
-		return proto.Unmarshal(body, m)
-	})
-}
-
-// strictJSON is the JSON codec. Unlike Connect's, it refuses unknown fields: a misspelt "effect" must not be
-// ignored.
-type strictJSON struct {
-	decoding
-	name string
-}
-
-// Name implements connect.Codec.
-func (c strictJSON) Name() string { return c.name }
-
-// Marshal implements connect.Codec.
-func (c strictJSON) Marshal(message any) ([]byte, error) {
-	m, err := protoMessage(message)
-	if err != nil {
-		return nil, err
-	}
-	return protojson.Marshal(m)
-}
-
-// MarshalAppend lets Connect reuse its buffers.
-func (c strictJSON) MarshalAppend(b []byte, message any) ([]byte, error) {
-	m, err := protoMessage(message)
-	if err != nil {
-		return nil, err
-	}
-	return protojson.MarshalOptions{}.MarshalAppend(b, m)
-}
-
-// Unmarshal implements connect.Codec.
-func (c strictJSON) Unmarshal(text []byte, message any) error {
-	text = bytes.TrimPrefix(text, byteOrderMark)
-	return c.into(message, text, func(m proto.Message) error {
-		if len(text) == 0 {
-			return errors.New("the body is empty; send at least {}")
-		}
-		if err := countJSON(text); err != nil {
-			return err
-		}
-		err := protojson.Unmarshal(text, m)
-		if err != nil {
-			if outside := effectOutside(text); outside != nil {
-				return outside
-			}
-		}
-		return err
-	})
 }
 
 // effectOutside returns an error if a refused request has an effect that isn't a whole number from 0. Messages
@@ -184,12 +143,4 @@ func effectOutside(text []byte) error {
 		}
 	}
 	return nil
-}
-
-func protoMessage(message any) (proto.Message, error) {
-	m, ok := message.(proto.Message)
-	if !ok {
-		return nil, fmt.Errorf("%T is not a protobuf message", message)
-	}
-	return m, nil
 }

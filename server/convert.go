@@ -1,6 +1,7 @@
 package server
 
 import (
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -86,6 +87,7 @@ func statusToProto(s Status, ready error) *exonodev1.StatusResponse {
 		QueueLength:  uint64(max(s.QueueLength, 0)),
 		Members:      membersToProto(s.Members),
 		Ready:        ready == nil,
+		Started:      optionalTime(s.Started),
 	}
 	if ready != nil {
 		p.NotReady = api.AsError(ready).Message
@@ -97,16 +99,10 @@ func statusToProto(s Status, ready error) *exonodev1.StatusResponse {
 	c := &s.Checkpoint
 	p.Checkpoint = &exonodev1.CheckpointStatus{
 		FinalSize: c.Size, Cosigned: uint32(c.Cosigned), Problem: c.Problem, Refusals: c.Refusals,
-		WitnessedSize: c.Witnessed, Witnesses: c.Witnesses,
-	}
-	if !c.At.IsZero() {
-		p.Checkpoint.FinalAt = timestamppb.New(c.At)
+		WitnessedSize: c.Witnessed, Witnesses: c.Witnesses, FinalAt: optionalTime(c.At),
 	}
 	if s.CatchUp != nil {
 		p.CatchUp = &exonodev1.Progress{Have: s.CatchUp.Have, Want: s.CatchUp.Want}
-	}
-	if !s.Started.IsZero() {
-		p.Started = timestamppb.New(s.Started)
 	}
 	return p
 }
@@ -115,56 +111,30 @@ func membersToProto(list []Member) []*exonodev1.Member {
 	out := make([]*exonodev1.Member, len(list))
 	for i, m := range list {
 		out[i] = &exonodev1.Member{
-			NodeId:      m.NodeID,
-			ServerId:    m.ServerID,
-			Name:        m.Name,
-			PeerAddr:    m.PeerAddr,
-			ApiAddr:     m.APIAddr,
-			Suffrage:    suffrage(m.Suffrage),
-			Gossip:      m.Gossip,
-			Leader:      m.Leader,
-			LastContact: contact(m.LastContact),
-			Applied:     m.Applied,
-			Version:     m.Version,
-			State:       m.State,
-			Entries:     m.Entries,
-			Removing:    m.Removing,
+			NodeId:   m.NodeID,
+			ServerId: m.ServerID,
+			Name:     m.Name,
+			PeerAddr: m.PeerAddr,
+			ApiAddr:  m.APIAddr,
+			Suffrage: exonodev1.Suffrage(exonodev1.Suffrage_value["SUFFRAGE_"+strings.ToUpper(m.Suffrage)]),
+			Gossip:   m.Gossip,
+			Leader:   m.Leader,
+			Applied:  m.Applied,
+			Version:  m.Version,
+			State:    m.State,
+			Entries:  m.Entries,
+			Removing: m.Removing,
+		}
+		if m.LastContact >= 0 {
+			out[i].LastContact = durationpb.New(m.LastContact)
 		}
 	}
 	return out
 }
 
-func contact(d time.Duration) *durationpb.Duration {
-	if d < 0 {
+func optionalTime(t time.Time) *timestamppb.Timestamp {
+	if t.IsZero() {
 		return nil
 	}
-	return durationpb.New(d)
-}
-
-func suffrage(s string) exonodev1.Suffrage {
-	switch s {
-	case "voter":
-		return exonodev1.Suffrage_SUFFRAGE_VOTER
-	case "nonvoter":
-		return exonodev1.Suffrage_SUFFRAGE_NONVOTER
-	case "none":
-		return exonodev1.Suffrage_SUFFRAGE_NONE
-	default:
-		return exonodev1.Suffrage_SUFFRAGE_UNSPECIFIED
-	}
-}
-
-func lookupState(s string) exonodev1.LookupState {
-	switch s {
-	case "sealed":
-		return exonodev1.LookupState_LOOKUP_STATE_SEALED
-	case "denied":
-		return exonodev1.LookupState_LOOKUP_STATE_DENIED
-	case "pending":
-		return exonodev1.LookupState_LOOKUP_STATE_PENDING
-	case "closed":
-		return exonodev1.LookupState_LOOKUP_STATE_CLOSED
-	default:
-		return exonodev1.LookupState_LOOKUP_STATE_UNSPECIFIED
-	}
+	return timestamppb.New(t)
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -65,12 +66,9 @@ func ackStatus(a *Ack, async bool) int {
 // event is its entry or its error. The response to a batch has a result for each event.
 func (s *webService) postEvents(w http.ResponseWriter, r *http.Request) error {
 	q := newQuery(r)
-	workspace := q.text("workspace")
+	workspace := cmp.Or(q.text("workspace"), r.Header.Get(workspaceHeader))
 	if err := q.done(); err != nil {
 		return err
-	}
-	if workspace == "" {
-		workspace = r.Header.Get(workspaceHeader)
 	}
 	body, err := s.body(w, r)
 	if err != nil {
@@ -83,21 +81,16 @@ func (s *webService) postEvents(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return typeError(err)
 	}
-	sub := submission{count: len(results)}
-	events := make([]chain.Event, 0, len(results))
-	for i := range results {
-		if e := results[i].Err; e != nil {
-			if sub.refused == nil {
-				sub.refused = make(map[int]error)
-			}
-			sub.refused[i] = e
-			continue
-		}
-		events = append(events, results[i].Event)
-	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.timeout)
 	defer cancel()
-	if err := sub.hand(ctx, s.ledger.node, callerOf(ctx), events); err != nil {
+	sub, err := submit(ctx, s.ledger.node, len(results), func(i int, e *chain.Event) error {
+		if results[i].Err != nil {
+			return results[i].Err
+		}
+		*e = results[i].Event
+		return nil
+	})
+	if err != nil {
 		return err
 	}
 	acks, err := sub.wait(ctx)
@@ -114,7 +107,7 @@ func (s *webService) postEvents(w http.ResponseWriter, r *http.Request) error {
 	if ack.Err != nil {
 		e := ackError(ack)
 		if e.Code == api.Escalated {
-			return awaitsApproval(e, &events[0], async)
+			return awaitsApproval(e, &results[0].Event, async)
 		}
 		return e
 	}

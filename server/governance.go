@@ -9,33 +9,27 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 )
 
-// governanceService is exonode.v1.GovernanceService over a node.
-type governanceService struct{ node *guarded }
-
-var _ exonodev1connect.GovernanceServiceHandler = (*governanceService)(nil)
-
 // view returns the node's view, once it has a consistency.
-func (g *governanceService) view(ctx context.Context, c *exonodev1.Consistency) (*fsm.View, error) {
-	_, err := await(ctx, g.node, c)
-	return g.node.View(), err
+func (s *service) view(ctx context.Context, c *exonodev1.Consistency) (*fsm.View, error) {
+	_, err := await(ctx, s.node, c)
+	return s.node.View(), err
 }
 
 // ListRequests implements exonodev1connect.GovernanceServiceHandler.
-func (g *governanceService) ListRequests(ctx context.Context, req *exonodev1.ListRequestsRequest) (*exonodev1.ListRequestsResponse, error) {
-	view, err := g.view(ctx, req.GetConsistency())
+func (s *service) ListRequests(ctx context.Context, req *exonodev1.ListRequestsRequest) (*exonodev1.ListRequestsResponse, error) {
+	view, err := s.view(ctx, req.GetConsistency())
 	if err != nil {
 		return nil, err
 	}
 	out := new(exonodev1.ListRequestsResponse)
 	for _, r := range view.Gates().Requests() {
-		if g.node.showsRequest(ctx, r) {
+		if s.node.showsRequest(ctx, r) {
 			out.Requests = append(out.Requests, RequestToProto(view.Gates(), r))
 		}
 	}
@@ -43,8 +37,8 @@ func (g *governanceService) ListRequests(ctx context.Context, req *exonodev1.Lis
 }
 
 // GetRequest implements exonodev1connect.GovernanceServiceHandler.
-func (g *governanceService) GetRequest(ctx context.Context, req *exonodev1.GetRequestRequest) (*exonodev1.GetRequestResponse, error) {
-	view, r, err := g.waiting(ctx, req.GetSequence(), req.GetConsistency())
+func (s *service) GetRequest(ctx context.Context, req *exonodev1.GetRequestRequest) (*exonodev1.GetRequestResponse, error) {
+	view, r, err := s.waiting(ctx, req.GetSequence(), req.GetConsistency())
 	if err != nil {
 		return nil, err
 	}
@@ -56,12 +50,12 @@ func (g *governanceService) GetRequest(ctx context.Context, req *exonodev1.GetRe
 }
 
 // GetRequested implements exonodev1connect.GovernanceServiceHandler.
-func (g *governanceService) GetRequested(ctx context.Context, req *exonodev1.GetRequestedRequest) (*exonodev1.GetRequestedResponse, error) {
-	_, r, err := g.waiting(ctx, req.GetSequence(), req.GetConsistency())
+func (s *service) GetRequested(ctx context.Context, req *exonodev1.GetRequestedRequest) (*exonodev1.GetRequestedResponse, error) {
+	_, r, err := s.waiting(ctx, req.GetSequence(), req.GetConsistency())
 	if err != nil {
 		return nil, err
 	}
-	record, err := g.node.requested(ctx, r)
+	record, err := s.node.requested(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -70,18 +64,18 @@ func (g *governanceService) GetRequested(ctx context.Context, req *exonodev1.Get
 }
 
 // waiting returns a pending request, if the caller may see it.
-func (g *governanceService) waiting(ctx context.Context, request uint64, c *exonodev1.Consistency) (*fsm.View, *gates.Request, error) {
-	view, err := g.view(ctx, c)
+func (s *service) waiting(ctx context.Context, request uint64, c *exonodev1.Consistency) (*fsm.View, *gates.Request, error) {
+	view, err := s.view(ctx, c)
 	r, ok := view.Gates().Request(request)
-	if err == nil && (!ok || !g.node.showsRequest(ctx, &r)) {
-		err = g.ended(ctx, request)
+	if err == nil && (!ok || !s.node.showsRequest(ctx, &r)) {
+		err = s.ended(ctx, request)
 	}
 	return view, &r, err
 }
 
 // ended returns the error for a request that isn't pending. It says how the request ended, if the caller may know.
-func (g *governanceService) ended(ctx context.Context, request uint64) error {
-	_, how, err := g.node.Ended(ctx, request)
+func (s *service) ended(ctx context.Context, request uint64) error {
+	_, how, err := s.node.Ended(ctx, request)
 	if err != nil {
 		return err
 	}
@@ -89,11 +83,11 @@ func (g *governanceService) ended(ctx context.Context, request uint64) error {
 }
 
 // tooLate returns the error of ended if a node refused an action because its request has ended.
-func (g *governanceService) tooLate(ctx context.Context, request uint64, err error) error {
+func (s *service) tooLate(ctx context.Context, request uint64, err error) error {
 	if api.CodeOf(err) != api.NotFound {
 		return err
 	}
-	return g.ended(ctx, request)
+	return s.ended(ctx, request)
 }
 
 // RequestToProto returns a pending request as the API shows it.
@@ -130,30 +124,30 @@ func texts[T ~string](list []T) (out []string) {
 }
 
 // Decide implements exonodev1connect.GovernanceServiceHandler.
-func (g *governanceService) Decide(ctx context.Context, req *exonodev1.DecideRequest) (*exonodev1.DecideResponse, error) {
+func (s *service) Decide(ctx context.Context, req *exonodev1.DecideRequest) (*exonodev1.DecideResponse, error) {
 	if !req.GetApprove() && req.GetReason() == "" {
 		return nil, &api.Error{Code: api.BadField, Field: "reason", Message: "reason is required to reject a request"}
 	}
-	seq, decided, err := g.node.Decide(ctx, callerOf(ctx), Decision{
+	seq, decided, err := s.node.Decide(ctx, callerOf(ctx), Decision{
 		Request: req.GetSequence(), Approve: req.GetApprove(), Reason: req.GetReason(),
 		Branch: req.GetBranch(), KeyID: req.GetKeyId(), Signature: req.GetSignature(), Message: req.GetMessage(),
 	})
-	return &exonodev1.DecideResponse{Sequence: seq, Decided: decided}, g.tooLate(ctx, req.GetSequence(), err)
+	return &exonodev1.DecideResponse{Sequence: seq, Decided: decided}, s.tooLate(ctx, req.GetSequence(), err)
 }
 
 // Withdraw implements exonodev1connect.GovernanceServiceHandler.
-func (g *governanceService) Withdraw(ctx context.Context, req *exonodev1.WithdrawRequest) (*exonodev1.WithdrawResponse, error) {
-	seq, err := g.node.Withdraw(ctx, callerOf(ctx), req.GetSequence(), req.GetReason())
-	return &exonodev1.WithdrawResponse{Sequence: seq}, g.tooLate(ctx, req.GetSequence(), err)
+func (s *service) Withdraw(ctx context.Context, req *exonodev1.WithdrawRequest) (*exonodev1.WithdrawResponse, error) {
+	seq, err := s.node.Withdraw(ctx, callerOf(ctx), req.GetSequence(), req.GetReason())
+	return &exonodev1.WithdrawResponse{Sequence: seq}, s.tooLate(ctx, req.GetSequence(), err)
 }
 
 // Veto implements exonodev1connect.GovernanceServiceHandler.
-func (g *governanceService) Veto(ctx context.Context, req *exonodev1.VetoRequest) (*exonodev1.VetoResponse, error) {
+func (s *service) Veto(ctx context.Context, req *exonodev1.VetoRequest) (*exonodev1.VetoResponse, error) {
 	if req.GetReason() == "" {
 		return nil, &api.Error{Code: api.BadField, Field: "reason", Message: "reason is required"}
 	}
-	seq, confirmed, err := g.node.Veto(ctx, callerOf(ctx), req.GetSequence(), req.GetReason())
-	return &exonodev1.VetoResponse{Sequence: seq, Confirmed: confirmed}, g.tooLate(ctx, req.GetSequence(), err)
+	seq, confirmed, err := s.node.Veto(ctx, callerOf(ctx), req.GetSequence(), req.GetReason())
+	return &exonodev1.VetoResponse{Sequence: seq, Confirmed: confirmed}, s.tooLate(ctx, req.GetSequence(), err)
 }
 
 // Time limits of permits and reviews.
@@ -176,7 +170,7 @@ func seconds(field string, n int64, otherwise, limit time.Duration) (time.Durati
 }
 
 // Authorize implements exonodev1connect.GovernanceServiceHandler.
-func (g *governanceService) Authorize(ctx context.Context, req *exonodev1.AuthorizeRequest) (*exonodev1.AuthorizeResponse, error) {
+func (s *service) Authorize(ctx context.Context, req *exonodev1.AuthorizeRequest) (*exonodev1.AuthorizeResponse, error) {
 	ttl, err := seconds("ttl_seconds", req.GetTtlSeconds(), defaultPermit, maxPermit)
 	if err != nil {
 		return nil, err
@@ -200,20 +194,20 @@ func (g *governanceService) Authorize(ctx context.Context, req *exonodev1.Author
 	if a.Effect, err = api.EffectFromProto(req.GetEffect()); err != nil {
 		return nil, err
 	}
-	permit, expires, err := g.node.Authorize(ctx, callerOf(ctx), a)
+	permit, expires, err := s.node.Authorize(ctx, callerOf(ctx), a)
 	return &exonodev1.AuthorizeResponse{Sequence: permit.Sequence, ExpiresUnixNano: expires, Verdict: api.VerdictToProto(permit.Verdict)}, err
 }
 
 // ListPermits implements exonodev1connect.GovernanceServiceHandler.
-func (g *governanceService) ListPermits(ctx context.Context, req *exonodev1.ListPermitsRequest) (*exonodev1.ListPermitsResponse, error) {
-	view, err := g.view(ctx, req.GetConsistency())
+func (s *service) ListPermits(ctx context.Context, req *exonodev1.ListPermitsRequest) (*exonodev1.ListPermitsResponse, error) {
+	view, err := s.view(ctx, req.GetConsistency())
 	if err != nil {
 		return nil, err
 	}
 	out := new(exonodev1.ListPermitsResponse)
-	now := g.node.Now().UnixNano()
+	now := s.node.Now().UnixNano()
 	for _, p := range view.Gates().Permits() {
-		if !g.node.showsPermit(ctx, p) {
+		if !s.node.showsPermit(ctx, p) {
 			continue
 		}
 		out.Permits = append(out.Permits, &exonodev1.Permit{
@@ -225,7 +219,7 @@ func (g *governanceService) ListPermits(ctx context.Context, req *exonodev1.List
 }
 
 // DeclareEmergency implements exonodev1connect.GovernanceServiceHandler.
-func (g *governanceService) DeclareEmergency(ctx context.Context, req *exonodev1.DeclareEmergencyRequest) (*exonodev1.DeclareEmergencyResponse, error) {
+func (s *service) DeclareEmergency(ctx context.Context, req *exonodev1.DeclareEmergencyRequest) (*exonodev1.DeclareEmergencyResponse, error) {
 	if req.GetReason() == "" {
 		return nil, &api.Error{Code: api.BadField, Field: "reason", Message: "reason is required"}
 	}
@@ -243,20 +237,20 @@ func (g *governanceService) DeclareEmergency(ctx context.Context, req *exonodev1
 			Hint: fmt.Sprintf("use %d random bytes, and submit the event with the same salt", chain.SaltSize),
 		}
 	}
-	seq, id, err := g.node.DeclareEmergency(ctx, callerOf(ctx), Emergency{Event: event, Reason: req.GetReason(), Review: review})
+	seq, id, err := s.node.DeclareEmergency(ctx, callerOf(ctx), Emergency{Event: event, Reason: req.GetReason(), Review: review})
 	return &exonodev1.DeclareEmergencyResponse{Sequence: seq, ReviewId: id}, err
 }
 
 // ListReviews implements exonodev1connect.GovernanceServiceHandler.
-func (g *governanceService) ListReviews(ctx context.Context, req *exonodev1.ListReviewsRequest) (*exonodev1.ListReviewsResponse, error) {
-	view, err := g.view(ctx, req.GetConsistency())
+func (s *service) ListReviews(ctx context.Context, req *exonodev1.ListReviewsRequest) (*exonodev1.ListReviewsResponse, error) {
+	view, err := s.view(ctx, req.GetConsistency())
 	if err != nil {
 		return nil, err
 	}
 	out := new(exonodev1.ListReviewsResponse)
 	who := callerOf(ctx).Principal
 	for _, r := range view.Gates().Reviews() {
-		if r.Principal != who && !g.node.governs(who) {
+		if r.Principal != who && !s.node.governs(who) {
 			continue
 		}
 		out.Reviews = append(out.Reviews, &exonodev1.Review{
@@ -267,10 +261,10 @@ func (g *governanceService) ListReviews(ctx context.Context, req *exonodev1.List
 }
 
 // CloseReview implements exonodev1connect.GovernanceServiceHandler.
-func (g *governanceService) CloseReview(ctx context.Context, req *exonodev1.CloseReviewRequest) (*exonodev1.CloseReviewResponse, error) {
+func (s *service) CloseReview(ctx context.Context, req *exonodev1.CloseReviewRequest) (*exonodev1.CloseReviewResponse, error) {
 	if err := cmp.Or(required("review_id", req.GetReviewId(), ""), required("verdict", req.GetVerdict(), "")); err != nil {
 		return nil, err
 	}
-	seq, err := g.node.CloseReview(ctx, callerOf(ctx), req.GetReviewId(), req.GetVerdict(), req.GetReason())
+	seq, err := s.node.CloseReview(ctx, callerOf(ctx), req.GetReviewId(), req.GetVerdict(), req.GetReason())
 	return &exonodev1.CloseReviewResponse{Sequence: seq}, err
 }

@@ -3,13 +3,9 @@ package server
 import (
 	"context"
 	"log/slog"
-	"net/http"
-	"runtime/debug"
 	"time"
 
 	"connectrpc.com/connect"
-
-	"github.com/exonode/exonode/api"
 )
 
 // interceptor wraps every RPC. It sets the deadline, counts requests, recovers from panics, and converts all
@@ -27,7 +23,7 @@ func (i *interceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		call := i.metrics.begin(req.Spec().Procedure)
 		defer func() {
 			if v := recover(); v != nil {
-				err = i.panicked(req.Spec().Procedure, v)
+				err = panicked(i.log, "procedure", req.Spec().Procedure, v)
 			}
 			err = call.end(err)
 		}()
@@ -60,7 +56,7 @@ func (i *interceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) co
 		call := i.metrics.beginStream(conn.Spec().Procedure)
 		defer func() {
 			if v := recover(); v != nil {
-				err = i.panicked(conn.Spec().Procedure, v)
+				err = panicked(i.log, "procedure", conn.Spec().Procedure, v)
 			}
 			err = call.end(err)
 		}()
@@ -72,20 +68,4 @@ func (i *interceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) co
 // WrapStreamingClient implements connect.Interceptor. Servers don't use it.
 func (i *interceptor) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
 	return next
-}
-
-func (i *interceptor) panicked(procedure string, v any) error {
-	if v == http.ErrAbortHandler { //nolint:errorlint // as net/http does
-		panic(v)
-	}
-	i.log.Error("request handler panicked", "procedure", procedure, "panic", v, "stack", string(debug.Stack()))
-	return errPanic()
-}
-
-// toConnect is api.ToConnect, but returns an untyped nil for nil.
-func toConnect(err error) error {
-	if err == nil {
-		return nil
-	}
-	return api.ToConnect(err)
 }

@@ -1,9 +1,11 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -56,10 +58,7 @@ func (l *ledgerService) Get(ctx context.Context, req *exonodev1.GetRequest) (*ex
 		return nil, err
 	}
 	entry, err := l.entry(ctx, req.GetSequence(), req.GetForm())
-	if err != nil {
-		return nil, err
-	}
-	return &exonodev1.GetResponse{Entry: entry}, nil
+	return &exonodev1.GetResponse{Entry: entry}, err
 }
 
 func (l *ledgerService) entry(ctx context.Context, seq uint64, form exonodev1.EntryForm) (*exonodev1.Entry, error) {
@@ -72,45 +71,32 @@ func (l *ledgerService) entry(ctx context.Context, seq uint64, form exonodev1.En
 
 // Lookup implements exonodev1connect.LedgerServiceHandler.
 func (l *ledgerService) Lookup(ctx context.Context, req *exonodev1.LookupRequest) (*exonodev1.LookupResponse, error) {
-	_, res, err := l.lookup(ctx, req)
-	return res, err
-}
-
-// lookup also returns the state as a string.
-func (l *ledgerService) lookup(ctx context.Context, req *exonodev1.LookupRequest) (string, *exonodev1.LookupResponse, error) {
-	key := chain.Key{Workspace: req.GetWorkspace(), Source: req.GetSource(), ID: req.GetId()}
-	if key.Workspace == "" {
-		key.Workspace = api.DefaultWorkspace
-	}
-	for _, f := range []struct{ field, value string }{{"source", key.Source}, {"id", key.ID}} {
-		if f.value == "" {
-			return "", nil, &api.Error{Code: api.BadField, Field: f.field, Message: f.field + " is required"}
-		}
+	key := chain.Key{Workspace: cmp.Or(req.GetWorkspace(), api.DefaultWorkspace), Source: req.GetSource(), ID: req.GetId()}
+	if err := cmp.Or(required("source", key.Source, ""), required("id", key.ID, "")); err != nil {
+		return nil, err
 	}
 	if _, err := await(ctx, l.node, req.GetConsistency()); err != nil {
-		return "", nil, err
+		return nil, err
 	}
 	found, err := l.node.Lookup(ctx, key)
 	if err != nil {
-		return "", nil, err
+		return nil, err
 	}
 	entry, err := l.entry(ctx, found.Sequence, req.GetForm())
-	if err != nil {
-		return "", nil, err
-	}
-	return found.State, &exonodev1.LookupResponse{State: lookupState(found.State), Entry: entry}, nil
+	state := exonodev1.LookupState_value[lookupPrefix+strings.ToUpper(found.State)]
+	return &exonodev1.LookupResponse{State: exonodev1.LookupState(state), Entry: entry}, err
 }
+
+// lookupPrefix precedes a Lookup.State in the names of exonodev1.LookupState.
+const lookupPrefix = "LOOKUP_STATE_"
 
 // List implements exonodev1connect.LedgerServiceHandler.
 func (l *ledgerService) List(ctx context.Context, req *exonodev1.ListRequest) (*exonodev1.ListResponse, error) {
 	limit := int(req.GetPageSize())
-	switch {
-	case limit < 0:
+	if limit < 0 {
 		return nil, &api.Error{Code: api.BadField, Field: "page_size", Message: fmt.Sprintf("page_size is %d", limit), Hint: "use 0 for the default"}
-	case limit == 0:
-		limit = defaultPage
 	}
-	limit = min(limit, maxPage)
+	limit = min(cmp.Or(limit, defaultPage), maxPage)
 	filter, err := filterFrom(req.GetFilter())
 	if err != nil {
 		return nil, err
@@ -196,10 +182,7 @@ func (l *ledgerService) Head(ctx context.Context, req *exonodev1.HeadRequest) (*
 		return nil, err
 	}
 	head, err := l.node.Head(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &exonodev1.HeadResponse{Head: headToProto(head)}, nil
+	return &exonodev1.HeadResponse{Head: headToProto(head)}, err
 }
 
 // GetInclusionProof implements exonodev1connect.LedgerServiceHandler.
@@ -211,20 +194,11 @@ func (l *ledgerService) GetInclusionProof(ctx context.Context, req *exonodev1.Ge
 	if req.GetSequence() >= size {
 		return nil, beyond("sequence", req.GetSequence(), size)
 	}
-	hashes, err := l.node.InclusionProof(ctx, req.GetSequence(), size)
-	if err != nil {
-		return nil, err
-	}
-	root, err := l.node.RootAt(ctx, size)
-	if err != nil {
-		return nil, err
-	}
+	hashes, err := l.node.InclusionProof(req.GetSequence(), size)
+	root, rootErr := l.node.RootAt(size)
 	return &exonodev1.GetInclusionProofResponse{
-		Sequence: req.GetSequence(),
-		TreeSize: size,
-		Root:     root[:],
-		Hashes:   hashesToProto(hashes),
-	}, nil
+		Sequence: req.GetSequence(), TreeSize: size, Root: root[:], Hashes: hashesToProto(hashes),
+	}, StoreError(cmp.Or(err, rootErr))
 }
 
 // GetConsistencyProof implements exonodev1connect.LedgerServiceHandler.
@@ -237,43 +211,24 @@ func (l *ledgerService) GetConsistencyProof(ctx context.Context, req *exonodev1.
 	if from > to {
 		return nil, beyond("size_from", from, to)
 	}
-	hashes, err := l.node.ConsistencyProof(ctx, from, to)
-	if err != nil {
-		return nil, err
-	}
-	rootFrom, err := l.node.RootAt(ctx, from)
-	if err != nil {
-		return nil, err
-	}
-	rootTo, err := l.node.RootAt(ctx, to)
-	if err != nil {
-		return nil, err
-	}
+	hashes, err := l.node.ConsistencyProof(from, to)
+	rootFrom, fromErr := l.node.RootAt(from)
+	rootTo, toErr := l.node.RootAt(to)
 	return &exonodev1.GetConsistencyProofResponse{
-		SizeFrom: from,
-		SizeTo:   to,
-		RootFrom: rootFrom[:],
-		RootTo:   rootTo[:],
-		Hashes:   hashesToProto(hashes),
-	}, nil
+		SizeFrom: from, SizeTo: to, RootFrom: rootFrom[:], RootTo: rootTo[:], Hashes: hashesToProto(hashes),
+	}, StoreError(cmp.Or(err, fromErr, toErr))
 }
 
 // GetCheckpoint implements exonodev1connect.LedgerServiceHandler.
 func (l *ledgerService) GetCheckpoint(ctx context.Context, req *exonodev1.GetCheckpointRequest) (*exonodev1.GetCheckpointResponse, error) {
 	c, err := l.node.FinalCheckpoint(ctx, req.GetMinSize(), req.GetWitnessed())
-	if err != nil {
-		return nil, err
-	}
-	return &exonodev1.GetCheckpointResponse{Note: c.Note, Size: c.Size, Root: c.Root[:]}, nil
+	return &exonodev1.GetCheckpointResponse{Note: c.Note, Size: c.Size, Root: c.Root[:]}, err
 }
 
 // GetTrustPolicy implements exonodev1connect.LedgerServiceHandler.
 func (l *ledgerService) GetTrustPolicy(ctx context.Context, _ *exonodev1.GetTrustPolicyRequest) (*exonodev1.GetTrustPolicyResponse, error) {
 	policy, err := l.node.TrustPolicy(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &exonodev1.GetTrustPolicyResponse{Policy: policy}, nil
+	return &exonodev1.GetTrustPolicyResponse{Policy: policy}, err
 }
 
 // treeSize returns the tree size for a proof: the requested one, or the newest.
@@ -285,10 +240,7 @@ func (l *ledgerService) treeSize(ctx context.Context, field string, want uint64,
 	if want > size {
 		return 0, beyond(field, want, size)
 	}
-	if want == 0 {
-		return size, nil
-	}
-	return want, nil
+	return cmp.Or(want, size), nil
 }
 
 func beyond(field string, n, size uint64) *api.Error {

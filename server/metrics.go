@@ -83,7 +83,10 @@ func (c call) end(err error) error {
 	} else {
 		c.metrics.latency.WithLabelValues(c.route).Observe(time.Since(c.start).Seconds())
 	}
-	return toConnect(err)
+	if err != nil {
+		return api.ToConnect(err)
+	}
+	return nil
 }
 
 // acks counts the results of events.

@@ -13,10 +13,11 @@ import (
 )
 
 // Node is the part of a node that the server uses. All methods are safe for concurrent use. Errors are *api.Error or
-// context errors.
+// context errors, except for those of Prover.
 type Node interface {
 	Writer
 	Reader
+	Prover
 	Operator
 	Acts
 	Tiles
@@ -115,10 +116,14 @@ type Reader interface {
 	Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error]
 	// Grown returns a channel that closes once the chain has more than size entries.
 	Grown(size uint64) <-chan struct{}
-	// InclusionProof and ConsistencyProof return the hashes in the order of RFC 6962.
-	InclusionProof(ctx context.Context, seq, size uint64) ([]chain.Hash, error)
-	ConsistencyProof(ctx context.Context, from, to uint64) ([]chain.Hash, error)
-	RootAt(ctx context.Context, size uint64) (chain.Hash, error)
+}
+
+// Prover reads the Merkle tree of the local chain. Sizes must not exceed the chain's. Proofs have the order of
+// RFC 6962. Errors are those of the store.
+type Prover interface {
+	InclusionProof(seq, size uint64) ([]chain.Hash, error)
+	ConsistencyProof(from, to uint64) ([]chain.Hash, error)
+	RootAt(size uint64) (chain.Hash, error)
 }
 
 // Checkpoints returns signed statements about the chain.

@@ -52,9 +52,10 @@ func (l listing) token(p page) string {
 
 // parse is the inverse of token. It refuses tokens of other listings.
 func (l listing) parse(token string) (page, error) {
+	malformed := &api.Error{Code: api.Malformed, Field: "page_token", Message: "the page token is malformed", Hint: "restart the listing without a page token"}
 	b, err := base64.RawURLEncoding.Strict().DecodeString(token)
 	if err != nil || len(b) != tokenSize || b[0] != tokenVersion {
-		return page{}, &api.Error{Code: api.Malformed, Field: "page_token", Message: "the page token is malformed", Hint: "restart the listing without a page token"}
+		return page{}, malformed
 	}
 	body := b[:tokenSize-tokenTag]
 	if tag := l.tag(body); string(tag[:]) != string(b[len(body):]) {
@@ -62,7 +63,7 @@ func (l listing) parse(token string) (page, error) {
 	}
 	p := page{next: binary.BigEndian.Uint64(b[1:]), size: binary.BigEndian.Uint64(b[9:])}
 	if l.token(p) != token {
-		return page{}, &api.Error{Code: api.Malformed, Field: "page_token", Message: "the page token is malformed", Hint: "restart the listing without a page token"}
+		return page{}, malformed
 	}
 	return p, nil
 }
@@ -90,7 +91,5 @@ func writeText(h hash.Hash, s string) {
 }
 
 func writeUint(h hash.Hash, n uint64) {
-	var b [8]byte
-	binary.BigEndian.PutUint64(b[:], n)
-	h.Write(b[:])
+	h.Write(binary.BigEndian.AppendUint64(nil, n))
 }

@@ -5,16 +5,10 @@ import (
 	"context"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 )
 
-// policyService is exonode.v1.PolicyService over a node.
-type policyService struct{ node Node }
-
-var _ exonodev1connect.PolicyServiceHandler = (*policyService)(nil)
-
 // GetPolicy implements exonodev1connect.PolicyServiceHandler.
-func (s *policyService) GetPolicy(ctx context.Context, req *exonodev1.GetPolicyRequest) (*exonodev1.GetPolicyResponse, error) {
+func (s *service) GetPolicy(ctx context.Context, req *exonodev1.GetPolicyRequest) (*exonodev1.GetPolicyResponse, error) {
 	size, err := await(ctx, s.node, req.GetConsistency())
 	if err != nil {
 		return nil, err
@@ -30,7 +24,7 @@ func (s *policyService) GetPolicy(ctx context.Context, req *exonodev1.GetPolicyR
 }
 
 // Amend implements exonodev1connect.PolicyServiceHandler.
-func (s *policyService) Amend(ctx context.Context, req *exonodev1.AmendRequest) (*exonodev1.AmendResponse, error) {
+func (s *service) Amend(ctx context.Context, req *exonodev1.AmendRequest) (*exonodev1.AmendResponse, error) {
 	if err := cmp.Or(
 		required("id", req.GetId(), "use a random id, and reuse it when you retry"),
 		required("policy", req.GetPolicy(), "run `exonode policy check FILE -o json` to convert a document"),

@@ -9,20 +9,14 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/catalog"
 )
-
-// redactionService is exonode.v1.RedactionService over a node.
-type redactionService struct{ node Node }
-
-var _ exonodev1connect.RedactionServiceHandler = (*redactionService)(nil)
 
 // maxRedactions bounds one request, because its entries commit together.
 const maxRedactions = 1000
 
 // Redact implements exonodev1connect.RedactionServiceHandler.
-func (r *redactionService) Redact(ctx context.Context, req *exonodev1.RedactRequest) (*exonodev1.RedactResponse, error) {
+func (s *service) Redact(ctx context.Context, req *exonodev1.RedactRequest) (*exonodev1.RedactResponse, error) {
 	switch n := len(req.GetSequences()); {
 	case n == 0:
 		return nil, &api.Error{Code: api.BadField, Field: "sequences", Message: "sequences is empty", Hint: "set the entries to redact"}
@@ -31,7 +25,7 @@ func (r *redactionService) Redact(ctx context.Context, req *exonodev1.RedactRequ
 	case req.GetReason() == "":
 		return nil, requiredReason("")
 	}
-	done, err := r.node.Redact(ctx, callerOf(ctx), req.GetSequences(), req.GetReason())
+	done, err := s.node.Redact(ctx, callerOf(ctx), req.GetSequences(), req.GetReason())
 	if err != nil {
 		return nil, err
 	}
@@ -43,8 +37,8 @@ func (r *redactionService) Redact(ctx context.Context, req *exonodev1.RedactRequ
 }
 
 // GetPurge implements exonodev1connect.RedactionServiceHandler.
-func (r *redactionService) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) (*exonodev1.GetPurgeResponse, error) {
-	members, err := r.node.Purged(ctx, req.GetSequence())
+func (s *service) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) (*exonodev1.GetPurgeResponse, error) {
+	members, err := s.node.Purged(ctx, req.GetSequence())
 	if err != nil {
 		return nil, err
 	}
@@ -57,15 +51,8 @@ func (r *redactionService) GetPurge(ctx context.Context, req *exonodev1.GetPurge
 	return resp, nil
 }
 
-func optionalTime(t time.Time) *timestamppb.Timestamp {
-	if t.IsZero() {
-		return nil
-	}
-	return timestamppb.New(t)
-}
-
 // AddHold implements exonodev1connect.RedactionServiceHandler.
-func (r *redactionService) AddHold(ctx context.Context, req *exonodev1.AddHoldRequest) (*exonodev1.AddHoldResponse, error) {
+func (s *service) AddHold(ctx context.Context, req *exonodev1.AddHoldRequest) (*exonodev1.AddHoldResponse, error) {
 	h := req.GetHold()
 	if err := cmp.Or(required("hold.id", h.GetId(), ""), requiredReason(h.GetReason())); err != nil {
 		return nil, err
@@ -92,23 +79,23 @@ func (r *redactionService) AddHold(ctx context.Context, req *exonodev1.AddHoldRe
 	if hold.To != 0 && hold.To <= hold.From {
 		return nil, &api.Error{Code: api.BadField, Field: "hold.to", Message: "the hold ends before it starts"}
 	}
-	seq, err := r.node.AddHold(ctx, callerOf(ctx), hold)
+	seq, err := s.node.AddHold(ctx, callerOf(ctx), hold)
 	return &exonodev1.AddHoldResponse{Sequence: seq}, err
 }
 
 // ReleaseHold implements exonodev1connect.RedactionServiceHandler.
-func (r *redactionService) ReleaseHold(ctx context.Context, req *exonodev1.ReleaseHoldRequest) (*exonodev1.ReleaseHoldResponse, error) {
+func (s *service) ReleaseHold(ctx context.Context, req *exonodev1.ReleaseHoldRequest) (*exonodev1.ReleaseHoldResponse, error) {
 	if err := cmp.Or(required("id", req.GetId(), ""), requiredReason(req.GetReason())); err != nil {
 		return nil, err
 	}
-	seq, err := r.node.ReleaseHold(ctx, callerOf(ctx), req.GetId(), req.GetReason())
+	seq, err := s.node.ReleaseHold(ctx, callerOf(ctx), req.GetId(), req.GetReason())
 	return &exonodev1.ReleaseHoldResponse{Sequence: seq}, err
 }
 
 // ListHolds implements exonodev1connect.RedactionServiceHandler.
-func (r *redactionService) ListHolds(context.Context, *exonodev1.ListHoldsRequest) (*exonodev1.ListHoldsResponse, error) {
+func (s *service) ListHolds(context.Context, *exonodev1.ListHoldsRequest) (*exonodev1.ListHoldsResponse, error) {
 	resp := new(exonodev1.ListHoldsResponse)
-	for _, h := range r.node.View().Gates().LegalHolds() {
+	for _, h := range s.node.View().Gates().LegalHolds() {
 		p := &exonodev1.Hold{Id: h.ID, Workspace: h.Workspace, Source: h.Source, Kind: h.Kind, Reason: h.Reason}
 		if h.From != 0 {
 			p.From = timestamppb.New(time.Unix(0, h.From))

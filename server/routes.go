@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"runtime/debug"
 	"slices"
@@ -21,7 +22,6 @@ import (
 // routes returns the handler of all routes. Health and metrics need no authorization.
 func (s *Server) routes() http.Handler {
 	refused := new(refusals)
-	decode := decoding{refused: refused, limit: s.cfg.MaxRequest}
 	received := newBodies()
 	options := []connect.HandlerOption{
 		connect.WithInterceptors(&interceptor{metrics: s.metrics, log: s.cfg.Log, timeout: s.cfg.RequestTimeout, refused: refused}),
@@ -30,22 +30,23 @@ func (s *Server) routes() http.Handler {
 		// Compressing smaller messages costs more than it saves.
 		connect.WithCompressMinBytes(1 << 10),
 		gzipped(received, s.cfg.MaxRequest),
-		connect.WithCodec(strictProto{decode}),
-		connect.WithCodec(strictJSON{decode, "json"}),
-		connect.WithCodec(strictJSON{decode, "json; charset=utf-8"}),
+		connect.WithCodec(codec{"proto", refused, s.cfg.MaxRequest}),
+		connect.WithCodec(codec{"json", refused, s.cfg.MaxRequest}),
+		connect.WithCodec(codec{"json; charset=utf-8", refused, s.cfg.MaxRequest}),
 	}
 	node := &guarded{Node: s.cfg.Node, access: s.cfg.Access}
 	ledger := &ledgerService{node: node, stop: s.stop, readers: &s.readers, metrics: s.metrics, watchers: newWatchers(s.cfg.Node, &s.readers)}
+	rpc := &service{node}
 	web := &webService{ledger: ledger, maxBody: int64(s.cfg.MaxRequest), timeout: s.cfg.RequestTimeout}
 
 	private := &muxer{ServeMux: http.NewServeMux()}
 	private.Handle(exonodev1connect.NewLedgerServiceHandler(ledger, options...))
-	private.Handle(exonodev1connect.NewClusterServiceHandler(&clusterService{node: node}, options...))
-	private.Handle(exonodev1connect.NewCatalogServiceHandler(&catalogService{node: node}, options...))
-	private.Handle(exonodev1connect.NewGovernanceServiceHandler(&governanceService{node: node}, options...))
-	private.Handle(exonodev1connect.NewRedactionServiceHandler(&redactionService{node: node}, options...))
-	private.Handle(exonodev1connect.NewPolicyServiceHandler(&policyService{node: node}, options...))
-	private.Handle(exonodev1connect.NewAccessServiceHandler(&accessService{node: node}, options...))
+	private.Handle(exonodev1connect.NewClusterServiceHandler(rpc, options...))
+	private.Handle(exonodev1connect.NewCatalogServiceHandler(rpc, options...))
+	private.Handle(exonodev1connect.NewGovernanceServiceHandler(rpc, options...))
+	private.Handle(exonodev1connect.NewRedactionServiceHandler(rpc, options...))
+	private.Handle(exonodev1connect.NewPolicyServiceHandler(rpc, options...))
+	private.Handle(exonodev1connect.NewAccessServiceHandler(rpc, options...))
 	var names []string
 	for procedure := range procedures() {
 		service, _, _ := strings.Cut(strings.TrimPrefix(procedure, "/"), "/")
@@ -76,6 +77,10 @@ func (s *Server) routes() http.Handler {
 	return s.recovered(received.limited(public))
 }
 
+// service implements the API's services over a node, except for exonode.v1.LedgerService. Its methods return
+// *api.Error and context errors, which the interceptor converts.
+type service struct{ node *guarded }
+
 // muxer is a ServeMux that lists its patterns.
 type muxer struct {
 	*http.ServeMux
@@ -93,11 +98,11 @@ func (s *webService) routes() map[string]webRoute {
 	return map[string]webRoute{
 		"POST /v1/events":            s.postEvents,
 		"OPTIONS /v1/events":         s.optionsEvents,
-		"GET /v1/entries":            s.getEntries,
-		"GET /v1/entries/{sequence}": s.getEntry,
-		"GET /v1/lookup":             s.getLookup,
-		"GET /v1/head":               s.getHead,
-		"GET /v1/status":             s.getStatus,
+		"GET /v1/entries":            asJSON(s.getEntries),
+		"GET /v1/entries/{sequence}": asJSON(s.getEntry),
+		"GET /v1/lookup":             asJSON(s.getLookup),
+		"GET /v1/head":               asJSON(s.getHead),
+		"GET /v1/status":             asJSON(s.getStatus),
 		"GET /checkpoint":            s.getCheckpoint,
 		"GET /tile/":                 s.getTile,
 
@@ -140,20 +145,19 @@ func callerOf(ctx context.Context) Caller {
 func (s *Server) recovered(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
-			v := recover()
-			if v == nil {
-				return
+			if v := recover(); v != nil {
+				refuse(w, r, panicked(s.cfg.Log, "path", r.URL.Path, v))
 			}
-			if v == http.ErrAbortHandler { //nolint:errorlint // as net/http does
-				panic(v)
-			}
-			s.cfg.Log.Error("request handler panicked", "path", r.URL.Path, "panic", v, "stack", string(debug.Stack()))
-			refuse(w, r, errPanic())
 		}()
 		next.ServeHTTP(w, r)
 	})
 }
 
-func errPanic() *api.Error {
+// panicked logs the panic of a handler, with one attribute that names the request. It returns the caller's error.
+func panicked(log *slog.Logger, key, request string, v any) error {
+	if v == http.ErrAbortHandler { //nolint:errorlint // as net/http does
+		panic(v)
+	}
+	log.Error("request handler panicked", key, request, "panic", v, "stack", string(debug.Stack()))
 	return &api.Error{Code: api.Internal, Message: "the node failed to answer this request", Hint: "this is a bug; please report it with the error in the node's log"}
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -105,18 +106,10 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Access == nil {
 		cfg.Access = open{}
 	}
-	if cfg.MaxRequest == 0 {
-		cfg.MaxRequest = DefaultMaxRequest
-	}
-	if cfg.RequestTimeout == 0 {
-		cfg.RequestTimeout = DefaultRequestTimeout
-	}
-	if cfg.Drain == 0 {
-		cfg.Drain = DefaultDrain
-	}
-	if cfg.Connections == 0 {
-		cfg.Connections = 1024
-	}
+	cfg.MaxRequest = cmp.Or(cfg.MaxRequest, DefaultMaxRequest)
+	cfg.RequestTimeout = cmp.Or(cfg.RequestTimeout, DefaultRequestTimeout)
+	cfg.Drain = cmp.Or(cfg.Drain, DefaultDrain)
+	cfg.Connections = cmp.Or(cfg.Connections, 1024)
 	if cfg.Listener != nil {
 		cfg.Listener = pooled(cfg.Listener, cfg.Connections, cfg.Log)
 	}
@@ -252,24 +245,6 @@ func (t *tracker) wait() {
 	t.closed = true
 	t.mu.Unlock()
 	t.wg.Wait()
-}
-
-// onClose calls f once ch is closed. The returned function cancels that, and waits for a running f.
-func onClose(ctx context.Context, ch <-chan struct{}, f func()) (cancel func()) {
-	ctx, stop := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		select {
-		case <-ch:
-			f()
-		case <-ctx.Done():
-		}
-	}()
-	return func() {
-		stop()
-		<-done
-	}
 }
 
 // pause waits for the delay in a full queue's error.

@@ -45,7 +45,7 @@ func TestTiles(t *testing.T) {
 	for _, rec := range records[256:] {
 		bundle = tlogtiles.AppendEntry(bundle, rec.Header)
 	}
-	root, err := r.node.RootAt(t.Context(), 256)
+	root, err := r.node.RootAt(256)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,7 +38,13 @@ type watch struct {
 func (l *ledgerService) Watch(ctx context.Context, req *exonodev1.WatchRequest, stream *connect.ServerStream[exonodev1.WatchResponse]) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer onClose(ctx, l.stop, func() { cancel(errStopping()) })()
+	go func() { // ends with ctx
+		select {
+		case <-l.stop:
+			cancel(errStopping())
+		case <-ctx.Done():
+		}
+	}()
 	err := runWatch(ctx, l.node, l.watchers, req, stream.Send)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

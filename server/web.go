@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -38,7 +39,18 @@ func (s *webService) serve(route webRoute) http.Handler {
 	})
 }
 
-func (s *webService) getEntries(w http.ResponseWriter, r *http.Request) error {
+// asJSON returns a route that answers with the result of get.
+func asJSON(get func(*http.Request) (any, error)) webRoute {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		v, err := get(r)
+		if err == nil {
+			writeJSON(w, http.StatusOK, v)
+		}
+		return err
+	}
+}
+
+func (s *webService) getEntries(r *http.Request) (any, error) {
 	q := newQuery(r)
 	req := &exonodev1.ListRequest{
 		Filter: &exonodev1.Filter{
@@ -62,11 +74,11 @@ func (s *webService) getEntries(w http.ResponseWriter, r *http.Request) error {
 		q.fail("to", "is less than from: the range ends before it starts", "swap the sequences, or omit one of them")
 	}
 	if err := q.done(); err != nil {
-		return err
+		return nil, err
 	}
 	res, err := s.ledger.List(r.Context(), req)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	page := struct {
 		Entries       []view.Entry `json:"entries"`
@@ -76,37 +88,31 @@ func (s *webService) getEntries(w http.ResponseWriter, r *http.Request) error {
 	for _, p := range res.Entries {
 		e, err := entryJSON(p)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		page.Entries = append(page.Entries, e)
 	}
-	writeJSON(w, http.StatusOK, page)
-	return nil
+	return page, nil
 }
 
-func (s *webService) getEntry(w http.ResponseWriter, r *http.Request) error {
+func (s *webService) getEntry(r *http.Request) (any, error) {
 	seq, err := strconv.ParseUint(r.PathValue("sequence"), 10, 64)
 	if err != nil {
-		return &api.Error{Code: api.BadField, Field: "sequence", Message: fmt.Sprintf("%q is not a sequence", r.PathValue("sequence")), Hint: "use a whole number from 0"}
+		return nil, &api.Error{Code: api.BadField, Field: "sequence", Message: fmt.Sprintf("%q is not a sequence", r.PathValue("sequence")), Hint: "use a whole number from 0"}
 	}
 	q := newQuery(r)
 	req := &exonodev1.GetRequest{Sequence: seq, Consistency: q.consistency(), Form: exonodev1.EntryForm_ENTRY_FORM_RAW}
 	if err := q.done(); err != nil {
-		return err
+		return nil, err
 	}
 	res, err := s.ledger.Get(r.Context(), req)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	e, err := entryJSON(res.Entry)
-	if err != nil {
-		return err
-	}
-	writeJSON(w, http.StatusOK, e)
-	return nil
+	return entryJSON(res.Entry)
 }
 
-func (s *webService) getLookup(w http.ResponseWriter, r *http.Request) error {
+func (s *webService) getLookup(r *http.Request) (any, error) {
 	q := newQuery(r)
 	req := &exonodev1.LookupRequest{
 		Workspace:   q.text("workspace"),
@@ -116,21 +122,17 @@ func (s *webService) getLookup(w http.ResponseWriter, r *http.Request) error {
 		Form:        exonodev1.EntryForm_ENTRY_FORM_RAW,
 	}
 	if err := q.done(); err != nil {
-		return err
+		return nil, err
 	}
-	state, res, err := s.ledger.lookup(r.Context(), req)
+	res, err := s.ledger.Lookup(r.Context(), req)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	e, err := entryJSON(res.Entry)
-	if err != nil {
-		return err
-	}
-	writeJSON(w, http.StatusOK, struct {
+	return struct {
 		State string     `json:"state"`
 		Entry view.Entry `json:"entry"`
-	}{state, e})
-	return nil
+	}{strings.ToLower(strings.TrimPrefix(res.State.String(), lookupPrefix)), e}, err
 }
 
 // entryJSON returns an entry in raw form as plain JSON.
@@ -164,21 +166,17 @@ func newHeadJSON(h Head) headJSON {
 	return j
 }
 
-func (s *webService) getHead(w http.ResponseWriter, r *http.Request) error {
+func (s *webService) getHead(r *http.Request) (any, error) {
 	q := newQuery(r)
 	c := q.consistency()
 	if err := q.done(); err != nil {
-		return err
+		return nil, err
 	}
 	if _, err := await(r.Context(), s.ledger.node, c); err != nil {
-		return err
+		return nil, err
 	}
 	head, err := s.ledger.node.Head(r.Context())
-	if err != nil {
-		return err
-	}
-	writeJSON(w, http.StatusOK, newHeadJSON(head))
-	return nil
+	return newHeadJSON(head), err
 }
 
 // statusJSON is the plain JSON form of a node's status.
@@ -210,13 +208,13 @@ type memberJSON struct {
 	Version  string `json:"version,omitempty"`
 }
 
-func (s *webService) getStatus(w http.ResponseWriter, r *http.Request) error {
+func (s *webService) getStatus(r *http.Request) (any, error) {
 	if err := newQuery(r).done(); err != nil {
-		return err
+		return nil, err
 	}
 	status, err := s.ledger.node.Status(r.Context())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	j := statusJSON{
 		NodeID:       status.NodeID,
@@ -242,6 +240,5 @@ func (s *webService) getStatus(w http.ResponseWriter, r *http.Request) error {
 			Suffrage: m.Suffrage, Gossip: m.Gossip, Leader: m.Leader, Version: m.Version,
 		}
 	}
-	writeJSON(w, http.StatusOK, j)
-	return nil
+	return j, nil
 }

@@ -1,7 +1,6 @@
 package checkpoints
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,7 +11,7 @@ import (
 	"github.com/exonode/exonode/server"
 )
 
-// AnswerWitness answers a request to cosign, as c2sp.org/tlog-witness has it.
+// AnswerWitness answers a request to cosign, according to c2sp.org/tlog-witness.
 func AnswerWitness(w *signing.Witness, body []byte) server.WitnessAnswer {
 	r, err := tlogwitness.Parse(body)
 	if err != nil {
@@ -22,11 +21,7 @@ func AnswerWitness(w *signing.Witness, body []byte) server.WitnessAnswer {
 	var size *signing.SizeError
 	switch {
 	case err == nil:
-		var b bytes.Buffer
-		for i := range signatures {
-			b.WriteString(signatures[i].Line())
-		}
-		return server.WitnessAnswer{Status: http.StatusOK, ContentType: "text/plain; charset=utf-8", Body: b.Bytes()}
+		return server.WitnessAnswer{Status: http.StatusOK, ContentType: "text/plain; charset=utf-8", Body: lines(signatures)}
 	case errors.As(err, &size):
 		return server.WitnessAnswer{Status: http.StatusConflict, ContentType: tlogwitness.SizeType, Body: fmt.Appendln(nil, size.Size)}
 	case errors.Is(err, signing.ErrUnknownLog):

@@ -34,10 +34,10 @@ type outside struct {
 	url   string
 	http  *http.Client
 	proof func(from, to uint64) ([]chain.Hash, error)
+	// size is the size that the witness cosigned last, as far as this node knows. Only run uses it.
+	size uint64
 
 	mu sync.Mutex // guards the fields below
-	// size is the size that the witness cosigned last, as far as this node knows.
-	size uint64
 	// next is the checkpoint to send next, or nil.
 	next *Final
 	// problem is why the last request failed, or "".
@@ -113,15 +113,11 @@ func (o *outside) ask(ctx context.Context, note *checkpoint.Note) (checkpoint.Si
 		if conflict.size > note.Checkpoint.Size {
 			return checkpoint.Signature{}, fmt.Errorf("the witness has already cosigned %d entries of this log, more than the %d in this request: another node is the leader, or someone signs a different chain with the log's key", conflict.size, note.Checkpoint.Size)
 		}
-		o.mu.Lock()
 		o.size = conflict.size
-		o.mu.Unlock()
 		signature, err = o.request(ctx, note)
 	}
 	if err == nil {
-		o.mu.Lock()
 		o.size = note.Checkpoint.Size
-		o.mu.Unlock()
 	}
 	return signature, err
 }
@@ -134,9 +130,7 @@ func (e *conflictError) Error() string { return fmt.Sprintf("the witness has siz
 func (o *outside) request(ctx context.Context, note *checkpoint.Note) (checkpoint.Signature, error) {
 	ctx, cancel := context.WithTimeout(ctx, outsideTimeout)
 	defer cancel()
-	o.mu.Lock()
 	r := tlogwitness.Request{Old: o.size, Note: signedByLog(note)}
-	o.mu.Unlock()
 	if r.Old > note.Checkpoint.Size {
 		return checkpoint.Signature{}, &conflictError{r.Old}
 	}
@@ -170,7 +164,7 @@ func (o *outside) request(ctx context.Context, note *checkpoint.Note) (checkpoin
 	case resp.StatusCode != http.StatusOK:
 		return checkpoint.Signature{}, fmt.Errorf("the witness responded with %s: %.200s", resp.Status, strings.TrimSpace(string(body)))
 	}
-	return o.genuine(note, body)
+	return o.cosignature(note, body)
 }
 
 // signedByLog returns a note with only the log's signatures. Witnesses don't need the
@@ -186,23 +180,18 @@ func signedByLog(n *checkpoint.Note) *checkpoint.Note {
 	return out
 }
 
-// genuine returns the witness's own signature from its response.
-func (o *outside) genuine(note *checkpoint.Note, body []byte) (checkpoint.Signature, error) {
+// cosignature returns the witness's own signature from its response.
+func (o *outside) cosignature(note *checkpoint.Note, body []byte) (checkpoint.Signature, error) {
 	signatures, err := checkpoint.ParseSignatures(body)
 	if err != nil {
 		return checkpoint.Signature{}, err
 	}
-	with := &checkpoint.Note{Checkpoint: note.Checkpoint, Signatures: signatures}
-	by, err := with.Verify(o.key)
+	own, err := genuine(note, signatures, o.key)
 	if err != nil {
 		return checkpoint.Signature{}, err
 	}
-	if len(by) == 1 {
-		for _, s := range signatures {
-			if s.Name == o.key.Name && s.KeyID == o.key.ID() {
-				return s, nil
-			}
-		}
+	if len(own) > 0 {
+		return own[0], nil
 	}
 	return checkpoint.Signature{}, fmt.Errorf("the witness's response has no signature by %s", o.key.String())
 }

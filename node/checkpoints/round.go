@@ -1,13 +1,11 @@
 package checkpoints
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -99,7 +97,7 @@ func confirms(view *fsm.View, voters []Voter) bool {
 		return true
 	}
 	keyless := slices.ContainsFunc(voters, func(v Voter) bool { return len(v.Keys) == 0 })
-	return !keyless && !slices.EqualFunc(voters, trusted(view), func(a, b Voter) bool { return a.cosigner() == b.cosigner() })
+	return !keyless && !sameVoters(voters, trusted(view))
 }
 
 // record writes the checkpoint to the chain if it is the first one under these voters and keys,
@@ -118,7 +116,7 @@ func (s *Service) record(view *fsm.View, f *Final) {
 	if !s.submitted.record(append(slices.Clone(cosigners), string(view.Genesis().LogKey[:])), due) {
 		return
 	}
-	if !slices.EqualFunc(f.Voters, Voters(s.cfg.View()), func(a, b Voter) bool { return a.cosigner() == b.cosigner() }) {
+	if !sameVoters(f.Voters, Voters(s.cfg.View())) {
 		return // the voters have changed; the next round records the new ones
 	}
 	p := &f.Note.Checkpoint
@@ -264,9 +262,7 @@ func (s *Service) collect(ctx context.Context, note *checkpoint.Note, now, befor
 			return refusals
 		}
 		if late == nil && enough(signed, note, now, before) {
-			timer := time.NewTimer(grace)
-			defer timer.Stop()
-			late = timer.C
+			late = time.After(grace)
 		}
 	}
 	return refusals
@@ -278,22 +274,31 @@ func addGenuine(note *checkpoint.Note, v Voter, signatures []checkpoint.Signatur
 	if len(v.Keys) == 0 {
 		return errors.New("its cosigning keys are not in the chain yet")
 	}
-	with := &checkpoint.Note{Checkpoint: note.Checkpoint, Signatures: signatures}
-	by, err := with.Verify(v.Keys...)
-	if err != nil {
-		return err
+	own, err := genuine(note, signatures, v.Keys...)
+	if err == nil && len(own) == 0 {
+		err = errors.New("it signed with other keys than those recorded in the chain")
 	}
-	if len(by) == 0 {
-		return errors.New("it signed with other keys than those recorded in the chain")
+	for _, sig := range own {
+		note.Add(sig)
+	}
+	return err
+}
+
+// genuine verifies signatures of a note's checkpoint, and returns those by some keys.
+func genuine(note *checkpoint.Note, signatures []checkpoint.Signature, keys ...checkpoint.Key) (own []checkpoint.Signature, err error) {
+	with := &checkpoint.Note{Checkpoint: note.Checkpoint, Signatures: signatures}
+	by, err := with.Verify(keys...)
+	if err != nil {
+		return nil, err
 	}
 	for _, k := range by {
 		for _, sig := range signatures {
 			if sig.Name == k.Key.Name && sig.KeyID == k.Key.ID() {
-				note.Add(sig)
+				own = append(own, sig)
 			}
 		}
 	}
-	return nil
+	return own, nil
 }
 
 // trim limits a published note to maxSignatures. It first keeps the signatures that make the note
@@ -436,11 +441,15 @@ func (s *Service) serveCosign(ctx context.Context, request []byte) ([]byte, erro
 	}
 	s.trouble.cosigned()
 	s.cfg.Faults.Reach(faults.AfterCosign)
-	var out bytes.Buffer
+	return lines(signatures), nil
+}
+
+// lines returns signatures in the form of a note.
+func lines(signatures []checkpoint.Signature) (b []byte) {
 	for i := range signatures {
-		out.WriteString(signatures[i].Line())
+		b = append(b, signatures[i].Line()...)
 	}
-	return out.Bytes(), nil
+	return b
 }
 
 // logKeysOf returns the log's key for use in a policy, if the note belongs to this log.
@@ -487,14 +496,4 @@ func (s *Service) signedHere(note *checkpoint.Note) (*Final, error) {
 	voters := Voters(view)
 	signed, err := signedBy(note, voters)
 	return &Final{Note: note, Bytes: note.Bytes(), Voters: voters, Signed: signed}, err
-}
-
-// Reasons returns the refusals as readable text, sorted by node ID.
-func (s *Status) Reasons() string {
-	var lines []string
-	for id, why := range s.Refusals {
-		lines = append(lines, id+": "+why)
-	}
-	slices.Sort(lines)
-	return strings.Join(lines, "; ")
 }

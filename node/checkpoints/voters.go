@@ -177,3 +177,8 @@ func withVoters(p *checkpoint.Policy, before, now []Voter) (*checkpoint.Policy, 
 	}
 	return &out, nil
 }
+
+// sameVoters reports whether two lists have the same voters with the same keys.
+func sameVoters(a, b []Voter) bool {
+	return slices.EqualFunc(a, b, func(a, b Voter) bool { return a.cosigner() == b.cosigner() })
+}

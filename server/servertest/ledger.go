@@ -226,32 +226,6 @@ func root(leaves []chain.Hash) chain.Hash {
 	return chain.NodeHash(root(leaves[:k]), root(leaves[k:]))
 }
 
-// inclusion implements PATH of RFC 6962, and consistency implements SUBPROOF.
-func inclusion(i int, leaves []chain.Hash) []chain.Hash {
-	if len(leaves) == 1 {
-		return nil
-	}
-	k := split(len(leaves))
-	if i < k {
-		return append(inclusion(i, leaves[:k]), root(leaves[k:]))
-	}
-	return append(inclusion(i-k, leaves[k:]), root(leaves[:k]))
-}
-
-func consistency(m int, leaves []chain.Hash, whole bool) []chain.Hash {
-	if m == len(leaves) {
-		if whole {
-			return nil
-		}
-		return []chain.Hash{root(leaves)}
-	}
-	k := split(len(leaves))
-	if m <= k {
-		return append(consistency(m, leaves[:k], whole), root(leaves[k:]))
-	}
-	return append(consistency(m-k, leaves[k:], false), root(leaves[:k]))
-}
-
 // split returns the largest power of two below n.
 func split(n int) int {
 	k := 1
@@ -259,4 +233,18 @@ func split(n int) int {
 		k *= 2
 	}
 	return k
+}
+
+// ReadTile implements chain.TileReader.
+func (l *Ledger) ReadTile(level int, index uint64, width int) ([]byte, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var tile []byte
+	for i := range uint64(width) {
+		span := uint64(1) << (chain.TileHeight * level)
+		first := (index*chain.TileWidth + i) * span
+		h := root(l.leaves[first : first+span])
+		tile = append(tile, h[:]...)
+	}
+	return tile, nil
 }

@@ -3,7 +3,6 @@ package servertest
 import (
 	"context"
 	"iter"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -197,32 +196,16 @@ func (n *Node) Scan(ctx context.Context, f chain.Filter, from, to uint64, revers
 			if reverse {
 				r = records[to-1-(i-from)]
 			}
-			match, err := matches(f, r)
+			h, err := chain.DecodeHeader(r.Header)
 			if err != nil {
 				yield(chain.Record{}, err)
 				return
 			}
-			if match && !yield(r, nil) {
+			if f.Match(&h) && !yield(r, nil) {
 				return
 			}
 		}
 	}
-}
-
-func matches(f chain.Filter, r chain.Record) (bool, error) {
-	h, err := chain.DecodeHeader(r.Header)
-	if err != nil {
-		return false, err
-	}
-	kind := f.Kind == "" || f.Kind == h.Kind
-	if prefix, ok := strings.CutSuffix(f.Kind, "*"); ok {
-		kind = strings.HasPrefix(h.Kind, prefix)
-	}
-	return kind &&
-		(f.Workspace == "" || f.Workspace == h.Workspace) &&
-		(f.Source == "" || f.Source == h.Source) &&
-		(f.Principal == "" || f.Principal == h.Principal) &&
-		h.Time >= f.TimeFrom && (f.TimeTo == 0 || h.Time < f.TimeTo), nil
 }
 
 // Grown implements server.Reader.
@@ -242,32 +225,18 @@ func (n *Node) Grown(size uint64) <-chan struct{} {
 	return ch
 }
 
-// InclusionProof implements server.Reader.
-func (n *Node) InclusionProof(_ context.Context, seq, size uint64) ([]chain.Hash, error) {
-	l := n.ledger
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return inclusion(int(seq), l.leaves[:size]), nil
+// InclusionProof implements server.Prover.
+func (n *Node) InclusionProof(seq, size uint64) ([]chain.Hash, error) {
+	return chain.InclusionProof(seq, size, n.ledger)
 }
 
-// ConsistencyProof implements server.Reader.
-func (n *Node) ConsistencyProof(_ context.Context, from, to uint64) ([]chain.Hash, error) {
-	l := n.ledger
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if from == 0 {
-		return nil, nil
-	}
-	return consistency(int(from), l.leaves[:to], true), nil
+// ConsistencyProof implements server.Prover.
+func (n *Node) ConsistencyProof(from, to uint64) ([]chain.Hash, error) {
+	return chain.ConsistencyProof(from, to, n.ledger)
 }
 
-// RootAt implements server.Reader.
-func (n *Node) RootAt(_ context.Context, size uint64) (chain.Hash, error) {
-	l := n.ledger
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return root(l.leaves[:size]), nil
-}
+// RootAt implements server.Prover.
+func (n *Node) RootAt(size uint64) (chain.Hash, error) { return chain.RootAt(size, n.ledger) }
 
 // TreeSize implements server.Tiles.
 func (n *Node) TreeSize(context.Context) (uint64, error) {
@@ -278,16 +247,7 @@ func (n *Node) TreeSize(context.Context) (uint64, error) {
 
 // ReadTile implements server.Tiles.
 func (n *Node) ReadTile(_ context.Context, level int, index uint64, width int) ([]byte, error) {
-	n.ledger.mu.Lock()
-	defer n.ledger.mu.Unlock()
-	var tile []byte
-	for i := range uint64(width) {
-		span := uint64(1) << (chain.TileHeight * level)
-		first := (index*chain.TileWidth + i) * span
-		h := root(n.ledger.leaves[first : first+span])
-		tile = append(tile, h[:]...)
-	}
-	return tile, nil
+	return n.ledger.ReadTile(level, index, width)
 }
 
 // Headers implements server.Tiles.

@@ -1,6 +1,12 @@
 package server
 
-import "fmt"
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/exonode/exonode/api"
+)
 
 // Interrupted is the error of a Reader.Scan whose context ended.
 type Interrupted struct {
@@ -18,3 +24,11 @@ func (e *Interrupted) Error() string {
 
 // Unwrap returns Err.
 func (e *Interrupted) Unwrap() error { return e.Err }
+
+// StoreError converts a store's own errors to api.Internal. It keeps nil, API errors and context errors.
+func StoreError(err error) error {
+	if err == nil || errors.As(err, new(*api.Error)) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	return &api.Error{Code: api.Internal, Message: err.Error(), Hint: "check the node's log, and run `exonode verify` to check its disk"}
+}
