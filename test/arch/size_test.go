@@ -1,0 +1,91 @@
+package arch
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// eachFile calls visit for every Go file below the folders, except tests and generated code. Paths
+// are relative to the module's root.
+func eachFile(t *testing.T, folders []string, visit func(path string, source []byte, file *ast.File)) {
+	t.Helper()
+	root, files := os.DirFS("../.."), 0
+	for _, folder := range folders {
+		err := fs.WalkDir(root, folder, func(path string, d fs.DirEntry, err error) error {
+			switch {
+			case err != nil:
+				return err
+			case d.IsDir() && d.Name() == "testdata":
+				return fs.SkipDir
+			case filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go"):
+				return nil
+			}
+			source, err := fs.ReadFile(root, path)
+			if err != nil {
+				return err
+			}
+			file, err := parser.ParseFile(token.NewFileSet(), path, source, parser.ParseComments)
+			if err == nil && !ast.IsGenerated(file) {
+				files++
+				visit(path, source, file)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if files < 50 {
+		t.Fatalf("found only %d files in %v", files, folders)
+	}
+}
+
+// TestStructsStaySmall checks that no struct in the core packages grows into several objects.
+func TestStructsStaySmall(t *testing.T) {
+	const limit = 20
+	eachFile(t, []string{"node", "gates", "fsm"}, func(path string, _ []byte, file *ast.File) {
+		name := ""
+		for node := range ast.Preorder(file) {
+			switch node := node.(type) {
+			case *ast.TypeSpec:
+				name = node.Name.Name
+			case *ast.StructType:
+				if n := node.Fields.NumFields(); n > limit {
+					t.Errorf("%s: %s has %d fields, at most %d: split it by who owns which state", path, name, n, limit)
+				}
+			}
+		}
+	})
+}
+
+// TestActsStayInTheirRows checks that code consults the table of acts instead of naming their kinds.
+// Verifiers and checkers that must not depend on package gates are the exception.
+func TestActsStayInTheirRows(t *testing.T) {
+	const limit = 4
+	names := []*regexp.Regexp{
+		regexp.MustCompile(`KindGovernanceVeto|governance\.veto`),
+		regexp.MustCompile(`KindChainRedact|chain\.redact`),
+		regexp.MustCompile(`KindAuthSuspend|auth\.suspend`),
+	}
+	files := make([][]string, len(names))
+	eachFile(t, []string{"."}, func(path string, source []byte, _ *ast.File) {
+		for i, name := range names {
+			if name.Match(source) {
+				files[i] = append(files[i], path)
+			}
+		}
+	})
+	for i, list := range files {
+		if len(list) > limit || !slices.ContainsFunc(list, func(path string) bool { return strings.HasPrefix(path, "gates/act_") }) {
+			t.Errorf("%v occurs in %v, want the act's own file and at most %d others: use gates.ActOf", names[i], list, limit-1)
+		}
+	}
+}
