@@ -357,7 +357,7 @@ func (k *chunk) add(record *chain.Record) error {
 	if err != nil {
 		return err
 	}
-	k.changed = k.changed || folded.changed || folded.counted
+	k.changed = k.changed || folded.changed
 	if e.lacks {
 		k.fold.missing = append(k.fold.missing, e.header.Sequence)
 		k.changed = true

@@ -10,6 +10,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 // Cosigner is a voter as listed in a chain.checkpoint entry, with its vkeys. The Ed25519 key comes
@@ -111,45 +112,42 @@ func (s *state) checkFinal(note *checkpoint.Note, sets ...[]string) error {
 // foldCheckpoint records the voters under which the newest checkpoint is final. They must confirm
 // the next ones. A voter without a registered key could never do so. If the new set contains one,
 // the previous set continues to confirm checkpoints.
-func (s *state) foldCheckpoint(f fact) (effects, error) {
-	m, err := readMembers(f.payload)
-	if err != nil {
-		return effects{}, err
-	}
-	size, root, voters, text := m.uint("tree_size"), m.text("root_hash"), m.texts("cosigners"), m.text("note")
-	if err := m.result(); err != nil {
-		return effects{}, err
+func (s *state) foldCheckpoint(f fact) error {
+	m := fields.Read(f.payload)
+	size, root, voters, text := m.Number("tree_size"), m.Text("root_hash"), fields.Texts[string](m, "cosigners"), m.Text("note")
+	if m.Err != nil {
+		return m.Err
 	}
 	note, err := checkpoint.ParseNote([]byte(text))
 	if err != nil {
-		return effects{}, err
+		return err
 	}
 	if c := &note.Checkpoint; c.Size != size || c.Root.String() != root || size > f.header.Sequence {
-		return effects{}, fmt.Errorf("it has size %d and root %s, but its note has %d and %v, in entry %d", size, root, c.Size, c.Root, f.header.Sequence)
+		return fmt.Errorf("it has size %d and root %s, but its note has %d and %v, in entry %d", size, root, c.Size, c.Root, f.header.Sequence)
 	}
 	keyless := false
 	for _, v := range voters {
 		c, err := ParseCosigner(v)
 		if err != nil {
-			return effects{}, err
+			return err
 		}
 		keyless = keyless || len(c.Keys) == 0
 	}
 	voters = slices.Clone(voters)
 	slices.Sort(voters)
 	if len(voters) == 0 || len(slices.Compact(slices.Clone(voters))) != len(voters) {
-		return effects{}, errors.New("cosigners are missing or duplicated")
+		return errors.New("cosigners are missing or duplicated")
 	}
 	if now := s.voters(); !slices.Equal(voters, now) {
-		return effects{}, fmt.Errorf("%w: it names voters %q, want %q", ErrNotFinal, voters, now)
+		return fmt.Errorf("%w: it names voters %q, want %q", ErrNotFinal, voters, now)
 	}
 	if err := s.checkFinal(note, voters, s.trusted); err != nil {
-		return effects{}, err
+		return err
 	}
 	if s.rotated = false; !keyless {
 		s.trusted = voters
 	}
-	return effects{changed: true}, nil
+	return nil
 }
 
 // checkRoot checks that a chain.checkpoint entry describes this chain. The entry is already folded,
@@ -158,13 +156,10 @@ func (r *Replay) checkRoot(h *chain.Header, system bool, payload []byte) error {
 	if r.RootAt == nil || !system || h.Kind != catalog.KindChainCheckpoint {
 		return nil
 	}
-	m, err := readMembers(payload)
-	if err != nil {
-		return err
-	}
-	size, want := m.uint("tree_size"), m.text("root_hash")
-	if err := m.result(); err != nil {
-		return err
+	m := fields.Read(payload)
+	size, want := m.Number("tree_size"), m.Text("root_hash")
+	if m.Err != nil {
+		return m.Err
 	}
 	root, err := r.RootAt(size)
 	if err != nil {

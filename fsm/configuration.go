@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 // Configuration is a raft configuration as it stands in the chain.
@@ -121,30 +122,18 @@ func configPayload(c *Configuration, flagged bool) []byte {
 }
 
 func parseConfigPayload(payload []byte) (c Configuration, flagged bool, err error) {
-	m, err := readMembers(payload)
-	if err != nil {
-		return Configuration{}, false, err
-	}
-	c.RaftIndex = m.uint("raft_index")
-	c.Servers = append(m.servers("voters", true), m.servers("nonvoters", false)...)
+	m := fields.Read(payload)
+	c.RaftIndex = m.Number("raft_index")
+	c.Servers = append(readServers(m, "voters", true), readServers(m, "nonvoters", false)...)
 	slices.SortFunc(c.Servers, func(a, b Server) int { return cmp.Compare(a.ID, b.ID) })
-	return c, string(m.m["flagged"]) == "true", m.result()
+	return c, string(m.Members["flagged"]) == "true", m.Err
 }
 
-func (m *members) servers(name string, voter bool) []Server {
-	list, err := catalog.ReadArray(m.m[name])
-	m.fail(name, err)
-	var servers []Server
-	for _, raw := range list {
-		s, err := readMembers(raw)
-		if err != nil {
-			m.fail(name, err)
-			break
-		}
-		servers = append(servers, Server{ID: s.text("id"), Address: s.text("address"), Voter: voter})
-		m.fail(name, s.result())
-	}
-	return servers
+func readServers(m *fields.Reader, name string, voter bool) []Server {
+	m.Require(name)
+	return fields.Objects(m, name, func(s *fields.Reader) Server {
+		return Server{ID: s.Text("id"), Address: s.Text("address"), Voter: voter}
+	})
 }
 
 // witness is the newest entry of its kind about a node that no configuration

@@ -13,6 +13,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 // GenesisFormat identifies the format of a genesis document.
@@ -250,13 +251,10 @@ func genesisPayload(g *Genesis, policyHash chain.Hash, document []byte, logKey *
 
 // parseGenesisPayload parses the payload of entry 0.
 func parseGenesisPayload(payload []byte) (*GenesisFacts, *Genesis, error) {
-	m, err := readMembers(payload)
-	if err != nil {
-		return nil, nil, err
-	}
-	document, logKey := m.text("document"), m.logKey("log_key")
-	if err := m.result(); err != nil {
-		return nil, nil, err
+	m := fields.Read(payload)
+	document, logKey := m.Text("document"), readLogKey(m, "log_key")
+	if m.Err != nil {
+		return nil, nil, m.Err
 	}
 	g, err := ParseGenesis([]byte(document))
 	if err != nil {
@@ -272,24 +270,24 @@ func parseGenesisPayload(payload []byte) (*GenesisFacts, *Genesis, error) {
 	return facts, g, nil
 }
 
-func (s *state) foldGenesis(f fact) (effects, error) {
+func (s *state) foldGenesis(f fact) error {
 	if f.header.Sequence != 0 {
-		return effects{}, errors.New("the chain already has a genesis")
+		return errors.New("the chain already has a genesis")
 	}
 	facts, document, err := parseGenesisPayload(f.payload)
 	if err != nil {
-		return effects{}, err
+		return err
 	}
 	if facts.ChainID != f.header.ChainID {
-		return effects{}, fmt.Errorf("the document belongs to chain %s", facts.ChainID)
+		return fmt.Errorf("the document belongs to chain %s", facts.ChainID)
 	}
 	policy, err := gates.DecodePolicy(document.Policy)
 	if err != nil {
-		return effects{}, err
+		return err
 	}
 	if s.gates, err = document.found(s.gates, &policy); err != nil {
-		return effects{}, err
+		return err
 	}
 	s.genesis, s.epoch, s.waiting = facts, f.header.Epoch, nil
-	return effects{changed: true}, nil
+	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 // judge checks that an entry's event was rightly let in, held back or denied, given the chain
@@ -48,17 +49,14 @@ func (r *Replay) checkDecision(h *chain.Header, about subject, payload []byte) e
 		return replayError("entry %d: %w", h.Sequence, err)
 	}
 	p.Verdict = h.Verdict
-	m, err := readMembers(payload)
-	if err != nil {
-		return replayError("entry %d: %w", h.Sequence, err)
-	}
-	d := decision{sequence: h.Sequence, time: h.Time, digest: m.text("digest")}
+	m := fields.Read(payload)
+	d := decision{sequence: h.Sequence, time: h.Time, digest: m.Text("digest")}
 	if about.state == Pending {
-		d.envelope, d.size = m.text("envelope_hash"), m.uint("payload_size")
+		d.envelope, d.size = m.Text("envelope_hash"), m.Number("payload_size")
 		d.needs = r.state.gates.NeedsOf(h.Verdict.Gate, gateEvent(&p, 0))
 	}
-	if err := m.result(); err != nil {
-		return replayError("entry %d: %w", h.Sequence, err)
+	if m.Err != nil {
+		return replayError("entry %d: %w", h.Sequence, m.Err)
 	}
 	if want := d.payload(&p); !bytes.Equal(payload, want) {
 		return replayError("entry %d has a payload that does not match its verdict: %s", h.Sequence, differences(payload, want))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 // answerKnown answers a proposal whose key is taken. It doesn't change the state.
@@ -57,13 +58,10 @@ func compareDenied(p *Proposal, h *chain.Header, record *chain.Record) (Status, 
 	if p.Salt == nil || record.Envelope == nil || p.Principal != h.Principal {
 		return NotComparable, nil
 	}
-	m, err := membersOf(h, record)
-	if err != nil {
-		return 0, err
-	}
-	want := m.text("digest")
-	if err := m.result(); err != nil {
-		return 0, fmt.Errorf("payload of entry %d: %w", h.Sequence, err)
+	m := payloadOf(record)
+	want := m.Text("digest")
+	if m.Err != nil {
+		return 0, fmt.Errorf("payload of entry %d: %w", h.Sequence, m.Err)
 	}
 	event := p.Event
 	if chain.SameExtensions(p.Extensions, h.Extensions) { // see comparePending
@@ -117,17 +115,13 @@ func undeclared(causes []uint64, v *chain.Verdict) []uint64 {
 	return slices.DeleteFunc(slices.Clone(causes), func(seq uint64) bool { return seq == v.Emergency })
 }
 
-// membersOf reads the payload of a governance entry.
-func membersOf(h *chain.Header, record *chain.Record) (*members, error) {
+// payloadOf reads the payload of a governance entry.
+func payloadOf(record *chain.Record) *fields.Reader {
 	e, err := chain.DecodeEnvelope(record.Envelope)
 	if err != nil {
-		return nil, fmt.Errorf("envelope of entry %d: %w", h.Sequence, err)
+		return &fields.Reader{Err: err}
 	}
-	m, err := readMembers(e.Payload)
-	if err != nil {
-		return nil, fmt.Errorf("payload of entry %d: %w", h.Sequence, err)
-	}
-	return m, nil
+	return fields.Read(e.Payload)
 }
 
 // comparePending compares a proposal with an event that waits for approval, by the digest in the
@@ -140,15 +134,12 @@ func comparePending(p *Proposal, h *chain.Header, record *chain.Record) (Status,
 	if err != nil {
 		return 0, fmt.Errorf("envelope beside entry %d: %w", h.Sequence, err)
 	}
-	m, err := membersOf(h, record)
-	if err != nil {
-		return 0, err
-	}
-	want := m.text("digest")
+	m := payloadOf(record)
+	want := m.Text("digest")
 	event := p.Event
-	event.Salt, event.ClientKeyID = &beside.Salt, m.text("client_key_id")
-	if err := m.result(); err != nil {
-		return 0, fmt.Errorf("payload of entry %d: %w", h.Sequence, err)
+	event.Salt, event.ClientKeyID = &beside.Salt, m.Text("client_key_id")
+	if m.Err != nil {
+		return 0, fmt.Errorf("payload of entry %d: %w", h.Sequence, m.Err)
 	}
 	// The digest covers the extensions. If they differ only in what a retry sets anew, use those of
 	// the entry. An approved event is not a retry: it must be exactly the event that was submitted

@@ -8,6 +8,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 // CosignerName returns the name of a node's cosigning keys.
@@ -15,39 +16,36 @@ func CosignerName(nodeID string) string { return "exonode/node/" + nodeID }
 
 // foldKeys records the cosigning keys of a node. The node itself must submit them and prove that it
 // has them. The newest entry counts.
-func (s *state) foldKeys(f fact) (effects, error) {
-	m, err := readMembers(f.payload)
-	if err != nil {
-		return effects{}, err
-	}
-	id, cosign, mldsa := m.text("node_id"), m.text("cosign_key"), m.text("mldsa_key")
-	proofs := []string{m.text("cosign_proof"), m.text("mldsa_proof")}
-	tls, proof := m.text("tls_key"), m.text("tls_proof")
-	if err := m.result(); err != nil {
-		return effects{}, err
+func (s *state) foldKeys(f fact) error {
+	m := fields.Read(f.payload)
+	id, cosign, mldsa := m.Text("node_id"), m.Text("cosign_key"), m.Text("mldsa_key")
+	proofs := []string{m.Text("cosign_proof"), m.Text("mldsa_proof")}
+	tls, proof := m.Text("tls_key"), m.Text("tls_proof")
+	if m.Err != nil {
+		return m.Err
 	}
 	if want := NodePrincipal(id); f.header.Principal != want {
-		return effects{}, fmt.Errorf("%s's keys were submitted by %s", want, f.header.Principal)
+		return fmt.Errorf("%s's keys were submitted by %s", want, f.header.Principal)
 	}
 	keys, err := checkKeys(f.header.ChainID, id, []string{cosign, mldsa}, proofs)
 	if err != nil {
-		return effects{}, err
+		return err
 	}
 	if err := checkSignedBy(checkpoint.Possession(f.header.ChainID, id, keys...), id, tls, proof); err != nil {
-		return effects{}, err
+		return err
 	}
 	at, known := slices.BinarySearchFunc(s.nodes, id, compareNode)
 	if !known {
 		if _, removed := slices.BinarySearch(s.removed, id); removed {
-			return effects{}, nil
+			return nil
 		}
 		s.nodes = put(s.nodes, Node{ID: id, TLSKey: tls, CosignKey: cosign, MLDSAKey: mldsa}, id, compareNode)
-		return effects{changed: true}, nil
+		return nil
 	}
 	n := s.nodes[at]
 	n.TLSKey, n.CosignKey, n.MLDSAKey = tls, cosign, mldsa
 	s.nodes = put(s.nodes, n, id, compareNode)
-	return effects{changed: true}, nil
+	return nil
 }
 
 // checkKeys checks the types of a node's keys, and the proof of possession for each of them. The

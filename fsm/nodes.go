@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 // Node is what the chain says of a node: the record with which it was added,
@@ -27,13 +28,13 @@ func NodePrincipal(nodeID string) string { return "node:" + nodeID }
 
 func compareNode(n Node, id string) int { return cmp.Compare(n.ID, id) }
 
-func (s *state) foldConfig(f fact) (effects, error) {
+func (s *state) foldConfig(f fact) error {
 	c, _, err := parseConfigPayload(f.payload)
 	if err != nil {
-		return effects{}, err
+		return err
 	}
 	if c.RaftIndex != f.header.RaftIndex {
-		return effects{}, fmt.Errorf("raft index %d, the header's is %d", c.RaftIndex, f.header.RaftIndex)
+		return fmt.Errorf("raft index %d, the header's is %d", c.RaftIndex, f.header.RaftIndex)
 	}
 	// The witnesses that explained this change are used up.
 	kept := make([]witness, 0, len(s.witnesses))
@@ -43,25 +44,22 @@ func (s *state) foldConfig(f fact) (effects, error) {
 		}
 	}
 	s.config, s.witnesses = c, kept
-	return effects{changed: true}, nil
+	return nil
 }
 
-func (s *state) foldPeer(f fact) (effects, error) {
-	m, err := readMembers(f.payload)
-	if err != nil {
-		return effects{}, err
-	}
-	id := m.text("node_id")
+func (s *state) foldPeer(f fact) error {
+	m := fields.Read(f.payload)
+	id := m.Text("node_id")
 	n := Node{
-		ID: id, Name: m.text("name"), Platform: m.text("platform"),
-		PeerAddr: m.text("peer_addr"), APIAddr: m.text("api_addr"),
+		ID: id, Name: m.Text("name"), Platform: m.Text("platform"),
+		PeerAddr: m.Text("peer_addr"), APIAddr: m.Text("api_addr"),
 		Sequence: f.header.Sequence, Added: true,
 	}
-	if err := m.result(); err != nil {
-		return effects{}, err
+	if m.Err != nil {
+		return m.Err
 	}
 	if id == "" {
-		return effects{}, errors.New("node_id is missing")
+		return errors.New("node_id is missing")
 	}
 	change := change{f.header.Kind, id}
 	s.witnesses = put(s.witnesses, witness{change, f.header.Sequence}, change, compareWitness)
@@ -89,11 +87,11 @@ func (s *state) foldPeer(f fact) (effects, error) {
 			before := len(s.voters())
 			s.removed = slices.Insert(slices.Clone(s.removed), gone, id)
 			if before == 1 && len(s.voters()) == 0 {
-				return effects{}, ErrLastVoter
+				return ErrLastVoter
 			}
 		}
 	}
-	return effects{changed: true}, nil
+	return nil
 }
 
 // peerReplaced is the state of a node's previous incarnation once the node has returned with an
@@ -102,52 +100,46 @@ const peerReplaced = "replaced"
 
 // foldPeerState records that a node was replaced. This explains the removal of its old server. A
 // cluster.peer.remove entry would explain it, too, but would also lock the node out.
-func (s *state) foldPeerState(f fact) (effects, error) {
-	m, err := readMembers(f.payload)
-	if err != nil {
-		return effects{}, err
-	}
-	id, to := m.text("node_id"), m.text("to")
-	if err := m.result(); err != nil {
-		return effects{}, err
+func (s *state) foldPeerState(f fact) error {
+	m := fields.Read(f.payload)
+	id, to := m.Text("node_id"), m.Text("to")
+	if m.Err != nil {
+		return m.Err
 	}
 	if to != peerReplaced {
-		return effects{}, nil
+		return nil
 	}
 	if id == "" {
-		return effects{}, errors.New("node_id is missing")
+		return errors.New("node_id is missing")
 	}
 	change := change{catalog.KindClusterPeerRemove, id}
 	s.witnesses = put(s.witnesses, witness{change, f.header.Sequence}, change, compareWitness)
-	return effects{changed: true}, nil
+	return nil
 }
 
 // foldAddresses records the addresses that a node announced at boot.
-func (s *state) foldAddresses(f fact) (effects, error) {
-	m, err := readMembers(f.payload)
-	if err != nil {
-		return effects{}, err
-	}
-	id, peer, api, gossip := m.text("node_id"), m.text("peer_addr"), m.text("api_addr"), m.text("gossip_addr")
-	if err := m.result(); err != nil {
-		return effects{}, err
+func (s *state) foldAddresses(f fact) error {
+	m := fields.Read(f.payload)
+	id, peer, api, gossip := m.Text("node_id"), m.Text("peer_addr"), m.Text("api_addr"), m.Text("gossip_addr")
+	if m.Err != nil {
+		return m.Err
 	}
 	if want := NodePrincipal(id); id == "" || f.header.Principal != want {
-		return effects{}, fmt.Errorf("%s's addresses were submitted by %s", want, f.header.Principal)
+		return fmt.Errorf("%s's addresses were submitted by %s", want, f.header.Principal)
 	}
 	var n Node
 	if at, known := slices.BinarySearchFunc(s.nodes, id, compareNode); known {
 		n = s.nodes[at]
 		if n.PeerAddr == peer && n.APIAddr == api && n.GossipAddr == gossip {
-			return effects{}, nil
+			return nil
 		}
 	}
 	if _, removed := slices.BinarySearch(s.removed, id); removed {
-		return effects{}, nil
+		return nil
 	}
 	n.ID, n.PeerAddr, n.APIAddr, n.GossipAddr = id, peer, api, gossip
 	s.nodes = put(s.nodes, n, id, compareNode)
-	return effects{changed: true}, nil
+	return nil
 }
 
 // put returns a copy of a sorted list in which e is inserted, or replaces the element with its key.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 // checkedEntry is a record that is valid by itself and follows its predecessor.
@@ -90,16 +91,13 @@ func checkEnvelope(encoded []byte, hash chain.Hash, size uint64) (chain.Envelope
 
 // checkBeside checks the envelope of an escalated event against the escalation's payload.
 func checkBeside(beside, payload []byte) error {
-	m, err := readMembers(payload)
-	if err != nil {
-		return err
-	}
-	text, size := m.text("envelope_hash"), m.uint("payload_size")
+	m := fields.Read(payload)
+	text, size := m.Text("envelope_hash"), m.Number("payload_size")
 	var hash chain.Hash
-	m.fail("envelope_hash", hash.UnmarshalText([]byte(text)))
-	if err := m.result(); err != nil {
-		return err
+	m.Fail("envelope_hash", hash.UnmarshalText([]byte(text)))
+	if m.Err != nil {
+		return m.Err
 	}
-	_, err = checkEnvelope(beside, hash, size)
+	_, err := checkEnvelope(beside, hash, size)
 	return err
 }

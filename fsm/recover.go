@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 // Recovery describes how a node continues alone after its cluster has permanently lost its quorum.
@@ -344,18 +345,18 @@ func (j *frozenJSON) regrant(g gates.Regrant) {
 //
 // The nodes that are given up aren't locked out: they may return with an empty disk. Nor is the
 // survivor, even if its removal was sealed, because no other node can make anything final.
-func (s *state) foldRecover(f fact) (effects, error) {
+func (s *state) foldRecover(f fact) error {
 	r, err := ReadRecovered(f.header, f.payload)
 	if err != nil {
-		return effects{}, err
+		return err
 	}
 	s.gates = s.gates.Back(r.Ahead, f.header.Time)
 	if err := s.regrant(r.Grants, f.header.Sequence); err != nil {
-		return effects{}, err
+		return err
 	}
 	if key := r.LogKey; key != nil {
 		if s.genesis == nil || s.genesis.LogKey == *key {
-			return effects{}, errors.New("its log key is the previous one")
+			return errors.New("its log key is the previous one")
 		}
 		g := *s.genesis
 		g.LogKey = *key
@@ -372,7 +373,7 @@ func (s *state) foldRecover(f fact) (effects, error) {
 	if i := slices.IndexFunc(s.removed, func(id string) bool { return s.config.has(id) && !slices.Contains(r.Lost, id) }); i >= 0 {
 		s.removed = slices.Delete(slices.Clone(s.removed), i, i+1)
 	}
-	return effects{changed: true}, nil
+	return nil
 }
 
 // Recovered is the content of a chain.recover entry.
@@ -388,25 +389,20 @@ type Recovered struct {
 
 // ReadRecovered reads the payload of a chain.recover entry, and checks that it matches the header.
 func ReadRecovered(h *chain.Header, payload []byte) (r Recovered, err error) {
-	m, err := readMembers(payload)
-	if err != nil {
-		return r, err
-	}
-	epoch, last, hash := m.uint("epoch"), m.uint("last_seq"), m.text("head_hash")
-	r.Lost = m.texts("lost_peers")
-	if _, ok := m.m["log_key"]; ok {
-		key := m.logKey("log_key")
+	m := fields.Read(payload)
+	epoch, last, hash := m.Number("epoch"), m.Number("last_seq"), m.Text("head_hash")
+	m.Require("lost_peers")
+	r.Lost = fields.Texts[string](m, "lost_peers")
+	if m.Has("log_key") {
+		key := readLogKey(m, "log_key")
 		r.LogKey = &key
 	}
-	if _, ok := m.m["ahead_by"]; ok {
-		r.Ahead = gates.Ahead{From: m.uint("ahead_from"), By: int64(min(m.uint("ahead_by"), math.MaxInt64))}
+	if m.Has("ahead_by") {
+		r.Ahead = gates.Ahead{From: m.Number("ahead_from"), By: int64(min(m.Number("ahead_by"), math.MaxInt64))}
 	}
-	if raw, ok := m.m["grants"]; ok {
-		r.Grants, err = readRegrants(raw)
-		m.fail("grants", err)
-	}
-	if err := m.result(); err != nil {
-		return r, err
+	r.Grants = fields.Objects(m, "grants", readRegrant)
+	if m.Err != nil {
+		return r, m.Err
 	}
 	if epoch != h.Epoch || last+1 != h.Sequence || hash != h.Previous.String() {
 		return r, fmt.Errorf("it names epoch %d after entry %d with hash %s, want epoch %d after entry %d with hash %v",
@@ -415,36 +411,9 @@ func ReadRecovered(h *chain.Header, payload []byte) (r Recovered, err error) {
 	return r, nil
 }
 
-func readRegrants(raw []byte) (grants []gates.Regrant, err error) {
-	list, err := catalog.ReadArray(raw)
-	if err != nil {
-		return nil, err
+func readRegrant(m *fields.Reader) gates.Regrant {
+	return gates.Regrant{
+		Principal: m.Text("principal"), Roles: fields.Texts[gates.Role](m, "roles"),
+		TokenID: m.Text("token_id"), TokenHash: m.Text("token_hash"), PublicKey: m.Text("public_key"),
 	}
-	for _, object := range list {
-		m, err := readMembers(object)
-		if err != nil {
-			return nil, err
-		}
-		g := gates.Regrant{Principal: m.text("principal"), TokenID: m.text("token_id"), TokenHash: m.text("token_hash"), PublicKey: m.text("public_key")}
-		for _, role := range m.texts("roles") {
-			g.Roles = append(g.Roles, gates.Role(role))
-		}
-		if err := m.result(); err != nil {
-			return nil, err
-		}
-		grants = append(grants, g)
-	}
-	return grants, nil
-}
-
-func (m *members) texts(name string) []string {
-	list, err := catalog.ReadArray(m.m[name])
-	m.fail(name, err)
-	var texts []string
-	for _, raw := range list {
-		s, err := catalog.ReadString(raw)
-		m.fail(name, err)
-		texts = append(texts, s)
-	}
-	return texts
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 // Replay checks a chain against its own rules. It folds the governance state from the entries, and
@@ -303,13 +304,10 @@ func subjectOf(h *chain.Header, system bool, payload []byte) (subject, error) {
 	default:
 		return s, nil
 	}
-	m, err := readMembers(payload)
-	if err != nil {
-		return s, err
-	}
-	s.key = chain.Key{Workspace: m.text("workspace"), Source: m.text("source"), ID: m.text("id")}
-	s.kind = m.text("kind")
-	return s, m.result()
+	m := fields.Read(payload)
+	s.key = chain.Key{Workspace: m.Text("workspace"), Source: m.Text("source"), ID: m.Text("id")}
+	s.kind = m.Text("kind")
+	return s, m.Err
 }
 
 // checkSubmitter checks that an event's principal was allowed to submit it. It skips approved

@@ -8,6 +8,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 // gateEvent converts a proposal to the form that gates evaluate, as if sealed at the given time.
@@ -151,27 +152,24 @@ func Requested(r *chain.Record) (Proposal, error) {
 
 // requested is Requested for a decoded entry.
 func requested(h *chain.Header, payload []byte, beside *chain.Envelope) (Proposal, error) {
-	m, err := readMembers(payload)
-	if err != nil {
-		return Proposal{}, fmt.Errorf("fsm: request %d: %w", h.Sequence, err)
-	}
+	m := fields.Read(payload)
 	p := Proposal{
 		Event: chain.Event{
-			Workspace: m.text("workspace"), Source: m.text("source"), ID: m.text("id"), Kind: m.text("kind"),
-			Subject: h.Subject, Payload: beside.Payload, ContentType: m.text("content_type"), DataSchema: m.text("data_schema"),
+			Workspace: m.Text("workspace"), Source: m.Text("source"), ID: m.Text("id"), Kind: m.Text("kind"),
+			Subject: h.Subject, Payload: beside.Payload, ContentType: m.Text("content_type"), DataSchema: m.Text("data_schema"),
 			Causes: h.Causes, Priority: h.Priority, ClientTime: h.ClientTime, Traceparent: h.Traceparent, Extensions: h.Extensions,
 			Salt: &beside.Salt, ClientKeyID: h.ClientKeyID, ClientSignature: beside.ClientSignature,
 		},
 		Principal: h.Principal, Credential: h.Credential, Attestation: h.Attestation,
 	}
-	if _, ok := m.m["schema_version"]; ok {
-		p.SchemaVersion = m.uint("schema_version")
+	if m.Has("schema_version") {
+		p.SchemaVersion = m.Number("schema_version")
 	}
 	if h.Verdict != nil {
 		p.DeclaredEffect = h.Verdict.Declared
 	}
-	if err := m.result(); err != nil {
-		return Proposal{}, fmt.Errorf("fsm: request %d: %w", h.Sequence, err)
+	if m.Err != nil {
+		return Proposal{}, fmt.Errorf("fsm: request %d: %w", h.Sequence, m.Err)
 	}
 	return p, nil
 }
@@ -187,11 +185,8 @@ func checkAsked(e *chain.Entry) error {
 	if err != nil {
 		return replayError("entry %d: %w", h.Sequence, err)
 	}
-	m, err := readMembers(e.Envelope.Payload)
-	if err != nil {
-		return replayError("entry %d: %w", h.Sequence, err)
-	}
-	if digest, err := chain.EventDigest(h.ChainID, h.Epoch, &p.Event); err != nil || digest.String() != m.text("digest") {
+	m := fields.Read(e.Envelope.Payload)
+	if digest, err := chain.EventDigest(h.ChainID, h.Epoch, &p.Event); err != nil || digest.String() != m.Text("digest") {
 		return replayError("entry %d: the pending event has digest %v, but approvers are asked about a different one (%v)", h.Sequence, digest, err)
 	}
 	return nil

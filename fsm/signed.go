@@ -7,6 +7,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 // ErrClientSignature means that an event isn't signed with the key that it names, or that this
@@ -127,14 +128,11 @@ func (r *Replay) checkSigned(e *chain.Entry, about subject) error {
 
 // checkDenied checks the signature of a denied event against the digest in its entry.
 func checkDenied(key *gates.Key, e *chain.Entry) error {
-	m, err := readMembers(e.Envelope.Payload)
-	if err != nil {
-		return err
-	}
+	m := fields.Read(e.Envelope.Payload)
 	var digest chain.Hash
-	m.fail("digest", digest.UnmarshalText([]byte(m.text("digest"))))
-	if err := m.result(); err != nil {
-		return err
+	m.Fail("digest", digest.UnmarshalText([]byte(m.Text("digest"))))
+	if m.Err != nil {
+		return m.Err
 	}
 	if !ed25519.Verify(key.Public[:], digest[:], e.Envelope.ClientSignature) {
 		return fmt.Errorf("%w: %s", ErrClientSignature, key.ID)

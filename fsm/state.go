@@ -7,6 +7,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 // state is the folded state. Its slices are never changed in place, so a copy of the struct, as in
@@ -67,10 +68,8 @@ type fact struct {
 type effects struct {
 	slots  []SlotChange
 	redact []Redaction
-	// changed is set if the state changed in more than its tally.
+	// changed is set if the state may have changed.
 	changed bool
-	// counted is set if the tally changed.
-	counted bool
 }
 
 // ErrFold is wrapped by errors about entries that can't be folded. They must not be sealed, and a
@@ -83,7 +82,7 @@ func (s *state) fold(f fact) (effects, error) {
 	h := f.header
 	basis := gates.BasisOf(h.Verdict)
 	if h.Workspace != catalog.SystemWorkspace && basis == (gates.Basis{}) {
-		return effects{counted: s.count(f.owner, h.Principal, h.Verdict, h.Time)}, nil
+		return effects{changed: s.count(f.owner, h.Principal, h.Verdict, h.Time)}, nil
 	}
 	next := *s
 	var e effects
@@ -94,7 +93,6 @@ func (s *state) fold(f fact) (effects, error) {
 		}
 	}
 	if err == nil && gates.Folds(h.Workspace, h.Kind, basis) {
-		e.changed = true
 		var effective chain.Effect
 		if h.Verdict != nil {
 			effective = h.Verdict.Effective
@@ -121,8 +119,8 @@ func (s *state) fold(f fact) (effects, error) {
 	if err != nil {
 		return effects{}, fmt.Errorf("fsm: %w: entry %d, kind %s: %w", ErrFold, h.Sequence, h.Kind, err)
 	}
-	e.counted = next.count(f.owner, h.Principal, h.Verdict, h.Time)
-	*s = next
+	next.count(f.owner, h.Principal, h.Verdict, h.Time)
+	*s, e.changed = next, true
 	return e, nil
 }
 
@@ -146,27 +144,27 @@ func (s *state) foldSystem(f fact) (effects, error) {
 	h := f.header
 	switch h.Kind {
 	case catalog.KindChainGenesis:
-		return s.foldGenesis(f)
+		return effects{}, s.foldGenesis(f)
 	case catalog.KindClusterConfig:
-		return s.foldConfig(f)
+		return effects{}, s.foldConfig(f)
 	case catalog.KindClusterPeerAdd, catalog.KindClusterPeerRemove, catalog.KindClusterPromote, catalog.KindClusterDemote:
-		return s.foldPeer(f)
+		return effects{}, s.foldPeer(f)
 	case catalog.KindClusterPeerState:
-		return s.foldPeerState(f)
+		return effects{}, s.foldPeerState(f)
 	case catalog.KindBootNetwork:
-		return s.foldAddresses(f)
+		return effects{}, s.foldAddresses(f)
 	case catalog.KindChainCheckpoint:
-		return s.foldCheckpoint(f)
+		return effects{}, s.foldCheckpoint(f)
 	case catalog.KindChainRotate:
-		return s.foldRotate(f)
+		return effects{}, s.foldRotate(f)
 	case catalog.KindClusterPeerKeys:
-		return s.foldKeys(f)
+		return effects{}, s.foldKeys(f)
 	case catalog.KindGovernanceDeny:
 		return slotOf(f, Denied)
 	case catalog.KindGovernanceEscalate:
 		return slotOf(f, Pending)
 	case catalog.KindChainRecover:
-		return s.foldRecover(f)
+		return effects{}, s.foldRecover(f)
 	}
 	switch act := gates.ActOf(h.Workspace, h.Kind); {
 	case act.Redacts:
@@ -179,13 +177,10 @@ func (s *state) foldSystem(f fact) (effects, error) {
 
 // slotOf returns the slot change for the event that a denial or an escalation is about.
 func slotOf(f fact, to SlotState) (effects, error) {
-	m, err := readMembers(f.payload)
-	if err != nil {
-		return effects{}, err
-	}
-	key := chain.Key{Workspace: m.text("workspace"), Source: m.text("source"), ID: m.text("id")}
-	if err := m.result(); err != nil {
-		return effects{}, err
+	m := fields.Read(f.payload)
+	key := chain.Key{Workspace: m.Text("workspace"), Source: m.Text("source"), ID: m.Text("id")}
+	if m.Err != nil {
+		return effects{}, m.Err
 	}
 	if key.Workspace == "" || key.Source == "" || key.ID == "" {
 		return effects{}, errors.New("workspace, source or id is missing")

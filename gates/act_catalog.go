@@ -1,13 +1,13 @@
 package gates
 
 import (
+	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 func init() {
@@ -36,8 +36,8 @@ func RegisterSubject(kind, from, to string) string {
 func leavesGate(subject string) bool { return strings.Contains(subject, " ") }
 
 func registerSubject(s *State, f *Fact) string {
-	kind := f.text("kind")
-	return RegisterSubject(kind, s.catalog.GateOf(kind), f.text("gate"))
+	kind := f.Text("kind")
+	return RegisterSubject(kind, s.catalog.GateOf(kind), f.Text("gate"))
 }
 
 // registerBranches gives legislators a say if a kind leaves its gate.
@@ -49,7 +49,7 @@ func registerBranches(s *State, e *Event) []Branch {
 }
 
 func foldRegister(s *State, f *Fact) error {
-	kind, gate, schema, err := readRegister(f.members)
+	kind, gate, schema, err := readRegister(f)
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func foldRegister(s *State, f *Fact) error {
 }
 
 func foldRetire(s *State, f *Fact) error {
-	kind, err := catalog.ReadString(f.members["kind"])
+	kind, err := catalog.ReadString(f.Members["kind"])
 	if err != nil {
 		return fmt.Errorf("kind: %w", err)
 	}
@@ -75,21 +75,11 @@ func foldRetire(s *State, f *Fact) error {
 }
 
 // readRegister reads the payload of catalog.register. The returned schema is a copy.
-func readRegister(members map[string][]byte) (kind, gate string, schema []byte, err error) {
-	r := memberReader{members: members}
-	for _, name := range [...]string{"kind", "schema", "gate"} {
-		if _, ok := members[name]; !ok {
-			return "", "", nil, errors.New("no field " + strconv.Quote(name))
-		}
-	}
-	kind, gate = r.text("kind"), r.text("gate")
-	if r.err != nil {
-		return "", "", nil, r.err
-	}
-	if _, err := catalog.ReadObject(members["schema"]); err != nil {
-		return "", "", nil, fmt.Errorf("schema: %w", err)
-	}
-	return kind, gate, append([]byte(nil), members["schema"]...), nil
+func readRegister(f *Fact) (kind, gate string, schema []byte, err error) {
+	f.Require("kind", "schema", "gate")
+	kind, gate = f.Text("kind"), f.Text("gate")
+	fields.Value(f.Reader, "schema", catalog.ReadObject)
+	return kind, gate, bytes.Clone(f.Members["schema"]), f.Err
 }
 
 // admitCatalog checks the acts that change the catalog. It covers what Fold would reject, and what
@@ -103,13 +93,13 @@ func admitCatalog(s State, workspace, kind string, payload []byte) error {
 		return &catalog.FieldError{Kind: kind, Want: "well-formed JSON", Got: err.Error()}
 	}
 	if kind == catalog.KindCatalogRegister {
-		name, gate, schema, err := readRegister(f.members)
+		name, gate, schema, err := readRegister(&f)
 		if err != nil {
 			return &catalog.FieldError{Kind: kind, Want: "kind, gate and schema", Got: err.Error()}
 		}
 		return cmp.Or(s.catalog.CheckRegister(name, gate, schema), s.checkGate("", name, gate))
 	}
-	_, known := s.Kind(f.text("kind"))
+	_, known := s.Kind(f.Text("kind"))
 	if err := foldRetire(&s, &f); err != nil {
 		got := err.Error()
 		if known {

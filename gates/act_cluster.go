@@ -33,9 +33,9 @@ func init() {
 // foldCheckpoint lets deadlines pass. The caller has already checked that the checkpoint is
 // final, since that takes keys that this package doesn't have.
 func foldCheckpoint(s *State, f *Fact) error {
-	size := f.number("tree_size")
-	if f.err != nil {
-		return f.err
+	size := f.Number("tree_size")
+	if f.Err != nil {
+		return f.Err
 	}
 	if m := s.docket.mark; m.time > 0 && m.sequence < size {
 		s.docket.covered = max(s.docket.covered, m.time)

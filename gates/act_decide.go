@@ -76,12 +76,12 @@ func (p people) CheckSigned(signed, now, keyID string, signature []byte) error {
 // decided reads and checks a decision. It must match the current request, be signed, and come
 // from a principal that may decide it.
 func decided(s *State, f *Fact, decision string) (int, Given, error) {
-	id, approver, branch := f.text("request_id"), f.text("approver"), Branch(f.text("branch"))
-	seq, hash, digest := f.number("request_seq"), f.text("request_hash"), f.text("digest")
-	policy, says, expires := f.text("policy_hash"), f.text("decision"), int64(f.number("expires_at"))
-	key, signature := f.text("key_id"), f.text("signature")
-	if f.err != nil {
-		return 0, Given{}, f.err
+	id, approver, branch := f.Text("request_id"), f.Text("approver"), Branch(f.Text("branch"))
+	seq, hash, digest := f.Number("request_seq"), f.Text("request_hash"), f.Text("digest")
+	policy, says, expires := f.Text("policy_hash"), f.Text("decision"), int64(f.Number("expires_at"))
+	key, signature := f.Text("key_id"), f.Text("signature")
+	if f.Err != nil {
+		return 0, Given{}, f.Err
 	}
 	g := Given{Sequence: f.Sequence, Principal: approver, Key: key, Branch: branch, Policy: s.policyHash}
 	i, ok := position(s.docket.requests, seq, requestSequence)
@@ -128,7 +128,7 @@ func signedBy(s *State, f *Fact, q *Request, g *Given, decision, signature strin
 // can still be rejected during its waiting period. Replicas rely on checkpoints alone, so that no
 // wrong clock can end a request.
 func inTime(s *State, f *Fact) error {
-	q, ok := s.Request(f.number("request_seq"))
+	q, ok := s.Request(f.Number("request_seq"))
 	if !ok || f.Time < q.Expires {
 		return nil
 	}

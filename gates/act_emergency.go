@@ -105,14 +105,14 @@ func (s State) CheckEmergency(principal, workspace, kind string) error {
 // foldEmergency opens a review, and adds a permit for the event that the emergency names.
 func foldEmergency(s *State, f *Fact) error {
 	v := Review{
-		Sequence: f.Sequence, ID: f.text("review_id"), Principal: f.Principal, Operation: f.text("operation"), Deadline: int64(f.number("review_deadline")),
+		Sequence: f.Sequence, ID: f.Text("review_id"), Principal: f.Principal, Operation: f.Text("operation"), Deadline: int64(f.Number("review_deadline")),
 	}
 	p := OpenPermit{
-		Sequence: f.Sequence, Principal: f.Principal, Workspace: f.text("workspace"), Kind: f.text("kind"),
-		Source: f.text("source"), ID: f.text("id"), Args: f.text("digest"), Expires: f.Time + int64(EmergencyLasts), Emergency: true,
+		Sequence: f.Sequence, Principal: f.Principal, Workspace: f.Text("workspace"), Kind: f.Text("kind"),
+		Source: f.Text("source"), ID: f.Text("id"), Args: f.Text("digest"), Expires: f.Time + int64(EmergencyLasts), Emergency: true,
 	}
-	if f.err != nil {
-		return f.err
+	if f.Err != nil {
+		return f.Err
 	}
 	if p.Args == "" || v.Operation != p.Kind || f.Subject != p.Kind {
 		return fmt.Errorf("the emergency names operation %q, subject %q and digest %q: want kind %s and the digest of its event", v.Operation, f.Subject, p.Args, p.Kind)
@@ -150,9 +150,9 @@ func foldRecovery(s *State, f *Fact) error {
 }
 
 func reviewOf(s *State, f *Fact) (int, error) {
-	id := f.text("review_id")
-	if f.err != nil {
-		return 0, f.err
+	id := f.Text("review_id")
+	if f.Err != nil {
+		return 0, f.Err
 	}
 	i := slices.IndexFunc(s.docket.reviews, func(v *Review) bool { return v.ID == id })
 	if i < 0 {

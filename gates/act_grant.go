@@ -24,7 +24,7 @@ func init() {
 func RoleSubject(role Role, principal string) string { return string(role) + " " + principal }
 
 func roleSubject(_ *State, f *Fact) string {
-	return RoleSubject(Role(f.text("role")), f.text("principal"))
+	return RoleSubject(Role(f.Text("role")), f.Text("principal"))
 }
 
 func losesRole(_ *State, subject, principal string) bool {
@@ -64,17 +64,17 @@ func revokeBranches(s *State, e *Event) []Branch {
 
 // checkGrant refuses a grant whose scope covers no kind.
 func checkGrant(s *State, f *Fact) error {
-	scope, _ := ParseScope(f.text("scope")) // the fold has checked it
+	scope, _ := ParseScope(f.Text("scope")) // the fold has checked it
 	return s.checkKinds(scope.Kind)
 }
 
 // readGrant reads the payload of auth.grant or auth.revoke. by is the field that names the
 // acting principal.
 func readGrant(f *Fact, by string) (Grant, error) {
-	g := Grant{Sequence: f.Sequence, Principal: f.text("principal"), Role: Role(f.text("role")), By: f.text(by)}
-	scope := f.text("scope")
-	if f.err != nil {
-		return g, f.err
+	g := Grant{Sequence: f.Sequence, Principal: f.Text("principal"), Role: Role(f.Text("role")), By: f.Text(by)}
+	scope := f.Text("scope")
+	if f.Err != nil {
+		return g, f.Err
 	}
 	if g.By != f.Principal {
 		return g, fmt.Errorf("%s is %.80q, the entry's principal is %.80q", by, g.By, f.Principal)

@@ -3,6 +3,7 @@ package gates
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -71,11 +72,11 @@ func compareHold(h Hold, id string) int { return strings.Compare(h.ID, id) }
 // fields in words.
 func foldHold(s *State, f *Fact) error {
 	h := Hold{
-		ID: f.text("hold_id"), Workspace: f.text("workspace"), Source: f.text("source"), Kind: f.text("kind"),
-		From: f.time("from"), To: f.time("to"), Reason: f.text("reason"),
+		ID: f.Text("hold_id"), Workspace: f.Text("workspace"), Source: f.Text("source"), Kind: f.Text("kind"),
+		From: f.Integer("from", math.MaxInt64), To: f.Integer("to", math.MaxInt64), Reason: f.Text("reason"),
 	}
-	if f.err != nil {
-		return f.err
+	if f.Err != nil {
+		return f.Err
 	}
 	if err := h.check(); err != nil {
 		return err
@@ -94,9 +95,9 @@ func foldHold(s *State, f *Fact) error {
 }
 
 func foldRelease(s *State, f *Fact) error {
-	id := f.text("hold_id")
-	if f.err != nil {
-		return f.err
+	id := f.Text("hold_id")
+	if f.Err != nil {
+		return f.Err
 	}
 	at, found := slices.BinarySearchFunc(s.holds, id, compareHold)
 	if !found {

@@ -26,10 +26,10 @@ func KeyMessage(chain, principal string, public [32]byte, signer string) []byte 
 }
 
 func foldKeyRegister(s *State, f *Fact) error {
-	k := Key{ID: f.text("key_id"), Principal: f.text("principal"), Public: f.bytes32("public_key"), Sequence: f.Sequence}
-	proof, voucher, voucherProof := f.hex("proof"), f.text("voucher_id"), f.hex("voucher_proof")
-	if f.err != nil {
-		return f.err
+	k := Key{ID: f.Text("key_id"), Principal: f.Text("principal"), Public: f.Hex32("public_key"), Sequence: f.Sequence}
+	proof, voucher, voucherProof := f.Hex("proof"), f.Text("voucher_id"), f.Hex("voucher_proof")
+	if f.Err != nil {
+		return f.Err
 	}
 	if k.ID != KeyID(k.Public) {
 		return fmt.Errorf("key_id is %.80q, the key's is %s", k.ID, KeyID(k.Public))
@@ -90,9 +90,9 @@ func (p *people) addKey(k Key) error {
 }
 
 func foldKeyRevoke(s *State, f *Fact) error {
-	principal, id := f.text("principal"), f.text("key_id")
-	if f.err != nil {
-		return f.err
+	principal, id := f.Text("principal"), f.Text("key_id")
+	if f.Err != nil {
+		return f.Err
 	}
 	i, found := slices.BinarySearchFunc(s.people.keys, id, compareKey)
 	switch {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 func init() {
@@ -32,7 +33,7 @@ func PermitSubject(workspace, kind, source, subject string) string {
 }
 
 func permitSubject(_ *State, f *Fact) string {
-	return PermitSubject(f.text("workspace"), f.text("kind"), f.text("source"), f.text("subject"))
+	return PermitSubject(f.Text("workspace"), f.Text("kind"), f.Text("source"), f.Text("subject"))
 }
 
 // ParsePermitSubject splits the result of PermitSubject.
@@ -111,25 +112,18 @@ func (p *OpenPermit) lets(e *Event) bool {
 }
 
 // ArgsOf returns the args_hash in an event's payload, or "".
-func ArgsOf(payload []byte) string {
-	members, err := catalog.ReadObject(payload)
-	if err != nil {
-		return ""
-	}
-	r := memberReader{members: members}
-	return r.text("args_hash")
-}
+func ArgsOf(payload []byte) string { return fields.Read(payload).Text("args_hash") }
 
 func foldPermit(s *State, f *Fact) error {
 	p := OpenPermit{
-		Sequence: f.Sequence, Principal: f.Principal, Workspace: f.text("workspace"), Source: f.text("source"), Kind: f.text("kind"),
-		Subject: f.text("subject"), Args: f.text("args_hash"),
+		Sequence: f.Sequence, Principal: f.Principal, Workspace: f.Text("workspace"), Source: f.Text("source"), Kind: f.Text("kind"),
+		Subject: f.Text("subject"), Args: f.Text("args_hash"),
 		// Don't trust the effect and the time in the payload: they are claims of the
 		// node that wrote it.
-		Effect: f.Effective, Expires: min(int64(f.number("expires_at")), f.Time+int64(MaxPermitTime)),
+		Effect: f.Effective, Expires: min(int64(f.Number("expires_at")), f.Time+int64(MaxPermitTime)),
 	}
-	if f.err != nil {
-		return f.err
+	if f.Err != nil {
+		return f.Err
 	}
 	if err := f.checkSubject(s); err != nil { // the gate has evaluated the subject
 		return err

@@ -51,21 +51,21 @@ func foldGenesis(s *State, f *Fact) error {
 	if s.hash == nil {
 		return errors.New("no hash for policies")
 	}
-	p, err := DecodePolicy(f.members["policy"])
+	p, err := DecodePolicy(f.Members["policy"])
 	if err != nil {
 		return err
 	}
-	environment, hash := f.text("environment"), f.text("policy_hash")
-	if f.err != nil {
-		return f.err
+	environment, hash := f.Text("environment"), f.Text("policy_hash")
+	if f.Err != nil {
+		return f.Err
 	}
-	s.enact(&p, s.hash(f.members["policy"]))
+	s.enact(&p, s.hash(f.Members["policy"]))
 	switch {
 	case environment != string(p.Environment):
 		return fmt.Errorf("environment is %.20q, the policy's is %s", environment, p.Environment)
 	case hash != fmt.Sprintf("%x", s.policyHash):
 		return fmt.Errorf("policy_hash is %.64q, the policy's is %x", hash, s.policyHash)
-	case string(f.members["rules"]) != "[]":
+	case string(f.Members["rules"]) != "[]":
 		return errors.New("rules is not the empty array")
 	}
 	return nil
@@ -107,7 +107,7 @@ func (s State) CheckAmendment(kind, principal string, payload []byte) error {
 // based on, so that a request for an outdated amendment can be recognised.
 func AmendSubject(from uint64) string { return fmt.Sprintf("policy %d", from) }
 
-func amendSubject(_ *State, f *Fact) string { return AmendSubject(f.number("from_revision")) }
+func amendSubject(_ *State, f *Fact) string { return AmendSubject(f.Number("from_revision")) }
 
 // overtaken returns ErrPolicyRevision if an amendment is based on a policy that is no longer in force.
 func overtaken(s *State, subject string) error {
@@ -119,18 +119,18 @@ func overtaken(s *State, subject string) error {
 
 // foldAmend puts a new policy in force, from the next entry on.
 func foldAmend(s *State, f *Fact) error {
-	hash := f.text("policy_hash")
-	if f.err != nil {
-		return f.err
+	hash := f.Text("policy_hash")
+	if f.Err != nil {
+		return f.Err
 	}
 	return amend(s, f, hash)
 }
 
 // foldSupersede does the same as foldAmend. The two kinds differ in who must approve them.
 func foldSupersede(s *State, f *Fact) error {
-	from, to := f.text("from_constitution"), f.text("to_constitution")
-	if f.err != nil {
-		return f.err
+	from, to := f.Text("from_constitution"), f.Text("to_constitution")
+	if f.Err != nil {
+		return f.Err
 	}
 	if from != fmt.Sprintf("%x", s.policyHash) {
 		return fmt.Errorf("%w: the amendment replaces policy %.64q, but %x is in force", ErrPolicyRevision, from, s.policyHash)
@@ -145,9 +145,9 @@ func amend(s *State, f *Fact, hash string) error {
 	if !s.Holds(f.Principal, Legislator, catalog.SystemWorkspace, f.Kind, f.Source) {
 		return fmt.Errorf("%w: %.80s is not a legislator, or is suspended", ErrNotAllowed, f.Principal)
 	}
-	from, to := f.number("from_revision"), f.number("to_revision")
-	if f.err != nil {
-		return f.err
+	from, to := f.Number("from_revision"), f.Number("to_revision")
+	if f.Err != nil {
+		return f.Err
 	}
 	now := s.PolicyRevision()
 	if from != now {
@@ -156,11 +156,11 @@ func amend(s *State, f *Fact, hash string) error {
 	if to != from+1 {
 		return fmt.Errorf("to_revision is %d, want %d", to, from+1)
 	}
-	p, err := DecodePolicy(f.members["policy"])
+	p, err := DecodePolicy(f.Members["policy"])
 	if err != nil {
 		return err
 	}
-	own := s.hash(f.members["policy"])
+	own := s.hash(f.Members["policy"])
 	if hash != fmt.Sprintf("%x", own) {
 		return fmt.Errorf("the policy hash is %.64q, want %x", hash, own)
 	}

@@ -18,9 +18,9 @@ func (d docket) redactions() map[string]uint64 { return d.pendingOf(catalog.Kind
 // foldRedact ends the request whose event is redacted: approvers could no longer see the event,
 // nor could it commit. Package fsm refuses to redact events of workspace system.
 func foldRedact(s *State, f *Fact) error {
-	target := f.number("target_seq")
-	if i, ok := position(s.docket.requests, target, requestSequence); ok && f.err == nil {
+	target := f.Number("target_seq")
+	if i, ok := position(s.docket.requests, target, requestSequence); ok && f.Err == nil {
 		s.closeRequest(i, f.Time)
 	}
-	return f.err
+	return f.Err
 }

@@ -41,12 +41,12 @@ func (s State) MayAsk(principal, workspace, kind string) error {
 
 func foldEscalate(s *State, f *Fact) error {
 	q := Request{
-		Sequence: f.Sequence, Hash: f.Hash, Opened: f.Time, Expires: int64(f.number("expires_at")),
-		Workspace: f.text("workspace"), Source: f.text("source"), ID: f.text("id"), Kind: f.text("kind"), Subject: f.text("subject"),
-		Digest: f.text("digest"), Gate: f.text("gate"), Actor: f.Principal,
+		Sequence: f.Sequence, Hash: f.Hash, Opened: f.Time, Expires: int64(f.Number("expires_at")),
+		Workspace: f.Text("workspace"), Source: f.Text("source"), ID: f.Text("id"), Kind: f.Text("kind"), Subject: f.Text("subject"),
+		Digest: f.Text("digest"), Gate: f.Text("gate"), Actor: f.Principal,
 	}
-	if f.err != nil {
-		return f.err
+	if f.Err != nil {
+		return f.Err
 	}
 	if err := s.MayAsk(q.Actor, q.Workspace, q.Kind); err != nil {
 		return err
@@ -85,9 +85,9 @@ func foldExpire(s *State, f *Fact) error {
 
 // named returns the request that a payload names.
 func named(s *State, f *Fact) (int, error) {
-	seq := f.number("request_seq")
-	if f.err != nil {
-		return 0, f.err
+	seq := f.Number("request_seq")
+	if f.Err != nil {
+		return 0, f.Err
 	}
 	i, ok := position(s.docket.requests, seq, requestSequence)
 	if !ok {

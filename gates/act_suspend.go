@@ -48,10 +48,10 @@ func (s State) Suspends(e Event, v *chain.Verdict, now int64) (Suspension, bool)
 }
 
 func readSuspension(f *Fact) (Suspension, error) {
-	x := Suspension{Principal: f.text("principal"), Rule: f.text("rule"), Until: f.integer("until", math.MaxInt64), Sequence: f.Sequence}
-	scope := f.text("scope")
-	if f.err != nil {
-		return x, f.err
+	x := Suspension{Principal: f.Text("principal"), Rule: f.Text("rule"), Until: f.Integer("until", math.MaxInt64), Sequence: f.Sequence}
+	scope := f.Text("scope")
+	if f.Err != nil {
+		return x, f.Err
 	}
 	return x, x.read(scope)
 }
@@ -155,7 +155,7 @@ func foldRestore(s *State, f *Fact) error {
 	if err != nil {
 		return err
 	}
-	if judge := f.text("judge"); f.err != nil || judge != f.Principal {
+	if judge := f.Text("judge"); f.Err != nil || judge != f.Principal {
 		return fmt.Errorf("judge is %.80q, the entry's principal is %.80q", judge, f.Principal)
 	}
 	if f.Principal == x.Principal || !s.judges(f.Principal, f.Kind) {

@@ -27,10 +27,10 @@ const tokenPrefix = "token "
 // token with an ID. It shows a gate which branches have a say.
 func TokenSubject(name string) string { return tokenPrefix + name }
 
-func issueSubject(_ *State, f *Fact) string { return TokenSubject(f.text("agent_id")) }
+func issueSubject(_ *State, f *Fact) string { return TokenSubject(f.Text("agent_id")) }
 
 func tokenRoleSubject(_ *State, f *Fact) string {
-	if id := f.text("token_id"); ValidTokenID(id) { // otherwise, it may be a secret
+	if id := f.Text("token_id"); ValidTokenID(id) { // otherwise, it may be a secret
 		return TokenSubject(id)
 	}
 	return ""
@@ -75,12 +75,12 @@ func tokenRevokeBranches(s *State, e *Event) []Branch {
 
 func foldTokenIssue(s *State, f *Fact) error {
 	t := Token{
-		ID: f.text("token_id"), Principal: f.text("agent_id"), Name: f.text("credential_name"),
-		Hash: f.bytes32("token_hash"), Sequence: f.Sequence, By: f.Principal,
+		ID: f.Text("token_id"), Principal: f.Text("agent_id"), Name: f.Text("credential_name"),
+		Hash: f.Hex32("token_hash"), Sequence: f.Sequence, By: f.Principal,
 	}
-	ttl := f.integer("ttl_secs", math.MaxInt64/int64(time.Second)/2)
-	if f.err != nil {
-		return f.err
+	ttl := f.Integer("ttl_secs", math.MaxInt64/int64(time.Second)/2)
+	if f.Err != nil {
+		return f.Err
 	}
 	if ttl > 0 {
 		if f.Time < 0 || f.Time > math.MaxInt64/2 {
@@ -167,9 +167,9 @@ func ValidTokenID(id string) bool {
 }
 
 func foldTokenRevoke(s *State, f *Fact) error {
-	id := f.text("token_id")
-	if f.err != nil {
-		return f.err
+	id := f.Text("token_id")
+	if f.Err != nil {
+		return f.Err
 	}
 	i, found := slices.BinarySearchFunc(s.people.tokens, id, compareToken)
 	switch {

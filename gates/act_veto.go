@@ -95,9 +95,9 @@ func fileVeto(s *State, f *Fact, q *Request) error {
 
 // foldVeto ends the request that a confirmed veto names.
 func foldVeto(s *State, f *Fact) error {
-	target := f.text("target")
-	if f.err != nil {
-		return f.err
+	target := f.Text("target")
+	if f.Err != nil {
+		return f.Err
 	}
 	if err := mayVeto(s, f); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 // Act describes a kind of entry in workspace system: who writes and reads it, and what it does.
@@ -43,7 +44,7 @@ type Act struct {
 	// Redacts is set if the act deletes the envelope of its target.
 	Redacts bool
 
-	// The functions below may be nil. They can read the payload with f.text and its neighbours.
+	// The functions below may be nil. They can read the payload with f.Text and its neighbours.
 
 	// subject returns the subject of the act's entry. Gates and approvers see only the subject,
 	// so a fold that relies on it must call f.checkSubject.
@@ -154,9 +155,9 @@ func (s State) Writes(principal, kind string) error {
 }
 
 // read prepares f for reading its payload.
-func (f *Fact) read() (err error) {
-	f.members, err = catalog.ReadObject(f.Payload)
-	return err
+func (f *Fact) read() error {
+	f.Reader = fields.Read(f.Payload)
+	return f.Err
 }
 
 // apply folds an act into s.
@@ -196,10 +197,10 @@ func field(name string) func(*State, *Fact) string {
 
 // scalar reads a text, or the digits of a number.
 func (f *Fact) scalar(name string) string {
-	if value := f.members[name]; len(value) > 0 && value[0] != '"' {
+	if value := f.Members[name]; len(value) > 0 && value[0] != '"' {
 		return string(value)
 	}
-	return f.text(name)
+	return f.Text(name)
 }
 
 // checkSubject returns an error unless an act has the subject that follows from its payload.
@@ -236,8 +237,8 @@ func (a *Act) Target(payload []byte) (uint64, error) {
 		return 0, err
 	}
 	seq, err := strconv.ParseUint(f.scalar(a.target), 10, 63)
-	f.fail(a.target, err)
-	return seq, f.err
+	f.Fail(a.target, err)
+	return seq, f.Err
 }
 
 // Ending describes how a principal ended a request, such as "rejected by ann: not today". It

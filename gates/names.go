@@ -49,7 +49,7 @@ func checkKnown(s *State, f *Fact) error {
 	for _, k := range s.keys {
 		names = append(names, k.Principal)
 	}
-	if name := f.text("principal"); !slices.Contains(names, name) {
+	if name := f.Text("principal"); !slices.Contains(names, name) {
 		return fmt.Errorf("%w: no principal is called %.80q: the nearest is %s", ErrUnknown, name, Nearest(name, names))
 	}
 	return nil

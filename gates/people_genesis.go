@@ -1,11 +1,12 @@
 package gates
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
 
-	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 // FirstGrant, FirstKey and FirstToken are elements of the lists in the genesis document.
@@ -46,7 +47,7 @@ func (s State) Found(p *Policy, grants, keys, tokens [][]byte) (State, error) {
 	for _, part := range []struct {
 		name string
 		list [][]byte
-		add  func(*people, *memberReader) error
+		add  func(*people, *fields.Reader) error
 		want []string
 	}{
 		{"grants", grants, (*people).firstGrant, []string{"principal", "role", "scope"}},
@@ -54,12 +55,10 @@ func (s State) Found(p *Policy, grants, keys, tokens [][]byte) (State, error) {
 		{"tokens", tokens, (*people).firstToken, []string{"id", "principal", "name", "hash", "expires"}},
 	} {
 		for i, text := range part.list {
-			members, err := catalog.ReadObject(text)
+			r := fields.Read(text)
+			err := cmp.Or(r.Err, only(r.Members, part.want))
 			if err == nil {
-				err = only(members, part.want)
-			}
-			if err == nil {
-				err = part.add(&next.people, &memberReader{members: members})
+				err = part.add(&next.people, r)
 			}
 			if err != nil {
 				return s, fmt.Errorf("gates: %s[%d]: %w", part.name, i, err)
@@ -90,11 +89,11 @@ func only(members map[string][]byte, want []string) error {
 	return nil
 }
 
-func (p *people) firstGrant(r *memberReader) error {
-	g := Grant{Principal: r.text("principal"), Role: Role(r.text("role"))}
-	scope := r.text("scope")
-	if r.err != nil {
-		return r.err
+func (p *people) firstGrant(r *fields.Reader) error {
+	g := Grant{Principal: r.Text("principal"), Role: Role(r.Text("role"))}
+	scope := r.Text("scope")
+	if r.Err != nil {
+		return r.Err
 	}
 	if err := g.read(scope); err != nil {
 		return err
@@ -102,22 +101,22 @@ func (p *people) firstGrant(r *memberReader) error {
 	return p.addGrant(g)
 }
 
-func (p *people) firstKey(r *memberReader) error {
-	k := Key{Principal: r.text("principal"), Public: r.bytes32("public_key")}
-	if r.err != nil {
-		return r.err
+func (p *people) firstKey(r *fields.Reader) error {
+	k := Key{Principal: r.Text("principal"), Public: r.Hex32("public_key")}
+	if r.Err != nil {
+		return r.Err
 	}
 	k.ID = KeyID(k.Public)
 	return p.addKey(k)
 }
 
-func (p *people) firstToken(r *memberReader) error {
+func (p *people) firstToken(r *fields.Reader) error {
 	t := Token{
-		ID: r.text("id"), Principal: r.text("principal"), Name: r.text("name"),
-		Hash: r.bytes32("hash"), Expires: r.integer("expires", math.MaxInt64),
+		ID: r.Text("id"), Principal: r.Text("principal"), Name: r.Text("name"),
+		Hash: r.Hex32("hash"), Expires: r.Integer("expires", math.MaxInt64),
 	}
-	if r.err != nil {
-		return r.err
+	if r.Err != nil {
+		return r.Err
 	}
 	return p.addToken(t)
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 // PolicyVersion is the version of the policy's encoding.
@@ -179,31 +179,25 @@ func DecodePolicy(text []byte) (Policy, error) {
 
 // decodePolicy isn't strict: DecodePolicy encodes the result again and compares it.
 func decodePolicy(text []byte) (Policy, error) {
-	m, err := catalog.ReadObject(text)
-	if err != nil {
-		return Policy{}, err
-	}
-	if v := string(m["version"]); v != strconv.Itoa(PolicyVersion) {
+	r := fields.Read(text)
+	if v := string(r.Members["version"]); r.Err == nil && v != strconv.Itoa(PolicyVersion) {
 		return Policy{}, fmt.Errorf("version is %.20q, want %d", v, PolicyVersion)
 	}
-	r := &memberReader{members: m}
 	p := Policy{
-		Environment:  Environment(r.text("environment")),
-		UnknownKinds: UnknownKinds(r.text("unknown_kinds")),
+		Environment:  Environment(r.Text("environment")),
+		UnknownKinds: UnknownKinds(r.Text("unknown_kinds")),
 		Thresholds: Thresholds{
-			Elevate: orZero(r.effect("elevate")), Reject: orZero(r.effect("reject")), Norm: orZero(r.decimal("norm")),
+			Elevate: orZero(readEffect(r, "elevate")), Reject: orZero(readEffect(r, "reject")), Norm: orZero(readNorm(r)),
 		},
 	}
-	if m["overrides"] == nil {
-		m["overrides"] = []byte{} // required, so report that it isn't an array
-	}
-	p.Overrides = readObjects(r, "overrides", readOverride)
-	p.Separation = Separation(r.text("separation"))
-	p.Rules = readObjects(r, "rules", readRule)
-	p.Approvals = readObjects(r, "approvals", readPolicyApproval)
-	p.ReadLogging = readNames[string](r, "read_logging")
-	p.KindsWait = string(m["kinds_wait"]) == "true"
-	return p, r.err
+	r.Require("overrides")
+	p.Overrides = fields.Objects(r, "overrides", readOverride)
+	p.Separation = Separation(r.Text("separation"))
+	p.Rules = fields.Objects(r, "rules", readRule)
+	p.Approvals = fields.Objects(r, "approvals", readPolicyApproval)
+	p.ReadLogging = fields.Texts[string](r, "read_logging")
+	p.KindsWait = string(r.Members["kinds_wait"]) == "true"
+	return p, r.Err
 }
 
 func orZero[T any](p *T) (v T) {
@@ -213,47 +207,32 @@ func orZero[T any](p *T) (v T) {
 	return v
 }
 
-func readOverride(r *memberReader) Override {
+func readOverride(r *fields.Reader) Override {
 	o := Override{
-		Gate: r.text("gate"), Workspace: r.text("workspace"), Kind: r.text("kind"),
-		Elevate: r.effect("elevate"), Norm: r.decimal("norm"), Reject: r.effect("reject"),
-		Signed: string(r.members["signed"]) == "true",
+		Gate: r.Text("gate"), Workspace: r.Text("workspace"), Kind: r.Text("kind"),
+		Elevate: readEffect(r, "elevate"), Norm: readNorm(r), Reject: readEffect(r, "reject"),
+		Signed: string(r.Members["signed"]) == "true",
 	}
-	if name := r.text("at_least"); name != "" && r.err == nil {
-		o.AtLeast, r.err = ParseAtLeast(name)
+	if name := r.Text("at_least"); name != "" && r.Err == nil {
+		o.AtLeast, r.Err = ParseAtLeast(name)
 	}
 	return o
 }
 
-func readRule(r *memberReader) Rule {
+func readRule(r *fields.Reader) Rule {
 	return Rule{
-		ID: r.text("id"), Branch: Branch(r.text("branch")), Severity: Severity(r.text("severity")),
-		When: r.text("when"), Shadow: string(r.members["shadow"]) == "true",
+		ID: r.Text("id"), Branch: Branch(r.Text("branch")), Severity: Severity(r.Text("severity")),
+		When: r.Text("when"), Shadow: string(r.Members["shadow"]) == "true",
 	}
 }
 
-func readPolicyApproval(r *memberReader) Approval {
-	return Approval{Gate: r.text("gate"), Workspace: r.text("workspace"), Kind: r.text("kind"), Needs: Needs{
-		Count: int(r.integer("count", MaxApprovals)),
-		Roles: readNames[Role](r, "roles"), Branches: readNames[Branch](r, "branches"),
-		TTL:  time.Duration(r.integer("ttl", int64(MaxWait/time.Second))) * time.Second,
-		Wait: time.Duration(r.integer("wait", int64(MaxWait/time.Second))) * time.Second,
+func readPolicyApproval(r *fields.Reader) Approval {
+	return Approval{Gate: r.Text("gate"), Workspace: r.Text("workspace"), Kind: r.Text("kind"), Needs: Needs{
+		Count: int(r.Integer("count", MaxApprovals)),
+		Roles: fields.Texts[Role](r, "roles"), Branches: fields.Texts[Branch](r, "branches"),
+		TTL:  time.Duration(r.Integer("ttl", int64(MaxWait/time.Second))) * time.Second,
+		Wait: time.Duration(r.Integer("wait", int64(MaxWait/time.Second))) * time.Second,
 	}}
-}
-
-// readObjects reads an array of objects. It returns nil if the array is absent.
-func readObjects[T any](r *memberReader, name string, read func(*memberReader) T) []T {
-	var list []T
-	for i, text := range r.list(name) {
-		var element memberReader
-		element.members, element.err = catalog.ReadObject(text)
-		list = append(list, read(&element))
-		if element.err != nil {
-			r.fail(fmt.Sprintf("%s[%d]", name, i), element.err)
-			break
-		}
-	}
-	return list
 }
 
 // ParseAtLeast returns the decision that an override's at_least names.
@@ -266,80 +245,17 @@ func ParseAtLeast(name string) (chain.Decision, error) {
 	return 0, fmt.Errorf("at_least is %.20q, want warn, escalate or deny", name)
 }
 
-// A memberReader reads the members of an object. Absent ones are zero. It keeps the first error.
-type memberReader struct {
-	members map[string][]byte
-	err     error
+// readEffect and readNorm return nil if the field is absent.
+func readEffect(r *fields.Reader, name string) *chain.Effect {
+	return fields.Value(r, name, func(text []byte) (*chain.Effect, error) {
+		e, err := ParseEffect(text)
+		return &e, err
+	})
 }
 
-// fail keeps the first error.
-func (r *memberReader) fail(name string, err error) {
-	if r.err == nil && err != nil {
-		r.err = fmt.Errorf("%s: %w", name, err)
-	}
-}
-
-func (r *memberReader) text(name string) string {
-	value, ok := r.members[name]
-	if !ok {
-		return ""
-	}
-	s, err := catalog.ReadString(value)
-	r.fail(name, err)
-	return s
-}
-
-func (r *memberReader) effect(name string) *chain.Effect {
-	value, ok := r.members[name]
-	if !ok {
-		return nil
-	}
-	e, err := ParseEffect(value)
-	r.fail(name, err)
-	return &e
-}
-
-func (r *memberReader) decimal(name string) *uint16 {
-	value, ok := r.members[name]
-	if !ok {
-		return nil
-	}
-	n, err := ParseDecimal(string(value), MaxNorm)
-	r.fail(name, err)
-	return &n
-}
-
-func readNames[T ~string](r *memberReader, name string) []T {
-	var names []T
-	for _, text := range r.list(name) {
-		s, err := catalog.ReadString(text)
-		r.fail(name, err)
-		names = append(names, T(s))
-	}
-	return names
-}
-
-// list returns the elements of an array, or nil if it is absent.
-func (r *memberReader) list(name string) [][]byte {
-	value, ok := r.members[name]
-	if !ok {
-		return nil
-	}
-	list, err := catalog.ReadArray(value)
-	r.fail(name, err)
-	return list
-}
-
-// integer reads an integer from 0 to limit. It returns 0 if there is none.
-func (r *memberReader) integer(name string, limit int64) int64 {
-	value, ok := r.members[name]
-	if !ok {
-		return 0
-	}
-	n, err := strconv.ParseInt(string(value), 10, 64)
-	if err == nil && (n < 0 || n > limit) {
-		err = fmt.Errorf("%w: %d is not in 0 to %d", ErrRange, n, limit)
-	}
-	r.fail(name, err)
-	return n
+func readNorm(r *fields.Reader) *uint16 {
+	return fields.Value(r, "norm", func(text []byte) (*uint16, error) {
+		n, err := ParseDecimal(string(text), MaxNorm)
+		return &n, err
+	})
 }

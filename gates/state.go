@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates/fields"
 )
 
 // Hasher hashes a policy's canonical form. The chain's format defines how, which this
@@ -54,8 +55,8 @@ type Fact struct {
 	Asked bool
 	// approved are the branches that approved the request of Basis.
 	approved []Branch
-	// memberReader reads the payload of an act.
-	memberReader
+	// Reader reads the payload of an act. Fold sets it.
+	*fields.Reader
 }
 
 // Basis names the entries that let an event through, in place of its gate or because the gate
