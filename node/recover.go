@@ -122,7 +122,7 @@ type recoveryDecision struct {
 	// older epoch, in either direction, even if the nodes know each other.
 	Incarnation string `json:"incarnation"`
 	Reason      string `json:"reason"`
-	// Now is the time on the machine's clock, in Unix nanoseconds.
+	// Now is the time on the machine's clock, in Unix nanoseconds. Version 0.1 didn't record it.
 	Now int64 `json:"now"`
 	// LogSeed is the 32-byte seed of the log's new signing key, in case the node doesn't have
 	// the current one. It is as secret as the key files beside it.
@@ -161,7 +161,7 @@ func openSurvivor(cfg RecoverConfig) (_ *survivor, err error) {
 	if s.dir, err = openDataDir(cfg.DataDir, genesis); err != nil {
 		return nil, err
 	}
-	for _, step := range []func() error{s.openStores, s.readDecision, s.mend, s.openState, s.renew, s.applyCommitted, s.decide} {
+	for _, step := range []func() error{s.openStores, s.readDecision, s.openState, s.applyCommitted, s.decide} {
 		if err := step(); err != nil {
 			return nil, err
 		}
@@ -219,17 +219,37 @@ func (s *survivor) readDecision() error {
 	return nil
 }
 
-// mend repairs raft's stores and the ledger as a starting node would. It may drop a log that
-// doesn't continue from the snapshot, so nothing may be decided earlier.
-func (s *survivor) mend() error {
-	if s.begun && s.sealed() {
-		return nil // the remaining steps do it
-	}
-	if err := s.checkBoot(); err != nil {
+// openState opens the state machine. Like a starting node, it first repairs raft's stores and the
+// ledger, and completes an upgrade. Both may drop parts of raft's log, so nothing may be decided
+// earlier.
+func (s *survivor) openState() error {
+	if err := s.repair(s.checkBoot); err != nil {
 		return err
 	}
-	state, err := s.stores.State()
-	s.state = state
+	id, err := s.chainID()
+	if err != nil {
+		return err
+	}
+	s.fsm, err = fsm.New(fsm.Config{
+		Store: s.ledger, Staging: s.ledger, ChainID: id, NodeID: s.identity.NodeID(),
+		Fatal: func(error) {}, Logger: s.log,
+	})
+	if err != nil {
+		return err
+	}
+	return s.repair(func() error { return s.fsm.Renew(s.forgetOlder) })
+}
+
+// repair runs a step that may change raft's stores, and reads their state again. Once the new
+// epoch is sealed, it does nothing: the recovery's remaining steps bring the stores in line.
+func (s *survivor) repair(step func() error) (err error) {
+	if s.sealed() {
+		return nil
+	}
+	if err := step(); err != nil {
+		return err
+	}
+	s.state, err = s.stores.State()
 	return err
 }
 
@@ -293,30 +313,6 @@ func (s *survivor) decideOn(epoch uint64, reason string, grants []gates.Regrant)
 // sealed reports whether the ledger is already in the epoch that an earlier attempt chose.
 func (s *survivor) sealed() bool {
 	return s.begun && s.ledger.Meta().RaftEpoch == s.decision.RaftEpoch
-}
-
-// renew does what the first start of a newer build would do.
-func (s *survivor) renew() (err error) {
-	if s.sealed() {
-		return nil
-	}
-	if err := s.fsm.Renew(s.forgetOlder); err != nil {
-		return err
-	}
-	s.state, err = s.stores.State()
-	return err
-}
-
-func (s *survivor) openState() error {
-	id, err := s.chainID()
-	if err != nil {
-		return err
-	}
-	s.fsm, err = fsm.New(fsm.Config{
-		Store: s.ledger, Staging: s.ledger, ChainID: id, NodeID: s.identity.NodeID(),
-		Fatal: func(error) {}, Logger: s.log,
-	})
-	return err
 }
 
 // recover performs the recovery. Each step is durable before the next one starts, except that

@@ -2,8 +2,6 @@ package main
 
 import (
 	"crypto/ed25519"
-	"fmt"
-	"io"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -76,7 +74,10 @@ directory.`,
 			if err := v.run(cfg, dir, secrets); err != nil {
 				return err
 			}
-			return a.emit(v, func(w io.Writer) error { return v.print(w, cfg.DataDir) })
+			return a.show(v, func(p *page) {
+				v.print(p)
+				v.advise(p, cfg.DataDir)
+			})
 		},
 	}
 	flags := cmd.Flags()
@@ -182,18 +183,18 @@ func (v *recoveryView) run(cfg node.RecoverConfig, dir string, secrets []credent
 	return err
 }
 
-func (v *recoveryView) print(w io.Writer, data string) error {
-	var b strings.Builder
-	fmt.Fprintf(&b, "node      %s\nledger    %d entries, head hash %s\nlog       ends at term %d, index %d\n",
+// print lists what the recovery does.
+func (v *recoveryView) print(p *page) {
+	p.printf("node      %s\nledger    %d entries, head hash %s\nlog       ends at term %d, index %d\n",
 		v.NodeID, v.Entries, v.Hash, v.LastTerm, v.LastIndex)
 	if v.Replay == 0 {
-		b.WriteString("to apply  nothing\n")
+		p.printf("to apply  nothing\n")
 	} else {
-		fmt.Fprintf(&b, "to apply  %s after index %d; %d of them with events that may or may not have been acknowledged, which move to the new epoch\n",
+		p.printf("to apply  %s after index %d; %d of them with events that may or may not have been acknowledged, which move to the new epoch\n",
 			plural.Of(v.Replay, "log entry"), v.Applied, v.Commands)
 	}
 	if v.Staged > 0 {
-		fmt.Fprintf(&b, "not kept  %s that it had fetched but not yet adopted when it stopped\n", plural.Of(v.Staged, "entry"))
+		p.printf("not kept  %s that it had fetched but not yet adopted when it stopped\n", plural.Of(v.Staged, "entry"))
 	}
 	lost := make([]string, len(v.Lost))
 	for i, n := range v.Lost {
@@ -202,36 +203,37 @@ func (v *recoveryView) print(w io.Writer, data string) error {
 			lost[i] = n.Name + " " + n.NodeID
 		}
 	}
-	fmt.Fprintf(&b, "given up  %s\nepoch     %d\n", orDash(strings.Join(lost, ", ")), v.Epoch)
+	p.printf("given up  %s\nepoch     %d\n", orDash(strings.Join(lost, ", ")), v.Epoch)
 	if v.Ahead != 0 {
-		fmt.Fprintf(&b, "time      goes back by %v, to %s\n", v.Ahead.Round(time.Second), v.Begins.Format(time.RFC3339))
+		p.printf("time      goes back by %v, to %s\n", v.Ahead.Round(time.Second), v.Begins.Format(time.RFC3339))
 	}
 	if v.NewLogKey {
-		b.WriteString("log key   a new one: this node never received the log's key\n")
+		p.printf("log key   a new one: this node never received the log's key\n")
 	}
-	again := "" // the flags that the suggested command must repeat
 	for _, g := range v.Grants {
-		fmt.Fprintf(&b, "grant     %s, with a new token and key\n", grantText(g))
-		again += " --grant " + grantText(g)
+		p.printf("grant     %s, with a new token and key\n", grantText(g))
 	}
 	if v.Credentials != "" {
-		fmt.Fprintf(&b, "secrets   NAME.token and NAME.key in %s\n", v.Credentials)
-		again += " --credentials " + v.Credentials
+		p.printf("secrets   NAME.token and NAME.key in %s\n", v.Credentials)
 	}
+}
+
+// advise explains the consequences, and the next step.
+func (v *recoveryView) advise(p *page, data string) {
 	if len(v.Grants) > 0 {
-		b.WriteString("\nThe earlier tokens, keys and suspensions of these principals end. Auditors see the grants.\n")
+		p.printf("\nThe earlier tokens, keys and suspensions of these principals end. Auditors see the grants.\n")
 	}
 	if v.GrantEpoch > v.Epoch {
-		fmt.Fprintf(&b, "They follow the events that are still to apply, so they begin a further epoch, %d.\n", v.GrantEpoch)
+		p.printf("They follow the events that are still to apply, so they begin a further epoch, %d.\n", v.GrantEpoch)
 	}
 	if v.Resumed {
-		b.WriteString("\nThis completes an earlier attempt that was interrupted, with its epoch and reason.\nIf it has grants, use the credentials that it wrote.\n")
+		p.printf("\nThis completes an earlier attempt that was interrupted, with its epoch and reason.\nIf it has grants, use the credentials that it wrote.\n")
 	}
 	if len(v.Lost) == 0 && len(v.Grants) == 0 && !v.Resumed && !v.Done {
-		b.WriteString("\nNo node is given up: the cluster works without a recovery.\nStart the node. With --yes, this command would only begin another epoch.\n")
+		p.printf("\nNo node is given up: the cluster works without a recovery.\nStart the node. With --yes, this command would only begin another epoch.\n")
 	}
 	if !v.Resumed && !v.Done {
-		fmt.Fprintf(&b, `
+		p.printf(`
 Epoch %d must be one that nobody has seen. If this is a backup or another old copy, or
 another survivor was recovered before, pass the newest known checkpoint with --checkpoint,
 or an epoch greater than all earlier ones with --epoch. A checkpoint's first line ends with
@@ -239,24 +241,28 @@ its epoch. You can also pass a receipt or a monitor's state.json.
 `, v.Epoch)
 	}
 	if v.Ahead != 0 && !v.Done {
-		b.WriteString("\nA clock was ahead: entries have times in the future, and nothing becomes final until then.\nThe new epoch begins with this machine's time: make sure that it is right.\n")
+		p.printf("\nA clock was ahead: entries have times in the future, and nothing becomes final until then.\nThe new epoch begins with this machine's time: make sure that it is right.\n")
 	}
 	if v.Staged > 0 && !v.Done {
-		b.WriteString("\nThis node was catching up, and would drop entries that others acknowledged. Prefer a\nsurvivor whose ledger has them. If another node can still run, start this one with it\nonce more, so that it catches up.\n")
+		p.printf("\nThis node was catching up, and would drop entries that others acknowledged. Prefer a\nsurvivor whose ledger has them. If another node can still run, start this one with it\nonce more, so that it catches up.\n")
 	}
 	if v.NewLogKey {
-		b.WriteString("\nExisting trust policies don't cover the new key, so verifiers will need a new one (exonode\ntrust export). If another survivor has the old key, prefer that one.\n")
+		p.printf("\nExisting trust policies don't cover the new key, so verifiers will need a new one (exonode\ntrust export). If another survivor has the old key, prefer that one.\n")
 	}
 	if v.Done {
-		b.WriteString("\nDone. Start the node as usual; it runs alone. Others join it with empty data directories.\nNever start the nodes that were given up with their old data.\n")
-	} else {
-		fmt.Fprintf(&b, `
+		p.printf("\nDone. Start the node as usual; it runs alone. Others join it with empty data directories.\nNever start the nodes that were given up with their old data.\n")
+		return
+	}
+	p.printf(`
 Nothing was done. If the quorum is lost for good, and no survivor's log ends with a
 greater (term, index), make sure that no other node runs. Then run:
 
-  exonode cluster recover --data %s --epoch %d%s --yes
-`, data, v.Epoch, again)
+  exonode cluster recover --data %s --epoch %d`, data, v.Epoch)
+	for _, g := range v.Grants {
+		p.printf(" --grant %s", grantText(g))
 	}
-	_, err := io.WriteString(w, b.String())
-	return err
+	if v.Credentials != "" {
+		p.printf(" --credentials %s", v.Credentials)
+	}
+	p.printf(" --yes\n")
 }
