@@ -219,7 +219,7 @@ func (a *applier) event(b *Batch, p *Proposal, stored Slot, r *Result) error {
 	case granted:
 		r.Status, r.Err, err = a.approved(b, p)
 	default:
-		err = a.own(b, p)
+		err = a.sealEvent(b, p)
 		r.Status = Appended
 	}
 	var fatal *fatalError

@@ -223,17 +223,17 @@ func (c *Catchup) there(t *target) (bool, error) {
 		f.endTarget(nil)
 		return true, nil
 	}
-	standing, err := f.standing(t.manifest)
+	position, err := f.position(t.manifest)
 	if err != nil {
 		return false, &fatalError{err}
 	}
-	switch standing {
-	case standsApart:
-		err = f.refusal(t.manifest, standing)
-	case standsReady:
+	switch position {
+	case isApart:
+		err = f.refusal(t.manifest, position)
+	case isReady:
 		c.failure.Store(nil)
 		c.logger.Info("caught up with the manifest", "entries", t.head.Size, "fetched", c.fetched.Load())
-	case standsBefore:
+	case isBefore:
 		if staged != t.head {
 			return false, nil
 		}

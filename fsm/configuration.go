@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/gates/fields"
 )
 
-// Configuration is a raft configuration as it stands in the chain.
+// Configuration is a raft configuration as the chain records it.
 type Configuration struct {
 	// RaftIndex is the index of its raft log entry.
 	RaftIndex uint64
@@ -29,8 +29,7 @@ type Server struct {
 	Voter   bool
 }
 
-// NodeID returns the node id that a server id names: what stands before the
-// incarnation.
+// NodeID returns the node ID in a server ID: the part before the incarnation.
 func NodeID(serverID string) string {
 	if i := strings.LastIndexByte(serverID, '.'); i >= 0 {
 		return serverID[:i]
@@ -59,8 +58,8 @@ func DecodeConfiguration(index uint64, data []byte) (c Configuration, err error)
 	return c, nil
 }
 
-// change is one difference between two configurations: a witness of the given
-// kind for the given node explains it.
+// change is one difference between two configurations. An entry of the kind about the node explains
+// it.
 type change struct {
 	kind   string
 	nodeID string
@@ -91,8 +90,8 @@ func changes(old, new *Configuration) []change {
 	return cs
 }
 
-// configPayload is the payload of cluster.config: all that the state keeps of a
-// configuration. flagged says that no entry explains some of the change.
+// configPayload returns the payload of cluster.config. flagged means that no entry explains some of
+// the change.
 func configPayload(c *Configuration, flagged bool) []byte {
 	j := new(frozenJSON)
 	j.open('{')
@@ -136,13 +135,13 @@ func readServers(m *fields.Reader, name string, voter bool) []Server {
 	})
 }
 
-// witness is the newest entry of its kind about a node that no configuration
-// has been explained by.
-type witness struct {
+// explanation is the newest entry of its kind about a node, as long as no configuration names it as
+// a cause.
+type explanation struct {
 	change
 	sequence uint64
 }
 
-func compareWitness(w witness, c change) int {
+func compareExplanation(w explanation, c change) int {
 	return cmp.Or(cmp.Compare(w.kind, c.kind), cmp.Compare(w.nodeID, c.nodeID))
 }

@@ -10,20 +10,18 @@ import (
 	"github.com/exonode/exonode/gates/fields"
 )
 
-// Node is what the chain says of a node: the record with which it was added,
-// with the addresses that it announced last.
+// Node is the chain's record of a node, with the addresses that it announced last.
 type Node struct {
 	ID, Name, Platform            string
 	PeerAddr, APIAddr, GossipAddr string
-	// TLSKey, CosignKey and MLDSAKey are the node's public keys, as it named
-	// them; "" where it did not.
+	// TLSKey, CosignKey and MLDSAKey are the public keys that the node has registered, or "".
 	TLSKey, CosignKey, MLDSAKey string
-	// Sequence is the entry that added it, where Added.
+	// Sequence is the entry that added the node, if Added is set.
 	Sequence uint64
 	Added    bool
 }
 
-// NodePrincipal is the principal of what a node itself writes.
+// NodePrincipal returns the principal of the entries that a node writes in its own name.
 func NodePrincipal(nodeID string) string { return "node:" + nodeID }
 
 func compareNode(n Node, id string) int { return cmp.Compare(n.ID, id) }
@@ -36,14 +34,14 @@ func (s *state) foldConfig(f fact) error {
 	if c.RaftIndex != f.header.RaftIndex {
 		return fmt.Errorf("raft index %d, the header's is %d", c.RaftIndex, f.header.RaftIndex)
 	}
-	// The witnesses that explained this change are used up.
-	kept := make([]witness, 0, len(s.witnesses))
-	for _, w := range s.witnesses {
+	// This change uses up its explanations.
+	kept := make([]explanation, 0, len(s.explanations))
+	for _, w := range s.explanations {
 		if !slices.Contains(f.header.Causes, w.sequence) {
 			kept = append(kept, w)
 		}
 	}
-	s.config, s.witnesses = c, kept
+	s.config, s.explanations = c, kept
 	return nil
 }
 
@@ -62,7 +60,7 @@ func (s *state) foldPeer(f fact) error {
 		return errors.New("node_id is missing")
 	}
 	change := change{f.header.Kind, id}
-	s.witnesses = put(s.witnesses, witness{change, f.header.Sequence}, change, compareWitness)
+	s.explanations = put(s.explanations, explanation{change, f.header.Sequence}, change, compareExplanation)
 	at, known := slices.BinarySearchFunc(s.nodes, id, compareNode)
 	gone, removed := slices.BinarySearch(s.removed, id)
 	switch f.header.Kind {
@@ -113,7 +111,7 @@ func (s *state) foldPeerState(f fact) error {
 		return errors.New("node_id is missing")
 	}
 	change := change{catalog.KindClusterPeerRemove, id}
-	s.witnesses = put(s.witnesses, witness{change, f.header.Sequence}, change, compareWitness)
+	s.explanations = put(s.explanations, explanation{change, f.header.Sequence}, change, compareExplanation)
 	return nil
 }
 

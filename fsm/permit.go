@@ -10,8 +10,7 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// permitFor returns the permit that an event names among its causes and may use, nil where
-// there is none.
+// permitFor returns the permit that an event names among its causes and may use, or nil.
 func (s *state) permitFor(e *gates.Event, event *chain.Event) *gates.OpenPermit {
 	for _, seq := range event.Causes {
 		if p := s.gates.PermitOf(seq, e); p != nil && s.binds(p, event) {
@@ -31,17 +30,14 @@ func (v *View) Urgent(p *Proposal) bool {
 	return permit != nil && permit.Emergency
 }
 
-// binds reports whether a permit, which an event's header lets it use, is for the whole of it.
+// binds reports whether a permit covers an event's content. The caller has compared their headers.
 func (s *state) binds(p *gates.OpenPermit, e *chain.Event) bool {
 	if !p.Emergency {
 		return p.Args == gates.ArgsOf(e.Payload)
 	}
-	if p.Args == "" {
-		return true
-	}
 	declared := *e
 	declared.Causes = slices.DeleteFunc(slices.Clone(e.Causes), func(seq uint64) bool { return seq == p.Sequence })
-	for n := uint64(0); n <= min(s.epoch, signedEpochs); n++ { // it may be of before a recovery
+	for n := uint64(0); n <= min(s.epoch, signedEpochs); n++ { // a recovery may have come in between
 		if digest, err := s.emergencyDigest(s.epoch-n, &declared); err == nil && digest.String() == p.Args {
 			return true
 		}
@@ -49,8 +45,8 @@ func (s *state) binds(p *gates.OpenPermit, e *chain.Event) bool {
 	return false
 }
 
-// EmergencyDigest returns the digest by which an emergency is bound to its event, which does
-// not name it yet. Who signs the event may do so later. The error is chain.ErrNoSalt.
+// EmergencyDigest returns the digest that binds an emergency to its event. The event doesn't name
+// the emergency yet, and may be signed later. The error is chain.ErrNoSalt.
 func (v *View) EmergencyDigest(e *chain.Event) (chain.Hash, error) {
 	return v.state.emergencyDigest(v.state.epoch, e)
 }
@@ -61,8 +57,8 @@ func (s *state) emergencyDigest(epoch uint64, e *chain.Event) (chain.Hash, error
 	return chain.EventDigest(s.genesisID(), epoch, &unsigned)
 }
 
-// permitKind returns the kind of a permit's entry: by it a warning shows. A permit that
-// people approved stays what they signed.
+// permitKind returns the kind of a permit's entry, which shows a warning. An approved permit keeps
+// the kind that its approvers signed.
 func permitKind(v *chain.Verdict) string {
 	if v.Decision == chain.Warn && v.Request == 0 {
 		return catalog.KindGovernanceWarn
@@ -70,10 +66,9 @@ func permitKind(v *chain.Verdict) string {
 	return catalog.KindGovernancePermit
 }
 
-// Permit makes of a permit that policy gives at once what is sealed for it. It has neither command
-// nor data: those are for people who approve, who sign them, and no redaction reaches them there.
-// args_hash binds it to both. Where its verdict is a warning, it is a governance.warn. Permit changes
-// a copy, in a command: what was asked for may be evaluated again.
+// Permit prepares a permit that needs no approval for sealing. It removes command and data, which
+// only approvers need and which could never be redacted. args_hash still covers both. A warning
+// turns the permit into a governance.warn. Pass a copy, since the original may be evaluated again.
 func (v *View) Permit(p *Proposal) error {
 	atOnce := p.Verdict != nil && p.Verdict.Request == 0 && (p.Verdict.Decision == chain.Permit || p.Verdict.Decision == chain.Warn)
 	if !atOnce || !gates.IsPermit(p.Workspace, p.Kind) {

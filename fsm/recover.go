@@ -341,7 +341,7 @@ func (j *frozenJSON) regrant(g gates.Regrant) {
 }
 
 // foldRecover starts an epoch. The entry explains every change in the forced configuration, and
-// replaces all earlier witnesses.
+// replaces all earlier explanations.
 //
 // The nodes that are given up aren't locked out: they may return with an empty disk. Nor is the
 // survivor, even if its removal was sealed, because no other node can make anything final.
@@ -363,10 +363,10 @@ func (s *state) foldRecover(f fact) error {
 		s.genesis = &g
 	}
 	s.epoch = f.header.Epoch
-	s.witnesses, s.trusted, s.rotated = nil, nil, false
+	s.explanations, s.trusted, s.rotated = nil, nil, false
 	for _, kind := range []string{catalog.KindClusterPeerAdd, catalog.KindClusterPeerRemove} {
 		for _, id := range s.config.nodes() {
-			s.witnesses = append(s.witnesses, witness{change{kind, id}, f.header.Sequence})
+			s.explanations = append(s.explanations, explanation{change{kind, id}, f.header.Sequence})
 		}
 	}
 	s.nodes = slices.DeleteFunc(slices.Clone(s.nodes), func(n Node) bool { return slices.Contains(r.Lost, n.ID) })

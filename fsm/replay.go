@@ -107,7 +107,7 @@ func (r *Replay) Check(e *chain.Entry) error {
 	if err != nil {
 		return replayError("entry %d: %w", h.Sequence, err)
 	}
-	wrong := r.judge(e, about, payload)
+	wrong := r.checkEvent(e, about, payload)
 	if wrong != nil && r.Wrong == nil {
 		return wrong
 	}
@@ -156,7 +156,7 @@ func (r *Replay) CheckRecord(rec *chain.Record) error {
 	ordinary = ordinary && r.submitted(&o) // if not, Check returns the reason
 	// With a gate, rules and permits may depend on more of the event than the key below contains.
 	if ordinary && o.Verdict != nil && !r.state.gates.Plain() {
-		if ordinary = false; r.judgedAgain(&o) {
+		if ordinary = false; r.evaluatedAgain(&o) {
 			return nil
 		}
 	}
@@ -220,10 +220,10 @@ func (r *Replay) submitted(o *chain.Outline) bool {
 	return true
 }
 
-// judgedAgain evaluates an ordinary event again, without decoding the rest of its entry. It returns
+// evaluatedAgain evaluates an ordinary event again, without decoding the rest of its entry. It returns
 // false and changes nothing if the result differs from the recorded verdict, or if the verdict
 // affects more than the tally. Check then handles the entry.
-func (r *Replay) judgedAgain(o *chain.Outline) bool {
+func (r *Replay) evaluatedAgain(o *chain.Outline) bool {
 	e := &r.last
 	for _, f := range [...]struct {
 		text *string
@@ -237,7 +237,7 @@ func (r *Replay) judgedAgain(o *chain.Outline) bool {
 		}
 	}
 	e.Declared, e.Time = o.Declared, o.Time
-	again, gated, err := r.state.gates.Judge(*e, nil)
+	again, gated, err := r.state.gates.Verdict(*e, nil)
 	if err != nil || !gated || again.Decision > chain.Warn || r.state.gates.MustSign(*e) ||
 		slices.ContainsFunc(again.Rules, func(o chain.RuleOutcome) bool { return o.Severity == string(gates.Critical) }) {
 		return false
@@ -359,7 +359,7 @@ func (r *Replay) checkVerdict(entry *chain.Entry, about subject) error {
 	if v.Request != 0 {
 		again, err = r.state.gates.Grant(e, v.Request)
 	} else {
-		again, gated, err = r.state.gates.Judge(e, r.permitOf(entry, &e))
+		again, gated, err = r.state.gates.Verdict(e, r.permitOf(entry, &e))
 	}
 	switch {
 	case err != nil:
@@ -436,9 +436,9 @@ func (r *Replay) checkSealed(h *chain.Header, system bool, payload []byte) error
 	return nil
 }
 
-// checkOwn checks the fields of an entry that no node submitted. back is how far the entry sets the
+// checkUnsubmitted checks the fields of an entry that no node submitted. back is how far the entry sets the
 // time back.
-func (r *Replay) checkOwn(h *chain.Header, back int64) error {
+func (r *Replay) checkUnsubmitted(h *chain.Header, back int64) error {
 	switch {
 	case h.SealingNode != "" || h.Principal != gates.ClusterPrincipal || h.Source != gates.SourceCluster || h.RaftIndex == 0:
 		return replayError("entry %d: a node submitted a %s, which only the cluster itself writes", h.Sequence, h.Kind)
@@ -453,7 +453,7 @@ func (r *Replay) checkConfig(h *chain.Header, payload []byte, forced *recovery) 
 	if err != nil {
 		return replayError("entry %d: %w", h.Sequence, err)
 	}
-	if err := r.checkOwn(h, 0); err != nil {
+	if err := r.checkUnsubmitted(h, 0); err != nil {
 		return err
 	}
 	causes, wantFlagged := r.state.explain(&c)
@@ -479,7 +479,7 @@ func (r *Replay) checkRecover(h *chain.Header, payload []byte) error {
 	if err != nil {
 		return replayError("entry %d: %w", h.Sequence, err)
 	}
-	if err := r.checkOwn(h, recovered.Ahead.By); err != nil {
+	if err := r.checkUnsubmitted(h, recovered.Ahead.By); err != nil {
 		return err
 	}
 	if err := r.state.checkEpoch(h.Epoch); err != nil {

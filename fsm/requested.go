@@ -89,7 +89,7 @@ func (a *applier) approved(b *Batch, p *Proposal) (status Status, why, err error
 		_, why = (&View{meta: Meta{Head: a.head}, state: a.state}).After(p, b.Stamp)
 	}
 	if why == nil {
-		why = a.own(b, p)
+		why = a.sealEvent(b, p)
 	}
 	var fatal *fatalError
 	if why == nil || errors.As(why, &fatal) {

@@ -37,8 +37,8 @@ func deriveSalt(previous chain.Hash, n uint64) (salt [chain.SaltSize]byte) {
 	return salt
 }
 
-// own seals an event as its own entry.
-func (a *applier) own(b *Batch, p *Proposal) error {
+// sealEvent seals an event as its own entry.
+func (a *applier) sealEvent(b *Batch, p *Proposal) error {
 	return a.seal(b.input(p, &p.Event), nil)
 }
 

@@ -153,19 +153,19 @@ func (e *fatalError) Unwrap() error { return e.err }
 func (f *FSM) restore(m *Manifest, s state) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	standing, err := f.standing(m)
+	position, err := f.position(m)
 	if err != nil {
 		return &fatalError{err}
 	}
-	switch standing {
-	case standsAt:
+	switch position {
+	case isAt:
 		if err := f.cfg.Store.Flush(); err != nil {
 			return &fatalError{fmt.Errorf("fsm: flush: %w", err)}
 		}
 		return nil
-	case standsBeyond, standsApart:
-		return f.refusal(m, standing)
-	case standsBefore:
+	case isBeyond, isApart:
+		return f.refusal(m, position)
+	case isBefore:
 		f.aim(m)
 		return &CatchingUp{Have: f.cfg.Staging.Staged().Size, Want: m.Head.Size}
 	}
@@ -176,10 +176,10 @@ func (f *FSM) restore(m *Manifest, s state) error {
 }
 
 // refusal returns the error for a manifest that can't be restored.
-func (f *FSM) refusal(m *Manifest, standing standing) error {
+func (f *FSM) refusal(m *Manifest, position position) error {
 	meta := f.view.Load().meta
 	err := ErrGoingBack
-	if standing == standsApart {
+	if position == isApart {
 		err = ErrDiverged
 	}
 	return fmt.Errorf("fsm: the manifest has %d entries at raft index %d of epoch %d, this node has applied %d at %d of %d: %w",

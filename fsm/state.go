@@ -21,9 +21,9 @@ type state struct {
 	waiting []Configuration
 	// config is the configuration in the newest cluster.config entry.
 	config Configuration
-	// witnesses are the entries that can explain the next configuration changes, sorted by (kind,
+	// explanations are the entries that can explain the next configuration changes, sorted by (kind,
 	// nodeID).
-	witnesses []witness
+	explanations []explanation
 	// removed has the IDs of the removed nodes, sorted.
 	removed []string
 	// nodes is sorted by ID.

@@ -74,9 +74,9 @@ func (s *state) code(c *codec.Coder, governance *[]byte) {
 	if c.Optional(4, s.config.there()) {
 		s.config.code(c)
 	}
-	if c.Optional(5, len(s.witnesses) > 0) {
-		compare := func(a, b witness) int { return compareWitness(a, b.change) }
-		codec.Sorted(c, &s.witnesses, codec.Unlimited, compare, (*witness).code)
+	if c.Optional(5, len(s.explanations) > 0) {
+		compare := func(a, b explanation) int { return compareExplanation(a, b.change) }
+		codec.Sorted(c, &s.explanations, codec.Unlimited, compare, (*explanation).code)
 	}
 	if c.Optional(6, len(s.removed) > 0) {
 		codec.Sorted(c, &s.removed, codec.Unlimited, cmp.Compare[string], codec.String)
@@ -119,7 +119,7 @@ func (s *Server) code(c *codec.Coder) {
 	c.Bool(&s.Voter)
 }
 
-func (w *witness) code(c *codec.Coder) {
+func (w *explanation) code(c *codec.Coder) {
 	c.Tuple(3)
 	c.Text(&w.kind, &w.nodeID)
 	c.Uint(&w.sequence)

@@ -106,11 +106,11 @@ func (s *state) explain(c *Configuration) (causes []uint64, flagged bool) {
 		return []uint64{0}, false
 	}
 	for _, change := range changes(&s.config, c) {
-		i, found := slices.BinarySearchFunc(s.witnesses, change, compareWitness)
+		i, found := slices.BinarySearchFunc(s.explanations, change, compareExplanation)
 		if !found {
 			flagged = true
 		} else if len(causes) < chain.MaxCauses {
-			causes = append(causes, s.witnesses[i].sequence)
+			causes = append(causes, s.explanations[i].sequence)
 		}
 	}
 	slices.Sort(causes)

@@ -121,7 +121,7 @@ func (t *Trial) compare(e *chain.Entry) error {
 		v = &chain.Verdict{Decision: chain.Permit}
 	}
 	event.Declared = v.Declared
-	again, gated, err := t.state.Judge(event, nil)
+	again, gated, err := t.state.Verdict(event, nil)
 	if err != nil || !gated && v.Gate != gates.GateEventSubmit {
 		return err // if the event should have a gate, Replay reports it
 	}

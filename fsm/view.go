@@ -9,8 +9,8 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// View is what has been applied, as of one moment. It is immutable: callers
-// must not change what it returns.
+// View is the applied state at one moment. It is immutable: callers must not change what it
+// returns.
 type View struct {
 	meta  Meta
 	state state
@@ -25,8 +25,7 @@ func (v *View) Head() chain.Head { return v.meta.Head }
 // Epoch returns the chain's epoch, which counts recoveries and restores.
 func (v *View) Epoch() uint64 { return v.state.epoch }
 
-// Origin names the log that the chain is in this epoch, as its checkpoints do; "" before
-// the chain began.
+// Origin returns the origin of this epoch's checkpoints, or "" before genesis.
 func (v *View) Origin() string {
 	g := v.state.genesis
 	if g == nil {
@@ -35,32 +34,30 @@ func (v *View) Origin() string {
 	return originAt(g.Origin, g.ChainID, v.state.epoch)
 }
 
-// EpochOf returns which epoch of this chain's log an origin names. Before the chain began any
-// log is taken for its own.
+// EpochOf returns the epoch of this chain that an origin names. Before genesis, it accepts any log.
 func (v *View) EpochOf(origin string) (epoch uint64, ok bool) {
 	epoch, err := strconv.ParseUint(origin[strings.LastIndexByte(origin, '/')+1:], 10, 64)
 	g := v.state.genesis
 	return epoch, err == nil && (g == nil || origin == originAt(g.Origin, g.ChainID, epoch))
 }
 
-// Genesis returns what is kept of entry 0; nil before the chain began.
+// Genesis returns the facts from entry 0, or nil before genesis.
 func (v *View) Genesis() *GenesisFacts { return v.state.genesis }
 
-// Configuration returns the newest raft configuration that was applied, also
-// one that waits for genesis.
+// Configuration returns the newest applied raft configuration, even if it waits for genesis.
 func (v *View) Configuration() Configuration { return *v.state.latest() }
 
-// Gates returns the governance state, which knows policy and catalog.
+// Gates returns the governance state.
 func (v *View) Gates() gates.State { return v.state.gates }
 
 // Revision returns the governance revision.
 func (v *View) Revision() uint64 { return v.state.gates.Revision() }
 
-// Evaluate has the gate of a proposal decide, for a leader that would seal it at a
-// time. It returns nil where the kind has no gate, or the chain no policy yet.
+// Evaluate returns the verdict on a proposal that would be sealed at the given time. It returns nil
+// if the kind has no gate, or the chain has no policy yet.
 func (v *View) Evaluate(p *Proposal, now int64) *chain.Verdict {
 	e := gateEvent(p, now)
-	verdict, gated, err := v.state.gates.Judge(e, v.state.permitFor(&e, &p.Event))
+	verdict, gated, err := v.state.gates.Verdict(e, v.state.permitFor(&e, &p.Event))
 	if err != nil || !gated {
 		// Without a policy the chain has not begun, and Apply refuses.
 		return nil
@@ -68,9 +65,8 @@ func (v *View) Evaluate(p *Proposal, now int64) *chain.Verdict {
 	return &verdict
 }
 
-// Withhold takes payload and salt out of a proposal that is denied, and leaves the event's
-// digest, which is what its principal signed where it is signed: its entry has no more, so
-// neither should raft's log, which no redaction of an entry would reach for it.
+// Withhold replaces the payload and salt of a denied proposal with the event's digest. The denial's
+// entry has no payload, so no redaction could remove it from raft's log.
 func (v *View) Withhold(p *Proposal) (err error) {
 	if p.Digest, err = v.state.deniedDigest(p); err == nil {
 		p.Payload, p.Salt = nil, nil
@@ -78,7 +74,7 @@ func (v *View) Withhold(p *Proposal) (err error) {
 	return err
 }
 
-// Node returns what the chain says of a node.
+// Node returns the chain's record of a node.
 func (v *View) Node(id string) (Node, bool) {
 	i, ok := slices.BinarySearchFunc(v.state.nodes, id, compareNode)
 	if !ok {
@@ -90,8 +86,7 @@ func (v *View) Node(id string) (Node, bool) {
 // Nodes returns all node records, sorted by id.
 func (v *View) Nodes() []Node { return v.state.nodes }
 
-// Removed reports whether a node was removed from the cluster and not added
-// again: nothing may be accepted from it.
+// Removed reports whether a node was removed and not added again. Accept nothing from such a node.
 func (v *View) Removed(nodeID string) bool {
 	_, ok := slices.BinarySearch(v.state.removed, nodeID)
 	return ok
@@ -100,7 +95,7 @@ func (v *View) Removed(nodeID string) bool {
 // RemovedNodes returns the ids of all nodes for which Removed is true, sorted.
 func (v *View) RemovedNodes() []string { return v.state.removed }
 
-// GenesisFacts are what the state keeps of entry 0.
+// GenesisFacts are the parts of entry 0 that the state keeps.
 type GenesisFacts struct {
 	ChainID     chain.ID
 	ClusterName string

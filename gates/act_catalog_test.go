@@ -44,7 +44,7 @@ func TestKindsKeepTheirGates(t *testing.T) {
 				t.Errorf("%q with gate %q: %v, want %q", test.subject, test.gate, err, test.want)
 			}
 			e := gates.Event{Workspace: "system", Kind: a.kind, Subject: a.subject, Principal: a.by}
-			v, _, err := s.Judge(e, nil)
+			v, _, err := s.Verdict(e, nil)
 			asked := strings.Contains(test.subject, " ")
 			if err != nil || slices.Contains(v.Reasons, gates.ReasonBranch) != asked || (v.Decision == chain.Escalate) != asked {
 				t.Errorf("%q: %+v, %v", test.subject, v, err)

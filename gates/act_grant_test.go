@@ -22,7 +22,7 @@ func TestRevokeOtherBranch(t *testing.T) {
 		Workspace: "system", Source: "x", ID: "1", Kind: catalog.KindAuthRevoke, Subject: gates.RoleSubject(gates.Judge, "joel"), Principal: "olga",
 	}
 	payload := marshal(t, revoke("olga", "joel", gates.Judge, "").payload)
-	if v, _, err := s.Judge(e, nil); err != nil || v.Decision != chain.Escalate || !slices.Equal(v.Reasons, []string{gates.ReasonBranch}) {
+	if v, _, err := s.Verdict(e, nil); err != nil || v.Decision != chain.Escalate || !slices.Equal(v.Reasons, []string{gates.ReasonBranch}) {
 		t.Fatalf("verdict %+v, %v", v, err)
 	}
 	s, err := s.Fold(gates.Fact{

@@ -71,7 +71,7 @@ func testPermit(t *testing.T, kind string) {
 
 // judge decides about an event that names a permit.
 func judge(s gates.State, e gates.Event, permit uint64) (chain.Verdict, bool, error) {
-	return s.Judge(e, s.PermitOf(permit, &e))
+	return s.Verdict(e, s.PermitOf(permit, &e))
 }
 
 // TestPermitsAreAboutTheirOperation checks that a permit needs the same approvals, by the same

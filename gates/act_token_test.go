@@ -58,7 +58,7 @@ func TestBranchesHaveASayInTokens(t *testing.T) {
 	} {
 		a := test.act
 		e := gates.Event{Workspace: "system", Kind: a.kind, Subject: a.subject, Principal: a.by}
-		v, _, err := test.state.Judge(e, nil)
+		v, _, err := test.state.Verdict(e, nil)
 		if err != nil || slices.Contains(v.Reasons, gates.ReasonBranch) != test.asked || (v.Decision == chain.Escalate) != test.asked {
 			t.Errorf("%s: %v, %v: %v", test.name, v.Decision, v.Reasons, err)
 		}
@@ -70,7 +70,7 @@ func TestBranchesHaveASayInTokens(t *testing.T) {
 		}
 		// Entries from before name nobody, and asked nobody.
 		e.Subject = ""
-		if v, _, _ := test.state.Judge(e, nil); v.Decision != chain.Permit {
+		if v, _, _ := test.state.Verdict(e, nil); v.Decision != chain.Permit {
 			t.Errorf("%s, of old: %v", test.name, v.Decision)
 		}
 		if a.subject = ""; a.try(t, test.state) == nil {
@@ -110,7 +110,7 @@ func TestJudgeReplacesStolenToken(t *testing.T) {
 		}
 		another := issue("jane", "another1", "olga", 0)
 		e := gates.Event{Workspace: "system", Source: "ci", ID: "10", Kind: another.kind, Subject: another.subject, Principal: "jane"}
-		if v, _, err := s.Judge(e, nil); err != nil || v.Decision != chain.Escalate {
+		if v, _, err := s.Verdict(e, nil); err != nil || v.Decision != chain.Escalate {
 			t.Errorf("%s: %v, %v", env, v.Decision, err)
 		}
 		if err := another.try(t, s); !errors.Is(err, gates.ErrBranch) {

@@ -39,7 +39,7 @@ func TestKindsWait(t *testing.T) {
 	} {
 		e := gates.Event{Workspace: test.workspace, Kind: test.kind, Principal: "ann"}
 		s := gates.NewState(hash).Under(p)
-		v, gated, err := s.Judge(e, nil)
+		v, gated, err := s.Verdict(e, nil)
 		if err != nil || gated != (test.decision != 0) || v.Decision != test.decision || v.Gate != test.gate || s.GateOf(e) != test.gate ||
 			(v.Decision == chain.Escalate) != slices.Contains(v.Reasons, gates.ReasonApproval) {
 			t.Errorf("%s in %s: %+v, %v", test.kind, test.workspace, v, err)
@@ -51,10 +51,10 @@ func TestKindsWait(t *testing.T) {
 			Workspace: "system", Kind: catalog.KindGovernancePermit, Principal: "ann",
 			Subject: gates.PermitSubject(test.workspace, test.kind, "source", "subject"),
 		}
-		if v, _, err := s.Judge(permit, nil); err != nil || v.Decision != test.decision {
+		if v, _, err := s.Verdict(permit, nil); err != nil || v.Decision != test.decision {
 			t.Errorf("a permit for %s in %s: %+v, %v", test.kind, test.workspace, v, err)
 		}
-		if v, _, err = gates.NewState(hash).Under(&older).Judge(e, nil); err != nil || v.Decision > chain.Permit {
+		if v, _, err = gates.NewState(hash).Under(&older).Verdict(e, nil); err != nil || v.Decision > chain.Permit {
 			t.Errorf("%s in %s by an older policy: %+v, %v", test.kind, test.workspace, v, err)
 		}
 	}

@@ -1,11 +1,9 @@
-// Package gates decides: it folds the governance state of a chain from its
-// entries and evaluates, over that state, whether an event may pass its gate.
+// Package gates folds a chain's governance state from its entries, and evaluates whether an event
+// may pass its gate. The table in acts.go describes the entries that change the state.
 //
-// It is pure. There is no clock, no randomness, no floating point, no map
-// order and no I/O: the same entries give the same state, and the same state
-// and event the same verdict, on every machine for ever. The leader calls it
-// before it commits an event, voters call it again before they cosign, and
-// verifiers when they replay a chain. It reports; whoever calls it acts.
+// It is pure: it uses no clock, randomness, floating point, map order or I/O. So every machine gets
+// the same state from the same entries, and the same verdict for the same event. The leader calls
+// it before it commits an event, voters before they cosign, and verifiers when they replay a chain.
 //
 // It imports only chain and catalog, and compiles to WebAssembly.
 package gates

@@ -13,17 +13,16 @@ import (
 // ten-thousandths.
 const Scale = 10_000
 
-// Dimensions are the names of an effect's elements, in order.
+// Dimensions returns the names of an effect's elements, in order.
 func Dimensions() [5]string {
 	return [...]string{"risk", "fairness", "privacy", "novelty", "security"}
 }
 
-// Errors of decimals and effects; the submitter fixes the number.
+// Errors of decimals and effects. The submitter must correct the number.
 var (
 	// ErrRange: the number is a decimal, but outside its range.
 	ErrRange = errors.New("out of range")
-	// ErrMalformed: the text is no decimal with at most four places, or no
-	// effect vector.
+	// ErrMalformed: the text is not a decimal with at most four places, or not an effect vector.
 	ErrMalformed = errors.New("malformed")
 )
 

@@ -12,20 +12,19 @@ import (
 // Scope is what a grant covers.
 type Scope struct {
 	Workspace string
-	// Kind is a prefix of whole parts of names: "agent" covers agent.spawn.
+	// Kind is a prefix that ends at a dot: "agent" covers agent.spawn.
 	Kind   string
 	Source string
 }
 
-// Covers reports whether s covers all that other does. An empty part covers, and
-// stands for, everything.
+// Covers reports whether s covers everything that other covers. An empty part means everything.
 func (s Scope) Covers(other Scope) bool {
 	return (s.Workspace == "" || s.Workspace == other.Workspace) &&
 		(s.Source == "" || s.Source == other.Source) &&
 		(s.Kind == "" || strings.HasPrefix(other.Kind, s.Kind) && (len(other.Kind) == len(s.Kind) || other.Kind[len(s.Kind)] == '.'))
 }
 
-// meets reports whether s covers some of what other does.
+// meets reports whether s and other overlap.
 func (s Scope) meets(other Scope) bool {
 	return s.Covers(Scope{
 		Workspace: cmp.Or(other.Workspace, s.Workspace), Kind: cmp.Or(other.Kind, s.Kind), Source: cmp.Or(other.Source, s.Source),
@@ -49,13 +48,13 @@ func (s Scope) Check() error {
 	return nil
 }
 
-// String returns the scope's text form, such as "workspace=prod kind=agent
-// source=ci"; "" is everything.
+// String returns the scope as text, such as "workspace=prod kind=agent source=ci". "" means
+// everything.
 func (s Scope) String() string {
 	return selector(scopeParts, []string{s.Workspace, s.Kind, s.Source})
 }
 
-// ParseScope reads the text form, in that order.
+// ParseScope parses the result of String.
 func ParseScope(text string) (Scope, error) {
 	v, err := parseSelector(scopeParts, text)
 	s := Scope{Workspace: v[0], Kind: v[1], Source: v[2]}
@@ -65,7 +64,7 @@ func ParseScope(text string) (Scope, error) {
 	return s, err
 }
 
-// The parts of a grant's scope, and of a suspension's, in the order of the text.
+// The parts of the scopes of grants and suspensions, in the order of their text.
 var (
 	scopeParts      = []string{"workspace", "kind", "source"}
 	suspensionParts = []string{"workspace", "gate"}

@@ -115,7 +115,7 @@ func (p *Policy) Approves(workspace, kind string) bool {
 }
 
 // neverWaits returns an error if the cluster permits an event even though its gate requires
-// approval. See Judge.
+// approval. See State.Verdict.
 func neverWaits(gate, workspace, kind string) error {
 	act := ActOf(catalog.SystemWorkspace, kind).By&Caller != 0
 	switch {

@@ -2,15 +2,13 @@ package gates
 
 import "github.com/exonode/exonode/catalog"
 
-// starterRules are those of the built-in policies for staging and production. They are
-// mild: most are noted in the verdict and no more, and what they block are floods that
-// no operation needs. Some run in the shadow: a policy takes that off once it is known
-// whom they would have stopped. No window is longer than an hour, which
-// keeps what has to be remembered small.
+// starterRules returns the rules of the built-in policies for staging and production. Most are only
+// recorded in the verdict, and the others block floods. Some run in shadow mode until an amendment
+// enforces them. No window exceeds an hour, which keeps the tally small.
 func starterRules() []Rule {
 	gate := func(name, and string) string { return "gate == '" + name + "' && " + and }
 	p := Policy{Rules: []Rule{
-		// Who amends takes time, is there in person, and signs.
+		// Amendments should be rare, signed, and made on working days.
 		{ID: "amend.again", Branch: Legislative, Severity: Warning, When: gate(catalog.GateGovernanceAmend, "rate_all(60) >= 3")},
 		{ID: "amend.delegated", Branch: Legislative, Severity: Advisory, When: gate(catalog.GateGovernanceAmend, "on_behalf_of != ''")},
 		{ID: "amend.unsigned", Branch: Legislative, Severity: Advisory, When: gate(catalog.GateGovernanceAmend, "!signed")},
@@ -27,7 +25,7 @@ func starterRules() []Rule {
 		{ID: "tool.unsigned", Branch: Executive, Severity: Advisory, When: gate(catalog.GateToolSign, "!signed")},
 		{ID: "workspace.purge", Branch: Executive, Severity: Blocking, When: gate(catalog.GateWorkspaceDelete, "rate(60) >= 10000")},
 
-		// Power over others, and how it is used.
+		// These rules watch how principals use their power over others.
 		{ID: "elevate.first", Branch: Judicial, Severity: Advisory, When: gate(catalog.GateAgentElevate, "first_time")},
 		{ID: "elevate.often", Branch: Judicial, Severity: Critical, When: gate(catalog.GateAgentElevate, "rate(60) >= 50"), Shadow: true},
 		{ID: "emergency.again", Branch: Judicial, Severity: Warning, When: gate(catalog.GateChainEmergency, "rate_all(60) >= 1")},

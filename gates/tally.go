@@ -8,41 +8,38 @@ import (
 	"github.com/exonode/exonode/gates/rules"
 )
 
-// The tally is what rules remember of events that came to a gate: how many there
-// were in each minute, by principal and gate. It keeps no more than the policy in
-// force asks for, and nothing where that has no such rules.
+// tally counts the events that reached a gate, per minute, principal and gate. It keeps only what
+// the rules in force can read.
 //
-// It is a value, as State is: nothing that a tally points to is changed, so that
-// one may be read while the next is made. To count an event copies one counter, the
-// list of its shard and the array of shards; but what was copied for an Owner is
-// changed in place.
+// Like State, it is a value, so one tally can be read while the next is made. Counting an event
+// copies one counter, its shard and the array of shards. Parts that were already copied for an
+// Owner are changed in place.
 //
-// What it holds by its meaning is what live returns; memory may hold more, which
-// goes in time. Its encoding, and all answers, are of the former alone: replicas
-// that folded the same entries agree, whenever each of them was restarted.
+// Memory may hold expired counts until they are swept. The encoding and all answers depend only on
+// what live returns, so replicas agree whenever each of them was restarted.
 type tally struct {
 	keep rules.Needs
 	// now is the minute of the newest event that was counted.
 	now int64
-	// shards hold the counters of principals, nil where there are none.
+	// shards holds the counters of principals. It is nil if there are none.
 	shards *shards
-	// totals are those of gates; their principal is "".
+	// totals holds the counters of gates. Their principal is "".
 	totals *shard
 }
 
-// Owner counts many events one after the other. Nobody else may use the states that it
-// returns while it goes on: who is to have one keeps it, and begins with a new Owner.
-type Owner struct{ _ byte } // of some size, so that no two are at one address
+// Owner lets one goroutine count many events without copying. No other goroutine may use the
+// intermediate states. To share a state, continue with a new Owner.
+type Owner struct{ _ byte } // not empty, so that each has its own address
 
-// The bounds of a tally; changing one changes what chains fold to. Where a shard is
-// full, the counter whose newest event is the oldest makes room.
+// The bounds of a tally. Changing one changes what chains fold to. A full shard evicts the counter
+// that has been idle for longest.
 const (
 	tallyShards = 64
 	shardSize   = 256
 )
 
 type shards struct {
-	owner *Owner // for whom it was made; nil is nobody, as in what follows
+	owner *Owner // may change it in place, as for shard and counter; nil means none
 	list  [tallyShards]*shard
 }
 
@@ -56,11 +53,10 @@ type shard struct {
 type counter struct {
 	owner           *Owner
 	principal, gate string
-	// minute is that of the newest event.
+	// minute is the minute of the newest event.
 	minute int64
-	// total counts the events so far, from any number on, and past says how
-	// far it was after earlier minutes that had events, oldest first; base is
-	// how far it was before those.
+	// total is a running count with an arbitrary start. past has its values after earlier minutes
+	// with events, oldest first, and base its value before those.
 	total, base uint64
 	past        []ended
 }
@@ -72,23 +68,22 @@ type ended struct {
 
 const minuteNanos = 60_000_000_000
 
-// minuteOf returns the Unix minute of a time; there is none before 1970.
+// minuteOf returns the Unix minute of a time, or 0 before 1970.
 func minuteOf(nanos int64) int64 { return max(nanos, 0) / minuteNanos }
 
 // SameMinute reports whether rules see no difference between two times.
 func SameMinute(a, b int64) bool { return minuteOf(a) == minuteOf(b) }
 
-// Counts reports whether the policy in force has events counted: where it does,
-// each entry with a verdict changes the state.
+// Counts reports whether the policy in force counts events. If so, each entry with a verdict
+// changes the state.
 func (s State) Counts() bool { return s.tally.keep != rules.Needs{} }
 
-// Count returns the state after an event of a principal came to a gate, at a time
-// that is not before those of earlier ones.
+// Count returns the state after a principal's event has reached a gate. time must not go back.
 func (s State) Count(principal, gate string, time int64) State {
 	return s.CountFor(nil, principal, gate, time)
 }
 
-// CountFor is Count for an Owner, nil for nobody.
+// CountFor is Count for an Owner, which may be nil.
 func (s State) CountFor(owner *Owner, principal, gate string, time int64) State {
 	if s.Counts() {
 		s.tally.count(owner, principal, gate, minuteOf(time))
@@ -96,7 +91,7 @@ func (s State) CountFor(owner *Owner, principal, gate string, time int64) State 
 	return s
 }
 
-// needs are those of all rules.
+// needs returns what the policy's rules need from the tally.
 func (p *Policy) needs() rules.Needs {
 	var n rules.Needs
 	for i := range p.Rules {
@@ -105,8 +100,7 @@ func (p *Policy) needs() rules.Needs {
 	return n
 }
 
-// Remember returns s with what another state counted, where that is for the same
-// policy.
+// Remember returns s with the tally of another state, if both have the same policy.
 func (s State) Remember(other State) State {
 	if s.policyHash == other.policyHash {
 		s.tally = other.tally
@@ -131,7 +125,7 @@ func (t *tally) count(owner *Owner, principal, gate string, minute int64) {
 	t.shards.list[at] = t.add(owner, t.shards.list[at], principal, gate)
 }
 
-// add counts an event in a shard, or in a copy of it where it is not the owner's.
+// add counts an event in a shard. It copies the shard first unless owner owns it.
 func (t *tally) add(owner *Owner, s *shard, principal, gate string) *shard {
 	if s == nil || owner == nil || s.owner != owner {
 		s = &shard{owner, slices.Clone(s.all())}
@@ -151,7 +145,7 @@ func (t *tally) add(owner *Owner, s *shard, principal, gate string) *shard {
 		c = &own
 	}
 	if c.minute < t.now {
-		// Once a minute: the list is another's also where it has room.
+		// This happens once per minute. Clone, since another state may share the spare capacity.
 		c.past = append(slices.Clone(c.past), ended{c.minute, c.total})
 		c.minute = t.now
 		c.trim(t.now - int64(t.keep.Window))
@@ -168,7 +162,7 @@ func (s *shard) all() []*counter {
 	return s.counters
 }
 
-// trim drops the minutes up to and including one.
+// trim drops the counts up to and including a minute.
 func (c *counter) trim(minute int64) {
 	if n, _ := slices.BinarySearchFunc(c.past, minute+1, endedAt); n > 0 {
 		c.base, c.past = c.past[n-1].total, slices.Clone(c.past[n:])
@@ -189,7 +183,7 @@ func (c *counter) since(minute int64) uint64 {
 
 func endedAt(m ended, minute int64) int { return cmp.Compare(m.minute, minute) }
 
-// live returns a counter as it is at t.now by its meaning, nil where it is gone.
+// live returns a counter without the counts that have expired at t.now, or nil if nothing is left.
 func (t *tally) live(c *counter) *counter {
 	oldest := t.now - int64(t.keep.Window)
 	if c.since(oldest) == 0 {
@@ -219,7 +213,7 @@ func (t *tally) alive(list []*counter) []*counter {
 	return alive
 }
 
-// room makes place for a counter in a full list.
+// room makes room for a counter in a full list.
 func (t *tally) room(list []*counter) []*counter {
 	list = t.alive(list)
 	if len(list) < shardSize {
@@ -234,8 +228,7 @@ func (t *tally) room(list []*counter) []*counter {
 	return slices.Delete(list, oldest, oldest+1)
 }
 
-// sweep frees the memory of one shard that its meaning does not need; a minute
-// after the other, all have their turn.
+// sweep frees the expired counters of one shard. Each minute sweeps the next shard.
 func (t *tally) sweep(at int) {
 	if alive := t.alive(t.shard(at)); len(alive) > 0 {
 		t.shards.list[at] = &shard{counters: alive}
@@ -244,8 +237,8 @@ func (t *tally) sweep(at int) {
 	}
 }
 
-// keeping returns a tally that keeps what another policy asks for. What was not kept
-// for the policy before it is not there.
+// keeping returns a tally for the needs of another policy. It can't restore counts that the
+// previous policy didn't need.
 func (t tally) keeping(keep rules.Needs) tally {
 	if keep == t.keep {
 		return t
@@ -264,8 +257,7 @@ func (t tally) keeping(keep rules.Needs) tally {
 	return next
 }
 
-// find returns the counter of a principal at a gate, of all where it is "", nil where
-// there is none.
+// find returns the counter of a principal at a gate, or nil. Principal "" stands for all.
 func (t *tally) find(principal, gate string) *counter {
 	list := t.totals.all()
 	if principal != "" {
@@ -284,8 +276,7 @@ func (t *tally) shard(at int) []*counter {
 	return t.shards.list[at].all()
 }
 
-// rate returns how many events came in the window, in minutes, that ends with a
-// minute.
+// rate returns the number of events in a window that ends with the given minute.
 func (t *tally) rate(principal, gate string, minute, window int64) uint64 {
 	if c := t.find(principal, gate); c != nil {
 		return c.since(max(minute, t.now) - window)

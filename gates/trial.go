@@ -7,29 +7,27 @@ import (
 	"github.com/exonode/exonode/chain"
 )
 
-// Under returns s as if a policy, which must have passed Check, were in force. It is
-// for trying one: no entry put it there, and nothing else of s changes.
+// Under returns s with another policy in force, for a trial. The policy must have passed Check.
 func (s State) Under(p *Policy) State {
 	s.enact(p, s.hash(p.Encode()))
 	return s
 }
 
-// Supposing returns s under the policy of another state, which Under made, and with
-// what that state's rules remember.
+// Supposing returns s with the policy and tally of a state that Under returned.
 func (s State) Supposing(trial State) State {
 	s.policy, s.policyHash, s.signs, s.enforced, s.tally = trial.policy, trial.policyHash, trial.signs, trial.enforced, trial.tally
 	return s
 }
 
-// Why an event is refused before its gate, beside the reasons of verdicts.
+// Reasons for refusing an event before its gate.
 const (
 	ReasonUnsigned    = "unsigned"
 	ReasonKindUnknown = "kind-unknown"
 	ReasonNoGate      = "no-gate"
 )
 
-// Refuses returns why policy has an event refused that a client submits, "" where it does not.
-// Whoever admits events asks Admit and MustSign, and answers for each.
+// Refuses returns why the policy would refuse a client's event before its gate, or "". It is for
+// trials. A leader calls Admit and MustSign instead.
 func (book rulebook) Refuses(e Event) string {
 	about := e.About()
 	_, known := book.Kind(about.Kind)
@@ -46,8 +44,8 @@ func (book rulebook) Refuses(e Event) string {
 	return ""
 }
 
-// Awake returns s with the rules of its policy awake that run in the shadow. Those of before,
-// which Awake returned, serve again while the policy is the same.
+// Awake returns s with its shadow rules enforced. before is the previous result, whose compiled
+// rules are reused while the policy is the same.
 func (s State) Awake(before State) State {
 	switch {
 	case s.enforced == nil:
@@ -64,8 +62,8 @@ func (s State) Awake(before State) State {
 	return s
 }
 
-// Shadowed returns what a gate's decision would have been, had a rule been awake that ran in the
-// shadow, as a verdict has it.
+// Shadowed returns the decision that a gate would have made if a shadow rule in its verdict had
+// been enforced.
 func (p *Policy) Shadowed(gate string, was chain.Decision, o chain.RuleOutcome) chain.Decision {
 	i := slices.IndexFunc(p.Rules, func(r Rule) bool { return r.ID == o.ID && r.Shadow })
 	if i < 0 || o.Severity != ShadowSeverity {

@@ -70,13 +70,13 @@ func limited(it *item) bool {
 
 // refuse reports an event that is not accepted, and fails it.
 func (p *Pipeline) refuse(it *item, err *api.Error) {
-	p.witness(it, err)
+	p.reportRefusal(it, err)
 	it.fail(err)
 }
 
-// witness reports a client event that was refused because of its submitter or the policy.
+// reportRefusal reports a client event that was refused because of its submitter or the policy.
 // Malformed events are not reported, nor are events of nodes.
-func (p *Pipeline) witness(it *item, err *api.Error) {
+func (p *Pipeline) reportRefusal(it *item, err *api.Error) {
 	if it.internal {
 		return
 	}

@@ -19,11 +19,11 @@ type outlook struct {
 	wrong atomic.Bool
 }
 
-// settle waits until nothing is in flight if the outlook was wrong: an expected event turned out
+// drain waits until nothing is in flight if the outlook was wrong: an expected event turned out
 // to be in the chain already. The events that came back as stale are then at the front of the
 // queue, without such events between them, and are evaluated against the applied state. So each
 // event is evaluated a few times at most, whatever else arrives. The caller holds a slot.
-func (p *Pipeline) settle() {
+func (p *Pipeline) drain() {
 	if !p.outlook.wrong.Load() {
 		return
 	}

@@ -35,7 +35,7 @@ func (f *forwarding) init() {
 
 // next returns the place of the next group. It begins a new run if the last one has ended, after
 // a failure or a change of leader.
-func (f *forwarding) next(role *standing) place {
+func (f *forwarding) next(role *roleState) place {
 	if f.ctx.Err() != nil {
 		f.at.run, f.at.group = f.at.run+1, 0
 		f.ctx, f.end = context.WithCancel(role.calls)
@@ -48,7 +48,7 @@ func (f *forwarding) next(role *standing) place {
 // forward takes a group from the queue and sends it to the leader. It returns false if there was
 // nothing to send. Otherwise it calls done after the response. Urgent events are sent separately,
 // since the leader accepts a group as a whole or not at all.
-func (p *Pipeline) forward(role *standing, done func()) bool {
+func (p *Pipeline) forward(role *roleState, done func()) bool {
 	items := begin(p.queue.take(p.cfg.Limits.CommandBytes, func(a, b *item) bool { return a.urgent == b.urgent }))
 	items = unbound(items)
 	if len(items) == 0 {

@@ -153,7 +153,7 @@ type Pipeline struct {
 	// ctx ends with Run's context.
 	ctx    context.Context
 	cancel context.CancelFunc
-	role   atomic.Pointer[standing]
+	role   atomic.Pointer[roleState]
 	// commands are in raft's hands, in order. The reaper waits for them.
 	commands chan command
 	slots    chan struct{}
@@ -170,8 +170,8 @@ type Pipeline struct {
 	wg         sync.WaitGroup // forwarded groups in flight
 }
 
-// standing is a role, with the state that belongs to it.
-type standing struct {
+// roleState is a role, with the state that belongs to it.
+type roleState struct {
 	Role
 	// calls is the context for calls to the last known leader, and called is the role that named
 	// it. calls ends once another node leads. Otherwise a call to a leader that is gone would
@@ -206,7 +206,7 @@ func New(cfg Config) *Pipeline {
 	p.forwarding.init()
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	calls, end := context.WithCancel(p.ctx)
-	p.role.Store(&standing{calls: calls, end: end, lost: time.Now()})
+	p.role.Store(&roleState{calls: calls, end: end, lost: time.Now()})
 	return p
 }
 
@@ -265,7 +265,7 @@ func (p *Pipeline) Weigh(caller server.Caller, e *chain.Event) (*chain.Verdict, 
 		err = checkGate(view, &it)
 	}
 	if err != nil {
-		p.witness(&it, err)
+		p.reportRefusal(&it, err)
 		return nil, err
 	}
 	return view.Evaluate(&it.proposal, p.cfg.Clock().UnixNano()), nil
@@ -448,7 +448,7 @@ func (p *Pipeline) dispatch() time.Duration {
 
 // orphaned fails the queued events if no leader has been known for too long. Otherwise it returns
 // how long that will still take.
-func (p *Pipeline) orphaned(role *standing) time.Duration {
+func (p *Pipeline) orphaned(role *roleState) time.Duration {
 	if wait := p.cfg.Limits.Leaderless - time.Since(role.lost); wait > 0 {
 		return wait
 	}

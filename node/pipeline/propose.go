@@ -33,7 +33,7 @@ type command struct {
 // until it is applied. So a leader's verdicts are stale only if another leader came in between,
 // or if rules counted an event that turned out to be in the chain already.
 func (p *Pipeline) propose() bool {
-	p.settle()
+	p.drain()
 	items := begin(p.queue.take(p.cfg.Limits.CommandBytes, together))
 	if len(items) == 0 {
 		return false

@@ -176,7 +176,7 @@ func (p *Pipeline) runReads(ctx context.Context) {
 	}
 }
 
-func (p *Pipeline) askOnce(role *standing) (uint64, error) {
+func (p *Pipeline) askOnce(role *roleState) (uint64, error) {
 	if role.Leading {
 		p.stats.Barriers.Add(1)
 		if err := p.cfg.Log.Barrier(enqueueTimeout); err != nil {

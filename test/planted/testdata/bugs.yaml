@@ -121,7 +121,7 @@ unapproved: # An escalated event is sealed at once, as if it had been approved.
         verdict, granted := *p.Verdict, *p
         verdict.Decision, verdict.Request = chain.Permit, a.head.Size-1
         granted.Verdict = &verdict
-        return a.own(b, &granted)
+        return a.sealEvent(b, &granted)
       }
 
 unheld: # A legal hold doesn't prevent redaction.

@@ -14,9 +14,9 @@ import (
 	"github.com/exonode/exonode/gates/fields"
 )
 
-// judge checks that an entry's event was rightly let in, held back or denied, given the chain
+// checkEvent checks that an entry's event was rightly let in, held back or denied, given the chain
 // before it.
-func (r *Replay) judge(e *chain.Entry, about subject, payload []byte) error {
+func (r *Replay) checkEvent(e *chain.Entry, about subject, payload []byte) error {
 	h := &e.Header
 	// This comes first because it resets r.suspension, whatever else is wrong.
 	if err := r.checkSuspension(h, h.Workspace == catalog.SystemWorkspace, payload); err != nil {

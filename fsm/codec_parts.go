@@ -9,9 +9,8 @@ import (
 	"github.com/exonode/exonode/chain/cbor"
 )
 
-// This file encodes the parts of a proposal that have parts themselves. Sealing
-// checks the values against the limits of the chain; here only the encoding is
-// strict.
+// This file encodes the nested parts of a proposal. Only the encoding is checked here: sealing
+// checks the chain's limits.
 
 // verdictSize returns how many bytes an encoded verdict takes, at most.
 func verdictSize(v *chain.Verdict) int {
@@ -79,8 +78,8 @@ func readEffect(r *cbor.Reader) *chain.Effect {
 	return e
 }
 
-// appendExtensions appends a map; a map's keys stand shorter first, whereas
-// Event.Extensions is sorted by name.
+// appendExtensions appends a map. CBOR sorts shorter keys first, whereas Event.Extensions is sorted
+// by name.
 func appendExtensions(b []byte, exts []chain.Extension) []byte {
 	b = cbor.AppendMap(b, len(exts))
 	// At most 64: looking for the next one costs less than sorting a copy.

@@ -23,11 +23,11 @@ const ReasonSelfApproved = "self-approved"
 // effect alone: no rules are in force, no permits are open, and nothing must be signed.
 func (s State) Plain() bool { return s.enforced == nil && len(s.docket.permits) == 0 && !s.signs }
 
-// Judge decides about an event. It does the same as Evaluate, unless a permit or an emergency
-// lets the event through. p is nil if there is neither. Judge doesn't see the payload, which
+// Verdict returns the verdict on an event. It does the same as Evaluate, unless a permit or an emergency
+// lets the event through. p is nil if there is neither. Verdict doesn't see the payload, which
 // may be redacted by the time the verdict is evaluated again. The payload only determines which
 // permit the event may use, and the verdict records that.
-func (s State) Judge(e Event, p *OpenPermit) (v chain.Verdict, gated bool, err error) {
+func (s State) Verdict(e Event, p *OpenPermit) (v chain.Verdict, gated bool, err error) {
 	about := e.About()
 	v, gated, err = s.Evaluate(about)
 	if err != nil || !gated {

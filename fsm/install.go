@@ -8,36 +8,36 @@ import (
 	"github.com/exonode/exonode/chain"
 )
 
-// standing is this node's position relative to a manifest.
-type standing uint8
+// position is this node's position relative to a manifest.
+type position uint8
 
 const (
-	standsBefore standing = iota // entries are missing
-	standsReady                  // the missing entries are staged and correct
-	standsAt                     // at the manifest's position
-	standsBeyond                 // ahead of the manifest
-	standsApart                  // on another chain
+	isBefore position = iota // entries are missing
+	isReady                  // the missing entries are staged and correct
+	isAt                     // at the manifest's position
+	isBeyond                 // ahead of the manifest
+	isApart                  // on another chain
 )
 
-// standing compares the applied and staged entries with a manifest. Errors come from the store. The
+// position compares the applied and staged entries with a manifest. Errors come from the store. The
 // caller holds f.mu.
-func (f *FSM) standing(m *Manifest) (standing, error) {
+func (f *FSM) position(m *Manifest) (position, error) {
 	view := f.view.Load()
 	meta := &view.meta
 	if older(m.RaftEpoch, m.Applied, meta.RaftEpoch, meta.Applied) {
-		return standsBeyond, nil
+		return isBeyond, nil
 	}
 	if m.Head.Size < meta.Head.Size {
-		return standsApart, nil
+		return isApart, nil
 	}
 	if m.Head.Size == meta.Head.Size {
-		return f.standingAtHead(view, m)
+		return f.positionAtHead(view, m)
 	}
 	if m.Applied == meta.Applied && m.RaftEpoch == meta.RaftEpoch {
-		return standsApart, nil
+		return isApart, nil
 	}
 	if staged := f.cfg.Staging.Staged(); staged != m.Head {
-		return standsBefore, nil
+		return isBefore, nil
 	}
 	root, err := f.cfg.Staging.StagedRoot()
 	if err != nil {
@@ -52,17 +52,17 @@ func (f *FSM) standing(m *Manifest) (standing, error) {
 		return 0, err
 	}
 	if root != m.Root || digest != m.Digest || len(progress.missing) > 0 {
-		return standsBefore, nil
+		return isBefore, nil
 	}
-	return standsReady, nil
+	return isReady, nil
 }
 
-// standingAtHead is standing for a manifest with as many entries as the store. Only the applied
+// positionAtHead is position for a manifest with as many entries as the store. Only the applied
 // index may differ, because log entries may add nothing to the chain.
-func (f *FSM) standingAtHead(view *View, m *Manifest) (standing, error) {
+func (f *FSM) positionAtHead(view *View, m *Manifest) (position, error) {
 	meta := &view.meta
 	if m.Head != meta.Head || m.Root != meta.Root {
-		return standsApart, nil
+		return isApart, nil
 	}
 	digest, err := view.state.digest()
 	if err != nil {
@@ -71,13 +71,13 @@ func (f *FSM) standingAtHead(view *View, m *Manifest) (standing, error) {
 	same := digest == m.Digest
 	if m.Applied == meta.Applied && m.RaftEpoch == meta.RaftEpoch {
 		if !same {
-			return standsApart, nil
+			return isApart, nil
 		}
-		return standsAt, nil
+		return isAt, nil
 	}
 	// Before genesis, the state has configurations that no entry records.
 	if !same && meta.Head.Size > 0 {
-		return standsApart, nil
+		return isApart, nil
 	}
 	if f.cfg.Staging.Staged() != meta.Head {
 		// These entries were staged for another manifest. Promote would add them to the chain.
@@ -85,7 +85,7 @@ func (f *FSM) standingAtHead(view *View, m *Manifest) (standing, error) {
 			return 0, fmt.Errorf("fsm: drop staging: %w", err)
 		}
 	}
-	return standsReady, nil
+	return isReady, nil
 }
 
 // Install is an InstallSnapshot request that raft hasn't seen yet.
@@ -156,19 +156,19 @@ func (f *FSM) admit(in *Install, m *Manifest) (Decision, error) {
 			return AlreadyApplied, nil
 		}
 	}
-	standing, err := f.standing(m)
+	position, err := f.position(m)
 	if err != nil {
 		return NotReady, &fatalError{err}
 	}
-	switch standing {
-	case standsReady, standsAt:
-		// standsAt: only no-ops and barriers are missing, and the leader's log no longer has them.
+	switch position {
+	case isReady, isAt:
+		// isAt: only no-ops and barriers are missing, and the leader's log no longer has them.
 		return ReadyToInstall, nil
-	case standsBefore:
+	case isBefore:
 		f.aim(m)
 		return NotReady, &CatchingUp{Have: f.cfg.Staging.Staged().Size, Want: m.Head.Size}
 	}
-	return NotReady, f.refusal(m, standing)
+	return NotReady, f.refusal(m, position)
 }
 
 // AdmitWithin is like Admit, but waits for missing entries until ctx ends. A leader that is told to
