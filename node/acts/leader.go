@@ -83,6 +83,9 @@ func (a *Acts) ask(ctx context.Context, leader, method string, q asked, answer a
 		e := new(api.Error)
 		return cmp.Or[error](json.Unmarshal([]byte(remote.Message), e), e)
 	}
+	if errors.Is(err, transport.ErrTooLarge) { // a retry would not help
+		return &api.Error{Code: api.TooLarge, Message: err.Error(), Hint: "send several smaller requests"}
+	}
 	if err != nil {
 		return &api.Error{Code: api.NoLeader, Message: err.Error(), Hint: "retry", RetryAfterMillis: 200}
 	}
