@@ -14,5 +14,5 @@ exempt:
 - in: ./client/... ./cmd/exonode ./bridge/agent/...
   effect: file
   reason: files that a command's user names, and copies of what is in the chain
-- in: ./chaos/... ./bench/... ./scripts/... ./test/... ./catalog/internal/... ./internal/auditrun ./cmd/exonode.app.chaosUp ./cmd/exonode.auditedRun ./cmd/exonode.become
+- in: ./chaos/... ./bench/... ./scripts/... ./test/... ./catalog/internal/... ./internal/auditrun ./cmd/exonode.app.chaosUp ./cmd/exonode.auditedRun ./cmd/exonode.app.testBinaryCommand
   reason: tools for development, which change only what they created

@@ -74,6 +74,7 @@ An agent only accepts events. To read, use the address of a node.`,
 	flags.Int64Var(&maxBytes, "max-bytes", 256<<20, "maximum `size` of the queued events; beyond it, programs get the code \"queue_full\"")
 	flags.StringVar(&level, "log-level", "info", "`level`: debug, info, warn or error")
 	flags.StringVar(&format, "log-format", "text", "`format` of the log: text or json")
+	settings(flags)
 	return cmd
 }
 

@@ -24,8 +24,8 @@ type anchorFlags struct{ policy, workspace, evidence string }
 func (f *anchorFlags) register(cmd *cobra.Command) {
 	policyFlag(cmd, &f.policy)
 	cmd.Flags().StringVar(&f.workspace, "workspace", api.DefaultWorkspace, "`workspace` of the events")
+	settings(cmd.Flags(), "workspace")
 	cmd.Flags().StringVar(&f.evidence, "evidence", ".", "`directory` for evidence files")
-	operands(cmd, "evidence")
 }
 
 // withAnchors calls do with the configuration for a log's anchors in the cluster at --addr.
@@ -144,7 +144,6 @@ docs/TRANSPARENCY.md.`,
 	cmd.Flags().StringVar(&spec, "cron", "", "schedule instead of --interval: `minute hour day month weekday`, in local time")
 	cmd.Flags().BoolVar(&once, "once", false, "process the current checkpoint, then exit")
 	exclusive(cmd, "interval", "cron", "once")
-	operands(cmd, "interval", "cron", "once")
 	cmd.AddCommand(a.anchorVerifyCommand())
 	return cmd
 }

@@ -34,7 +34,6 @@ func (f *findingFlags) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.sarif, "sarif", "", "also write the findings to this `file` as SARIF, for code scanning")
 	cmd.Flags().StringVar(&f.against, "against", "", "`file` with an earlier result (--json): list only new findings")
 	cmd.Flags().BoolVar(&f.record, "record", false, "also submit the result to the cluster, as events assess.*, with all findings")
-	operands(cmd, "json", "sarif", "against", "record")
 }
 
 // fresh returns the findings that the result in --against lacks.

@@ -71,7 +71,6 @@ give one with --checkpoint.`,
 	flags.IntVar(&r.sample, "sample", 0, "`number` of samples of each type of change")
 	flags.StringVar(&r.word, "word", "", "`word` from the auditor that decides which samples are drawn")
 	_ = cmd.RegisterFlagCompletionFunc("wait", cobra.FixedCompletions([]string{waitFinal, waitWitnessed}, cobra.ShellCompDirectiveNoFileComp))
-	operands(cmd, "from", "to", "out", "checkpoint", "wait", "sample", "word")
 	return cmd
 }
 

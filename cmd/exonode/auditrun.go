@@ -67,7 +67,6 @@ is incomplete: the tests failed, or --refuse denied no event, since none had a g
 	flags.BoolVar(&refuse, "refuse", false, "deny what has a gate: list the changes that happen anyway")
 	flags.BoolVar(&away, "away", false, "let no node answer: list the changes that happen anyway")
 	exclusive(cmd, "refuse", "away")
-	operands(cmd, "refuse", "away")
 	f.register(cmd)
 	return cmd
 }

@@ -54,7 +54,6 @@ trust, not from the report.`,
 		},
 	}
 	cmd.Flags().StringVar(&policyFile, "policy", "", "trust policy `file`, from exonode trust export")
-	operands(cmd, "policy")
 	return cmd
 }
 

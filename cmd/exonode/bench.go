@@ -56,7 +56,6 @@ With --addr, measure a running cluster. The events stay there, in workspace benc
 	flags.StringSliceVar(&cfg.Only, "only", nil, "run only measurements whose names contain one of these `texts`")
 	flags.StringVar(&cfg.ProfileDir, "profile", "", "`directory` for profiles of all processes; also reports the cost of checkpoints")
 	flags.BoolVar(&benchstat, "benchstat", false, "print the format that benchstat reads")
-	operands(cmd, "addr", "duration", "writers", "payload", "nodes", "dir", "quick", "only", "profile", "benchstat")
 	return cmd
 }
 

@@ -129,7 +129,6 @@ of gate, except if the policy has "separation: none".`,
 	}
 	cmd.Flags().StringVar(&schema, "schema", "", "`file` with the JSON Schema of payloads (default: any payload)")
 	cmd.Flags().StringVar(&gate, "gate", "", "`gate` that checks events of the kind, or none (default: keep the current one)")
-	operands(cmd, "schema", "gate")
 	completeFlag(cmd, "gate", gateNames)
 	return cmd
 }

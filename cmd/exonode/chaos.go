@@ -43,6 +43,7 @@ new lab empties its directory (--dir), and refuses one with other files.`,
   exonode chaos run --duration 2m --seed 7`,
 	}
 	cmd.PersistentFlags().StringVar(&dir, "dir", defaultLabDir(), "`directory` of the lab")
+	settings(cmd.PersistentFlags())
 	cmd.AddCommand(a.chaosUpCommand(&dir), a.chaosSuperviseCommand(&dir), a.chaosStatusCommand(&dir), a.chaosLeadsCommand(&dir), a.chaosDownCommand(&dir), a.chaosRunCommand(), a.chaosScenariosCommand())
 	for _, verb := range chaos.Verbs() {
 		cmd.AddCommand(a.chaosVerbCommand(verb, &dir))
@@ -190,6 +191,7 @@ func (a *app) chaosUpCommand(dir *string) *cobra.Command {
 		},
 	}
 	cmd.Flags().IntVarP(&nodes, "nodes", "n", 5, "number of nodes")
+	settings(cmd.Flags())
 	return cmd
 }
 
@@ -290,6 +292,7 @@ func (a *app) chaosSuperviseCommand(dir *string) *cobra.Command {
 		},
 	}
 	cmd.Flags().IntVarP(&nodes, "nodes", "n", 5, "number of nodes")
+	settings(cmd.Flags())
 	return cmd
 }
 

@@ -69,7 +69,7 @@ Exit status: 1 if a check or the run failed; 2 if the run did not start.`,
 	flags.StringVar(&f.dir, "dir", "", "`directory` that keeps the cluster, emptied first (default: a temporary one, kept only if the run fails)")
 	flags.StringVar(&f.environment, "environment", "development", "built-in policy: production, staging or development")
 	flags.BoolVar(&f.against, "against", false, "test the cluster at --addr, without faults")
-	operands(cmd, "dir")
+	settings(flags, "against", "duration", "environment", "faults", "nodes", "report", "seed")
 	return cmd
 }
 

@@ -59,6 +59,7 @@ cluster's secret. Then print the command with which this machine joins.`,
 	flags.StringVar(&file, "cluster", "cluster.json", "cluster `file`, copied from another node")
 	flags.StringVar(&data, "data", "exonode-data", "data `directory` of the new node")
 	flags.StringSliceVar(&seeds, "seeds", nil, "peer `addresses` or DNS names of members, separated by commas (default: those known at --addr)")
+	settings(flags)
 	return cmd
 }
 

@@ -10,7 +10,6 @@ import (
 
 func yesFlag(cmd *cobra.Command, yes *bool) {
 	cmd.Flags().BoolVar(yes, "yes", false, "skip the confirmation")
-	operands(cmd, "yes")
 }
 
 // confirm asks before something that can't be undone. Without a terminal, --yes is required.
@@ -37,7 +36,6 @@ func (a *app) confirm(yes bool, format string, args ...any) error {
 // reasonFlag adds --reason.
 func reasonFlag(cmd *cobra.Command, reason *string) {
 	cmd.Flags().StringVar(reason, "reason", "", "reason, for the record")
-	operands(cmd, "reason")
 }
 
 // requireReason adds --reason, and refuses to run the command without it.

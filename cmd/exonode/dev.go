@@ -64,10 +64,10 @@ EXONODE_ADDR as shown at the start: otherwise, commands reach the other program.
 	flags.IntVarP(&nodes, "nodes", "n", 3, "number of nodes")
 	flags.StringVar(&dir, "data", "", "`directory` that keeps the cluster (default: a temporary one)")
 	flags.StringVar(&environment, "environment", "development", "built-in policy: production, staging or development")
+	settings(flags)
 	// This replaces the shared flag, which the environment may set for other commands.
 	flags.StringSlice("addr", nil, "")
 	flags.Lookup("addr").Hidden = true
-	operands(cmd, "addr")
 	return cmd
 }
 

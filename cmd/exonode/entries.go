@@ -25,7 +25,6 @@ type reading struct{ stale bool }
 
 func (r *reading) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&r.stale, "stale", false, "read from the node without asking the leader; the newest entries may be missing")
-	operands(cmd, "stale")
 }
 
 // of returns the client's reader at the requested consistency.
@@ -75,11 +74,9 @@ func (f *filterFlags) register(cmd *cobra.Command, times bool) {
 	once(&f.kind, "kind", "entries of this `kind`, or of all kinds with a prefix: \"agent.*\"")
 	once(&f.source, "source", "entries from this `source`")
 	once(&f.principal, "principal", "entries submitted by this `principal`")
-	operands(cmd, "workspace", "kind", "source", "principal")
 	if times {
 		once(&f.fromTime, "from-time", "entries committed at this `time` or later: RFC 3339, or an age (90s, 2h, 7d)")
 		once(&f.toTime, "to-time", "entries committed before this `time`")
-		operands(cmd, "from-time", "to-time")
 	}
 	completeFlag(cmd, "kind", kindNames)
 }
@@ -329,7 +326,6 @@ that differs from the entry's by a minute or more.`,
 	flags.Uint64Var(&to, "to", 0, "stop before this `sequence` (default: the end of the chain)")
 	flags.Uint64Var(&limit, "limit", 100, "maximum `number` of entries; 0 for all")
 	flags.BoolVar(&reverse, "reverse", false, "newest first")
-	operands(cmd, "from", "to", "limit", "reverse")
 	return cmd
 }
 
@@ -375,7 +371,6 @@ line.`,
 	flags := cmd.Flags()
 	flags.Int64Var(&after, "after", -1, "start after this `sequence` (default: print the newest entries first, see --last)")
 	flags.Uint64VarP(&last, "last", "n", 10, "`number` of existing entries to print first")
-	operands(cmd, "after", "last")
 	return cmd
 }
 

@@ -89,7 +89,7 @@ was not found. See docs/GOVERNANCE.md.`,
 	flags.StringVar(&f.effect, "effect", "", "`effect` of the command, if higher than the gate's, as in risk=0.6,security=0.2")
 	flags.StringVar(&f.data, "data", "", "further fields of the event, as a `JSON` object")
 	flags.DurationVar(&f.ttl, "ttl", 24*time.Hour, "time within which the command must start")
-	operands(cmd, "kind", "gate", "subject", "effect", "data", "ttl")
+	settings(flags, "workspace", "source")
 	completeFlag(cmd, "kind", kindNames)
 	completeFlag(cmd, "gate", gateNames)
 	return cmd

@@ -106,7 +106,6 @@ one, the evidence is in DIR.fork. See docs/TRANSPARENCY.md.`,
 	flags.Uint64Var(&to, "to", 0, "stop before this `sequence` (default: the end of the chain)")
 	flags.StringVar(&tiles.dir, "tiles", "", "`directory` for the log as static files")
 	policyFlag(cmd, &tiles.policy)
-	operands(cmd, "out", "format", "from", "to", "tiles")
 	return cmd
 }
 

@@ -48,7 +48,6 @@ func (a *app) changeGrantCommand(name, short, done string, change func(*client.C
 		},
 	}
 	cmd.Flags().StringVar(&scope, "scope", "", "limit to `workspace=W kind=K source=S`, or some of them; K includes K.* (default: everything)")
-	operands(cmd, "scope")
 	return cmd
 }
 

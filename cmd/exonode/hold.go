@@ -52,7 +52,6 @@ hold covers the entries that match all of its flags, or every entry if there are
 	cmd.Flags().StringVar(&from, "from", "", "start `time` (RFC 3339, or an age such as 2h or 7d)")
 	cmd.Flags().StringVar(&to, "to", "", "end `time`, exclusive")
 	requireReason(cmd, &h.Reason)
-	operands(cmd, "id", "workspace", "source", "kind", "from", "to")
 	return cmd
 }
 

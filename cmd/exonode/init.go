@@ -103,6 +103,7 @@ Copy this file to every node, keep it secret, and start each node with
 	flags.BoolVar(&principals, "principals", false, "create a principal for every role")
 	flags.StringArrayVar(&named, "principal", nil, "create this principal: `NAME=role,role`; repeatable")
 	flags.StringVar(&dir, "credentials", "credentials", "new `directory` for tokens and signing keys")
+	settings(flags)
 	return cmd
 }
 

@@ -78,7 +78,6 @@ principal that already had a key needs --voucher, as do some others (docs/ACCESS
 	}
 	cmd.Flags().StringVar(&principal, "principal", "", "`name` of the principal (default: yours)")
 	cmd.Flags().StringVar(&voucher, "voucher", "", "`file` of the older key, or the output of a judge's \"exonode key vouch\"")
-	operands(cmd, "principal", "voucher")
 	return cmd
 }
 

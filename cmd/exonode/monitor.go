@@ -152,7 +152,6 @@ See docs/TRANSPARENCY.md.`,
 	cmd.Flags().StringVar(&dir, "state", "", "`directory` for verified state and evidence, created if missing")
 	cmd.Flags().DurationVar(&interval, "interval", 10*time.Second, "time between requests for the log's checkpoint")
 	cmd.Flags().BoolVar(&once, "once", false, "process the current checkpoint, then exit")
-	operands(cmd, "state", "interval", "once")
 	return cmd
 }
 

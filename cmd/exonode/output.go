@@ -9,23 +9,16 @@ import (
 	"text/tabwriter"
 )
 
-// emit prints a result: as indented JSON with -o json, and as text otherwise.
-func (a *app) emit(v any, text func(w io.Writer) error) error {
+// show prints a result: as indented JSON with -o json, and otherwise as the page that text writes.
+func (a *app) show(v any, text func(*page)) error {
 	if a.output != "json" {
-		return text(a.stdout)
+		_, err := io.WriteString(a.stdout, render(text))
+		return err
 	}
 	e := json.NewEncoder(a.stdout)
 	e.SetEscapeHTML(false)
 	e.SetIndent("", "  ")
 	return e.Encode(v)
-}
-
-// show prints a result: as indented JSON with -o json, and otherwise as the page that text writes.
-func (a *app) show(v any, text func(*page)) error {
-	return a.emit(v, func(w io.Writer) error {
-		_, err := io.WriteString(w, render(text))
-		return err
-	})
 }
 
 // say is show for a text that one format describes.

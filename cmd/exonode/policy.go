@@ -140,7 +140,6 @@ two others, use --at twice, or --at with a file.`,
 		},
 	}
 	cmd.Flags().UintSliceVar(&at, "at", nil, "`sequence` of an entry after which a policy was in force; up to two")
-	operands(cmd, "at")
 	return cmd
 }
 
@@ -329,7 +328,6 @@ docs/GATES.md.`,
 	}
 	requireReason(cmd, &reason)
 	cmd.Flags().BoolVar(&supersede, "supersede", false, "require approval by all three branches")
-	operands(cmd, "supersede")
 	yesFlag(cmd, &yes)
 	return cmd
 }

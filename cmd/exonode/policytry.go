@@ -75,7 +75,6 @@ See docs/GATES.md.`,
 	t.register(cmd, a, true)
 	cmd.Flags().Uint64Var(&from, "from", 0, "first `sequence`")
 	cmd.Flags().Uint64Var(&to, "to", 0, "stop before this `sequence` (default: the end of the chain)")
-	operands(cmd, "from", "to")
 	return cmd
 }
 

@@ -23,7 +23,6 @@ func (a *app) principalCommand() *cobra.Command {
 func atFlag(cmd *cobra.Command) (at func() *uint64) {
 	var seq uint64
 	cmd.Flags().Uint64Var(&seq, "at", 0, "state after entry `sequence` (default: now)")
-	operands(cmd, "at")
 	return func() *uint64 {
 		if !cmd.Flags().Changed("at") {
 			return nil
@@ -183,7 +182,6 @@ judge, since nobody could then undo what you do.`,
 	}
 	cmd.Flags().StringVar(&scope, "scope", "", "limit to `workspace=W gate=G`, or one of them (default: everything)")
 	cmd.Flags().DurationVar(&during, "for", 0, "duration (default: until a judge lifts it)")
-	operands(cmd, "scope", "for")
 	return cmd
 }
 
@@ -201,7 +199,6 @@ func (a *app) restoreCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&scope, "scope", "", "`scope` of the suspension, as in exonode principal show")
-	operands(cmd, "scope")
 	return cmd
 }
 

@@ -47,7 +47,6 @@ with the cosignatures of a quorum of voters (C2SP tlog-checkpoint and tlog-cosig
 		}),
 	}
 	cmd.Flags().Uint64Var(&size, "size", 0, "wait for a checkpoint with at least this many entries")
-	operands(cmd, "size")
 	return cmd
 }
 
@@ -101,7 +100,6 @@ policy requires outside witnesses, use --wait witnessed.`,
 	cmd.Flags().BoolVar(&envelope, "envelope", false, "include the payload")
 	cmd.Flags().StringVar(&wait, "wait", waitFinal, "`state` of the checkpoint to wait for: final, or witnessed (also cosigned by a quorum of outside witnesses)")
 	_ = cmd.RegisterFlagCompletionFunc("wait", cobra.FixedCompletions([]string{waitFinal, waitWitnessed}, cobra.ShellCompDirectiveNoFileComp))
-	operands(cmd, "file", "envelope", "wait")
 	cmd.AddCommand(a.receiptVerifyCommand())
 	return cmd
 }
@@ -284,7 +282,6 @@ verification relies on it.`,
 		}),
 	}
 	export.Flags().StringVar(&file, "file", "", "output `file` (default: standard output)")
-	operands(export, "file")
 	cmd.AddCommand(export, a.trustFollowCommand())
 	return cmd
 }
@@ -365,7 +362,6 @@ log, which it cannot follow: get a new policy from someone you trust.`,
 	t.register(cmd, a, true)
 	policyFlag(cmd, &policyFile)
 	cmd.Flags().StringVar(&out, "out", "", "output `file` (default: standard output)")
-	operands(cmd, "out")
 	return cmd
 }
 

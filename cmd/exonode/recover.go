@@ -89,7 +89,6 @@ directory.`,
 	flags.StringVar(&dir, "credentials", "recovered-credentials", "new `directory` for the tokens and signing keys of --grant")
 	flags.BoolVar(&yes, "yes", false, "recover, instead of only reporting")
 	exclusive(cmd, "epoch", "checkpoint")
-	operands(cmd, "data", "reason", "epoch", "checkpoint", "grant", "credentials", "yes")
 	return cmd
 }
 

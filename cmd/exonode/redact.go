@@ -63,7 +63,6 @@ approval ends its request. See docs/OPERATIONS.md.`,
 	}
 	requireReason(cmd, &reason)
 	cmd.Flags().DurationVar(&wait, "wait", 5*time.Minute, "time to wait for the nodes to delete the bytes")
-	operands(cmd, "wait")
 	yesFlag(cmd, &yes)
 	return cmd
 }

@@ -136,6 +136,7 @@ func (a *app) rejectCommand() *cobra.Command {
 
 func keyFlag(cmd *cobra.Command, key *string) {
 	cmd.Flags().StringVar(key, "key-file", "", "private key `file` that signs the decision, unless the cluster has no principals")
+	settings(cmd.Flags(), "key-file")
 }
 
 // decide approves or rejects a request. The signature covers the event that is in the chain.

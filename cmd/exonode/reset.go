@@ -36,6 +36,5 @@ refuses a node that has been part of a cluster, and changes nothing else.`,
 	}
 	cmd.Flags().StringVar(&data, "data", "", "data `directory` of a stopped node")
 	yesFlag(cmd, &yes)
-	operands(cmd, "data")
 	return cmd
 }

@@ -84,6 +84,5 @@ the emergency, and must not have declared it; docs/GOVERNANCE.md has the excepti
 	}
 	cmd.Flags().StringVar(&verdict, "verdict", "", "verdict, such as justified or abuse")
 	reasonFlag(cmd, &reason)
-	operands(cmd, "verdict")
 	return cmd
 }

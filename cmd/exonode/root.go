@@ -95,6 +95,7 @@ or not done (redact, status).`,
 	flags.StringVar(&a.clientCert, "client-cert", "", "client certificate `file` (PEM), used if there is no token; enables TLS")
 	flags.StringVar(&a.clientKey, "client-key", "", "private key `file` (PEM) of --client-cert")
 	flags.DurationVar(&a.timeout, "timeout", 30*time.Second, "time limit for a request, including retries")
+	settings(flags)
 	for _, g := range []struct {
 		id, title string
 		commands  []*cobra.Command
@@ -119,6 +120,11 @@ or not done (redact, status).`,
 	}
 	root.AddCommand(a.versionCommand())
 	root.InitDefaultCompletionCmd()
+	if completion, _, err := root.Find([]string{"completion"}); err == nil {
+		for _, shell := range completion.Commands() {
+			settings(shell.Flags())
+		}
+	}
 	refuseUnknown(root)
 	explainArgs(root)
 	return root

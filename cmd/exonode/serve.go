@@ -161,6 +161,7 @@ func (f *serveFlags) register(cmd *cobra.Command) {
 	_ = flags.MarkHidden("chaos-plan") // for the chaos lab
 	flags.BoolVar(&f.exitWithStdin, "exit-with-stdin", false, "stop when standard input ends")
 	_ = flags.MarkHidden("exit-with-stdin") // for supervisors
+	settings(flags)
 }
 
 // check refuses invalid numbers. A node would treat 0 as the default, but a user who sets one of

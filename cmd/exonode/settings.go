@@ -46,7 +46,7 @@ func settle(cmd *cobra.Command, path string) error {
 	}
 	var errs []error
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if f.Changed || f.Name == "help" || f.Name == "config" || isOperand(f) {
+		if f.Changed || f.Name == "config" || isOperand(f) {
 			return
 		}
 		if v, ok := os.LookupEnv(envName(f.Name)); ok {
@@ -58,19 +58,21 @@ func settle(cmd *cobra.Command, path string) error {
 	return errors.Join(errs...)
 }
 
-// operandKey marks flags that only the command line sets, because they say what one command is about. A
-// data directory in the environment is meant for serve, and must not become the payload of submit.
-const operandKey = "exonode_operand"
+// settingKey marks flags that the environment and the config file may set. All others are operands: they say
+// what one command is about. A data directory in the environment is meant for serve, and must not become the
+// payload of submit.
+const settingKey = "exonode_setting"
 
-func operands(cmd *cobra.Command, names ...string) {
-	for _, name := range names {
-		// Fails only for a flag that does not exist, which every test of
-		// the command would show.
-		_ = cmd.Flags().SetAnnotation(name, operandKey, []string{"true"})
-	}
+// settings marks the named flags as settings. Without names, it marks all flags defined so far.
+func settings(flags *pflag.FlagSet, names ...string) {
+	flags.VisitAll(func(f *pflag.Flag) {
+		if len(names) == 0 || slices.Contains(names, f.Name) {
+			_ = flags.SetAnnotation(f.Name, settingKey, []string{"true"}) // the flag exists
+		}
+	})
 }
 
-func isOperand(f *pflag.Flag) bool { return f.Annotations[operandKey] != nil }
+func isOperand(f *pflag.Flag) bool { return f.Annotations[settingKey] == nil }
 
 // set gives a flag the values that the environment or a file has for it.
 func set(f *pflag.Flag, values []string, from string) error {

@@ -149,8 +149,8 @@ that is approved. With --wait decided, the command waits for the decision.`,
 	flags.StringVar(&f.wait, "wait", waitCommitted, "`state` to wait for: committed; decided (approved or rejected; there is no time limit unless you set --timeout); final (in a checkpoint that a quorum cosigned); or witnessed (also cosigned by outside witnesses)")
 	flags.StringVar(&f.emergency, "emergency", "", "`reason` to skip approval; the event is reviewed later (requires the emergency role)")
 	flags.StringVar(&f.sign, "sign", "", "private key `file` that signs each event; register the key first")
+	settings(flags, "workspace", "source")
 	_ = cmd.RegisterFlagCompletionFunc("wait", cobra.FixedCompletions(waits, cobra.ShellCompDirectiveNoFileComp))
-	operands(cmd, "acks", "wait", "emergency", "sign", "kind", "id", "subject", "data", "content-type", "effect", "cause", "priority", "extension", "file", "data-lines", "run", "resume")
 	completeFlag(cmd, "kind", kindNames)
 	return cmd
 }

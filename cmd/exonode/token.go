@@ -66,7 +66,6 @@ ends all earlier tokens of that person.`,
 	cmd.Flags().StringVar(&name, "name", "", "purpose of the token or certificate")
 	cmd.Flags().StringVar(&out, "out", "", "new `file` for the token, readable only by you (default: standard output)")
 	cmd.Flags().DurationVar(&ttl, "ttl", 0, "validity period (default: until revoked)")
-	operands(cmd, "name", "out", "ttl")
 	return cmd
 }
 
@@ -132,7 +131,6 @@ func (a *app) registerCertificateCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&name, "name", "", "purpose of the token or certificate")
 	cmd.Flags().DurationVar(&ttl, "ttl", 0, "validity period (default: until revoked)")
-	operands(cmd, "name", "ttl")
 	return cmd
 }
 

@@ -89,5 +89,4 @@ func checkpointIn(b []byte) (*checkpoint.Note, error) {
 // policyFlag adds --policy to a command.
 func policyFlag(cmd *cobra.Command, file *string) {
 	cmd.Flags().StringVar(file, "policy", "", "trust policy `file`, from exonode trust export")
-	operands(cmd, "policy")
 }

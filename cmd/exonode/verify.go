@@ -33,10 +33,8 @@ func (t *targetFlags) register(cmd *cobra.Command, a *app, file bool) {
 	flags := cmd.Flags()
 	flags.StringVar(&t.node, "node", "", "`node` to read from, by ID, start of an ID, name or address (default: the first that responds)")
 	flags.StringVar(&t.data, "data", "", "data `directory` of a stopped node")
-	operands(cmd, "node", "data")
 	if file {
 		flags.StringVar(&t.file, "file", "", "export `file`")
-		operands(cmd, "file")
 	}
 	_ = cmd.RegisterFlagCompletionFunc("node", func(cmd *cobra.Command, _ []string, begun string) ([]string, cobra.ShellCompDirective) {
 		return a.completeOnline(nodeWords)(cmd, nil, begun)
@@ -145,7 +143,6 @@ link.`,
 	policyFlag(cmd, &trust.policy)
 	cmd.Flags().StringVar(&trust.checkpoint, "checkpoint", "", "`file` with a checkpoint of the chain; requires --policy")
 	cmd.Flags().BoolVar(&fullCoverage, "full-coverage", false, "fail unless a checkpoint that satisfies the policy covers all entries")
-	operands(cmd, "checkpoint", "full-coverage")
 	return cmd
 }
 
