@@ -68,7 +68,7 @@ func (a *Autopilot) Run(ctx context.Context) error {
 		dead: make(chan raft.ServerID, 16),
 	}
 	pilot := autopilot.New(
-		witnessed{Raft: run.raft, ctx: ctx, changer: a.cfg.Changer}, run,
+		recordingRaft{Raft: run.raft, ctx: ctx, changer: a.cfg.Changer}, run,
 		autopilot.WithLogger(raftLog),
 		autopilot.WithPromoter(promoter{new(autopilot.StablePromoter), a.cfg.Input}),
 		autopilot.WithReconcileInterval(a.cfg.Reconcile),

@@ -16,15 +16,15 @@ import (
 	autopilot "github.com/hashicorp/raft-autopilot"
 )
 
-// fakeRaft is a leader whose changes commit at once. It records them with what
-// was witnessed, in order.
+// fakeRaft is a leader whose changes commit at once. It records them with the
+// committed entries, in order.
 type fakeRaft struct {
 	mu      sync.Mutex
 	servers []raft.Server
 	done    []string
 	// refuse makes changes fail.
 	refuse error
-	// unseal makes witnesses fail; hang makes them wait for their context.
+	// unseal makes records fail; hang makes them wait for their context.
 	unseal error
 	hang   bool
 }
@@ -51,11 +51,11 @@ func newFakeRaft(voters string, nonvoters string) *fakeRaft {
 	return f
 }
 
-func (f *fakeRaft) witness(ctx context.Context, a Action) error {
+func (f *fakeRaft) record(ctx context.Context, a Action) error {
 	f.mu.Lock()
 	hang, err := f.hang, f.unseal
 	if err == nil && !hang {
-		f.done = append(f.done, fmt.Sprintf("seal %s %s", a.Witness, a.NodeID))
+		f.done = append(f.done, fmt.Sprintf("seal %s %s", a.Record, a.NodeID))
 	}
 	f.mu.Unlock()
 	if hang {
@@ -125,7 +125,7 @@ func (f *fakeRaft) want(t *testing.T, want ...string) {
 
 func newTestChanger(t *testing.T, f *fakeRaft) *Changer {
 	t.Helper()
-	c, err := NewChanger(f, f.witness, slog.New(slog.DiscardHandler))
+	c, err := NewChanger(f, f.record, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,9 +135,9 @@ func newTestChanger(t *testing.T, f *fakeRaft) *Changer {
 func TestChangesAreSealedFirst(t *testing.T) {
 	f := newFakeRaft("123", "")
 	c := newTestChanger(t, f)
-	apply := func(want error, do Do, id, witness string) {
+	apply := func(want error, do Do, id, record string) {
 		t.Helper()
-		if err := c.Apply(t.Context(), Action{Do: do, NodeID: "n" + id, ServerID: "s" + id, Witness: witness}); !errors.Is(err, want) {
+		if err := c.Apply(t.Context(), Action{Do: do, NodeID: "n" + id, ServerID: "s" + id, Record: record}); !errors.Is(err, want) {
 			t.Errorf("%s: %v, want %v", do, err, want)
 		}
 	}
@@ -315,7 +315,7 @@ func TestDeadServers(t *testing.T) {
 	})
 }
 
-// The end of a leadership ends a witness that can't be sealed, and joins all.
+// The end of a leadership ends a record that can't be sealed, and joins all.
 func TestRunEndsWithLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPilot(t, newFakeRaft("1", "2"))

@@ -12,9 +12,9 @@ import (
 	autopilot "github.com/hashicorp/raft-autopilot"
 )
 
-// Witness commits the entry that records a change. If it fails, the change isn't made. It
+// Recorder commits the entry that records a change. If it fails, the change isn't made. It
 // must honour ctx.
-type Witness func(ctx context.Context, a Action) error
+type Recorder func(ctx context.Context, a Action) error
 
 // enqueueLimit is how long raft may take to add a change to its queue.
 const enqueueLimit = 5 * time.Second
@@ -22,27 +22,27 @@ const enqueueLimit = 5 * time.Second
 // Changer makes all changes to the raft configuration, one at a time. It records each change in
 // the chain first. *raft.Raft implements the autopilot.Raft that it changes.
 type Changer struct {
-	raft    autopilot.Raft
-	witness Witness
-	log     *slog.Logger
+	raft   autopilot.Raft
+	record Recorder
+	log    *slog.Logger
 	// turn holds one token, and the caller that has it may make a change. Unlike a mutex, it
 	// lets callers stop waiting when their context ends.
 	turn chan struct{}
 }
 
 // NewChanger returns a Changer.
-func NewChanger(r autopilot.Raft, w Witness, log *slog.Logger) (*Changer, error) {
+func NewChanger(r autopilot.Raft, w Recorder, log *slog.Logger) (*Changer, error) {
 	if r == nil || w == nil || log == nil {
 		return nil, errors.New("membership: NewChanger: nil argument")
 	}
-	c := &Changer{raft: r, witness: w, log: log, turn: make(chan struct{}, 1)}
+	c := &Changer{raft: r, record: w, log: log, turn: make(chan struct{}, 1)}
 	c.turn <- struct{}{}
 	return c, nil
 }
 
 // Apply carries out one action of a plan, and returns once the new configuration is committed.
 // If the configuration already is as requested, it does nothing. ctx limits the wait for other
-// changes and for the witness. Once raft has accepted the change, Apply waits until raft
+// changes and for the entry. Once raft has accepted the change, Apply waits until raft
 // decides it, at the latest when this node loses leadership.
 func (c *Changer) Apply(ctx context.Context, a Action) error {
 	if a.Do == DoHold || a.Do == DoRefuse {
@@ -57,9 +57,9 @@ func (c *Changer) Apply(ctx context.Context, a Action) error {
 	if done, err := c.done(a); done || err != nil {
 		return err
 	}
-	if a.Witness != "" {
-		if err := c.witness(ctx, a); err != nil {
-			return fmt.Errorf("membership: record %s of %s: %w", a.Witness, a.NodeID, err)
+	if a.Record != "" {
+		if err := c.record(ctx, a); err != nil {
+			return fmt.Errorf("membership: record %s of %s: %w", a.Record, a.NodeID, err)
 		}
 	}
 	if err := c.change(a); err != nil {
@@ -114,24 +114,24 @@ func (c *Changer) change(a Action) error {
 	}
 }
 
-// witnessed is the raft instance that autopilot gets. Its changes go through the Changer, with
+// recordingRaft is the raft instance that autopilot gets. Its changes go through the Changer, with
 // the run's context.
-type witnessed struct {
+type recordingRaft struct {
 	autopilot.Raft
 	ctx     context.Context // of the run, since autopilot's calls have none
 	changer *Changer
 }
 
-func (w witnessed) apply(do Do, witness string, id raft.ServerID, addr raft.ServerAddress) raft.IndexFuture {
+func (w recordingRaft) apply(do Do, record string, id raft.ServerID, addr raft.ServerAddress) raft.IndexFuture {
 	if addr == "" {
 		addr = w.addressOf(id)
 	}
 	return decided{err: w.changer.Apply(w.ctx, Action{
-		Do: do, NodeID: string(addr), ServerID: string(id), Witness: witness, Reason: "autopilot",
+		Do: do, NodeID: string(addr), ServerID: string(id), Record: record, Reason: "autopilot",
 	})}
 }
 
-func (w witnessed) addressOf(id raft.ServerID) raft.ServerAddress {
+func (w recordingRaft) addressOf(id raft.ServerID) raft.ServerAddress {
 	f := w.GetConfiguration()
 	if f.Error() != nil {
 		return ""
@@ -144,19 +144,19 @@ func (w witnessed) addressOf(id raft.ServerID) raft.ServerAddress {
 	return ""
 }
 
-func (w witnessed) AddNonvoter(id raft.ServerID, addr raft.ServerAddress, _ uint64, _ time.Duration) raft.IndexFuture {
+func (w recordingRaft) AddNonvoter(id raft.ServerID, addr raft.ServerAddress, _ uint64, _ time.Duration) raft.IndexFuture {
 	return w.apply(DoAdd, KindPeerAdd, id, addr)
 }
 
-func (w witnessed) AddVoter(id raft.ServerID, addr raft.ServerAddress, _ uint64, _ time.Duration) raft.IndexFuture {
+func (w recordingRaft) AddVoter(id raft.ServerID, addr raft.ServerAddress, _ uint64, _ time.Duration) raft.IndexFuture {
 	return w.apply(DoPromote, KindPromote, id, addr)
 }
 
-func (w witnessed) DemoteVoter(id raft.ServerID, _ uint64, _ time.Duration) raft.IndexFuture {
+func (w recordingRaft) DemoteVoter(id raft.ServerID, _ uint64, _ time.Duration) raft.IndexFuture {
 	return w.apply(DoDemote, KindDemote, id, "")
 }
 
-func (w witnessed) RemoveServer(id raft.ServerID, _ uint64, _ time.Duration) raft.IndexFuture {
+func (w recordingRaft) RemoveServer(id raft.ServerID, _ uint64, _ time.Duration) raft.IndexFuture {
 	return w.apply(DoRemove, KindPeerRemove, id, "")
 }
 

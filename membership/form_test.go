@@ -51,7 +51,7 @@ func TestFormInAnyOrder(t *testing.T) {
 					s.nodes[i].start()
 					time.Sleep(10 * time.Second)
 				}
-				s.settle(10 * time.Second)
+				s.converge(10 * time.Second)
 				s.want("abc")
 			})
 		})
@@ -67,7 +67,7 @@ func TestFormByOneSeed(t *testing.T) {
 				n.sees = []string{s.nodes[seed].self.PeerAddr}
 				n.start()
 			}
-			s.settle(20 * time.Second)
+			s.converge(20 * time.Second)
 			s.want("abc")
 		})
 	}
@@ -78,7 +78,7 @@ func TestExtraNodesJoin(t *testing.T) {
 		for _, n := range s.nodes {
 			n.start()
 		}
-		s.settle(60 * time.Second)
+		s.converge(60 * time.Second)
 		if got := len(s.clusters[0].members); got != 5 {
 			t.Errorf("%d members, want 5", got)
 		}
@@ -108,7 +108,7 @@ func TestProposerResumes(t *testing.T) {
 		if h := a.promises.Held(); h == nil || h.Digest() != before {
 			t.Errorf("resumed with %v", h)
 		}
-		s.settle(30 * time.Second)
+		s.converge(30 * time.Second)
 		s.want("abc")
 	})
 }
@@ -135,7 +135,7 @@ func TestTwoProposers(t *testing.T) {
 		s.mu.Lock()
 		s.cut = map[[2]*simNode]bool{}
 		s.mu.Unlock()
-		s.settle(time.Minute)
+		s.converge(time.Minute)
 	})
 }
 
@@ -166,7 +166,7 @@ func TestLostProposer(t *testing.T) {
 		}
 		b.start()
 		c.start()
-		s.settle(time.Minute)
+		s.converge(time.Minute)
 	})
 }
 
@@ -228,7 +228,7 @@ func TestFormRandom(t *testing.T) {
 					n.sees = all[i]
 					n.start()
 				}
-				s.settle(2 * time.Minute)
+				s.converge(2 * time.Minute)
 			})
 		})
 	}

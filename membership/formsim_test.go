@@ -312,11 +312,11 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// settle waits for all nodes to be in a cluster, and checks what must hold.
-func (s *sim) settle(within time.Duration) {
+// converge waits for all nodes to be in a cluster, and checks what must hold.
+func (s *sim) converge(within time.Duration) {
 	s.t.Helper()
 	for range within / time.Second {
-		if s.settled() {
+		if s.converged() {
 			break
 		}
 		time.Sleep(time.Second)
@@ -335,7 +335,7 @@ func (s *sim) settle(within time.Duration) {
 	s.oneCluster()
 }
 
-func (s *sim) settled() bool {
+func (s *sim) converged() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return !slices.ContainsFunc(s.nodes, func(n *simNode) bool { return n.cluster == nil })

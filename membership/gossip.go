@@ -279,13 +279,13 @@ func (g *Gossip) Addr() netip.AddrPort { return g.current.Load().addr }
 func (g *Gossip) Join(ctx context.Context, addrs []string) (int, error) {
 	joined := 0
 	var errs []error
-	own := g.Addr().String()
+	self := g.Addr().String()
 	for _, a := range addrs {
 		if err := ctx.Err(); err != nil {
 			errs = append(errs, err)
 			break
 		}
-		if a == own {
+		if a == self {
 			continue
 		}
 		if _, err := netip.ParseAddrPort(a); err != nil {

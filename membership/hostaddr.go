@@ -23,7 +23,7 @@ func HostAddr(current netip.Addr, peers []netip.Addr) (netip.Addr, error) {
 	slices.SortStableFunc(all, func(a, b net.Interface) int {
 		return cmp.Compare(b.Flags&net.FlagRunning, a.Flags&net.FlagRunning)
 	})
-	var own []netip.Addr
+	var local []netip.Addr
 	for _, i := range all {
 		addrs, err := i.Addrs()
 		if err != nil {
@@ -32,12 +32,12 @@ func HostAddr(current netip.Addr, peers []netip.Addr) (netip.Addr, error) {
 		for _, a := range addrs {
 			if n, ok := a.(*net.IPNet); ok {
 				if ip, ok := netip.AddrFromSlice(n.IP); ok {
-					own = append(own, ip.Unmap())
+					local = append(local, ip.Unmap())
 				}
 			}
 		}
 	}
-	if addr, ok := chooseAddr(current, own, peers, sourceFor); ok {
+	if addr, ok := chooseAddr(current, local, peers, sourceFor); ok {
 		return addr, nil
 	}
 	return netip.Addr{}, errors.New("membership: this host has no address to advertise: set --advertise")
@@ -57,14 +57,14 @@ func sourceFor(peer netip.Addr) netip.Addr {
 // may not be reachable: in virtual networks, all hosts often have the same one, for their access
 // to the outside. If several addresses are suitable, chooseAddr keeps the current one, or else
 // takes the first IPv4 address. It returns a loopback address only if the host has no network.
-func chooseAddr(current netip.Addr, own, peers []netip.Addr, source func(netip.Addr) netip.Addr) (netip.Addr, bool) {
-	own = slices.DeleteFunc(slices.Clone(own), func(a netip.Addr) bool { return a.IsLinkLocalUnicast() || a.IsMulticast() })
-	if outside := slices.DeleteFunc(slices.Clone(own), netip.Addr.IsLoopback); len(outside) > 0 {
-		own = outside
+func chooseAddr(current netip.Addr, local, peers []netip.Addr, source func(netip.Addr) netip.Addr) (netip.Addr, bool) {
+	local = slices.DeleteFunc(slices.Clone(local), func(a netip.Addr) bool { return a.IsLinkLocalUnicast() || a.IsMulticast() })
+	if outside := slices.DeleteFunc(slices.Clone(local), netip.Addr.IsLoopback); len(outside) > 0 {
+		local = outside
 	}
 	var used []netip.Addr
 	for _, p := range peers {
-		if a := source(p); slices.Contains(own, a) {
+		if a := source(p); slices.Contains(local, a) {
 			used = append(used, a)
 		}
 	}
@@ -72,13 +72,13 @@ func chooseAddr(current netip.Addr, own, peers []netip.Addr, source func(netip.A
 		return current, true
 	}
 	if len(used) > 0 {
-		own = used
+		local = used
 	}
-	if i := slices.IndexFunc(own, netip.Addr.Is4); i >= 0 {
-		return own[i], true
+	if i := slices.IndexFunc(local, netip.Addr.Is4); i >= 0 {
+		return local[i], true
 	}
-	if len(own) > 0 {
-		return own[0], true
+	if len(local) > 0 {
+		return local[0], true
 	}
 	return netip.Addr{}, false
 }

@@ -102,9 +102,9 @@ type Action struct {
 	Do       Do     `json:"do"`
 	NodeID   string `json:"node_id"`
 	ServerID string `json:"server_id,omitempty"`
-	// Witness is the kind of the entry to commit first. It is "" if none is needed, or if it
+	// Record is the kind of the entry to commit first. It is "" if none is needed, or if it
 	// was committed before.
-	Witness string `json:"witness,omitempty"`
+	Record string `json:"witness,omitempty"`
 	// From and To are the states for KindPeerState.
 	From PeerState `json:"from,omitempty"`
 	To   PeerState `json:"to,omitempty"`
@@ -165,7 +165,7 @@ func (p *planner) note() {
 		}
 		p.say(Action{
 			Do: DoNote, NodeID: s.NodeID, ServerID: s.ServerID,
-			Witness: KindPeerState, From: from, To: state, Reason: why,
+			Record: KindPeerState, From: from, To: state, Reason: why,
 		})
 	}
 }
@@ -206,7 +206,7 @@ func (p *planner) remove(s Server, a Action) {
 	}
 	to := p.successor()
 	p.change(Action{
-		Do: DoTransfer, NodeID: to.NodeID, ServerID: to.ServerID, Witness: KindTransfer,
+		Do: DoTransfer, NodeID: to.NodeID, ServerID: to.ServerID, Record: KindTransfer,
 		Reason: "the leader is being removed",
 	})
 }
@@ -237,13 +237,13 @@ func (p *planner) joins() {
 			// one must not both count.
 			p.remove(old, Action{
 				Do: DoRemove, NodeID: old.NodeID, ServerID: old.ServerID,
-				Witness: KindPeerState, From: cmp.Or(p.in.Noted[old.NodeID], PeerAlive), To: PeerReplaced,
+				Record: KindPeerState, From: cmp.Or(p.in.Noted[old.NodeID], PeerAlive), To: PeerReplaced,
 				Reason: "the node came back with an empty disk",
 			})
 		default:
 			p.change(Action{
 				Do: DoAdd, NodeID: j.NodeID, ServerID: j.ServerID,
-				Witness: KindPeerAdd, Reason: "the node asked to join",
+				Record: KindPeerAdd, Reason: "the node asked to join",
 			})
 		}
 	}
@@ -369,11 +369,11 @@ func mayLose(in PlanInput, s Server, without []string) (Do, string) {
 	}
 }
 
-// settled reports whether a change of the voters would be confirmed at once: checkpoints become
+// confirmable reports whether a change of the voters would be confirmed at once: checkpoints become
 // final, and no earlier change is still unconfirmed. If changes piled up, raft could have a
 // quorum without the voters that must confirm them. If these were then lost, no checkpoint
 // could ever become final again.
-func settled(in PlanInput) bool {
+func confirmable(in PlanInput) bool {
 	if len(in.Confirming) == 0 {
 		return true // there are no voters yet that must confirm a change
 	}
@@ -386,7 +386,7 @@ func settled(in PlanInput) bool {
 // more healthy voter would be needed before the failed one is removed.
 func MayPromote(in PlanInput, serverID string) bool {
 	i := slices.IndexFunc(in.Servers, func(s Server) bool { return s.ServerID == serverID })
-	if i < 0 || !settled(in) || len(in.Confirming) > 0 && !slices.Contains(in.Keyed, in.Servers[i].NodeID) {
+	if i < 0 || !confirmable(in) || len(in.Confirming) > 0 && !slices.Contains(in.Keyed, in.Servers[i].NodeID) {
 		return false
 	}
 	return !slices.ContainsFunc(in.Servers, func(s Server) bool {
@@ -410,13 +410,13 @@ func MayRemoveDead(in PlanInput, serverID string) (Action, bool) {
 	}
 	s := in.Servers[i]
 	state, why := assess(in, s)
-	if state != PeerFailed || !replaced(in, s) || !settled(in) {
+	if state != PeerFailed || !replaced(in, s) || !confirmable(in) {
 		return Action{}, false
 	}
 	if do, _ := mayRemove(in, s); do != DoRemove {
 		return Action{}, false
 	}
-	return Action{Do: DoNote, NodeID: s.NodeID, ServerID: s.ServerID, Witness: KindPeerRemove, Reason: why}, true
+	return Action{Do: DoNote, NodeID: s.NodeID, ServerID: s.ServerID, Record: KindPeerRemove, Reason: why}, true
 }
 
 // replaced reports whether another node has taken the place of a failed server: its successor

@@ -229,9 +229,9 @@ func TestDeadVoterIsReplaced(t *testing.T) {
 	}
 }
 
-// TestSettled checks that no node is promoted, and no dead voter removed, while checkpoints don't
+// TestConfirmable checks that no node is promoted, and no dead voter removed, while checkpoints don't
 // become final or an earlier change is unconfirmed. A node that can't sign isn't promoted either.
-func TestSettled(t *testing.T) {
+func TestConfirmable(t *testing.T) {
 	now := time.Unix(1e6, 0)
 	all := []string{"n0", "n1", "n2", "n3"}
 	for _, tc := range []struct {

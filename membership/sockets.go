@@ -32,12 +32,12 @@ const listenAttempts = 10
 
 // newSockets listens as memberlist would by itself, and stores the chosen port in
 // its configuration.
-func newSockets(c *memberlist.Config, most int, log *slog.Logger, own *log.Logger) (*sockets, error) {
+func newSockets(c *memberlist.Config, most int, log *slog.Logger, listLog *log.Logger) (*sockets, error) {
 	var nt *memberlist.NetTransport
 	var err error
 	for range listenAttempts {
 		nt, err = memberlist.NewNetTransport(&memberlist.NetTransportConfig{
-			BindAddrs: []string{c.BindAddr}, BindPort: c.BindPort, Logger: own,
+			BindAddrs: []string{c.BindAddr}, BindPort: c.BindPort, Logger: listLog,
 		})
 		if err == nil || c.BindPort != 0 {
 			break

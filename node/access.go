@@ -49,7 +49,7 @@ var _ server.Access = (*access)(nil)
 func newAccess(s *storage) *access {
 	return &access{
 		open: len(s.cfg.Cluster.Genesis.Grants) == 0, anonymous: s.cfg.API.Anonymous, view: s.view, now: s.clock.Now,
-		waiting: func() string { return s.waiting.Load().(string) }, record: s.witness.write, log: s.log,
+		waiting: func() string { return s.waiting.Load().(string) }, record: s.journal.write, log: s.log,
 		since: time.Now(), attempts: map[attempt]int{}, various: map[attempt]int{}, hosts: map[string]int{}, soon: make(chan attempt, maxSoon),
 	}
 }

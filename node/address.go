@@ -17,21 +17,21 @@ import (
 // addressEvery is the interval at which a node checks its host's address.
 const addressEvery = 2 * time.Second
 
-// ownHost returns the host by which other nodes reach this one, and its IP address for gossip,
-// which doesn't resolve names. A configured IP address never changes, so ownHost then ignores
+// advertisedHost returns the host by which other nodes reach this one, and its IP address for gossip,
+// which doesn't resolve names. A configured IP address never changes, so advertisedHost then ignores
 // the interfaces.
-func (n *network) ownHost(current netip.Addr) (host string, own netip.Addr, err error) {
+func (n *network) advertisedHost(current netip.Addr) (host string, ip netip.Addr, err error) {
 	host = n.cfg.Listen.Advertise
 	if peer := n.peerListener.Addr().(*net.TCPAddr); host == "" && !peer.IP.IsUnspecified() {
 		host = peer.IP.String()
 	}
-	if own, err := netip.ParseAddr(host); err == nil {
-		return host, own, nil
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return host, ip, nil
 	}
-	if own, err = membership.HostAddr(current, n.elsewhere()); err == nil && host == "" {
-		host = own.String()
+	if ip, err = membership.HostAddr(current, n.elsewhere()); err == nil && host == "" {
+		host = ip.String()
 	}
-	return host, own, err
+	return host, ip, err
 }
 
 // elsewhere returns addresses where other nodes may be, configured ones first.
@@ -66,22 +66,22 @@ func (n *network) runAddress(ctx context.Context) error {
 	var seen netip.Addr
 	for sleep(ctx, addressEvery) {
 		current := n.gossip.Addr().Addr()
-		host, own, err := n.ownHost(current)
+		host, ip, err := n.advertisedHost(current)
 		// A single check may fall between two addresses, so wait until two checks agree. A host
 		// that has lost its network keeps its previous address.
-		settled := own == seen
-		seen = own
-		if err != nil || own == current || own.IsLoopback() || !settled {
+		stable := ip == seen
+		seen = ip
+		if err != nil || ip == current || ip.IsLoopback() || !stable {
 			continue
 		}
 		meta := n.metaAt(host)
-		if err := n.gossip.Move(own, meta); err != nil {
-			n.log.Warn("failed to move gossip to the host's new address; will retry", "address", own, "error", err)
+		if err := n.gossip.Move(ip, meta); err != nil {
+			n.log.Warn("failed to move gossip to the host's new address; will retry", "address", ip, "error", err)
 			continue
 		}
 		n.handler.Move(meta.PeerAddr, n.gossip.Addr().String())
-		n.log.Info("host address changed", "before", current, "now", own)
-		if err := n.witnessNetwork(); err != nil {
+		n.log.Info("host address changed", "before", current, "now", ip)
+		if err := n.recordNetwork(); err != nil {
 			return err
 		}
 	}
@@ -106,7 +106,7 @@ func (n *network) APIAddr() string {
 	return n.apiAddrAt(host)
 }
 
-func (n *network) witnessNetwork() error {
+func (n *network) recordNetwork() error {
 	var ways []string
 	if len(n.cfg.Discovery.Seeds) > 0 {
 		ways = append(ways, "seeds")
@@ -115,7 +115,7 @@ func (n *network) witnessNetwork() error {
 		ways = append(ways, "mdns")
 	}
 	self := n.handler.Self()
-	return n.witness.record("network/"+self.GossipAddr+"/"+acts.CallID(), "", catalog.BootNetwork{
+	return n.journal.record("network/"+self.GossipAddr+"/"+acts.CallID(), "", catalog.BootNetwork{
 		NodeID: n.id, PeerAddr: self.PeerAddr, APIAddr: n.APIAddr(),
 		GossipAddr: n.gossip.Addr().String(), Discovery: strings.Join(ways, ","),
 	})

@@ -46,7 +46,7 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 	ledger := n.store.ledger
 	n.checkpoints, err = checkpoints.Open(checkpoints.Config{
 		Identity: n.store.identity, Chain: n.cfg.Cluster.Genesis.ChainID,
-		Keys: n.store.dir.sub("keys"), Signed: n.store.dir.sub("signed"), FS: n.cfg.Ground.Signing,
+		Keys: n.store.dir.sub("keys"), Signed: n.store.dir.sub("signed"), FS: n.cfg.Platform.Signing,
 		MLDSA: n.cfg.Checkpoints.MLDSA, Interval: n.cfg.Checkpoints.Interval,
 		Ledger: checkpoints.Ledger{
 			View: n.store.view, Tree: ledgerTree{ledger}, Grown: n.store.growth.beyond, Consistency: ledger.ConsistencyProof,
@@ -69,7 +69,7 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 		Witnesses: n.cfg.Checkpoints.Witnesses,
 		// Report a witness's redirect instead of following it.
 		HTTP:  &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
-		Write: n.witness.write, Now: n.faults.Now, Faults: n.faults, Log: n.log,
+		Write: n.journal.write, Now: n.faults.Now, Faults: n.faults, Log: n.log,
 	})
 	if err != nil {
 		return err
@@ -101,7 +101,7 @@ func (n *notary) openWitness() error {
 	if len(cfg.WitnessLogs) == 0 {
 		return nil
 	}
-	memory, err := signing.OpenMemory(filepath.Join(n.store.dir.sub("signed"), "witness.json"), n.cfg.Ground.Signing)
+	memory, err := signing.OpenMemory(filepath.Join(n.store.dir.sub("signed"), "witness.json"), n.cfg.Platform.Signing)
 	if errors.Is(err, signing.ErrDamaged) {
 		return fmt.Errorf("%w; move only that file away and restart the node: the witness then creates a new key and logs it", err)
 	}
@@ -113,7 +113,7 @@ func (n *notary) openWitness() error {
 	if err != nil {
 		return err
 	}
-	key, err := signing.Ed25519Key(path, n.cfg.Ground.Signing)
+	key, err := signing.Ed25519Key(path, n.cfg.Platform.Signing)
 	if err != nil {
 		return err
 	}

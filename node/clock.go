@@ -7,9 +7,9 @@ import (
 	"github.com/exonode/exonode/chain"
 )
 
-// chainClock tells the chain's time now, by which credentials and permits end on every node
-// alike: the newest entry's time, and what has passed here since it was applied. This host's
-// own clock may be wrong. A node that catches up is behind in this as in all that entries say.
+// chainClock tells the chain's time, by which credentials and permits expire on all nodes alike. It
+// is the newest entry's timestamp plus the time since this node applied it, since the host's clock
+// may be wrong. On a node that catches up, this clock lags like the rest of the state.
 type chainClock struct {
 	mu    sync.Mutex // guards the fields below
 	size  uint64     // of the chain
@@ -17,13 +17,13 @@ type chainClock struct {
 	at    time.Time  // when it was applied here, with a monotonic reading
 }
 
-// newChainClock returns the clock of a node that begins with a chain. How long ago that was,
-// only its own clock can say until another entry comes; each node writes some as it starts.
-func newChainClock(h chain.Head, own time.Time) *chainClock {
-	return &chainClock{size: h.Size, entry: time.Unix(0, max(h.Time, own.UnixNano())), at: time.Now()}
+// newChainClock returns the clock of a starting node. It relies on the host's time until the next
+// entry is applied. Each node writes some entries when it starts.
+func newChainClock(h chain.Head, host time.Time) *chainClock {
+	return &chainClock{size: h.Size, entry: time.Unix(0, max(h.Time, host.UnixNano())), at: time.Now()}
 }
 
-// set is told what is applied.
+// set records the head of the applied entries.
 func (c *chainClock) set(h chain.Head) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

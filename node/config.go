@@ -50,8 +50,8 @@ type Config struct {
 	Chaos bool
 	// WrapStores, if not nil, wraps raft's stores to inject faults.
 	WrapStores func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore)
-	// Ground replaces parts of the operating system. Nil fields keep the real ones.
-	Ground Ground
+	// Platform replaces parts of the operating system. Nil fields keep the real ones.
+	Platform Platform
 	// Sources lists where the configuration came from, for boot.config.
 	Sources []string
 }
@@ -133,8 +133,8 @@ func (c *Config) setDefaults() {
 	c.Storage.SnapshotBytes = cmp.Or(c.Storage.SnapshotBytes, 64<<20)
 	c.Storage.SnapshotLogs = cmp.Or(c.Storage.SnapshotLogs, 16384)
 	c.Timing = cmp.Or(c.Timing, LAN())
-	if fatal := c.Fatal; c.Ground.Ledger == nil {
-		c.Ground.Ledger = func(o *ledger.Options) { o.Fatal = fatal }
+	if fatal := c.Fatal; c.Platform.Ledger == nil {
+		c.Platform.Ledger = func(o *ledger.Options) { o.Fatal = fatal }
 	}
 	c.Limits.Leaderless = cmp.Or(c.Limits.Leaderless, leaderlessElections*c.Timing.Election)
 }

@@ -29,9 +29,9 @@ func (n *Node) FirstLog() (uint64, error) { return n.store.stores.Log.FirstIndex
 // Incarnation tells raft's instances apart: it changes when raft is restarted.
 func (n *Node) Incarnation() any { return n.host.get() }
 
-// RecoverOn has a recovery stand on g, and tell reached of each step that is done.
-func (c RecoverConfig) RecoverOn(g Ground, reached func(step string) error) RecoverConfig {
-	c.ground, c.reached = g, reached
+// RecoverOn runs a recovery on platform g, and calls reached after each step.
+func (c RecoverConfig) RecoverOn(g Platform, reached func(step string) error) RecoverConfig {
+	c.platform, c.reached = g, reached
 	return c
 }
 

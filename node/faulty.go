@@ -166,7 +166,7 @@ func (n *Node) openFaults() (err error) {
 		return nil
 	}
 	n.log.Warn("fault injection is enabled on this node")
-	n.faults, err = faults.New(faults.Config{Locate: n.locate, Die: n.cfg.Ground.Die})
+	n.faults, err = faults.New(faults.Config{Locate: n.locate, Die: n.cfg.Platform.Die})
 	return err
 }
 

@@ -39,16 +39,16 @@ func (n *network) openGossip() (self membership.Member, err error) {
 	if n.cfg.Timing == Loopback() {
 		config.Profile = membership.Loopback
 	}
-	host, own, err := n.ownHost(netip.Addr{})
+	host, ip, err := n.advertisedHost(netip.Addr{})
 	if err != nil {
 		return self, err
 	}
-	config.Advertise, config.Meta = netip.AddrPortFrom(own, bind.Port()), n.metaAt(host)
+	config.Advertise, config.Meta = netip.AddrPortFrom(ip, bind.Port()), n.metaAt(host)
 	if n.lineage, err = n.store.recoveredBy(); err != nil {
 		return self, err
 	}
-	if n.cfg.Ground.Gossip != nil {
-		n.cfg.Ground.Gossip(&config)
+	if n.cfg.Platform.Gossip != nil {
+		n.cfg.Platform.Gossip(&config)
 	}
 	if n.gossip, err = membership.NewGossip(config); err != nil {
 		return self, fmt.Errorf("%w: %w", ErrPort, err)
@@ -142,7 +142,7 @@ func (n *network) look(ctx context.Context, missing, told []string) []string {
 	}
 	_ = group.Wait()
 	var gossip []string
-	answered, own := make(map[string]bool), n.handler.Self().PeerAddr
+	answered, self := make(map[string]bool), n.handler.Self().PeerAddr
 	for _, h := range hellos {
 		if h.Self.NodeID == "" || h.Self.NodeID == n.id {
 			continue
@@ -156,7 +156,7 @@ func (n *network) look(ctx context.Context, missing, told []string) []string {
 			n.members.suggest(m.NodeID, m.PeerAddr)
 		}
 		for _, addr := range h.Peers {
-			if len(told) < maxTold && addr != own && !slices.Contains(told, addr) {
+			if len(told) < maxTold && addr != self && !slices.Contains(told, addr) {
 				told = append(told, addr)
 			}
 		}
@@ -273,7 +273,7 @@ func (n *network) discovered(e discovery.Event) {
 		payload = catalog.DiscoveryLost{NodeID: e.NodeID, Address: e.Addr, Method: string(e.Method)}
 	}
 	cause := fmt.Sprintf("%s/%s/%s/%d", catalog.KindOf(payload), e.Method, e.Addr, time.Now().UnixNano())
-	if err := n.witness.record(cause, e.NodeID, payload); err != nil {
+	if err := n.journal.record(cause, e.NodeID, payload); err != nil {
 		n.log.Error("failed to record a discovery event", "error", err)
 	}
 }
@@ -295,7 +295,7 @@ func (n *network) gossiped(e membership.GossipEvent) {
 		payload = catalog.MeshConnect{NodeID: e.NodeID, Address: e.Addr, Protocol: "gossip"}
 	}
 	cause := fmt.Sprintf("%s/%s/%d", catalog.KindOf(payload), e.NodeID, e.Since.UnixNano())
-	if err := n.witness.record(cause, e.NodeID, payload); err != nil {
+	if err := n.journal.record(cause, e.NodeID, payload); err != nil {
 		n.log.Error("failed to record a gossip event", "error", err)
 	}
 	n.planner.wake()

@@ -69,13 +69,13 @@ func (n *network) bootstrap(ms []membership.Member) error {
 	if err := n.store.stores.Bootstrap(c); err != nil {
 		return err
 	}
-	if err := n.witnessBootstrap(ms); err != nil {
+	if err := n.recordBootstrap(ms); err != nil {
 		return err
 	}
 	return n.host.start()
 }
 
-func (n *network) witnessBootstrap(ms []membership.Member) error {
+func (n *network) recordBootstrap(ms []membership.Member) error {
 	var servers catalog.List[catalog.Object]
 	for _, m := range ms {
 		b, err := json.Marshal(map[string]string{"id": m.ServerID, "address": m.NodeID})
@@ -84,7 +84,7 @@ func (n *network) witnessBootstrap(ms []membership.Member) error {
 		}
 		servers = append(servers, catalog.Object(b))
 	}
-	return n.witness.record("bootstrap", "", catalog.ClusterBootstrap{
+	return n.journal.record("bootstrap", "", catalog.ClusterBootstrap{
 		Servers: servers, Expect: int64(n.cfg.Discovery.Expect),
 	})
 }
@@ -131,8 +131,8 @@ func (n *network) candidates() []string {
 			addrs = append(addrs, m.PeerAddr)
 		}
 	}
-	own := n.handler.Self().PeerAddr
-	addrs = slices.DeleteFunc(addrs, func(a string) bool { return a == "" || a == own })
+	self := n.handler.Self().PeerAddr
+	addrs = slices.DeleteFunc(addrs, func(a string) bool { return a == "" || a == self })
 	slices.Sort(addrs)
 	return slices.Compact(addrs)
 }

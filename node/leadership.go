@@ -152,7 +152,7 @@ func (l *leadership) lead(ctx context.Context, r *instance, term uint64) error {
 	defer l.pipeline.SetRole(pipeline.Role{})
 	l.pipeline.SetRole(pipeline.Role{Leading: true, Term: term})
 	l.log.Info("leading", "term", term)
-	if err := l.witness.record(fmt.Sprintf("leader/%d", term), "", catalog.ClusterLeader{
+	if err := l.journal.record(fmt.Sprintf("leader/%d", term), "", catalog.ClusterLeader{
 		NodeID: l.id, Term: int64(term),
 	}); err != nil {
 		return err
@@ -171,7 +171,7 @@ func (l *leadership) lead(ctx context.Context, r *instance, term uint64) error {
 // in progress: if this node leads again, it rejects every command, and its heartbeats prevent
 // an election.
 func (l *leadership) endTransfer() {
-	if !l.cfg.Ground.Without.TransferMend {
+	if !l.cfg.Platform.Without.TransferMend {
 		l.host.requestRestart("a leadership transfer is stuck")
 	}
 }

@@ -53,7 +53,7 @@ func TestOnlyTheLeaderAnswersForIt(t *testing.T) {
 		}
 	}
 	ask("before raft runs")
-	if _, err := (&network{host: f.host}).ownStats(t.Context(), struct{}{}); err == nil {
+	if _, err := (&network{host: f.host}).localStats(t.Context(), struct{}{}); err == nil {
 		t.Error("statistics of a raft that does not run")
 	}
 	f.start()

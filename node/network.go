@@ -67,10 +67,10 @@ var ErrPort = errors.New("cannot listen")
 // listen opens the listeners and the transport. An occupied port is thus reported before the node joins
 // anything. No connection is accepted yet.
 func (n *network) listen(share conns.Shares) (err error) {
-	if n.peerListener, err = n.cfg.Ground.listen("peers", n.cfg.Listen.Peer); err != nil {
+	if n.peerListener, err = n.cfg.Platform.listen("peers", n.cfg.Listen.Peer); err != nil {
 		return err
 	}
-	if n.apiListener, err = n.cfg.Ground.listen("the API", n.cfg.API.Listen); err != nil {
+	if n.apiListener, err = n.cfg.Platform.listen("the API", n.cfg.API.Listen); err != nil {
 		return err
 	}
 	n.peerListener = conns.NewPool(share.Peers, peerPatience, func() {
@@ -80,7 +80,7 @@ func (n *network) listen(share conns.Shares) (err error) {
 		Identity: n.store.identity, Incarnation: n.store.incarn, Listener: n.peerListener,
 		Members: n.members, Resolve: n.members.resolve, Missed: n.members.missed,
 		Secret: n.cfg.Cluster.Secret, Genesis: n.cfg.Cluster.Hash,
-		InstallGuard: n.host.guardInstall, Refused: n.refusedPeer, Dial: n.cfg.Ground.Dial, Logger: n.log,
+		InstallGuard: n.host.guardInstall, Refused: n.refusedPeer, Dial: n.cfg.Platform.Dial, Logger: n.log,
 		Limits: transport.Limits{Pending: share.Peers},
 	}
 	n.faultyTransport(&trans)
@@ -88,7 +88,7 @@ func (n *network) listen(share conns.Shares) (err error) {
 		return err
 	}
 	n.host.attach = func() (raftSession, error) { return n.trans.AttachRaft() }
-	n.stats = serve(n.trans, n.id, methodStats, n.ownStats)
+	n.stats = serve(n.trans, n.id, methodStats, n.localStats)
 	serveRanges(n.trans, n.store.ledger)
 	n.catchup, err = fsm.NewCatchup(n.store.fsm, &fetcher{trans: n.trans, peers: n.members.fetchPeers})
 	return err
@@ -100,7 +100,7 @@ func (n *network) openMembership() error {
 	if err != nil {
 		return err
 	}
-	if n.promises, err = membership.OpenPromises(n.store.dir.sub("formation"), n.cfg.Ground.Promises); err != nil {
+	if n.promises, err = membership.OpenPromises(n.store.dir.sub("formation"), n.cfg.Platform.Promises); err != nil {
 		return err
 	}
 	admit := serve(n.trans, n.id, methodAdmit, func(ctx context.Context, m membership.Member) (struct{}, error) {
@@ -154,8 +154,8 @@ type serverStats struct {
 	Clock int64
 }
 
-// ownStats reports this node's replication progress and clock to other members.
-func (n *network) ownStats(context.Context, struct{}) (none serverStats, err error) {
+// localStats reports this node's replication progress and clock to other members.
+func (n *network) localStats(context.Context, struct{}) (none serverStats, err error) {
 	r := n.host.get()
 	if r == nil {
 		return none, &transport.RemoteError{Code: "not_ready", Message: "raft is not running"}

@@ -81,11 +81,11 @@ func (n *Node) initialise() (err error) {
 			n.cfg.Name = short(n.id)
 		}
 	}
-	if n.store.outbox, err = outbox.Open(n.store.dir.sub("outbox"), n.cfg.Ground.outboxOptions()); err != nil {
+	if n.store.outbox, err = outbox.Open(n.store.dir.sub("outbox"), n.cfg.Platform.outboxOptions()); err != nil {
 		return fmt.Errorf("open the outbox: %w", err)
 	}
-	n.witness = &witness{nodeID: n.id, boot: acts.CallID(), outbox: n.store.outbox, clock: n.faults.Now, logger: n.log}
-	return n.witness.record("init", "", catalog.BootInit{NodeID: n.id, Version: n.cfg.Version, Build: n.cfg.Build, GoVersion: runtime.Version()})
+	n.journal = &journal{nodeID: n.id, boot: acts.CallID(), outbox: n.store.outbox, clock: n.faults.Now, logger: n.log}
+	return n.journal.record("init", "", catalog.BootInit{NodeID: n.id, Version: n.cfg.Version, Build: n.cfg.Build, GoVersion: runtime.Version()})
 }
 
 // configure runs phase CONFIG. It records a hash of the configuration.
@@ -95,7 +95,7 @@ func (n *Node) configure() error {
 	if err != nil {
 		return fmt.Errorf("hash the configuration: %w", err)
 	}
-	return n.witness.record("config", "", catalog.BootConfig{NodeID: n.id, ConfigHash: hash, Sources: n.cfg.Sources})
+	return n.journal.record("config", "", catalog.BootConfig{NodeID: n.id, ConfigHash: hash, Sources: n.cfg.Sources})
 }
 
 // openServices runs phase SERVICES.
@@ -108,7 +108,7 @@ func (n *Node) openServices() (err error) {
 	if n.purge, err = openPurge(n.store, n.host); err != nil {
 		return err
 	}
-	return n.witness.record("services", "", catalog.BootServices{
+	return n.journal.record("services", "", catalog.BootServices{
 		NodeID: n.id, Services: []string{"outbox", "raft-" + string(n.store.stores.Backend), "ledger", "fsm"},
 	})
 }
@@ -129,7 +129,7 @@ func (n *Node) connect() (err error) {
 	}
 	trans := n.net.trans
 	n.clocks = clocks.New(clocks.Config{
-		Now: n.faults.Now, Voters: members.otherVoters, Ask: n.net.askClock, Log: n.log, Trusting: n.cfg.Ground.Without.Clocks,
+		Now: n.faults.Now, Voters: members.otherVoters, Ask: n.net.askClock, Log: n.log, Trusting: n.cfg.Platform.Without.Clocks,
 	})
 	n.access = newAccess(store)
 	n.pipeline = pipeline.New(pipeline.Config{
@@ -231,7 +231,7 @@ func (n *Node) Run(ctx context.Context) error {
 // bootNetwork runs phase NETWORK from the point where all listeners accept connections, and
 // enters READY.
 func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Context) error)) error {
-	if err := n.net.witnessNetwork(); err != nil {
+	if err := n.net.recordNetwork(); err != nil {
 		return err
 	}
 	if err := n.net.enterCluster(ctx); err != nil {
@@ -240,11 +240,11 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	run("membership", n.net.runMembership)
 	run("pins", n.net.runPins)
 	run("reconfigured", func(ctx context.Context) error { return n.store.runReconfigured(ctx, n.net.trans.Recheck) })
-	run("standing", n.operator.runStanding)
+	run("expulsion", n.operator.runExpulsion)
 	run("restarts", n.host.runRestarts)
 	run("clocks", n.clocks.Run)
 	run("leadership", n.leadership.run)
-	run("outbox", func(ctx context.Context) error { return n.witness.drain(ctx, n.pipeline) })
+	run("outbox", func(ctx context.Context) error { return n.journal.drain(ctx, n.pipeline) })
 	run("compaction", n.host.compactLog)
 	run("purge", n.purge.run)
 	run("access", n.access.run)
@@ -262,7 +262,7 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	}
 	n.enter(Ready)
 	head := n.store.head()
-	return n.witness.record("ready", "", catalog.BootReady{
+	return n.journal.record("ready", "", catalog.BootReady{
 		NodeID: n.id, ElapsedMS: time.Since(n.started).Milliseconds(), HeadSeq: int64(head.Size) - 1, HeadHash: head.Hash.String(),
 	})
 }

@@ -223,7 +223,7 @@ func (p *planner) carryOut(ctx context.Context, changer *membership.Changer, a m
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if a.Witness == membership.KindPeerState {
+	if a.Record == membership.KindPeerState {
 		p.noted[a.NodeID] = a.To
 		delete(p.full, a.NodeID)
 		if a.To == membership.PeerFailed {
@@ -235,13 +235,13 @@ func (p *planner) carryOut(ctx context.Context, changer *membership.Changer, a m
 	}
 }
 
-// sealChange is the membership.Witness. It commits the entry that explains a change.
+// sealChange is the membership.Recorder. It commits the entry that explains a change.
 func (p *planner) sealChange(ctx context.Context, a membership.Action) error {
 	p.mu.Lock()
 	joiner, joins := p.joins[a.NodeID]
 	p.mu.Unlock()
 	var payload any
-	switch a.Witness {
+	switch a.Record {
 	case membership.KindPeerAdd:
 		if !joins {
 			return errors.New("the node no longer asks to join")
@@ -258,9 +258,9 @@ func (p *planner) sealChange(ctx context.Context, a membership.Action) error {
 	case membership.KindTransfer:
 		payload = catalog.ClusterTransfer{FromNode: p.id, ToNode: a.NodeID}
 	default:
-		return fmt.Errorf("no event kind for %q", a.Witness)
+		return fmt.Errorf("no event kind for %q", a.Record)
 	}
-	return p.witness.commit(ctx, p.pipeline, p.store.view().Gates(), server.Act{ID: p.witness.id("change/" + acts.CallID()), Payload: payload})
+	return p.journal.commit(ctx, p.pipeline, p.store.view().Gates(), server.Act{ID: p.journal.id("change/" + acts.CallID()), Payload: payload})
 }
 
 // sealPeer commits the entry for a joining node, on the leader. Each incarnation gets one
@@ -274,7 +274,7 @@ func (p *planner) sealPeer(ctx context.Context, m membership.Member) error {
 		return err
 	case !known:
 		g := p.net.heard(m.NodeID).Meta
-		err = p.witness.commit(ctx, p.pipeline, p.store.view().Gates(), server.Act{ID: id, Payload: catalog.ClusterPeerAdd{
+		err = p.journal.commit(ctx, p.pipeline, p.store.view().Gates(), server.Act{ID: id, Payload: catalog.ClusterPeerAdd{
 			NodeID: m.NodeID, ServerID: m.ServerID, Name: cmp.Or(g.Name, short(m.NodeID)), Platform: runtime.GOOS + "/" + runtime.GOARCH,
 			PeerAddr: m.PeerAddr, APIAddr: g.APIAddr,
 		}})

@@ -30,7 +30,7 @@ type process struct {
 	id      string // the node ID
 	started time.Time
 	faults  *faults.Set // nil unless the node was started for chaos tests
-	witness *witness
+	journal *journal
 	phase   atomic.Value // Phase
 	waiting atomic.Value // string: what the node waits for before READY
 }

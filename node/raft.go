@@ -84,7 +84,7 @@ type raftHost struct {
 // newRaftHost returns the host of a node's raft. restored is called after each install of a snapshot.
 func newRaftHost(s *storage, restored func()) *raftHost {
 	h := &raftHost{
-		timing: s.cfg.Timing, storage: s.cfg.Storage, without: s.cfg.Ground.Without, id: transport.ServerID(s.id, s.incarn),
+		timing: s.cfg.Timing, storage: s.cfg.Storage, without: s.cfg.Platform.Without, id: transport.ServerID(s.id, s.incarn),
 		stores: s.stores, logger: s.log, observed: make(chan raft.Observation, 256), restarts: make(chan string, 1),
 	}
 	h.fsm = &raftFSM{FSM: s.fsm, holds: h.holds, stalled: s.cfg.Fatal, faults: s.faults, limit: s.cfg.Storage.ApplyTimeout}

@@ -10,13 +10,12 @@ import (
 	"github.com/exonode/exonode/fsm"
 )
 
-// maxRecent bounds the bytes of what recent keeps.
+// maxRecent limits the bytes that recent keeps.
 const maxRecent = 4 << 20
 
-// recent is the ledger as the state machine commits to it. It keeps what came last in
-// memory, for the one who judges each entry as it comes: reading an entry back costs a node
-// more than judging it. Of envelopes it keeps those of workspace system alone, which are
-// never redacted.
+// recent wraps the ledger that the state machine commits to. It keeps the newest entries in memory
+// for the checkpoints' replayer: reading an entry back costs more than replaying it. It keeps only
+// the envelopes of workspace system, which are never redacted.
 type recent struct {
 	fsm.Store
 
@@ -63,8 +62,7 @@ func size(update []chain.Record) int {
 	return n
 }
 
-// since returns entries from one on, as far as they were committed together; none where it
-// is not kept.
+// since returns the entries from seq to the end of their commit, or nil if they aren't kept.
 func (r *recent) since(seq uint64) []chain.Record {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -75,7 +73,7 @@ func (r *recent) since(seq uint64) []chain.Record {
 	return r.updates[i][seq-r.updates[i][0].Sequence:]
 }
 
-// records yields the entries of [from, to), from memory where they are kept there, and else
+// records yields the entries of [from, to), from memory if they are kept there, and otherwise
 // from the store.
 func (r *recent) records(from, to uint64, stored func(from, to uint64) iter.Seq2[chain.Record, error]) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {

@@ -54,9 +54,9 @@ type RecoverConfig struct {
 	// the new epoch starts at the clock's time.
 	Now func() time.Time
 
-	// ground and reached are for tests. reached is called after each completed step.
-	ground  Ground
-	reached func(step string) error
+	// platform and reached are for tests. reached is called after each completed step.
+	platform Platform
+	reached  func(step string) error
 }
 
 // Recover makes a stopped node the only member of its cluster:
@@ -152,7 +152,7 @@ func openSurvivor(cfg RecoverConfig) (_ *survivor, err error) {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	s := &survivor{storage: &storage{process: &process{cfg: Config{DataDir: cfg.DataDir, Ground: cfg.ground}, log: slog.New(slog.DiscardHandler)}}, cfg: cfg}
+	s := &survivor{storage: &storage{process: &process{cfg: Config{DataDir: cfg.DataDir, Platform: cfg.platform}, log: slog.New(slog.DiscardHandler)}}, cfg: cfg}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.close())
@@ -368,7 +368,7 @@ func (s *survivor) keepLogKey() error {
 	if err != nil || !lacks || s.sealed() {
 		return err
 	}
-	return checkpoints.KeepLogKey(s.dir.sub("keys"), s.cfg.ground.Signing, ed25519.NewKeyFromSeed(s.decision.LogSeed))
+	return checkpoints.KeepLogKey(s.dir.sub("keys"), s.cfg.platform.Signing, ed25519.NewKeyFromSeed(s.decision.LogSeed))
 }
 
 // seal starts the new epoch in the ledger, and adds the events that may have been committed.

@@ -26,8 +26,8 @@ import (
 )
 
 // onDisk has the ledger of a node stand on a file system that can crash.
-func onDisk(disk *vfs.MemFS) node.Ground {
-	return node.Ground{Ledger: func(o *ledger.Options) { o.FS = disk }}
+func onDisk(disk *vfs.MemFS) node.Platform {
+	return node.Platform{Ledger: func(o *ledger.Options) { o.FS = disk }}
 }
 
 // makeDirs makes a directory that no crash takes away.
@@ -67,7 +67,7 @@ func loseQuorum(t *testing.T, ctx context.Context, backend raftstore.Backend) *l
 		cfg.Storage.LogBackend = backend
 		if cfg.Name == "n3" {
 			makeDirs(t, disk, cfg.DataDir)
-			cfg.Ground = onDisk(disk)
+			cfg.Platform = onDisk(disk)
 		}
 	})
 	l := &lostQuorum{t: t, ctx: ctx, cfg: nodes[2].cfg}
@@ -141,10 +141,10 @@ func copyTree(t *testing.T, to, from string) {
 }
 
 // on has the ledger stand on a disk.
-func (l *lostQuorum) on(disk *vfs.MemFS) { l.disk, l.cfg.Ground = disk, onDisk(disk) }
+func (l *lostQuorum) on(disk *vfs.MemFS) { l.disk, l.cfg.Platform = disk, onDisk(disk) }
 
 func (l *lostQuorum) recovery(reason string, reached func(string) error) node.RecoverConfig {
-	return node.RecoverConfig{DataDir: l.cfg.DataDir, Reason: reason}.RecoverOn(l.cfg.Ground, reached)
+	return node.RecoverConfig{DataDir: l.cfg.DataDir, Reason: reason}.RecoverOn(l.cfg.Platform, reached)
 }
 
 // check starts the node and sees that it goes on alone, in the given epoch, with all

@@ -81,7 +81,7 @@ func TestRecoverGrantCrash(t *testing.T) {
 			copyTree(t, cfg.DataDir, stopped.DataDir)
 			first, token := regrant(t, "firsttoken", gates.Operator)
 			how, left := node.RecoverConfig{DataDir: cfg.DataDir, Epoch: 1, Grants: first}, steps
-			plan, err := node.Recover(how.RecoverOn(node.Ground{}, func(string) error {
+			plan, err := node.Recover(how.RecoverOn(node.Platform{}, func(string) error {
 				if left--; left == 0 {
 					return errPower
 				}

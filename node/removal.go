@@ -59,11 +59,11 @@ func (o *operator) Leave(ctx context.Context, caller server.Caller) error {
 // end stops a node that has left.
 func (o *operator) end() { o.leftOnce.Do(func() { close(o.left) }) }
 
-// runStanding stops the node once the cluster has removed it, or was recovered without it.
+// runExpulsion stops the node once the cluster has removed it, or was recovered without it.
 // Otherwise it would serve an outdated chain and wait for a leader forever. Its error wraps
 // membership.ErrRemoved or ErrOlderEpoch. It returns nil if the node was asked to leave.
-func (o *operator) runStanding(ctx context.Context) error {
-	tick := time.NewTicker(standingEvery)
+func (o *operator) runExpulsion(ctx context.Context) error {
+	tick := time.NewTicker(expulsionEvery)
 	defer tick.Stop()
 	leaderless := 0 // consecutive checks
 	for {
@@ -71,7 +71,7 @@ func (o *operator) runStanding(ctx context.Context) error {
 		if o.members.Leader() != "" {
 			leaderless = 0
 		}
-		if err := o.net.expelled(ctx, leaderless); err != nil && !o.cfg.Ground.Without.Standing && o.leaving.Load() == 0 {
+		if err := o.net.expelled(ctx, leaderless); err != nil && !o.cfg.Platform.Without.Expulsion && o.leaving.Load() == 0 {
 			if o.leaves.Load() {
 				o.end()
 				return nil

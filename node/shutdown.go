@@ -40,7 +40,7 @@ func (n *Node) shutdown(stopPipeline func(), pipelineDone <-chan struct{}, stopB
 	default:
 	}
 	head := n.store.head()
-	errs = append(errs, n.witness.record("shutdown", "", catalog.BootShutdown{
+	errs = append(errs, n.journal.record("shutdown", "", catalog.BootShutdown{
 		NodeID: n.id, Reason: reason, HeadSeq: int64(head.Size) - 1, HeadHash: head.Hash.String(),
 	}))
 	r := n.host.get()

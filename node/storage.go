@@ -80,7 +80,7 @@ func loadOrCreate[T any](dir string, load, create func(string) (T, error)) (T, e
 func (s *storage) open() (err error) {
 	stores := raftstore.Config{
 		Dir: s.dir.sub("raft"), Backend: s.cfg.Storage.LogBackend,
-		WriteTimeout: s.cfg.Storage.WriteTimeout, Fatal: s.cfg.Fatal, Logger: s.log, Wrap: s.cfg.WrapStores, Model: s.cfg.Ground.Stores,
+		WriteTimeout: s.cfg.Storage.WriteTimeout, Fatal: s.cfg.Fatal, Logger: s.log, Wrap: s.cfg.WrapStores, Model: s.cfg.Platform.Stores,
 	}
 	s.faultyStores(&stores)
 	if s.stores, err = raftstore.Open(stores); err != nil {
@@ -111,8 +111,8 @@ func (s *storage) open() (err error) {
 // the ledger is missing but raft's state exists.
 func (s *storage) openLedger() (err error) {
 	dir, options := s.dir.sub("ledger"), ledger.Options{Logger: s.log, Write: s.ledgerWrite()}
-	if s.cfg.Ground.Ledger != nil {
-		s.cfg.Ground.Ledger(&options)
+	if s.cfg.Platform.Ledger != nil {
+		s.cfg.Platform.Ledger(&options)
 	}
 	s.ledger, err = ledger.Open(dir, options)
 	if errors.Is(err, ledger.ErrNotExist) {

@@ -158,7 +158,7 @@ func (a *Acts) commit(ctx context.Context, caller server.Caller, b batch) (ack s
 			return ack, err
 		}
 	}
-	pending, err := a.cfg.Pipeline.Witness(proposals)
+	pending, err := a.cfg.Pipeline.SubmitActs(proposals)
 	if err != nil {
 		return ack, err
 	}

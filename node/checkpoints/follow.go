@@ -63,8 +63,8 @@ type Change struct {
 	What string `json:"what"`
 }
 
-// standing is the state of the chain at one size.
-type standing struct {
+// chainState is the state of the chain at one size.
+type chainState struct {
 	voters []Voter
 	logKey [32]byte
 	origin string
@@ -75,7 +75,7 @@ type standing struct {
 type recorded struct {
 	sequence uint64 // 0 if the caller passed the note
 	note     *checkpoint.Note
-	standing
+	chainState
 }
 
 // logKeyHistory holds the log's keys in order. Trust in one key extends to the next ones once
@@ -164,10 +164,10 @@ func Follow(ctx context.Context, open func() (source chain.Source, done func(), 
 	// signers knew those. Insert the largest note first, so that the part of found that the next
 	// search covers stays sorted.
 	beside = slices.SortedFunc(slices.Values(beside), func(a, b *checkpoint.Note) int { return cmp.Compare(b.Checkpoint.Size, a.Checkpoint.Size) })
-	own := len(found)
+	at := len(found)
 	for _, note := range beside {
-		own, _ = slices.BinarySearchFunc(found[:own], note.Checkpoint.Size, func(r recorded, size uint64) int { return cmp.Compare(r.sequence, size) })
-		found = slices.Insert(found, own, recorded{note: note})
+		at, _ = slices.BinarySearchFunc(found[:at], note.Checkpoint.Size, func(r recorded, size uint64) int { return cmp.Compare(r.sequence, size) })
+		found = slices.Insert(found, at, recorded{note: note})
 	}
 	if source, done, err = open(); err != nil {
 		return nil, err
@@ -291,7 +291,7 @@ type folded struct {
 	// origins are the log's names, one per epoch.
 	origins []string
 	// trusted is the chain's state at the trusted policy's size.
-	trusted standing
+	trusted chainState
 	entries uint64
 }
 
@@ -316,10 +316,10 @@ func (c *folded) knows(p *checkpoint.Policy, origin string) error {
 // foldRecorded verifies the chain, and adds the voters, key and root at each checkpoint's size.
 func foldRecorded(ctx context.Context, source chain.Source, found []recorded, trusted uint64, progress func(chain.Progress)) (*folded, error) {
 	replay, tree, out := fsm.NewReplay(), new(chain.Tree), new(folded)
-	at := map[uint64][]*standing{trusted: {&out.trusted}}
+	at := map[uint64][]*chainState{trusted: {&out.trusted}}
 	for i := range found {
 		size := found[i].note.Checkpoint.Size
-		at[size] = append(at[size], &found[i].standing)
+		at[size] = append(at[size], &found[i].chainState)
 	}
 	report, err := chain.Verify(ctx, source, chain.VerifyOptions{
 		Progress: progress,
@@ -336,7 +336,7 @@ func foldRecorded(ctx context.Context, source chain.Source, found []recorded, tr
 				out.origins = append(out.origins, v.Origin())
 			}
 			for _, s := range at[e.Header.Sequence+1] {
-				*s = standing{Voters(v), v.Genesis().LogKey, v.Origin(), tree.Root()}
+				*s = chainState{Voters(v), v.Genesis().LogKey, v.Origin(), tree.Root()}
 			}
 			return nil
 		},

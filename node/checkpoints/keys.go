@@ -85,7 +85,7 @@ func (s *Service) prepare(ctx context.Context) {
 	if n, _ := view.Node(id); view.Removed(id) || n.TLSKey != "" && n.CosignKey == s.vkey(0) && n.MLDSAKey == s.vkey(1) {
 		return
 	}
-	if !s.cfg.Voter(id) && !s.judge.follows(ctx, view.Head().Size) {
+	if !s.cfg.Voter(id) && !s.replayer.follows(ctx, view.Head().Size) {
 		return // a new voter must sign at once, so its promotion waits for its keys
 	}
 	times, due := s.submitted.announce()

@@ -186,12 +186,12 @@ func (o *outside) cosignature(note *checkpoint.Note, body []byte) (checkpoint.Si
 	if err != nil {
 		return checkpoint.Signature{}, err
 	}
-	own, err := genuine(note, signatures, o.key)
+	valid, err := genuine(note, signatures, o.key)
 	if err != nil {
 		return checkpoint.Signature{}, err
 	}
-	if len(own) > 0 {
-		return own[0], nil
+	if len(valid) > 0 {
+		return valid[0], nil
 	}
 	return checkpoint.Signature{}, fmt.Errorf("the witness's response has no signature by %s", o.key.String())
 }

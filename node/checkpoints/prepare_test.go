@@ -51,7 +51,7 @@ func TestPrepareAtOnce(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		if named() {
-			t.Error("it names its key, by which it may vote, before it has judged the chain and can sign")
+			t.Error("it names its key, by which it may vote, before it has replayed the chain and can sign")
 		}
 		close(read)
 		time.Sleep(2 * time.Second)

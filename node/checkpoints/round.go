@@ -274,18 +274,18 @@ func addGenuine(note *checkpoint.Note, v Voter, signatures []checkpoint.Signatur
 	if len(v.Keys) == 0 {
 		return errors.New("its cosigning keys are not in the chain yet")
 	}
-	own, err := genuine(note, signatures, v.Keys...)
-	if err == nil && len(own) == 0 {
+	valid, err := genuine(note, signatures, v.Keys...)
+	if err == nil && len(valid) == 0 {
 		err = errors.New("it signed with other keys than those recorded in the chain")
 	}
-	for _, sig := range own {
+	for _, sig := range valid {
 		note.Add(sig)
 	}
 	return err
 }
 
 // genuine verifies signatures of a note's checkpoint, and returns those by some keys.
-func genuine(note *checkpoint.Note, signatures []checkpoint.Signature, keys ...checkpoint.Key) (own []checkpoint.Signature, err error) {
+func genuine(note *checkpoint.Note, signatures []checkpoint.Signature, keys ...checkpoint.Key) (valid []checkpoint.Signature, err error) {
 	with := &checkpoint.Note{Checkpoint: note.Checkpoint, Signatures: signatures}
 	by, err := with.Verify(keys...)
 	if err != nil {
@@ -294,11 +294,11 @@ func genuine(note *checkpoint.Note, signatures []checkpoint.Signature, keys ...c
 	for _, k := range by {
 		for _, sig := range signatures {
 			if sig.Name == k.Key.Name && sig.KeyID == k.Key.ID() {
-				own = append(own, sig)
+				valid = append(valid, sig)
 			}
 		}
 	}
-	return own, nil
+	return valid, nil
 }
 
 // trim limits a published note to maxSignatures. It first keeps the signatures that make the note
@@ -423,7 +423,7 @@ func (s *Service) serveCosign(ctx context.Context, request []byte) ([]byte, erro
 	defer cancel()
 	p := &note.Checkpoint
 	s.await(ctx, p.Size)
-	s.judge.await(ctx, p.Size)
+	s.replayer.await(ctx, p.Size)
 	view := s.cfg.View()
 	if view.Genesis() == nil || p.Origin != view.Origin() {
 		return nil, fmt.Errorf("this node's log is %q, not %q", view.Origin(), p.Origin)

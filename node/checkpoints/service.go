@@ -139,7 +139,7 @@ type Cluster struct {
 // Service makes checkpoints with the other members. Safe for concurrent use.
 type Service struct {
 	cfg      Config
-	judge    *judge
+	replayer *replayer
 	cosigner *signing.Cosigner
 	signers  []*checkpoint.Signer
 	logged   *signing.Memory
@@ -284,7 +284,7 @@ func Open(cfg Config) (*Service, error) {
 		cfg.FS = membership.OSFS{}
 	}
 	s := &Service{
-		cfg: cfg, judge: newJudge(&cfg), wanted: make(chan struct{}, 1), trouble: trouble{log: cfg.Log},
+		cfg: cfg, replayer: newReplayer(&cfg), wanted: make(chan struct{}, 1), trouble: trouble{log: cfg.Log},
 		moved: make(chan struct{}), sending: make(map[string][]byte),
 	}
 	memory, err := openMemory(cfg.Signed, cosignMemory, cfg.FS)
@@ -294,7 +294,7 @@ func Open(cfg Config) (*Service, error) {
 	if err := s.recall(memory); err != nil {
 		return nil, err
 	}
-	if s.cosigner, err = signing.NewCosigner(memory, s.judge.upto, cfg.Now, s.signers...); err != nil {
+	if s.cosigner, err = signing.NewCosigner(memory, s.replayer.upto, cfg.Now, s.signers...); err != nil {
 		return nil, err
 	}
 	if s.logged, err = openMemory(cfg.Signed, logMemory, cfg.FS); err != nil {
@@ -328,7 +328,7 @@ func (s *Service) Handlers() map[string]func(ctx context.Context, from string, r
 func (s *Service) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { s.judge.run(ctx) })
+	wg.Go(func() { s.replayer.run(ctx) })
 	for _, o := range s.outside {
 		wg.Go(func() { o.run(ctx, func(f *Final, sig checkpoint.Signature) { s.addWitness(ctx, &wg, f, sig) }) })
 	}
@@ -420,7 +420,7 @@ func (s *Service) Final() *Final {
 
 // Status returns the current status.
 func (s *Service) Status() Status {
-	bad, leads := s.judge.problem(), s.cfg.Leading()
+	bad, leads := s.replayer.problem(), s.cfg.Leading()
 	if bad == nil && s.cfg.Voter(s.cfg.Identity.NodeID()) {
 		bad = s.named(s.cfg.View())
 	}

@@ -475,7 +475,7 @@ func TestRestartCosigns(t *testing.T) {
 			n2.down.Store(false)
 			c.grow(1)
 			if f := c.await("n1", n2.Size()); !f.Signed[nodeID("n2")] || lowest.Load() != kept-1 {
-				t.Errorf("crashes: %v; it cosigned: %v, and read from entry %d on, with %d judged before", crashes, f.Signed[nodeID("n2")], lowest.Load(), kept)
+				t.Errorf("crashes: %v; it cosigned: %v, and read from entry %d on, with %d replayed before", crashes, f.Signed[nodeID("n2")], lowest.Load(), kept)
 			}
 		}
 	})

@@ -136,7 +136,7 @@ func (c *Clocks) Run(ctx context.Context) error {
 			ahead, known = c.compare(ctx, 0) // all clocks may have been set since the last comparison
 		}
 		if known {
-			c.settle(ahead)
+			c.conclude(ahead)
 		} else {
 			wait = time.Second // the cluster is starting, or has no quorum
 		}
@@ -215,7 +215,7 @@ func (c *Clocks) Agree(ctx context.Context) error {
 		}
 		ahead, known := c.compare(ctx, 0)
 		if known {
-			c.settle(ahead)
+			c.conclude(ahead)
 			if ahead.Abs() > Limit {
 				return &DisagreeError{ahead}
 			}
@@ -348,8 +348,8 @@ func latest(offsets []time.Duration, voters int) (time.Duration, bool) {
 	return offsets[len(offsets)-quorum], true
 }
 
-// settle applies the result of a comparison.
-func (c *Clocks) settle(ahead time.Duration) {
+// conclude applies the result of a comparison.
+func (c *Clocks) conclude(ahead time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if ahead.Abs() <= Limit {

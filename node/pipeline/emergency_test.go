@@ -74,7 +74,7 @@ func TestEmergencyOvertakes(t *testing.T) {
 					}
 					return acks[0]
 				}
-				declared := answer(leader.Witness([]fsm.Proposal{declaration}))
+				declared := answer(leader.SubmitActs([]fsm.Proposal{declaration}))
 
 				flood(follower)
 				flood(leader)
@@ -118,7 +118,7 @@ func TestUrgentHaveRoom(t *testing.T) {
 		leader, follower, stop := narrow(g, m)
 		defer stop()
 		urgent, declaration := fire(t, g)
-		pending, err := leader.Witness([]fsm.Proposal{declaration})
+		pending, err := leader.SubmitActs([]fsm.Proposal{declaration})
 		if err != nil {
 			t.Fatal(err)
 		}

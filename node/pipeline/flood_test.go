@@ -178,7 +178,7 @@ func TestDeniedPermits(t *testing.T) {
 			t.Helper()
 			asked := g.permit("local", id, workspace)
 			asked.DeclaredEffect = &chain.Effect{risk}
-			return g.witness(p, asked)
+			return g.submitAct(p, asked)
 		}
 		permit := ask("permit", "default", 0)
 		if permit.Err != nil {
@@ -232,7 +232,7 @@ func (g *group) permit(principal, id, workspace string) fsm.Proposal {
 // register registers the kind that retire retires.
 func (g *group) register(p *pipeline.Pipeline, principal string) {
 	g.t.Helper()
-	if ack := g.witness(p, act(principal, catalog.KindCatalogRegister, "register", `{"kind":"app.x","schema":{},"gate":""}`)); ack.Err != nil {
+	if ack := g.submitAct(p, act(principal, catalog.KindCatalogRegister, "register", `{"kind":"app.x","schema":{},"gate":""}`)); ack.Err != nil {
 		g.t.Fatal(ack.Err)
 	}
 }
@@ -297,21 +297,21 @@ func TestEscalationFlood(t *testing.T) {
 			t.Errorf("%d commands for %d requests", n, waiting)
 		}
 		for i := range gates.MaxOpenEach {
-			if ack := g.witness(p, g.permit("eve", fmt.Sprint("permit", i), "default")); ack.Err != nil {
+			if ack := g.submitAct(p, g.permit("eve", fmt.Sprint("permit", i), "default")); ack.Err != nil {
 				t.Fatalf("permit %d: %+v", i, ack)
 			}
 		}
 		for i := range gates.MaxOpenEach {
-			if ack := g.witness(p, retire("eve", 1000+i)); code(ack.Err) != api.Escalated {
+			if ack := g.submitAct(p, retire("eve", 1000+i)); code(ack.Err) != api.Escalated {
 				t.Fatalf("act %d: %+v", i, ack)
 			}
 		}
 		before := commands()
 		for i := range 200 {
-			if ack := g.witness(p, g.permit("eve", fmt.Sprint("more", i), "default")); code(ack.Err) != api.Precondition {
+			if ack := g.submitAct(p, g.permit("eve", fmt.Sprint("more", i), "default")); code(ack.Err) != api.Precondition {
 				t.Fatalf("permit %d: %+v", i, ack)
 			}
-			ack := g.witness(p, retire("eve", i))
+			ack := g.submitAct(p, retire("eve", i))
 			if code(ack.Err) != api.Precondition {
 				t.Fatalf("act %d: %+v", i, ack)
 			}
@@ -351,7 +351,7 @@ func TestEscalationsTravelWithOthers(t *testing.T) {
 		for i := range 4 {
 			pending, err := p.Submit(t.Context(), local, []chain.Event{event(i)})
 			if i%2 == 1 {
-				pending, err = p.Witness([]fsm.Proposal{retire("local", i)})
+				pending, err = p.SubmitActs([]fsm.Proposal{retire("local", i)})
 			}
 			if err != nil {
 				t.Fatal(err)
@@ -468,7 +468,7 @@ func TestRefusedActs(t *testing.T) {
 			forged := g.decide(acks[0].Sequence, gates.Approve)
 			forged.ID = fmt.Sprint("forged", i)
 			forged.Payload = bytes.Replace(forged.Payload, []byte(`"digest":"`), []byte(`"digest":"0`), 1)
-			if ack := g.witness(p, forged); code(ack.Err) != api.BadField {
+			if ack := g.submitAct(p, forged); code(ack.Err) != api.BadField {
 				t.Fatalf("approval %d: %+v", i, ack)
 			}
 		}

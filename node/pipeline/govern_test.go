@@ -37,7 +37,7 @@ func TestGovernanceTravelsAlone(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		register, err := p.Witness([]fsm.Proposal{{
+		register, err := p.SubmitActs([]fsm.Proposal{{
 			Event: chain.Event{
 				Workspace: "system", Source: "exonode:catalog", ID: "register/my.kind/1", Kind: catalog.KindCatalogRegister,
 				Payload: []byte(`{"kind":"my.kind","schema":{},"gate":""}`), ContentType: "application/json",
@@ -153,7 +153,7 @@ func seal(ctx context.Context, p *pipeline.Pipeline, principal, id string) serve
 }
 
 func sealKind(ctx context.Context, p *pipeline.Pipeline, kind, payload, principal, id string) server.Ack {
-	pending, err := p.Witness([]fsm.Proposal{{
+	pending, err := p.SubmitActs([]fsm.Proposal{{
 		Event: chain.Event{
 			Workspace: "system", Source: "test", ID: id, Kind: kind,
 			Payload: []byte(payload), ContentType: "application/json",
@@ -236,9 +236,9 @@ func TestSystemEventsFromPeers(t *testing.T) {
 	})
 }
 
-// TestPeersWitnessAlone: what a peer forwards in its own name is what it saw, and nothing that
+// TestPeersOnlyReport: what a peer forwards in its own name is what it saw, and nothing that
 // its callers ask for, or that is the leader's.
-func TestPeersWitnessAlone(t *testing.T) {
+func TestPeersOnlyReport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, gates.Production)
 		leader, stop := start(g, new(mesh), "n1", pipeline.Limits{})
@@ -342,7 +342,7 @@ func TestRulesChangeWhileItWaits(t *testing.T) {
 		defer stop()
 		p.SetRole(pipeline.Role{Leading: true})
 		g.fate = func(int) fate { return waits }
-		register, err := p.Witness([]fsm.Proposal{{
+		register, err := p.SubmitActs([]fsm.Proposal{{
 			Event: chain.Event{
 				Workspace: "system", Source: "exonode:catalog", ID: "register/2", Kind: catalog.KindCatalogRegister,
 				Payload: []byte(`{"kind":"my.kind","schema":{"type":"object","required":["must"]},"gate":""}`), ContentType: "application/json",

@@ -283,10 +283,10 @@ func (p *Pipeline) Submit(ctx context.Context, caller server.Caller, events []ch
 	})
 }
 
-// Witness queues events that a node itself writes to workspace system. Any node may write some
+// SubmitActs queues events that a node itself writes to workspace system. Any node may write some
 // kinds in its own name. All other events need the leader: on other nodes, they fail with
 // api.NoLeader.
-func (p *Pipeline) Witness(proposals []fsm.Proposal) (server.Pending, error) {
+func (p *Pipeline) SubmitActs(proposals []fsm.Proposal) (server.Pending, error) {
 	return p.enqueue(context.Background(), proposals, origin{
 		internal: func(*fsm.Proposal) bool { return true },
 		bound: func(e *fsm.Proposal) bool {

@@ -46,9 +46,9 @@ func (g *group) decide(request uint64, decision string) fsm.Proposal {
 	}
 }
 
-func (g *group) witness(p *pipeline.Pipeline, proposal fsm.Proposal) server.Ack {
+func (g *group) submitAct(p *pipeline.Pipeline, proposal fsm.Proposal) server.Ack {
 	g.t.Helper()
-	pending, err := p.Witness([]fsm.Proposal{proposal})
+	pending, err := p.SubmitActs([]fsm.Proposal{proposal})
 	if err != nil {
 		g.t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func TestApprovalLetsIn(t *testing.T) {
 			t.Fatalf("%+v, %v", acks, err)
 		}
 		request, commands := acks[0].Sequence, g.count
-		approval := g.witness(p, g.decide(request, gates.Approve))
+		approval := g.submitAct(p, g.decide(request, gates.Approve))
 		if approval.Err != nil {
 			t.Fatal(approval.Err)
 		}
@@ -106,7 +106,7 @@ func TestExpireTogether(t *testing.T) {
 		p.SetRole(pipeline.Role{Leading: true})
 		all := func(what string, proposals []fsm.Proposal, want api.Code) {
 			t.Helper()
-			pending, err := p.Witness(proposals)
+			pending, err := p.SubmitActs(proposals)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -180,7 +180,7 @@ func TestReleaseWhileRedacted(t *testing.T) {
 		g.mu.Lock()
 		g.fate, g.secret = func(int) fate { return waits }, []byte("a secret")
 		g.mu.Unlock()
-		redacted, err := p.Witness([]fsm.Proposal{{
+		redacted, err := p.SubmitActs([]fsm.Proposal{{
 			Event: chain.Event{
 				Workspace: "system", Source: "test", ID: "redact", Kind: catalog.KindChainRedact, ContentType: "application/json",
 				Payload: fmt.Appendf(nil, `{"target_seq":%d,"payload_hash":"","reason":"r","method":"delete"}`, request),
@@ -227,7 +227,7 @@ func TestApprovedInVain(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			return g.witness(p, fsm.Proposal{
+			return g.submitAct(p, fsm.Proposal{
 				Event:     chain.Event{Workspace: "system", Source: "test", ID: id, Kind: kind, Payload: b, ContentType: "application/json", Subject: gates.AmendSubject(1)},
 				Principal: "local",
 			})
@@ -243,7 +243,7 @@ func TestApprovedInVain(t *testing.T) {
 		approve := func(request uint64, want chain.SlotState) {
 			t.Helper()
 			r, _ := g.fsm.View().Gates().Request(request)
-			if ack := g.witness(p, g.decide(request, gates.Approve)); ack.Err != nil {
+			if ack := g.submitAct(p, g.decide(request, gates.Approve)); ack.Err != nil {
 				t.Fatal(ack.Err)
 			}
 			if slot, _, err := g.store.Find(chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID}); err != nil || slot.State != want {
@@ -292,10 +292,10 @@ func TestRejected(t *testing.T) {
 			t.Fatal(err)
 		}
 		approve := g.decide(acks[0].Sequence, gates.Approve)
-		if ack := g.witness(p, g.decide(acks[0].Sequence, gates.Reject)); ack.Err != nil {
+		if ack := g.submitAct(p, g.decide(acks[0].Sequence, gates.Reject)); ack.Err != nil {
 			t.Fatal(ack.Err)
 		}
-		if ack := g.witness(p, approve); code(ack.Err) != api.NotFound {
+		if ack := g.submitAct(p, approve); code(ack.Err) != api.NotFound {
 			t.Errorf("approved after it was rejected: %+v", ack)
 		}
 		acks, err = submit(t.Context(), p, e)
@@ -327,7 +327,7 @@ func TestPermitWithWarning(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			ack := g.witness(p, fsm.Proposal{
+			ack := g.submitAct(p, fsm.Proposal{
 				Event: chain.Event{
 					Workspace: "system", Source: "test", ID: kind, Kind: catalog.KindGovernancePermit, Payload: payload, ContentType: "application/json",
 					Subject: gates.PermitSubject("default", kind, "test", "x"),

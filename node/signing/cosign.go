@@ -81,30 +81,30 @@ func beginsIn(t Tree) func(Head) error {
 type Cosigner struct {
 	memory  *Memory
 	signers []*checkpoint.Signer
-	// judge returns an error unless the first size entries may be cosigned.
-	judge func(size uint64) error
+	// check returns an error unless the first size entries may be cosigned.
+	check func(size uint64) error
 	now   func() time.Time
 }
 
 // NewCosigner returns a cosigner with one or more keys. Each of them signs every checkpoint. The
 // memory must not be shared with other keys.
 //
-// Before it signs, the cosigner calls judge, which returns an error unless the first size entries
+// Before it signs, the cosigner calls check, which returns an error unless the first size entries
 // may be cosigned: their timestamps must not be far ahead of the node's clock, and their verdicts
 // must be valid.
-func NewCosigner(m *Memory, judge func(size uint64) error, now func() time.Time, signers ...*checkpoint.Signer) (*Cosigner, error) {
+func NewCosigner(m *Memory, check func(size uint64) error, now func() time.Time, signers ...*checkpoint.Signer) (*Cosigner, error) {
 	for _, s := range signers {
 		if t := s.Key().Type; t == checkpoint.Log {
 			return nil, fmt.Errorf("signing: a key of type 0x%02x cannot cosign", byte(t))
 		}
 	}
-	return &Cosigner{memory: m, signers: signers, judge: judge, now: now}, nil
+	return &Cosigner{memory: m, signers: signers, check: check, now: now}, nil
 }
 
 // Cosign returns a signature by each key over a checkpoint. One of the log's keys must have
 // signed the checkpoint, and its tree must be a prefix of t. Cosign records the tree on disk
 // before it signs. The error wraps ErrNotTheLog, ErrBehind, ErrOlder, ErrContradicts,
-// ErrUnwritten or ErrBroken, or comes from judge.
+// ErrUnwritten or ErrBroken, or comes from check.
 func (c *Cosigner) Cosign(n *checkpoint.Note, log []checkpoint.Key, t Tree) ([]checkpoint.Signature, error) {
 	p := &n.Checkpoint
 	signed, err := n.Verify(log...)
@@ -124,7 +124,7 @@ func (c *Cosigner) Cosign(n *checkpoint.Note, log []checkpoint.Key, t Tree) ([]c
 	if root != p.Root {
 		return nil, fmt.Errorf("signing: %w: the checkpoint has root %v for %d entries, this node's entries have %v", ErrContradicts, p.Root, p.Size, root)
 	}
-	if err := c.judge(p.Size); err != nil {
+	if err := c.check(p.Size); err != nil {
 		return nil, err
 	}
 	if err := c.memory.Advance(p.Origin, Head{Size: p.Size, Root: p.Root}, beginsIn(t)); err != nil {

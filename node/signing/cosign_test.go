@@ -50,7 +50,7 @@ type parties struct {
 	keys     []checkpoint.Key
 	cosigner *Cosigner
 	cosigns  []checkpoint.Key
-	judged   error
+	refusal  error
 	disk     *disk
 }
 
@@ -78,7 +78,7 @@ func newParties(t *testing.T) *parties {
 	}
 	p.keys, p.cosigns = []checkpoint.Key{logSigner.Key()}, []checkpoint.Key{first.Key(), second.Key()}
 	clock := func() time.Time { return time.Unix(1_700_000_000, 0) }
-	if p.cosigner, err = NewCosigner(openAt(t, p.disk), func(uint64) error { return p.judged }, clock, first, second); err != nil {
+	if p.cosigner, err = NewCosigner(openAt(t, p.disk), func(uint64) error { return p.refusal }, clock, first, second); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := NewCosigner(memory, nil, nil, logSigner); err == nil {
@@ -140,8 +140,8 @@ func TestCosignRefuses(t *testing.T) {
 		}, g, ErrNotTheLog},
 		"not that far":                   {func(t *testing.T, p *parties) *checkpoint.Note { return p.sign(t, g) }, grow(9, 0), ErrBehind},
 		"another chain than this node's": {func(t *testing.T, p *parties) *checkpoint.Note { return p.sign(t, grow(10, 1)) }, g, ErrContradicts},
-		"the judge says no": {func(t *testing.T, p *parties) *checkpoint.Note {
-			p.judged = errNotHere
+		"the check refuses": {func(t *testing.T, p *parties) *checkpoint.Note {
+			p.refusal = errNotHere
 			return p.sign(t, g)
 		}, g, errNotHere},
 		"older than what was cosigned": {func(t *testing.T, p *parties) *checkpoint.Note {

@@ -184,7 +184,7 @@ func (l *life) config(gossip *gossip) node.Config {
 		Timing: m.c.timing, Checkpoints: node.Checkpoints{Interval: m.c.cfg.Checkpoints},
 		Logger: m.c.logger(m.name, m.lives), Fatal: l.failed, Chaos: true,
 	}
-	cfg.Ground = node.Ground{
+	cfg.Platform = node.Platform{
 		Listen: l.card.listen, Dial: l.card.dial,
 		Gossip: func(g *membership.GossipConfig) {
 			g.Transport = gossip

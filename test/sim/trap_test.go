@@ -91,7 +91,7 @@ var traps = []trap{
 	{
 		name:    "removed-node-calls-elections",
 		cfg:     Config{Steps: removedNode, Silence: 10 * time.Second},
-		before:  func(c *Config) { c.Without.Standing = true },
+		before:  func(c *Config) { c.Without.Expulsion = true },
 		harm:    "the node that was removed goes on",
 		reached: func(o *Outcome) bool { return o.Passed["nodes removed"] == 1 },
 	},

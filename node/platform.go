@@ -11,10 +11,10 @@ import (
 	"github.com/exonode/exonode/outbox"
 )
 
-// Ground replaces the operating system beneath a node, so that test/sim can simulate a whole
+// Platform replaces the operating system beneath a node, so that test/sim can simulate a whole
 // cluster in one process. For a nil field, the node uses the operating system. Files without a
 // field here stay in the data directory, such as its format, the identity and the incarnation.
-type Ground struct {
+type Platform struct {
 	// Listen opens the listeners for peers and for the API. Their addresses must be
 	// *net.TCPAddr.
 	Listen func(addr string) (net.Listener, error)
@@ -53,16 +53,16 @@ type Without struct {
 	// InstallRestart disables the restart of raft after an install over a log with a different
 	// end.
 	InstallRestart bool
-	// Standing disables the check by which a removed node stops itself.
-	Standing bool
+	// Expulsion disables the check by which a removed node stops itself.
+	Expulsion bool
 	// Clocks makes a leader stamp entries whatever the other clocks show.
 	Clocks bool
 }
 
 // listen opens a listener; what names it in errors.
-func (g *Ground) listen(what, addr string) (net.Listener, error) {
-	if g.Listen != nil {
-		return g.Listen(addr)
+func (p *Platform) listen(what, addr string) (net.Listener, error) {
+	if p.Listen != nil {
+		return p.Listen(addr)
 	}
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -72,9 +72,9 @@ func (g *Ground) listen(what, addr string) (net.Listener, error) {
 }
 
 // outboxOptions returns the options for the outbox.
-func (g *Ground) outboxOptions() outbox.Options {
-	if g.Outbox == nil {
+func (p *Platform) outboxOptions() outbox.Options {
+	if p.Outbox == nil {
 		return outbox.Options{}
 	}
-	return outbox.Options{Wrap: func(outbox.FS) outbox.FS { return g.Outbox }}
+	return outbox.Options{Wrap: func(outbox.FS) outbox.FS { return p.Outbox }}
 }

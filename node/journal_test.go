@@ -45,7 +45,7 @@ func (i *instant) Barrier(time.Duration) error { return nil }
 
 // telling is a node with events to record, and a leader that accepts them.
 type telling struct {
-	*witness
+	*journal
 	fsm      *fsm.FSM
 	store    *ledgertest.Memory
 	pipeline *pipeline.Pipeline
@@ -68,7 +68,7 @@ func newTelling(t *testing.T, options outbox.Options) *telling {
 		n.fsm.ApplyBatch([]*raft.Log{e})
 		log.index = e.Index
 	}
-	n.witness = &witness{nodeID: "n1", boot: "b00t", outbox: box, clock: time.Now, logger: slog.New(slog.NewTextHandler(&n.log, nil))}
+	n.journal = &journal{nodeID: "n1", boot: "b00t", outbox: box, clock: time.Now, logger: slog.New(slog.NewTextHandler(&n.log, nil))}
 	n.pipeline = pipeline.New(pipeline.Config{
 		NodeID: "n1", Log: log, View: n.fsm.View, Record: n.store.Record, Find: n.store.Find, Head: func() chain.Head { return n.fsm.View().Head() },
 		Clock: time.Now, Logger: slog.New(slog.DiscardHandler),
@@ -132,9 +132,9 @@ func (n *telling) say(t *testing.T, cause string) {
 	}
 }
 
-// TestWitnessDelivers checks that every event enters the chain once and in order, after there
+// TestJournalDelivers checks that every event enters the chain once and in order, after there
 // is a leader. Items in between that can't be delivered must not prevent that.
-func TestWitnessDelivers(t *testing.T) {
+func TestJournalDelivers(t *testing.T) {
 	n := newTelling(t, outbox.Options{})
 	n.say(t, "first")
 	if _, err := n.outbox.Append([]byte("not an event")); err != nil {
@@ -165,8 +165,8 @@ func TestWitnessDelivers(t *testing.T) {
 	}
 }
 
-// TestWitnessFull checks that a node without a leader keeps running when its outbox is full.
-func TestWitnessFull(t *testing.T) {
+// TestJournalFull checks that a node without a leader keeps running when its outbox is full.
+func TestJournalFull(t *testing.T) {
 	n := newTelling(t, outbox.Options{MaxBytes: 1000})
 	for i := range 20 {
 		n.say(t, fmt.Sprint(i))
@@ -193,9 +193,9 @@ func TestWitnessFull(t *testing.T) {
 	}
 }
 
-// TestWitnessID checks IDs for causes that are longer than an ID may be.
-func TestWitnessID(t *testing.T) {
-	w := &witness{nodeID: "n1", boot: "b00t"}
+// TestJournalID checks IDs for causes that are longer than an ID may be.
+func TestJournalID(t *testing.T) {
+	w := &journal{nodeID: "n1", boot: "b00t"}
 	if id := w.id("init"); id != "n1/b00t/init" {
 		t.Errorf("id is %s", id)
 	}

@@ -15,11 +15,11 @@ import (
 // cosign it.
 const maxAhead = 30 * time.Second
 
-// judgedAtOnce is the number of entries after which waiting callers are notified while more
+// notifyEvery is the number of entries after which waiting callers are notified while more
 // entries follow.
-const judgedAtOnce = 1024
+const notifyEvery = 1024
 
-// Errors of the judge, in addition to those of package signing.
+// Errors of the replayer, in addition to those of package signing.
 var (
 	// ErrAhead: entries have timestamps ahead of this node's clock. Either this clock or the
 	// leader's is wrong.
@@ -29,10 +29,10 @@ var (
 	ErrVerdict = errors.New("an entry failed verification, so this node does not cosign it")
 )
 
-// judge verifies the chain's entries and verdicts in the background, and reports its progress.
-type judge struct {
+// replayer verifies the chain's entries and verdicts in the background, and reports its progress.
+type replayer struct {
 	cfg *Config
-	// Only run uses the next three fields. judgedFile covers the first kept entries, and every is
+	// Only run uses the next three fields. progressFile covers the first kept entries, and every is
 	// the number of new entries after which it is rewritten.
 	kept, every uint64
 	replay      *fsm.Replay
@@ -43,89 +43,89 @@ type judge struct {
 	moved chan struct{}
 }
 
-func newJudge(cfg *Config) *judge {
-	j := &judge{cfg: cfg, every: keepEvery, moved: make(chan struct{})}
-	j.begin(fsm.NewReplay())
-	return j
+func newReplayer(cfg *Config) *replayer {
+	p := &replayer{cfg: cfg, every: keepEvery, moved: make(chan struct{})}
+	p.begin(fsm.NewReplay())
+	return p
 }
 
-// begin makes the judge continue with a replay.
-func (j *judge) begin(r *fsm.Replay) {
-	r.RootAt = j.cfg.Tree.RootAt
-	j.replay = r
+// begin makes the replayer continue with a replay.
+func (p *replayer) begin(replay *fsm.Replay) {
+	replay.RootAt = p.cfg.Tree.RootAt
+	p.replay = replay
 }
 
 // run verifies existing and new entries. It continues from the saved progress once the ledger
 // has that many entries: a crash may have cut the ledger's end, which raft's log restores.
-func (j *judge) run(ctx context.Context) {
+func (p *replayer) run(ctx context.Context) {
 	next := uint64(0)
-	earlier, at := j.earlier()
+	earlier, at := p.earlier()
 	for {
-		if earlier != nil && j.cfg.Tree.Size() >= at.Size {
-			next, earlier = j.resume(earlier, at, next), nil
+		if earlier != nil && p.cfg.Tree.Size() >= at.Size {
+			next, earlier = p.resume(earlier, at, next), nil
 		}
 		var bad error
-		for r, err := range j.cfg.Records(ctx, next, j.cfg.Tree.Size()) {
+		for r, err := range p.cfg.Records(ctx, next, p.cfg.Tree.Size()) {
 			if ctx.Err() != nil {
 				break
 			}
 			if err == nil {
-				err = j.replay.CheckRecord(&r)
+				err = p.replay.CheckRecord(&r)
 			}
 			if next++; err != nil {
 				bad = err
 				break
 			}
-			if next%judgedAtOnce != 0 {
+			if next%notifyEvery != 0 {
 				continue
 			}
-			j.judged(next, nil)
-			if next >= j.kept+j.every {
-				j.keep(next)
+			p.report(next, nil)
+			if next >= p.kept+p.every {
+				p.keep(next)
 			}
-			if earlier != nil && j.cfg.Tree.Size() >= at.Size {
+			if earlier != nil && p.cfg.Tree.Size() >= at.Size {
 				break
 			}
 		}
-		if j.judged(next, bad); bad != nil {
+		if p.report(next, bad); bad != nil {
 			<-ctx.Done()
 			return
 		}
 		select {
 		case <-ctx.Done():
-			j.keep(next)
+			p.keep(next)
 			return
-		case <-j.cfg.Grown(next):
+		case <-p.cfg.Grown(next):
 		}
 	}
 }
 
-// judged records that the entries below size are valid, or that the last of them is not.
-func (j *judge) judged(size uint64, err error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+// report records that the entries below size are valid, or that the last of them is not.
+func (p *replayer) report(size uint64, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	if err != nil {
 		size--
-		j.bad = fmt.Errorf("%w: entry %d: %w", ErrVerdict, size, err)
+		p.bad = fmt.Errorf("%w: entry %d: %w", ErrVerdict, size, err)
 	}
-	j.size = size
-	close(j.moved)
-	j.moved = make(chan struct{})
+	p.size = size
+	close(p.moved)
+	p.moved = make(chan struct{})
 }
 
 // problem returns the error of the invalid entry, or nil.
-func (j *judge) problem() error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.bad
+func (p *replayer) problem() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.bad
 }
 
 // await returns once size entries have been verified, an invalid one was found, or ctx ends.
-func (j *judge) await(ctx context.Context, size uint64) {
+func (p *replayer) await(ctx context.Context, size uint64) {
 	for {
-		j.mu.Lock()
-		done, moved := j.size >= size || j.bad != nil, j.moved
-		j.mu.Unlock()
+		p.mu.Lock()
+		done, moved := p.size >= size || p.bad != nil, p.moved
+		p.mu.Unlock()
 		if done {
 			return
 		}
@@ -137,40 +137,40 @@ func (j *judge) await(ctx context.Context, size uint64) {
 	}
 }
 
-// follows reports whether the judge has verified size entries, or found an invalid one, within
+// follows reports whether the replayer has verified size entries, or found an invalid one, within
 // patience.
-func (j *judge) follows(ctx context.Context, size uint64) bool {
+func (p *replayer) follows(ctx context.Context, size uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	j.await(ctx, size)
+	p.await(ctx, size)
 	return ctx.Err() == nil
 }
 
-// errUnjudged: the judge has not verified enough entries yet.
-var errUnjudged = errors.New("verdicts are still being evaluated")
+// errUnverified: the replayer has not verified enough entries yet.
+var errUnverified = errors.New("verdicts are still being evaluated")
 
 // upto returns an error unless the first size entries may be cosigned now.
-func (j *judge) upto(size uint64) error {
+func (p *replayer) upto(size uint64) error {
 	if size == 0 {
 		return nil
 	}
-	j.mu.Lock()
-	have, bad := j.size, j.bad
-	j.mu.Unlock()
+	p.mu.Lock()
+	have, bad := p.size, p.bad
+	p.mu.Unlock()
 	switch {
 	case have >= size:
 	case bad != nil:
 		return bad
 	default:
-		return fmt.Errorf("%w: %d of %d entries", errUnjudged, have, size)
+		return fmt.Errorf("%w: %d of %d entries", errUnverified, have, size)
 	}
 	// Timestamps only increase, so the last one is enough. The exception is a recovery that
 	// corrects them: earlier timestamps that were ahead no longer matter then.
-	head, err := j.head(size)
+	head, err := p.head(size)
 	if err != nil {
 		return err
 	}
-	if ahead := time.Unix(0, head.Time).Sub(j.cfg.Now()); ahead > maxAhead {
+	if ahead := time.Unix(0, head.Time).Sub(p.cfg.Now()); ahead > maxAhead {
 		return fmt.Errorf("%w: entry %d by %v, limit %v; compare the clocks of the leader and of this node; if both are correct, reset the chain's time with `exonode cluster recover`",
 			ErrAhead, size-1, ahead.Round(time.Second), maxAhead)
 	}
@@ -178,8 +178,8 @@ func (j *judge) upto(size uint64) error {
 }
 
 // head returns the chain's head at a size.
-func (j *judge) head(size uint64) (head chain.Head, err error) {
-	for r, err := range j.cfg.Records(context.Background(), size-1, size) {
+func (p *replayer) head(size uint64) (head chain.Head, err error) {
+	for r, err := range p.cfg.Records(context.Background(), size-1, size) {
 		if err != nil {
 			return head, err
 		}

@@ -12,11 +12,11 @@ import (
 	"github.com/exonode/exonode/transport"
 )
 
-// standingEvery is the interval at which a node checks whether it still belongs to the cluster.
-// standingCall is how long a member may take to answer.
+// expulsionEvery is the interval at which a node checks whether it still belongs to the cluster.
+// expulsionCall is how long a member may take to answer.
 const (
-	standingEvery = time.Second
-	standingCall  = 2 * time.Second
+	expulsionEvery = time.Second
+	expulsionCall  = 2 * time.Second
 )
 
 // outlivedAfter is the number of consecutive checks without a leader before a later epoch
@@ -50,7 +50,7 @@ func (n *network) expelled(ctx context.Context, leaderless int) error {
 			continue
 		}
 		// Call the member by its ID: a different node at that address must not decide this.
-		call, cancel := context.WithTimeout(ctx, standingCall)
+		call, cancel := context.WithTimeout(ctx, expulsionCall)
 		hello, err := n.handler.Greet(call, func(ctx context.Context, addr, method string, payload []byte) ([]byte, string, error) {
 			reply, _, err := n.trans.Call(ctx, transport.ClassJoin, transport.PeerRef{NodeID: id, Addr: addr}, method, payload)
 			return reply, id, err

@@ -50,10 +50,10 @@ func (n *note) proposal(nodeID string) fsm.Proposal {
 	}
 }
 
-// witness records in the chain what the node does and observes. Events first go into the
+// journal records in the chain what the node does and observes. Events first go into the
 // outbox, which is synced: neither a crash nor a missing leader loses them. Then they go
 // through the pipeline.
-type witness struct {
+type journal struct {
 	nodeID string
 	// boot identifies this run of the process in event IDs.
 	boot   string
@@ -65,20 +65,20 @@ type witness struct {
 // write puts an event into the outbox. Its return is the commit point. The ID is derived from
 // the node, this boot and the cause, so that an event that is delivered twice is committed
 // once.
-func (w *witness) write(kind, cause, subject string, payload any) error {
+func (j *journal) write(kind, cause, subject string, payload any) error {
 	b, err := json.Marshal(payload)
 	if err != nil {
 		return fmt.Errorf("record %s: %w", kind, err)
 	}
-	item, err := json.Marshal(note{Kind: kind, ID: w.id(cause), Subject: subject, Time: w.clock().UnixNano(), Payload: b})
+	item, err := json.Marshal(note{Kind: kind, ID: j.id(cause), Subject: subject, Time: j.clock().UnixNano(), Payload: b})
 	if err != nil {
 		return fmt.Errorf("record %s: %w", kind, err)
 	}
-	_, err = w.outbox.Append(item)
+	_, err = j.outbox.Append(item)
 	if errors.Is(err, outbox.ErrFull) {
 		// The outbox fills up if there is no leader for a long time. The node must keep
 		// running: it may be the one that brings a leader back.
-		w.logger.Error("outbox full; dropped a node event", "kind", kind, "id", cause, "error", err)
+		j.logger.Error("outbox full; dropped a node event", "kind", kind, "id", cause, "error", err)
 		return nil
 	}
 	if err != nil {
@@ -89,8 +89,8 @@ func (w *witness) write(kind, cause, subject string, payload any) error {
 
 // id returns the ID of an event of this boot. It hashes a cause that is too long: causes
 // contain addresses.
-func (w *witness) id(cause string) string {
-	id := w.nodeID + "/" + w.boot + "/"
+func (j *journal) id(cause string) string {
+	id := j.nodeID + "/" + j.boot + "/"
 	if len(id)+len(cause) > chain.MaxID {
 		sum := sha256.Sum256([]byte(cause))
 		cause = hex.EncodeToString(sum[:])
@@ -102,9 +102,9 @@ func (w *witness) id(cause string) string {
 const drainBatch = 64
 
 // drain delivers the outbox to the chain until ctx ends.
-func (w *witness) drain(ctx context.Context, p *pipeline.Pipeline) error {
+func (j *journal) drain(ctx context.Context, p *pipeline.Pipeline) error {
 	for {
-		items, err := w.outbox.Peek(drainBatch)
+		items, err := j.outbox.Peek(drainBatch)
 		if err != nil {
 			return fmt.Errorf("read the outbox: %w", err)
 		}
@@ -112,37 +112,37 @@ func (w *witness) drain(ctx context.Context, p *pipeline.Pipeline) error {
 			select {
 			case <-ctx.Done():
 				return nil
-			case <-w.outbox.Ready(0):
+			case <-j.outbox.Ready(0):
 			}
 			continue
 		}
-		if err := w.deliver(ctx, p, items); err != nil {
+		if err := j.deliver(ctx, p, items); err != nil {
 			if ctx.Err() != nil {
 				return nil
 			}
-			w.logger.Debug("failed to deliver the outbox; will retry", "items", len(items), "error", err)
+			j.logger.Debug("failed to deliver the outbox; will retry", "items", len(items), "error", err)
 			if !sleep(ctx, time.Second) {
 				return nil
 			}
 			continue
 		}
-		if err := w.outbox.Ack(items[len(items)-1].ID); err != nil {
+		if err := j.outbox.Ack(items[len(items)-1].ID); err != nil {
 			return fmt.Errorf("acknowledge the outbox: %w", err)
 		}
 	}
 }
 
 // deliver returns nil once every item is in the chain or can never be.
-func (w *witness) deliver(ctx context.Context, p *pipeline.Pipeline, items []outbox.Item) error {
+func (j *journal) deliver(ctx context.Context, p *pipeline.Pipeline, items []outbox.Item) error {
 	proposals := make([]fsm.Proposal, 0, len(items))
 	for _, item := range items {
 		var n note
 		if err := json.Unmarshal(item.Data, &n); err != nil {
 			// Retrying doesn't help, and this item must not hold up the others.
-			w.logger.Error("dropped a malformed outbox item", "item", item.ID, "error", err)
+			j.logger.Error("dropped a malformed outbox item", "item", item.ID, "error", err)
 			continue
 		}
-		proposals = append(proposals, n.proposal(w.nodeID))
+		proposals = append(proposals, n.proposal(j.nodeID))
 	}
 	acks, err := submit(ctx, p, proposals)
 	if err != nil {
@@ -155,7 +155,7 @@ func (w *witness) deliver(ctx context.Context, p *pipeline.Pipeline, items []out
 		if retriable(ack) {
 			return ack.Err
 		}
-		w.logger.Error("node event rejected; dropping it", "kind", proposals[i].Kind, "error", ack.Err)
+		j.logger.Error("node event rejected; dropping it", "kind", proposals[i].Kind, "error", ack.Err)
 	}
 	return nil
 }
@@ -168,7 +168,7 @@ func retriable(ack server.Ack) bool {
 
 // submit submits events of workspace system, and waits for their results.
 func submit(ctx context.Context, p *pipeline.Pipeline, proposals []fsm.Proposal) ([]server.Ack, error) {
-	pending, err := p.Witness(proposals)
+	pending, err := p.SubmitActs(proposals)
 	if err != nil {
 		return nil, err
 	}
@@ -176,7 +176,7 @@ func submit(ctx context.Context, p *pipeline.Pipeline, proposals []fsm.Proposal)
 }
 
 // commit commits events of this node without the outbox, on the leader. It returns the first error.
-func (w *witness) commit(ctx context.Context, p *pipeline.Pipeline, state gates.State, events ...server.Act) error {
+func (j *journal) commit(ctx context.Context, p *pipeline.Pipeline, state gates.State, events ...server.Act) error {
 	var proposals []fsm.Proposal
 	for _, e := range events {
 		b, err := json.Marshal(e.Payload)
@@ -184,8 +184,8 @@ func (w *witness) commit(ctx context.Context, p *pipeline.Pipeline, state gates.
 			return err
 		}
 		kind := catalog.KindOf(e.Payload)
-		n := note{Kind: kind, ID: e.ID, Subject: state.Subject(kind, b), Time: w.clock().UnixNano(), Payload: b}
-		proposals = append(proposals, n.proposal(w.nodeID))
+		n := note{Kind: kind, ID: e.ID, Subject: state.Subject(kind, b), Time: j.clock().UnixNano(), Payload: b}
+		proposals = append(proposals, n.proposal(j.nodeID))
 	}
 	acks, err := submit(ctx, p, proposals)
 	for i, ack := range acks {
@@ -197,6 +197,6 @@ func (w *witness) commit(ctx context.Context, p *pipeline.Pipeline, state gates.
 }
 
 // record is like write, for the kind of a payload of package catalog.
-func (w *witness) record(cause, subject string, payload any) error {
-	return w.write(catalog.KindOf(payload), cause, subject, payload)
+func (j *journal) record(cause, subject string, payload any) error {
+	return j.write(catalog.KindOf(payload), cause, subject, payload)
 }

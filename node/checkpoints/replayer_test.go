@@ -18,7 +18,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 )
 
-// prefix is the beginning of a chain as a judge sees it, which notes what is read.
+// prefix is the beginning of a chain as a replayer sees it, which notes what is read.
 type prefix struct {
 	mu      sync.Mutex // guards the fields below
 	entries []chain.Record
@@ -79,11 +79,11 @@ func (p *prefix) records(_ context.Context, from, to uint64) iter.Seq2[chain.Rec
 	}
 }
 
-// judge has a node with a disk judge all that is there, and returns what it read for that,
+// replay has a node with a disk replay all that is there, and returns what it read for that,
 // and what it does not cosign. stop is its end.
-func (p *prefix) judge(t *testing.T, disk *files, every uint64) (read []uint64, stop func(), problem error) {
+func (p *prefix) replay(t *testing.T, disk *files, every uint64) (read []uint64, stop func(), problem error) {
 	t.Helper()
-	j := newJudge(&Config{
+	j := newReplayer(&Config{
 		Signed: "signed", FS: disk, Ledger: Ledger{Tree: p, Records: p.records, Grown: p.grown}, Now: time.Now, Log: slog.New(slog.DiscardHandler),
 	})
 	j.every = every
@@ -122,24 +122,24 @@ func upTo(from, to int) (all []uint64) {
 	return all
 }
 
-// TestRestartJudgesOn: who starts again judges what came since, and reads of the rest the
-// newest entry alone; after a crash, since it last kept what it judged.
-func TestRestartJudgesOn(t *testing.T) {
+// TestRestartResumes: who starts again replays what came since, and reads of the rest the
+// newest entry alone; after a crash, since it last kept what it replayed.
+func TestRestartResumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, nil)
-		c.grow(2 * judgedAtOnce)
+		c.grow(2 * notifyEvery)
 		all, disk := c.members["n1"].entries(), &files{m: map[string][]byte{}}
 		end := len(all)
 		p := newPrefix(all[:end-3])
-		_, stop, problem := p.judge(t, disk, judgedAtOnce)
+		_, stop, problem := p.replay(t, disk, notifyEvery)
 		c.must(problem)
 		crashed := disk.clone()
 		stop()
 		for name, at := range map[string]struct {
 			disk *files
 			from int
-		}{"stopped": {disk, end - 3}, "crashed": {crashed, 2 * judgedAtOnce}, "a new disk": {&files{m: map[string][]byte{}}, 0}} {
-			read, stop, problem := newPrefix(all).judge(t, at.disk, keepEvery)
+		}{"stopped": {disk, end - 3}, "crashed": {crashed, 2 * notifyEvery}, "a new disk": {&files{m: map[string][]byte{}}, 0}} {
+			read, stop, problem := newPrefix(all).replay(t, at.disk, keepEvery)
 			want := upTo(max(at.from-1, 0), end)
 			if diff := cmp.Diff(want, read); problem != nil || diff != "" {
 				t.Errorf("%s: %v; read: %s", name, problem, diff)
@@ -149,19 +149,19 @@ func TestRestartJudgesOn(t *testing.T) {
 	})
 }
 
-// TestLedgerBehindJudged: a crash took the ledger's end, which was judged: once that is
-// back, it is not judged again.
-func TestLedgerBehindJudged(t *testing.T) {
+// TestLedgerBehindProgress: a crash took the ledger's end, which was replayed: once that is
+// back, it is not replayed again.
+func TestLedgerBehindProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, nil)
 		c.grow(20)
 		all, disk := c.members["n1"].entries(), &files{m: map[string][]byte{}}
-		_, stop, problem := newPrefix(all[:20]).judge(t, disk, keepEvery)
+		_, stop, problem := newPrefix(all[:20]).replay(t, disk, keepEvery)
 		c.must(problem)
 		stop()
 		kept := disk.clone()
 		p := newPrefix(all[:10])
-		read, stop, problem := p.judge(t, disk, keepEvery)
+		read, stop, problem := p.replay(t, disk, keepEvery)
 		if diff := cmp.Diff(upTo(0, 10), read); problem != nil || diff != "" {
 			t.Errorf("%v; read: %s", problem, diff)
 		}
@@ -172,32 +172,32 @@ func TestLedgerBehindJudged(t *testing.T) {
 		}
 		stop()
 		// Stopped before that, it does not forget.
-		_, stop, problem = newPrefix(all[:10]).judge(t, kept, keepEvery)
+		_, stop, problem = newPrefix(all[:10]).replay(t, kept, keepEvery)
 		c.must(problem)
 		stop()
-		if read, stop, _ := newPrefix(all[:20]).judge(t, kept, keepEvery); len(read) != 1 {
-			t.Errorf("it judges %d entries again", len(read))
+		if read, stop, _ := newPrefix(all[:20]).replay(t, kept, keepEvery); len(read) != 1 {
+			t.Errorf("it replays %d entries again", len(read))
 		} else {
 			stop()
 		}
 	})
 }
 
-// TestJudgedRefused: what is not this chain's, or was changed, is not gone on from. All is
-// judged again.
-func TestJudgedRefused(t *testing.T) {
+// TestProgressRefused: what is not this chain's, or was changed, is not gone on from. All is
+// replayed again.
+func TestProgressRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)
 		c.grow(10)
 		n1, n2 := c.members["n1"], c.members["n2"]
 		shared := &files{m: map[string][]byte{}}
-		_, stop, problem := newPrefix(n2.entries()).judge(t, shared, keepEvery)
+		_, stop, problem := newPrefix(n2.entries()).replay(t, shared, keepEvery)
 		c.must(problem)
 		stop()
 		// n1 goes on, and n2 alone, in another epoch.
 		c.grow(2, "n1")
 		disk := &files{m: map[string][]byte{}}
-		_, stop, problem = newPrefix(n1.entries()).judge(t, disk, keepEvery)
+		_, stop, problem = newPrefix(n1.entries()).replay(t, disk, keepEvery)
 		c.must(problem)
 		stop()
 		meta := n2.store.Meta()
@@ -209,7 +209,7 @@ func TestJudgedRefused(t *testing.T) {
 			t.Fatalf("%d entries, and %d", len(fork), len(n1.entries()))
 		}
 
-		good := disk.m[judgedFile]
+		good := disk.m[progressFile]
 		changed := func(at int) []byte {
 			b := slices.Clone(good)
 			b[at]++
@@ -223,21 +223,21 @@ func TestJudgedRefused(t *testing.T) {
 		for name, x := range map[string]struct {
 			kept    []byte
 			entries []chain.Record
-			from    int // what is judged
+			from    int // what is replayed
 		}{
 			"as it was":        {good, n1.entries(), len(fork)},
 			"another epoch":    {good, fork, 0},
-			"the epoch before": {shared.m[judgedFile], fork, int(meta.Head.Size)},
+			"the epoch before": {shared.m[progressFile], fork, int(meta.Head.Size)},
 			"changed state":    {changed(len(good) - 9), n1.entries(), 0},
 			"changed hash":     {changed(hash), n1.entries(), 0},
 			"changed time":     {changed(hash + 32 + 9), n1.entries(), 0},
 			"cut":              {good[:len(good)-1], n1.entries(), 0},
 			"empty":            {nil, n1.entries(), 0},
 		} {
-			disk.m[judgedFile] = x.kept
-			read, stop, problem := newPrefix(x.entries).judge(t, disk, keepEvery)
-			judged := upTo(x.from, len(x.entries))
-			if problem != nil || len(read) > len(judged)+1 || !slices.Equal(read[len(read)-len(judged):], judged) {
+			disk.m[progressFile] = x.kept
+			read, stop, problem := newPrefix(x.entries).replay(t, disk, keepEvery)
+			replayed := upTo(x.from, len(x.entries))
+			if problem != nil || len(read) > len(replayed)+1 || !slices.Equal(read[len(read)-len(replayed):], replayed) {
 				t.Errorf("%s: %v, read %v", name, problem, read)
 			}
 			stop()
@@ -245,14 +245,14 @@ func TestJudgedRefused(t *testing.T) {
 	})
 }
 
-// TestFalseVerdictBehindJudged: it is found where it comes after what was judged, and after
+// TestFalseVerdictBehindProgress: it is found where it comes after what was replayed, and after
 // each restart again.
-func TestFalseVerdictBehindJudged(t *testing.T) {
+func TestFalseVerdictBehindProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, nil)
 		c.grow(10)
 		all, disk := c.members["n1"].entries(), &files{m: map[string][]byte{}}
-		_, stop, problem := newPrefix(all[:8]).judge(t, disk, keepEvery)
+		_, stop, problem := newPrefix(all[:8]).replay(t, disk, keepEvery)
 		c.must(problem)
 		stop()
 		h, err := chain.DecodeHeader(all[9].Header)
@@ -261,7 +261,7 @@ func TestFalseVerdictBehindJudged(t *testing.T) {
 		all[9].Header, err = h.MarshalBinary()
 		c.must(err)
 		for range 2 {
-			read, stop, problem := newPrefix(all).judge(t, disk, keepEvery)
+			read, stop, problem := newPrefix(all).replay(t, disk, keepEvery)
 			if !errors.Is(problem, ErrVerdict) || !slices.Equal(read, upTo(7, 10)) {
 				t.Errorf("%v, read %v", problem, read)
 			}
@@ -282,7 +282,7 @@ func TestRecordedOfAnotherChain(t *testing.T) {
 			t.Fatal("no checkpoint is recorded")
 		}
 		all := c.members["n1"].entries()
-		_, stop, problem := newPrefix(all).judge(t, &files{m: map[string][]byte{}}, keepEvery)
+		_, stop, problem := newPrefix(all).replay(t, &files{m: map[string][]byte{}}, keepEvery)
 		c.must(problem)
 		stop()
 		h, err := chain.DecodeHeader(all[replaced].Header)
@@ -290,7 +290,7 @@ func TestRecordedOfAnotherChain(t *testing.T) {
 		h.Subject = "another"
 		all[replaced].Header, err = h.MarshalBinary()
 		c.must(err)
-		_, stop, problem = newPrefix(all).judge(t, &files{m: map[string][]byte{}}, keepEvery)
+		_, stop, problem = newPrefix(all).replay(t, &files{m: map[string][]byte{}}, keepEvery)
 		if !errors.Is(problem, ErrVerdict) || !errors.Is(problem, fsm.ErrReplay) {
 			t.Errorf("%v, want %v", problem, fsm.ErrReplay)
 		}
