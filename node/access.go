@@ -78,43 +78,20 @@ const (
 // Open implements server.Access.
 func (a *access) Open() bool { return a.open }
 
-// Has implements server.Access.
-func (a *access) Has(principal, role string) bool {
-	return a.open || a.founded() && a.view().Gates().Has(principal, gates.Role(role))
-}
-
-// Holds implements server.Access.
-func (a *access) Holds(principal, role, workspace, kind, source string) bool {
-	return a.open || a.founded() && a.view().Gates().Holds(principal, gates.Role(role), workspace, kind, source)
-}
-
-// Barred implements server.Access.
-func (a *access) Barred(principal, role string) error {
-	return suspension(a.view().Gates().Barred(principal, gates.Role(role), "", "", ""))
-}
-
-// Suspended implements server.Access.
-func (a *access) Suspended(principal, workspace, kind string) error {
-	return suspension(a.view().Gates().Stopped(principal, workspace, kind))
-}
-
-// Curbed implements server.Access.
-func (a *access) Curbed(principal string) error {
-	return suspension(a.view().Gates().Curbed(principal))
-}
-
-func suspension(err error) error {
-	if err == nil {
-		return nil
+// Rights implements server.Access.
+func (a *access) Rights() server.Rights {
+	state := a.view().Gates()
+	if !a.open && state.Open() {
+		return unfounded{state}
 	}
-	return pipeline.Refusal(err)
+	return state
 }
 
-// Decides implements server.Access.
-func (a *access) Decides(principal string, r *gates.Request) bool {
-	_, err := a.view().Gates().BranchFor(r, principal)
-	return err == nil
-}
+// unfounded is the state of a node that doesn't know the chain's principals yet. It grants no role.
+type unfounded struct{ gates.State }
+
+func (unfounded) Has(string, gates.Role) bool                           { return false }
+func (unfounded) Holds(string, gates.Role, string, string, string) bool { return false }
 
 // founded reports whether this node knows the chain's principals.
 func (a *access) founded() bool { return !a.view().Gates().Open() }

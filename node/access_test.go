@@ -90,7 +90,7 @@ func newWatched(t *testing.T, logged []string, more ...gates.FirstToken) *watche
 		},
 		attempts: map[attempt]int{}, various: map[attempt]int{}, hosts: map[string]int{}, soon: make(chan attempt, 2),
 	}
-	if _, err := w.Identify(goodToken); api.CodeOf(err) != api.NotReady || w.Has("olga", "operator") || w.Open() {
+	if _, err := w.Identify(goodToken); api.CodeOf(err) != api.NotReady || w.Rights().Has("olga", "operator") || w.Open() {
 		t.Errorf("before the node knows its chain: %v", err)
 	}
 	command, err := (&fsm.Command{Genesis: &fsm.GenesisCommand{Document: document, Node: "n1", Stamp: w.now.UnixNano(), LogKey: [32]byte{2}}}).AppendBinary(nil)

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/exonode/exonode/api"
@@ -17,33 +16,40 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// Access identifies callers and knows their roles, according to the chain. Package node implements it. Its
-// methods are safe for concurrent use and never block.
+// Access identifies callers and records what they do. Package node implements it. Its methods are safe for
+// concurrent use and never block.
 type Access interface {
 	// Open reports whether the cluster has no principals. Every caller is then "local", with all roles.
 	Open() bool
 	// Identify returns the owner of a token or certificate. "" means that the caller presented
 	// neither. Errors are *api.Error.
 	Identify(shown Secret) (Caller, error)
-	// Has reports whether a principal has a role, in any scope.
-	Has(principal, role string) bool
-	// Holds reports whether a principal has a role that covers a workspace, kind and source. "" stands
-	// for all of them.
-	Holds(principal, role, workspace, kind, source string) bool
-	// Barred returns an error if a principal can't use an unrestricted role because of a suspension.
-	Barred(principal, role string) error
-	// Suspended returns an error if a principal is suspended from a kind in a workspace; "" stands for
-	// all. Curbed returns an error if a principal is suspended from anything.
-	Suspended(principal, workspace, kind string) error
-	Curbed(principal string) error
-	// Decides reports whether a principal may approve or reject a request.
-	Decides(principal string, r *gates.Request) bool
+	// Rights returns the current governance state.
+	Rights() Rights
 	// Refused records a request that authorization refused with err, and the address that it came from.
 	// It returns the error for the caller: err, or another one after too many refusals.
 	Refused(caller Caller, remote string, err error) error
 	// Shown is called with the header of each entry that a principal reads, since policy can require a
 	// record of that. about returns the workspace of the event that an entry is about.
 	Shown(principal string, header []byte, about func(*chain.Header) string)
+}
+
+// Rights is the part of gates.State that says what a principal may do. Tests replace it.
+type Rights interface {
+	Has(principal string, role gates.Role) bool
+	Holds(principal string, role gates.Role, workspace, kind, source string) bool
+	Barred(principal string, role gates.Role, workspace, kind, source string) error
+	Stopped(principal, workspace, kind string) error
+	Curbed(principal string) error
+	BranchFor(r *gates.Request, principal string) (gates.Branch, error)
+}
+
+// suspension converts an error of Barred, Stopped or Curbed to the API's. It keeps nil.
+func suspension(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &api.Error{Code: api.Unauthorized, Message: err.Error(), Hint: "ask a judge to lift the suspension"}
 }
 
 // open is the Access of a server without one. The server calls no other method of an open Access.
@@ -79,22 +85,10 @@ func (Secret) LogValue() slog.Value { return slog.StringValue("[secret]") }
 // MarshalText implements encoding.TextMarshaler.
 func (Secret) MarshalText() ([]byte, error) { return []byte("[secret]"), nil }
 
-// The roles, as package gates names them.
-const (
-	reader     = "reader"
-	submitter  = "submitter"
-	auditor    = "auditor"
-	responder  = "emergency"
-	approver   = "approver"
-	operator   = "operator"
-	legislator = "legislator"
-	judge      = "judge"
-)
-
 // need is what a procedure or route requires of its caller.
 type need struct {
-	// roles lists the sufficient roles. If it is empty, any role is sufficient.
-	roles []string
+	// roles lists the sufficient roles.
+	roles []gates.Role
 	// everywhere requires an unrestricted role. Otherwise a role of any scope is sufficient, and each
 	// event or entry is checked.
 	everywhere bool
@@ -107,13 +101,13 @@ type need struct {
 
 // Common needs.
 var (
-	anybody  = need{}
-	changes  = need{acts: true}
-	submits  = need{roles: []string{submitter}, acts: true}
-	reads    = need{roles: []string{reader, auditor, operator, approver, legislator, judge}}
-	operates = need{roles: []string{operator}, everywhere: true, acts: true}
-	audits   = need{roles: []string{auditor}, everywhere: true}
-	governs  = need{roles: []string{auditor, operator, approver, legislator, judge}}
+	anybody  = need{roles: gates.Roles()}
+	changes  = need{roles: gates.Roles(), acts: true}
+	submits  = need{roles: []gates.Role{gates.Submitter}, acts: true}
+	reads    = need{roles: append([]gates.Role{gates.Reader}, gates.SystemReaders()...)}
+	operates = need{roles: []gates.Role{gates.Operator}, everywhere: true, acts: true}
+	audits   = need{roles: []gates.Role{gates.Auditor}, everywhere: true}
+	governs  = need{roles: gates.SystemReaders()}
 )
 
 // needs contains every procedure by its path, and every other route by its pattern. Requests for
@@ -146,14 +140,14 @@ var needs = map[string]need{
 	// The state machine checks whether the caller may make the change.
 	"/exonode.v1.AccessService/WhoAmI":         changes, // suspended principals can see their state
 	"/exonode.v1.AccessService/ListPrincipals": governs,
-	"/exonode.v1.AccessService/Grant":          {roles: []string{operator}, acts: true},
-	"/exonode.v1.AccessService/Revoke":         changes,                                        // the caller's own, or any as an operator
-	"/exonode.v1.AccessService/IssueToken":     {roles: []string{operator, judge}, acts: true}, // a judge replaces the tokens of others
-	"/exonode.v1.AccessService/RevokeToken":    changes,                                        // the caller's own, or any as an operator or judge
-	"/exonode.v1.AccessService/RegisterKey":    changes,                                        // the caller's own, or any as a judge
-	"/exonode.v1.AccessService/RevokeKey":      changes,                                        // the caller's own, or any as a judge
-	"/exonode.v1.AccessService/Suspend":        {roles: []string{judge}, acts: true},
-	"/exonode.v1.AccessService/Restore":        {roles: []string{judge}, acts: true},
+	"/exonode.v1.AccessService/Grant":          {roles: []gates.Role{gates.Operator}, acts: true},
+	"/exonode.v1.AccessService/Revoke":         changes,                                                        // the caller's own, or any as an operator
+	"/exonode.v1.AccessService/IssueToken":     {roles: []gates.Role{gates.Operator, gates.Judge}, acts: true}, // a judge replaces the tokens of others
+	"/exonode.v1.AccessService/RevokeToken":    changes,                                                        // the caller's own, or any as an operator or judge
+	"/exonode.v1.AccessService/RegisterKey":    changes,                                                        // the caller's own, or any as a judge
+	"/exonode.v1.AccessService/RevokeKey":      changes,                                                        // the caller's own, or any as a judge
+	"/exonode.v1.AccessService/Suspend":        {roles: []gates.Role{gates.Judge}, acts: true},
+	"/exonode.v1.AccessService/Restore":        {roles: []gates.Role{gates.Judge}, acts: true},
 
 	// The state machine checks who may decide a request, according to policy. Lists contain the
 	// caller's own requests, and those that it may see.
@@ -162,20 +156,20 @@ var needs = map[string]need{
 	"/exonode.v1.GovernanceService/GetRequested":     anybody, // for its approvers, and readers of its entry
 	"/exonode.v1.GovernanceService/Decide":           changes,
 	"/exonode.v1.GovernanceService/Withdraw":         changes,
-	"/exonode.v1.GovernanceService/Veto":             {roles: []string{judge}, acts: true},
+	"/exonode.v1.GovernanceService/Veto":             {roles: []gates.Role{gates.Judge}, acts: true},
 	"/exonode.v1.GovernanceService/Authorize":        submits,
 	"/exonode.v1.GovernanceService/ListPermits":      anybody,
-	"/exonode.v1.GovernanceService/DeclareEmergency": {roles: []string{responder}, acts: true},
+	"/exonode.v1.GovernanceService/DeclareEmergency": {roles: []gates.Role{gates.Responder}, acts: true},
 	"/exonode.v1.GovernanceService/ListReviews":      anybody,
-	"/exonode.v1.GovernanceService/CloseReview":      {roles: []string{judge}, acts: true},
+	"/exonode.v1.GovernanceService/CloseReview":      {roles: []gates.Role{gates.Judge}, acts: true},
 
 	"/exonode.v1.PolicyService/GetPolicy": anybody,
-	"/exonode.v1.PolicyService/Amend":     {roles: []string{legislator}, acts: true},
+	"/exonode.v1.PolicyService/Amend":     {roles: []gates.Role{gates.Legislator}, acts: true},
 
 	"/exonode.v1.RedactionService/Redact":      operates,
 	"/exonode.v1.RedactionService/GetPurge":    governs,
-	"/exonode.v1.RedactionService/AddHold":     {roles: []string{operator, judge}, everywhere: true, acts: true},
-	"/exonode.v1.RedactionService/ReleaseHold": {roles: []string{judge}, everywhere: true, acts: true},
+	"/exonode.v1.RedactionService/AddHold":     {roles: []gates.Role{gates.Operator, gates.Judge}, everywhere: true, acts: true},
+	"/exonode.v1.RedactionService/ReleaseHold": {roles: []gates.Role{gates.Judge}, everywhere: true, acts: true},
 	"/exonode.v1.RedactionService/ListHolds":   governs,
 
 	"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo":      anybody,
@@ -196,12 +190,13 @@ var needs = map[string]need{
 }
 
 // needOf returns what a request requires, and whether it is listed in needs.
-func needOf(mux *http.ServeMux, r *http.Request) (need, bool) {
+func (s *Server) needOf(mux *http.ServeMux, r *http.Request) (need, bool) {
 	_, pattern := mux.Handler(r)
-	if n, ok := needs[pattern]; ok {
-		return n, true
+	n, ok := needs[pattern]
+	if !ok {
+		n, ok = needs[r.URL.Path]
 	}
-	n, ok := needs[r.URL.Path]
+	n.public = n.public || s.cfg.PublicLog && (pattern == "GET /checkpoint" || pattern == "GET /tile/")
 	return n, ok
 }
 
@@ -209,18 +204,15 @@ func needOf(mux *http.ServeMux, r *http.Request) (need, bool) {
 func (s *Server) authorize(mux *http.ServeMux) http.Handler {
 	access := s.cfg.Access
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		need, known := needOf(mux, r)
-		if _, pattern := mux.Handler(r); s.cfg.PublicLog && (pattern == "GET /checkpoint" || pattern == "GET /tile/") {
-			need.public = true
-		}
-		if access.Open() || known && need.public {
+		need, known := s.needOf(mux, r)
+		if access.Open() || need.public {
 			mux.ServeHTTP(w, r)
 			return
 		}
 		caller, err := identify(access, r)
 		unknown := err != nil
 		if !unknown {
-			err = permitted(access, caller.Principal, need, known)
+			err = permitted(access.Rights(), caller.Principal, need, known)
 		}
 		if err == nil {
 			mux.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, caller)))
@@ -268,37 +260,30 @@ func identify(access Access, r *http.Request) (Caller, error) {
 	return caller, err
 }
 
-func permitted(access Access, principal string, n need, known bool) error {
+// permitted returns an error unless a principal has what a request needs.
+func permitted(rights Rights, principal string, n need, known bool) error {
 	if !known {
 		return &api.Error{Code: api.Unauthorized, Message: "no role is defined for this call", Hint: "this is a bug; please report it"}
 	}
 	if !n.acts {
-		err := access.Suspended(principal, "", "")
+		err := rights.Stopped(principal, "", "")
 		if n.everywhere { // these calls can't omit what the caller may not see
-			err = access.Curbed(principal)
+			err = rights.Curbed(principal)
 		}
 		if err != nil {
-			return err
+			return suspension(err)
 		}
 	}
-	may := func(role string) bool {
-		if n.everywhere {
-			return access.Holds(principal, role, "", "", "")
+	for _, role := range n.roles {
+		if n.everywhere && rights.Holds(principal, role, "", "", "") || !n.everywhere && rights.Has(principal, role) {
+			return nil
 		}
-		return access.Has(principal, role)
 	}
-	roles := n.roles
-	if len(roles) == 0 {
-		roles = []string{reader, submitter, auditor, responder, approver, operator, legislator, judge}
-	}
-	if slices.ContainsFunc(roles, may) {
-		return nil
-	}
-	want := strings.Join(roles, ", ")
+	want := strings.Join(texts(n.roles), ", ")
 	if n.everywhere {
-		for _, role := range roles {
-			if err := access.Barred(principal, role); err != nil {
-				return err
+		for _, role := range n.roles {
+			if err := rights.Barred(principal, role, "", "", ""); err != nil {
+				return suspension(err)
 			}
 		}
 		want += " without a restriction"

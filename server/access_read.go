@@ -18,38 +18,27 @@ type guarded struct {
 	access Access
 }
 
-// readers are the roles that may read entries of a workspace, systemReaders those for workspace system.
-var (
-	readers       = []string{reader, auditor}
-	systemReaders = []string{auditor, operator, approver, legislator, judge}
-)
-
 // everything reports whether a caller may read all entries of a workspace. "" stands for all workspaces.
 func (g *guarded) everything(ctx context.Context, workspace string) bool {
 	if g.access.Open() {
 		return true
 	}
 	who := callerOf(ctx).Principal
-	if g.access.Curbed(who) != nil {
+	if g.access.Rights().Curbed(who) != nil {
 		return false // each entry is checked
 	}
 	if workspace == "" {
-		return g.access.Holds(who, auditor, "", "", "")
+		return g.access.Rights().Holds(who, gates.Auditor, "", "", "")
 	}
 	return g.mayRead(who, workspace, "", "")
 }
 
 func (g *guarded) mayRead(who, workspace, kind, source string) bool {
-	roles := readers
+	rights, roles := g.access.Rights(), []gates.Role{gates.Reader, gates.Auditor}
 	if workspace == catalog.SystemWorkspace {
-		roles = systemReaders
+		roles = gates.SystemReaders()
 	}
-	for _, role := range roles {
-		if g.access.Holds(who, role, workspace, kind, source) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(roles, func(role gates.Role) bool { return rights.Holds(who, role, workspace, kind, source) })
 }
 
 // shows reports whether a caller may read an entry. If the entry records the outcome of an event, readers of
@@ -139,12 +128,18 @@ func (g *guarded) tell(ctx context.Context, who string, r *chain.Record) {
 // Submit implements Writer. It checks the token again, since a stream can outlive it. The client can resend
 // the refused events with another token.
 func (g *guarded) Submit(ctx context.Context, caller Caller, events []chain.Event) (Pending, error) {
-	if caller.Token != "" {
-		if _, err := g.access.Identify(caller.Token); err != nil {
-			return nil, err
-		}
+	if err := g.recheck(caller); err != nil {
+		return nil, err
 	}
 	return g.Node.Submit(ctx, caller, events)
+}
+
+// recheck returns an error if a caller's token is no longer valid.
+func (g *guarded) recheck(caller Caller) (err error) {
+	if caller.Token != "" {
+		_, err = g.access.Identify(caller.Token)
+	}
+	return err
 }
 
 // suspended returns an error if a suspension keeps a principal from reading an entry.
@@ -153,22 +148,19 @@ func (g *guarded) suspended(who string, r *chain.Record) error {
 	if err != nil {
 		return err
 	}
-	return g.access.Suspended(who, h.Workspace, h.Kind)
+	return suspension(g.access.Rights().Stopped(who, h.Workspace, h.Kind))
 }
 
 // Scan implements Reader. It omits entries that the caller may not read. If the caller is suspended from all
 // entries that f selects, it returns an error, because an empty list would look like an answer. It checks the
 // token again, since a watch can outlive it.
 func (g *guarded) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
-	if token := callerOf(ctx).Token; token != "" {
-		if _, err := g.access.Identify(token); err != nil {
-			return func(yield func(chain.Record, error) bool) { yield(chain.Record{}, err) }
-		}
+	err := g.recheck(callerOf(ctx))
+	if err == nil && !g.access.Open() {
+		err = suspension(g.access.Rights().Stopped(callerOf(ctx).Principal, f.Workspace, f.Kind))
 	}
-	if !g.access.Open() {
-		if err := g.access.Suspended(callerOf(ctx).Principal, f.Workspace, f.Kind); err != nil {
-			return func(yield func(chain.Record, error) bool) { yield(chain.Record{}, err) }
-		}
+	if err != nil {
+		return func(yield func(chain.Record, error) bool) { yield(chain.Record{}, err) }
 	}
 	all := g.Node.Scan(ctx, f, from, to, reverse)
 	who, everything := callerOf(ctx).Principal, g.everything(ctx, f.Workspace)
@@ -213,7 +205,7 @@ func (g *guarded) Headers(ctx context.Context, from, to uint64) iter.Seq2[[]byte
 
 // governs reports whether a caller sees all requests.
 func (g *guarded) governs(who string) bool {
-	return g.access.Open() || slices.ContainsFunc(governs.roles, func(role string) bool { return g.access.Has(who, role) })
+	return g.access.Open() || slices.ContainsFunc(governs.roles, func(role gates.Role) bool { return g.access.Rights().Has(who, role) })
 }
 
 // mayKnow reports whether a caller may know of a request: it made the request or may read its event, or it
@@ -224,7 +216,13 @@ func (g *guarded) mayKnow(who string, r *gates.Request) bool {
 
 // oversees reports whether a caller governs, and isn't suspended from a kind in a workspace.
 func (g *guarded) oversees(who, workspace, kind string) bool {
-	return g.access.Open() || g.governs(who) && g.access.Suspended(who, workspace, kind) == nil
+	return g.access.Open() || g.governs(who) && g.access.Rights().Stopped(who, workspace, kind) == nil
+}
+
+// decides reports whether a caller may approve or reject a request.
+func (g *guarded) decides(who string, r *gates.Request) bool {
+	_, err := g.access.Rights().BranchFor(r, who)
+	return err == nil
 }
 
 // showsRequest reports whether the caller sees a pending request. Roles that govern see all requests that they
@@ -234,7 +232,7 @@ func (g *guarded) showsRequest(ctx context.Context, r *gates.Request) bool {
 	if g.governs(who) {
 		return g.oversees(who, r.Workspace, r.Kind)
 	}
-	return g.mayKnow(who, r) || g.access.Decides(who, r)
+	return g.mayKnow(who, r) || g.decides(who, r)
 }
 
 // showsPermit is like showsRequest. Callers that don't govern see their own permits.
@@ -259,7 +257,7 @@ func (g *guarded) Ended(ctx context.Context, request uint64) (gates.Request, str
 // what they sign.
 func (g *guarded) requested(ctx context.Context, r *gates.Request) (chain.Record, error) {
 	who := callerOf(ctx).Principal
-	if !g.access.Open() && !g.access.Decides(who, r) {
+	if !g.access.Open() && !g.decides(who, r) {
 		return g.Record(ctx, r.Sequence)
 	}
 	record, err := g.Node.Record(ctx, r.Sequence)

@@ -144,43 +144,48 @@ func (g *guard) Identify(token server.Secret) (server.Caller, error) {
 	}
 }
 
-func (*guard) Has(principal, role string) bool {
+func (g *guard) Rights() server.Rights { return g }
+
+func (*guard) Has(principal string, role gates.Role) bool {
 	name, _, _ := strings.Cut(principal, "@")
 	name, _, _ = strings.Cut(name, "!")
-	return name == role
+	return name == string(role)
 }
 
-func (g *guard) Holds(principal, role, workspace, _, _ string) bool {
+func (g *guard) Holds(principal string, role gates.Role, workspace, _, _ string) bool {
 	_, only, scoped := strings.Cut(principal, "@")
-	return g.Has(principal, role) && (!scoped || only == workspace) && g.Suspended(principal, workspace, "") == nil
+	return g.Has(principal, role) && (!scoped || only == workspace) && g.Stopped(principal, workspace, "") == nil
 }
 
-func (g *guard) Decides(principal string, r *gates.Request) bool {
-	return slices.Contains(g.deciders[r.Sequence], principal)
+func (g *guard) BranchFor(r *gates.Request, principal string) (gates.Branch, error) {
+	if !slices.Contains(g.deciders[r.Sequence], principal) {
+		return "", gates.ErrNotApprover
+	}
+	return gates.Executive, nil
 }
 
-func (*guard) Barred(principal, _ string) error {
+func (*guard) Barred(principal string, _ gates.Role, _, _, _ string) error {
 	if principal == "suspended" {
-		return &api.Error{Code: api.Unauthorized, Message: "the principal is suspended"}
+		return errors.New("the principal is suspended")
 	}
 	return nil
 }
 
-// Suspended and Curbed treat "role!" as suspended from everything, and "role!workspace" from one
+// Stopped and Curbed treat "role!" as suspended from everything, and "role!workspace" from one
 // workspace.
-func (g *guard) Suspended(principal, workspace, _ string) error {
+func (g *guard) Stopped(principal, workspace, _ string) error {
 	g.mu.Lock()
 	stopped := g.stopped != "" && g.stopped == principal
 	g.mu.Unlock()
 	if _, from, ok := strings.Cut(principal, "!"); stopped || ok && (from == "" || from == workspace) {
-		return &api.Error{Code: api.Unauthorized, Message: "the principal is suspended"}
+		return errors.New("the principal is suspended")
 	}
 	return nil
 }
 
 func (g *guard) Curbed(principal string) error {
 	_, from, _ := strings.Cut(principal, "!")
-	return g.Suspended(principal, from, "")
+	return g.Stopped(principal, from, "")
 }
 
 func (g *guard) Refused(caller server.Caller, remote string, err error) error {
@@ -203,6 +208,16 @@ func (g *guard) Shown(principal string, header []byte, about func(*chain.Header)
 	defer g.mu.Unlock()
 	g.shown = append(g.shown, what)
 }
+
+// newCall explains the steps for a call that authorization or this test doesn't know.
+const newCall = `%[1]s is served, but needs or matrix has no entry for it.
+1. In server/access.go, add its requirement to needs. Without it, a cluster with principals refuses every caller.
+	%[1]q: operates, // for example; the type need explains the fields
+2. In server/access_test.go, add the roles that may make the call to matrix.
+	%[1]q: "operator",
+3. In the same file, add %[2]q to one list, or to neither:
+	unrestricted, if its need has everywhere, as operates does
+	acting, if its need has acts, but not everywhere`
 
 // TestAccessMatrix tries every call and route with every role and without identification, by token
 // and by certificate.
@@ -232,14 +247,14 @@ func TestAccessMatrix(t *testing.T) {
 	}
 	for path := range matrix {
 		if !slices.Contains(routes, path) {
-			t.Errorf("the matrix has %s, which is not served", path)
+			t.Errorf("the matrix has %s, which is not served: remove it, or register its service in routes.go", path)
 		}
 	}
 	r, with := start(t, func(c *server.Config) { c.Access = new(guard) }), showing(t)
 	for _, path := range routes {
 		want, ok := matrix[path]
-		if !ok {
-			t.Errorf("%s is not in the matrix: say who may use it, in server/access.go and here", path)
+		if !ok || !server.HasNeed(path) && want != "public" {
+			t.Errorf(newCall, path, path[strings.LastIndex(path, "/"):])
 			continue
 		}
 		var asks func(r *rig, token string) bool
@@ -261,17 +276,17 @@ func TestAccessMatrix(t *testing.T) {
 		for _, who := range append(strings.Fields(everyRole), "nobody", "", "expired", "revoked") {
 			allowed := want == "public" || slices.Contains(strings.Fields(want), who)
 			if got := ask(who); got != allowed {
-				t.Errorf("%s as %q: allowed %t, want %t", path, who, got, allowed)
+				t.Errorf("%s as %q: allowed %t, want %t: its roles in needs (access.go) and in matrix (access_test.go) must agree", path, who, got, allowed)
 			}
 			if !allowed || want == "public" {
 				continue
 			}
 			if got := ask(who + "!"); got != slices.ContainsFunc(acting, func(name string) bool { return strings.HasSuffix(path, name) }) {
-				t.Errorf("%s as a suspended %s: allowed %t", path, who, got)
+				t.Errorf("%s as a suspended %s: allowed %t: acting (access_test.go) must list it exactly if its need has acts, but not everywhere", path, who, got)
 			}
 			everywhere := slices.ContainsFunc(unrestricted, func(end string) bool { return strings.HasSuffix(path, end) })
 			if got := ask(who + "@w"); got == everywhere {
-				t.Errorf("%s as %s of one workspace: allowed %t", path, who, got)
+				t.Errorf("%s as %s of one workspace: allowed %t: unrestricted (access_test.go) must list it exactly if its need has everywhere", path, who, got)
 			}
 		}
 	}
