@@ -59,8 +59,7 @@ func (a *Audit) admitted(e *chain.Entry) error {
 	if e.Envelope != nil {
 		c.payload, c.missing = e.Envelope.Payload, false
 	}
-	system := h.Workspace == catalog.SystemWorkspace
-	if system && (h.Kind == catalog.KindGovernanceDeny || h.Kind == catalog.KindGovernanceEscalate) {
+	if isAct(h, catalog.KindGovernanceDeny) || isAct(h, catalog.KindGovernanceEscalate) {
 		// Replay compares the entry's own payload with the one that follows from the verdict. Check
 		// the payload of the denied or pending event here.
 		p, err := requested(h, c.payload, new(chain.Envelope))
@@ -136,11 +135,8 @@ type Use struct {
 // Use in common.
 func UsesOf(e *chain.Entry) (own, about Use, err error) {
 	h := &e.Header
-	var payload []byte
-	if e.Envelope != nil {
-		payload = e.Envelope.Payload
-	}
-	subject, err := subjectOf(h, h.Workspace == catalog.SystemWorkspace, payload)
+	payload := payloadIn(e)
+	subject, err := subjectOf(h, payload)
 	if err != nil {
 		return Use{}, Use{}, replayError("entry %d: %w", h.Sequence, err)
 	}

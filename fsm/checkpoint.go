@@ -152,8 +152,8 @@ func (s *state) foldCheckpoint(f fact) error {
 
 // checkRoot checks that a chain.checkpoint entry describes this chain. The entry is already folded,
 // so the checkpoint is final.
-func (r *Replay) checkRoot(h *chain.Header, system bool, payload []byte) error {
-	if r.RootAt == nil || !system || h.Kind != catalog.KindChainCheckpoint {
+func (r *Replay) checkRoot(h *chain.Header, payload []byte) error {
+	if r.RootAt == nil || !isAct(h, catalog.KindChainCheckpoint) {
 		return nil
 	}
 	m := fields.Read(payload)

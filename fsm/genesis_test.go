@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -56,7 +55,7 @@ func TestGenesisPeople(t *testing.T) {
 	r.apply(h.servers("n1"), h.command(fsm.Command{Genesis: &fsm.GenesisCommand{Document: document, Node: "n1", Stamp: h.stamp, LogKey: [32]byte{2}}}))
 	r = newReplica(t, r.store) // loads the encoded state
 	state := r.View().Gates()
-	if token, ok := state.Token("token001"); state.Open() || !ok || token.Principal != "eve" || !slices.Equal(state.Holders(gates.Operator), []string{"olga"}) {
+	if token, ok := state.Token("token001"); state.Open() || !ok || token.Principal != "eve" || len(state.Grants()) != 2 || !state.Has("olga", gates.Operator) {
 		t.Errorf("grants %+v, tokens %+v", state.Grants(), state.Tokens())
 	}
 }

@@ -89,21 +89,17 @@ func (r *Replay) StateDigest() (chain.Hash, error) { return r.state.digest() }
 // Check checks and folds the next entry.
 func (r *Replay) Check(e *chain.Entry) error {
 	h := &e.Header
-	system := h.Workspace == catalog.SystemWorkspace
-	var payload []byte
-	if e.Envelope != nil {
-		payload = e.Envelope.Payload
-	}
+	payload := payloadIn(e)
 	if n := len(h.Causes); n > 0 && h.Causes[n-1] >= h.Sequence {
 		return replayError("entry %d names entry %d as a cause", h.Sequence, h.Causes[n-1])
 	}
-	if err := checkFirst(h, system); err != nil {
+	if err := checkFirst(h); err != nil {
 		return err
 	}
-	if err := checkReserved(h, system); err != nil {
+	if err := checkReserved(h); err != nil {
 		return err
 	}
-	about, err := subjectOf(h, system, payload)
+	about, err := subjectOf(h, payload)
 	if err != nil {
 		return replayError("entry %d: %w", h.Sequence, err)
 	}
@@ -126,8 +122,7 @@ func (r *Replay) Check(e *chain.Entry) error {
 // fold checks what the state depends on, and folds the entry.
 func (r *Replay) fold(e *chain.Entry, about subject, payload []byte) error {
 	h := &e.Header
-	system := h.Workspace == catalog.SystemWorkspace
-	if err := r.checkSealed(h, system, payload); err != nil {
+	if err := r.checkSealed(h, payload); err != nil {
 		return err
 	}
 	if err := r.checkSlot(h, about); err != nil {
@@ -136,7 +131,7 @@ func (r *Replay) fold(e *chain.Entry, about subject, payload []byte) error {
 	if _, err := r.state.fold(fact{header: h, hash: e.Hash, payload: payload, owner: r.owner}); err != nil {
 		return err
 	}
-	return r.checkRoot(h, system, payload)
+	return r.checkRoot(h, payload)
 }
 
 // maxAlike and maxSubmitters limit the sizes of Replay.alike and Replay.submitters.
@@ -266,10 +261,23 @@ func decodeFor(rec *chain.Record) (chain.Entry, error) {
 	return rec.Check()
 }
 
+// isAct reports whether an entry is an act of a kind.
+func isAct(h *chain.Header, kind string) bool {
+	return h.Workspace == catalog.SystemWorkspace && h.Kind == kind
+}
+
+// payloadIn returns an entry's payload, or nil if it is redacted.
+func payloadIn(e *chain.Entry) []byte {
+	if e.Envelope == nil {
+		return nil
+	}
+	return e.Envelope.Payload
+}
+
 // checkFirst checks that the chain starts with the right kinds of entries.
-func checkFirst(h *chain.Header, system bool) error {
+func checkFirst(h *chain.Header) error {
 	first := []string{catalog.KindChainGenesis, catalog.KindClusterConfig, catalog.KindGovernanceGenesis}
-	if h.Sequence < uint64(len(first)) && (!system || h.Kind != first[h.Sequence]) {
+	if h.Sequence < uint64(len(first)) && !isAct(h, first[h.Sequence]) {
 		return replayError("entry %d is %s, want %s", h.Sequence, h.Kind, first[h.Sequence])
 	}
 	return nil
@@ -278,9 +286,9 @@ func checkFirst(h *chain.Header, system bool) error {
 // checkReserved checks that entries which only the state machine seals have its sources, and that
 // no other entries do. Someone who rewrites the chain controls every field, so a source proves
 // nothing. The checks for each of these kinds verify the rest of the entry.
-func checkReserved(h *chain.Header, system bool) error {
+func checkReserved(h *chain.Header) error {
 	act := gates.ActOf(h.Workspace, h.Kind)
-	if system && h.Source != act.Source && (act.By == gates.Machine || reserved(h.Source)) {
+	if h.Workspace == catalog.SystemWorkspace && h.Source != act.Source && (act.By == gates.Machine || reserved(h.Source)) {
 		return replayError("entry %d is a %s from source %s: %w", h.Sequence, h.Kind, h.Source, ErrSealedHere)
 	}
 	return nil
@@ -294,12 +302,12 @@ type subject struct {
 	state SlotState
 }
 
-func subjectOf(h *chain.Header, system bool, payload []byte) (subject, error) {
+func subjectOf(h *chain.Header, payload []byte) (subject, error) {
 	s := subject{key: h.Key(), kind: h.Kind, state: Sealed}
 	switch {
-	case system && h.Kind == catalog.KindGovernanceDeny:
+	case isAct(h, catalog.KindGovernanceDeny):
 		s.state = Denied
-	case system && h.Kind == catalog.KindGovernanceEscalate:
+	case isAct(h, catalog.KindGovernanceEscalate):
 		s.state = Pending
 	default:
 		return s, nil
@@ -422,15 +430,15 @@ func sameVerdict(a, b *chain.Verdict) bool {
 }
 
 // checkSealed checks configurations and recoveries, which the state machine seals by itself.
-func (r *Replay) checkSealed(h *chain.Header, system bool, payload []byte) error {
+func (r *Replay) checkSealed(h *chain.Header, payload []byte) error {
 	forced := r.recovery
 	r.recovery = nil
 	switch {
-	case system && h.Kind == catalog.KindClusterConfig:
+	case isAct(h, catalog.KindClusterConfig):
 		return r.checkConfig(h, payload, forced)
 	case forced != nil:
 		return replayError("entry %d is %s, but a %s must be followed by the configuration that it forces", h.Sequence, h.Kind, catalog.KindChainRecover)
-	case system && h.Kind == catalog.KindChainRecover:
+	case isAct(h, catalog.KindChainRecover):
 		return r.checkRecover(h, payload)
 	}
 	return nil

@@ -19,7 +19,7 @@ import (
 func (r *Replay) checkEvent(e *chain.Entry, about subject, payload []byte) error {
 	h := &e.Header
 	// This comes first because it resets r.suspension, whatever else is wrong.
-	if err := r.checkSuspension(h, h.Workspace == catalog.SystemWorkspace, payload); err != nil {
+	if err := r.checkSuspension(h, payload); err != nil {
 		return err
 	}
 	if err := r.checkSubmitter(h, about); err != nil {

@@ -118,11 +118,8 @@ func KeyOf(r *chain.Record) (chain.Key, error) {
 	if err != nil {
 		return chain.Key{}, err
 	}
-	var payload []byte
-	if e.Envelope != nil {
-		payload = e.Envelope.Payload
-	}
-	about, err := subjectOf(&e.Header, e.Header.Workspace == catalog.SystemWorkspace, payload)
+	payload := payloadIn(&e)
+	about, err := subjectOf(&e.Header, payload)
 	return about.key, err
 }
 

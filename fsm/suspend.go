@@ -39,10 +39,10 @@ func suspensionPayload(x *gates.Suspension) []byte {
 
 // checkSuspension checks that a verdict with a critical rule is followed by its suspension, and
 // that no other entry claims to be a suspension by the state machine.
-func (r *Replay) checkSuspension(h *chain.Header, system bool, payload []byte) error {
+func (r *Replay) checkSuspension(h *chain.Header, payload []byte) error {
 	due := r.suspension
 	r.suspension = nil
-	suspends := system && h.Kind == catalog.KindAuthSuspend
+	suspends := isAct(h, catalog.KindAuthSuspend)
 	own := suspends && h.Source == gates.SourceGovernance && h.Principal == gates.ClusterPrincipal
 	switch {
 	case due == nil && (!suspends || h.Source != gates.SourceGovernance && h.Principal != gates.ClusterPrincipal):

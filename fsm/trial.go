@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 )
@@ -99,11 +98,8 @@ func (t *Trial) Check(e *chain.Entry) error {
 
 func (t *Trial) compare(e *chain.Entry) error {
 	h, v := &e.Header, e.Header.Verdict
-	var payload []byte
-	if e.Envelope != nil {
-		payload = e.Envelope.Payload
-	}
-	about, err := subjectOf(h, h.Workspace == catalog.SystemWorkspace, payload)
+	payload := payloadIn(e)
+	about, err := subjectOf(h, payload)
 	if err != nil {
 		return replayError("entry %d: %w", h.Sequence, err)
 	}

@@ -33,17 +33,6 @@ var (
 	ErrHolders = errors.New("the current holders of roles cannot meet the policy's requirements")
 )
 
-// GenesisPayload returns the payload of governance.genesis for a policy. The policy must
-// have passed Check.
-func GenesisPayload(p *Policy, hash Hasher) catalog.GovernanceGenesis {
-	policy := p.Encode()
-	return catalog.GovernanceGenesis{
-		PolicyHash:  fmt.Sprintf("%x", hash(policy)),
-		Environment: string(p.Environment),
-		Policy:      policy,
-	}
-}
-
 func foldGenesis(s *State, f *Fact) error {
 	if s.policy != nil {
 		return errors.New("the chain already has its first policy")

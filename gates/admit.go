@@ -32,12 +32,3 @@ func (s State) Admit(workspace, kind, contentType string, payload []byte) error 
 	}
 	return nil
 }
-
-// AdmitClient is Admit for an event that a client submits. It also rejects events in workspace
-// system, with ErrReservedWorkspace.
-func (s State) AdmitClient(workspace, kind, contentType string, payload []byte) error {
-	if workspace == catalog.SystemWorkspace {
-		return fmt.Errorf("gates: %w: only nodes write to %s", ErrReservedWorkspace, workspace)
-	}
-	return s.Admit(workspace, kind, contentType, payload)
-}

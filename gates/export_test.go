@@ -1,6 +1,10 @@
 package gates
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/exonode/exonode/catalog"
+)
 
 // Rate returns how often a principal came to a gate in a window of minutes, or, where
 // it is "", all did.
@@ -25,4 +29,35 @@ func (s State) WithKeys(n int) State {
 	}
 	s.people.keys = append(keys, s.people.keys...)
 	return s
+}
+
+// GenesisPayload returns the payload of governance.genesis for a policy. The policy must
+// have passed Check.
+func GenesisPayload(p *Policy, hash Hasher) catalog.GovernanceGenesis {
+	policy := p.Encode()
+	return catalog.GovernanceGenesis{
+		PolicyHash:  fmt.Sprintf("%x", hash(policy)),
+		Environment: string(p.Environment),
+		Policy:      policy,
+	}
+}
+
+// Satisfies returns an error if the holders of roles could never give an approval. It returns
+// nil in an open chain.
+func (p people) Satisfies(a *Approval) error {
+	if p.Open() {
+		return nil
+	}
+	return p.satisfies(a, func(string) bool { return true })
+}
+
+// genesisSequence is the sequence of governance.genesis in every chain.
+const genesisSequence = 2
+
+// PolicySequence returns the sequence of the entry that put the current policy in force.
+func (book rulebook) PolicySequence() uint64 {
+	if book.amendments.count == 0 {
+		return genesisSequence
+	}
+	return book.amendments.last
 }

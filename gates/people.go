@@ -222,11 +222,6 @@ func (p people) Acts(principal string, b Branch) bool {
 	return slices.ContainsFunc(p.grantsOf(principal), func(g Grant) bool { return g.Role.Branch() == b })
 }
 
-// Holders returns the principals that have a role in any scope, sorted.
-func (p people) Holders(role Role) []string {
-	return p.holders(func(g Grant) bool { return g.Role == role })
-}
-
 // holders returns the principals that have a grant for which want returns true, sorted.
 func (p people) holders(want func(Grant) bool) []string {
 	var names []string
@@ -302,16 +297,7 @@ func (p people) Separated() error {
 	return nil
 }
 
-// Satisfies returns an error if the holders of roles could never give an approval. It returns
-// nil in an open chain.
-func (p people) Satisfies(a *Approval) error {
-	if p.Open() {
-		return nil
-	}
-	return p.satisfies(a, func(string) bool { return true })
-}
-
-// satisfies is Satisfies, limited to the principals that count.
+// satisfies returns an error if the principals that count could never give an approval.
 func (p people) satisfies(a *Approval, counts func(principal string) bool) error {
 	n, where := &a.Needs, Scope{Workspace: a.Workspace, Kind: a.Kind}
 	may := func(g Grant) bool {

@@ -151,7 +151,7 @@ func after(t testing.TB, s gates.State, acts ...act) gates.State {
 
 func TestOpenChain(t *testing.T) {
 	s := genesis(t, gates.Production)
-	if !s.Open() || !s.Holds("local", gates.Operator, "prod", "a.b", "") || !s.Has("x", gates.Judge) || len(s.Holders(gates.Judge)) != 0 {
+	if !s.Open() || !s.Holds("local", gates.Operator, "prod", "a.b", "") || !s.Has("x", gates.Judge) || len(s.Grants()) != 0 {
 		t.Error("a chain without grants does not let everybody do everything")
 	}
 	if _, err := grant("local", "anna", gates.Reader, "").on(t, s); !errors.Is(err, gates.ErrOpen) {
@@ -187,9 +187,6 @@ func TestHolds(t *testing.T) {
 		if got := s.Holds(test.who, test.role, test.workspace, test.kind, test.source); got != test.want {
 			t.Errorf("%+v: %t", test, got)
 		}
-	}
-	if got := s.Holders(gates.Judge); !slices.Equal(got, []string{"jane", "joel"}) {
-		t.Errorf("judges %v", got)
 	}
 }
 

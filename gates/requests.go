@@ -97,22 +97,16 @@ func (s State) needs(r *Request) Needs { return s.NeedsOf(r.Gate, r.about()) }
 // NeedsOf returns what the policy requires of a request for an event that a gate escalated. In
 // an open chain, which has only one principal, one approval is enough.
 func (s State) NeedsOf(gate string, e Event) Needs {
-	about := e.About()
-	n := s.NeedsOfKind(gate, about.Workspace, about.Kind)
-	for _, b := range s.branchesNeeded(&about) {
-		n = n.with(b)
-	}
-	return n
-}
-
-// NeedsOfKind returns the same for all events of a kind, whatever their subject is.
-func (s State) NeedsOfKind(gate, workspace, kind string) Needs {
 	if s.policy == nil {
 		return Needs{Count: 1, TTL: time.Hour}
 	}
-	n := s.policy.NeedsOf(gate, workspace, kind)
+	about := e.About()
+	n := s.policy.NeedsOf(gate, about.Workspace, about.Kind)
 	if s.Open() {
 		n.Count, n.Branches = 1, nil
+	}
+	for _, b := range s.branchesNeeded(&about) {
+		n = n.with(b)
 	}
 	return n
 }

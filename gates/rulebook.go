@@ -34,9 +34,6 @@ type amendments struct {
 	last uint64
 }
 
-// genesisSequence is the sequence of governance.genesis in every chain.
-const genesisSequence = 2
-
 // PolicyRevision returns the number of the policy in force. The policy of governance.genesis is
 // 1, and each amendment or supersession adds 1. It is 0 if there is no policy. Unlike Revision,
 // it doesn't count other entries.
@@ -45,14 +42,6 @@ func (book rulebook) PolicyRevision() uint64 {
 		return 0
 	}
 	return 1 + book.amendments.count
-}
-
-// PolicySequence returns the sequence of the entry that put the current policy in force.
-func (book rulebook) PolicySequence() uint64 {
-	if book.amendments.count == 0 {
-		return genesisSequence
-	}
-	return book.amendments.last
 }
 
 // Catalog returns the chain's kinds.

@@ -75,9 +75,6 @@ func BasisOf(v *chain.Verdict) Basis {
 var (
 	// ErrNoPolicy: the chain has no policy yet. Wait for governance.genesis.
 	ErrNoPolicy = errors.New("no policy in force")
-	// ErrReservedWorkspace: only nodes write to workspace system. Choose
-	// another workspace.
-	ErrReservedWorkspace = errors.New("reserved workspace")
 	// ErrFold: an entry can't be folded. It must not be committed, since a chain that contains
 	// it doesn't verify.
 	ErrFold = errors.New("entry cannot be applied")

@@ -418,14 +418,6 @@ func TestAdmit(t *testing.T) {
 			case !errors.Is(err, test.want):
 				t.Errorf("got %v, want %v", err, test.want)
 			}
-			byClient := test.state.AdmitClient(test.workspace, test.kind, "application/json", []byte(test.payload))
-			if test.workspace == "system" {
-				if !errors.Is(byClient, gates.ErrReservedWorkspace) {
-					t.Errorf("a client's: %v, want ErrReservedWorkspace", byClient)
-				}
-			} else if (byClient == nil) != (err == nil) {
-				t.Errorf("a client's: %v, a node's: %v", byClient, err)
-			}
 		})
 	}
 }
