@@ -25,8 +25,8 @@ func TestTables(t *testing.T) {
 		}
 	}
 	kinds := Kinds()
-	if len(kinds) != 173 {
-		t.Errorf("%d kinds, want 173", len(kinds))
+	if len(kinds) < 173 { // fsm's TestKindsKeepTheirGates pins the list
+		t.Errorf("%d kinds, want at least 173", len(kinds))
 	}
 	names := func(k Kind) string { return k.Name }
 	if !slices.IsSortedFunc(kinds, func(a, b Kind) int { return strings.Compare(names(a), names(b)) }) {

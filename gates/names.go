@@ -37,7 +37,7 @@ func CheckGate(names ...string) error {
 }
 
 // checkKnown returns an error unless the principal in an act's payload has a role, a token or a
-// key. The error suggests the nearest name.
+// key. The error suggests a similar name.
 func checkKnown(s *State, f *Fact) error {
 	var names []string
 	for _, g := range s.grants {
@@ -49,10 +49,15 @@ func checkKnown(s *State, f *Fact) error {
 	for _, k := range s.keys {
 		names = append(names, k.Principal)
 	}
-	if name := f.Text("principal"); !slices.Contains(names, name) {
-		return fmt.Errorf("%w: no principal is called %.80q: the nearest is %s", ErrUnknown, name, Nearest(name, names))
+	name := f.Text("principal")
+	if slices.Contains(names, name) {
+		return nil
 	}
-	return nil
+	err := fmt.Errorf("%w: no principal is called %.80q", ErrUnknown, name)
+	if similar := Similar(name, names); similar != "" {
+		err = fmt.Errorf("%w: the nearest is %s", err, similar)
+	}
+	return err
 }
 
 // checkKinds returns an error if a scope's prefix covers no kind that events can have.

@@ -47,7 +47,7 @@ var refusals = []struct {
 	{gates.ErrNeedsGate, api.Precondition, "register the kind with a gate, or ask a legislator to amend the policy first", "gate"},
 	{gates.ErrKeyTaken, api.Conflict, "create a new key: `exonode key new`", ""},
 	{gates.ErrKeyProof, api.BadField, "sign with the new key and with one of your older keys, or ask a judge to vouch for it", ""},
-	{gates.ErrUnknown, api.NotFound, "run `exonode principal show NAME` to see the principal's grants, tokens, keys and suspensions", ""},
+	{gates.ErrUnknown, api.NotFound, "run `exonode principal list` for all principals, or `exonode principal show NAME` for one's grants, tokens, keys and suspensions", ""},
 	{gates.ErrExists, api.Conflict, "run `exonode principal show NAME` to see the principal's grants, tokens, keys and suspensions", ""},
 	{gates.ErrFull, api.Precondition, "revoke or release what is no longer used", ""},
 	{gates.ErrLocked, api.Precondition, "leave a way to amend the policy; `exonode policy check` shows its verdicts", ""},

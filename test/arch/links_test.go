@@ -1,6 +1,8 @@
 package arch
 
 import (
+	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -63,4 +65,27 @@ func anchors(page string) map[string]bool {
 		found[strings.ReplaceAll(text, " ", "-")] = true
 	}
 	return found
+}
+
+// TestRPCsAreListed checks that docs/API.md names every RPC.
+func TestRPCsAreListed(t *testing.T) {
+	page, err := os.ReadFile("../../docs/API.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	schemas, err := filepath.Glob("../../api/exonode/v1/*.proto")
+	if err != nil || len(schemas) == 0 {
+		t.Fatalf("found no schemas: %v", err)
+	}
+	for _, path := range schemas {
+		schema, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, rpc := range regexp.MustCompile(`(?m)^ +rpc (\w+)\(`).FindAllSubmatch(schema, -1) {
+			if !bytes.Contains(page, fmt.Appendf(nil, "`%s`", rpc[1])) {
+				t.Errorf("add the RPC %s to its service's row in docs/API.md", rpc[1])
+			}
+		}
+	}
 }
