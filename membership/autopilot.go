@@ -2,12 +2,10 @@ package membership
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"math"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -15,20 +13,8 @@ import (
 	autopilot "github.com/hashicorp/raft-autopilot"
 
 	"github.com/exonode/exonode/internal/raftlog"
+	"github.com/exonode/exonode/internal/wait"
 )
-
-// AutopilotConfig configures Autopilot.
-type AutopilotConfig struct {
-	Changer *Changer
-	// Input returns the current input of Plan. Autopilot ignores its join requests.
-	Input func() PlanInput
-	// Stats asks the servers for their replication progress, in parallel and until ctx ends. It
-	// leaves out servers that don't answer.
-	Stats func(ctx context.Context, servers []raft.ServerID) map[raft.ServerID]autopilot.ServerStats
-	// Reconcile is how often voters are changed. It defaults to 10 s.
-	Reconcile time.Duration
-	Log       *slog.Logger
-}
 
 // Autopilot promotes stable non-voters and removes dead voters that have been replaced, while
 // this node leads.
@@ -45,54 +31,42 @@ type AutopilotConfig struct {
 //     and waits for it to end.
 //   - By default it logs to standard error.
 type Autopilot struct {
-	cfg AutopilotConfig
-}
-
-// NewAutopilot returns an Autopilot. It returns an error if cfg is incomplete.
-func NewAutopilot(cfg AutopilotConfig) (*Autopilot, error) {
-	if cfg.Changer == nil || cfg.Input == nil || cfg.Stats == nil || cfg.Log == nil {
-		return nil, errors.New("membership: AutopilotConfig lacks Changer, Input, Stats or Log")
-	}
-	return &Autopilot{cfg: cfg}, nil
+	Changer *Changer
+	// Input returns the current input of Plan. Autopilot ignores its join requests.
+	Input func() PlanInput
+	// Stats asks the servers for their replication progress, in parallel and until ctx ends. It
+	// leaves out servers that don't answer.
+	Stats func(ctx context.Context, servers []raft.ServerID) map[raft.ServerID]autopilot.ServerStats
+	// Reconcile is how often voters are changed. It defaults to 10 s.
+	Reconcile time.Duration
+	Log       *slog.Logger
 }
 
 // Run runs until ctx ends, and then waits for the goroutines that it started. ctx must end when
 // this node loses leadership. If raft has accepted a change, Run waits until raft has decided it.
-func (a *Autopilot) Run(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	raftLog := raftlog.New(a.cfg.Log, "autopilot: ", raftlog.Levels{hclog.Info: slog.LevelInfo, hclog.Warn: slog.LevelWarn, hclog.Error: slog.LevelWarn})
-	run := &autopilotRun{
-		a:    a,
-		raft: a.cfg.Changer.raft,
-		dead: make(chan raft.ServerID, 16),
-	}
+func (a *Autopilot) Run(ctx context.Context) {
+	raftLog := raftlog.New(a.Log, "autopilot: ", raftlog.Levels{hclog.Info: slog.LevelInfo, hclog.Warn: slog.LevelWarn, hclog.Error: slog.LevelWarn})
+	run := &autopilotRun{Autopilot: a, raft: a.Changer.raft, dead: make(chan raft.ServerID, 16)}
 	pilot := autopilot.New(
-		recordingRaft{Raft: run.raft, ctx: ctx, changer: a.cfg.Changer}, run,
+		recordingRaft{Raft: run.raft, ctx: ctx, changer: a.Changer}, run,
 		autopilot.WithLogger(raftLog),
-		autopilot.WithPromoter(promoter{new(autopilot.StablePromoter), a.cfg.Input}),
-		autopilot.WithReconcileInterval(a.cfg.Reconcile),
+		autopilot.WithPromoter(promoter{new(autopilot.StablePromoter), a.Input}),
+		autopilot.WithReconcileInterval(a.Reconcile),
 	)
-	var wg sync.WaitGroup
-	wg.Go(func() { run.bury(ctx) })
 	pilot.Start(ctx)
-	<-ctx.Done()
+	run.bury(ctx)
 	<-pilot.Stop()
-	wg.Wait()
-	return nil
 }
 
 // autopilotRun is what raft-autopilot sees of the application during one term of leadership.
 type autopilotRun struct {
-	a    *Autopilot
+	*Autopilot
 	raft autopilot.Raft
 	dead chan raft.ServerID
 }
 
-var _ autopilot.ApplicationIntegration = (*autopilotRun)(nil)
-
 func (r *autopilotRun) AutopilotConfig() *autopilot.Config {
-	p := r.a.cfg.Input().Policy
+	p := r.Input().Policy
 	return &autopilot.Config{
 		CleanupDeadServers:      p.RemoveDead,
 		LastContactThreshold:    p.LastContact,
@@ -111,14 +85,12 @@ func (r *autopilotRun) KnownServers() map[raft.ServerID]*autopilot.Server {
 	if f.Error() != nil {
 		return known
 	}
-	in := r.a.cfg.Input()
+	in := r.Input()
 	for _, s := range f.Configuration().Servers {
 		status := autopilot.NodeAlive
-		i := slices.IndexFunc(in.Servers, func(v Server) bool { return v.ServerID == string(s.ID) })
-		if i >= 0 {
-			if state, _ := assess(in, in.Servers[i]); state == PeerFailed && !in.LeaderSince.IsZero() {
-				status = autopilot.NodeFailed
-			}
+		server, ok := in.find(func(v Server) bool { return v.ServerID == string(s.ID) })
+		if ok && !in.LeaderSince.IsZero() && stateOf(in, server) == PeerFailed {
+			status = autopilot.NodeFailed
 		}
 		known[s.ID] = &autopilot.Server{
 			ID:         s.ID,
@@ -135,7 +107,7 @@ func (r *autopilotRun) KnownServers() map[raft.ServerID]*autopilot.Server {
 // FetchServerStats returns the statistics of all servers. The leader's come from raft itself. A
 // server that doesn't answer gets values that make it unhealthy.
 func (r *autopilotRun) FetchServerStats(ctx context.Context, servers map[raft.ServerID]*autopilot.Server) map[raft.ServerID]*autopilot.ServerStats {
-	self := raft.ServerID(r.a.cfg.Input().Self)
+	self := raft.ServerID(r.Input().Self)
 	var others []raft.ServerID
 	for id := range servers {
 		if id != self {
@@ -143,7 +115,7 @@ func (r *autopilotRun) FetchServerStats(ctx context.Context, servers map[raft.Se
 		}
 	}
 	slices.Sort(others)
-	got := r.a.cfg.Stats(ctx, others)
+	got := r.Stats(ctx, others)
 	out := make(map[raft.ServerID]*autopilot.ServerStats, len(servers))
 	for _, id := range others {
 		s, ok := got[id]
@@ -161,25 +133,23 @@ func (r *autopilotRun) FetchServerStats(ctx context.Context, servers map[raft.Se
 // RemoveFailedServer queues a server for removal, since it must return at once. If the queue is
 // full, the next round asks again.
 func (r *autopilotRun) RemoveFailedServer(s *autopilot.Server) {
-	select {
-	case r.dead <- s.ID:
-	default:
-	}
+	wait.Wake(r.dead, s.ID)
 }
 
 // bury records the removal of dead servers, after it has checked again that they may be removed.
+// It returns when ctx ends.
 func (r *autopilotRun) bury(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case id := <-r.dead:
-			action, ok := MayRemoveDead(r.a.cfg.Input(), string(id))
+			action, ok := MayRemoveDead(r.Input(), string(id))
 			if !ok {
 				continue
 			}
-			if err := r.a.cfg.Changer.Apply(ctx, action); err != nil && ctx.Err() == nil {
-				r.a.cfg.Log.Warn("failed to remove dead server", "server", id, "error", err)
+			if err := r.Changer.Apply(ctx, action); err != nil && ctx.Err() == nil {
+				r.Log.Warn("failed to remove dead server", "server", id, "error", err)
 			}
 		}
 	}

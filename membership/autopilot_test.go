@@ -125,11 +125,7 @@ func (f *fakeRaft) want(t *testing.T, want ...string) {
 
 func newTestChanger(t *testing.T, f *fakeRaft) *Changer {
 	t.Helper()
-	c, err := NewChanger(f, f.record, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return c
+	return NewChanger(f, f.record, slog.New(slog.DiscardHandler))
 }
 
 func TestChangesAreSealedFirst(t *testing.T) {
@@ -181,13 +177,9 @@ func newPilot(t *testing.T, f *fakeRaft) *pilot {
 	t.Helper()
 	p := &pilot{raft: f, mute: map[raft.ServerID]bool{}, lag: map[raft.ServerID]uint64{}}
 	p.in = PlanInput{Self: "s1", LeaderSince: time.Now(), GossipSince: time.Now(), Policy: DefaultPolicy()}
-	ap, err := NewAutopilot(AutopilotConfig{
+	p.ap = &Autopilot{
 		Changer: newTestChanger(t, f), Input: p.input, Stats: p.stats, Log: slog.New(slog.DiscardHandler),
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
-	p.ap = ap
 	return p
 }
 
@@ -237,14 +229,12 @@ func (p *pilot) change(do func()) {
 func (p *pilot) lead(t *testing.T, do func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error)
-	go func() { done <- p.ap.Run(ctx) }()
+	var wg sync.WaitGroup
+	wg.Go(func() { p.ap.Run(ctx) })
 	synctest.Wait()
 	do()
 	cancel()
-	if err := <-done; err != nil {
-		t.Error(err)
-	}
+	wg.Wait()
 }
 
 func pass(d time.Duration) {
@@ -315,7 +305,7 @@ func TestDeadServers(t *testing.T) {
 	})
 }
 
-// The end of a leadership ends a record that can't be sealed, and joins all.
+// The end of a leadership ends the wait for an entry that can't be committed, and all goroutines.
 func TestRunEndsWithLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPilot(t, newFakeRaft("1", "2"))

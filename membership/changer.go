@@ -2,10 +2,8 @@ package membership
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -25,19 +23,14 @@ type Changer struct {
 	raft   autopilot.Raft
 	record Recorder
 	log    *slog.Logger
-	// turn holds one token, and the caller that has it may make a change. Unlike a mutex, it
+	// turn has room for one token, which a caller sends before a change. Unlike a mutex, it
 	// lets callers stop waiting when their context ends.
 	turn chan struct{}
 }
 
 // NewChanger returns a Changer.
-func NewChanger(r autopilot.Raft, w Recorder, log *slog.Logger) (*Changer, error) {
-	if r == nil || w == nil || log == nil {
-		return nil, errors.New("membership: NewChanger: nil argument")
-	}
-	c := &Changer{raft: r, record: w, log: log, turn: make(chan struct{}, 1)}
-	c.turn <- struct{}{}
-	return c, nil
+func NewChanger(r autopilot.Raft, record Recorder, log *slog.Logger) *Changer {
+	return &Changer{raft: r, record: record, log: log, turn: make(chan struct{}, 1)}
 }
 
 // Apply carries out one action of a plan, and returns once the new configuration is committed.
@@ -49,8 +42,8 @@ func (c *Changer) Apply(ctx context.Context, a Action) error {
 		return nil
 	}
 	select {
-	case <-c.turn:
-		defer func() { c.turn <- struct{}{} }()
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -74,21 +67,19 @@ func (c *Changer) done(a Action) (bool, error) {
 	if a.Do == DoNote || a.Do == DoTransfer {
 		return false, nil
 	}
-	f := c.raft.GetConfiguration()
-	if err := f.Error(); err != nil {
-		return false, fmt.Errorf("membership: read configuration: %w", err)
+	s, member, err := configured(c.raft, raft.ServerID(a.ServerID))
+	if err != nil {
+		return false, err
 	}
-	servers := f.Configuration().Servers
-	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == a.ServerID })
 	switch a.Do {
 	case DoAdd:
-		return i >= 0, nil
+		return member, nil
 	case DoRemove:
-		return i < 0, nil
+		return !member, nil
 	case DoPromote:
-		return i >= 0 && servers[i].Suffrage == raft.Voter, nil
+		return member && s.Suffrage == raft.Voter, nil
 	case DoDemote:
-		return i < 0 || servers[i].Suffrage == raft.Nonvoter, nil
+		return !member || s.Suffrage == raft.Nonvoter, nil
 	default:
 		return false, nil
 	}
@@ -124,24 +115,26 @@ type recordingRaft struct {
 
 func (w recordingRaft) apply(do Do, record string, id raft.ServerID, addr raft.ServerAddress) raft.IndexFuture {
 	if addr == "" {
-		addr = w.addressOf(id)
+		s, _, _ := configured(w, id) // Apply reports an unreadable configuration
+		addr = s.Address
 	}
 	return decided{err: w.changer.Apply(w.ctx, Action{
 		Do: do, NodeID: string(addr), ServerID: string(id), Record: record, Reason: "autopilot",
 	})}
 }
 
-func (w recordingRaft) addressOf(id raft.ServerID) raft.ServerAddress {
-	f := w.GetConfiguration()
-	if f.Error() != nil {
-		return ""
+// configured returns a server of raft's latest configuration.
+func configured(r autopilot.Raft, id raft.ServerID) (_ raft.Server, member bool, err error) {
+	f := r.GetConfiguration()
+	if err := f.Error(); err != nil {
+		return raft.Server{}, false, fmt.Errorf("membership: read configuration: %w", err)
 	}
 	for _, s := range f.Configuration().Servers {
 		if s.ID == id {
-			return s.Address
+			return s, true, nil
 		}
 	}
-	return ""
+	return raft.Server{}, false, nil
 }
 
 func (w recordingRaft) AddNonvoter(id raft.ServerID, addr raft.ServerAddress, _ uint64, _ time.Duration) raft.IndexFuture {

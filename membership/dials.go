@@ -22,10 +22,6 @@ type dial struct {
 	never bool
 }
 
-func newDials(rand func() float64) *dials {
-	return &dials{rand: rand, state: make(map[string]*dial)}
-}
-
 // due returns the addresses to contact now, without duplicates.
 func (d *dials) due(now time.Time, addrs []string) []string {
 	var out []string
@@ -66,4 +62,12 @@ func (d *dials) ignore(addr string) { d.state[addr].never = true }
 // except removes one address, and all empty ones.
 func except(addrs []string, drop string) []string {
 	return slices.DeleteFunc(addrs, func(a string) bool { return a == "" || a == drop })
+}
+
+// AddAddr appends an address to a list, unless it is empty or known, or the list has reached limit.
+func AddAddr(addrs []string, addr string, limit int) []string {
+	if addr == "" || len(addrs) >= limit || slices.Contains(addrs, addr) {
+		return addrs
+	}
+	return append(addrs, addr)
 }

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/zeebo/blake3"
 
@@ -17,10 +18,7 @@ const proposalContext = "exonode formation proposal v1"
 //	genesis 32 bytes | nonce 16 | count u32 | per member: len u32, server id,
 //	len u32, node id                                        (big endian)
 func (p Proposal) Digest() chain.Hash {
-	h := blake3.NewDeriveKey(proposalContext)
-	var buf []byte
-	buf = append(buf, p.Genesis[:]...)
-	buf = append(buf, p.Nonce[:]...)
+	buf := slices.Concat(p.Genesis[:], p.Nonce[:])
 	buf = binary.BigEndian.AppendUint32(buf, uint32(len(p.Members)))
 	for _, m := range p.Members {
 		for _, s := range []string{m.ServerID, m.NodeID} {
@@ -28,8 +26,7 @@ func (p Proposal) Digest() chain.Hash {
 			buf = append(buf, s...)
 		}
 	}
+	h := blake3.NewDeriveKey(proposalContext)
 	h.Write(buf) // never fails: hash.Hash
-	var out chain.Hash
-	h.Sum(out[:0])
-	return out
+	return chain.Hash(h.Sum(nil))
 }

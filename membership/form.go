@@ -23,20 +23,10 @@ type FormConfig struct {
 	Candidates func() []string
 	Call       Call
 	// Nonce returns fresh random bits for a proposal.
-	Nonce func() (chain.ID, error)
+	Nonce func() chain.ID
 	// Rand returns jitter in [0,1).
 	Rand func() float64
 	Log  *slog.Logger
-}
-
-// Outcome tells a node without raft state how to start.
-type Outcome struct {
-	// Step is StepBootstrap (bootstrap raft with Members), StepStart
-	// (start raft without bootstrapping; pin Members) or StepJoin (call
-	// Join, trying Addrs first).
-	Step    Step
-	Members []Member
-	Addrs   []string
 }
 
 // Timing of formation.
@@ -49,34 +39,38 @@ const (
 	parallel   = 16              // concurrent calls
 )
 
-// Form contacts the candidates until it knows how this node should start. It returns ErrHasState
-// if raft state exists, an error of the promise store, or ctx's error. After StepBootstrap and
-// StepStart, the node still holds its promise, which means nothing once raft state exists.
-func Form(ctx context.Context, cfg FormConfig) (Outcome, error) {
-	if cfg.Handler == nil || cfg.Handler.cfg.Expect < 1 || cfg.Candidates == nil || cfg.Call == nil || cfg.Nonce == nil || cfg.Rand == nil || cfg.Log == nil {
-		return Outcome{}, errors.New("membership: FormConfig is incomplete")
-	}
-	f := &former{cfg: cfg, h: cfg.Handler, heard: make(map[string]HeardHello), dials: newDials(cfg.Rand)}
+// Form contacts the candidates until it knows how this node should start. Its decision is one of:
+//   - StepBootstrap: bootstrap raft with Members.
+//   - StepStart: pin Members, and start raft without bootstrapping.
+//   - StepJoin: call Join, and try Addrs first.
+//
+// After the first two, the node still holds its promise, which means nothing once raft state exists.
+// Form returns ErrHasState if raft state exists, an error of the promise store, or ctx's error.
+func Form(ctx context.Context, cfg FormConfig) (FormationDecision, error) {
+	f := &former{cfg: cfg, h: cfg.Handler, heard: make(map[string]HeardHello), dials: dials{cfg.Rand, make(map[string]*dial)}}
 	delays := backoff.Delays{First: formEvery, Max: formEvery, Rand: cfg.Rand}
 	for {
 		if f.h.cfg.Cluster.HasState() {
-			return Outcome{}, fmt.Errorf("%w: a node with existing state cannot form a cluster", ErrHasState)
+			return FormationDecision{}, fmt.Errorf("%w: a node with existing state cannot form a cluster", ErrHasState)
 		}
 		f.askAround(ctx)
 		if err := ctx.Err(); err != nil {
-			return Outcome{}, fmt.Errorf("membership: form: %w", err)
+			return FormationDecision{}, fmt.Errorf("membership: form: %w", err)
 		}
 		held := f.h.cfg.Promises.Held()
 		d := f.decide(held)
-		out, done, again, err := f.act(ctx, d, held)
-		if err != nil || done {
-			return out, err
+		done, again, err := f.act(ctx, d, held)
+		if err != nil {
+			return FormationDecision{}, err
+		}
+		if done {
+			return d, nil
 		}
 		if again {
 			continue
 		}
 		if err := delays.Wait(ctx); err != nil {
-			return Outcome{}, fmt.Errorf("membership: form: %s: %w", d.Reason, err)
+			return FormationDecision{}, fmt.Errorf("membership: form: %s: %w", d.Reason, err)
 		}
 	}
 }
@@ -87,7 +81,7 @@ type former struct {
 	h      *Handler
 	heard  map[string]HeardHello // by node ID
 	peers  []string              // addresses that peers reported
-	dials  *dials
+	dials  dials
 	reason string // the reason that was logged last
 }
 
@@ -116,13 +110,11 @@ func (f *former) askAround(ctx context.Context) {
 		slots = make(chan struct{}, parallel)
 	)
 	request := f.h.introduction()
-	for _, addr := range f.dials.due(time.Now(), f.addresses()) {
+	for _, addr := range f.dials.due(time.Now(), f.h.Candidates(append(f.cfg.Candidates(), f.peers...))) {
 		wg.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			call, cancel := context.WithTimeout(ctx, callLimit)
-			defer cancel()
-			reply, peer, err := ask[Hello](call, f.cfg.Call, addr, MethodHello, request)
+			reply, peer, err := ask[Hello](ctx, f.cfg.Call, addr, MethodHello, request)
 			mu.Lock()
 			defer mu.Unlock()
 			if peer == f.h.cfg.Self.NodeID {
@@ -135,66 +127,46 @@ func (f *former) askAround(ctx context.Context) {
 			}
 			f.heard[peer] = HeardHello{Hello: reply, Addr: addr, At: time.Now()}
 			for _, p := range reply.Peers {
-				if len(f.peers) < maxAsked && !slices.Contains(f.peers, p) {
-					f.peers = append(f.peers, p)
-				}
+				f.peers = AddAddr(f.peers, p, maxAsked)
 			}
 		})
 	}
 	wg.Wait()
 }
 
-// addresses returns all addresses where peers may be.
-func (f *former) addresses() []string {
-	addrs := append(f.cfg.Candidates(), f.h.Callers()...)
-	addrs = append(addrs, f.peers...)
-	if p := f.h.cfg.Promises.Held(); p != nil {
-		for _, m := range p.Members {
-			addrs = append(addrs, m.PeerAddr)
-		}
-	}
-	return except(addrs, f.h.Self().PeerAddr)
-}
-
 // act carries out a decision. held is the promise that the decision was based on: the handler
-// may have given or released one since. If again is true, the next round should start at once.
-func (f *former) act(ctx context.Context, d FormationDecision, held *Proposal) (out Outcome, done, again bool, err error) {
+// may have given or released one since. done means that Form returns the decision, and again that
+// the next round starts at once.
+func (f *former) act(ctx context.Context, d FormationDecision, held *Proposal) (done, again bool, err error) {
 	for _, o := range d.Release {
 		f.withdraw(ctx, o.Addr, o.Digest)
 	}
 	switch d.Step {
-	case StepStart:
-		return Outcome{Step: StepStart, Members: d.Members, Addrs: d.Addrs}, true, false, nil
+	case StepStart, StepBootstrap:
+		return true, false, nil
 	case StepJoin:
-		if err := f.h.cfg.Promises.Close(); errors.Is(err, ErrPromised) {
-			return Outcome{}, false, true, nil // promised just now
-		} else if err != nil {
-			return Outcome{}, false, false, err
+		err := f.h.cfg.Promises.Close()
+		if errors.Is(err, ErrPromised) {
+			return false, true, nil // promised just now
 		}
-		return Outcome{Step: StepJoin, Addrs: d.Addrs}, true, false, nil
-	case StepBootstrap:
-		return Outcome{Step: StepBootstrap, Members: d.Members}, true, false, nil
+		return true, false, err
 	case StepPropose:
 		again, err := f.propose(ctx, d, held)
-		return Outcome{}, false, again, err
+		return false, again, err
 	case StepVoid:
-		return Outcome{}, false, true, f.h.cfg.Promises.Release(held.Digest())
+		return false, true, f.h.cfg.Promises.Release(held.Digest())
 	case StepWithdraw:
-		return Outcome{}, false, false, f.giveUp(ctx, *held)
+		return false, false, f.giveUp(ctx, *held)
 	case StepWait:
 	}
-	return Outcome{}, false, false, nil
+	return false, false, nil
 }
 
 // propose stores this node's own promise durably before it asks others for theirs. It reports
 // whether there is progress, so that the next round should start at once.
 func (f *former) propose(ctx context.Context, d FormationDecision, held *Proposal) (progress bool, err error) {
 	if held == nil {
-		nonce, err := f.cfg.Nonce()
-		if err != nil {
-			return false, fmt.Errorf("membership: nonce: %w", err)
-		}
-		p, err := f.h.cfg.Promises.Promise(Proposal{Genesis: f.h.cfg.Genesis, Nonce: nonce, Members: d.Members})
+		p, err := f.h.cfg.Promises.Promise(Proposal{Genesis: f.h.cfg.Genesis, Nonce: f.cfg.Nonce(), Members: d.Members})
 		if errors.Is(err, ErrPromised) {
 			return true, nil // promised to another node just now: decide again
 		}
@@ -205,9 +177,7 @@ func (f *former) propose(ctx context.Context, d FormationDecision, held *Proposa
 		progress = len(p.Members) == 1
 	}
 	for _, addr := range d.Ask {
-		call, cancel := context.WithTimeout(ctx, callLimit)
-		reply, peer, err := ask[PromiseReply](call, f.cfg.Call, addr, MethodPromise, PromiseRequest{Proposal: *held})
-		cancel()
+		reply, peer, err := ask[PromiseReply](ctx, f.cfg.Call, addr, MethodPromise, PromiseRequest{Proposal: *held})
 		if err != nil {
 			f.cfg.Log.Debug("peer did not promise to form the cluster", "address", addr, "error", err)
 			continue
@@ -237,9 +207,7 @@ func (f *former) giveUp(ctx context.Context, held Proposal) error {
 }
 
 func (f *former) withdraw(ctx context.Context, addr string, digest chain.Hash) {
-	call, cancel := context.WithTimeout(ctx, callLimit)
-	defer cancel()
-	_, _, err := ask[WithdrawReply](call, f.cfg.Call, addr, MethodWithdraw, WithdrawRequest{
+	_, _, err := ask[Done](ctx, f.cfg.Call, addr, MethodWithdraw, WithdrawRequest{
 		Genesis:  f.h.cfg.Genesis,
 		Digest:   digest,
 		ServerID: f.h.cfg.Self.ServerID,

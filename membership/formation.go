@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -106,7 +107,7 @@ func decideStep(in FormationInput, peers []HeardHello) FormationDecision {
 		return decideUnbound(in, candidates, notes)
 	}
 	if in.Promise.Proposer().ServerID != in.Self.ServerID {
-		return waitFor("promised to %s; waiting for it to start the cluster or to withdraw", in.Promise.Proposer().NodeID)
+		return because(StepWait, "promised to %s; waiting for it to start the cluster or to withdraw", in.Promise.Proposer().NodeID)
 	}
 	return decideProposer(in, peers, candidates)
 }
@@ -145,17 +146,11 @@ func decideExisting(in FormationInput, peers []HeardHello) (FormationDecision, b
 			Addrs:  addrs,
 		}, true
 	case in.Promise.Proposer().ServerID == in.Self.ServerID:
-		return FormationDecision{
-			Step:   StepWithdraw,
-			Reason: fmt.Sprintf("%s is already in a cluster", member.Self.NodeID),
-		}, true
+		return because(StepWithdraw, "%s is already in a cluster", member.Self.NodeID), true
 	case void:
-		return FormationDecision{
-			Step:   StepVoid,
-			Reason: fmt.Sprintf("%s, which this node promised to join, is in a cluster without this node", in.Promise.Proposer().NodeID),
-		}, true
+		return because(StepVoid, "%s, which this node promised to join, is in a cluster without this node", in.Promise.Proposer().NodeID), true
 	default:
-		return waitFor("promised to %s, but %s is in a cluster without this node; waiting for %[1]s to withdraw",
+		return because(StepWait, "promised to %s, but %s is in a cluster without this node; waiting for %[1]s to withdraw",
 			in.Promise.Proposer().NodeID, member.Self.NodeID), true
 	}
 }
@@ -165,7 +160,7 @@ func decideExisting(in FormationInput, peers []HeardHello) (FormationDecision, b
 func decideUnbound(in FormationInput, candidates []HeardHello, notes []string) FormationDecision {
 	if len(candidates) < in.Expect {
 		reason := fmt.Sprintf("%d of %d nodes found", len(candidates), in.Expect)
-		return waitFor("%s", strings.Join(append([]string{reason}, notes...), "; "))
+		return because(StepWait, "%s", strings.Join(append([]string{reason}, notes...), "; "))
 	}
 	first := candidates[:in.Expect]
 	if first[0].Self.ServerID == in.Self.ServerID {
@@ -176,14 +171,13 @@ func decideUnbound(in FormationInput, candidates []HeardHello, notes []string) F
 			Ask:     addrsOf(first[1:]),
 		}
 	}
-	return waitFor("waiting for %s, which has the lowest id, to propose", first[0].Self.NodeID)
+	return because(StepWait, "waiting for %s, which has the lowest id, to propose", first[0].Self.NodeID)
 }
 
 // decideProposer decides for a node that holds a promise to its own proposal.
 func decideProposer(in FormationInput, peers, candidates []HeardHello) FormationDecision {
 	digest := in.Promise.Digest()
-	missing, gone := make([]string, 0), make([]string, 0)
-	var askAddrs []string
+	var missing, gone, askAddrs []string
 	for _, m := range in.Promise.Members {
 		if m.ServerID == in.Self.ServerID {
 			continue
@@ -206,22 +200,13 @@ func decideProposer(in FormationInput, peers, candidates []HeardHello) Formation
 		}
 	}
 	if lowest := candidates[0].Self; lowest.ServerID < in.Self.ServerID {
-		return FormationDecision{
-			Step:   StepWithdraw,
-			Reason: fmt.Sprintf("%s has a lower id", lowest.NodeID),
-		}
+		return because(StepWithdraw, "%s has a lower id", lowest.NodeID)
 	}
 	if len(in.Promise.Members) != in.Expect {
-		return FormationDecision{
-			Step:   StepWithdraw,
-			Reason: fmt.Sprintf("this node now expects %d nodes, not %d", in.Expect, len(in.Promise.Members)),
-		}
+		return because(StepWithdraw, "this node now expects %d nodes, not %d", in.Expect, len(in.Promise.Members))
 	}
 	if len(gone) > 0 && len(candidates) >= in.Expect {
-		return FormationDecision{
-			Step:   StepWithdraw,
-			Reason: fmt.Sprintf("%s does not respond, but enough other nodes do", strings.Join(gone, ", ")),
-		}
+		return because(StepWithdraw, "%s does not respond, but enough other nodes do", strings.Join(gone, ", "))
 	}
 	return FormationDecision{
 		Step:    StepPropose,
@@ -243,17 +228,10 @@ func freshHellos(in FormationInput) []HeardHello {
 			newest[h.Self.NodeID] = h
 		}
 	}
-	out := make([]HeardHello, 0, len(newest))
-	for _, h := range newest {
-		out = append(out, h)
-	}
-	sortHellos(out)
-	return out
+	return slices.SortedFunc(maps.Values(newest), byServerID)
 }
 
-func sortHellos(hs []HeardHello) {
-	slices.SortFunc(hs, func(a, b HeardHello) int { return strings.Compare(a.Self.ServerID, b.Self.ServerID) })
-}
+func byServerID(a, b HeardHello) int { return strings.Compare(a.Self.ServerID, b.Self.ServerID) }
 
 // formingPeers returns the nodes that could be in a first configuration, including this one,
 // sorted by server ID. notes say why other nodes could not.
@@ -270,7 +248,7 @@ func formingPeers(in FormationInput, peers []HeardHello) (candidates []HeardHell
 			candidates = append(candidates, h)
 		}
 	}
-	sortHellos(candidates)
+	slices.SortFunc(candidates, byServerID)
 	return candidates, notes
 }
 
@@ -302,6 +280,7 @@ func addrsOf(hs []HeardHello) []string {
 	return out
 }
 
-func waitFor(format string, args ...any) FormationDecision {
-	return FormationDecision{Step: StepWait, Reason: fmt.Sprintf(format, args...)}
+// because returns a decision that needs only a reason.
+func because(step Step, format string, args ...any) FormationDecision {
+	return FormationDecision{Step: step, Reason: fmt.Sprintf(format, args...)}
 }

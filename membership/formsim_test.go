@@ -55,7 +55,7 @@ type simNode struct {
 	promises *Promises
 	stop     context.CancelFunc
 	done     chan struct{}
-	outcome  Outcome
+	outcome  FormationDecision
 	err      error
 }
 
@@ -154,13 +154,13 @@ func (n *simNode) begin(ctx context.Context, h *Handler) error {
 	out, err := Form(ctx, FormConfig{
 		Handler: h, Call: n.call, Rand: n.s.random, Log: slog.New(slog.DiscardHandler),
 		Candidates: func() []string { return slices.Clone(n.sees) },
-		Nonce: func() (id chain.ID, err error) {
+		Nonce: func() (id chain.ID) {
 			n.s.mu.Lock()
 			defer n.s.mu.Unlock()
 			for i := range id {
 				id[i] = byte(n.s.rng.Uint32())
 			}
-			return id, nil
+			return id
 		},
 	})
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/wait"
 )
 
 // Profile tunes gossip to a network.
@@ -44,9 +45,8 @@ type GossipConfig struct {
 	Key []byte
 	// Bind is the address to listen on, for TCP and UDP. Port 0 picks a free port.
 	Bind netip.AddrPort
-	// Advertise is the address that other nodes are told. It defaults to Bind, or to an address
-	// of this host if Bind is unspecified. Gossip transmits no zones, so a link-local IPv6
-	// address doesn't work.
+	// Advertise is the address that other nodes are told. It defaults to Bind. Gossip transmits
+	// no zones, so a link-local IPv6 address doesn't work.
 	Advertise netip.AddrPort
 	// Connections is the maximum number of incoming connections at a time. It defaults to 128.
 	Connections int
@@ -131,9 +131,6 @@ type listening struct {
 
 // NewGossip starts to listen. It contacts no other node until Join is called.
 func NewGossip(cfg GossipConfig) (*Gossip, error) {
-	if cfg.NodeID == "" || cfg.Allowed == nil || cfg.Log == nil {
-		return nil, errors.New("membership: GossipConfig lacks NodeID, Allowed or Log")
-	}
 	if len(cfg.Key) != 32 {
 		return nil, fmt.Errorf("membership: gossip key of %d bytes, want 32", len(cfg.Key))
 	}
@@ -203,7 +200,7 @@ func (g *Gossip) Move(to netip.Addr, meta Meta) error {
 		}
 	}
 	g.mu.Unlock()
-	g.poke()
+	wait.Wake(g.wake, struct{}{})
 	err = g.listen()
 	g.lost = err != nil
 	return err
@@ -243,17 +240,7 @@ func (g *Gossip) memberlistConfig() (*memberlist.Config, error) {
 	if !g.cfg.Bind.IsValid() {
 		return nil, errors.New("membership: GossipConfig.Bind is not set")
 	}
-	adv := g.cfg.Advertise
-	if !adv.IsValid() {
-		ip := g.cfg.Bind.Addr()
-		if ip.IsUnspecified() {
-			var err error
-			if ip, err = HostAddr(netip.Addr{}, nil); err != nil {
-				return nil, err
-			}
-		}
-		adv = netip.AddrPortFrom(ip, g.cfg.Bind.Port())
-	}
+	adv := cmp.Or(g.cfg.Advertise, g.cfg.Bind)
 	if adv.Addr().Zone() != "" || adv.Addr().IsUnspecified() {
 		return nil, fmt.Errorf("membership: cannot advertise gossip at %s", adv.Addr())
 	}
@@ -354,19 +341,12 @@ func (g *Gossip) Close() error {
 	g.mu.Lock()
 	g.closed = true
 	g.mu.Unlock()
-	g.poke()
+	wait.Wake(g.wake, struct{}{})
 	<-g.done
 	if err != nil {
 		return fmt.Errorf("membership: close gossip: %w", err)
 	}
 	return nil
-}
-
-func (g *Gossip) poke() {
-	select {
-	case g.wake <- struct{}{}:
-	default:
-	}
 }
 
 // deliver calls OnEvent without holding memberlist's locks.
@@ -412,7 +392,7 @@ func (g *Gossip) seen(n *memberlist.Node, dead bool) {
 	g.members[n.Name] = m
 	g.queue = append(g.queue, GossipEvent{GossipMember: m, Before: before.State})
 	g.mu.Unlock()
-	g.poke()
+	wait.Wake(g.wake, struct{}{})
 }
 
 // gossipDelegate implements the callbacks of memberlist. It calls some of them under its node lock.

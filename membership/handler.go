@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 
@@ -58,11 +59,8 @@ type Handler struct {
 	callers map[string]string
 }
 
-// NewHandler returns a Handler. It returns an error if cfg is incomplete or invalid.
+// NewHandler returns a Handler. It returns an error if cfg.Self is invalid.
 func NewHandler(cfg HandlerConfig) (*Handler, error) {
-	if cfg.Promises == nil || cfg.Cluster == nil || cfg.Allowed == nil || cfg.Log == nil {
-		return nil, errors.New("membership: HandlerConfig lacks Promises, Cluster, Allowed or Log")
-	}
 	if err := cfg.Self.validate(); err != nil {
 		return nil, fmt.Errorf("membership: self: %w", err)
 	}
@@ -98,18 +96,27 @@ func (h *Handler) handle(ctx context.Context, peer, method string, payload []byt
 	}
 	switch method {
 	case MethodHello:
-		return h.hello(peer, payload)
+		return answer(peer, payload, h.hello)
 	case MethodPromise:
-		return h.promise(peer, payload)
+		return answer(peer, payload, h.promise)
 	case MethodWithdraw:
-		return h.withdraw(peer, payload)
+		return answer(peer, payload, h.withdraw)
 	case MethodJoinBegin:
-		return h.joinBegin(peer, payload)
+		return answer(peer, payload, h.joinBegin)
 	case MethodJoinCommit:
-		return h.joinCommit(ctx, peer, payload)
+		return answer(peer, payload, func(peer string, in JoinRequest) (Done, error) { return h.joinCommit(ctx, peer, in) })
 	default:
 		return nil, fmt.Errorf("%w: unknown method %q", ErrMalformed, method)
 	}
+}
+
+// answer decodes a request, and passes it to the handler of its method.
+func answer[Request message, Reply any](peer string, payload []byte, handle func(string, Request) (Reply, error)) (any, error) {
+	in, err := decode[Request](payload)
+	if err != nil {
+		return nil, err
+	}
+	return handle(peer, in)
 }
 
 // introduction returns what this node says about itself.
@@ -132,9 +139,7 @@ func (h *Handler) introduction() Hello {
 			out.Epoch = h.cfg.Epoch()
 		}
 		for _, m := range out.Members {
-			if m.PeerAddr != "" && len(out.Peers) < maxPeers && !slices.Contains(out.Peers, m.PeerAddr) {
-				out.Peers = append(out.Peers, m.PeerAddr)
-			}
+			out.Peers = AddAddr(out.Peers, m.PeerAddr, maxPeers)
 		}
 	}
 	return out
@@ -144,19 +149,22 @@ func (h *Handler) introduction() Hello {
 func (h *Handler) Callers() []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	out := make([]string, 0, len(h.callers))
-	for _, addr := range h.callers {
-		out = append(out, addr)
-	}
-	slices.Sort(out)
-	return slices.Compact(out)
+	return slices.Compact(slices.Sorted(maps.Values(h.callers)))
 }
 
-func (h *Handler) hello(peer string, payload []byte) (Hello, error) {
-	in, err := decode[Hello](payload)
-	if err != nil {
-		return Hello{}, err
+// Candidates extends a list of addresses where other nodes may be. It adds the nodes that said hello
+// and the members of the promised proposal, and removes this node's address.
+func (h *Handler) Candidates(addrs []string) []string {
+	addrs = append(addrs, h.Callers()...)
+	if p := h.cfg.Promises.Held(); p != nil {
+		for _, m := range p.Members {
+			addrs = append(addrs, m.PeerAddr)
+		}
 	}
+	return except(addrs, h.Self().PeerAddr)
+}
+
+func (h *Handler) hello(peer string, in Hello) (Hello, error) {
 	if err := h.checkPeer(peer, in.Self, in.Genesis); err != nil {
 		return Hello{}, err
 	}
@@ -187,11 +195,7 @@ func (h *Handler) checkGenesis(genesis chain.Hash) error {
 	return nil
 }
 
-func (h *Handler) promise(peer string, payload []byte) (PromiseReply, error) {
-	in, err := decode[PromiseRequest](payload)
-	if err != nil {
-		return PromiseReply{}, err
-	}
+func (h *Handler) promise(peer string, in PromiseRequest) (PromiseReply, error) {
 	p := in.Proposal
 	if err := h.checkGenesis(p.Genesis); err != nil {
 		return PromiseReply{}, err
@@ -217,29 +221,24 @@ func (h *Handler) promise(peer string, payload []byte) (PromiseReply, error) {
 	return PromiseReply{Held: PromiseRef{Digest: held.Digest(), Proposer: held.Proposer().ServerID}}, nil
 }
 
-func (h *Handler) withdraw(peer string, payload []byte) (WithdrawReply, error) {
-	in, err := decode[WithdrawRequest](payload)
-	if err != nil {
-		return WithdrawReply{}, err
-	}
+func (h *Handler) withdraw(peer string, in WithdrawRequest) (Done, error) {
 	if err := h.checkGenesis(in.Genesis); err != nil {
-		return WithdrawReply{}, err
+		return Done{}, err
 	}
 	held := h.cfg.Promises.Held()
 	switch {
 	case held == nil || held.Digest() != in.Digest:
-		return WithdrawReply{}, nil
+		return Done{}, nil
 	case h.cfg.Cluster.HasState():
-		return WithdrawReply{}, ErrHasState
+		return Done{}, ErrHasState
 	case held.Proposer().NodeID != peer || held.Proposer().ServerID != in.ServerID:
-		return WithdrawReply{}, fmt.Errorf("%w: only %s can withdraw its proposal, with the server id that it had then", ErrRefused, held.Proposer().NodeID)
+		return Done{}, fmt.Errorf("%w: only %s can withdraw its proposal, with the server id that it had then", ErrRefused, held.Proposer().NodeID)
 	}
-	return WithdrawReply{}, h.cfg.Promises.Release(in.Digest)
+	return Done{}, h.cfg.Promises.Release(in.Digest)
 }
 
-func (h *Handler) joinBegin(peer string, payload []byte) (JoinBeginReply, error) {
-	in, err := h.joiner(peer, payload)
-	if err != nil {
+func (h *Handler) joinBegin(peer string, in JoinRequest) (JoinBeginReply, error) {
+	if err := h.checkJoin(peer, in); err != nil {
 		return JoinBeginReply{}, err
 	}
 	members := h.cfg.Cluster.Members()
@@ -250,25 +249,33 @@ func (h *Handler) joinBegin(peer string, payload []byte) (JoinBeginReply, error)
 	}, nil
 }
 
-func (h *Handler) joinCommit(ctx context.Context, peer string, payload []byte) (JoinCommitReply, error) {
-	in, err := h.joiner(peer, payload)
-	if err != nil {
-		return JoinCommitReply{}, err
+func (h *Handler) joinCommit(ctx context.Context, peer string, in JoinRequest) (Done, error) {
+	if err := h.checkJoin(peer, in); err != nil {
+		return Done{}, err
 	}
-	return JoinCommitReply{}, h.cfg.Cluster.Admit(ctx, in.Self)
+	return Done{}, h.cfg.Cluster.Admit(ctx, in.Self)
 }
 
-// joiner decodes and checks a join request.
-func (h *Handler) joiner(peer string, payload []byte) (JoinRequest, error) {
-	in, err := decode[JoinRequest](payload)
-	if err != nil {
-		return JoinRequest{}, err
-	}
+// checkJoin checks a join request, and that this node can answer it.
+func (h *Handler) checkJoin(peer string, in JoinRequest) error {
 	if err := h.checkPeer(peer, in.Self, in.Genesis); err != nil {
-		return JoinRequest{}, err
+		return err
 	}
 	if !h.cfg.Cluster.HasState() || len(h.cfg.Cluster.Members()) == 0 {
-		return JoinRequest{}, fmt.Errorf("%w: this node is not in a cluster yet", ErrUnavailable)
+		return fmt.Errorf("%w: this node is not in a cluster yet", ErrUnavailable)
 	}
-	return in, nil
+	return nil
+}
+
+// Greet says hello to a peer and returns its answer. The connection has authenticated the peer,
+// and Self.NodeID is its node ID.
+func (h *Handler) Greet(ctx context.Context, call Call, addr string) (Hello, error) {
+	reply, peer, err := ask[Hello](ctx, call, addr, MethodHello, h.introduction())
+	if err != nil {
+		return Hello{}, err
+	}
+	if reply.Self.NodeID != peer {
+		return Hello{}, fmt.Errorf("%w: node %s claims to be %s", ErrRefused, peer, reply.Self.NodeID)
+	}
+	return reply, nil
 }

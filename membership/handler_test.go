@@ -124,7 +124,7 @@ func TestOnlyTheProposerWithdraws(t *testing.T) {
 			if tc.change != nil {
 				tc.change(&r)
 			}
-			_, _, err := ask[WithdrawReply](t.Context(), through(h, tc.peer), "b:1", MethodWithdraw, r)
+			_, _, err := ask[Done](t.Context(), through(h, tc.peer), "b:1", MethodWithdraw, r)
 			if !errors.Is(err, tc.want) {
 				t.Errorf("error %v, want %v", err, tc.want)
 			}
@@ -149,7 +149,7 @@ func TestWithdrawalBeginsAtHome(t *testing.T) {
 				t.Errorf("%s while %v is held", method, held)
 			}
 			told++
-			return encodeReply(WithdrawReply{}, nil), "node-c", nil
+			return encodeReply(Done{}, nil), "node-c", nil
 		}},
 		h:     h,
 		heard: map[string]HeardHello{"node-c": {Addr: "c:1"}},
@@ -336,16 +336,16 @@ func TestJoinersDoNotPromise(t *testing.T) {
 }
 
 func TestRefusalsKeepTheirMeaning(t *testing.T) {
-	for code, sentinel := range codes() {
-		_, err := decodeReply[WithdrawReply](encodeReply(nil, sentinel))
+	for code, sentinel := range codes {
+		_, err := decodeReply[Done](encodeReply(nil, sentinel))
 		if !errors.Is(err, sentinel) {
 			t.Errorf("%s arrives as %v", code, err)
 		}
 	}
-	if _, err := decodeReply[WithdrawReply](encodeReply(nil, errDisk)); !errors.Is(err, ErrUnavailable) {
+	if _, err := decodeReply[Done](encodeReply(nil, errDisk)); !errors.Is(err, ErrUnavailable) {
 		t.Errorf("any other error arrives as %v", err)
 	}
-	if _, err := decodeReply[WithdrawReply]([]byte(`{"code":"new","text":"x"}`)); !errors.Is(err, ErrRefused) {
+	if _, err := decodeReply[Done]([]byte(`{"code":"new","text":"x"}`)); !errors.Is(err, ErrRefused) {
 		t.Errorf("an unknown code arrives as %v", err)
 	}
 }

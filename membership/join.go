@@ -41,15 +41,12 @@ const (
 )
 
 // Join adds a node without raft state to an existing cluster. It returns the configuration
-// once it includes this node. The caller must then start raft with these members pinned, and
+// once it includes this node. Its members are pinned, and the caller must start raft
 // without bootstrapping.
 //
 // Join tries until ctx ends. It gives up early on ErrRemoved, and if all peers that answer
 // return ErrForeignCluster, ErrWrongSecret or ErrRefused in several consecutive rounds.
 func Join(ctx context.Context, cfg JoinConfig) ([]Member, error) {
-	if cfg.Candidates == nil || cfg.Call == nil || cfg.Pin == nil || cfg.Prefetch == nil || cfg.Rand == nil || cfg.Log == nil {
-		return nil, errors.New("membership: JoinConfig is incomplete")
-	}
 	j := &joiner{cfg: cfg}
 	delays := backoff.Delays{First: joinFirst, Max: joinMax, Rand: cfg.Rand}
 	refusals := 0 // consecutive rounds
@@ -98,12 +95,10 @@ func (j *joiner) round(ctx context.Context) ([]Member, error) {
 		return nil, fmt.Errorf("%w: no candidate addresses", ErrUnavailable)
 	}
 	var worst error
-	seen := make(map[string]bool)
-	for _, addr := range addrs {
-		if seen[addr] {
+	for i, addr := range addrs {
+		if slices.Contains(addrs[:i], addr) {
 			continue
 		}
-		seen[addr] = true
 		members, err := j.via(ctx, addr)
 		if err == nil {
 			return members, nil
@@ -127,42 +122,36 @@ func (j *joiner) via(ctx context.Context, addr string) ([]Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	j.cfg.Pin(begin.Members)
 	if begin.In {
 		return begin.Members, nil
 	}
 	if err := j.cfg.Prefetch(ctx, begin.Members, begin.Head); err != nil {
 		return nil, fmt.Errorf("prefetch: %w", err)
 	}
-	call, cancel := context.WithTimeout(ctx, commitLimit)
-	defer cancel()
 	request := JoinRequest{Genesis: j.cfg.Genesis, Self: j.cfg.Self}
-	if _, _, err := ask[JoinCommitReply](call, j.cfg.Call, addr, MethodJoinCommit, request); err != nil {
+	if _, _, err := ask[Done](ctx, j.cfg.Call, addr, MethodJoinCommit, request); err != nil {
 		return nil, err
 	}
 	begin, err = j.begin(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
-	j.cfg.Pin(begin.Members)
 	if !begin.In {
 		return nil, fmt.Errorf("%w: %s has not seen the new configuration yet", ErrUnavailable, addr)
 	}
 	return begin.Members, nil
 }
 
+// begin asks a member for the configuration, and pins its servers.
 func (j *joiner) begin(ctx context.Context, addr string) (JoinBeginReply, error) {
-	call, cancel := context.WithTimeout(ctx, callLimit)
-	defer cancel()
 	request := JoinRequest{Genesis: j.cfg.Genesis, Self: j.cfg.Self}
-	reply, _, err := ask[JoinBeginReply](call, j.cfg.Call, addr, MethodJoinBegin, request)
+	reply, _, err := ask[JoinBeginReply](ctx, j.cfg.Call, addr, MethodJoinBegin, request)
 	if err != nil {
 		return JoinBeginReply{}, err
 	}
 	for _, m := range reply.Members {
-		if m.PeerAddr != "" && len(j.known) < maxAsked && !slices.Contains(j.known, m.PeerAddr) {
-			j.known = append(j.known, m.PeerAddr)
-		}
+		j.known = AddAddr(j.known, m.PeerAddr, maxAsked)
 	}
+	j.cfg.Pin(reply.Members)
 	return reply, nil
 }

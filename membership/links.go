@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -40,7 +41,7 @@ func (t *faultyTransport) WriteTo(b []byte, addr string) (time.Time, error) {
 	case delay == 0:
 		return t.sockets.WriteTo(b, addr)
 	}
-	late := append([]byte(nil), b...)
+	late := slices.Clone(b)
 	time.AfterFunc(delay, func() { _, _ = t.sockets.WriteTo(late, addr) }) // ignore errors: packets may be lost
 	return time.Now(), nil
 }

@@ -50,6 +50,14 @@ type PlanInput struct {
 	Policy Policy   `json:"policy"`
 }
 
+// find returns the first configured server that matches.
+func (in PlanInput) find(match func(Server) bool) (Server, bool) {
+	if i := slices.IndexFunc(in.Servers, match); i >= 0 {
+		return in.Servers[i], true
+	}
+	return Server{}, false
+}
+
 // Server is a server of the raft configuration.
 type Server struct {
 	ServerID string `json:"server_id"`
@@ -120,8 +128,9 @@ func Plan(in PlanInput) []Action {
 	if in.LeaderSince.IsZero() {
 		return nil
 	}
+	in.Servers = slices.SortedFunc(slices.Values(in.Servers), func(a, b Server) int { return cmp.Compare(a.ServerID, b.ServerID) })
+	in.Joins = slices.SortedFunc(slices.Values(in.Joins), func(a, b Member) int { return cmp.Compare(a.NodeID, b.NodeID) })
 	p := planner{in: in}
-	p.sort()
 	p.note()
 	// Removals that are already committed come before new requests.
 	p.lockedOut()
@@ -133,13 +142,6 @@ type planner struct {
 	in      PlanInput
 	actions []Action
 	changed bool
-}
-
-func (p *planner) sort() {
-	p.in.Servers = slices.Clone(p.in.Servers)
-	slices.SortFunc(p.in.Servers, func(a, b Server) int { return cmp.Compare(a.ServerID, b.ServerID) })
-	p.in.Joins = slices.Clone(p.in.Joins)
-	slices.SortFunc(p.in.Joins, func(a, b Member) int { return cmp.Compare(a.NodeID, b.NodeID) })
 }
 
 // change adds a change of configuration or leadership. A plan has only one, so it
@@ -182,8 +184,7 @@ func (p *planner) lockedOut() {
 		if !slices.Contains(p.in.Removed, s.NodeID) {
 			continue
 		}
-		state, _ := assess(p.in, s)
-		if s.Voter && slices.Contains(p.in.Confirming, s.NodeID) && !(p.in.Stuck && state == PeerFailed) {
+		if s.Voter && slices.Contains(p.in.Confirming, s.NodeID) && !(p.in.Stuck && stateOf(p.in, s) == PeerFailed) {
 			continue
 		}
 		p.remove(s, Action{
@@ -228,10 +229,10 @@ func (p *planner) successor() Server {
 
 func (p *planner) joins() {
 	for _, j := range p.in.Joins {
-		switch old, same, ok := p.configured(j); {
+		switch old, ok := p.in.find(func(s Server) bool { return s.NodeID == j.NodeID }); {
 		case slices.Contains(p.in.Removed, j.NodeID):
 			p.say(Action{Do: DoRefuse, NodeID: j.NodeID, ServerID: j.ServerID, Reason: "the node was removed"})
-		case same: // it is already a member
+		case ok && old.ServerID == j.ServerID: // it is already a member
 		case ok:
 			// Raft allows one server per address, and the votes of the old server and the new
 			// one must not both count.
@@ -249,17 +250,6 @@ func (p *planner) joins() {
 	}
 }
 
-// configured returns the server of the joining node, if one is configured. same reports whether
-// it is the joining server itself.
-func (p *planner) configured(j Member) (s Server, same, ok bool) {
-	for _, s := range p.in.Servers {
-		if s.NodeID == j.NodeID {
-			return s, s.ServerID == j.ServerID, true
-		}
-	}
-	return Server{}, false, false
-}
-
 // silence returns how long raft hasn't heard from a server.
 func silence(in PlanInput, s Server) time.Duration {
 	switch {
@@ -270,6 +260,12 @@ func silence(in PlanInput, s Server) time.Duration {
 	default:
 		return s.Contact
 	}
+}
+
+// stateOf returns the state that assess determines, without the reason.
+func stateOf(in PlanInput, s Server) PeerState {
+	state, _ := assess(in, s)
+	return state
 }
 
 // assess determines the state of a server from gossip and raft together. Neither is
@@ -323,11 +319,11 @@ func successor(in PlanInput, s Server, votes bool) (next Server, ok bool) {
 // MayRemove returns nil if a node can be removed on request: the remaining voters keep a
 // quorum. Otherwise the error wraps ErrRefused.
 func MayRemove(in PlanInput, nodeID string) error {
-	i := slices.IndexFunc(in.Servers, func(s Server) bool { return s.NodeID == nodeID })
-	if i < 0 {
+	s, ok := in.find(func(s Server) bool { return s.NodeID == nodeID })
+	if !ok {
 		return fmt.Errorf("%w: node %s is not a member", ErrRefused, nodeID)
 	}
-	if do, why := mayRemove(in, in.Servers[i]); do != DoRemove {
+	if do, why := mayRemove(in, s); do != DoRemove {
 		return fmt.Errorf("%w: %s", ErrRefused, why)
 	}
 	return nil
@@ -349,16 +345,7 @@ func mayLose(in PlanInput, s Server, without []string) (Do, string) {
 	if !s.Voter {
 		return DoRemove, ""
 	}
-	rest, heard := 0, 0
-	for _, o := range in.Servers {
-		if !o.Voter || o.ServerID == s.ServerID || slices.Contains(without, o.NodeID) {
-			continue
-		}
-		rest++
-		if silence(in, o) <= in.Policy.LastContact {
-			heard++
-		}
-	}
+	rest, heard := otherVoters(in, s, without)
 	switch {
 	case rest == 0:
 		return DoRefuse, "the node is the last voter"
@@ -367,6 +354,21 @@ func mayLose(in PlanInput, s Server, without []string) (Do, string) {
 	default:
 		return DoRemove, ""
 	}
+}
+
+// otherVoters counts the voters other than s and those in without, and how many of them raft is in
+// contact with.
+func otherVoters(in PlanInput, s Server, without []string) (all, heard int) {
+	for _, o := range in.Servers {
+		if !o.Voter || o.ServerID == s.ServerID || slices.Contains(without, o.NodeID) {
+			continue
+		}
+		all++
+		if silence(in, o) <= in.Policy.LastContact {
+			heard++
+		}
+	}
+	return all, heard
 }
 
 // confirmable reports whether a change of the voters would be confirmed at once: checkpoints become
@@ -385,14 +387,11 @@ func confirmable(in PlanInput) bool {
 // were promoted first, there would be one more voter at the time of the failure, and so one
 // more healthy voter would be needed before the failed one is removed.
 func MayPromote(in PlanInput, serverID string) bool {
-	i := slices.IndexFunc(in.Servers, func(s Server) bool { return s.ServerID == serverID })
-	if i < 0 || !confirmable(in) || len(in.Confirming) > 0 && !slices.Contains(in.Keyed, in.Servers[i].NodeID) {
+	s, ok := in.find(func(s Server) bool { return s.ServerID == serverID })
+	if !ok || !confirmable(in) || len(in.Confirming) > 0 && !slices.Contains(in.Keyed, s.NodeID) {
 		return false
 	}
-	return !slices.ContainsFunc(in.Servers, func(s Server) bool {
-		state, _ := assess(in, s)
-		return s.Voter && state == peerDoubtful
-	})
+	return !slices.ContainsFunc(in.Servers, func(s Server) bool { return s.Voter && stateOf(in, s) == peerDoubtful })
 }
 
 // MayRemoveDead decides whether to record the removal of a failed server that autopilot wants
@@ -404,11 +403,10 @@ func MayPromote(in PlanInput, serverID string) bool {
 //
 // Plan then carries out the removal, as it does those on request.
 func MayRemoveDead(in PlanInput, serverID string) (Action, bool) {
-	i := slices.IndexFunc(in.Servers, func(s Server) bool { return s.ServerID == serverID })
-	if in.LeaderSince.IsZero() || !in.Policy.RemoveDead || i < 0 || serverID == in.Self || slices.Contains(in.Removed, in.Servers[i].NodeID) {
+	s, ok := in.find(func(s Server) bool { return s.ServerID == serverID })
+	if in.LeaderSince.IsZero() || !in.Policy.RemoveDead || !ok || serverID == in.Self || slices.Contains(in.Removed, s.NodeID) {
 		return Action{}, false
 	}
-	s := in.Servers[i]
 	state, why := assess(in, s)
 	if state != PeerFailed || !replaced(in, s) || !confirmable(in) {
 		return Action{}, false
@@ -426,11 +424,6 @@ func replaced(in PlanInput, s Server) bool {
 		return succeeded
 	}
 	full, noted := in.Full[s.NodeID]
-	healthy := 0
-	for _, o := range in.Servers {
-		if o.Voter && o.ServerID != s.ServerID && !slices.Contains(in.Removed, o.NodeID) && silence(in, o) <= in.Policy.LastContact {
-			healthy++
-		}
-	}
+	_, healthy := otherVoters(in, s, in.Removed)
 	return noted && healthy >= max(full, in.Policy.MinVoters)
 }

@@ -5,26 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"sync"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/durable"
 )
-
-// FS is the file system that Promises needs. It is never called concurrently.
-type FS interface {
-	// ReadFile returns an error that wraps fs.ErrNotExist if the file doesn't exist.
-	ReadFile(name string) ([]byte, error)
-	// WriteFile creates or replaces a file and syncs its content.
-	WriteFile(name string, data []byte) error
-	// Rename replaces newName atomically.
-	Rename(oldName, newName string) error
-	// Remove removes a file. If there is none, the error wraps fs.ErrNotExist.
-	Remove(name string) error
-	// SyncDir makes renames and removals in a directory durable.
-	SyncDir(dir string) error
-}
 
 // promiseFile is the name of the store's file. A new version is written beside it first.
 const promiseFile = "promise.json"
@@ -33,7 +19,7 @@ const promiseFile = "promise.json"
 // survives any crash, and one that was released stays released. It is safe for concurrent use.
 type Promises struct {
 	dir string
-	fs  FS
+	fs  durable.FS
 
 	// mu guards the fields below and the file.
 	mu   sync.Mutex
@@ -68,10 +54,8 @@ func (r promiseRecord) validate() error {
 
 // OpenPromises reads the promise in dir, which must exist. If fsys is nil, it uses the
 // operating system's file system.
-func OpenPromises(dir string, fsys FS) (*Promises, error) {
-	if fsys == nil {
-		fsys = OSFS{}
-	}
+func OpenPromises(dir string, fsys durable.FS) (*Promises, error) {
+	fsys = durable.OrOS(fsys)
 	p := &Promises{dir: dir, fs: fsys}
 	data, err := fsys.ReadFile(p.path())
 	switch {
@@ -124,25 +108,13 @@ func (p *Promises) Promise(next Proposal) (Proposal, error) {
 	if err != nil {
 		return Proposal{}, fmt.Errorf("membership: encode promise: %w", err)
 	}
-	if err := p.write(data); err != nil {
+	// After a crash in Replace, the promise may or may not be on disk, but no peer has learned of it.
+	if err := durable.Replace(p.fs, p.path(), data); err != nil {
 		p.broken = fmt.Errorf("membership: write promise: %w", err)
 		return Proposal{}, p.broken
 	}
 	p.held = &next
 	return next, nil
-}
-
-// write replaces the file. The commit point is SyncDir: after a crash before it, the promise
-// may or may not be on disk, but nobody has been told of it.
-func (p *Promises) write(data []byte) error {
-	tmp := p.path() + ".new"
-	if err := p.fs.WriteFile(tmp, data); err != nil {
-		return err
-	}
-	if err := p.fs.Rename(tmp, p.path()); err != nil {
-		return err
-	}
-	return p.fs.SyncDir(p.dir)
 }
 
 // Release gives up the promise with this digest. It does nothing if another promise
@@ -156,19 +128,7 @@ func (p *Promises) Release(digest chain.Hash) error {
 	if p.held == nil || p.held.Digest() != digest {
 		return nil
 	}
-	return p.clear()
-}
-
-// clear removes the file. The commit point is SyncDir.
-func (p *Promises) clear() error {
-	err := p.fs.Remove(p.path())
-	if errors.Is(err, fs.ErrNotExist) {
-		err = nil
-	}
-	if err == nil {
-		err = p.fs.SyncDir(p.dir)
-	}
-	if err != nil {
+	if _, err := durable.Remove(p.fs, p.path()); err != nil {
 		p.broken = fmt.Errorf("membership: clear promise: %w", err)
 		return p.broken
 	}
@@ -195,49 +155,13 @@ func (p *Promises) Close() error {
 // ResetPromise removes the promise in dir, even a damaged one, and reports whether there was one.
 // It is for operators who know that the proposer is lost for good. The node must not be running.
 // Once raft state exists, it returns ErrHasState, since the promise may have been fulfilled.
-func ResetPromise(dir string, fsys FS, hasState bool) (bool, error) {
+func ResetPromise(dir string, fsys durable.FS, hasState bool) (bool, error) {
 	if hasState {
 		return false, fmt.Errorf("%w: its promise can no longer be reset", ErrHasState)
 	}
-	if fsys == nil {
-		fsys = OSFS{}
-	}
-	err := fsys.Remove(filepath.Join(dir, promiseFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	if err == nil {
-		err = fsys.SyncDir(dir)
-	}
+	existed, err := durable.Remove(durable.OrOS(fsys), filepath.Join(dir, promiseFile))
 	if err != nil {
 		return false, fmt.Errorf("membership: reset promise: %w", err)
 	}
-	return true, nil
-}
-
-// OSFS is the operating system's file system.
-type OSFS struct{}
-
-func (OSFS) ReadFile(name string) ([]byte, error) { return os.ReadFile(name) }
-func (OSFS) Rename(oldName, newName string) error { return os.Rename(oldName, newName) }
-func (OSFS) Remove(name string) error             { return os.Remove(name) }
-
-func (OSFS) WriteFile(name string, data []byte) error {
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close())
-}
-
-func (OSFS) SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return existed, nil
 }

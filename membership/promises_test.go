@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/durable"
 )
 
 func proposal(nonce byte, ids ...string) Proposal {
@@ -90,7 +91,7 @@ func (c *crashFS) crash(lucky bool) *crashFS {
 	return &crashFS{names: maps.Clone(c.durable), durable: maps.Clone(c.durable)}
 }
 
-func open(t *testing.T, f FS) *Promises {
+func open(t *testing.T, f durable.FS) *Promises {
 	t.Helper()
 	p, err := OpenPromises("d", f)
 	if err != nil {

@@ -58,6 +58,9 @@ type Hello struct {
 	Peers []string `json:"peers,omitempty"`
 }
 
+// Includes reports whether the node's configuration contains a server.
+func (h Hello) Includes(serverID string) bool { return hasServer(h.Members, serverID) }
+
 // PromiseRef identifies a promised proposal.
 type PromiseRef struct {
 	Digest chain.Hash `json:"digest"`
@@ -83,8 +86,9 @@ type WithdrawRequest struct {
 	ServerID string     `json:"server_id"`
 }
 
-// WithdrawReply is empty. It means that the node doesn't hold the promise, or no longer does.
-type WithdrawReply struct{}
+// Done is the empty reply. After MethodWithdraw, the node doesn't hold the promise. After
+// MethodJoinCommit, a configuration with the node is committed.
+type Done struct{}
 
 // JoinRequest asks a member to admit a node. It is the request of MethodJoinBegin, which
 // changes nothing, and of MethodJoinCommit, which has the leader add the node.
@@ -101,9 +105,6 @@ type JoinBeginReply struct {
 	// In reports whether the configuration contains the joining node's server ID.
 	In bool `json:"in"`
 }
-
-// JoinCommitReply is empty. It means that a configuration with the node is committed.
-type JoinCommitReply struct{}
 
 func (h Hello) validate() error {
 	if err := h.Self.validate(); err != nil {
@@ -166,8 +167,7 @@ func (r JoinRequest) validate() error {
 	return nil
 }
 
-func (WithdrawReply) validate() error    { return nil }
-func (JoinCommitReply) validate() error  { return nil }
+func (Done) validate() error             { return nil }
 func (r JoinBeginReply) validate() error { return validateMembers(r.Members) }
 
 // message is a type that decode can read.
@@ -208,17 +208,15 @@ func (e envelope) validate() error {
 	return nil
 }
 
-// codes returns the errors that have a code on the wire, by their code.
-func codes() map[string]error {
-	return map[string]error{
-		"removed":         ErrRemoved,
-		"foreign_cluster": ErrForeignCluster,
-		"wrong_secret":    ErrWrongSecret,
-		"unavailable":     ErrUnavailable,
-		"refused":         ErrRefused,
-		"malformed":       ErrMalformed,
-		"has_state":       ErrHasState,
-	}
+// codes lists the errors that have a code on the wire.
+var codes = map[string]error{
+	"removed":         ErrRemoved,
+	"foreign_cluster": ErrForeignCluster,
+	"wrong_secret":    ErrWrongSecret,
+	"unavailable":     ErrUnavailable,
+	"refused":         ErrRefused,
+	"malformed":       ErrMalformed,
+	"has_state":       ErrHasState,
 }
 
 // encodeReply encodes the answer of a handler. An error without a code is sent as unavailable,
@@ -230,17 +228,14 @@ func encodeReply(result any, err error) []byte {
 	}
 	if err != nil {
 		e = envelope{Code: "unavailable", Text: err.Error()}
-		for code, sentinel := range codes() {
+		for code, sentinel := range codes {
 			if errors.Is(err, sentinel) {
 				e.Code = code
 				break
 			}
 		}
 	}
-	out, err := json.Marshal(e)
-	if err != nil { // strings and valid JSON always encode
-		return []byte(`{"code":"unavailable","text":"cannot encode the reply"}`)
-	}
+	out, _ := json.Marshal(e) // strings and valid JSON always encode
 	return out
 }
 
@@ -255,15 +250,21 @@ func decodeReply[T message](data []byte) (T, error) {
 	if e.Code == "" {
 		return decode[T](e.OK)
 	}
-	sentinel, ok := codes()[e.Code]
+	sentinel, ok := codes[e.Code]
 	if !ok {
 		sentinel = ErrRefused
 	}
 	return zero, fmt.Errorf("%w (peer says: %s)", sentinel, e.Text)
 }
 
-// ask makes one typed call.
+// ask makes one typed call, within the time limit of its method.
 func ask[Reply message](ctx context.Context, call Call, addr, method string, request message) (Reply, string, error) {
+	limit := callLimit
+	if method == MethodJoinCommit {
+		limit = commitLimit
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	var zero Reply
 	payload, err := json.Marshal(request)
 	if err != nil {

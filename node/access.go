@@ -167,10 +167,10 @@ func (a *access) Refused(caller server.Caller, remote string, err error) error {
 	if a.hosts[remote] <= maxRefused {
 		return err
 	}
-	wait := attemptEvery - time.Since(a.since)
+	left := attemptEvery - time.Since(a.since)
 	return &api.Error{
 		Code: api.QueueFull, Message: "too many refused requests from this address", Hint: "fix the cause of the first refusals, then retry after the given delay",
-		RetryAfterMillis: max(wait, time.Second).Milliseconds(),
+		RetryAfterMillis: max(left, time.Second).Milliseconds(),
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/discovery"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
 )
@@ -64,7 +65,7 @@ func (n *network) metaAt(host string) membership.Meta {
 // come up after the node. Other nodes learn the new address when runMembership contacts them.
 func (n *network) runAddress(ctx context.Context) error {
 	var seen netip.Addr
-	for sleep(ctx, addressEvery) {
+	for wait.For(ctx, addressEvery) {
 		current := n.gossip.Addr().Addr()
 		host, ip, err := n.advertisedHost(current)
 		// A single check may fall between two addresses, so wait until two checks agree. A host

@@ -35,7 +35,7 @@ type notary struct {
 	store       *storage
 	acts        *acts.Acts
 	checkpoints *checkpoints.Service
-	outsider    *signing.Witness // nil if this node is no witness of other logs
+	witness     *signing.Witness // nil if this node is no witness of other logs
 	// rotating allows one rotation of the log's key at a time: each one starts from the key
 	// that the previous one introduced.
 	rotating sync.Mutex
@@ -59,13 +59,7 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 				return ledger.Scan(chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindChainCheckpoint}, 0, ledger.Meta().Head.Size, true)
 			},
 		},
-		Cluster: checkpoints.Cluster{
-			Leading: leads, Leader: members.Leader, Members: members.others, Voter: members.Voter,
-			Call: func(ctx context.Context, nodeID, method string, request []byte) ([]byte, error) {
-				reply, _, err := trans.Call(ctx, transport.ClassCall, transport.PeerRef{NodeID: nodeID}, method, request)
-				return reply, err
-			},
-		},
+		Cluster:   checkpoints.Cluster{Leading: leads, Leader: members.Leader, Members: members.others, Voter: members.Voter, Call: peerCaller{trans}.call},
 		Witnesses: n.cfg.Checkpoints.Witnesses,
 		// Report a witness's redirect instead of following it.
 		HTTP:  &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
@@ -124,7 +118,7 @@ func (n *notary) openWitness() error {
 	if err != nil {
 		return err
 	}
-	if n.outsider, err = signing.NewWitness(memory, cfg.WitnessLogs, n.faults.Now, signer); err != nil {
+	if n.witness, err = signing.NewWitness(memory, cfg.WitnessLogs, n.faults.Now, signer); err != nil {
 		return err
 	}
 	public := signer.Key()
@@ -134,10 +128,10 @@ func (n *notary) openWitness() error {
 
 // AddCheckpoint implements server.Witness.
 func (n *notary) AddCheckpoint(body []byte) (server.WitnessAnswer, bool) {
-	if n.outsider == nil {
+	if n.witness == nil {
 		return server.WitnessAnswer{}, false
 	}
-	answer := checkpoints.AnswerWitness(n.outsider, body)
+	answer := checkpoints.AnswerWitness(n.witness, body)
 	if answer.Status == http.StatusInternalServerError {
 		n.log.Error("failed to cosign another log's checkpoint", "error", strings.TrimSpace(string(answer.Body)))
 	}

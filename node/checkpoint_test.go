@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/signing"
@@ -59,7 +59,7 @@ func TestCheckpointAfterRotation(t *testing.T) {
 			Witnesses: []checkpoint.PolicyWitness{{Name: "w", Key: signer.Key(), URL: server.URL}}, Quorum: "w",
 		}
 	})[0]
-	memory, err := signing.OpenMemory(filepath.Join(t.TempDir(), "witness.json"), membership.OSFS{})
+	memory, err := signing.OpenMemory(filepath.Join(t.TempDir(), "witness.json"), durable.OS{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,10 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
-	"golang.org/x/sys/unix"
-
-	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/lockfile"
 	"github.com/exonode/exonode/node/raftstore"
 )
 
@@ -54,8 +54,8 @@ var (
 // Only ledger/ is derived from raft/. Everything else is synced before it counts, except the
 // last applied index (see mark).
 type dataDir struct {
-	path string
-	lock *os.File
+	path   string
+	unlock func() error
 }
 
 func (d *dataDir) sub(name string) string { return filepath.Join(d.path, name) }
@@ -64,7 +64,7 @@ func (d *dataDir) sub(name string) string { return filepath.Join(d.path, name) }
 // and locks it.
 func openDataDir(path, genesis string) (_ *dataDir, err error) {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		if err := makeSynced(path, syncDir); err != nil {
+		if err := makeSynced(path, durable.SyncDir); err != nil {
 			return nil, accessError(path, err)
 		}
 	}
@@ -73,15 +73,10 @@ func openDataDir(path, genesis string) (_ *dataDir, err error) {
 	if _, err := d.inspect(genesis); err != nil {
 		return nil, err
 	}
-	if d.lock, err = os.OpenFile(d.sub("LOCK"), os.O_CREATE|os.O_RDWR, 0o600); err != nil {
+	if d.unlock, err = lockfile.Lock(d.sub("LOCK")); errors.Is(err, lockfile.ErrLocked) {
+		return nil, fmt.Errorf("%w: %s: stop the other node, or use another directory", ErrDataInUse, path)
+	} else if err != nil {
 		return nil, accessError(path, err)
-	}
-	if err := unix.Flock(int(d.lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		d.lock.Close()
-		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, fmt.Errorf("%w: %s: stop the other node, or use another directory", ErrDataInUse, path)
-		}
-		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}
 	// Check again: another process may have used the directory in the meantime.
 	fresh, err := d.inspect(genesis)
@@ -94,7 +89,7 @@ func openDataDir(path, genesis string) (_ *dataDir, err error) {
 		err = d.makeParts()
 	}
 	if err != nil {
-		return nil, errors.Join(err, d.lock.Close())
+		return nil, errors.Join(err, d.unlock())
 	}
 	return d, nil
 }
@@ -107,7 +102,7 @@ func (d *dataDir) makeParts() error {
 			return accessError(d.sub(part), err)
 		}
 	}
-	if err := syncDir(d.path); err != nil {
+	if err := durable.SyncDir(d.path); err != nil {
 		return accessError(d.path, err)
 	}
 	return nil
@@ -126,7 +121,7 @@ func (d *dataDir) inspect(genesis string) (fresh bool, err error) {
 	return false, checkFormat(d.path, string(format), genesis)
 }
 
-func (d *dataDir) Close() error { return d.lock.Close() }
+func (d *dataDir) Close() error { return d.unlock() }
 
 func accessError(path string, err error) error {
 	return fmt.Errorf("%w: %s: %w", ErrDataAccess, path, err)
@@ -164,13 +159,13 @@ func checkFormat(path, format, genesis string) error {
 // writeFileSynced writes a file that only its owner can read under a temporary name, syncs it and renames it.
 // It then syncs the directory, which is the commit point.
 func writeFileSynced(path string, b []byte) error {
-	if err := (membership.OSFS{}).WriteFile(path+".tmp", b); err != nil {
+	if err := durable.WriteFile(path+".tmp", b); err != nil {
 		return err
 	}
 	if err := os.Rename(path+".tmp", path); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(path))
+	return durable.SyncDir(filepath.Dir(path))
 }
 
 // makeSynced creates a directory and its missing parents. It syncs the parent of each, so that a
@@ -188,8 +183,6 @@ func makeSynced(path string, sync func(dir string) error) error {
 	return sync(parent)
 }
 
-func syncDir(path string) error { return membership.OSFS{}.SyncDir(path) }
-
 // raftBackend returns the backend of the raft stores in a directory, or "" if they were never opened there.
 func raftBackend(dir string) (raftstore.Backend, error) {
 	backend, err := os.ReadFile(filepath.Join(dir, "backend"))
@@ -197,4 +190,22 @@ func raftBackend(dir string) (raftstore.Backend, error) {
 		return "", accessError(dir, err)
 	}
 	return raftstore.Backend(backend), nil
+}
+
+// openStopped opens and locks the data directory of a stopped node, whichever cluster it belongs to.
+func openStopped(path string) (*dataDir, error) {
+	genesis, err := DataGenesis(path)
+	if err != nil {
+		return nil, err
+	}
+	return openDataDir(path, genesis)
+}
+
+// openRaft opens the raft stores of a stopped node. It returns nil if they were never created.
+func (d *dataDir) openRaft() (*raftstore.Stores, error) {
+	backend, err := raftBackend(d.sub("raft"))
+	if backend == "" {
+		return nil, err
+	}
+	return raftstore.Open(raftstore.Config{Dir: d.sub("raft"), Backend: backend, WriteTimeout: time.Minute, Fatal: func(error) {}})
 }

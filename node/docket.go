@@ -9,6 +9,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/server"
 )
 
@@ -50,7 +51,7 @@ func (l *leadership) runDocket(ctx context.Context) {
 				l.log.Warn("failed to record expired requests or overdue reviews; will retry", "error", err)
 			}
 		}
-		if !sleep(ctx, docketEvery) {
+		if !wait.For(ctx, docketEvery) {
 			return
 		}
 	}

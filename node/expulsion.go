@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/exonode/exonode/fsm"
@@ -13,11 +12,7 @@ import (
 )
 
 // expulsionEvery is the interval at which a node checks whether it still belongs to the cluster.
-// expulsionCall is how long a member may take to answer.
-const (
-	expulsionEvery = time.Second
-	expulsionCall  = 2 * time.Second
-)
+const expulsionEvery = time.Second
 
 // outlivedAfter is the number of consecutive checks without a leader before a later epoch
 // counts. If someone recovers a node of a healthy cluster, that node has a later epoch, but the
@@ -50,12 +45,10 @@ func (n *network) expelled(ctx context.Context, leaderless int) error {
 			continue
 		}
 		// Call the member by its ID: a different node at that address must not decide this.
-		call, cancel := context.WithTimeout(ctx, expulsionCall)
-		hello, err := n.handler.Greet(call, func(ctx context.Context, addr, method string, payload []byte) ([]byte, string, error) {
+		hello, err := n.handler.Greet(ctx, func(ctx context.Context, addr, method string, payload []byte) ([]byte, string, error) {
 			reply, _, err := n.trans.Call(ctx, transport.ClassJoin, transport.PeerRef{NodeID: id, Addr: addr}, method, payload)
 			return reply, id, err
 		}, addr)
-		cancel()
 		if errors.Is(err, transport.ErrRemoved) {
 			return removed
 		}
@@ -76,5 +69,5 @@ func (n *network) expelled(ctx context.Context, leaderless int) error {
 // configuration.
 func (n *network) outlived(hello *membership.Hello) bool {
 	return hello.State == membership.InRaft && hello.Epoch > n.store.epoch() && n.store.head().Size > 0 &&
-		!slices.ContainsFunc(hello.Members, func(m membership.Member) bool { return m.ServerID == string(n.host.id) })
+		!hello.Includes(string(n.host.id))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/conns"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
@@ -33,7 +34,7 @@ func (n *network) openGossip() (self membership.Member, err error) {
 	}
 	config := membership.GossipConfig{
 		NodeID: n.id, Genesis: n.cfg.Cluster.Hash, Key: n.cfg.Cluster.Secret.GossipKey(), Bind: bind,
-		Allowed: func(id string) bool { return !n.members.Removed(id) }, OnEvent: n.gossiped, Links: n.gossipLinks(), Log: n.log,
+		Allowed: n.members.allowed, OnEvent: n.gossiped, Links: n.gossipLinks(), Log: n.log,
 		Connections: conns.Share(conns.FileLimit()).Gossip,
 	}
 	if n.cfg.Timing == Loopback() {
@@ -87,7 +88,7 @@ func (n *network) runMembership(ctx context.Context) error {
 				pace = lookAgain
 			}
 		}
-		if !sleep(ctx, pace) {
+		if !wait.For(ctx, pace) {
 			return nil
 		}
 	}
@@ -104,11 +105,9 @@ func (n *network) unheard() []string {
 
 const (
 	// lookAgain is the time between searches for missing members while there is no leader.
-	// greetAtOnce is the number of addresses tried in parallel, and greetLimit is the time that
-	// each may take to answer.
+	// greetAtOnce is the number of addresses tried in parallel.
 	lookAgain   = time.Second
 	greetAtOnce = 8
-	greetLimit  = 2 * time.Second
 	// maxTold is the number of addresses kept that were learned from other nodes.
 	maxTold = 64
 )
@@ -131,12 +130,7 @@ func (n *network) look(ctx context.Context, missing, told []string) []string {
 	group.SetLimit(greetAtOnce)
 	for i, addr := range addrs {
 		group.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, greetLimit)
-			defer cancel()
-			hello, err := n.handler.Greet(ctx, n.callJoin, addr)
-			if err == nil {
-				hellos[i] = hello
-			}
+			hellos[i], _ = n.handler.Greet(ctx, n.callJoin, addr)
 			return nil // other addresses may still answer
 		})
 	}
@@ -156,8 +150,8 @@ func (n *network) look(ctx context.Context, missing, told []string) []string {
 			n.members.suggest(m.NodeID, m.PeerAddr)
 		}
 		for _, addr := range h.Peers {
-			if len(told) < maxTold && addr != self && !slices.Contains(told, addr) {
-				told = append(told, addr)
+			if addr != self {
+				told = membership.AddAddr(told, addr, maxTold)
 			}
 		}
 	}
@@ -173,17 +167,6 @@ func (n *network) look(ctx context.Context, missing, told []string) []string {
 		}
 	}
 	return told
-}
-
-// gossipAddrs returns the peer addresses of the nodes that gossip knows.
-func (n *network) gossipAddrs() []string {
-	var addrs []string
-	for _, g := range n.gossip.Members() {
-		if g.NodeID != n.id && g.Meta.PeerAddr != "" {
-			addrs = append(addrs, g.Meta.PeerAddr)
-		}
-	}
-	return addrs
 }
 
 // heard returns what gossip knows about a node, or the zero value.
@@ -232,35 +215,27 @@ func (n *network) describe(m *server.Member) {
 // belongs to the cluster now.
 func (n *network) refusedPeer(nodeID string, class transport.Class, reason error) {
 	n.log.Debug("peer refused", "peer", nodeID, "class", class, "error", reason)
-	signal(n.refresh, struct{}{})
+	wait.Wake(n.refresh, struct{}{})
 }
 
 // runPins updates the pinned members after an unknown node has called. It trusts only answers
 // from members.
 func (n *network) runPins(ctx context.Context) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-n.refresh:
-		}
+	for wait.On(ctx, n.refresh) {
 		for _, s := range n.members.configuration().Servers {
 			id := fsm.NodeID(string(s.ID))
 			addr, ok := n.members.resolve(id)
 			if !ok || id == n.id {
 				continue
 			}
-			call, cancel := context.WithTimeout(ctx, 2*time.Second)
-			hello, err := n.handler.Greet(call, n.callJoin, addr)
-			cancel()
+			hello, err := n.handler.Greet(ctx, n.callJoin, addr)
 			if err == nil && hello.Self.NodeID == id && hello.State == membership.InRaft && hello.Epoch == n.store.epoch() {
 				n.members.pinAll(hello.Members)
 			}
 		}
-		if !sleep(ctx, time.Second) {
-			return nil
-		}
+		wait.For(ctx, time.Second)
 	}
+	return nil
 }
 
 // discovered records addresses that discovery found or lost, except this node's own.

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/raftstore"
 )
 
@@ -69,7 +70,7 @@ func (h *raftHost) installed(index uint64) {
 }
 
 // requestRestart requests a restart of raft in place.
-func (h *raftHost) requestRestart(why string) { signal(h.restarts, why) }
+func (h *raftHost) requestRestart(why string) { wait.Wake(h.restarts, why) }
 
 // runRestarts restarts raft on request.
 func (h *raftHost) runRestarts(ctx context.Context) error {

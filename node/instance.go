@@ -11,8 +11,7 @@ import (
 	"github.com/exonode/exonode/transport"
 )
 
-// raftSession is the raft.Transport of one instance; *transport.RaftTransport is
-// one.
+// raftSession is the raft.Transport of one instance. *transport.RaftTransport implements it.
 type raftSession interface {
 	raft.Transport
 	raft.WithPreVote
@@ -20,11 +19,10 @@ type raftSession interface {
 	Watch(transport.Role)
 }
 
-// instance is one life of raft, with its session of the transport. What it
-// overrides are raft's calls whose futures raft may never answer: when it shuts
-// down, it drops what it has handed to the goroutine of the state machine
-// (fsm.go, runFSM), and what waits to be taken. Here they end with raft, in
-// raft.ErrRaftShutdown: their outcome is unknown then.
+// instance is one run of raft, with its session of the transport. It overrides the calls whose
+// futures raft may never answer: at shutdown, raft drops the requests that are queued for it or for
+// the state machine (fsm.go, runFSM). These futures end with raft.ErrRaftShutdown instead, and
+// their outcome is unknown.
 type instance struct {
 	*raft.Raft
 	session raftSession
@@ -33,83 +31,71 @@ type instance struct {
 	once  sync.Once
 }
 
-// shutdown ends raft and joins it. It may be called twice.
+// shutdown stops raft and waits for it. It may be called twice.
 func (i *instance) shutdown() (err error) {
 	i.once.Do(func() {
-		future := i.Raft.Shutdown()
-		// Raft waits for its RPCs under way: those to a silent peer would
-		// take seconds.
+		stopped := i.Raft.Shutdown()
+		// Raft waits for its running RPCs, which would take seconds if a peer is silent.
 		err = i.session.Close()
-		err = errors.Join(future.Error(), err)
+		err = errors.Join(stopped.Error(), err)
 		close(i.ended)
 	})
 	return err
 }
 
-// wait returns a future's error. Where raft ends without an answer, the
-// goroutine stays behind: nothing can end it but the process.
-func (i *instance) wait(f raft.Future) error {
+// future is a future of raft that ends at the latest with its instance.
+type future struct {
+	raft.Future
+	ended <-chan struct{}
+}
+
+// Error implements raft.Future. If raft ends without an answer, the goroutine leaks until the
+// process exits.
+func (f future) Error() error {
 	answer := make(chan error, 1)
-	go func() { answer <- f.Error() }()
+	go func() { answer <- f.Future.Error() }()
 	select {
 	case err := <-answer:
 		return err
-	case <-i.ended:
+	case <-f.ended:
 		return raft.ErrRaftShutdown
 	}
 }
 
-type applied struct {
-	raft.ApplyFuture
-	in *instance
-}
-
-func (f applied) Error() error { return f.in.wait(f.ApplyFuture) }
-
-type indexed struct {
-	raft.IndexFuture
-	in *instance
-}
-
-func (f indexed) Error() error { return f.in.wait(f.IndexFuture) }
-
-type plain struct {
-	raft.Future
-	in *instance
-}
-
-func (f plain) Error() error { return f.in.wait(f.Future) }
+// Callers see Index and Response only if raft's own future has them.
+func (f future) Index() uint64 { return f.Future.(raft.IndexFuture).Index() }
+func (f future) Response() any { return f.Future.(raft.ApplyFuture).Response() }
 
 func (i *instance) Apply(command []byte, timeout time.Duration) raft.ApplyFuture {
-	return applied{i.Raft.Apply(command, timeout), i}
+	return future{i.Raft.Apply(command, timeout), i.ended}
 }
 
 func (i *instance) Barrier(timeout time.Duration) raft.Future {
-	return plain{i.Raft.Barrier(timeout), i}
+	return future{i.Raft.Barrier(timeout), i.ended}
 }
 
 func (i *instance) AddNonvoter(id raft.ServerID, address raft.ServerAddress, prevIndex uint64, timeout time.Duration) raft.IndexFuture {
-	return indexed{i.Raft.AddNonvoter(id, address, prevIndex, timeout), i}
+	return future{i.Raft.AddNonvoter(id, address, prevIndex, timeout), i.ended}
 }
 
 func (i *instance) AddVoter(id raft.ServerID, address raft.ServerAddress, prevIndex uint64, timeout time.Duration) raft.IndexFuture {
-	return indexed{i.Raft.AddVoter(id, address, prevIndex, timeout), i}
+	return future{i.Raft.AddVoter(id, address, prevIndex, timeout), i.ended}
 }
 
 func (i *instance) DemoteVoter(id raft.ServerID, prevIndex uint64, timeout time.Duration) raft.IndexFuture {
-	return indexed{i.Raft.DemoteVoter(id, prevIndex, timeout), i}
+	return future{i.Raft.DemoteVoter(id, prevIndex, timeout), i.ended}
 }
 
 func (i *instance) RemoveServer(id raft.ServerID, prevIndex uint64, timeout time.Duration) raft.IndexFuture {
-	return indexed{i.Raft.RemoveServer(id, prevIndex, timeout), i}
+	return future{i.Raft.RemoveServer(id, prevIndex, timeout), i.ended}
 }
 
 func (i *instance) LeadershipTransfer() raft.Future {
-	return plain{i.Raft.LeadershipTransfer(), i}
+	return future{i.Raft.LeadershipTransfer(), i.ended}
 }
 
 func (i *instance) LeadershipTransferToServer(id raft.ServerID, address raft.ServerAddress) raft.Future {
-	return plain{i.Raft.LeadershipTransferToServer(id, address), i}
+	return future{i.Raft.LeadershipTransferToServer(id, address), i.ended}
 }
 
 func (i *instance) leads() bool { return i != nil && i.State() == raft.Leader }

@@ -29,7 +29,7 @@ func (n *network) enterCluster(ctx context.Context) error {
 	if state.Configured() {
 		return n.host.start()
 	}
-	outcome := membership.Outcome{Step: membership.StepJoin}
+	outcome := membership.FormationDecision{Step: membership.StepJoin}
 	// A node that crashed right after it first heard from its leader has raft state, so it must
 	// not form a cluster. But no member may contact it before it has asked who the members are.
 	// So it joins.
@@ -53,9 +53,9 @@ func (n *network) enterCluster(ctx context.Context) error {
 	return n.join(ctx, outcome.Addrs)
 }
 
-func nonce() (id chain.ID, err error) {
-	_, err = rand.Read(id[:])
-	return id, err
+func nonce() (id chain.ID) {
+	rand.Read(id[:])
+	return id
 }
 
 // bootstrap starts raft with the first configuration. The commit point is the entry in raft's
@@ -97,7 +97,7 @@ func (n *network) join(ctx context.Context, addrs []string) error {
 	if len(addrs) == 0 && len(n.cfg.Discovery.Seeds) == 0 && !n.cfg.Discovery.MDNS {
 		n.log.Warn("this node knows no other: set --seeds or --mdns, or --bootstrap-expect 1 for a new cluster of one node")
 	}
-	ms, err := membership.Join(ctx, membership.JoinConfig{
+	_, err := membership.Join(ctx, membership.JoinConfig{
 		Self: n.handler.Self(), Genesis: n.cfg.Cluster.Hash,
 		Candidates: func() []string { return append(addrs, n.candidates()...) },
 		Call:       n.callJoin, Pin: n.members.pinAll, Prefetch: n.prefetch,
@@ -106,14 +106,12 @@ func (n *network) join(ctx context.Context, addrs []string) error {
 	if err != nil {
 		return err
 	}
-	n.members.pinAll(ms)
 	return n.host.start()
 }
 
 // prefetch stages the chain up to the head that a member reported, before this node is added.
 // Few or no entries are then missing when raft installs a manifest.
-func (n *network) prefetch(ctx context.Context, from []membership.Member, head chain.Head) error {
-	n.members.pinAll(from)
+func (n *network) prefetch(ctx context.Context, _ []membership.Member, head chain.Head) error {
 	n.waiting.Store(fmt.Sprintf("to join the cluster: fetching %d entries", head.Size))
 	return n.catchup.Prefetch(ctx, head)
 }
@@ -125,14 +123,12 @@ func (n *network) candidates() []string {
 	for _, c := range n.discovery.Candidates() {
 		addrs = append(addrs, c.Addr)
 	}
-	addrs = append(append(addrs, n.gossipAddrs()...), n.handler.Callers()...)
-	if p := n.promises.Held(); p != nil {
-		for _, m := range p.Members {
-			addrs = append(addrs, m.PeerAddr)
+	for _, g := range n.gossip.Members() {
+		if g.NodeID != n.id {
+			addrs = append(addrs, g.Meta.PeerAddr)
 		}
 	}
-	self := n.handler.Self().PeerAddr
-	addrs = slices.DeleteFunc(addrs, func(a string) bool { return a == "" || a == self })
+	addrs = n.handler.Candidates(addrs)
 	slices.Sort(addrs)
 	return slices.Compact(addrs)
 }
@@ -204,8 +200,7 @@ func (n clusterView) Admit(ctx context.Context, m membership.Member) error {
 		return n.planner.admit(ctx, m)
 	}
 	_, err := n.admitAt(ctx, leader, m)
-	var remote *transport.RemoteError
-	if errors.As(err, &remote) {
+	if remote, ok := errors.AsType[*transport.RemoteError](err); ok {
 		switch remote.Code {
 		case "refused_by_plan":
 			return fmt.Errorf("%w: %s", membership.ErrRefused, remote.Message)

@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/outbox"
 	"github.com/exonode/exonode/server"
@@ -66,15 +67,12 @@ type journal struct {
 // the node, this boot and the cause, so that an event that is delivered twice is committed
 // once.
 func (j *journal) write(kind, cause, subject string, payload any) error {
-	b, err := json.Marshal(payload)
-	if err != nil {
-		return fmt.Errorf("record %s: %w", kind, err)
+	n := note{Kind: kind, ID: j.id(cause), Subject: subject, Time: j.clock().UnixNano()}
+	var err error
+	if n.Payload, err = json.Marshal(payload); err == nil {
+		item, _ := json.Marshal(n) // strings and valid JSON always encode
+		_, err = j.outbox.Append(item)
 	}
-	item, err := json.Marshal(note{Kind: kind, ID: j.id(cause), Subject: subject, Time: j.clock().UnixNano(), Payload: b})
-	if err != nil {
-		return fmt.Errorf("record %s: %w", kind, err)
-	}
-	_, err = j.outbox.Append(item)
 	if errors.Is(err, outbox.ErrFull) {
 		// The outbox fills up if there is no leader for a long time. The node must keep
 		// running: it may be the one that brings a leader back.
@@ -109,10 +107,8 @@ func (j *journal) drain(ctx context.Context, p *pipeline.Pipeline) error {
 			return fmt.Errorf("read the outbox: %w", err)
 		}
 		if len(items) == 0 {
-			select {
-			case <-ctx.Done():
+			if !wait.On(ctx, j.outbox.Ready(0)) {
 				return nil
-			case <-j.outbox.Ready(0):
 			}
 			continue
 		}
@@ -121,7 +117,7 @@ func (j *journal) drain(ctx context.Context, p *pipeline.Pipeline) error {
 				return nil
 			}
 			j.logger.Debug("failed to deliver the outbox; will retry", "items", len(items), "error", err)
-			if !sleep(ctx, time.Second) {
+			if !wait.For(ctx, time.Second) {
 				return nil
 			}
 			continue

@@ -1,18 +1,17 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/clocks"
 	"github.com/exonode/exonode/node/pipeline"
@@ -91,10 +90,7 @@ func (l *leadership) follow(r *instance) {
 // fails while raft still leads, startLeading retries: otherwise the cluster would have no
 // working leader.
 func (l *leadership) startLeading(ctx context.Context, r *instance, term uint64) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
+	end := spawn(ctx, func(ctx context.Context) {
 		for {
 			err := l.lead(ctx, r, term)
 			if ctx.Err() != nil {
@@ -102,15 +98,14 @@ func (l *leadership) startLeading(ctx context.Context, r *instance, term uint64)
 			}
 			l.log.Warn("stopped leading", "term", term, "error", err)
 			l.yield(r, err)
-			if !r.leads() || r.CurrentTerm() != term || !sleep(ctx, observeEvery) {
+			if !r.leads() || r.CurrentTerm() != term || !wait.For(ctx, observeEvery) {
 				return
 			}
 		}
-	}()
+	})
 	return func() {
 		l.pipeline.SetRole(pipeline.Role{})
-		cancel()
-		<-done
+		end()
 	}
 }
 
@@ -131,15 +126,16 @@ func (l *leadership) lead(ctx context.Context, r *instance, term uint64) error {
 		if ctx.Err() != nil || errors.Is(err, raft.ErrLeadershipLost) || errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrRaftShutdown) {
 			return fmt.Errorf("barrier: %w", err)
 		}
-		if !sleep(ctx, observeEvery) {
+		if !wait.For(ctx, observeEvery) {
 			return ctx.Err()
 		}
 	}
 	if err := l.clocks.Agree(ctx); err != nil {
 		return err
 	}
-	ctx, stop := l.keepTime(ctx)
-	defer stop()
+	// Stop leading as soon as the clocks disagree. The cause is a *clocks.DisagreeError then.
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer spawn(ctx, func(ctx context.Context) { cancel(l.clocks.Watch(ctx)) })()
 	if l.store.view().Genesis() == nil {
 		if err := l.beginChain(r); err != nil {
 			return err
@@ -157,12 +153,9 @@ func (l *leadership) lead(ctx context.Context, r *instance, term uint64) error {
 	}); err != nil {
 		return err
 	}
-	docket, stopDocket := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer stopDocket()
-	wg.Go(func() { l.runDocket(docket) })
-	return cmp.Or(l.planner.runPlans(ctx, r), context.Cause(ctx))
+	defer spawn(ctx, l.runDocket)()
+	l.planner.runPlans(ctx, r)
+	return context.Cause(ctx)
 }
 
 // endTransfer restarts raft in place to abandon a leadership transfer that can't finish. A
@@ -204,24 +197,6 @@ func (l *leadership) beginChain(r *instance) error {
 		logBeginning(l.log, genesis.ChainID, epoch, now.Sub(genesis.Created))
 	}
 	return result.Err
-}
-
-// keepTime returns a context that ends when ctx does, or as soon as this node's clock disagrees
-// with a quorum's. In the second case, its cause is a *clocks.DisagreeError. The caller must
-// call stop.
-func (l *leadership) keepTime(ctx context.Context) (_ context.Context, stop func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		if err := l.clocks.Watch(ctx); err != nil {
-			cancel(err)
-		}
-	}()
-	return ctx, func() {
-		cancel(nil)
-		<-done
-	}
 }
 
 // yield transfers leadership to a voter with a better clock, if why says that this node's clock

@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -21,7 +20,7 @@ func (n *network) checkLineage(h *membership.Hello) {
 	// The chains are the same if either node is a member of the other's cluster: one is about
 	// to follow the other, or was recovered and has readmitted it.
 	_, member := n.members.server(h.Self.NodeID)
-	if member || slices.ContainsFunc(h.Members, func(m membership.Member) bool { return m.ServerID == string(n.host.id) }) {
+	if member || h.Includes(string(n.host.id)) {
 		return
 	}
 	what := "two chains of epoch " + mine

@@ -8,15 +8,15 @@ import (
 	"path/filepath"
 )
 
-// mark is the raft index that the node applied last, in a file that nobody syncs. A process that
-// is killed takes the ledger's end with it, and not this: a recovery from lost quorum knows by it
-// what of raft's log was committed, and told to clients. After a power failure it may say less.
+// mark is the raft index that the node applied last, in a file that is never synced. A killed process
+// loses the end of its ledger, but not the mark. A recovery learns from it which part of raft's log
+// was committed and acknowledged. After a power failure, the mark may be older.
 type mark struct {
 	file  *os.File
 	index uint64
 }
 
-// markFile is in raft's directory: it says nothing of another log.
+// markFile is in raft's directory: it applies only to that log.
 const markFile = "applied"
 
 func openMark(dir string) (*mark, error) {
@@ -28,8 +28,8 @@ func openMark(dir string) (*mark, error) {
 	return &mark{f, index}, err
 }
 
-// set writes an index; where that fails, the one before stays. So does a greater one: a node that was
-// killed applies again what its ledger lacks.
+// set writes an index. If that fails, the previous one stays. So does a greater one: after it was
+// killed, a node applies the entries that its ledger lost again.
 func (m *mark) set(index uint64) {
 	if index > m.index {
 		m.index = index
@@ -45,7 +45,7 @@ func (m *mark) Close() error {
 	return nil
 }
 
-// readMark returns a stopped node's mark, 0 where it has none.
+// readMark returns a stopped node's mark, or 0 if it has none.
 func readMark(dir string) (uint64, error) {
 	b, err := os.ReadFile(filepath.Join(dir, markFile))
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(b) != 8 {

@@ -53,13 +53,12 @@ func (m *members) server(nodeID string) (raft.Server, bool) {
 }
 
 // voters returns the number of voters in the configuration.
-func (m *members) voters() (n int) {
-	for _, s := range m.configuration().Servers {
-		if s.Suffrage == raft.Voter {
-			n++
-		}
+func (m *members) voters() int {
+	others, self := m.otherVoters()
+	if self {
+		return len(others) + 1
 	}
-	return n
+	return len(others)
 }
 
 // Member implements transport.Members.
@@ -85,11 +84,12 @@ func (m *members) Voter(nodeID string) bool {
 // Removed implements transport.Members. A node that is in the configuration doesn't count as
 // removed, whatever the chain says.
 func (m *members) Removed(nodeID string) bool {
-	if _, ok := m.server(nodeID); ok {
-		return false
-	}
-	return m.removed(nodeID)
+	_, configured := m.server(nodeID)
+	return !configured && m.removed(nodeID)
 }
+
+// allowed reports whether a node may take part in gossip and ask to join.
+func (m *members) allowed(nodeID string) bool { return !m.Removed(nodeID) }
 
 func (m *members) removed(nodeID string) bool { return m.view().Removed(nodeID) }
 
@@ -100,9 +100,7 @@ func (m *members) pin(serverID raft.ServerID, addr string) {
 	defer m.mu.Unlock()
 	id := fsm.NodeID(string(serverID))
 	m.pinned[id] = serverID
-	if addr != "" && len(m.addrs[id]) < maxAddrs && !slices.Contains(m.addrs[id], addr) {
-		m.addrs[id] = append(m.addrs[id], addr)
-	}
+	m.addrs[id] = membership.AddAddr(m.addrs[id], addr, maxAddrs)
 }
 
 // maxAddrs is the number of addresses kept per node.
@@ -185,18 +183,14 @@ func (m *members) at(addr string) string {
 
 // others returns the node IDs of all members except this one.
 func (m *members) others() []string {
-	ids := make(map[string]bool)
-	for _, s := range m.configuration().Servers {
-		ids[fsm.NodeID(string(s.ID))] = true
-	}
 	m.mu.RLock()
-	for id := range m.pinned {
-		ids[id] = true
-	}
+	ids := slices.Collect(maps.Keys(m.pinned))
 	m.mu.RUnlock()
-	delete(ids, m.self)
-	maps.DeleteFunc(ids, func(id string, _ bool) bool { return m.Removed(id) })
-	return slices.Sorted(maps.Keys(ids))
+	for _, s := range m.configuration().Servers {
+		ids = append(ids, fsm.NodeID(string(s.ID)))
+	}
+	slices.Sort(ids)
+	return slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return id == m.self || m.Removed(id) })
 }
 
 // otherVoters implements clocks.Config.Voters.

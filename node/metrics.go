@@ -1,8 +1,6 @@
 package node
 
 import (
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -18,9 +16,9 @@ type metrics struct {
 	snapshotBytes prometheus.Gauge
 }
 
-// newMetrics registers the node's metrics. The pipeline and catch-up keep their own counters,
+// newMetrics adds the node's metrics to a new registry. The pipeline and catch-up keep their own counters,
 // which are read when the metrics are.
-func (n *Node) newMetrics(registry *prometheus.Registry) (*metrics, error) {
+func (n *Node) newMetrics(registry *prometheus.Registry) *metrics {
 	m := &metrics{
 		snapshots: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "exonode_snapshot_seconds",
@@ -32,10 +30,10 @@ func (n *Node) newMetrics(registry *prometheus.Registry) (*metrics, error) {
 			Help: "Size of this node's newest snapshot.",
 		}),
 	}
-	all := []prometheus.Collector{
+	registry.MustRegister(
 		m.snapshots, m.snapshotBytes, shadowRules{n.pipeline.Shadows},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-	}
+	)
 	stats := n.pipeline.Stats()
 	for _, c := range []struct {
 		name, help string
@@ -49,13 +47,13 @@ func (n *Node) newMetrics(registry *prometheus.Registry) (*metrics, error) {
 		{"exonode_pipeline_barriers_total", "Raft barriers issued for reads while no command was in flight.", stats.Barriers.Load},
 		{"exonode_pipeline_retries_total", "Events that were resent after a failed attempt.", stats.Retries.Load},
 	} {
-		all = append(all, prometheus.NewCounterFunc(
+		registry.MustRegister(prometheus.NewCounterFunc(
 			prometheus.CounterOpts{Name: c.name, Help: c.help},
 			func() float64 { return float64(c.value()) },
 		))
 	}
 	gauge := func(name, help string, value func() float64) {
-		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
+		registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}
 	state, checkpoints := func() gates.State { return n.View().Gates() }, n.notary.checkpoints.Status
 	gauge("exonode_requests_waiting", "Events that are waiting for approval.", func() float64 { return float64(len(state().Requests())) })
@@ -81,14 +79,7 @@ func (n *Node) newMetrics(registry *prometheus.Registry) (*metrics, error) {
 		}
 		return 0
 	})
-	var errs []error
-	for _, c := range all {
-		errs = append(errs, registry.Register(c))
-	}
-	if err := errors.Join(errs...); err != nil {
-		return nil, fmt.Errorf("register metrics: %w", err)
-	}
-	return m, nil
+	return m
 }
 
 // shadowRules collects how many verdicts each shadow rule would have changed. Its labels are

@@ -41,7 +41,6 @@ type network struct {
 	peerListener, apiListener net.Listener
 	trans                     *transport.Transport
 	catchup                   *fsm.Catchup
-	promises                  *membership.Promises
 	handler                   *membership.Handler
 	gossip                    *membership.Gossip
 	discovery                 *discovery.Discovery
@@ -100,15 +99,16 @@ func (n *network) openMembership() error {
 	if err != nil {
 		return err
 	}
-	if n.promises, err = membership.OpenPromises(n.store.dir.sub("formation"), n.cfg.Platform.Promises); err != nil {
+	promises, err := membership.OpenPromises(n.store.dir.sub("formation"), n.cfg.Platform.Promises)
+	if err != nil {
 		return err
 	}
 	admit := serve(n.trans, n.id, methodAdmit, func(ctx context.Context, m membership.Member) (struct{}, error) {
 		return struct{}{}, remoteError(n.planner.admit(ctx, m))
 	})
 	n.handler, err = membership.NewHandler(membership.HandlerConfig{
-		Self: self, Genesis: n.cfg.Cluster.Hash, Expect: n.cfg.Discovery.Expect, Promises: n.promises, Lineage: n.lineage,
-		Cluster: clusterView{n, admit}, Epoch: n.store.epoch, Allowed: func(id string) bool { return !n.members.Removed(id) },
+		Self: self, Genesis: n.cfg.Cluster.Hash, Expect: n.cfg.Discovery.Expect, Promises: promises, Lineage: n.lineage,
+		Cluster: clusterView{n, admit}, Epoch: n.store.epoch, Allowed: n.members.allowed,
 		Heard: n.members.moved, Log: n.log,
 	})
 	if err != nil {

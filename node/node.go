@@ -163,13 +163,12 @@ func (n *Node) connect() (err error) {
 	}
 	n.operator = &operator{
 		process: p, store: store, host: host, members: members, net: n.net, planner: plans, reader: n.reader,
-		pipeline: n.pipeline, access: n.access, clocks: n.clocks, checkpoints: checkpoints, left: make(chan struct{}),
+		pipeline: n.pipeline, access: n.access, clocks: n.clocks, checkpoints: checkpoints,
 		remove: acts.AtLeader(n.Acts, methodRemove, plans.remove), purged: serve(trans, n.id, methodPurged, n.purge.state),
 	}
+	n.operator.left, n.operator.end = context.WithCancel(context.Background())
 	registry := prometheus.NewRegistry()
-	if host.metrics, err = n.newMetrics(registry); err != nil {
-		return err
-	}
+	host.metrics = n.newMetrics(registry)
 	n.server, err = server.New(server.Config{
 		Node: n, Access: n.access, PublicLog: n.cfg.API.PublicLog, Listener: n.net.apiListener, Connections: share.Clients,
 		TLS: n.cfg.API.TLS, Log: n.log, Registry: registry,
@@ -209,14 +208,8 @@ func (n *Node) Run(ctx context.Context) error {
 	pipelineDone := make(chan struct{})
 	group.Go(func() error { defer close(pipelineDone); return n.pipeline.Run(pipelineCtx) })
 
-	go func() { // ends with ctx
-		select {
-		case <-ctx.Done():
-		case <-groupCtx.Done():
-		case <-n.operator.left:
-		}
-		cancel()
-	}()
+	context.AfterFunc(groupCtx, cancel)
+	defer context.AfterFunc(n.operator.left, cancel)()
 	err := n.bootNetwork(ctx, run)
 	if err == nil {
 		<-ctx.Done()

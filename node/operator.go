@@ -39,9 +39,9 @@ type operator struct {
 	remove      acts.Operation[string, struct{}]
 	purged      memberCall[uint64, purgeState]
 
-	// left is closed once the node has left the cluster.
-	left     chan struct{}
-	leftOnce sync.Once
+	// left ends once the node has left the cluster, which stops it. end ends left.
+	left context.Context
+	end  context.CancelFunc
 	// leaving counts the calls of Leave that are running or have succeeded. They stop the node.
 	leaving atomic.Int32
 	// leaves is set if a request to leave waits for approval.
@@ -100,7 +100,7 @@ func (o *operator) Status(context.Context) (server.Status, error) {
 	}
 	s.Members = o.memberList(s.Leader)
 	checkpoints := o.checkpoints.Status()
-	s.Checkpoint = checkpointStatus(checkpoints)
+	s.Checkpoint = checkpoints.CheckpointStatus
 	if ahead, ok := o.clocks.Ahead(); ok {
 		s.ClockAhead = &ahead
 	}
@@ -163,17 +163,12 @@ func (o *operator) Ready() error {
 	}
 }
 
-// checkpointStatus converts a status for the API.
-func checkpointStatus(s checkpoints.Status) server.CheckpointStatus {
-	return server.CheckpointStatus{Size: s.Size, At: s.At, Cosigned: s.Cosigned, Problem: s.Problem, Refusals: s.Refusals, Witnessed: s.Witnessed, Witnesses: s.Witnesses}
-}
-
 // AskMembers implements server.Operator.
 func (o *operator) AskMembers(ctx context.Context, status *server.Status) {
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
 	var wg sync.WaitGroup
-	wg.Go(func() { status.Checkpoint = checkpointStatus(o.checkpoints.Explained(ctx)) })
+	wg.Go(func() { status.Checkpoint = o.checkpoints.Explained(ctx).CheckpointStatus })
 	for i := range status.Members {
 		m := &status.Members[i]
 		wg.Go(func() {

@@ -9,6 +9,7 @@ import (
 	"iter"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/transport"
 )
@@ -27,9 +28,15 @@ const codeNotLeading = "not_leading"
 // peerCaller implements pipeline.Peer over the transport.
 type peerCaller struct{ trans *transport.Transport }
 
+// call calls a method of a member.
+func (p peerCaller) call(ctx context.Context, nodeID, method string, request []byte) ([]byte, error) {
+	reply, _, err := p.trans.Call(ctx, transport.ClassCall, transport.PeerRef{NodeID: nodeID}, method, request)
+	return reply, err
+}
+
 // Call implements pipeline.Peer.
 func (p peerCaller) Call(ctx context.Context, nodeID, method string, request []byte) ([]byte, error) {
-	reply, _, err := p.trans.Call(ctx, transport.ClassCall, transport.PeerRef{NodeID: nodeID}, method, request)
+	reply, err := p.call(ctx, nodeID, method, request)
 	if err == nil {
 		return reply, nil
 	}
@@ -66,15 +73,9 @@ func servePipeline(t *transport.Transport, p *pipeline.Pipeline) {
 	})
 }
 
-// recordSource is the part of the ledger that range reads need.
-type recordSource interface {
-	Meta() chain.Meta
-	Scan(f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error]
-}
-
 // serveRanges registers methodRange.
-func serveRanges(t *transport.Transport, store recordSource) {
-	t.Handle(transport.ClassFetch, methodRange, func(ctx context.Context, _ transport.Peer, request []byte) ([]byte, error) {
+func serveRanges(t *transport.Transport, store *ledger.Store) {
+	t.Handle(transport.ClassFetch, methodRange, func(_ context.Context, _ transport.Peer, request []byte) ([]byte, error) {
 		if len(request) != 16 {
 			return nil, fmt.Errorf("range request has %d bytes, want 16", len(request))
 		}
@@ -211,7 +212,7 @@ func serve[Q, A any](t *transport.Transport, self, method string, do func(contex
 		}
 		b, err := json.Marshal(request)
 		if err == nil {
-			b, _, err = t.Call(ctx, transport.ClassCall, transport.PeerRef{NodeID: nodeID}, method, b)
+			b, err = peerCaller{t}.call(ctx, nodeID, method, b)
 		}
 		if err == nil {
 			err = json.Unmarshal(b, &answer)

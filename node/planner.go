@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
@@ -140,7 +141,7 @@ func (p *planner) refuse(nodeID string, why error) {
 	}
 }
 
-func (p *planner) wake() { signal(p.poke, struct{}{}) }
+func (p *planner) wake() { wait.Wake(p.poke, struct{}{}) }
 
 func (p *planner) observe(o raft.Observation) {
 	p.mu.Lock()
@@ -177,20 +178,10 @@ func (p promoting) AddVoter(id raft.ServerID, addr raft.ServerAddress, previous 
 }
 
 // runPlans carries out membership plans until ctx ends.
-func (p *planner) runPlans(ctx context.Context, r *instance) error {
-	changer, err := membership.NewChanger(promoting{r, p.checkpoints.Want}, p.sealChange, p.log)
-	if err != nil {
-		return err
-	}
-	pilot, err := membership.NewAutopilot(membership.AutopilotConfig{
-		Changer: changer, Input: p.planInput, Stats: p.serverStats, Reconcile: reconcileEvery, Log: p.log,
-	})
-	if err != nil {
-		return err
-	}
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	wg.Go(func() { _ = pilot.Run(ctx) }) // its error is always nil
+func (p *planner) runPlans(ctx context.Context, r *instance) {
+	changer := membership.NewChanger(promoting{r, p.checkpoints.Want}, p.sealChange, p.log)
+	pilot := membership.Autopilot{Changer: changer, Input: p.planInput, Stats: p.serverStats, Reconcile: reconcileEvery, Log: p.log}
+	defer spawn(ctx, pilot.Run)()
 	tick := time.NewTicker(planEvery)
 	defer tick.Stop()
 	for {
@@ -199,7 +190,7 @@ func (p *planner) runPlans(ctx context.Context, r *instance) error {
 		}
 		select {
 		case <-ctx.Done():
-			return nil
+			return
 		case <-tick.C:
 		case <-p.poke:
 		}
@@ -364,8 +355,7 @@ func (p *planner) until(ctx context.Context, nodeID string, done func() bool) er
 	p.wake()
 	for !done() {
 		p.mu.Lock()
-		refused := p.refused[nodeID]
-		leading := !p.since.IsZero()
+		refused, leading := p.refused[nodeID], !p.since.IsZero()
 		p.mu.Unlock()
 		switch {
 		case refused != nil:
@@ -373,7 +363,7 @@ func (p *planner) until(ctx context.Context, nodeID string, done func() bool) er
 		case !leading && !p.host.get().leads():
 			return errNotLeader
 		}
-		if !sleep(ctx, 50*time.Millisecond) {
+		if !wait.For(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("%w: %w", membership.ErrUnavailable, ctx.Err())
 		}
 	}

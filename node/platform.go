@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/raftstore"
@@ -28,10 +29,10 @@ type Platform struct {
 	Ledger func(*ledger.Options)
 	// Outbox and Promises are the file systems of the outbox and of the formation promises.
 	Outbox   outbox.FS
-	Promises membership.FS
+	Promises durable.FS
 	// Signing is the file system for the keys that sign checkpoints, and for the record of what
 	// they signed.
-	Signing membership.FS
+	Signing durable.FS
 	// Die ends the node where an injected fault crashes it. Its caller continues after Die
 	// returns, and must not affect anything any more.
 	Die func()

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -46,20 +47,13 @@ func (p *process) enter(phase Phase) {
 // short returns a node ID as log lines show it.
 func short(nodeID string) string { return nodeID[:min(len(nodeID), 9)] }
 
-// sleep waits for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
-// signal sends on a channel with a buffer of one, unless a signal is already waiting there.
-func signal[T any](c chan<- T, v T) {
-	select {
-	case c <- v:
-	default:
+// spawn runs f in a goroutine. stop ends its context, and waits for it to return.
+func spawn(ctx context.Context, f func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() { f(ctx) })
+	return func() {
+		cancel()
+		wg.Wait()
 	}
 }

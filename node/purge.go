@@ -12,6 +12,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/pipeline"
 )
 
@@ -92,7 +93,7 @@ func (p *purge) run(ctx context.Context) error {
 		size := p.attempted(err)
 		if err != nil {
 			p.log.Warn("failed to purge redacted payloads from disk; will retry", "error", err)
-			if !sleep(ctx, purgeAgain) {
+			if !wait.For(ctx, purgeAgain) {
 				return nil
 			}
 			continue
@@ -194,7 +195,7 @@ func (p *purge) state(ctx context.Context, sequence uint64) (purgeState, error) 
 		if sequence < size {
 			return purgeState{Gone: last.At}, nil
 		}
-		signal(p.poke, struct{}{})
+		wait.Wake(p.poke, struct{}{})
 		if problem != "" {
 			return purgeState{Problem: problem}, nil
 		}

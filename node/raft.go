@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/raftlog"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/raftstore"
 	"github.com/exonode/exonode/transport"
@@ -332,7 +333,7 @@ func (h *raftHost) awaitApplied(ctx context.Context) {
 		if h.appliedTo(r, last) {
 			return
 		}
-		if !sleep(ctx, 20*time.Millisecond) {
+		if !wait.For(ctx, 20*time.Millisecond) {
 			return
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/server"
@@ -62,10 +63,8 @@ func (g *growth) await(ctx context.Context, size uint64) error {
 		if have >= size {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.On(ctx, moved) {
 			return ctx.Err()
-		case <-moved:
 		}
 	}
 }

@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"crypto/ed25519"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,12 +13,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/raftstore"
+	"github.com/exonode/exonode/node/signing"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -145,10 +144,6 @@ func (d *dataDir) checkRecovered() error {
 }
 
 func openSurvivor(cfg RecoverConfig) (_ *survivor, err error) {
-	genesis, err := DataGenesis(cfg.DataDir)
-	if err != nil {
-		return nil, err
-	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
@@ -158,7 +153,7 @@ func openSurvivor(cfg RecoverConfig) (_ *survivor, err error) {
 			err = errors.Join(err, s.close())
 		}
 	}()
-	if s.dir, err = openDataDir(cfg.DataDir, genesis); err != nil {
+	if s.dir, err = openStopped(cfg.DataDir); err != nil {
 		return nil, err
 	}
 	for _, step := range []func() error{s.openStores, s.readDecision, s.openState, s.applyCommitted, s.decide} {
@@ -171,28 +166,18 @@ func openSurvivor(cfg RecoverConfig) (_ *survivor, err error) {
 
 // openStores opens raft's stores and the ledger. Both must exist.
 func (s *survivor) openStores() (err error) {
-	dir := s.dir.sub("raft")
-	backend, err := os.ReadFile(filepath.Join(dir, "backend"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w: it was never part of a cluster", fsm.ErrNotRecoverable)
-	}
-	if err != nil {
-		return accessError(dir, err)
+	never := fmt.Errorf("%w: it was never part of a cluster", fsm.ErrNotRecoverable)
+	if s.stores, err = s.dir.openRaft(); s.stores == nil {
+		return cmp.Or(err, never)
 	}
 	if s.identity, err = transport.LoadIdentity(s.dir.sub("identity")); err != nil {
-		return err
-	}
-	s.stores, err = raftstore.Open(raftstore.Config{
-		Dir: dir, Backend: raftstore.Backend(backend), WriteTimeout: time.Minute, Fatal: func(error) {},
-	})
-	if err != nil {
 		return err
 	}
 	if s.state, err = s.stores.State(); err != nil {
 		return err
 	}
 	if !s.state.Configured() {
-		return fmt.Errorf("%w: it was never part of a cluster", fsm.ErrNotRecoverable)
+		return never
 	}
 	return s.openLedger()
 }
@@ -302,9 +287,8 @@ func (s *survivor) decideOn(epoch uint64, reason string, grants []gates.Regrant)
 	}
 	s.begun, s.decision = false, recoveryDecision{
 		Format: recoveryFormat, Index: index + 1, Term: term, RaftEpoch: s.ledger.Meta().RaftEpoch + 1, Epoch: epoch,
-		Incarnation: incarnation, Reason: reason, Now: s.cfg.Now().UnixNano(), LogSeed: make([]byte, ed25519.SeedSize), Grants: grants,
+		Incarnation: incarnation, Reason: reason, Now: s.cfg.Now().UnixNano(), LogSeed: signing.NewKey().Seed(), Grants: grants,
 	}
-	rand.Read(s.decision.LogSeed)
 	tail, err := s.tail()
 	s.decision.GrantLater = len(grants) > 0 && len(tail) > 0
 	return err
@@ -401,20 +385,7 @@ func (s *survivor) seal() error {
 // writeManifest flushes the ledger, and writes a manifest of it with the forced configuration.
 // Raft will start from there.
 func (s *survivor) writeManifest() error {
-	snapshot, err := s.fsm.Snapshot()
-	if err != nil {
-		return err
-	}
-	defer snapshot.Release()
-	server := s.server()
-	forced := raft.Configuration{Servers: []raft.Server{{
-		Suffrage: raft.Voter, ID: raft.ServerID(server.ID), Address: raft.ServerAddress(server.Address),
-	}}}
-	sink, err := s.stores.Manifests.Create(raft.SnapshotVersionMax, s.decision.Index, s.decision.Term, forced, s.decision.Index, nil)
-	if err != nil {
-		return err
-	}
-	return snapshot.Persist(sink)
+	return s.persist(s.decision.Index, s.decision.Term, []fsm.Server{s.server()}, s.decision.Index)
 }
 
 func (s *survivor) replaceIncarnation() error {
@@ -446,5 +417,5 @@ func (s *survivor) finish() (err error) {
 	if err := os.Remove(s.dir.sub(recoveryFile)); err != nil {
 		return err
 	}
-	return errors.Join(err, syncDir(s.dir.path))
+	return errors.Join(err, durable.SyncDir(s.dir.path))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/pipeline"
@@ -30,7 +31,7 @@ func (o *operator) Remove(ctx context.Context, caller server.Caller, nodeID stri
 		}
 		// If the leader is being removed, it transfers leadership first. The next leader
 		// continues.
-		if lastMoment(ctx) || !sleep(ctx, 100*time.Millisecond) {
+		if lastMoment(ctx) || !wait.For(ctx, 100*time.Millisecond) {
 			return err
 		}
 	}
@@ -56,9 +57,6 @@ func (o *operator) Leave(ctx context.Context, caller server.Caller) error {
 	return nil
 }
 
-// end stops a node that has left.
-func (o *operator) end() { o.leftOnce.Do(func() { close(o.left) }) }
-
 // runExpulsion stops the node once the cluster has removed it, or was recovered without it.
 // Otherwise it would serve an outdated chain and wait for a leader forever. Its error wraps
 // membership.ErrRemoved or ErrOlderEpoch. It returns nil if the node was asked to leave.
@@ -78,10 +76,8 @@ func (o *operator) runExpulsion(ctx context.Context) error {
 			}
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.On(ctx, tick.C) {
 			return nil
-		case <-tick.C:
 		}
 	}
 }

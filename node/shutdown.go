@@ -34,10 +34,8 @@ func (n *Node) shutdown(stopPipeline func(), pipelineDone <-chan struct{}, stopB
 	ctx, cancel := context.WithTimeout(context.Background(), farewell)
 	defer cancel()
 	reason := "stopped"
-	select {
-	case <-n.operator.left:
+	if n.operator.left.Err() != nil {
 		reason = "left the cluster"
-	default:
 	}
 	head := n.store.head()
 	errs = append(errs, n.journal.record("shutdown", "", catalog.BootShutdown{

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/raftstore"
 )
 
@@ -158,7 +159,7 @@ func (h *raftHost) forget(ctx context.Context, index uint64) error {
 		if first, err := h.stores.Log.FirstIndex(); err == nil && (first == 0 || first > index) {
 			continue
 		}
-		if !sleep(ctx, forgetEvery) {
+		if !wait.For(ctx, forgetEvery) {
 			return ctx.Err()
 		}
 	}
@@ -210,7 +211,7 @@ func (r *recentLogs) trailing(everyBytes, everyLogs uint64) uint64 {
 
 // compactLog takes snapshots as the log grows.
 func (h *raftHost) compactLog(ctx context.Context) error {
-	for sleep(ctx, compactEvery) {
+	for wait.For(ctx, compactEvery) {
 		if err := h.compact(); err != nil {
 			h.logger.Debug("failed to take a snapshot; will retry", "error", err)
 		}

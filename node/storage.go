@@ -8,9 +8,12 @@ import (
 	"io"
 	"os"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/raftstore"
 	"github.com/exonode/exonode/outbox"
@@ -37,7 +40,7 @@ type storage struct {
 	// configIndex is the raft index of the last applied configuration, and recorded holds the
 	// node records from then. Only raft's goroutine uses them. reconfigured signals that either has changed.
 	configIndex  uint64
-	recorded     records
+	recorded     []fsm.Node
 	reconfigured chan struct{}
 }
 
@@ -186,6 +189,29 @@ func (s *storage) confirmPending() error {
 	return nil
 }
 
+// persist flushes the ledger and writes its manifest, while raft doesn't run. The manifest stands
+// for raft's log up to an index and term, with the servers that were configured at configIndex.
+func (s *storage) persist(index, term uint64, servers []fsm.Server, configIndex uint64) error {
+	var c raft.Configuration
+	for _, m := range servers {
+		suffrage := raft.Nonvoter
+		if m.Voter {
+			suffrage = raft.Voter
+		}
+		c.Servers = append(c.Servers, raft.Server{Suffrage: suffrage, ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Address)})
+	}
+	snapshot, err := s.fsm.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer snapshot.Release()
+	sink, err := s.stores.Manifests.Create(raft.SnapshotVersionMax, index, term, c, configIndex, nil)
+	if err != nil {
+		return err
+	}
+	return snapshot.Persist(sink)
+}
+
 func (s *storage) newestManifest() (*fsm.Manifest, error) {
 	metas, err := s.stores.Manifests.List()
 	if err != nil {
@@ -212,21 +238,12 @@ func (s *storage) applied(v *fsm.View) {
 	s.mark.set(v.Meta().Applied) // before any client can learn of it
 	s.clock.set(v.Head())
 	s.growth.set(v.Head().Size)
-	if index := v.Configuration().RaftIndex; s.recorded.changed(v.Nodes()) || index != s.configIndex {
-		s.configIndex = index
-		signal(s.reconfigured, struct{}{})
+	// Every change to the node records creates a new slice, so there is no need to compare the contents.
+	index, nodes, old := v.Configuration().RaftIndex, v.Nodes(), s.recorded
+	if index != s.configIndex || len(old) != len(nodes) || len(nodes) > 0 && &old[0] != &nodes[0] {
+		wait.Wake(s.reconfigured, struct{}{})
 	}
-}
-
-// records remembers the node records that it saw last. Only one goroutine may use it.
-type records struct{ last []fsm.Node }
-
-// changed reports whether the node records differ from the last ones. Every change to the
-// folded state creates a new slice, so there is no need to compare the contents.
-func (r *records) changed(nodes []fsm.Node) bool {
-	old := r.last
-	r.last = nodes
-	return len(old) != len(nodes) || len(nodes) > 0 && &old[0] != &nodes[0]
+	s.configIndex, s.recorded = index, nodes
 }
 
 // runReconfigured responds to committed changes of the members. recheck closes the connections to
@@ -236,17 +253,13 @@ func (r *records) changed(nodes []fsm.Node) bool {
 // members, but only the ledger has their addresses. Without them, nodes that all crashed at
 // once would not find each other to apply the log again.
 func (s *storage) runReconfigured(ctx context.Context, recheck func()) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-s.reconfigured:
-			recheck()
-			if err := s.ledger.Flush(); err != nil {
-				return fmt.Errorf("sync the members' addresses: %w", err)
-			}
+	for wait.On(ctx, s.reconfigured) {
+		recheck()
+		if err := s.ledger.Flush(); err != nil {
+			return fmt.Errorf("sync the members' addresses: %w", err)
 		}
 	}
+	return nil
 }
 
 // recoveredBy returns this node's membership.Hello.Lineage: the epoch and hash of the entry

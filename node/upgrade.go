@@ -1,10 +1,6 @@
 package node
 
-import (
-	"fmt"
-
-	"github.com/hashicorp/raft"
-)
+import "fmt"
 
 // forgetOlder drops applied entries from raft's log, before raft runs. An older build applied
 // them, and this one might get a different result. Followers that lack these entries get a
@@ -26,24 +22,7 @@ func (s *storage) forgetOlder() error {
 		index, term = state.SnapshotIndex, state.SnapshotTerm
 	}
 	s.log.Info("dropping applied raft log entries written by an older build", "first_log", state.FirstLog, "last_log", state.LastLog, "applied", index)
-	var servers raft.Configuration
-	for _, m := range c.Servers {
-		suffrage := raft.Nonvoter
-		if m.Voter {
-			suffrage = raft.Voter
-		}
-		servers.Servers = append(servers.Servers, raft.Server{Suffrage: suffrage, ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Address)})
-	}
-	snapshot, err := s.fsm.Snapshot()
-	if err != nil {
-		return err
-	}
-	defer snapshot.Release()
-	sink, err := s.stores.Manifests.Create(raft.SnapshotVersionMax, index, term, servers, c.RaftIndex, nil)
-	if err != nil {
-		return err
-	}
-	if err := snapshot.Persist(sink); err != nil {
+	if err := s.persist(index, term, c.Servers, c.RaftIndex); err != nil {
 		return err
 	}
 	// Keep the last applied entry, since the log may continue with entries that were never

@@ -1,4 +1,4 @@
-// Package wait pauses for as long as a context lasts. The chaos lab and the benchmark use it.
+// Package wait pauses for as long as a context lasts, and wakes goroutines that wait.
 package wait
 
 import (
@@ -7,11 +7,22 @@ import (
 )
 
 // For pauses for a time. It returns false if ctx ends first.
-func For(ctx context.Context, d time.Duration) bool {
+func For(ctx context.Context, d time.Duration) bool { return On(ctx, time.After(d)) }
+
+// On receives from a channel, and discards the value. It returns false if ctx ends first.
+func On[T any](ctx context.Context, c <-chan T) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-time.After(d):
+	case <-c:
 		return true
+	}
+}
+
+// Wake sends on a buffered channel, unless its buffer is full.
+func Wake[T any](c chan<- T, v T) {
+	select {
+	case c <- v:
+	default:
 	}
 }

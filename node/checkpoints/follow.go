@@ -88,12 +88,7 @@ type logKey struct {
 }
 
 func (h logKeyHistory) index(key []byte) int {
-	for i := range h {
-		if bytes.Equal(h[i].public[:], key) {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(h, func(k logKey) bool { return bytes.Equal(k.public[:], key) })
 }
 
 // advance replaces the log's key in the policy with the given one, unless the policy's is newer.
@@ -272,17 +267,22 @@ func findRecorded(ctx context.Context, source chain.Source) ([]recorded, error) 
 		if err != nil || e.Envelope == nil {
 			continue
 		}
-		var p catalog.ChainCheckpoint
-		if err := json.Unmarshal(e.Envelope.Payload, &p); err != nil {
-			continue
-		}
-		note, err := checkpoint.ParseNote([]byte(p.Note))
+		note, err := recordedNote(e.Envelope.Payload)
 		if err != nil || note.Checkpoint.Size > r.Sequence {
 			continue
 		}
 		found = append(found, recorded{sequence: r.Sequence, note: note})
 	}
 	return found, nil
+}
+
+// recordedNote returns the note in the payload of a chain.checkpoint entry.
+func recordedNote(payload []byte) (*checkpoint.Note, error) {
+	var p catalog.ChainCheckpoint
+	if err := json.Unmarshal(payload, &p); err != nil {
+		return nil, err
+	}
+	return checkpoint.ParseNote([]byte(p.Note))
 }
 
 // folded is what the entries of a whole chain say about its log.

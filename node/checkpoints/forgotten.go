@@ -1,13 +1,11 @@
 package checkpoints
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/node/signing"
 )
 
@@ -59,10 +57,7 @@ func (s *Service) outdated(memory *signing.Memory) (bool, error) {
 		return false, nil
 	}
 	last, _ := memory.Last(view.Origin())
-	var keys []checkpoint.Key
-	for _, signer := range s.signers {
-		keys = append(keys, signer.Key())
-	}
+	keys := signing.PublicKeys(s.signers)
 	for r, err := range s.cfg.Recorded() {
 		if err != nil {
 			return false, fmt.Errorf("checkpoints: read those in the chain: %w", err)
@@ -71,11 +66,7 @@ func (s *Service) outdated(memory *signing.Memory) (bool, error) {
 		if err != nil {
 			return false, fmt.Errorf("checkpoints: entry %d: %w", r.Sequence, err)
 		}
-		var recorded catalog.ChainCheckpoint
-		if err := json.Unmarshal(e.Envelope.Payload, &recorded); err != nil {
-			return false, fmt.Errorf("checkpoints: payload of entry %d: %w", r.Sequence, err)
-		}
-		note, err := checkpoint.ParseNote([]byte(recorded.Note))
+		note, err := recordedNote(e.Envelope.Payload)
 		if err != nil {
 			return false, fmt.Errorf("checkpoints: payload of entry %d: %w", r.Sequence, err)
 		}

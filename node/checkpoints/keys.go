@@ -10,11 +10,12 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/node/signing"
 )
 
@@ -52,22 +53,19 @@ func logKeyPath(dir string, public []byte) string {
 
 // ReadLogKey reads the log key with the given public half from a directory. The error wraps
 // fs.ErrNotExist if the node does not have it.
-func ReadLogKey(dir string, fsys membership.FS, public []byte) (ed25519.PrivateKey, error) {
+func ReadLogKey(dir string, fsys durable.FS, public []byte) (ed25519.PrivateKey, error) {
 	return signing.ReadEd25519Key(logKeyPath(dir, public), fsys)
 }
 
 // KeepLogKey saves the log's current or next key. The key is on disk when it returns.
-func KeepLogKey(dir string, fsys membership.FS, key ed25519.PrivateKey) error {
+func KeepLogKey(dir string, fsys durable.FS, key ed25519.PrivateKey) error {
 	return signing.KeepEd25519Key(logKeyPath(dir, key.Public().(ed25519.PublicKey)), fsys, key)
 }
 
 // BeginLog generates the key of a new log, and returns its public half. The key is on disk before
 // it is used, since a chain whose key is lost can't sign checkpoints.
-func (s *Service) BeginLog() (public [ed25519.PublicKeySize]byte, err error) {
-	_, key, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		return public, err
-	}
+func (s *Service) BeginLog() ([ed25519.PublicKeySize]byte, error) {
+	key := signing.NewKey()
 	return [ed25519.PublicKeySize]byte(key.Public().(ed25519.PublicKey)), s.keepKey(key)
 }
 
@@ -88,11 +86,12 @@ func (s *Service) prepare(ctx context.Context) {
 	if !s.cfg.Voter(id) && !s.replayer.follows(ctx, view.Head().Size) {
 		return // a new voter must sign at once, so its promotion waits for its keys
 	}
-	times, due := s.submitted.announce()
-	if !due {
+	if time.Since(s.written.announcedAt) < announceEvery {
 		return
 	}
-	if err := s.announce(times); err != nil {
+	s.written.announcedAt = time.Now()
+	s.written.announced++
+	if err := s.announce(); err != nil {
 		s.cfg.Log.Error("failed to publish this node's cosigning keys", "error", err)
 	}
 }
@@ -131,9 +130,7 @@ func (s *Service) fetchKey(ctx context.Context, view *fsm.View) {
 		if id == "" || id == s.cfg.Identity.NodeID() {
 			continue
 		}
-		call, cancel := context.WithTimeout(ctx, callTimeout)
-		seed, err := s.cfg.Call(call, id, MethodKey, nil)
-		cancel()
+		seed, err := s.call(ctx, id, MethodKey, nil)
 		if err == nil && len(seed) != ed25519.SeedSize {
 			err = fmt.Errorf("the key seed has %d bytes", len(seed))
 		}
@@ -167,11 +164,8 @@ func (s *Service) serveKey(from string) ([]byte, error) {
 	return key.Seed(), nil
 }
 
-func (s *Service) announce(times int) error {
-	var keys []checkpoint.Key
-	for _, signer := range s.signers {
-		keys = append(keys, signer.Key())
-	}
+func (s *Service) announce() error {
+	keys := signing.PublicKeys(s.signers)
 	id := s.cfg.Identity
 	payload := catalog.ClusterPeerKeys{
 		NodeID: id.NodeID(), CosignKey: s.vkey(0), MLDSAKey: s.vkey(1),
@@ -184,5 +178,5 @@ func (s *Service) announce(times int) error {
 		}
 		*proof = hex.EncodeToString(b)
 	}
-	return s.cfg.Write(catalog.KindClusterPeerKeys, fmt.Sprintf("keys/%d", times), id.NodeID(), payload)
+	return s.cfg.Write(catalog.KindClusterPeerKeys, fmt.Sprintf("keys/%d", s.written.announced), id.NodeID(), payload)
 }

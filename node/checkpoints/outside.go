@@ -14,6 +14,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/tlogwitness"
+	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/node/signing"
 )
 
 // outsideTimeout bounds a request to an outside witness.
@@ -58,22 +60,14 @@ func (o *outside) offer(f *Final) {
 	o.mu.Lock()
 	o.next = f
 	o.mu.Unlock()
-	select {
-	case o.wake <- struct{}{}:
-	default:
-	}
+	wait.Wake(o.wake, struct{}{})
 }
 
 // run requests a cosignature for each offered checkpoint, and passes it on. If the witness is
 // slow, run skips to the newest checkpoint.
 func (o *outside) run(ctx context.Context, got func(*Final, checkpoint.Signature)) {
 	pause := firstPause
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-o.wake:
-		}
+	for wait.On(ctx, o.wake) {
 		o.mu.Lock()
 		f := o.next
 		o.next = nil
@@ -95,10 +89,8 @@ func (o *outside) run(ctx context.Context, got func(*Final, checkpoint.Signature
 			pause = firstPause
 			continue
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, pause) {
 			return
-		case <-time.After(pause):
 		}
 		pause = min(2*pause, lastPause)
 	}
@@ -108,12 +100,11 @@ func (o *outside) run(ctx context.Context, got func(*Final, checkpoint.Signature
 // once from that size.
 func (o *outside) ask(ctx context.Context, note *checkpoint.Note) (checkpoint.Signature, error) {
 	signature, err := o.request(ctx, note)
-	var conflict *conflictError
-	if errors.As(err, &conflict) {
-		if conflict.size > note.Checkpoint.Size {
-			return checkpoint.Signature{}, fmt.Errorf("the witness has already cosigned %d entries of this log, more than the %d in this request: another node is the leader, or someone signs a different chain with the log's key", conflict.size, note.Checkpoint.Size)
+	if conflict, ok := errors.AsType[*signing.SizeError](err); ok {
+		if conflict.Size > note.Checkpoint.Size {
+			return checkpoint.Signature{}, fmt.Errorf("the witness has already cosigned %d entries of this log, more than the %d in this request: another node is the leader, or someone signs a different chain with the log's key", conflict.Size, note.Checkpoint.Size)
 		}
-		o.size = conflict.size
+		o.size = conflict.Size
 		signature, err = o.request(ctx, note)
 	}
 	if err == nil {
@@ -122,17 +113,12 @@ func (o *outside) ask(ctx context.Context, note *checkpoint.Note) (checkpoint.Si
 	return signature, err
 }
 
-// conflictError is a 409 response: the witness has another size.
-type conflictError struct{ size uint64 }
-
-func (e *conflictError) Error() string { return fmt.Sprintf("the witness has size %d", e.size) }
-
 func (o *outside) request(ctx context.Context, note *checkpoint.Note) (checkpoint.Signature, error) {
 	ctx, cancel := context.WithTimeout(ctx, outsideTimeout)
 	defer cancel()
 	r := tlogwitness.Request{Old: o.size, Note: signedByLog(note)}
 	if r.Old > note.Checkpoint.Size {
-		return checkpoint.Signature{}, &conflictError{r.Old}
+		return checkpoint.Signature{}, &signing.SizeError{Size: r.Old}
 	}
 	var err error
 	if r.Old > 0 && r.Old < note.Checkpoint.Size {
@@ -160,7 +146,7 @@ func (o *outside) request(ctx context.Context, note *checkpoint.Note) (checkpoin
 		if err != nil {
 			return checkpoint.Signature{}, err
 		}
-		return checkpoint.Signature{}, &conflictError{size}
+		return checkpoint.Signature{}, &signing.SizeError{Size: size}
 	case resp.StatusCode != http.StatusOK:
 		return checkpoint.Signature{}, fmt.Errorf("the witness responded with %s: %.200s", resp.Status, strings.TrimSpace(string(body)))
 	}

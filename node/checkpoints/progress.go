@@ -8,7 +8,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // progressFile, in Config.Signed, contains the verification progress and the state at that point:
@@ -81,7 +81,7 @@ func (p *replayer) keep(size uint64) {
 		b, err = m.AppendBinary(nil)
 	}
 	if err == nil {
-		err = signing.ReplaceFile(p.cfg.FS, p.path(), b)
+		err = durable.Replace(p.cfg.FS, p.path(), b)
 	}
 	if err != nil {
 		p.cfg.Log.Warn("failed to save verification progress", "error", err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/wait"
 )
 
 // maxAhead is how far an entry's timestamp may be ahead of this node's clock for the node to
@@ -126,13 +127,8 @@ func (p *replayer) await(ctx context.Context, size uint64) {
 		p.mu.Lock()
 		done, moved := p.size >= size || p.bad != nil, p.moved
 		p.mu.Unlock()
-		if done {
+		if done || !wait.On(ctx, moved) {
 			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-moved:
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/node/signing"
 )
 
 // ErrRotate is wrapped if the log's key was not rotated. Nothing has changed then.
@@ -30,10 +31,7 @@ func (s *Service) Rotate(ctx context.Context) (catalog.ChainRotate, error) {
 	if old == nil {
 		return none, fmt.Errorf("checkpoints: %w: this node does not have the current key", ErrRotate)
 	}
-	_, next, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		return none, err
-	}
+	next := signing.NewKey()
 	kept := make(map[string]bool)
 	voters := Voters(view)
 	var last error
@@ -59,9 +57,7 @@ func (s *Service) offer(ctx context.Context, id string, next ed25519.PrivateKey)
 	if id == s.cfg.Identity.NodeID() {
 		return s.keepKey(next)
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	_, err := s.cfg.Call(ctx, id, MethodOffer, next.Seed())
+	_, err := s.call(ctx, id, MethodOffer, next.Seed())
 	return err
 }
 

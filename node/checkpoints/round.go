@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/signing"
 )
 
@@ -113,9 +114,11 @@ func (s *Service) record(view *fsm.View, f *Final) {
 	if !due && !confirms(view, f.Voters) {
 		return
 	}
-	if !s.submitted.record(append(slices.Clone(cosigners), string(view.Genesis().LogKey[:])), due) {
+	under := append(slices.Clone(cosigners), string(view.Genesis().LogKey[:]))
+	if !due && slices.Equal(under, s.written.recorded) && time.Since(s.written.recordedAt) < announceEvery {
 		return
 	}
+	s.written.recorded, s.written.recordedAt = under, time.Now()
 	if !sameVoters(f.Voters, Voters(s.cfg.View())) {
 		return // the voters have changed; the next round records the new ones
 	}
@@ -158,7 +161,7 @@ func (s *Service) isWitnessed(n *checkpoint.Note) bool {
 	}
 	p := *s.cfg.Witnesses
 	// The note's log has already been verified, so its key replaces any that the policy names.
-	p.Logs = logKeysOf(n, s.cfg.View())
+	p.Logs = []checkpoint.PolicyLog{{Key: logKeys(s.cfg.View())[0]}}
 	_, err := p.Verify(n)
 	return err == nil
 }
@@ -190,19 +193,18 @@ func (s *Service) sign(view *fsm.View, size uint64) (*checkpoint.Note, error) {
 // enough reports whether a quorum of the voters signed, and a quorum of the voters of the
 // newest recorded checkpoint. So new keys count only once the old ones have confirmed them.
 func enough(signed map[string]bool, note *checkpoint.Note, voters, before []Voter) bool {
-	if !quorum(signed, voters) {
-		return false
-	}
-	if len(before) == 0 {
-		return true
-	}
-	by, err := signedBy(note, before)
-	return err == nil && quorum(by, before)
+	return quorum(signed, voters) && (len(before) == 0 || signedByQuorum(note, before))
+}
+
+// signedByQuorum reports whether a quorum of the voters signed a note.
+func signedByQuorum(note *checkpoint.Note, voters []Voter) bool {
+	by, err := signedBy(note, voters)
+	return err == nil && quorum(by, voters)
 }
 
 // reply is a voter's response.
 type reply struct {
-	node       string
+	Voter
 	signatures []checkpoint.Signature
 	err        error
 }
@@ -221,9 +223,11 @@ func (s *Service) collect(ctx context.Context, note *checkpoint.Note, now, befor
 	defer cancel()
 	bare := note.Bytes()
 	replies := make(chan reply, len(voters))
+	refusals := make(map[string]string)
 	for _, v := range voters {
+		refusals[v.NodeID] = "no response in time"
 		go func() { // ends with ctx; collect doesn't wait for voters that hang
-			r := reply{node: v.NodeID}
+			r := reply{Voter: v}
 			var b []byte
 			if v.NodeID == s.cfg.Identity.NodeID() {
 				b, r.err = s.serveCosign(ctx, bare)
@@ -236,26 +240,20 @@ func (s *Service) collect(ctx context.Context, note *checkpoint.Note, now, befor
 			replies <- r
 		}()
 	}
-	refusals := make(map[string]string)
-	for _, v := range voters {
-		refusals[v.NodeID] = "no response in time"
-	}
 	signed := make(map[string]bool)
 	var late <-chan time.Time
 	for range voters {
 		select {
 		case r := <-replies:
+			if r.err == nil {
+				r.err = addGenuine(note, r.Voter, r.signatures)
+			}
 			if r.err != nil {
-				refusals[r.node] = r.err.Error()
+				refusals[r.NodeID] = r.err.Error()
 				break
 			}
-			i := slices.IndexFunc(voters, func(v Voter) bool { return v.NodeID == r.node })
-			if err := addGenuine(note, voters[i], r.signatures); err != nil {
-				refusals[r.node] = err.Error()
-				break
-			}
-			delete(refusals, r.node)
-			signed[r.node] = true
+			delete(refusals, r.NodeID)
+			signed[r.NodeID] = true
 		case <-late:
 			return refusals
 		case <-ctx.Done():
@@ -395,21 +393,17 @@ func (s *Service) send(ctx context.Context, id string) {
 		}
 		s.sending[id] = nil
 		s.mu.Unlock()
-		call, cancel := context.WithTimeout(ctx, callTimeout)
-		if _, err := s.cfg.Call(call, id, MethodPublish, note); err != nil {
+		if _, err := s.call(ctx, id, MethodPublish, note); err != nil {
 			s.cfg.Log.Debug("failed to send a checkpoint to a member", "to", id, "error", err)
 		}
-		cancel()
 	}
 }
 
 // await waits until this node has applied size entries, or ctx ends. The caller must check which.
 func (s *Service) await(ctx context.Context, size uint64) {
 	for have := s.cfg.Tree.Size(); have < size; have = s.cfg.Tree.Size() {
-		select {
-		case <-ctx.Done():
+		if !wait.On(ctx, s.cfg.Grown(have)) {
 			return
-		case <-s.cfg.Grown(have):
 		}
 	}
 }
@@ -429,12 +423,11 @@ func (s *Service) serveCosign(ctx context.Context, request []byte) ([]byte, erro
 		return nil, fmt.Errorf("this node's log is %q, not %q", view.Origin(), p.Origin)
 	}
 	s.hear(ctx)
-	if err := cmp.Or(s.refuted(p.Origin), s.named(view)); err != nil {
-		s.trouble.alarm(p.Size, err)
-		return nil, err
+	var signatures []checkpoint.Signature
+	if err = cmp.Or(s.refuted(p.Origin), s.named(view)); err == nil {
+		s.cfg.Faults.Reach(faults.BeforeCosign)
+		signatures, err = s.cosigner.Cosign(note, logKeys(view), s.cfg.Tree)
 	}
-	s.cfg.Faults.Reach(faults.BeforeCosign)
-	signatures, err := s.cosigner.Cosign(note, logKeys(view), s.cfg.Tree)
 	if err != nil {
 		s.trouble.alarm(p.Size, err)
 		return nil, err
@@ -450,16 +443,6 @@ func lines(signatures []checkpoint.Signature) (b []byte) {
 		b = append(b, signatures[i].Line()...)
 	}
 	return b
-}
-
-// logKeysOf returns the log's key for use in a policy, if the note belongs to this log.
-func logKeysOf(n *checkpoint.Note, view *fsm.View) (out []checkpoint.PolicyLog) {
-	for _, k := range logKeys(view) {
-		if k.Name == n.Checkpoint.Origin {
-			out = append(out, checkpoint.PolicyLog{Key: k})
-		}
-	}
-	return out
 }
 
 func logKeys(view *fsm.View) []checkpoint.Key {

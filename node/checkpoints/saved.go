@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // finalFile, in Config.Signed, is the newest final checkpoint as published. With it, a node
@@ -17,14 +17,14 @@ const finalFile = "final.txt"
 // save writes the newest final checkpoint to disk if it has changed.
 func (s *Service) save() {
 	f := s.Final()
-	if f == nil || f == s.saved {
+	if f == nil || f == s.written.saved {
 		return
 	}
-	if err := signing.ReplaceFile(s.cfg.FS, filepath.Join(s.cfg.Signed, finalFile), f.Bytes); err != nil {
+	if err := durable.Replace(s.cfg.FS, filepath.Join(s.cfg.Signed, finalFile), f.Bytes); err != nil {
 		s.cfg.Log.Warn("failed to save the newest final checkpoint", "error", err)
 		return
 	}
-	s.saved = f
+	s.written.saved = f
 }
 
 // restore loads the checkpoint that the previous run saved. It does not check again whether it

@@ -1,6 +1,7 @@
 package checkpoints
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"encoding/json"
@@ -10,16 +11,18 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -85,7 +88,7 @@ type Config struct {
 	// Keys is the directory for the keys, Signed the one for the signing history.
 	Keys, Signed string
 	// FS accesses the files in both. nil means the operating system's.
-	FS membership.FS
+	FS durable.FS
 	// MLDSA makes the node cosign with ML-DSA-44 too.
 	MLDSA bool
 	// Interval is how often a leader makes a checkpoint while the tree grows. 0 means
@@ -146,13 +149,15 @@ type Service struct {
 	// wanted tells Run to make a checkpoint now.
 	wanted  chan struct{}
 	outside []*outside
-	saved   *Final // the last one that save wrote; only Run uses it
 	// adding is held while a witness's signature is added and until the result is queued for the
 	// members. Otherwise a checkpoint with fewer signatures could replace it there.
-	adding    sync.Mutex
-	trouble   trouble
-	submitted submitted
-	told      told
+	adding  sync.Mutex
+	trouble trouble
+	// heard is when this node last asked the members for final checkpoints, or nil. against is a final
+	// checkpoint that this node's chain contradicts or has not reached yet, or nil.
+	heard   atomic.Pointer[time.Time]
+	against atomic.Pointer[checkpoint.Checkpoint]
+	written written
 
 	mu sync.Mutex // guards the fields below
 	// logKey is the log key that this node used last, or nil.
@@ -172,38 +177,13 @@ type Service struct {
 	sending map[string][]byte
 }
 
-// submitted is what this node last wrote to the chain. It keeps the node from repeating an event that is still
-// on its way.
-type submitted struct {
-	mu sync.Mutex // guards the fields below
-	// announced is when this node last published its keys, and times how often it has.
-	announced time.Time
-	times     int
-	// recorded lists the voters and log key of the last checkpoint, and recordedAt is when it was written.
-	recorded   []string
-	recordedAt time.Time
-}
-
-// announce reports whether the keys are due to be published, and numbers the attempt.
-func (s *submitted) announce() (times int, due bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if due = time.Since(s.announced) >= announceEvery; due {
-		s.announced = time.Now()
-		s.times++
-	}
-	return s.times, due
-}
-
-// record reports whether to write a checkpoint under some voters and log key. It always does if one is due.
-func (s *submitted) record(under []string, due bool) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !due && slices.Equal(under, s.recorded) && time.Since(s.recordedAt) < announceEvery {
-		return false
-	}
-	s.recorded, s.recordedAt = under, time.Now()
-	return true
+// written is what Run last wrote to the disk and the chain. It keeps Run from repeating a write, or
+// an event that is still on its way. Only Run's goroutine uses it.
+type written struct {
+	saved                   *Final   // the checkpoint in finalFile
+	announced               int      // how often this node has published its keys
+	recorded                []string // the voters and log key of the last recorded checkpoint
+	announcedAt, recordedAt time.Time
 }
 
 // Final is a published checkpoint.
@@ -221,21 +201,9 @@ type Final struct {
 
 // Status describes the newest checkpoints, and what prevents newer ones.
 type Status struct {
-	// Size is the size of the newest final checkpoint, At when this node made or received it, and
-	// Cosigned the number of voters that cosigned it.
-	Size     uint64
-	At       time.Time
-	Cosigned int
-	// Witnessed is the size of the newest checkpoint with a quorum of outside witnesses. If this
-	// node leads, Witnesses contains the reasons of those that don't cosign, by their names in
-	// the policy.
-	Witnessed uint64
-	Witnesses map[string]string
-	// Problem is why no newer checkpoint is final, or "". Refusals are the voters' reasons by
-	// node ID, if this node leads.
-	Problem  string
-	Refusals map[string]string
-	// Since is when that problem began, if this node leads.
+	// Refusals and Witnesses are set only if this node leads.
+	server.CheckpointStatus
+	// Since is when the problem began, if this node leads.
 	Since time.Time
 }
 
@@ -277,12 +245,7 @@ func Open(cfg Config) (*Service, error) {
 			return nil, err
 		}
 	}
-	if cfg.Interval == 0 {
-		cfg.Interval = DefaultInterval
-	}
-	if cfg.FS == nil {
-		cfg.FS = membership.OSFS{}
-	}
+	cfg.Interval, cfg.FS = cmp.Or(cfg.Interval, DefaultInterval), durable.OrOS(cfg.FS)
 	s := &Service{
 		cfg: cfg, replayer: newReplayer(&cfg), wanted: make(chan struct{}, 1), trouble: trouble{log: cfg.Log},
 		moved: make(chan struct{}), sending: make(map[string][]byte),
@@ -362,11 +325,13 @@ func (s *Service) Run(ctx context.Context) error {
 }
 
 // Want requests a checkpoint now, if this node leads.
-func (s *Service) Want() {
-	select {
-	case s.wanted <- struct{}{}:
-	default:
-	}
+func (s *Service) Want() { wait.Wake(s.wanted, struct{}{}) }
+
+// call calls a method of another member, for at most callTimeout.
+func (s *Service) call(ctx context.Context, nodeID, method string, request []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return s.cfg.Call(ctx, nodeID, method, request)
 }
 
 // Await returns the newest final checkpoint once it covers size entries. If witnessed is set, a

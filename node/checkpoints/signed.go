@@ -7,13 +7,13 @@ import (
 	"path/filepath"
 
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/node/signing"
 )
 
 // openMemory opens a signing history. If it is damaged, the error says how to continue without
 // it. The advice keeps the chain: this node may have the last copy.
-func openMemory(dir, name string, fsys membership.FS) (*signing.Memory, error) {
+func openMemory(dir, name string, fsys durable.FS) (*signing.Memory, error) {
 	m, err := signing.OpenMemory(filepath.Join(dir, name), fsys)
 	if errors.Is(err, signing.ErrDamaged) {
 		then := "the node then continues to sign"
@@ -29,10 +29,8 @@ func openMemory(dir, name string, fsys membership.FS) (*signing.Memory, error) {
 // Signed returns how many entries of a log a stopped node knows to be committed. It reads this
 // from the node's signing history: the node only signs, and only keeps, checkpoints of entries
 // that it has applied.
-func Signed(dir string, fsys membership.FS, origin string) (size uint64, err error) {
-	if fsys == nil {
-		fsys = membership.OSFS{}
-	}
+func Signed(dir string, fsys durable.FS, origin string) (size uint64, err error) {
+	fsys = durable.OrOS(fsys)
 	for _, name := range []string{logMemory, cosignMemory} {
 		m, err := openMemory(dir, name, fsys)
 		if err != nil {

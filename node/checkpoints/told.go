@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/exonode/exonode/chain"
@@ -22,23 +21,11 @@ const (
 	hearing = 500 * time.Millisecond
 )
 
-// told is what other members told this node about final checkpoints.
-type told struct {
-	mu sync.Mutex // guards the fields below
-	// heard is when this node last asked the members. against is a final checkpoint that this node's chain
-	// contradicts or has not reached yet, or nil.
-	heard   time.Time
-	against *checkpoint.Checkpoint
-}
-
 // hear asks the other members for their newest final checkpoints, if that is due. After an
 // absence, this node has the missing entries from the leader alone, which may have rewritten
 // the chain. Members that were present hold what a quorum signed.
 func (s *Service) hear(ctx context.Context) {
-	s.told.mu.Lock()
-	due := time.Since(s.told.heard) >= hearEvery
-	s.told.mu.Unlock()
-	if !due {
+	if at := s.heard.Load(); at != nil && time.Since(*at) < hearEvery {
 		return
 	}
 	// Ignore the caller's deadline: it must not make this node sign without asking first.
@@ -72,18 +59,12 @@ func (s *Service) hear(ctx context.Context) {
 			s.cfg.Log.Debug("rejected a member's final checkpoint", "error", err)
 		}
 	}
-	s.told.mu.Lock()
-	s.told.heard = time.Now()
-	s.told.mu.Unlock()
+	s.heard.Store(new(time.Now()))
 }
 
 // Installed makes the node ask the members before it cosigns again. It is called after a snapshot
 // was installed: the node did not apply those entries itself.
-func (s *Service) Installed() {
-	s.told.mu.Lock()
-	defer s.told.mu.Unlock()
-	s.told.heard = time.Time{}
-}
+func (s *Service) Installed() { s.heard.Store(nil) }
 
 // Explained returns Status with the leader's reasons, if the leader responds quickly. Only the
 // leader knows why checkpoints have stalled.
@@ -124,18 +105,15 @@ func (s *Service) receive(note *checkpoint.Note) error {
 	}
 	before := trusted(s.cfg.View())
 	final := enough(f.Signed, note, f.Voters, before)
-	if !final {
-		// The previous voters may still prove that this node's chain is wrong: it may have
-		// replaced them.
-		if by, err := signedBy(note, before); err != nil || !quorum(by, before) {
-			return fmt.Errorf("%w: %d of %d voters, and too few of the previous voters", checkpoint.ErrQuorum, len(f.Signed), len(f.Voters))
-		}
+	// The previous voters may still prove that this node's chain is wrong: it may have replaced them.
+	if !final && !signedByQuorum(note, before) {
+		return fmt.Errorf("%w: %d of %d voters, and too few of the previous voters", checkpoint.ErrQuorum, len(f.Signed), len(f.Voters))
 	}
 	if err := s.holds(&note.Checkpoint); err != nil {
-		s.told.mu.Lock()
-		defer s.told.mu.Unlock()
-		if s.told.against == nil || errors.Is(err, signing.ErrContradicts) {
-			s.told.against = &note.Checkpoint
+		if errors.Is(err, signing.ErrContradicts) {
+			s.against.Store(&note.Checkpoint)
+		} else {
+			s.against.CompareAndSwap(nil, &note.Checkpoint)
 		}
 		return err
 	}
@@ -164,21 +142,12 @@ func (s *Service) holds(p *checkpoint.Checkpoint) error {
 // refuted returns an error if a quorum has signed a different chain. This node then cosigns
 // nothing.
 func (s *Service) refuted(origin string) error {
-	s.told.mu.Lock()
-	p := s.told.against
-	s.told.mu.Unlock()
-	if p == nil {
-		return nil
-	}
-	if p.Origin == origin { // otherwise the cluster has been recovered since
+	p := s.against.Load()
+	if p != nil && p.Origin == origin { // otherwise the cluster has been recovered since
 		if err := s.holds(p); err != nil {
 			return err
 		}
 	}
-	s.told.mu.Lock()
-	defer s.told.mu.Unlock()
-	if s.told.against == p {
-		s.told.against = nil
-	}
+	s.against.CompareAndSwap(p, nil)
 	return nil
 }

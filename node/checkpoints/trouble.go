@@ -8,7 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/server"
 )
 
 // trouble remembers why this node makes or signs no checkpoint, and logs changes.
@@ -30,7 +32,7 @@ type trouble struct {
 func (t *trouble) status() Status {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return Status{Problem: t.problem, Refusals: maps.Clone(t.refusals), Since: t.since, Witnesses: make(map[string]string)}
+	return Status{server.CheckpointStatus{Problem: t.problem, Refusals: maps.Clone(t.refusals), Witnesses: make(map[string]string)}, t.since}
 }
 
 // cosigned ends a refusal.
@@ -66,7 +68,7 @@ func (t *trouble) note(problem string, refusals map[string]string) {
 // alarm logs why this node refuses to sign, if another node or the disk is at fault. It logs
 // each reason once until the node signs again, since the leader asks every second.
 func (t *trouble) alarm(size uint64, err error) {
-	alarming := []error{signing.ErrContradicts, ErrVerdict, signing.ErrBroken, signing.ErrUnwritten, ErrNamed}
+	alarming := []error{signing.ErrContradicts, ErrVerdict, signing.ErrBroken, durable.ErrUnwritten, ErrNamed}
 	i := slices.IndexFunc(alarming, func(k error) bool { return errors.Is(err, k) })
 	if i < 0 {
 		return

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/exonode/exonode/internal/wait"
 )
 
 const (
@@ -130,7 +132,7 @@ func (c *Clocks) now() moment { return moment{c.cfg.Now().Round(0), time.Now()} 
 // Run compares clocks until ctx ends.
 func (c *Clocks) Run(ctx context.Context) error {
 	for {
-		wait := every
+		pause := every
 		ahead, known := c.compare(ctx, every)
 		if known && ahead.Abs() >= Noticeable {
 			ahead, known = c.compare(ctx, 0) // all clocks may have been set since the last comparison
@@ -138,12 +140,10 @@ func (c *Clocks) Run(ctx context.Context) error {
 		if known {
 			c.conclude(ahead)
 		} else {
-			wait = time.Second // the cluster is starting, or has no quorum
+			pause = time.Second // the cluster is starting, or has no quorum
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, pause) {
 			return nil
-		case <-time.After(wait):
 		}
 	}
 }
@@ -198,12 +198,7 @@ func (c *Clocks) Steady() bool {
 // step returns by how much the wall clock was set since m.
 func (m *moment) step(now moment) time.Duration { return now.wall.Sub(m.wall) - now.at.Sub(m.at) }
 
-func (c *Clocks) question() {
-	select {
-	case c.doubt <- struct{}{}:
-	default:
-	}
-}
+func (c *Clocks) question() { wait.Wake(c.doubt, struct{}{}) }
 
 // Agree returns nil once this node's clock is known to agree with a quorum's, a *DisagreeError
 // once it is known not to, and ctx's error if that ends first. It asks no voters if an earlier
@@ -221,10 +216,8 @@ func (c *Clocks) Agree(ctx context.Context) error {
 			}
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, retry) {
 			return ctx.Err()
-		case <-time.After(retry):
 		}
 	}
 	return nil
@@ -233,16 +226,12 @@ func (c *Clocks) Agree(ctx context.Context) error {
 // Watch returns a *DisagreeError once this node's clock disagrees with a quorum's, and nil when ctx
 // ends.
 func (c *Clocks) Watch(ctx context.Context) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-c.doubt:
-		}
+	for wait.On(ctx, c.doubt) {
 		if err := c.Agree(ctx); errors.As(err, new(*DisagreeError)) {
 			return err
 		}
 	}
+	return nil
 }
 
 // Better returns the voters that responded recently and whose clocks agree with a quorum's.

@@ -6,24 +6,16 @@ import (
 	"path/filepath"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // Files is what Manifests needs of a file system; names are paths. Methods are called
 // one at a time.
 type Files interface {
+	durable.FS
 	// ReadDir returns the names in a directory, sorted.
 	ReadDir(dir string) ([]string, error)
-	// ReadFile returns an error that wraps fs.ErrNotExist where there is no
-	// such file; Rename and Remove do as well.
-	ReadFile(name string) ([]byte, error)
-	// WriteFile creates or replaces a file and syncs its content.
-	WriteFile(name string, data []byte) error
-	// Rename replaces to atomically.
-	Rename(from, to string) error
-	Remove(name string) error
-	// SyncDir makes what was created, renamed and removed in a directory
-	// durable.
-	SyncDir(dir string) error
 }
 
 // Model stands in for everything in Config.Dir, in a simulation of crashes: nothing of
@@ -43,7 +35,7 @@ type Model struct {
 }
 
 // osFiles are the operating system's.
-type osFiles struct{}
+type osFiles struct{ durable.OS }
 
 func (osFiles) ReadDir(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
@@ -57,12 +49,22 @@ func (osFiles) ReadDir(dir string) ([]string, error) {
 	return names, nil
 }
 
-func (osFiles) ReadFile(name string) ([]byte, error) { return os.ReadFile(name) }
-func (osFiles) Rename(from, to string) error         { return os.Rename(from, to) }
-func (osFiles) Remove(name string) error             { return os.Remove(name) }
-func (osFiles) SyncDir(dir string) error             { return syncDir(dir) }
-
+func (osFiles) SyncDir(dir string) error                 { return syncDir(dir) }
 func (osFiles) WriteFile(name string, data []byte) error { return writeSynced(name, data) }
+
+func writeSynced(path string, b []byte) error {
+	if err := durable.WriteFile(path, b); err != nil {
+		return fmt.Errorf("raftstore: %w", err)
+	}
+	return nil
+}
+
+func syncDir(dir string) error {
+	if err := durable.SyncDir(dir); err != nil {
+		return fmt.Errorf("raftstore: %w", err)
+	}
+	return nil
+}
 
 // openModel opens stores over a model.
 func openModel(cfg Config) (*Stores, error) {

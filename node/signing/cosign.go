@@ -77,13 +77,49 @@ func beginsIn(t Tree) func(Head) error {
 	}
 }
 
+// cosigningKeys sign a checkpoint together, with a timestamp.
+type cosigningKeys struct {
+	signers []*checkpoint.Signer
+	now     func() time.Time
+}
+
+func newCosigningKeys(signers []*checkpoint.Signer, now func() time.Time) (cosigningKeys, error) {
+	for _, s := range signers {
+		if t := s.Key().Type; t == checkpoint.Log {
+			return cosigningKeys{}, fmt.Errorf("signing: a key of type 0x%02x cannot cosign", byte(t))
+		}
+	}
+	return cosigningKeys{signers, now}, nil
+}
+
+// Keys returns the public keys.
+func (c cosigningKeys) Keys() []checkpoint.Key { return PublicKeys(c.signers) }
+
+// PublicKeys returns the public keys of some signers.
+func PublicKeys(signers []*checkpoint.Signer) (keys []checkpoint.Key) {
+	for _, s := range signers {
+		keys = append(keys, s.Key())
+	}
+	return keys
+}
+
+func (c cosigningKeys) sign(p *checkpoint.Checkpoint) (out []checkpoint.Signature, err error) {
+	for _, s := range c.signers {
+		signature, err := s.Sign(p, uint64(max(c.now().Unix(), 0)))
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, signature)
+	}
+	return out, nil
+}
+
 // Cosigner cosigns checkpoints of logs that this node has a copy of.
 type Cosigner struct {
-	memory  *Memory
-	signers []*checkpoint.Signer
+	cosigningKeys
+	memory *Memory
 	// check returns an error unless the first size entries may be cosigned.
 	check func(size uint64) error
-	now   func() time.Time
 }
 
 // NewCosigner returns a cosigner with one or more keys. Each of them signs every checkpoint. The
@@ -93,18 +129,17 @@ type Cosigner struct {
 // may be cosigned: their timestamps must not be far ahead of the node's clock, and their verdicts
 // must be valid.
 func NewCosigner(m *Memory, check func(size uint64) error, now func() time.Time, signers ...*checkpoint.Signer) (*Cosigner, error) {
-	for _, s := range signers {
-		if t := s.Key().Type; t == checkpoint.Log {
-			return nil, fmt.Errorf("signing: a key of type 0x%02x cannot cosign", byte(t))
-		}
+	keys, err := newCosigningKeys(signers, now)
+	if err != nil {
+		return nil, err
 	}
-	return &Cosigner{memory: m, signers: signers, check: check, now: now}, nil
+	return &Cosigner{keys, m, check}, nil
 }
 
 // Cosign returns a signature by each key over a checkpoint. One of the log's keys must have
 // signed the checkpoint, and its tree must be a prefix of t. Cosign records the tree on disk
 // before it signs. The error wraps ErrNotTheLog, ErrBehind, ErrOlder, ErrContradicts,
-// ErrUnwritten or ErrBroken, or comes from check.
+// durable.ErrUnwritten or ErrBroken, or comes from check.
 func (c *Cosigner) Cosign(n *checkpoint.Note, log []checkpoint.Key, t Tree) ([]checkpoint.Signature, error) {
 	p := &n.Checkpoint
 	signed, err := n.Verify(log...)
@@ -130,13 +165,5 @@ func (c *Cosigner) Cosign(n *checkpoint.Note, log []checkpoint.Key, t Tree) ([]c
 	if err := c.memory.Advance(p.Origin, Head{Size: p.Size, Root: p.Root}, beginsIn(t)); err != nil {
 		return nil, err
 	}
-	var out []checkpoint.Signature
-	for _, s := range c.signers {
-		signature, err := s.Sign(p, uint64(max(c.now().Unix(), 0)))
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, signature)
-	}
-	return out, nil
+	return c.sign(p)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // grown is a log in memory.
@@ -164,7 +165,7 @@ func TestCosignRefuses(t *testing.T) {
 			n := p.sign(t, g)
 			p.disk.ops, p.disk.stopAt = 0, 2
 			return n
-		}, g, ErrUnwritten},
+		}, g, durable.ErrUnwritten},
 		"a disk that fails": {func(t *testing.T, p *parties) *checkpoint.Note {
 			n := p.sign(t, g)
 			p.disk.ops, p.disk.stopAt = 0, 3

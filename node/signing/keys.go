@@ -2,17 +2,17 @@ package signing
 
 import (
 	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 
 	"filippo.io/mldsa"
 	mldsax509 "filippo.io/mldsa/x509"
 
-	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // pemType is the PEM type of key files. Each file has one PKCS #8 key, and each key has one
@@ -20,33 +20,31 @@ import (
 // kind.
 const pemType = "PRIVATE KEY"
 
+// NewKey generates an Ed25519 key.
+func NewKey() ed25519.PrivateKey {
+	seed := make([]byte, ed25519.SeedSize)
+	rand.Read(seed)
+	return ed25519.NewKeyFromSeed(seed)
+}
+
 // Ed25519Key reads a key, or generates one if the file doesn't exist. A new key is on disk before
 // it is returned: a key must not be lost once others know its public half. A nil fsys means the
 // operating system's.
-func Ed25519Key(path string, fsys membership.FS) (ed25519.PrivateKey, error) {
-	return loadOrDraw(path, fsys, func() ([]byte, error) {
-		_, key, err := ed25519.GenerateKey(nil)
-		if err != nil {
-			return nil, err
-		}
-		return x509.MarshalPKCS8PrivateKey(key)
-	}, parseEd25519)
+func Ed25519Key(path string, fsys durable.FS) (ed25519.PrivateKey, error) {
+	return loadOrDraw(path, fsys, func() ([]byte, error) { return x509.MarshalPKCS8PrivateKey(NewKey()) }, parseEd25519)
 }
 
 // ReadEd25519Key reads a key that Ed25519Key or KeepEd25519Key wrote. The error wraps
 // fs.ErrNotExist if there is none.
-func ReadEd25519Key(path string, fsys membership.FS) (ed25519.PrivateKey, error) {
+func ReadEd25519Key(path string, fsys durable.FS) (ed25519.PrivateKey, error) {
 	return loadOrDraw(path, fsys, nil, parseEd25519)
 }
 
 // KeepEd25519Key saves a key, and replaces an existing one. The key is on disk when it returns.
-func KeepEd25519Key(path string, fsys membership.FS, key ed25519.PrivateKey) error {
-	if fsys == nil {
-		fsys = membership.OSFS{}
-	}
+func KeepEd25519Key(path string, fsys durable.FS, key ed25519.PrivateKey) error {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err == nil {
-		err = ReplaceFile(fsys, path, pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der}))
+		err = durable.Replace(durable.OrOS(fsys), path, pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der}))
 	}
 	if err != nil {
 		return fmt.Errorf("save key %s: %w", path, err)
@@ -55,13 +53,10 @@ func KeepEd25519Key(path string, fsys membership.FS, key ed25519.PrivateKey) err
 }
 
 // GiveUp permanently removes keys, in order, and reports whether there were any.
-func GiveUp(fsys membership.FS, paths ...string) (some bool, err error) {
+func GiveUp(fsys durable.FS, paths ...string) (some bool, err error) {
 	for _, path := range paths {
-		err := fsys.Remove(path)
-		some = some || err == nil
-		if err == nil || errors.Is(err, fs.ErrNotExist) { // an earlier removal may not be synced yet
-			err = fsys.SyncDir(filepath.Dir(path))
-		}
+		existed, err := durable.Remove(fsys, path)
+		some = some || existed
 		if err != nil {
 			return some, fmt.Errorf("signing: remove key %s: %w", path, err)
 		}
@@ -81,7 +76,7 @@ func parseEd25519(der []byte) (ed25519.PrivateKey, error) {
 }
 
 // MLDSASeed is like Ed25519Key, for the 32-byte seed of an ML-DSA-44 key.
-func MLDSASeed(path string, fsys membership.FS) ([]byte, error) {
+func MLDSASeed(path string, fsys durable.FS) ([]byte, error) {
 	return loadOrDraw(path, fsys, func() ([]byte, error) {
 		key, err := mldsa.GenerateKey(mldsa.MLDSA44())
 		if err != nil {
@@ -100,10 +95,8 @@ func MLDSASeed(path string, fsys membership.FS) ([]byte, error) {
 	})
 }
 
-func loadOrDraw[T any](path string, fsys membership.FS, draw func() ([]byte, error), parse func([]byte) (T, error)) (key T, err error) {
-	if fsys == nil {
-		fsys = membership.OSFS{}
-	}
+func loadOrDraw[T any](path string, fsys durable.FS, draw func() ([]byte, error), parse func([]byte) (T, error)) (key T, err error) {
+	fsys = durable.OrOS(fsys)
 	b, err := fsys.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) && draw != nil {
 		der, err := draw()
@@ -111,7 +104,7 @@ func loadOrDraw[T any](path string, fsys membership.FS, draw func() ([]byte, err
 			return key, fmt.Errorf("generate key %s: %w", path, err)
 		}
 		b = pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der})
-		if err := ReplaceFile(fsys, path, b); err != nil {
+		if err := durable.Replace(fsys, path, b); err != nil {
 			return key, fmt.Errorf("save key %s: %w", path, err)
 		}
 	} else if err != nil {
@@ -125,22 +118,4 @@ func loadOrDraw[T any](path string, fsys membership.FS, draw func() ([]byte, err
 		return key, fmt.Errorf("key %s: %w", path, err)
 	}
 	return key, nil
-}
-
-// ReplaceFile writes a new file beside the old one, and renames it. The sync of the directory is
-// the commit point. If the error wraps ErrUnwritten, nothing was replaced.
-func ReplaceFile(fsys membership.FS, path string, b []byte) error {
-	next := path + ".new"
-	// Don't reuse a file that an earlier attempt left behind: its sync may have failed.
-	err := fsys.Remove(next)
-	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		err = fsys.WriteFile(next, b)
-	}
-	if err != nil {
-		return fmt.Errorf("%s %w: %w", path, ErrUnwritten, err)
-	}
-	if err := fsys.Rename(next, path); err != nil {
-		return err
-	}
-	return fsys.SyncDir(filepath.Dir(path))
 }

@@ -13,7 +13,7 @@ import (
 	"sync"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // Head identifies a tree by its size and RFC 6962 root.
@@ -34,9 +34,6 @@ var (
 	// ErrContradicts: the requested tree and the signed one don't belong to the same append-only
 	// log. One of the chains was forged or damaged.
 	ErrContradicts = errors.New("contradicts an earlier signature")
-	// ErrUnwritten: the file could not be written, for example on a full disk. The caller can
-	// retry.
-	ErrUnwritten = errors.New("could not be written and is unchanged")
 	// ErrBroken: the file may have been replaced or not, so the contents of the disk are unknown.
 	// Nothing is signed until the node restarts.
 	ErrBroken = errors.New("the newest signature may not be on disk: this node signs nothing until it is restarted")
@@ -54,7 +51,7 @@ const maxOrigins = 1024
 // use.
 type Memory struct {
 	path string
-	fs   membership.FS
+	fs   durable.FS
 
 	mu    sync.Mutex // guards the fields below, and the file
 	heads map[string]Head
@@ -72,17 +69,15 @@ type memoryFile struct {
 	Digest chain.Hash `json:"digest"`
 }
 
-func digest(heads map[string]Head) (chain.Hash, error) {
-	b, err := json.Marshal(heads) // map keys are sorted
-	return chain.LeafHash(b), err
+func digest(heads map[string]Head) chain.Hash {
+	b, _ := json.Marshal(heads) // always encodes, with sorted keys
+	return chain.LeafHash(b)
 }
 
 // OpenMemory reads a file, or starts an empty memory if there is none. The directory must exist.
 // A nil fsys means the operating system's.
-func OpenMemory(path string, fsys membership.FS) (*Memory, error) {
-	if fsys == nil {
-		fsys = membership.OSFS{}
-	}
+func OpenMemory(path string, fsys durable.FS) (*Memory, error) {
+	fsys = durable.OrOS(fsys)
 	m := &Memory{path: path, fs: fsys, heads: map[string]Head{}}
 	b, err := fsys.ReadFile(path)
 	switch {
@@ -114,11 +109,7 @@ func decodeMemory(b []byte) (map[string]Head, error) {
 	if f.Heads == nil {
 		return nil, errors.New("it has no heads")
 	}
-	d, err := digest(f.Heads)
-	if err != nil {
-		return nil, err
-	}
-	if d != f.Digest {
+	if digest(f.Heads) != f.Digest {
 		return nil, errors.New("its content does not match its digest")
 	}
 	return f.Heads, nil
@@ -169,7 +160,7 @@ func (m *Memory) Advance(origin string, next Head, consistent func(last Head) er
 	}
 	heads := maps.Clone(m.heads)
 	heads[origin] = next
-	if err := m.write(heads); errors.Is(err, ErrUnwritten) {
+	if err := m.write(heads); errors.Is(err, durable.ErrUnwritten) {
 		return fmt.Errorf("signing: %w", err)
 	} else if err != nil {
 		m.broken = fmt.Errorf("signing: %w: %w", ErrBroken, err)
@@ -180,15 +171,11 @@ func (m *Memory) Advance(origin string, next Head, consistent func(last Head) er
 }
 
 func (m *Memory) write(heads map[string]Head) error {
-	d, err := digest(heads)
+	b, err := json.Marshal(memoryFile{Version: memoryVersion, Heads: heads, Digest: digest(heads)})
 	if err != nil {
 		return err
 	}
-	b, err := json.Marshal(memoryFile{Version: memoryVersion, Heads: heads, Digest: d})
-	if err != nil {
-		return err
-	}
-	if err := ReplaceFile(m.fs, m.path, b); err != nil {
+	if err := durable.Replace(m.fs, m.path, b); err != nil {
 		return err
 	}
 	m.kept, m.written = true, true

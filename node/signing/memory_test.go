@@ -12,8 +12,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/property"
-	"github.com/exonode/exonode/membership"
 )
 
 // disk is a file system with one directory. From a given operation on, all operations fail, as
@@ -32,7 +32,7 @@ type disk struct {
 	late        bool
 }
 
-var _ membership.FS = (*disk)(nil)
+var _ durable.FS = (*disk)(nil)
 
 func newDisk() *disk { return diskOf(nil) }
 
@@ -192,7 +192,7 @@ func TestMemorySurvivesCrashes(t *testing.T) {
 				}
 				fork, signed = of, h
 			}
-			if errors.Is(err, errPower) && !errors.Is(err, ErrUnwritten) {
+			if errors.Is(err, errPower) && !errors.Is(err, durable.ErrUnwritten) {
 				if again := m.Advance("log", tree(100, of), extends(of)); !errors.Is(again, ErrBroken) {
 					t.Fatalf("after a write that failed: %v", again)
 				}
@@ -219,7 +219,7 @@ func TestFullDisk(t *testing.T) {
 	m := openAt(t, d)
 	for size := range uint64(3) {
 		for d.ops, d.stopAt = 0, 1; d.stopAt <= 2; d.ops, d.stopAt = 0, d.stopAt+1 {
-			if err := m.Advance("log", tree(size+1, 1), extends(1)); !errors.Is(err, ErrUnwritten) || errors.Is(err, ErrBroken) {
+			if err := m.Advance("log", tree(size+1, 1), extends(1)); !errors.Is(err, durable.ErrUnwritten) || errors.Is(err, ErrBroken) {
 				t.Errorf("operation %d fails: %v", d.stopAt, err)
 			}
 		}

@@ -27,44 +27,31 @@ type SizeError struct {
 }
 
 // Error implements error.
-func (e *SizeError) Error() string {
-	return fmt.Sprintf("signing: the newest cosigned tree has size %d", e.Size)
-}
+func (e *SizeError) Error() string { return fmt.Sprintf("the witness has size %d", e.Size) }
 
 // Witness cosigns checkpoints of logs that it has no copy of, based on consistency proofs
 // (c2sp.org/tlog-witness). It has separate keys, since its signature only says that it has seen a
 // single history of the log, not that it knows the entries. Safe for concurrent use.
 type Witness struct {
-	mu      sync.Mutex // makes the size check and the update of memory one step
-	memory  *Memory
-	signers []*checkpoint.Signer
-	logs    []checkpoint.Key
-	now     func() time.Time
+	cosigningKeys
+	mu     sync.Mutex // makes the size check and the update of memory one step
+	memory *Memory
+	logs   []checkpoint.Key
 }
 
 // NewWitness returns a witness for the logs with the given keys. A log may have several keys. The
 // memory must not be shared with other signers.
 func NewWitness(m *Memory, logs []checkpoint.Key, now func() time.Time, signers ...*checkpoint.Signer) (*Witness, error) {
-	for _, s := range signers {
-		if t := s.Key().Type; t == checkpoint.Log {
-			return nil, fmt.Errorf("signing: a key of type 0x%02x cannot cosign", byte(t))
-		}
+	keys, err := newCosigningKeys(signers, now)
+	if err != nil {
+		return nil, err
 	}
-	return &Witness{memory: m, signers: signers, logs: slices.Clone(logs), now: now}, nil
-}
-
-// Keys returns the witness's public keys.
-func (w *Witness) Keys() []checkpoint.Key {
-	var keys []checkpoint.Key
-	for _, s := range w.signers {
-		keys = append(keys, s.Key())
-	}
-	return keys
+	return &Witness{cosigningKeys: keys, memory: m, logs: slices.Clone(logs)}, nil
 }
 
 // Add cosigns a checkpoint. One of the log's keys must have signed the checkpoint, and its tree
 // must extend the last cosigned one. Add records the tree on disk before it signs. The error
-// wraps ErrUnknownLog, ErrNotTheLog, ErrRequest, chain.ErrProof, ErrContradicts, ErrUnwritten or
+// wraps ErrUnknownLog, ErrNotTheLog, ErrRequest, chain.ErrProof, ErrContradicts, durable.ErrUnwritten or
 // ErrBroken, or is a *SizeError.
 func (w *Witness) Add(r *tlogwitness.Request) ([]checkpoint.Signature, error) {
 	p := &r.Note.Checkpoint
@@ -94,13 +81,5 @@ func (w *Witness) Add(r *tlogwitness.Request) ([]checkpoint.Signature, error) {
 	if err != nil {
 		return nil, err
 	}
-	var out []checkpoint.Signature
-	for _, s := range w.signers {
-		signature, err := s.Sign(p, uint64(max(w.now().Unix(), 0)))
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, signature)
-	}
-	return out, nil
+	return w.sign(p)
 }

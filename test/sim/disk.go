@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/node/raftstore"
 	"github.com/exonode/exonode/outbox"
 )
@@ -277,7 +277,7 @@ type flat struct {
 
 var (
 	_ raftstore.Files = flat{}
-	_ membership.FS   = flat{}
+	_ durable.FS      = flat{}
 )
 
 func (f flat) name(p string) string { return f.dir + "/" + path.Base(p) }
