@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"go/constant"
 	"go/token"
 	"go/types"
@@ -11,77 +12,80 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
-// value returns whether a boolean is true, or whether a value is or contains an error.
-func (w *walk) value(v ssa.Value, s *state) (yes, known bool) {
+// value returns what is known of a value.
+func (w *walk) value(v ssa.Value, s *state) truth {
 	switch x := v.(type) {
 	case *ssa.Const:
-		return x.Value != nil && x.Value.Kind() == constant.Bool && constant.BoolVal(x.Value), true
+		return truthOf(constantOf(x, constant.Bool) != nil && constant.BoolVal(x.Value))
 	case *ssa.MakeInterface:
-		return true, true
+		return yes
+	case *ssa.MakeSlice:
+		return cmp.Or(s.get(w.numbers[v]), no)
 	case *ssa.ChangeInterface:
 		return w.value(x.X, s)
 	case *ssa.UnOp:
 		if x.Op == token.NOT {
-			yes, known = w.value(x.X, s)
-			return !yes, known
+			return -w.value(x.X, s)
 		}
 		if _, global := x.X.(*ssa.Global); global && isError(x.Type()) {
-			return true, true // such as io.EOF
+			return yes // such as io.EOF
 		}
 	case *ssa.BinOp:
 		if of, full := tests(x); of != nil {
-			if yes, known := w.value(of, s); known && (yes || isError(of.Type())) {
-				return yes == full, true
+			if is := w.value(of, s); is == yes || is == no && isError(of.Type()) {
+				return truthOf(is == full)
 			}
 		}
 	}
-	if n, ok := w.numbers[v]; ok {
-		yes, known = s.get(n)
-	}
-	_, empty := v.(*ssa.MakeSlice)
-	return yes, known || empty
+	return s.get(w.numbers[v])
 }
 
-// tests returns the error or the list of errors whose presence a condition tests, and whether the condition is true if
-// there is one.
-func tests(cond *ssa.BinOp) (of ssa.Value, full bool) {
+// constantOf returns a value if it is a constant of a kind, or nil.
+func constantOf(v ssa.Value, kind constant.Kind) constant.Value {
+	if c, ok := v.(*ssa.Const); ok && c.Value != nil && c.Value.Kind() == kind {
+		return c.Value
+	}
+	return nil
+}
+
+// tests returns the error or the list of errors whose presence a condition tests, and the condition's truth if
+// there is an error.
+func tests(cond *ssa.BinOp) (of ssa.Value, full truth) {
 	x, y := cond.X, cond.Y
 	if _, ok := x.(*ssa.Const); ok {
 		x, y = y, x
 	}
 	c, ok := y.(*ssa.Const)
 	if !ok {
-		return nil, false
+		return nil, unknown
 	}
 	if c.IsNil() && isFailure(x.Type()) {
-		return x, cond.Op == token.NEQ
+		return x, truthOf(cond.Op == token.NEQ)
 	}
-	if call, ok := x.(*ssa.Call); ok && callee(call).Name() == "len" && isFailure(call.Call.Args[0].Type()) && c.Value != nil {
+	if call, ok := x.(*ssa.Call); ok && call.Call.Value.Name() == "len" && isFailure(call.Call.Args[0].Type()) && c.Value != nil {
 		compare := func(n int64) bool { return constant.Compare(constant.MakeInt64(n), cond.Op, c.Value) }
 		if compare(0) != compare(1) {
-			return call.Call.Args[0], compare(1)
+			return call.Call.Args[0], truthOf(compare(1))
 		}
 	}
-	return nil, false
+	return nil, unknown
 }
 
 // assume notes that a condition is true or false. It returns false if that is impossible.
-func (w *walk) assume(cond ssa.Value, truth bool, s *state) bool {
-	if yes, known := w.value(cond, s); known {
-		return yes == truth
+func (w *walk) assume(cond ssa.Value, is truth, s *state) bool {
+	if known := w.value(cond, s); known != unknown {
+		return known == is
 	}
-	s.set(w.number(cond), truth, true)
+	s.set(w.number(cond), is)
 	switch v := cond.(type) {
 	case *ssa.UnOp:
-		if v.Op == token.NOT {
-			return w.assume(v.X, !truth, s)
-		}
+		return v.Op != token.NOT || w.assume(v.X, -is, s)
 	case *ssa.BinOp:
-		if of, full := tests(v); of != nil && (isError(of.Type()) || truth != full) { // a list can contain nil
-			s.set(w.number(of), truth == full, true)
+		if of, full := tests(v); of != nil && (isError(of.Type()) || is != full) { // a list can contain nil
+			s.set(w.number(of), truthOf(is == full))
 		}
 	case *ssa.Call:
-		return !truth || w.assumeKind(v, s)
+		return is == no || w.assumeKind(v, s)
 	}
 	return true
 }
@@ -95,10 +99,10 @@ func (w *walk) assumeKind(call *ssa.Call, s *state) bool {
 	if fn == nil || len(fn.Blocks) > 0 || len(call.Call.Args) == 0 || !isError(call.Call.Args[0].Type()) {
 		return true
 	}
-	if yes, known := w.value(call.Call.Args[0], s); known && !yes {
+	if w.value(call.Call.Args[0], s) == no {
 		return false
 	}
-	s.set(w.number(call.Call.Args[0]), true, true)
+	s.set(w.number(call.Call.Args[0]), yes)
 	said := fn.Name()
 	if len(call.Call.Args) > 1 {
 		said = call.Call.Args[1].String()
@@ -111,19 +115,16 @@ func (w *walk) assumeKind(call *ssa.Call, s *state) bool {
 }
 
 // begins returns whether a loop whose bounds are constants runs at all.
-func begins(cond ssa.Value, b, from *ssa.BasicBlock) (yes, known bool) {
+func begins(cond ssa.Value, b, from *ssa.BasicBlock) truth {
 	test, ok := cond.(*ssa.BinOp)
 	if !ok || from == nil {
-		return false, false
+		return unknown
 	}
 	number := func(v ssa.Value) constant.Value {
 		if phi, ok := v.(*ssa.Phi); ok && phi.Block() == b {
 			v = phi.Edges[slices.Index(b.Preds, from)]
 		}
-		if c, ok := v.(*ssa.Const); ok && c.Value != nil && c.Value.Kind() == constant.Int {
-			return c.Value
-		}
-		return nil
+		return constantOf(v, constant.Int)
 	}
 	integer := func(v ssa.Value) constant.Value {
 		if sum, ok := v.(*ssa.BinOp); ok && sum.Op == token.ADD {
@@ -135,30 +136,29 @@ func begins(cond ssa.Value, b, from *ssa.BasicBlock) (yes, known bool) {
 	}
 	x, y := integer(test.X), integer(test.Y)
 	if x == nil || y == nil {
-		return false, false
+		return unknown
 	}
-	return constant.Compare(x, test.Op, y), true
+	return truthOf(constant.Compare(x, test.Op, y))
 }
 
 // derive returns whether the result of another module's function is an error, given its arguments: errors.New always
 // is, and errors.Join and append are if one of their arguments is.
-func (w *walk) derive(in ssa.CallInstruction, s *state) (yes, known bool) {
+func (w *walk) derive(in ssa.CallInstruction, s *state) truth {
 	common := in.Common()
 	at := failure(common.Signature().Results())
 	if fn := common.StaticCallee(); fn != nil {
 		f := object(fn)
 		if at < 0 || len(fn.Blocks) > 0 || f == nil || f.Pkg() == nil {
-			return false, false
+			return unknown
 		}
 		makes := f.Name() == "Errorf" || f.Name() == "Error" || strings.HasPrefix(f.Name(), "New")
 		if pkg := f.Pkg().Path(); makes && (pkg == "fmt" || strings.HasSuffix(pkg, "errors") || strings.HasSuffix(pkg, "/status") || strings.HasSuffix(pkg, "/connect")) {
-			return true, true
+			return yes
 		}
-	} else if callee(in).Name() != "append" {
-		return false, false
+	} else if common.Value.Name() != "append" {
+		return unknown
 	}
-	given := false
-	known = true
+	var given []truth
 	for _, a := range common.Args {
 		items := elements(a)
 		if items == nil {
@@ -166,12 +166,14 @@ func (w *walk) derive(in ssa.CallInstruction, s *state) (yes, known bool) {
 		}
 		for _, item := range items {
 			if isFailure(item.Type()) {
-				failed, certain := w.value(item, s)
-				given, yes, known = true, yes || failed, known && certain
+				given = append(given, w.value(item, s))
 			}
 		}
 	}
-	return yes, given && (yes || known)
+	if len(given) == 0 {
+		return unknown
+	}
+	return slices.Max(given)
 }
 
 // responses are the types through which services answer requests, with the beginning of their package.
@@ -203,10 +205,9 @@ func (w *walk) answersError(call ssa.CallInstruction, s *state) bool {
 		return true
 	}
 	return slices.ContainsFunc(args, func(a ssa.Value) bool {
-		if c, ok := a.(*ssa.Const); ok && c.Value != nil && c.Value.Kind() == constant.Int {
+		if c, ok := a.(*ssa.Const); ok && constantOf(c, constant.Int) != nil {
 			return 400 <= c.Int64() && c.Int64() < 600
 		}
-		yes, _ := w.value(a, s)
-		return yes && isError(a.Type())
+		return isError(a.Type()) && w.value(a, s) == yes
 	})
 }

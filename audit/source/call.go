@@ -11,13 +11,7 @@ import (
 // call executes a call, and returns the possible states after it.
 func (w *walk) call(in ssa.CallInstruction, s state) []state {
 	e := w.sites[in]
-	before, at := s, failure(in.Common().Signature().Results())
-	w.returns(in, func(i int) (yes, known bool) {
-		if i == at {
-			yes, known = w.derive(in, &before)
-		}
-		return yes, known
-	}, &s)
+	w.result(in, w.derive(in, &s), &s)
 	if e == nil {
 		return []state{s}
 	}
@@ -32,30 +26,29 @@ func (w *walk) call(in ssa.CallInstruction, s state) []state {
 	if len(e.passed) > 0 && e.later {
 		w.start(e, &s)
 	}
-	ran := false
+	runs := w.runs(e)
 	var after []state
-	for _, f := range w.runs(e) {
+	for _, f := range runs {
 		if results := f.fn.Signature.Results(); w.matters[f.fn] || results.Len() == 1 && isFailure(results.At(0).Type()) {
 			after = append(after, w.run(e, f, s)...)
 		} else if returns(f.fn) {
 			after = append(after, s)
 		}
-		ran = true
 	}
 	switch {
 	case e.change != nil && w.decides(e):
 		after = append(after, w.fails(e, s)...)
 		w.change(e.change.id, step{at: e}, &s)
-		w.result(e, false, &s)
-	case ran:
+		w.result(e.call, no, &s)
+	case len(runs) > 0:
 		return merge(after)
-	case w.serves(in):
+	case w.known.Serves.include(staticObject(in)):
 		w.ends = append(w.ends, state{pending: s.pending})
 	}
 	if e.later {
 		return append(after, s)
 	}
-	return merge(append(after, w.runPassed(e, []state{s})...))
+	return merge(append(after, w.runPassed(e, s)...))
 }
 
 // returns reports whether a function ever returns. One that ends with os.Exit doesn't.
@@ -69,9 +62,9 @@ func returns(fn *ssa.Function) bool {
 // record executes a call that records.
 func (w *walk) record(e *site, s state) []state {
 	w.try(e, &s)
-	wit := w.witnesses[e.at]
-	if wit == nil {
-		wit = &witness{id: int32(len(w.witnesses) + 1), at: e, permit: e.record.permit}
+	rec := w.recordCalls[e.at]
+	if rec == nil {
+		rec = &recordCall{id: int32(len(w.recordCalls) + 1), at: e, permit: e.record.permit}
 		for _, t := range w.program.kinds(e, w.in) {
 			k := kind{}
 			if t.whole {
@@ -83,24 +76,24 @@ func (w *walk) record(e *site, s state) []state {
 			if t.given {
 				k.up = 1
 			}
-			wit.kinds = append(wit.kinds, k)
+			rec.kinds = append(rec.kinds, k)
 		}
-		w.witnesses[e.at] = wit
+		w.recordCalls[e.at] = rec
 	}
 	after := w.fails(e, s)
 	for i := range after {
-		after[i].refused = wit
+		after[i].refused = rec
 	}
 	if !e.record.around {
-		w.recorded(wit, &s)
-		w.result(e, false, &s)
+		w.recorded(rec, &s)
+		w.result(e.call, no, &s)
 		return append(after, s)
 	}
 	inside := s
 	inside.pending, inside.record, inside.permit = nil, nil, nil
-	for _, end := range w.runPassed(e, []state{inside}) {
+	for _, end := range w.runPassed(e, inside) {
 		for _, id := range end.pending {
-			w.cover(id, wit)
+			w.cover(id, rec)
 		}
 		end.pending, end.record, end.permit = s.pending, s.record, s.permit
 		after = append(after, end)
@@ -109,30 +102,39 @@ func (w *walk) record(e *site, s state) []state {
 }
 
 // runPassed executes the functions that a call passes to another module's function.
-func (w *walk) runPassed(e *site, all []state) []state {
+func (w *walk) runPassed(e *site, s state) []state {
+	all := []state{s}
+	for _, f := range w.passed(e) {
+		all = branch(all, func(s state) []state { return w.run(e, f, s) })
+	}
+	return all
+}
+
+// passed returns the functions that a call passes to another module's function.
+func (w *walk) passed(e *site) (all []closure) {
 	for _, v := range e.passed {
 		fns, _ := w.functionsIn(v)
 		for _, f := range fns {
 			f.passed = true
-			all = branch(all, func(s state) []state { return w.run(e, f, s) })
+			all = append(all, f)
 		}
 	}
 	return all
 }
 
 // recorded notes that a record succeeded.
-func (w *walk) recorded(wit *witness, s *state) {
+func (w *walk) recorded(rec *recordCall, s *state) {
 	var left changes
 	for _, id := range s.pending {
 		if w.places[id].Permit || !w.counts(id) {
 			left = append(left, id)
 		} else {
-			w.cover(id, wit)
+			w.cover(id, rec)
 		}
 	}
-	s.pending, s.record = left, wit
-	if wit.permit {
-		s.permit = wit
+	s.pending, s.record = left, rec
+	if rec.permit {
+		s.permit = rec
 	}
 }
 
@@ -158,7 +160,7 @@ func (w *walk) change(id int32, from step, s *state) {
 // counts reports whether the function's own records count for a change.
 func (w *walk) counts(id int32) bool { return !w.dispatch || w.made[id].by == nil }
 
-func (w *walk) cover(id int32, by *witness) {
+func (w *walk) cover(id int32, by *recordCall) {
 	by.used = true
 	if !slices.Contains(w.covered[id], by) {
 		w.covered[id] = append(w.covered[id], by)
@@ -188,15 +190,14 @@ func (w *walk) run(e *site, f closure, s state) []state {
 	for _, o := range sum.outcomes {
 		next := s
 		for _, cell := range w.cells(e, f) {
-			yes, known := o.get(w.number(cell))
-			next.set(w.number(cell), yes, known)
+			next.set(w.number(cell), o.get(w.number(cell)))
 		}
 		for _, a := range e.call.Common().Args {
 			if c, ok := a.(*ssa.MakeClosure); ok && !f.passed && !sum.runs(c.Fn.(*ssa.Function), map[*summary]bool{}) {
 				w.escape(c, &next)
 			}
 		}
-		failed, _ := o.get(^int32(at))
+		failed := o.get(^int32(at)) == yes
 		next.failed = s.failed || o.failed || failed && f.passed && callName(e.call) == "(*errgroup.Group).Go" // Wait returns it
 		if o.refused != nil {
 			next.refused = w.below(e, o.refused)
@@ -204,7 +205,7 @@ func (w *walk) run(e *site, f closure, s state) []state {
 		if o.record != nil {
 			w.recorded(w.below(e, o.record), &next)
 		} else if o.refused == nil && records && !failed {
-			next.refused = &witness{id: -1, at: e, silent: true}
+			next.refused = &recordCall{id: -1, at: e, silent: true}
 		}
 		for _, id := range o.pending {
 			if c := w.places[id]; c.callee == nil {
@@ -214,9 +215,9 @@ func (w *walk) run(e *site, f closure, s state) []state {
 		}
 		switch {
 		case !f.passed:
-			w.returns(e.call, func(i int) (bool, bool) { return o.get(^int32(i)) }, &next)
+			w.returns(e.call, &o, &next)
 		case failed:
-			w.result(e, true, &next)
+			w.result(e.call, yes, &next)
 		}
 		after = append(after, next)
 	}
@@ -261,26 +262,26 @@ func (w *walk) escape(c *ssa.MakeClosure, s *state) {
 	for _, v := range c.Bindings {
 		if cell, ok := w.address(v).(*ssa.Alloc); ok {
 			w.loose[cell] = true
-			s.set(w.number(cell), false, false)
+			s.set(w.number(cell), unknown)
 		}
 	}
 }
 
 // below returns what a function's record is for the caller.
-func (w *walk) below(e *site, inner *witness) *witness {
-	wit := w.witnesses[e.at]
-	if wit == nil {
-		wit = &witness{id: int32(len(w.witnesses) + 1), at: e, permit: inner.permit, silent: inner.silent}
-		w.witnesses[e.at] = wit
+func (w *walk) below(e *site, inner *recordCall) *recordCall {
+	rec := w.recordCalls[e.at]
+	if rec == nil {
+		rec = &recordCall{id: int32(len(w.recordCalls) + 1), at: e, permit: inner.permit, silent: inner.silent}
+		w.recordCalls[e.at] = rec
 	}
-	wit.used = wit.used || inner.used
+	rec.used = rec.used || inner.used
 	for _, k := range inner.kinds {
 		k.up = max(0, k.up-1)
-		if !slices.Contains(wit.kinds, k) {
-			wit.kinds = append(wit.kinds, k)
+		if !slices.Contains(rec.kinds, k) {
+			rec.kinds = append(rec.kinds, k)
 		}
 	}
-	return wit
+	return rec
 }
 
 // callee returns the summary of a function that a call runs, for what is known of the arguments.
@@ -288,13 +289,11 @@ func (w *walk) callee(e *site, f closure, s *state) *summary {
 	var start state
 	for _, param := range f.fn.Params {
 		if a := argument(e.call, param); !f.passed && a != nil && tracked(param.Type()) {
-			yes, known := w.value(a, s)
-			start.set(w.number(param), yes, known)
+			start.set(w.number(param), w.value(a, s))
 		}
 	}
 	for _, cell := range w.cells(e, f) {
-		yes, known := s.get(w.number(cell))
-		start.set(w.number(cell), yes, known)
+		start.set(w.number(cell), s.get(w.number(cell)))
 	}
 	if deep := w.in.depth() > 4; deep || !w.asks[f.fn] {
 		if sum := w.summarise(f.fn, nil, start.facts); deep || !w.asks[f.fn] {
@@ -320,30 +319,33 @@ func (p *program) ask(param *ssa.Parameter) {
 func (w *walk) functionsIn(v ssa.Value) (all []closure, known bool) {
 	known = true
 	for _, o := range w.origins(v, w.in) {
-		f := closure{}
+		f := closure{fn: functionOf(o.value)}
 		switch v := o.value.(type) {
-		case *ssa.Function:
-			f.fn = v
+		case *ssa.Function, *ssa.Const:
 		case *ssa.MakeClosure:
-			f.fn = v.Fn.(*ssa.Function)
 			if o.in != nil && w.in.find(o.in.callee) != o.in {
 				f.home = o.in
 			}
 		case *ssa.Parameter:
 			w.ask(v)
 			known = known && !w.entries[w.fn]
-			continue
-		case *ssa.Const:
-			continue
 		default:
 			known = false
-			continue
 		}
-		if len(f.fn.Blocks) > 0 {
+		if f.fn != nil && len(f.fn.Blocks) > 0 {
 			all = append(all, f)
 		}
 	}
 	return all, known
+}
+
+// functionOf returns the function that a value is, or of which it is a closure, or nil.
+func functionOf(v ssa.Value) *ssa.Function {
+	if c, ok := v.(*ssa.MakeClosure); ok {
+		v = c.Fn
+	}
+	fn, _ := v.(*ssa.Function)
+	return fn
 }
 
 // runs returns the module's functions that a call may run.
@@ -372,17 +374,9 @@ func (w *walk) start(e *site, s *state) {
 	if _, ok := e.at.(*ssa.Go); ok && e.change != nil && w.decides(e) {
 		w.change(e.change.id, step{at: e}, s)
 	}
-	all := w.runs(e)
-	for _, v := range e.passed {
-		fns, _ := w.functionsIn(v)
-		for _, f := range fns {
-			f.passed = true
-			all = append(all, f)
-		}
-	}
-	for _, f := range all {
+	for _, f := range append(w.runs(e), w.passed(e)...) {
 		for _, cell := range w.cells(e, f) {
-			s.set(w.number(cell), false, false)
+			s.set(w.number(cell), unknown)
 		}
 		sum := w.callee(e, f, &state{})
 		if w.starts[sum] = true; slices.ContainsFunc(sum.outcomes, func(o state) bool { return o.record != nil }) {
@@ -462,30 +456,29 @@ func (w *walk) fails(e *site, s state) []state {
 	if !e.fails {
 		return nil
 	}
-	w.result(e, true, &s)
+	w.result(e.call, yes, &s)
 	return []state{s}
 }
 
-// result notes whether a call returned an error.
-func (w *walk) result(e *site, failed bool, s *state) {
-	at := failure(e.call.Common().Signature().Results())
-	w.returns(e.call, func(i int) (bool, bool) { return failed, i == at }, s)
+// result notes whether a call returned an error. Its other results become unknown.
+func (w *walk) result(in ssa.CallInstruction, failed truth, s *state) {
+	var end state
+	end.set(^int32(failure(in.Common().Signature().Results())), failed)
+	w.returns(in, &end, s)
 }
 
-// returns notes the results of a call.
-func (w *walk) returns(in ssa.CallInstruction, get func(int) (yes, known bool), s *state) {
+// returns notes the results of a call, from the state in which the callee ended.
+func (w *walk) returns(in ssa.CallInstruction, end, s *state) {
 	v := in.Value()
 	if v == nil {
 		return
 	}
 	if tracked(v.Type()) {
-		yes, known := get(0)
-		s.set(w.number(v), yes, known)
+		s.set(w.number(v), end.get(^0))
 	}
 	for _, r := range referrers(v) {
 		if x, ok := r.(*ssa.Extract); ok && tracked(x.Type()) {
-			yes, known := get(x.Index)
-			s.set(w.number(x), yes, known)
+			s.set(w.number(x), end.get(^int32(x.Index)))
 		}
 	}
 }
@@ -494,7 +487,7 @@ func (w *walk) returns(in ssa.CallInstruction, get func(int) (yes, known bool), 
 func (w *walk) decides(e *site) bool {
 	changes, known := w.decided[e]
 	if !known {
-		changes = w.decide(e.judge, deciding(e.judge, e.call), w.in)
+		changes = w.decide(e.cond, deciding(e.cond, e.call), w.in)
 		w.decided[e] = changes
 	}
 	return changes

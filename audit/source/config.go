@@ -31,8 +31,8 @@ func (e *ConfigError) Error() string {
 	return fmt.Sprintf("%s:%d: %s", configFile, e.Line, e.Problem)
 }
 
-// settings are the contents of audit.yaml.
-type settings struct{ witness, state, changes, exempt []entry }
+// settings are the contents of audit.yaml. The file calls the records "witness".
+type settings struct{ records, state, changes, exempt []entry }
 
 // entry is an item of a list in audit.yaml.
 type entry struct {
@@ -64,7 +64,7 @@ func parseSettings(text []byte) (*settings, error) {
 	} else if err != nil {
 		return nil, &ConfigError{Problem: err.Error()}
 	}
-	lists := map[string]*[]entry{"witness": &s.witness, "state": &s.state, "changes": &s.changes, "exempt": &s.exempt}
+	lists := map[string]*[]entry{"witness": &s.records, "state": &s.state, "changes": &s.changes, "exempt": &s.exempt}
 	return s, eachField(doc, []string{"witness", "state", "changes", "exempt"}, func(key string, list *yaml.Node) error {
 		if list.Kind != yaml.SequenceNode {
 			return mistake(list, "%s is not a list: begin each item with a dash", key)

@@ -17,8 +17,8 @@ exempt:
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(s.witness) != 2 || s.witness[0].name != "example.com/shop/audit.Log.Record" || !s.witness[1].permit {
-		t.Errorf("witness: %+v", s.witness)
+	if len(s.records) != 2 || s.records[0].name != "example.com/shop/audit.Log.Record" || !s.records[1].permit {
+		t.Errorf("witness: %+v", s.records)
 	}
 	if len(s.changes) != 1 || s.changes[0].kind != "refund.create" || s.changes[0].permit {
 		t.Errorf("changes: %+v", s.changes)

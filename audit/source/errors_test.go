@@ -80,7 +80,8 @@ func TestNewerGo(t *testing.T) {
 	}
 	dir := write(t, map[string]string{"go.mod": "module example.com/m\n\ngo 1.99\n", "a.go": strings.Replace(removes, "%", "a", 1)})
 	var newer *NewerGoError
-	if _, err := Analyse(t.Context(), Config{Dir: dir, Env: append(os.Environ(), "GOTOOLCHAIN=local")}); !errors.As(err, &newer) {
+	t.Setenv("GOTOOLCHAIN", "local")
+	if _, err := Analyse(t.Context(), Config{Dir: dir}); !errors.As(err, &newer) {
 		t.Error(err)
 	}
 }

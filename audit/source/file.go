@@ -8,8 +8,8 @@ import (
 
 // opensElsewhere reports whether a file was opened by another function, for longer than a call. Otherwise, opening it was
 // the change.
-func (p *program) opensElsewhere(v ssa.Value) bool {
-	if t := v.Type().String(); t != "*os.File" {
+func opensElsewhere(v ssa.Value) bool {
+	if v.Type().String() != "*os.File" {
 		return false
 	}
 	switch v := v.(type) {
@@ -42,7 +42,7 @@ func (p *program) temporary(v ssa.Value, depth int) bool {
 			if fn == nil || object(fn) == nil {
 				return false
 			}
-			if p.known.judge(object(fn)) == judgeTemp || fn.String() == "os.TempDir" {
+			if p.known.condition(object(fn)) == condTemp || fn.String() == "os.TempDir" {
 				return true
 			}
 			if args := v.Call.Args; len(fn.Blocks) == 0 && len(args) > 0 {
@@ -91,8 +91,7 @@ func (p *program) feedsLog(v ssa.Value, depth int) bool {
 			return s.Val == v && p.feedsLog(to, depth+1)
 		}
 		if call, ok := r.(ssa.CallInstruction); ok && callName(call) != "io.MultiWriter" {
-			fn := call.Common().StaticCallee()
-			return fn != nil && object(fn) != nil && object(fn).Pkg() != nil && slices.Contains(p.known.Logs, versions.ReplaceAllString(object(fn).Pkg().Path(), "$1$2"))
+			return slices.Contains(p.known.Logs, packageOf(staticObject(call)))
 		}
 		next, ok := r.(ssa.Value)
 		return ok && p.feedsLog(next, depth+1)

@@ -44,7 +44,7 @@ func (r *report) shortest(c *change, from []gap, subject string) Route {
 
 func comparePaths(a, b []Step) int {
 	return cmp.Or(len(a)-len(b), slices.CompareFunc(a, b, func(a, b Step) int {
-		return cmp.Or(strings.Compare(a.Function, b.Function), comparePositions(a.Position, b.Position))
+		return cmp.Or(strings.Compare(a.Function, b.Function), a.Compare(b.Position))
 	}))
 }
 
@@ -188,7 +188,7 @@ func (p *program) exemptions() []*exemption {
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b *exemption) int { return comparePositions(a.Position, b.Position) })
+	slices.SortFunc(all, func(a, b *exemption) int { return a.Compare(b.Position) })
 	for _, d := range p.exempt {
 		all = append(all, &exemption{
 			Exemption{Position: Position{File: configFile, Line: d.line, Column: 1, EndLine: d.line, EndColumn: 1}, Reason: d.reason},
@@ -203,7 +203,7 @@ func (p *program) exemptions() []*exemption {
 // covers reports whether a name, such as "example.com/shop/..." or "example.com/shop/store.DB", includes a change.
 func covers(name string, c *change) bool {
 	if prefix, ok := strings.CutSuffix(name, "/..."); ok {
-		return c.Package == prefix || strings.HasPrefix(c.Package, prefix+"/")
+		return within(c.Package, prefix)
 	}
 	outer, _, _ := strings.Cut(c.Function, "$")
 	full := c.Package + "." + plainName(outer)

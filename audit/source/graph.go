@@ -39,12 +39,6 @@ func (p *program) used(v ssa.Value, b *ssa.BasicBlock) bool {
 	return false
 }
 
-// serves reports whether a call returns only when the program ends.
-func (p *program) serves(call ssa.CallInstruction) bool {
-	fn := call.Common().StaticCallee()
-	return fn != nil && object(fn) != nil && listed(p.known.Serves, object(fn))
-}
-
 // joined reports whether a function waits for a goroutine that it starts, so that what the goroutine
 // does is part of the function.
 func (p *program) joined(in ssa.Instruction) bool {
@@ -83,11 +77,8 @@ func (p *program) findEntries() {
 			runs := p.callees(s.call)
 			for _, v := range functions(s.call) {
 				for _, o := range p.origins(v, nil) {
-					switch v := o.value.(type) {
-					case *ssa.Function:
-						runs = append(runs, v)
-					case *ssa.MakeClosure:
-						runs = append(runs, v.Fn.(*ssa.Function))
+					if f := functionOf(o.value); f != nil {
+						runs = append(runs, f)
 					}
 				}
 			}
@@ -109,19 +100,11 @@ func (p *program) findEntries() {
 		}
 	}
 	called := map[*ssa.Function]bool{}
-	var call func(fn *ssa.Function)
-	call = func(fn *ssa.Function) {
-		for _, f := range next[fn] {
-			if !called[f] {
-				if called[f] = true; isWrapper(f) { // wrappers count if something calls them
-					call(f)
-				}
-			}
-		}
-	}
 	for _, fn := range p.fns {
-		if !isWrapper(fn) {
-			call(fn)
+		if !isWrapper(fn) { // what a wrapper calls counts only if something calls the wrapper
+			for _, f := range next[fn] {
+				spread(f, next, called)
+			}
 		}
 	}
 	reached := map[*ssa.Function]bool{}

@@ -15,28 +15,6 @@ import (
 //go:embed known.yaml
 var knownText []byte
 
-// judgement is how known.yaml says to judge a call.
-type judgement string
-
-const (
-	judgeOpen    judgement = "open"
-	judgeTemp    judgement = "temp"
-	judgeWrite   judgement = "write"
-	judgeSQL     judgement = "sql"
-	judgeQuery   judgement = "query"
-	judgeRequest judgement = "request"
-	judgeCommand judgement = "command"
-	judgeSignal  judgement = "signal"
-	judgeRedis   judgement = "redis"
-	judgeStated  judgement = "stated" // audit.yaml names it: a change unless a statement only reads
-)
-
-// effects of the judgements that name none themselves.
-var effects = map[judgement]Effect{
-	judgeOpen: File, judgeTemp: File, judgeWrite: File, judgeSQL: Database, judgeQuery: Database, judgeRequest: Outside,
-	judgeCommand: Process, judgeSignal: Process, judgeRedis: Database,
-}
-
 // known is the content of known.yaml.
 type known struct {
 	Changes []map[string]words
@@ -60,9 +38,9 @@ var builtin = sync.OnceValue(func() *known {
 	return k
 })
 
-// judge returns how a call of a function outside the module is judged; "" means that it changes nothing.
-func (k *known) judge(fn *types.Func) judgement {
-	pkg, name := split(fn)
+// condition returns when a call of a function outside the module is a change; "" means that it changes nothing.
+func (k *known) condition(fn *types.Func) condition {
+	pkg, name := packageOf(fn), localName(fn)
 	for _, entry := range k.Changes {
 		if !slices.ContainsFunc(entry["packages"], func(p string) bool {
 			prefix, below := strings.CutSuffix(p, "...")
@@ -70,34 +48,29 @@ func (k *known) judge(fn *types.Func) judgement {
 		}) {
 			continue
 		}
-		for judge, names := range entry {
-			if judge != "packages" && slices.ContainsFunc(names, func(pattern string) bool { return matches(pattern, name) }) {
-				return judgement(judge)
+		for cond, names := range entry {
+			if cond != "packages" && slices.ContainsFunc(names, func(pattern string) bool { return matches(pattern, name) }) {
+				return condition(cond)
 			}
 		}
 	}
 	return ""
 }
 
-// listed reports whether patterns such as "log.Logger.Fatal*" include a function.
-func listed(patterns []string, fn *types.Func) bool {
-	pkg, name := split(fn)
-	for _, p := range patterns {
-		if rest, ok := strings.CutPrefix(p, pkg+"."); ok && matches(rest, name) {
-			return true
-		}
+// include reports whether patterns such as "log.Logger.Fatal*" include a function, which may be nil.
+func (w words) include(fn *types.Func) bool {
+	if fn == nil {
+		return false
 	}
-	return false
+	pkg, name := packageOf(fn)+".", localName(fn)
+	return slices.ContainsFunc(w, func(pattern string) bool {
+		rest, ok := strings.CutPrefix(pattern, pkg)
+		return ok && matches(rest, name)
+	})
 }
 
 // matches reports whether a pattern, such as "*.Exec", matches a name, such as "DB.Exec".
 func matches(pattern, name string) bool {
-	if pattern == name {
-		return true
-	}
-	if !strings.Contains(pattern, "*") {
-		return false
-	}
 	ok, _ := path.Match(pattern, name)
 	return ok
 }
@@ -105,30 +78,29 @@ func matches(pattern, name string) bool {
 // versions are the parts of import paths that name a major version.
 var versions = regexp.MustCompile(`/v[0-9]+(/|$)|\.v[0-9]+(/|$)`)
 
-// split returns a function's package, without versions, and its name, such as "DB.Exec".
-func split(fn *types.Func) (pkg, name string) {
-	if fn.Pkg() == nil {
-		return "", fn.Name()
-	}
-	pkg = versions.ReplaceAllString(fn.Pkg().Path(), "$1$2")
-	if recv := receiver(fn); recv != "" {
-		return pkg, recv + "." + fn.Name()
-	}
-	return pkg, fn.Name()
-}
-
-// receiver returns the name of a method's type, or "".
-func receiver(fn *types.Func) string {
-	recv := fn.Signature().Recv()
-	if recv == nil {
+// packageOf returns the path of a function's package, without versions. The function may be nil.
+func packageOf(fn *types.Func) string {
+	if fn == nil || fn.Pkg() == nil {
 		return ""
 	}
-	t := types.Unalias(recv.Type())
-	if p, ok := t.(*types.Pointer); ok {
-		t = types.Unalias(p.Elem())
+	return versions.ReplaceAllString(fn.Pkg().Path(), "$1$2")
+}
+
+// localName returns a function's name within its package, such as "DB.Exec".
+func localName(fn *types.Func) string {
+	if recv := fn.Signature().Recv(); recv != nil && typeName(recv.Type()) != nil {
+		return typeName(recv.Type()).Name() + "." + fn.Name()
 	}
-	if named, ok := t.(*types.Named); ok {
-		return named.Obj().Name()
+	return fn.Name()
+}
+
+// typeName returns the declaration of a named type, or of the one that a pointer refers to, or nil.
+func typeName(t types.Type) *types.TypeName {
+	if ptr, ok := types.Unalias(t).(*types.Pointer); ok {
+		t = ptr.Elem()
 	}
-	return ""
+	if named, ok := types.Unalias(t).(*types.Named); ok {
+		return named.Obj()
+	}
+	return nil
 }

@@ -1,6 +1,6 @@
-# What functions outside a module do to state. A module's own functions are judged by their code.
+# What functions outside a module do to state. A module's own functions are analysed.
 #
-# Each entry of changes: packages, then functions by how they are judged. Versions in paths (/v5, .v2)
+# Each entry of changes: packages, then functions by when they are a change. Versions in paths (/v5, .v2)
 # are left out; "..." includes the packages below. Methods are "Type.Name"; * matches any characters.
 #
 #   file, database, process, outside   always a change

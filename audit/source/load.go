@@ -65,9 +65,7 @@ func load(ctx context.Context, cfg *Config) (*module, error) {
 		m.whole = dir == root && slices.Equal(patterns, []string{"./..."})
 	}
 	loaded, err := packages.Load(&packages.Config{
-		Context: ctx, Dir: cfg.Dir, Env: cfg.Env, Fset: m.fset, ParseFile: m.parse,
-		Mode: packages.NeedName | packages.NeedFiles | packages.NeedCompiledGoFiles | packages.NeedImports | packages.NeedDeps |
-			packages.NeedTypes | packages.NeedSyntax | packages.NeedTypesInfo | packages.NeedTypesSizes | packages.NeedModule,
+		Context: ctx, Dir: cfg.Dir, Fset: m.fset, ParseFile: m.parse, Mode: packages.LoadAllSyntax | packages.NeedModule,
 	}, patterns...)
 	if err != nil {
 		return nil, explainGo(strings.TrimPrefix(err.Error(), "err: exit status 1: stderr: "), err)
@@ -106,7 +104,7 @@ func load(ctx context.Context, cfg *Config) (*module, error) {
 // findRoot returns the module's directory.
 func findRoot(ctx context.Context, cfg *Config) (string, error) {
 	cmd := exec.CommandContext(ctx, "go", "env", "GOMOD")
-	cmd.Dir, cmd.Env = cfg.Dir, cfg.Env
+	cmd.Dir = cfg.Dir
 	out, err := cmd.Output()
 	file := strings.TrimSpace(string(out))
 	failed := (*exec.ExitError)(nil)
@@ -180,10 +178,9 @@ func (m *module) add(p *packages.Package) error {
 	if len(p.Errors) > 0 {
 		m.problems = append(m.problems, Problem{Package: p.PkgPath, Message: m.describe(p.Errors)})
 	}
-	if p.Types == nil || len(p.Syntax) == 0 {
-		return nil
+	if p.Types != nil && len(p.Syntax) > 0 {
+		m.all = append(m.all, p)
 	}
-	m.all = append(m.all, p)
 	return nil
 }
 
@@ -207,8 +204,11 @@ func (m *module) standard(pkg *types.Package) bool {
 		return true // the type error
 	}
 	first, _, _ := strings.Cut(pkg.Path(), "/")
-	return !strings.Contains(first, ".") && pkg.Path() != m.path && !strings.HasPrefix(pkg.Path(), m.path+"/")
+	return !strings.Contains(first, ".") && !within(pkg.Path(), m.path)
 }
+
+// within reports whether an import path is another one, or below it.
+func within(path, tree string) bool { return strings.HasPrefix(path+"/", tree+"/") }
 
 // describe returns the first error, with its position relative to the root.
 func (m *module) describe(errs []packages.Error) string {

@@ -2,7 +2,6 @@ package source
 
 import (
 	"go/ast"
-	"go/token"
 	"go/types"
 	"slices"
 	"strings"
@@ -12,16 +11,13 @@ import (
 
 // assignment returns the change if an instruction modifies memory that the team names, or nil.
 func (p *program) assignment(fn *ssa.Function, in ssa.Instruction) *change {
-	if len(p.state) == 0 {
-		return nil
-	}
 	switch in := in.(type) {
 	case *ssa.Store:
 		return p.memory(fn, in, in.Addr)
 	case *ssa.MapUpdate:
 		return p.memory(fn, in, in.Map)
 	case ssa.CallInstruction:
-		if slices.Contains([]string{"delete", "clear", "copy"}, callee(in).Name()) {
+		if slices.Contains([]string{"delete", "clear", "copy"}, in.Common().Value.Name()) {
 			return p.memory(fn, in, in.Common().Args[0])
 		}
 	}
@@ -31,7 +27,7 @@ func (p *program) assignment(fn *ssa.Function, in ssa.Instruction) *change {
 // memoryCall does the same for types such as atomic.Int64, sync.Map and list.List.
 func (p *program) memoryCall(fn *ssa.Function, call ssa.CallInstruction) *change {
 	f := call.Common().StaticCallee()
-	if len(p.state) == 0 || f == nil || f.Pkg == nil || len(call.Common().Args) == 0 {
+	if f == nil || f.Pkg == nil || len(call.Common().Args) == 0 {
 		return nil
 	}
 	reads := []string{"Load", "Range", "Len", "Front", "Back", "Lock", "Unlock", "RLock", "RUnlock", "TryLock", "Wait", "Done", "Do", "Get", "Put"}
@@ -50,16 +46,20 @@ func (p *program) memoryCall(fn *ssa.Function, call ssa.CallInstruction) *change
 
 // memory returns the change if an address, map or slice belongs to a type that the team names.
 func (p *program) memory(fn *ssa.Function, in ssa.Instruction, v ssa.Value) *change {
+	if len(p.state) == 0 {
+		return nil
+	}
 	what := p.owner(v)
 	if what == "" {
 		return nil
 	}
-	from, to := in.Pos(), in.Pos()
-	if f := p.fileOf(from); f != nil {
-		if s := statement(f.syntax, from); s != nil {
-			from, to = s.Pos(), s.End()
+	from, to := p.enclosing(in.Pos(), func(n ast.Node) bool {
+		switch n.(type) {
+		case *ast.AssignStmt, *ast.IncDecStmt, *ast.ExprStmt:
+			return true
 		}
-	}
+		return false
+	})
 	return p.addChange(fn, from, to, what, Memory)
 }
 
@@ -100,32 +100,13 @@ func (p *program) owner(v ssa.Value) string {
 }
 
 func (p *program) stateName(t types.Type) string {
-	if ptr, ok := types.Unalias(t).(*types.Pointer); ok {
-		t = ptr.Elem()
-	}
-	n, ok := types.Unalias(t).(*types.Named)
-	if !ok || n.Obj().Pkg() == nil {
+	n := typeName(t)
+	if n == nil || n.Pkg() == nil {
 		return ""
 	}
-	full := n.Obj().Pkg().Path() + "." + n.Obj().Name()
+	full := n.Pkg().Path() + "." + n.Name()
 	if slices.ContainsFunc(p.state, func(s entry) bool { return s.name == full }) {
 		return full[strings.LastIndexByte(full, '/')+1:]
 	}
 	return ""
-}
-
-// statement returns the smallest statement at a position.
-func statement(f *ast.File, pos token.Pos) ast.Stmt {
-	var found ast.Stmt
-	ast.Inspect(f, func(n ast.Node) bool {
-		if n == nil || pos < n.Pos() || n.End() <= pos {
-			return false
-		}
-		switch s := n.(type) {
-		case *ast.AssignStmt, *ast.IncDecStmt, *ast.ExprStmt:
-			found = s.(ast.Stmt)
-		}
-		return true
-	})
-	return found
 }

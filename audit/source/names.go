@@ -11,19 +11,15 @@ import (
 
 // fullName returns a function's name as in audit.yaml, such as "example.com/shop/audit.Log.Record".
 func fullName(f *types.Func) string {
-	name := f.Name()
-	if recv := receiver(f); recv != "" {
-		name = recv + "." + name
-	}
 	if f.Pkg() == nil {
-		return name
+		return localName(f)
 	}
-	return f.Pkg().Path() + "." + name
+	return f.Pkg().Path() + "." + localName(f)
 }
 
 // checkNames returns an error for the first name in audit.yaml that nothing in the loaded packages has.
 func (m *module) checkNames(s *settings) error {
-	for _, n := range slices.Concat(s.witness, s.changes, s.state) {
+	for _, n := range slices.Concat(s.records, s.changes, s.state) {
 		if err := m.checkName(n.line, n.name); err != nil {
 			return err
 		}
@@ -42,10 +38,10 @@ func (m *module) checkNames(s *settings) error {
 }
 
 func (m *module) checkName(line int, name string) error {
-	near, known := "", slices.Sorted(maps.Keys(m.types))
+	known := slices.Sorted(maps.Keys(m.types))
 	prefix, tree := strings.CutSuffix(name, "/...")
 	for _, path := range known {
-		if name == path || tree && strings.HasPrefix(path+"/", prefix+"/") {
+		if name == path || tree && within(path, prefix) {
 			return nil
 		}
 		if rest, ok := strings.CutPrefix(name, path+"."); ok && !strings.Contains(rest, "/") {
@@ -53,10 +49,7 @@ func (m *module) checkName(line int, name string) error {
 			if slices.Contains(names, rest) {
 				return nil
 			}
-			if near = similar(rest, names); near != "" {
-				near = path + "." + near
-			}
-			return unknownName(line, name, near)
+			return unknownName(line, name, path+".", rest, "", names)
 		}
 	}
 	if !m.whole {
@@ -67,21 +60,14 @@ func (m *module) checkName(line int, name string) error {
 		i += strings.IndexByte(name[i:], '.')
 		prefix, rest = name[:i], name[i:]
 	}
-	if near = similar(prefix, known); near != "" {
-		near += rest
-	}
-	return unknownName(line, name, near)
+	return unknownName(line, name, "", prefix, rest, known)
 }
 
-// similar returns the name that was probably meant, or "".
-func similar(name string, names []string) string {
-	return gates.Similar(name, []string{gates.Nearest(name, names)})
-}
-
-func unknownName(line int, name, near string) error {
+// unknownName returns the error for a name with an unknown part. It suggests a similar part, between before and after.
+func unknownName(line int, name, before, part, after string, known []string) error {
 	e := &ConfigError{Line: line, Problem: "nothing is called " + name}
-	if near != "" {
-		e.Problem += ": did you mean " + near + "?"
+	if near := gates.Similar(part, []string{gates.Nearest(part, known)}); near != "" {
+		e.Problem += ": did you mean " + before + near + after + "?"
 	}
 	return e
 }
@@ -90,7 +76,7 @@ func unknownName(line int, name, near string) error {
 // module's.
 func (m *module) declared(pkg *types.Package) []string {
 	var names []string
-	own := pkg.Path() == m.path || strings.HasPrefix(pkg.Path(), m.path+"/")
+	own := within(pkg.Path(), m.path)
 	for _, name := range pkg.Scope().Names() {
 		obj := pkg.Scope().Lookup(name)
 		if !own && !obj.Exported() {

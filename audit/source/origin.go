@@ -126,18 +126,10 @@ func (f *frame) depth() int {
 
 // argument returns what a call passes for a parameter of the function that it runs, or nil.
 func argument(call ssa.CallInstruction, param *ssa.Parameter) ssa.Value {
-	common := call.Common()
-	i := slices.Index(param.Parent().Params, param)
-	if common.IsInvoke() {
-		if i == 0 {
-			return common.Value
-		}
-		i--
+	if args, i := arguments(call), slices.Index(param.Parent().Params, param); 0 <= i && i < len(args) {
+		return args[i]
 	}
-	if i < 0 || i >= len(common.Args) {
-		return nil
-	}
-	return common.Args[i]
+	return nil
 }
 
 // bound returns the variable of the enclosing function that a closure uses, or nil.
@@ -316,16 +308,9 @@ func (p *program) structs(v ssa.Value, in *frame) []origin {
 }
 
 func fieldName(at *ssa.FieldAddr) string {
-	if f := fieldOf(at); f != nil {
-		return f.Name()
-	}
-	return ""
-}
-
-func fieldOf(at *ssa.FieldAddr) *types.Var {
 	ptr, _ := at.X.Type().Underlying().(*types.Pointer)
 	if s, ok := ptr.Elem().Underlying().(*types.Struct); ok {
-		return s.Field(at.Field)
+		return s.Field(at.Field).Name()
 	}
-	return nil
+	return ""
 }

@@ -57,7 +57,6 @@ type file struct {
 	syntax    *ast.File
 	pkg       string
 	generated bool // its changes belong to the functions that call it
-	calls     map[token.Pos]*ast.CallExpr
 }
 
 func build(m *module, s *settings) *program {
@@ -73,14 +72,16 @@ func build(m *module, s *settings) *program {
 	for _, pkg := range m.all {
 		own[pkg] = !broken(pkg)
 	}
-	prog.SetNoReturn(func(fn *types.Func) bool { return listed(p.known.Exits, fn) })
+	prog.SetNoReturn(p.known.Exits.include)
 	var built []*ssa.Package
 	packages.Visit(m.all, nil, func(pkg *packages.Package) {
 		switch {
 		case pkg.Types == nil:
 		case own[pkg]:
 			built = append(built, prog.CreatePackage(pkg.Types, pkg.Syntax, pkg.TypesInfo, true))
-			p.addFiles(pkg)
+			for _, f := range pkg.Syntax {
+				p.sources[p.fset.File(f.FileStart)] = &file{syntax: f, pkg: pkg.PkgPath, generated: ast.IsGenerated(f)}
+			}
 		default:
 			prog.CreatePackage(pkg.Types, nil, nil, true)
 		}
@@ -118,13 +119,6 @@ func (p *program) buildAll(all []*ssa.Package) {
 		})
 	}
 	wait.Wait()
-}
-
-// addFiles notes what kinds of files a package has.
-func (p *program) addFiles(pkg *packages.Package) {
-	for _, f := range pkg.Syntax {
-		p.sources[p.fset.File(f.FileStart)] = &file{syntax: f, pkg: pkg.PkgPath, generated: ast.IsGenerated(f)}
-	}
 }
 
 // order selects the functions with bodies, and finds out what dynamic calls may call.
@@ -178,9 +172,6 @@ func (p *program) callees(call ssa.CallInstruction) []*ssa.Function {
 
 // fileOf returns the module's file at a position, or nil.
 func (p *program) fileOf(pos token.Pos) *file {
-	if !pos.IsValid() {
-		return nil
-	}
 	return p.sources[p.fset.File(pos)]
 }
 
@@ -195,22 +186,20 @@ func isWrapper(fn *ssa.Function) bool {
 	return fn.Synthetic != "" && fn.Syntax() == nil && fn.Synthetic != "package initializer"
 }
 
-// callAt returns the syntax of a call.
-func (p *program) callAt(paren token.Pos) *ast.CallExpr {
-	f := p.fileOf(paren)
-	if f == nil {
-		return nil
-	}
-	if f.calls == nil {
-		f.calls = map[token.Pos]*ast.CallExpr{}
+// enclosing returns the range of the innermost matching node that contains a position. If there is none, the range
+// is the position itself.
+func (p *program) enclosing(pos token.Pos, match func(ast.Node) bool) (from, to token.Pos) {
+	from, to = pos, pos
+	if f := p.fileOf(pos); f != nil {
 		ast.Inspect(f.syntax, func(n ast.Node) bool {
-			if c, ok := n.(*ast.CallExpr); ok {
-				f.calls[c.Lparen] = c
+			inside := n != nil && n.Pos() <= pos && pos < n.End()
+			if inside && match(n) {
+				from, to = n.Pos(), n.End()
 			}
-			return true
+			return inside
 		})
 	}
-	return f.calls[paren]
+	return from, to
 }
 
 // position returns the range from one position to another.

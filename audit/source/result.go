@@ -109,7 +109,7 @@ func (r *report) leak(left changes, s *summary) {
 }
 
 // addRecords adds the records that a call makes of a change, at the calls that name their kinds.
-func (r *report) addRecords(c *change, s *summary, by *witness) {
+func (r *report) addRecords(c *change, s *summary, by *recordCall) {
 	kinds := by.kinds
 	if len(kinds) == 0 {
 		kinds = []kind{{}}
@@ -147,11 +147,11 @@ func (p *program) result() *Result {
 			changes = append(changes, c)
 		}
 	}
-	slices.SortFunc(changes, func(a, b *change) int { return comparePositions(a.Position, b.Position) })
+	slices.SortFunc(changes, func(a, b *change) int { return a.Compare(b.Position) })
 	identify(changes)
 	exempt := p.exemptions()
 	for _, c := range changes {
-		c.settle()
+		c.sortRecords()
 		gaps := r.gaps[c]
 		if !r.selected[c.Package] {
 			if gaps = slices.DeleteFunc(gaps, func(g gap) bool { return !r.isSelected(g) }); len(gaps) == 0 {
@@ -169,7 +169,7 @@ func (p *program) result() *Result {
 		}
 		res.Changes = append(res.Changes, c.Change)
 	}
-	slices.SortFunc(exempt, func(a, b *exemption) int { return comparePositions(a.Position, b.Position) })
+	slices.SortFunc(exempt, func(a, b *exemption) int { return a.Compare(b.Position) })
 	without := 0 // exemptions without a reason
 	for _, e := range exempt {
 		res.Exemptions = append(res.Exemptions, e.Exemption)
@@ -178,7 +178,7 @@ func (p *program) result() *Result {
 			without++
 		}
 	}
-	slices.SortStableFunc(res.Findings, func(a, b Finding) int { return comparePositions(a.Position, b.Position) })
+	slices.SortStableFunc(res.Findings, func(a, b Finding) int { return a.Compare(b.Position) })
 	return res
 }
 
@@ -186,10 +186,6 @@ func (p *program) result() *Result {
 func (r *report) isSelected(g gap) bool {
 	f := r.fileOf(outermost(g.fn).Pos())
 	return f != nil && r.selected[f.pkg]
-}
-
-func comparePositions(a, b Position) int {
-	return cmp.Or(strings.Compare(a.File, b.File), a.Line-b.Line, a.Column-b.Column)
 }
 
 // identify gives changes their IDs.
@@ -208,10 +204,10 @@ func hash(text string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// settle sorts the records of a change, and derives its kind from them.
-func (c *change) settle() {
+// sortRecords sorts the records of a change, and derives its kind from them.
+func (c *change) sortRecords() {
 	slices.SortFunc(c.Records, func(a, b Record) int {
-		return cmp.Or(comparePositions(a.Position, b.Position), strings.Compare(a.Kind, b.Kind))
+		return cmp.Or(a.Compare(b.Position), strings.Compare(a.Kind, b.Kind))
 	})
 	c.Records = slices.Compact(c.Records)
 	if c.Kind != "" || len(c.Records) == 0 {

@@ -17,8 +17,8 @@ func TestRules(t *testing.T) {
 	want := expected(t, m.root)
 	for name, off := range map[string]struct{ before, after func(*program) }{
 		"all":                  {},
-		"1 names at the edge":  {before: func(p *program) { p.known = withJudgements(func(judgement) judgement { return "" }) }},
-		"2 reading statements": {before: func(p *program) { p.known = withJudgements(alwaysDatabase) }},
+		"1 names at the edge":  {before: func(p *program) { p.known = withConditions(func(condition) condition { return "" }) }},
+		"2 reading statements": {before: func(p *program) { p.known = withConditions(alwaysDatabase) }},
 		"3 checked records": {after: func(p *program) {
 			for _, s := range p.sites {
 				s.fails = s.fails && (s.record == nil || !ignored(s.call))
@@ -78,15 +78,15 @@ func TestCancel(t *testing.T) {
 	}
 }
 
-// withJudgements returns what is built in, judged otherwise.
-func withJudgements(change func(judgement) judgement) *known {
+// withConditions returns what is built in, with other conditions.
+func withConditions(change func(condition) condition) *known {
 	k := *builtin()
 	k.Changes = nil
 	for _, entry := range builtin().Changes {
 		other := map[string]words{"packages": entry["packages"]}
-		for judge, names := range entry {
-			if judge != "packages" {
-				to := string(change(judgement(judge)))
+		for cond, names := range entry {
+			if cond != "packages" {
+				to := string(change(condition(cond)))
 				other[to] = append(slices.Clone(other[to]), names...)
 			}
 		}
@@ -95,9 +95,9 @@ func withJudgements(change func(judgement) judgement) *known {
 	return &k
 }
 
-func alwaysDatabase(j judgement) judgement {
-	if j == judgeSQL || j == judgeQuery {
-		return judgement(Database)
+func alwaysDatabase(j condition) condition {
+	if j == condSQL || j == condQuery {
+		return condition(Database)
 	}
 	return j
 }

@@ -1,6 +1,8 @@
 package source
 
 import (
+	"cmp"
+	"go/ast"
 	"go/token"
 	"go/types"
 	"iter"
@@ -16,7 +18,7 @@ type site struct {
 	call   ssa.CallInstruction // nil if it is an assignment
 	record *recording          // not nil if it is a call that records
 	change *change             // what it changes, unless the value that decides says otherwise
-	judge  judgement
+	cond   condition
 	runs   []*ssa.Function // the module's functions that it may run
 	passed []ssa.Value     // functions that another module's function runs meanwhile
 	later  bool            // that function only keeps them, such as http.HandleFunc
@@ -46,16 +48,12 @@ type recording struct {
 func (p *program) scan() {
 	for _, fn := range p.fns {
 		for in := range instructions(fn) {
-			call, ok := in.(ssa.CallInstruction)
-			if _, builtin := callee(call).(*ssa.Builtin); !ok || builtin {
-				if c := p.assignment(fn, in); c != nil {
-					p.sites[in] = &site{at: in, change: c}
-				}
-				continue
+			if call, ok := in.(ssa.CallInstruction); ok && !isBuiltin(call.Common().Value) {
+				p.sites[in] = &site{at: in, call: call, fails: failure(call.Common().Signature().Results()) >= 0}
+				p.examine(fn, p.sites[in])
+			} else if c := p.assignment(fn, in); c != nil {
+				p.sites[in] = &site{at: in, change: c}
 			}
-			s := &site{at: in, call: call, fails: failure(call.Common().Signature().Results()) >= 0}
-			p.examine(fn, s)
-			p.sites[in] = s
 		}
 	}
 }
@@ -73,31 +71,27 @@ func instructions(fn *ssa.Function) iter.Seq[ssa.Instruction] {
 	}
 }
 
-func callee(call ssa.CallInstruction) ssa.Value {
-	if call == nil {
-		return nil
-	}
-	return call.Common().Value
+func isBuiltin(v ssa.Value) bool {
+	_, ok := v.(*ssa.Builtin)
+	return ok
 }
 
-// examine judges a call by the function's name, if that is another module's or in audit.yaml.
+// examine classifies a call by the function's name, if that is another module's or in audit.yaml.
 func (p *program) examine(fn *ssa.Function, s *site) {
 	if s.record = p.recording(s.call); s.record != nil {
 		s.passed = functions(s.call)
 		return
 	}
 	if n := p.declared(s.call); n != nil {
-		s.judge, s.change = judgeStated, p.newChange(fn, s.call, Outside)
-		if s.change != nil {
-			s.change.Kind, s.change.Permit = n.kind, n.permit
-		}
+		s.cond, s.change = condStated, p.newChange(fn, s.call, Outside)
+		s.change.Kind, s.change.Permit = n.kind, n.permit
 		return
 	}
 	foreign := s.call.Common().Method
 	for _, f := range p.callees(s.call) {
 		if len(f.Blocks) > 0 {
 			s.runs = append(s.runs, f)
-		} else if f, ok := f.Object().(*types.Func); ok && (foreign == nil || p.known.judge(f) != "") {
+		} else if f, ok := f.Object().(*types.Func); ok && (foreign == nil || p.known.condition(f) != "") {
 			foreign = f
 		}
 	}
@@ -105,18 +99,15 @@ func (p *program) examine(fn *ssa.Function, s *site) {
 		return
 	}
 	s.passed, s.later = functions(s.call), p.keeps(foreign, s.call)
-	if s.judge = p.known.judge(foreign); s.judge == "" {
+	if s.cond = p.known.condition(foreign); s.cond == "" {
 		s.change = p.memoryCall(fn, s.call)
 		return
 	}
-	effect := Effect(s.judge)
-	if e := effects[s.judge]; e != "" {
-		effect = e
-	}
-	if s.judge == judgeTemp && p.removesTemporary(outermost(fn)) || effect == File && (p.isTemporary(s.call) || s.call.Value() != nil && p.feedsLog(s.call.Value(), 0)) {
+	effect := cmp.Or(conditions[s.cond].effect, Effect(s.cond))
+	if s.cond == condTemp && p.removesTemporary(outermost(fn)) || effect == File && (p.isTemporary(s.call) || s.call.Value() != nil && p.feedsLog(s.call.Value(), 0)) {
 		return
 	}
-	if s.change = p.newChange(fn, s.call, effect); s.change != nil && s.call.Common().Method == nil {
+	if s.change = p.newChange(fn, s.call, effect); s.call.Common().Method == nil {
 		s.change.What = shortName(foreign) // also if it is called through a variable
 	}
 }
@@ -134,7 +125,7 @@ func functions(call ssa.CallInstruction) []ssa.Value {
 
 // keeps reports whether a function keeps the functions passed to it, such as http.HandleFunc.
 func (p *program) keeps(f *types.Func, call ssa.CallInstruction) bool {
-	if listed(p.known.Later, f) {
+	if p.known.Later.include(f) {
 		return true
 	}
 	if f.Name() == "Go" || f.Name() == "TryGo" { // of sync.WaitGroup, errgroup and others
@@ -185,11 +176,16 @@ func (p *program) names(call ssa.CallInstruction) []*types.Func {
 
 // object returns the declaration of a function, or nil.
 func object(fn *ssa.Function) *types.Func {
-	if fn.Origin() != nil {
-		fn = fn.Origin()
-	}
-	f, _ := fn.Object().(*types.Func)
+	f, _ := cmp.Or(fn.Origin(), fn).Object().(*types.Func)
 	return f
+}
+
+// staticObject returns the declaration of the function that a static call runs, or nil.
+func staticObject(call ssa.CallInstruction) *types.Func {
+	if fn := call.Common().StaticCallee(); fn != nil {
+		return object(fn)
+	}
+	return nil
 }
 
 // recording returns how a call records changes, or nil if it doesn't. All functions that it may run must record.
@@ -229,13 +225,13 @@ func (p *program) isRecorder(fn *ssa.Function) bool {
 
 func (p *program) findRecording(f *types.Func) *recording {
 	name := fullName(f)
-	for _, w := range p.witness {
+	for _, w := range p.records {
 		if w.name == name || p.implements(f, w.name) {
 			return &recording{permit: w.permit}
 		}
 	}
-	permits, around := listed(p.known.Permits, f), listed(p.known.Surrounds, f)
-	if permits || around || listed(p.known.Records, f) {
+	permits, around := p.known.Permits.include(f), p.known.Surrounds.include(f)
+	if permits || around || p.known.Records.include(f) {
 		return &recording{permit: permits || around, around: around}
 	}
 	return nil
@@ -291,10 +287,10 @@ func (p *program) addChange(fn *ssa.Function, from, to token.Pos, what string, e
 
 // extent returns where the syntax of a call begins and ends.
 func (p *program) extent(call ssa.CallInstruction) (from, to token.Pos) {
-	if syntax := p.callAt(call.Common().Pos()); syntax != nil {
-		return syntax.Pos(), syntax.End()
-	}
-	return call.Common().Pos(), call.Common().Pos()
+	return p.enclosing(call.Common().Pos(), func(n ast.Node) bool {
+		c, ok := n.(*ast.CallExpr)
+		return ok && c.Lparen == call.Common().Pos()
+	})
 }
 
 // callName returns how people write the function called, such as "os.WriteFile" or "(*sql.DB).Exec".
@@ -323,9 +319,7 @@ func shortName(f *types.Func) string {
 
 // functionName returns a function's name within its package, such as "(*Store).Delete" or "main.func1".
 func functionName(fn *ssa.Function) string {
-	if fn.Origin() != nil {
-		fn = fn.Origin()
-	}
+	fn = cmp.Or(fn.Origin(), fn)
 	if fn.Parent() != nil {
 		name := fn.Name()
 		return functionName(fn.Parent()) + name[strings.LastIndexByte(name, '$'):]

@@ -5,6 +5,12 @@
 // names. It is checked if the function can't succeed after the record has failed.
 package source
 
+import (
+	"cmp"
+	"context"
+	"strings"
+)
+
 // Config says what to analyse.
 type Config struct {
 	// Dir is a directory of the module; "" is the working directory. Audit.yaml is read from the
@@ -12,8 +18,6 @@ type Config struct {
 	Dir string
 	// Patterns select packages, as for "go build". The default is ./...
 	Patterns []string
-	// Env is the environment for the go command; nil is the process's own.
-	Env []string
 }
 
 // Result is the outcome of an analysis. Everything in it is sorted, so equal code gives equal results.
@@ -44,6 +48,11 @@ type Position struct {
 	Column    int    `json:"column"`
 	EndLine   int    `json:"end_line"`
 	EndColumn int    `json:"end_column"`
+}
+
+// Compare orders positions by file, line and column.
+func (p Position) Compare(o Position) int {
+	return cmp.Or(strings.Compare(p.File, o.File), p.Line-o.Line, p.Column-o.Column)
 }
 
 // Change is a place in the code that changes state.
@@ -162,4 +171,28 @@ type Problem struct {
 	Package string `json:"package"`
 	// Message begins with the position, if that is known.
 	Message string `json:"message"`
+}
+
+// Analyse finds the state changes of a module, and those among them that can succeed without a
+// checked record.
+func Analyse(ctx context.Context, cfg Config) (*Result, error) {
+	m, err := load(ctx, &cfg)
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	} else if err != nil {
+		return nil, err
+	}
+	s, err := readSettings(m.root)
+	if err != nil {
+		return nil, err
+	}
+	if err := m.checkNames(s); err != nil {
+		return nil, err
+	}
+	p := build(m, s)
+	p.scan()
+	if err := p.summariseAll(ctx); err != nil {
+		return nil, err
+	}
+	return p.result(), nil
 }

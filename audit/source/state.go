@@ -13,21 +13,38 @@ type state struct {
 	facts  []fact
 	defers []*ssa.Defer
 	// record is the last record, permit the last permission, and refused the last record that failed.
-	record, permit, refused *witness
+	record, permit, refused *recordCall
 	// failed: an error was sent as the response, or stored for others.
 	failed bool
 	// pending are the changes without a record so far. They don't distinguish states: equal ones are merged.
 	pending changes
 }
 
-// fact says whether a tracked value is true, or contains an error.
-type fact struct {
-	of  int32
-	yes bool
+// truth says whether a boolean is true, or whether a value is or contains an error. Of several
+// values, one is true if their maximum is.
+type truth int8
+
+const (
+	unknown truth = 0
+	yes     truth = 1
+	no            = -yes
+)
+
+func truthOf(b bool) truth {
+	if b {
+		return yes
+	}
+	return no
 }
 
-// witness is a call that records changes, as the function that contains it sees it.
-type witness struct {
+// fact is the truth of a tracked value, by the value's number. It is never unknown.
+type fact struct {
+	of int32
+	is truth
+}
+
+// recordCall is a call that records changes, as the function that contains it sees it.
+type recordCall struct {
 	id     int32
 	at     *site
 	kinds  []kind
@@ -42,20 +59,20 @@ type kind struct {
 	up   int
 }
 
-func (w *witness) number() int64 {
-	if w == nil {
+func (r *recordCall) number() int64 {
+	if r == nil {
 		return 0
 	}
-	return int64(w.id)
+	return int64(r.id)
 }
 
 // forCallers returns a record if it also counts for what the function's callers change: if it didn't record a change
 // already, or they name the kind.
-func (w *witness) forCallers() *witness {
-	if w == nil || w.used && !slices.ContainsFunc(w.kinds, func(k kind) bool { return k.up > 0 }) {
+func (r *recordCall) forCallers() *recordCall {
+	if r == nil || r.used && !slices.ContainsFunc(r.kinds, func(k kind) bool { return k.up > 0 }) {
 		return nil
 	}
-	return w
+	return r
 }
 
 // tracked reports whether paths depend on a type's values: errors, lists of them, and booleans.
@@ -83,26 +100,23 @@ func (s *state) find(of int32) (int, bool) {
 	return slices.BinarySearchFunc(s.facts, of, func(f fact, of int32) int { return int(f.of) - int(of) })
 }
 
-// get returns whether a value is true, if that is known.
-func (s *state) get(of int32) (yes, known bool) {
-	i, known := s.find(of)
-	return known && s.facts[i].yes, known
+// get returns what is known of a value.
+func (s *state) get(of int32) truth {
+	if i, found := s.find(of); found {
+		return s.facts[i].is
+	}
+	return unknown
 }
 
-// set notes a value, or that it is unknown.
-func (s *state) set(of int32, yes, known bool) {
-	i, found := s.find(of)
-	if found == known && (!found || s.facts[i].yes == yes) {
+// set replaces what is known of a value.
+func (s *state) set(of int32, is truth) {
+	if s.get(of) == is {
 		return
 	}
-	s.facts = slices.Clone(s.facts)
-	switch {
-	case !known:
-		s.facts = slices.Delete(s.facts, i, i+1)
-	case found:
-		s.facts[i].yes = yes
-	default:
-		s.facts = slices.Insert(s.facts, i, fact{of, yes})
+	s.facts = slices.DeleteFunc(slices.Clone(s.facts), func(f fact) bool { return f.of == of })
+	if is != unknown {
+		i, _ := s.find(of)
+		s.facts = slices.Insert(s.facts, i, fact{of, is})
 	}
 }
 
@@ -111,11 +125,7 @@ func (s *state) key() string {
 	k := binary.AppendVarint(nil, s.record.number())
 	k = binary.AppendVarint(k, s.permit.number())
 	k = binary.AppendVarint(k, s.refused.number())
-	flags := int64(len(s.defers)) << 1
-	if s.failed {
-		flags |= 1
-	}
-	k = binary.AppendVarint(k, flags)
+	k = append(binary.AppendVarint(k, int64(len(s.defers))), byte(truthOf(s.failed)))
 	for _, d := range s.defers {
 		k = binary.AppendVarint(k, int64(d.Pos()))
 	}
@@ -124,11 +134,7 @@ func (s *state) key() string {
 
 func appendFacts(k []byte, facts []fact) []byte {
 	for _, f := range facts {
-		n := int64(f.of) << 1
-		if f.yes {
-			n |= 1
-		}
-		k = binary.AppendVarint(k, n)
+		k = append(binary.AppendVarint(k, int64(f.of)), byte(f.is))
 	}
 	return k
 }

@@ -21,10 +21,10 @@ type summary struct {
 	starts map[*summary]bool
 	calls  map[*summary]bool // functions that run as part of this one
 
-	made    map[int32]step       // what the function changes, itself or in others
-	covered map[int32][]*witness // what it records
-	refused map[int32]*witness   // what stays although a record failed
-	tried   []*site              // calls that should record
+	made    map[int32]step          // what the function changes, itself or in others
+	covered map[int32][]*recordCall // what it records
+	refused map[int32]*recordCall   // what stays although a record failed
+	tried   []*site                 // calls that should record
 
 	round    int  // the last pass that computed it
 	busy     bool // it is being computed
@@ -42,15 +42,15 @@ type step struct {
 type walk struct {
 	*program
 	*summary
-	witnesses  map[ssa.Instruction]*witness
-	decided    map[*site]bool
-	loose      map[*ssa.Alloc]bool // variables that can change at any time
-	operations map[*site]bool      // calls of functions that record what they change
-	ends       []state
-	intended   changes // the function tries to record them itself
-	rounds     changes // made in loops
-	steps      int
-	succeeded  bool
+	recordCalls map[ssa.Instruction]*recordCall
+	decided     map[*site]bool
+	loose       map[*ssa.Alloc]bool // variables that can change at any time
+	operations  map[*site]bool      // calls of functions that record what they change
+	ends        []state
+	intended    changes // the function tries to record them itself
+	rounds      changes // made in loops
+	steps       int
+	succeeded   bool
 }
 
 // maxSteps limits the blocks visited with all facts, as the number of paths can explode.
@@ -85,9 +85,9 @@ func (p *program) summarise(fn *ssa.Function, in *frame, start []fact) *summary 
 	outer := p.now
 	for again := true; again; {
 		dispatch := s.dispatch
-		s.made, s.covered, s.refused = map[int32]step{}, map[int32][]*witness{}, map[int32]*witness{}
+		s.made, s.covered, s.refused = map[int32]step{}, map[int32][]*recordCall{}, map[int32]*recordCall{}
 		s.starts, s.calls, s.tried, s.final = map[*summary]bool{}, map[*summary]bool{}, nil, nil
-		w := &walk{program: p, summary: s, witnesses: map[ssa.Instruction]*witness{}, decided: map[*site]bool{}, loose: map[*ssa.Alloc]bool{}, operations: map[*site]bool{}}
+		w := &walk{program: p, summary: s, recordCalls: map[ssa.Instruction]*recordCall{}, decided: map[*site]bool{}, loose: map[*ssa.Alloc]bool{}, operations: map[*site]bool{}}
 		p.now = w
 		w.explore(state{facts: start})
 		again = s.dispatch != dispatch
@@ -102,23 +102,24 @@ func (w *walk) explore(start state) {
 		block, from *ssa.BasicBlock
 		state
 	}
-	seen := map[*ssa.BasicBlock]map[string]changes{}
+	type visit struct {
+		block *ssa.BasicBlock
+		state string
+	}
+	seen := map[visit]changes{}
 	queue := []point{{block: w.fn.Blocks[0], state: start}}
 	for len(queue) > 0 && w.ctx.Err() == nil {
 		at := queue[len(queue)-1]
 		queue = queue[:len(queue)-1]
 		w.enter(at.block, at.from, &at.state)
-		if seen[at.block] == nil {
-			seen[at.block] = map[string]changes{}
-		}
-		key := at.key()
-		before, visited := seen[at.block][key]
+		key := visit{at.block, at.key()}
+		before, visited := seen[key]
 		pending, more := before.union(at.pending)
 		if visited && !more {
 			w.rounds, _ = w.rounds.union(pending)
 			continue
 		}
-		seen[at.block][key], at.pending = pending, pending
+		seen[key], at.pending = pending, pending
 		w.steps++
 		w.block(at.block, at.from, at.state, func(to *ssa.BasicBlock, s state) { queue = append(queue, point{to, at.block, s}) })
 	}
@@ -134,8 +135,7 @@ func (w *walk) enter(b, from *ssa.BasicBlock, s *state) {
 			break
 		}
 		if tracked(phi.Type()) {
-			yes, known := w.value(phi.Edges[slices.Index(b.Preds, from)], &old)
-			s.set(w.number(phi), yes, known)
+			s.set(w.number(phi), w.value(phi.Edges[slices.Index(b.Preds, from)], &old))
 		}
 	}
 	if w.steps > maxSteps {
@@ -161,10 +161,10 @@ func (w *walk) block(b, from *ssa.BasicBlock, start state, push func(*ssa.BasicB
 				w.forget(in, states)
 			}
 		case *ssa.If:
-			begins, known := begins(in.Cond, b, from)
+			first := begins(in.Cond, b, from)
 			for _, s := range states {
-				for i, truth := range []bool{true, false} {
-					if next := s; (!known || begins == truth) && w.assume(in.Cond, truth, &next) {
+				for i, is := range []truth{yes, no} {
+					if next := s; first != -is && w.assume(in.Cond, is, &next) {
 						push(b.Succs[i], next)
 					}
 				}
@@ -209,15 +209,12 @@ func (w *walk) block(b, from *ssa.BasicBlock, start state, push func(*ssa.BasicB
 			w.forget(in, states)
 		case *ssa.Alloc:
 			if t := in.Type().(*types.Pointer).Elem(); tracked(t) {
-				every(func(s *state) { s.set(w.number(in), false, true) })
+				every(func(s *state) { s.set(w.number(in), no) })
 			}
 		case *ssa.Store:
 			every(func(s *state) { w.store(in, s) })
 		case *ssa.Send:
-			every(func(s *state) {
-				yes, _ := w.value(in.X, s)
-				s.failed = s.failed || yes && isFailure(in.X.Type())
-			})
+			every(func(s *state) { s.failed = s.failed || isFailure(in.X.Type()) && w.value(in.X, s) == yes })
 		default:
 			if e := w.sites[in]; e != nil {
 				every(func(s *state) { w.change(e.change.id, step{at: e}, s) })
@@ -233,21 +230,21 @@ func (w *walk) block(b, from *ssa.BasicBlock, start state, push func(*ssa.BasicB
 func (w *walk) forget(v ssa.Value, states []state) {
 	if n, ok := w.numbers[v]; ok {
 		for i := range states {
-			states[i].set(n, false, false)
+			states[i].set(n, unknown)
 		}
 	}
 }
 
 // load reads a variable. If nothing is known of it, both is possible.
 func (w *walk) load(in *ssa.UnOp, cell *ssa.Alloc, s state) []state {
-	if yes, known := s.get(w.number(cell)); known && !w.loose[cell] {
-		s.set(w.number(in), yes, true)
+	if is := s.get(w.number(cell)); is != unknown && !w.loose[cell] {
+		s.set(w.number(in), is)
 		return []state{s}
 	}
 	other := s
 	for _, n := range []int32{w.number(cell), w.number(in)} {
-		s.set(n, true, true)
-		other.set(n, false, true)
+		s.set(n, yes)
+		other.set(n, no)
 	}
 	return []state{s, other}
 }
@@ -264,20 +261,22 @@ func (w *walk) store(in *ssa.Store, s *state) {
 	if !tracked(in.Val.Type()) {
 		return
 	}
-	yes, known := w.value(in.Val, s)
+	is := w.value(in.Val, s)
 	switch at := w.address(in.Addr).(type) {
 	case *ssa.Alloc:
-		known = known && !w.loose[at]
-		s.set(w.number(at), yes, known)
+		if w.loose[at] {
+			is = unknown
+		}
+		s.set(w.number(at), is)
 	case *ssa.IndexAddr: // an element of a list of errors
-		if yes && isFailure(at.X.Type()) {
-			s.set(w.number(at.X), true, true)
+		if is == yes && isFailure(at.X.Type()) {
+			s.set(w.number(at.X), yes)
 			if load, ok := at.X.(*ssa.UnOp); ok && w.cell(load) != nil {
-				s.set(w.number(w.cell(load)), true, true)
+				s.set(w.number(w.cell(load)), yes)
 			}
 		}
 	case *ssa.FieldAddr: // others can see it there
-		s.failed = s.failed || yes && isFailure(in.Val.Type())
+		s.failed = s.failed || is == yes && isFailure(in.Val.Type())
 	}
 }
 
@@ -286,31 +285,30 @@ func (w *walk) leave(ret *ssa.Return, s state) {
 	end := state{record: s.record, permit: s.permit, refused: s.refused, failed: s.failed}
 	for _, f := range s.facts {
 		if cell, ok := w.values[f.of].(*ssa.Alloc); ok && cell.Parent() != w.fn {
-			end.set(f.of, f.yes, true)
+			end.set(f.of, f.is)
 		}
 	}
 	for i, v := range ret.Results {
 		if tracked(v.Type()) {
-			yes, known := w.value(v, &s)
-			end.set(^int32(i), yes, known)
+			end.set(^int32(i), w.value(v, &s))
 		}
 	}
 	at := failure(w.fn.Signature.Results())
-	failed, known := false, true
+	failed := no
 	if at >= 0 {
-		failed, known = end.get(^int32(at))
+		failed = end.get(^int32(at))
 	}
-	if failed || !known {
+	if failed != no {
 		bad := end
 		bad.record, bad.permit = nil, nil
-		bad.set(^int32(at), true, true)
+		bad.set(^int32(at), yes)
 		w.ends = append(w.ends, bad)
 	}
-	if failed {
+	if failed == yes {
 		return
 	}
-	if !known {
-		end.set(^int32(at), false, true)
+	if failed == unknown {
+		end.set(^int32(at), no)
 	}
 	if !s.failed && (at >= 0 || s.refused == nil || !reportsFailure(ret)) {
 		end.pending = s.pending
@@ -346,7 +344,7 @@ func (w *walk) finish() {
 	}
 	others := len(w.tried)
 	for id, from := range w.made {
-		if len(w.covered[id]) > 0 && slices.ContainsFunc(w.covered[id], func(by *witness) bool { return by.forCallers() == nil }) {
+		if slices.ContainsFunc(w.covered[id], func(by *recordCall) bool { return by.forCallers() == nil }) {
 			w.operates = true
 		} else if from.by == nil {
 			others++

@@ -10,43 +10,81 @@ import (
 	"golang.org/x/tools/go/ssa"
 )
 
+// condition says when a call is a change; known.yaml explains each. The name of an effect means always.
+type condition string
+
+const (
+	condOpen    condition = "open"
+	condTemp    condition = "temp"
+	condWrite   condition = "write"
+	condSQL     condition = "sql"
+	condQuery   condition = "query"
+	condRequest condition = "request"
+	condCommand condition = "command"
+	condSignal  condition = "signal"
+	condRedis   condition = "redis"
+	condStated  condition = "stated" // audit.yaml names it: a change unless a statement only reads
+)
+
+// conditions has the effect of each condition, and the type of the argument that decides.
+var conditions = map[condition]struct {
+	effect  Effect
+	decides func(types.Type) bool
+}{
+	condOpen:    {File, func(t types.Type) bool { return types.Identical(t.Underlying(), types.Typ[types.Int]) }},
+	condTemp:    {File, nil},
+	condWrite:   {File, func(types.Type) bool { return true }},
+	condSQL:     {Database, isString},
+	condQuery:   {Database, isString},
+	condRequest: {Outside, isCalled("net/http.Request")},
+	condCommand: {Process, isCalled("os/exec.Cmd")},
+	condSignal:  {Process, func(t types.Type) bool { return strings.HasSuffix(t.String(), ".Signal") }},
+	condRedis:   {Database, isString},
+	condStated:  {Outside, isString},
+}
+
+// isCalled matches a type, and pointers to it.
+func isCalled(name string) func(types.Type) bool {
+	return func(t types.Type) bool { return strings.TrimPrefix(t.String(), "*") == name }
+}
+
 // decide reports whether a call changes something, given the value that decides: a statement, a request, flags, a
 // command, a signal or a file.
-func (p *program) decide(judge judgement, v ssa.Value, in *frame) bool {
-	switch judge {
-	case judgeSQL, judgeQuery:
+func (p *program) decide(cond condition, v ssa.Value, in *frame) bool {
+	switch cond {
+	case condSQL, condQuery:
 		return slices.ContainsFunc(p.texts(v, in), func(t text) bool {
 			if t.value == "" {
-				return judge == judgeSQL && !t.whole
+				return cond == condSQL && !t.whole
 			}
 			return writesSQL(t.value)
 		})
-	case judgeStated:
+	case condStated:
 		return v == nil || slices.ContainsFunc(p.texts(v, in), func(t text) bool { return !strings.ContainsAny(t.value, " \n") || writesSQL(t.value) })
-	case judgeRedis:
+	case condRedis:
 		return slices.ContainsFunc(p.texts(v, in), func(t text) bool { return !slices.Contains(p.known.RedisReads, strings.ToUpper(t.value)) })
-	case judgeRequest, judgeCommand, judgeOpen, judgeSignal, judgeWrite:
+	case condRequest, condCommand, condOpen, condSignal, condWrite:
 		return slices.ContainsFunc(p.origins(v, in), func(o origin) bool {
 			if param, ok := o.value.(*ssa.Parameter); ok {
 				p.ask(param)
-				return judge != judgeWrite
+				return cond != condWrite
 			}
-			return p.decideOrigin(judge, o)
+			return p.decideOrigin(cond, o)
 		})
 	}
 	return true
 }
 
-func (p *program) decideOrigin(judge judgement, o origin) bool {
+func (p *program) decideOrigin(cond condition, o origin) bool {
 	c, constant := o.value.(*ssa.Const)
-	switch judge {
-	case judgeOpen:
+	switch cond {
+	case condOpen:
 		return !constant || c.Int64()&writing != 0
-	case judgeSignal:
+	case condSignal:
 		return !constant || c.Value != nil && c.Int64() != 0
-	case judgeWrite:
-		return p.opensElsewhere(o.value)
-	case judgeCommand:
+	case condWrite:
+		return opensElsewhere(o.value)
+	case condCommand:
 		return !constant && !p.onlyReads(p.commandLine(o)) // nil, beside an error
 	}
 	return !constant && !p.readsOnly(o)
@@ -93,7 +131,7 @@ func (p *program) readsOnly(o origin) bool {
 				break
 			}
 			if v.Call.Signature().Recv() != nil {
-				return !p.decide(judgeRequest, a, o.in)
+				return !p.decide(condRequest, a, o.in)
 			}
 		}
 	}
@@ -135,25 +173,9 @@ func (p *program) onlyReads(words []string) bool {
 }
 
 // deciding returns the argument that decides whether a call changes something, or nil.
-func deciding(judge judgement, call ssa.CallInstruction) ssa.Value {
-	args := arguments(call)
-	for _, a := range args {
-		decides := false
-		switch t := strings.TrimPrefix(a.Type().String(), "*"); judge {
-		case judgeSQL, judgeQuery, judgeRedis, judgeStated:
-			decides = isString(a.Type())
-		case judgeRequest:
-			decides = t == "net/http.Request"
-		case judgeCommand:
-			decides = t == "os/exec.Cmd"
-		case judgeOpen:
-			decides = types.Identical(a.Type().Underlying(), types.Typ[types.Int])
-		case judgeSignal:
-			decides = strings.HasSuffix(t, ".Signal")
-		case judgeWrite:
-			decides = true
-		}
-		if decides {
+func deciding(cond condition, call ssa.CallInstruction) ssa.Value {
+	for _, a := range arguments(call) {
+		if decides := conditions[cond].decides; decides != nil && decides(a.Type()) {
 			return a
 		}
 	}
