@@ -1,8 +1,6 @@
 package evidence
 
-import (
-	"time"
-)
+import "time"
 
 // The checks, as exceptions.csv and report.json name them.
 const (

@@ -162,14 +162,14 @@ func (x *compared) compare(want string) (bool, error) {
 		x.header = want
 	}
 	if want != got && max(len(x.lacks), len(x.added)) < window {
-		x.lacks, x.added = settle(x.lacks, x.added, numbered{x.number, want})
-		x.added, x.lacks = settle(x.added, x.lacks, numbered{x.number, got})
+		x.lacks, x.added = pair(x.lacks, x.added, numbered{x.number, want})
+		x.added, x.lacks = pair(x.added, x.lacks, numbered{x.number, got})
 	}
 	return more, nil
 }
 
-// settle adds a line to those of one side, unless the other side has it.
-func settle(own, other []numbered, line numbered) (_, _ []numbered) {
+// pair adds a line to those of one side, unless the other side has it.
+func pair(own, other []numbered, line numbered) (_, _ []numbered) {
 	if line.text == "" {
 		return own, other
 	}

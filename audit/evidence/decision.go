@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 )
@@ -72,8 +73,69 @@ func granted(request uint64, s gates.State) decision {
 	return d
 }
 
-// aboutOf returns what a request is about: its event, or the operation that a permit would allow.
-func aboutOf(r *gates.Request) gates.Event {
-	e := gates.Event{Workspace: r.Workspace, Source: r.Source, ID: r.ID, Kind: r.Kind, Subject: r.Subject, Principal: r.Actor}
-	return e.About()
+// requests lists the requests that an entry ended.
+func (c *collector) requests(e *chain.Entry, before, after gates.State) {
+	h := &e.Header
+	open, still := before.Requests(), after.Requests()
+	if !c.has(h.Sequence) || len(open) <= len(still) {
+		return // an entry opens one request, or ends some
+	}
+	for _, r := range open {
+		if _, waits := after.Request(r.Sequence); !waits {
+			how := granted(r.Sequence, before)
+			c.lists.request(r, &how, ending(e, r), h)
+		}
+	}
+}
+
+// ending says how an entry ended a request.
+func ending(e *chain.Entry, r *gates.Request) string {
+	h := &e.Header
+	switch {
+	case h.Verdict != nil && h.Verdict.Request == r.Sequence && h.Verdict.Decision == chain.Deny:
+		return "approved, but refused when it was due"
+	case h.Verdict != nil && h.Verdict.Request == r.Sequence:
+		return "approved and carried out"
+	case h.Kind == catalog.KindGovernanceExpire:
+		return "expired"
+	}
+	how, err := gates.Ending(h.Kind, h.Principal, payloadOf(e))
+	if err != nil || how == "" {
+		return "ended by " + h.Kind
+	}
+	return how
+}
+
+// permit is one that nothing has used so far.
+type permit struct {
+	decision
+	time      int64
+	principal string
+	about     gates.Event
+	expires   int64
+}
+
+// allow notes a permit, or that an event has used one.
+func (c *collector) allow(h *chain.Header, d *decision, after gates.State) {
+	if h.Verdict != nil && h.Verdict.Permit != 0 {
+		delete(c.permits, h.Verdict.Permit)
+	}
+	if !gates.IsPermit(h.Workspace, h.Kind) {
+		return
+	}
+	asked := gates.Event{Workspace: h.Workspace, Kind: h.Kind, Subject: h.Subject}
+	p := permit{decision: *d, time: h.Time, principal: h.Principal, about: asked.About()}
+	if open := after.Permits(); len(open) > 0 { // sorted by entry
+		p.expires = open[len(open)-1].Expires
+	}
+	c.permits[h.Sequence] = p
+}
+
+// concludePermits names operations that should have had an outcome in the period.
+func (c *collector) concludePermits() {
+	for _, seq := range sorted(c.permits) {
+		if p := c.permits[seq]; c.From.UnixNano() <= p.expires && p.expires < min(c.To.UnixNano(), c.last.Time) {
+			c.except(checkPermits, seq, p.time, "%s was allowed to run %s (%s), and never reported the outcome", p.principal, p.about.Kind, p.about.Subject)
+		}
+	}
 }

@@ -2,7 +2,7 @@ package evidence
 
 import (
 	"cmp"
-	"errors"
+	"encoding/json"
 	"maps"
 	"slices"
 	"strconv"
@@ -90,39 +90,6 @@ var (
 	}
 )
 
-// lists are the files with the population. The first error ends the report.
-type lists struct {
-	files map[string]*table
-	kinds map[[2]string]uint64 // entries by list and kind
-	err   error
-}
-
-func openLists(out Output) (*lists, error) {
-	l := &lists{files: make(map[string]*table), kinds: make(map[[2]string]uint64)}
-	for _, name := range sorted(columns) {
-		t, err := newTable(out, listFile(name), columns[name])
-		if err != nil {
-			return nil, errors.Join(err, l.close())
-		}
-		l.files[name] = t
-	}
-	return l, nil
-}
-
-func (l *lists) add(name string, cells ...string) {
-	if err := l.files[name].add(cells...); err != nil && l.err == nil {
-		l.err = err
-	}
-}
-
-func (l *lists) close() error {
-	var all error
-	for _, name := range sorted(l.files) {
-		all = errors.Join(all, l.files[name].close())
-	}
-	return all
-}
-
 // list lists an entry in the period, and counts it.
 func (c *collector) list(e *chain.Entry, d *decision, system bool) {
 	h, name := &e.Header, listChanges
@@ -171,7 +138,8 @@ func (l *lists) request(r *gates.Request, d *decision, outcome string, by *chain
 	if by != nil {
 		endedAt, entry = stamp(by.Time), number(by.Sequence)
 	}
-	about := aboutOf(r)
+	asked := gates.Event{Workspace: r.Workspace, Source: r.Source, ID: r.ID, Kind: r.Kind, Subject: r.Subject, Principal: r.Actor}
+	about := asked.About() // for a permit, the operation
 	l.add(listRequests, number(r.Sequence), stamp(r.Opened), about.Kind, about.Subject, r.Actor, d.approvers, outcome,
 		endedAt, entry, r.Gate, about.Workspace, about.Source, r.ID)
 }
@@ -202,4 +170,27 @@ func orNone(n uint64) string {
 		return ""
 	}
 	return number(n)
+}
+
+// facts are the members of governance payloads that the lists show.
+type facts struct {
+	Principal, Resource, Reason, Scope, Verdict string
+	Workspace, Source, ID, Kind, Outcome, Code  string
+	Success, Allowed, Flagged                   bool
+	Grants                                      []gates.Regrant
+	Count                                       uint64
+}
+
+// factsOf reads an entry of workspace system. Folding has checked its form as far as it matters.
+func factsOf(e *chain.Entry) (f facts) {
+	_ = json.Unmarshal(payloadOf(e), &f) // what is missing or has another type stays empty
+	return f
+}
+
+// payloadOf returns an entry's payload, or nil if it was deleted.
+func payloadOf(e *chain.Entry) []byte {
+	if e.Envelope == nil {
+		return nil
+	}
+	return e.Envelope.Payload
 }

@@ -26,7 +26,6 @@ func findPeriod(ctx context.Context, in *Input) (period, error) {
 	var p period
 	var last []byte // header of the newest entry in the period
 	var began, ended int64
-	over := false
 	err := in.read(func(r *export.Reader) error {
 		p.size = r.Size()
 		p.first, p.end = p.size, p.size
@@ -43,10 +42,10 @@ func findPeriod(ctx context.Context, in *Input) (period, error) {
 			if p.first == p.size && at >= from {
 				p.first = rec.Sequence
 			}
-			if p.first < p.size && !over && at >= to {
-				p.end, over = rec.Sequence, true
+			if p.has(rec.Sequence) && at >= to {
+				p.end = rec.Sequence
 			}
-			if p.first < p.size && !over {
+			if p.has(rec.Sequence) {
 				last = append(last[:0], rec.Header...)
 			}
 		}

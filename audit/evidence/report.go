@@ -113,14 +113,10 @@ func (c *collector) writeSamples(r *Report, p *proofs, out Output) error {
 		x := c.draws[stratum[0]]
 		d := Drawn{Title: stratum[1], Size: x.size}
 		for i := range x.best {
-			s, err := c.sample(&x.best[i], p)
-			if err == nil {
-				err = s.write(out)
-			}
+			s, err := c.writeSample(&x.best[i], p, out)
 			if err != nil {
 				return err
 			}
-			s.parts = nil
 			d.Samples = append(d.Samples, s)
 		}
 		r.Drawn = append(r.Drawn, d)

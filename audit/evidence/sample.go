@@ -20,9 +20,6 @@ type Sample struct {
 	Decision    string `json:"decision"`
 	ApprovedBy  string `json:"approved_by,omitempty"`
 	Folder      string `json:"folder"`
-
-	time  int64
-	parts []part
 }
 
 // part is one of the entries that a sample shows.
@@ -35,7 +32,6 @@ type part struct {
 	Deleted  bool
 	By, Time string
 	JSON     string
-	bytes    []byte // the receipt
 }
 
 // partTitles say what an entry is for the change that was drawn.
@@ -48,8 +44,14 @@ var partTitles = map[string]string{
 	catalog.KindGovernanceReviewClose: "Review of the emergency",
 }
 
-func (c *collector) sample(t *ticket, p *proofs) (Sample, error) {
+// writeSample writes the folder of a sample.
+func (c *collector) writeSample(t *ticket, p *proofs, out Output) (Sample, error) {
 	s := Sample{Entry: t.entry, Decision: t.how, ApprovedBy: t.approvers, Folder: fmt.Sprintf("samples/entry-%d", t.entry)}
+	page := struct {
+		*Sample
+		Time  string
+		Parts []part
+	}{Sample: &s}
 	for _, seq := range c.shown(t) {
 		rec := p.records[seq]
 		e, err := rec.Check()
@@ -60,7 +62,7 @@ func (c *collector) sample(t *ticket, p *proofs) (Sample, error) {
 		title := partTitles[h.Kind]
 		if seq == t.entry {
 			title = "The change"
-			s.Kind, s.Subject, s.RequestedBy, s.time = h.Kind, h.Subject, h.Principal, h.Time
+			s.Kind, s.Subject, s.RequestedBy, page.Time = h.Kind, h.Subject, h.Principal, stamp(h.Time)
 		}
 		text, err := readable(view.New(&e))
 		if err != nil {
@@ -72,11 +74,14 @@ func (c *collector) sample(t *ticket, p *proofs) (Sample, error) {
 			if err != nil {
 				return s, fmt.Errorf("%w: %w", ErrCheckpoint, err)
 			}
-			x.Receipt, x.bytes = fmt.Sprintf("%d%s", seq, receipt.Suffix), r.Bytes()
+			x.Receipt = number(seq) + receipt.Suffix
+			if err := writeFile(out, s.Folder+"/"+x.Receipt, r.Bytes()); err != nil {
+				return s, err
+			}
 		}
-		s.parts = append(s.parts, x)
+		page.Parts = append(page.Parts, x)
 	}
-	return s, nil
+	return s, render(out, s.Folder+"/sample.md", "sample.md.tmpl", page)
 }
 
 // readable returns a value as JSON for people.
@@ -87,22 +92,4 @@ func readable(v any) ([]byte, error) {
 	j.SetIndent("", "  ")
 	err := j.Encode(v)
 	return b.Bytes(), err
-}
-
-// Parts returns the entries that the sample shows, in order.
-func (s *Sample) Parts() []part { return s.parts }
-
-// Time returns when the change was recorded.
-func (s *Sample) Time() string { return stamp(s.time) }
-
-// write writes the sample's folder.
-func (s *Sample) write(out Output) error {
-	for i := range s.parts {
-		if x := &s.parts[i]; x.Receipt != "" {
-			if err := writeFile(out, s.Folder+"/"+x.Receipt, x.bytes); err != nil {
-				return err
-			}
-		}
-	}
-	return render(out, s.Folder+"/sample.md", "sample.md.tmpl", s)
 }

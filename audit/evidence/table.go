@@ -1,7 +1,9 @@
 package evidence
 
 import (
+	"cmp"
 	"encoding/csv"
+	"errors"
 	"io"
 	"strings"
 	"time"
@@ -15,6 +17,13 @@ func listFile(list string) string {
 	return "population/" + list + ".csv"
 }
 
+// lists are the CSV files with the population. The first error ends the report.
+type lists struct {
+	files map[string]*table
+	kinds map[[2]string]uint64 // entries by list and kind
+	err   error
+}
+
 // table is a CSV file: UTF-8, with one header line, and one line per row.
 type table struct {
 	file io.WriteCloser
@@ -22,28 +31,32 @@ type table struct {
 	rows uint64
 }
 
-func newTable(out Output, name string, columns []string) (*table, error) {
-	f, err := out.Create(name)
-	if err != nil {
-		return nil, err
+func openLists(out Output) (*lists, error) {
+	l := &lists{files: make(map[string]*table), kinds: make(map[[2]string]uint64)}
+	for _, name := range sorted(columns) {
+		f, err := out.Create(listFile(name))
+		if err != nil {
+			return nil, errors.Join(err, l.close())
+		}
+		l.files[name] = &table{file: f, csv: csv.NewWriter(f)}
+		l.err = cmp.Or(l.err, l.files[name].csv.Write(columns[name]))
 	}
-	t := &table{file: f, csv: csv.NewWriter(f)}
-	return t, t.csv.Write(columns)
+	return l, nil
 }
 
-func (t *table) add(cells ...string) error {
+func (l *lists) add(name string, cells ...string) {
 	for i := range cells {
 		cells[i] = cell(cells[i])
 	}
-	t.rows++
-	return t.csv.Write(cells)
+	l.files[name].rows++
+	l.err = cmp.Or(l.err, l.files[name].csv.Write(cells))
 }
 
-func (t *table) close() error {
-	t.csv.Flush()
-	err := t.csv.Error()
-	if failed := t.file.Close(); err == nil {
-		err = failed
+func (l *lists) close() (err error) {
+	for _, name := range sorted(l.files) {
+		t := l.files[name]
+		t.csv.Flush()
+		err = errors.Join(err, cmp.Or(t.csv.Error(), t.file.Close()))
 	}
 	return err
 }

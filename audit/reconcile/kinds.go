@@ -1,7 +1,6 @@
 package reconcile
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -56,19 +55,13 @@ func (c *comparison) calls() []*call {
 			}
 		}
 	}
-	var all []*call
-	for _, k := range at {
-		if k.ran > 0 {
-			all = append(all, k)
-		}
-	}
-	slices.SortFunc(all, func(a, b *call) int {
-		return cmp.Or(strings.Compare(a.File, b.File), a.Line-b.Line, a.Column-b.Column)
-	})
+	all := slices.DeleteFunc(slices.Collect(maps.Values(at)), func(k *call) bool { return k.ran == 0 })
+	slices.SortFunc(all, func(a, b *call) int { return a.Compare(b.Position) })
 	for _, a := range all {
-		reach := c.syntax.reach(a.name)
+		reach := map[string]bool{}
+		c.syntax.reach(a.name, reach)
 		for _, b := range all {
-			if a != b && reach[c.syntax.functionAt(fileName(b.Position), place{b.Line, b.Column})] && len(c.syntax.bodies[a.name]) > 0 {
+			if a != b && reach[c.syntax.functionAt(b.Position)] {
 				a.outer, b.inner = true, true
 			}
 		}

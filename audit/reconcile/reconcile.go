@@ -90,9 +90,7 @@ func Compare(code *source.Result, p *Profile, l Ledger) *Result {
 		c.addKinds()
 	}
 	c.addFound()
-	slices.SortStableFunc(c.result.Findings, func(a, b source.Finding) int {
-		return cmp.Or(strings.Compare(a.File, b.File), a.Line-b.Line, a.Column-b.Column)
-	})
+	slices.SortStableFunc(c.result.Findings, func(a, b source.Finding) int { return a.Compare(b.Position) })
 	return c.result
 }
 
@@ -107,7 +105,7 @@ func (c *comparison) addChanges() {
 		for _, at := range positions(change.Records) {
 			n, _ := c.profile.Ran(at)
 			if change.Gap { // it succeeds in spite of an error
-				n -= c.syntax.failures(fileName(at), place{at.Line, at.Column})
+				n -= c.syntax.failures(at)
 			}
 			recorded += max(n, 0)
 		}

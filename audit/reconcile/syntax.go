@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/exonode/exonode/audit/source"
 )
 
 // syntax is the module's covered code. It relates calls and functions by their names alone, which is
@@ -69,8 +71,8 @@ func (s *syntax) ran(file string, n ast.Node) int {
 }
 
 // enclosing returns the nodes that contain a place, from the file inwards.
-func (s *syntax) enclosing(file string, at place) (path []ast.Node) {
-	f := s.files[file]
+func (s *syntax) enclosing(pos source.Position) (path []ast.Node) {
+	f, at := s.files[fileName(pos)], place{pos.Line, pos.Column}
 	if f == nil {
 		return nil
 	}
@@ -86,17 +88,14 @@ func (s *syntax) enclosing(file string, at place) (path []ast.Node) {
 
 // failures returns how often the function that makes the call at a place found an error, or may have missed one:
 // each time, if it drops the error. If it passes the error on, that is never.
-func (s *syntax) failures(file string, at place) int {
-	dropped, _ := s.profile.at(file, at)
-	path := s.enclosing(file, at)
+func (s *syntax) failures(at source.Position) int {
+	dropped, _ := s.profile.Ran(at)
+	file, path := fileName(at), s.enclosing(at)
 	for i, n := range slices.Backward(path) {
 		switch n := n.(type) {
 		case *ast.IfStmt: // if err := call(); err != nil, or if call() != nil
 			return s.branch(file, n)
 		case *ast.AssignStmt: // err := call(), followed by if err != nil
-			if i == 0 {
-				return 0
-			}
 			if id, ok := n.Lhs[len(n.Lhs)-1].(*ast.Ident); ok && id.Name == "_" {
 				return dropped
 			}
@@ -140,18 +139,22 @@ func following(list ast.Node, stmt ast.Stmt) ast.Stmt {
 
 // branch returns how often an if statement found an error.
 func (s *syntax) branch(file string, n *ast.IfStmt) int {
-	cond, ok := n.Cond.(*ast.BinaryExpr)
-	if !ok || !isNil(cond.Y) {
-		return 0
-	}
 	inside := s.ran(file, n.Body)
-	switch cond.Op {
+	switch nilTest(n) {
 	case token.NEQ:
 		return inside
 	case token.EQL:
 		return max(s.ran(file, n)-inside, 0)
 	}
 	return 0
+}
+
+// nilTest returns the operator with which an if statement compares something with nil, if it does.
+func nilTest(n *ast.IfStmt) token.Token {
+	if cond, ok := n.Cond.(*ast.BinaryExpr); ok && isNil(cond.Y) {
+		return cond.Op
+	}
+	return token.ILLEGAL
 }
 
 func isNil(e ast.Expr) bool {
@@ -170,13 +173,7 @@ func (s *syntax) errors(name string, seen map[string]bool) (count int, passes bo
 		return 0, true
 	}
 	for _, fn := range s.bodies[name] {
-		var in []ast.Node
-		ast.Inspect(fn.decl.Body, func(n ast.Node) bool {
-			if n == nil {
-				in = in[:len(in)-1]
-				return true
-			}
-			in = append(in, n)
+		ast.PreorderStack(fn.decl.Body, nil, func(n ast.Node, in []ast.Node) bool {
 			r, ok := n.(*ast.ReturnStmt)
 			if !ok || len(r.Results) == 0 {
 				return true
@@ -199,13 +196,11 @@ func (s *syntax) errors(name string, seen map[string]bool) (count int, passes bo
 	return count, passes
 }
 
-// afterFailure reports whether the innermost node is in the body of an if statement that found an error.
+// afterFailure reports whether the enclosing nodes include the body of an if statement that found an error.
 func afterFailure(in []ast.Node) bool {
 	for i, n := range in {
-		if n, ok := n.(*ast.IfStmt); ok && i+1 < len(in) && in[i+1] == n.Body {
-			if cond, ok := n.Cond.(*ast.BinaryExpr); ok && cond.Op == token.NEQ && isNil(cond.Y) {
-				return true
-			}
+		if n, ok := n.(*ast.IfStmt); ok && i+1 < len(in) && in[i+1] == n.Body && nilTest(n) == token.NEQ {
+			return true
 		}
 	}
 	return false
@@ -237,30 +232,24 @@ func calledName(c *ast.CallExpr) string {
 	return ""
 }
 
-// reach returns the names of the module's functions that a function can call, including itself.
-func (s *syntax) reach(name string) map[string]bool {
-	seen, queue := map[string]bool{name: true}, []string{name}
-	for len(queue) > 0 {
-		next := queue[0]
-		queue = queue[1:]
-		for _, fn := range s.bodies[next] {
-			ast.Inspect(fn.decl.Body, func(n ast.Node) bool {
-				if c, ok := n.(*ast.CallExpr); ok {
-					if name := calledName(c); s.bodies[name] != nil && !seen[name] {
-						seen[name] = true
-						queue = append(queue, name)
-					}
-				}
-				return true
-			})
+// reach adds the module's functions with a name to a set, and those that they can call.
+func (s *syntax) reach(name string, set map[string]bool) {
+	if set[name] {
+		return
+	}
+	for _, fn := range s.bodies[name] {
+		set[name] = true
+		for n := range ast.Preorder(fn.decl.Body) {
+			if c, ok := n.(*ast.CallExpr); ok {
+				s.reach(calledName(c), set)
+			}
 		}
 	}
-	return seen
 }
 
 // functionAt returns the name of the declared function at a place.
-func (s *syntax) functionAt(file string, at place) string {
-	for _, n := range s.enclosing(file, at) {
+func (s *syntax) functionAt(at source.Position) string {
+	for _, n := range s.enclosing(at) {
 		if fn, ok := n.(*ast.FuncDecl); ok {
 			return fn.Name.Name
 		}

@@ -84,11 +84,9 @@ func Add(notes ...Note) error {
 	}
 	var b bytes.Buffer
 	for _, n := range notes {
-		line, err := json.Marshal(n)
-		if err != nil {
+		if err := json.NewEncoder(&b).Encode(n); err != nil {
 			return err
 		}
-		b.Write(append(line, '\n'))
 	}
 	f, err := os.OpenFile(file, os.O_APPEND|os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {

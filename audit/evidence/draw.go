@@ -5,8 +5,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
-
-	"github.com/exonode/exonode/chain"
 )
 
 // strata are the parts of the population from which samples are drawn on their own, so that the many
@@ -30,16 +28,13 @@ type ticket struct {
 	decision
 }
 
-// seed is what the order of the samples depends on besides an entry's number. It is text, so that
-// anyone can compute the order with common tools.
-func seed(head chain.Hash, word string) string { return fmt.Sprintf("%v %s ", head, word) }
-
 // offer adds an entry to those from which samples are drawn.
 func (c *collector) offer(list string, entry uint64, d *decision) {
 	if list == listChanges && d.how == undecided {
 		list = undecided
 	}
-	x, hash := c.draws[list], sha256.Sum256([]byte(seed(c.head, c.Word)+number(entry)))
+	// The order depends on a text, so that anyone can compute it with common tools.
+	x, hash := c.draws[list], sha256.Sum256(fmt.Appendf(nil, "%v %s %d", c.head, c.Word, entry))
 	x.size++
 	t := ticket{string(hash[:]), entry, *d}
 	at, _ := slices.BinarySearchFunc(x.best, t, func(a, b ticket) int { return cmp.Compare(a.hash, b.hash) })
