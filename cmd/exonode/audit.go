@@ -54,21 +54,6 @@ func (f *findingFlags) fresh(findings []source.Finding) ([]source.Finding, error
 	return source.New(findings, *earlier.Findings), nil
 }
 
-// save writes the findings to --sarif. Root is the module's directory.
-func (f *findingFlags) save(ctx context.Context, root string, findings []source.Finding) error {
-	if f.sarif == "" {
-		return nil
-	}
-	var text bytes.Buffer
-	if err := source.WriteSARIF(&text, inRepository(root), version(), findings); err != nil {
-		return err
-	}
-	if err := writeBytes(ctx, f.sarif, 0o666, text.Bytes()); err != nil {
-		return failf(codeFile, "", "write the findings: %w", err)
-	}
-	return nil
-}
-
 // inRepository returns a directory's path in its Git repository, since code scanning expects paths from there.
 func inRepository(dir string) string {
 	for top := dir; ; top = filepath.Dir(top) {
@@ -82,20 +67,58 @@ func inRepository(dir string) string {
 	}
 }
 
-// publish leaves only the new findings in *findings, saves them, and prints the result that contains them. text
-// gets the number of known findings. Root is the module's directory.
-func (f *findingFlags) publish(ctx context.Context, a *app, root string, result any, findings *[]source.Finding, text func(p *page, known int)) (err error) {
-	all := len(*findings)
-	if *findings, err = f.fresh(*findings); err != nil {
+// assessment is the result of an audit.
+type assessment struct {
+	auditor, scope string             // the command, and what it examined
+	root           string             // the module's directory
+	changes        int                // that it examined
+	result         any                // for JSON
+	findings       *[]source.Finding  // in result
+	summary        func(*page) string // prints details, and returns the last line
+	incomplete     error              // if it didn't examine everything
+}
+
+// publish leaves only the new findings in a result, saves and prints it, and records all findings.
+func (f *findingFlags) publish(ctx context.Context, a *app, r *assessment) (err error) {
+	all := *r.findings
+	if *r.findings, err = f.fresh(all); err != nil {
 		return err
 	}
-	if err := f.save(ctx, root, *findings); err != nil {
-		return err
+	if f.sarif != "" {
+		var text bytes.Buffer
+		if err := source.WriteSARIF(&text, inRepository(r.root), version(), *r.findings); err != nil {
+			return err
+		}
+		if err := writeBytes(ctx, f.sarif, 0o666, text.Bytes()); err != nil {
+			return failf(codeFile, "", "write the findings: %w", err)
+		}
 	}
-	return a.show(result, func(p *page) {
-		printFindings(p, *findings)
-		text(p, all-len(*findings))
+	err = a.show(r.result, func(p *page) {
+		printFindings(p, *r.findings)
+		summary := r.summary(p)
+		if known := len(all) - len(*r.findings); known > 0 {
+			summary += fmt.Sprintf(", %d known", known)
+		}
+		p.printf("%s.\n", summary)
 	})
+	if err != nil || !f.record {
+		return err
+	}
+	return r.record(ctx, a, all)
+}
+
+// exitIncomplete is the exit status of an audit that didn't examine everything, and has no finding.
+const exitIncomplete = 5
+
+// status returns the error that sets the exit status of a published assessment.
+func (r *assessment) status() error {
+	switch {
+	case len(*r.findings) > 0:
+		return errSilent
+	case r.incomplete != nil:
+		return &statusError{exitIncomplete, r.incomplete}
+	}
+	return nil
 }
 
 // analyse analyses the module in the working directory, and warns about packages with errors.

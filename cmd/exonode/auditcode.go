@@ -57,28 +57,24 @@ are none, but a package has errors, so that the audit is incomplete.`,
 			if err != nil {
 				return err
 			}
-			all := res.Findings
-			if err := f.publish(cmd.Context(), a, res.Root, res, &res.Findings, func(p *page, known int) { printAudit(p, res, known) }); err != nil {
+			r := &assessment{
+				auditor: "exonode audit code", scope: res.Module + " " + cmp.Or(strings.Join(args, " "), "./..."), root: res.Root,
+				changes: len(res.Changes), result: res, findings: &res.Findings, summary: func(p *page) string { return summariseCode(p, res) },
+			}
+			if len(res.Problems) > 0 {
+				r.incomplete = failf(codeSource, "correct the errors, then run the audit again", "the audit is incomplete: there are errors in %s", plural.Of(len(res.Problems), "package"))
+			}
+			if err := f.publish(cmd.Context(), a, r); err != nil {
 				return err
 			}
-			scope := res.Module + " " + cmp.Or(strings.Join(args, " "), "./...")
-			if err := f.store(cmd.Context(), a, assessment{"exonode audit code", scope, len(res.Changes), all, len(res.Problems) > 0}); err != nil {
-				return err
-			}
-			switch {
-			case len(res.Findings) > 0:
-				return errSilent
-			case len(res.Problems) > 0:
-				return &statusError{exitIncomplete, failf(codeSource, "correct the errors, then run the audit again", "the audit is incomplete: there are errors in %s", plural.Of(len(res.Problems), "package"))}
-			}
-			return nil
+			return r.status()
 		},
 	}
 	f.register(cmd)
 	return cmd
 }
 
-func printAudit(p *page, res *source.Result, known int) {
+func summariseCode(p *page, res *source.Result) string {
 	for _, e := range res.Exemptions {
 		if e.Reason != "" {
 			p.printf("%s:%d: %s exempt: %s\n", visible(e.File), e.Line, plural.Of(e.Changes, "change"), visible(e.Reason))
@@ -103,8 +99,5 @@ func printAudit(p *page, res *source.Result, known int) {
 	if exempt > 0 {
 		summary += fmt.Sprintf(", %d exempt", exempt)
 	}
-	if known > 0 {
-		summary += fmt.Sprintf(", %d known", known)
-	}
-	p.printf("%s.\n", summary)
+	return summary
 }

@@ -13,34 +13,23 @@ import (
 	"github.com/exonode/exonode/chain"
 )
 
-// assessment is the result of an audit.
-type assessment struct {
-	auditor, scope string // the command, and what it examined
-	changes        int    // that it examined
-	findings       []source.Finding
-	partial        bool // it didn't examine everything
-}
-
 // recordedFinding is the payload of assess.finding, with the whole finding as --json prints it.
 type recordedFinding struct {
 	catalog.AssessFinding
 	Finding *source.Finding `json:"finding"`
 }
 
-// store submits an assessment to the cluster if --record is set: its start, each finding, and its end. The
+// record submits an assessment to the cluster: its start, each finding, and its end. The
 // subject of a finding is its ID, which later audits repeat. So a finding is closed if the last assessment
-// of its scope lacks it. A partial assessment has no end.
-func (f *findingFlags) store(ctx context.Context, a *app, r assessment) error {
-	if !f.record {
-		return nil
-	}
+// of its scope lacks it. An incomplete assessment has no end.
+func (r *assessment) record(ctx context.Context, a *app, findings []source.Finding) error {
 	c, err := a.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	id := rand.Text()
-	report, err := json.Marshal(r.findings)
+	report, err := json.Marshal(findings)
 	if err != nil {
 		return err
 	}
@@ -61,15 +50,15 @@ func (f *findingFlags) store(ctx context.Context, a *app, r assessment) error {
 	if err := add(catalog.KindAssessStart, "", catalog.AssessStart{AssessmentID: id, Scope: r.scope, Trigger: r.auditor}); err != nil {
 		return err
 	}
-	for _, one := range r.findings {
+	for _, one := range findings {
 		about := catalog.AssessFinding{AssessmentID: id, Auditor: r.auditor, Severity: "high", Subject: one.ID, Detail: one.What + ": " + one.Why}
 		if err := add(catalog.KindAssessFinding, one.ID, recordedFinding{about, &one}); err != nil {
 			return err
 		}
 	}
-	failed, hash := int64(len(r.findings)), sha256.Sum256(report)
+	failed, hash := int64(len(findings)), sha256.Sum256(report)
 	end := catalog.AssessComplete{AssessmentID: id, Passed: max(int64(r.changes)-failed, 0), Failed: failed, ReportHash: hex.EncodeToString(hash[:])}
-	if !r.partial {
+	if r.incomplete == nil {
 		if err := add(catalog.KindAssessComplete, "", end); err != nil {
 			return err
 		}

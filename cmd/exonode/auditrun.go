@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,9 +20,6 @@ import (
 	"github.com/exonode/exonode/internal/plural"
 	"github.com/exonode/exonode/node/single"
 )
-
-// exitIncomplete is the exit status of an audit that didn't examine everything, and has no finding.
-const exitIncomplete = 5
 
 func (a *app) auditRunCommand() *cobra.Command {
 	var f findingFlags
@@ -97,34 +95,26 @@ func (a *app) auditRun(ctx context.Context, f *findingFlags, mode auditrun.Mode,
 		return err
 	}
 	res := reconcile.Compare(code, profile, ledger)
-	all := res.Findings
-	if err := f.publish(ctx, a, code.Root, res, &res.Findings, func(p *page, known int) { printAuditRun(p, res, known) }); err != nil {
-		return err
+	out := &assessment{
+		auditor: "exonode audit run", scope: strings.Join(append([]string{code.Module, string(mode)}, args...), " "), root: code.Root,
+		changes: len(res.Changes), result: res, findings: &res.Findings, summary: func(p *page) string { return summariseRun(p, res) },
 	}
-	scope := strings.Join(append([]string{code.Module, string(mode)}, args...), " ")
-	var partial error
 	switch {
 	case mode == auditrun.Accept && failed != nil:
-		partial = failf(codeFailed, "correct the tests, then run the audit again", "the audit is incomplete: code that didn't run wasn't compared")
+		out.incomplete = failf(codeFailed, "correct the tests, then run the audit again", "the audit is incomplete: code that didn't run wasn't compared")
 	case mode == auditrun.Refuse && !res.Denied:
-		partial = failf(codeFailed, "call clienttest.Refused in a test: it can deny any kind", "the audit is incomplete: no event was denied, since --refuse only denies kinds with a gate")
+		out.incomplete = failf(codeFailed, "call clienttest.Refused in a test: it can deny any kind", "the audit is incomplete: no event was denied, since --refuse only denies kinds with a gate")
 	}
-	if err := f.store(ctx, a, assessment{"exonode audit run", scope, len(res.Changes), all, partial != nil}); err != nil {
+	if err := f.publish(ctx, a, out); err != nil {
 		return err
 	}
 	if failed != nil {
 		a.note("The command failed (%v).", failed)
 	}
-	switch {
-	case len(res.Findings) > 0:
-		return errSilent
-	case partial != nil:
-		return &statusError{exitIncomplete, partial}
-	}
-	return nil
+	return out.status()
 }
 
-func printAuditRun(p *page, res *reconcile.Result, known int) {
+func summariseRun(p *page, res *reconcile.Result) string {
 	var unsure []string
 	for _, k := range res.Kinds {
 		if k.Unknown && k.Records > 0 {
@@ -134,11 +124,7 @@ func printAuditRun(p *page, res *reconcile.Result, known int) {
 	if len(unsure) > 0 {
 		p.printf("Not compared one by one, since the code determines the kind while it runs: %s\n", visible(some(unsure, 10)))
 	}
-	summary := fmt.Sprintf("%s ran; %s", plural.Of(len(res.Changes), "change"), plural.Of(len(res.Findings), "finding"))
-	if known > 0 {
-		summary += fmt.Sprintf(", %d known", known)
-	}
-	p.printf("%s.\n", summary)
+	return fmt.Sprintf("%s ran; %s", plural.Of(len(res.Changes), "change"), plural.Of(len(res.Findings), "finding"))
 }
 
 // auditedRun is a command with its private ledger. All of its files are in dir.
@@ -250,21 +236,16 @@ func (r *auditedRun) run(ctx context.Context, a *app, args []string) (failed, er
 
 // profile returns the counters of all processes.
 func (r *auditedRun) profile(ctx context.Context) (*reconcile.Profile, error) {
-	dirs, err := filepath.Glob(filepath.Join(r.coverage(), "*", "covmeta.*"))
-	if err != nil {
-		return nil, err
+	var dirs []string
+	for _, pattern := range []string{"covmeta.*", "*/covmeta.*"} {
+		files, _ := fs.Glob(os.DirFS(r.coverage()), pattern) // the patterns are valid
+		for _, file := range files {
+			dirs = append(dirs, filepath.Join(r.coverage(), filepath.Dir(file)))
+		}
 	}
-	own, err := filepath.Glob(filepath.Join(r.coverage(), "covmeta.*"))
-	if err != nil {
-		return nil, err
-	}
-	if dirs = append(dirs, own...); len(dirs) == 0 {
+	if len(dirs) == 0 {
 		return nil, failf(codeSource, "use `go test`, without its flags -exec and -cover=false; a process that is killed leaves no counts", "the command ran no Go code of module %s with coverage", r.module)
 	}
-	for i := range dirs {
-		dirs[i] = filepath.Dir(dirs[i])
-	}
-	slices.Sort(dirs)
 	text := filepath.Join(r.dir, "profile")
 	convert := exec.CommandContext(ctx, "go", "tool", "covdata", "textfmt", "-i="+strings.Join(slices.Compact(dirs), ","), "-o="+text)
 	if out, err := convert.CombinedOutput(); err != nil {
