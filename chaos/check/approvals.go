@@ -217,39 +217,19 @@ func (d *docket) read(e *history.Entry) error {
 	case e.EndsRequest():
 		return d.end(e)
 	case e.Act() == history.Redact:
-		return d.redact(e)
+		return decoded(e, d.redact)
 	case e.Kind == catalog.KindChainGenesis, strings.HasPrefix(e.Kind, "auth."):
 		return d.heed(e)
 	}
 	switch e.Kind {
 	case catalog.KindGovernanceEscalate:
-		return d.escalate(e)
+		return decoded(e, d.escalate)
 	case catalog.KindGovernanceApprove:
-		return d.approve(e)
+		return decoded(e, d.approve)
 	case catalog.KindGovernancePermit, catalog.KindGovernanceWarn, catalog.KindChainEmergency:
-		var p struct {
-			Workspace, Source, ID, Kind string
-			Review                      string `json:"review_id"` // of an emergency
-		}
-		if err := json.Unmarshal(e.Payload, &p); err != nil {
-			return err
-		}
-		lets := &permit{event: chain.Key{Workspace: p.Workspace, Source: p.Source, ID: p.ID}, kind: p.Kind}
-		d.permits[e.Sequence] = lets
-		if e.Kind == catalog.KindChainEmergency {
-			return d.declare(e, p.Review, lets.event)
-		}
+		return decoded(e, d.allow)
 	case catalog.KindGovernanceReviewClose:
-		var p catalog.GovernanceReviewClose
-		if err := json.Unmarshal(e.Payload, &p); err != nil {
-			return err
-		}
-		declared, open := d.reviews[p.ReviewID]
-		if !open {
-			return fmt.Errorf("no review %q is open", p.ReviewID)
-		}
-		delete(d.reviews, p.ReviewID)
-		d.permits[declared].over = e.Sequence
+		return decoded(e, d.closeReview)
 	case catalog.KindGovernanceGenesis:
 		return d.enact(e)
 	case catalog.KindGovernanceAmend, catalog.KindGovernanceSupersede:
@@ -273,11 +253,7 @@ func (d *docket) end(e *history.Entry) error {
 }
 
 // redact processes a redaction. If it deletes the event of a request, that request ends.
-func (d *docket) redact(e *history.Entry) error {
-	var p catalog.ChainRedact
-	if err := json.Unmarshal(e.Payload, &p); err != nil {
-		return err
-	}
+func (d *docket) redact(e *history.Entry, p *catalog.ChainRedact) error {
 	if q := d.requests[uint64(p.TargetSeq)]; q != nil && q.over == 0 {
 		q.over = e.Sequence
 	}
@@ -287,9 +263,20 @@ func (d *docket) redact(e *history.Entry) error {
 // maxReviews is the number of open reviews at which no further emergency can be declared.
 const maxReviews = 2
 
-// declare processes an emergency, which opens a review. If it is declared again for the same event
-// before that was submitted, it replaces the earlier declaration and its review.
-func (d *docket) declare(e *history.Entry, review string, event chain.Key) error {
+// allowance is the payload of a permit or an emergency.
+type allowance struct {
+	Workspace, Source, ID, Kind string
+	Review                      string `json:"review_id"` // of an emergency
+}
+
+// allow processes a permit or an emergency. An emergency opens a review. If it is declared again for
+// the same event before that was submitted, it replaces the earlier declaration and its review.
+func (d *docket) allow(e *history.Entry, a *allowance) error {
+	event, review := chain.Key{Workspace: a.Workspace, Source: a.Source, ID: a.ID}, a.Review
+	d.permits[e.Sequence] = &permit{event: event, kind: a.Kind}
+	if e.Kind != catalog.KindChainEmergency {
+		return nil
+	}
 	if before, ok := d.declared[review]; ok || review == "" {
 		if p := d.permits[before]; p == nil || p.event != event || p.used != 0 || p.over != 0 {
 			return fmt.Errorf("it opens no new review: %q belongs to entry %d", review, before)
@@ -301,6 +288,16 @@ func (d *docket) declare(e *history.Entry, review string, event chain.Key) error
 		return fmt.Errorf("it was declared while %d reviews were open", len(d.reviews))
 	}
 	d.reviews[review], d.declared[review] = e.Sequence, e.Sequence
+	return nil
+}
+
+func (d *docket) closeReview(e *history.Entry, p *catalog.GovernanceReviewClose) error {
+	declared, open := d.reviews[p.ReviewID]
+	if !open {
+		return fmt.Errorf("no review %q is open", p.ReviewID)
+	}
+	delete(d.reviews, p.ReviewID)
+	d.permits[declared].over = e.Sequence
 	return nil
 }
 
@@ -352,25 +349,18 @@ func (d *docket) enact(e *history.Entry) error {
 	return nil
 }
 
-func (d *docket) escalate(e *history.Entry) error {
-	var p catalog.GovernanceEscalate
-	if err := json.Unmarshal(e.Payload, &p); err != nil {
-		return err
-	}
+func (d *docket) escalate(e *history.Entry, p *catalog.GovernanceEscalate) error {
 	q := &request{
 		key: chain.Key{Workspace: p.Workspace, Source: p.Source, ID: p.ID}, digest: p.Digest, hash: e.Hash.String(),
 		gate: p.Gate, workspace: p.Workspace, source: p.Source, kind: p.Kind, actor: p.Actor, needs: needs{Count: 1},
 	}
 	if p.Workspace == catalog.SystemWorkspace && p.Kind == catalog.KindGovernancePermit {
 		about := strings.SplitN(p.Subject, " ", 3)
-		if len(about) < 3 {
+		source, err := strconv.QuotedPrefix(about[len(about)-1])
+		if len(about) < 3 || err != nil {
 			return fmt.Errorf("it requests a permit with the invalid subject %q", p.Subject)
 		}
 		q.workspace, q.kind = about[0], about[1]
-		source, err := strconv.QuotedPrefix(about[2])
-		if err != nil {
-			return fmt.Errorf("it requests a permit with the invalid subject %q", p.Subject)
-		}
 		q.source, _ = strconv.Unquote(source) // it is one
 	}
 	if e.Verdict != nil {
@@ -398,11 +388,7 @@ func (d *docket) escalate(e *history.Entry) error {
 	return nil
 }
 
-func (d *docket) approve(e *history.Entry) error {
-	var p catalog.GovernanceApprove
-	if err := json.Unmarshal(e.Payload, &p); err != nil {
-		return err
-	}
+func (d *docket) approve(e *history.Entry, p *catalog.GovernanceApprove) error {
 	q, err := d.open(uint64(p.RequestSeq))
 	if err != nil {
 		return err

@@ -106,7 +106,7 @@ func declaredFor(n int, review string) history.Entry {
 	return governs(catalog.KindChainEmergency, catalog.ChainEmergency{ReviewID: review, Workspace: k.Workspace, Source: k.Source, ID: k.ID, Kind: "agent.spawn"})
 }
 
-func judged(review string) history.Entry {
+func reviewed(review string) history.Entry {
 	return governs(catalog.KindGovernanceReviewClose, catalog.GovernanceReviewClose{ReviewID: review})
 }
 
@@ -162,10 +162,10 @@ func TestApprovals(t *testing.T) {
 		{"by a permit", []history.Entry{permitted(), reported(1, 1)}, ""},
 		{"by a permit with a warning", []history.Entry{governs(catalog.KindGovernanceWarn, catalog.GovernanceWarn{Workspace: "w", Kind: "agent.spawn"}), reported(1, 1)}, ""},
 
-		{"an emergency", []history.Entry{declared("a"), hurried(1, 1), judged("a")}, ""},
-		{"an emergency declared again", []history.Entry{declared("a"), declared("a"), hurried(1, 2), judged("a")}, ""},
-		{"an emergency declared again beside another", []history.Entry{declared("a"), declaredFor(2, "b"), declared("a"), judged("b"), declaredFor(3, "c")}, ""},
-		{"one emergency after the other", []history.Entry{declared("a"), declared("b"), judged("a"), declared("c")}, ""},
+		{"an emergency", []history.Entry{declared("a"), hurried(1, 1), reviewed("a")}, ""},
+		{"an emergency declared again", []history.Entry{declared("a"), declared("a"), hurried(1, 2), reviewed("a")}, ""},
+		{"an emergency declared again beside another", []history.Entry{declared("a"), declaredFor(2, "b"), declared("a"), reviewed("b"), declaredFor(3, "c")}, ""},
+		{"one emergency after the other", []history.Entry{declared("a"), declared("b"), reviewed("a"), declared("c")}, ""},
 
 		{"not approved", []history.Entry{held(1, 1), granted(1, 1)}, "unapproved"},
 		{"approved afterwards", []history.Entry{held(1, 1), granted(1, 1), approved(1, "ann")}, "unapproved"},
@@ -192,23 +192,23 @@ func TestApprovals(t *testing.T) {
 		{"approved once it was redacted", []history.Entry{held(1, 1), redacts(1), approved(1, "ann")}, "had been ended by entry 2"},
 		{"two emergencies and one review", []history.Entry{declared("a"), declaredFor(2, "a")}, "it opens no new review"},
 		{"an emergency declared again once its event has come", []history.Entry{declared("a"), hurried(1, 1), declared("a")}, "it opens no new review"},
-		{"an emergency declared again once it was judged", []history.Entry{declared("a"), judged("a"), declared("a")}, "it opens no new review"},
+		{"an emergency declared again once it was reviewed", []history.Entry{declared("a"), reviewed("a"), declared("a")}, "it opens no new review"},
 		{"an event by an emergency that was declared again", []history.Entry{declared("a"), declared("a"), hurried(1, 1)}, "no permit"},
 		{"an emergency without a review", []history.Entry{declared("")}, "it opens no new review"},
 		{"an emergency too many", []history.Entry{declared("a"), declared("b"), declared("c")}, "while 2 reviews were open"},
 		{"two events by an emergency", []history.Entry{declared("a"), hurried(1, 1), hurried(2, 1)}, "used twice"},
-		{"an event after its emergency was judged", []history.Entry{declared("a"), judged("a"), hurried(1, 1)}, "already reviewed"},
-		{"a review closed twice", []history.Entry{declared("a"), judged("a"), judged("a")}, `no review "a" is open`},
+		{"an event after its emergency was reviewed", []history.Entry{declared("a"), reviewed("a"), hurried(1, 1)}, "already reviewed"},
+		{"a review closed twice", []history.Entry{declared("a"), reviewed("a"), reviewed("a")}, `no review "a" is open`},
 		{"a payload that is none", []history.Entry{permitted(), {Kind: catalog.KindGovernancePermit, Payload: []byte("{")}}, "governance.permit"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			judge(t, history.Entry{Kind: catalog.KindChainGenesis}, test.entries, test.says)
+			expect(t, history.Entry{Kind: catalog.KindChainGenesis}, test.entries, test.says)
 		})
 	}
 }
 
-// judge checks a chain, and compares the evidence. says is "" if the chain is valid.
-func judge(t *testing.T, genesis history.Entry, entries []history.Entry, says string) {
+// expect checks a chain, and compares the evidence. says is "" if the chain is valid.
+func expect(t *testing.T, genesis history.Entry, entries []history.Entry, says string) {
 	t.Helper()
 	f := &history.Final{Entries: []history.Entry{numbered(0, genesis)}}
 	// Append two valid entries, so that the checker always has something to check.
@@ -300,7 +300,7 @@ func TestApprovers(t *testing.T) {
 		{"fewer asked for than by policy", two, []history.Entry{ask}, "it requires 1 approvals, but its policy requires 2"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			judge(t, genesis, append([]history.Entry{in(catalog.KindGovernanceGenesis, policyOne, test.needs)}, test.entries...), test.says)
+			expect(t, genesis, append([]history.Entry{in(catalog.KindGovernanceGenesis, policyOne, test.needs)}, test.entries...), test.says)
 		})
 	}
 
@@ -309,5 +309,5 @@ func TestApprovers(t *testing.T) {
 		Workspace: "w", Source: "held", ID: "1", Kind: "agent.spawn", Gate: "agent.spawn", Digest: "digest of 1", Actor: "ann", Needs: []string{"approvals=1", "role=approver"},
 	})
 	own.Verdict = ask.Verdict
-	judge(t, genesis, []history.Entry{in(catalog.KindGovernanceGenesis, policyOne, one), own, ann}, "ann is the requester of request 2")
+	expect(t, genesis, []history.Entry{in(catalog.KindGovernanceGenesis, policyOne, one), own, ann}, "ann is the requester of request 2")
 }

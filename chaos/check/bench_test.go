@@ -9,7 +9,7 @@ import (
 	"github.com/exonode/exonode/chaos/history"
 )
 
-// BenchmarkTwoMillion judges two million operations of 200 clients, and 200 faults.
+// BenchmarkTwoMillion checks two million operations of 200 clients, and 200 faults.
 func BenchmarkTwoMillion(b *testing.B) {
 	const n = 2_000_000
 	m := newMachine(nil)

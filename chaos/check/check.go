@@ -4,7 +4,7 @@
 // The checkers are pure functions, except that Porcupine has a time limit. Their time and memory
 // are almost linear in the history, so millions of operations take seconds. A checker without any
 // data proves nothing, and fails. The package runs no cluster and draws no report; the caller of
-// [Judge] does.
+// [Evaluate] does.
 package check
 
 import (
@@ -83,14 +83,14 @@ func (l Limits) withDefaults() Limits {
 
 // All returns the verdicts of all checkers.
 func All(h *history.History, f *history.Final, l Limits) []history.Verdict {
-	verdicts, _ := Judge(h, f, l)
+	verdicts, _ := Evaluate(h, f, l)
 	return verdicts
 }
 
-// Judge returns the verdicts of all checkers, and the pages that Porcupine drew, by name. Both have
+// Evaluate returns the verdicts of all checkers, and the pages that Porcupine drew, by name. Both have
 // a field in history.Result. It omits checkers without data if that was expected (History.Idle). It
 // doesn't change h or f.
-func Judge(h *history.History, f *history.Final, l Limits) ([]history.Verdict, map[string][]byte) {
+func Evaluate(h *history.History, f *history.Final, l Limits) ([]history.Verdict, map[string][]byte) {
 	l = l.withDefaults()
 	r := read(h, f)
 	linear, conflict := r.linearizable()

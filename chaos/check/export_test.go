@@ -6,9 +6,9 @@ import (
 	"github.com/exonode/exonode/chaos/history"
 )
 
-// Judges returns whether a history is linearizable by the one pass, and by Porcupine,
+// Linearizability returns whether a history is linearizable by the one pass, and by Porcupine,
 // which is given all of it.
-func Judges(h *history.History, f *history.Final) (ours bool, theirs porcupine.CheckResult) {
+func Linearizability(h *history.History, f *history.Final) (ours bool, theirs porcupine.CheckResult) {
 	r := read(h, f)
 	_, conflict := r.linearizable()
 	var w window

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/history"
 )
 
@@ -32,27 +31,18 @@ func (r *run) heads() history.Verdict {
 		}
 		f.Checked++
 		if op.Kind == history.Checkpoint { // a checkpoint only contains the root
-			hash = r.hashAt(n)
 			r.root(&f, told, i)
 		}
 		switch {
 		case n > r.size():
 			f.wrong("beyond the end: %s; the chain has %d entries", tell(op), r.size())
-		case hash != r.f.Entries[n-1].Hash:
+		case op.Kind != history.Checkpoint && hash != r.f.Entries[n-1].Hash:
 			f.wrong("another chain: %s with hash %s; entry %d of the final chain has %s", tell(op), short(hash), n-1, short(r.f.Entries[n-1].Hash))
 		}
 	}
 	r.roots(&f, told)
 	f.note("%d heads, entries, checkpoints and acknowledgements; roots at %d sizes", f.Checked, len(told))
 	return f.verdict()
-}
-
-// hashAt returns the hash of the last of n entries, or zero if there are fewer.
-func (r *run) hashAt(n uint64) (hash chain.Hash) {
-	if n > 0 && n <= r.size() {
-		hash = r.f.Entries[n-1].Hash
-	}
-	return hash
 }
 
 // root compares the root in a head with the first one that was returned for the same size.

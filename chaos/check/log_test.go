@@ -300,7 +300,7 @@ func TestPorcupineAgrees(t *testing.T) {
 			}
 		}
 		slices.SortStableFunc(h.Ops, func(a, b history.Op) int { return int(a.Return - b.Return) })
-		ours, theirs := check.Judges(h, f)
+		ours, theirs := check.Linearizability(h, f)
 		tally[theirs]++
 		if ours != (theirs == porcupine.Ok) {
 			t.Fatalf("we say %v, Porcupine says %v", ours, theirs)

@@ -315,7 +315,7 @@ var mutations = []mutation{
 		f.Replicas[n.IntN(3)].Hash[5]++
 		return true
 	}, []string{check.Replicas}, "head hash"},
-	{"all nodes have another root than clients are judged by", func(n *rand.Rand, h *history.History, f *history.Final) bool {
+	{"all nodes have another root than clients are checked against", func(n *rand.Rand, h *history.History, f *history.Final) bool {
 		for i := range f.Replicas {
 			f.Replicas[i].Root[5]++
 		}
@@ -421,14 +421,14 @@ func TestEachCheckerFailed(t *testing.T) {
 
 func TestPicture(t *testing.T) {
 	h, f := healthy(1)
-	_, pictures := check.Judge(h, f, small)
+	_, pictures := check.Evaluate(h, f, small)
 	if page := pictures["porcupine"]; !strings.Contains(string(page), "<html") {
 		t.Errorf("the picture is %.80q", page)
 	}
 	a := pick(rand.New(rand.NewPCG(1, 1)), h, acked(h))
 	last := &h.Ops[len(h.Ops)-1]
 	*last = history.Op{Client: 77, Kind: history.Lookup, Consistency: history.Linearizable, Key: a.Key, Outcome: history.OK, Call: h.Length, Return: h.Length}
-	vs, pictures := check.Judge(h, f, small)
+	vs, pictures := check.Evaluate(h, f, small)
 	names := failed(vs)
 	if !slices.Contains(names, check.Porcupine) || !slices.Contains(names, check.Linearizable) {
 		t.Errorf("failed: %v", names)

@@ -136,10 +136,7 @@ func (r *run) linearizable() (history.Verdict, *conflict) {
 			}
 			b.thereBy(n-1, bound{op.Return, int32(i), none})
 		}
-		if op.Consistency != history.Linearizable || op.Kind == history.Append || op.Kind == history.Member {
-			continue
-		}
-		if op.Outcome != history.OK && !missing(op) {
+		if op.Consistency != history.Linearizable || op.Kind == history.Append || op.Kind == history.Member || !answered(op) {
 			continue
 		}
 		f.Checked++

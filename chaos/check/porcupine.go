@@ -74,7 +74,7 @@ func model(start uint64, owned []uint64) porcupine.Model {
 	}
 }
 
-// steps returns what an operation did to the log, and the latest time for it. ok is false if the
+// step returns what an operation did to the log, and the latest time for it. ok is false if the
 // operation shows nothing.
 func (r *run) step(i int32) (s step, until time.Duration, ok bool) {
 	op := &r.h.Ops[i]

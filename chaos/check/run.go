@@ -1,6 +1,7 @@
 package check
 
 import (
+	"encoding/json"
 	"fmt"
 	"time"
 
@@ -111,6 +112,9 @@ func missing(op *history.Op) bool {
 	return op.Kind == history.Get && op.Hash.IsZero() && (op.Outcome == history.OK || op.Outcome == history.Failed && op.Code == string(api.NotFound))
 }
 
+// answered reports whether a read has a result, which may be that there is no such entry.
+func answered(op *history.Op) bool { return op.Outcome == history.OK || missing(op) }
+
 // shows returns the minimum number of entries in the chain, according to the operation's result.
 func shows(op *history.Op) uint64 {
 	switch {
@@ -179,6 +183,15 @@ func (f *finding) verdict() history.Verdict {
 	}
 	v.OK = len(v.Evidence) == 0
 	return v
+}
+
+// decoded calls do with an entry and its payload.
+func decoded[P any](e *history.Entry, do func(*history.Entry, *P) error) error {
+	p := new(P)
+	if err := json.Unmarshal(e.Payload, p); err != nil {
+		return err
+	}
+	return do(e, p)
 }
 
 // tell describes an operation, for evidence.

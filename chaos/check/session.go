@@ -16,7 +16,7 @@ func (r *run) session() history.Verdict {
 	f := find(Session, "A client's session reads include everything that it has seen before, including its own events, whichever node answers.")
 	clients := make(map[int][]int32)
 	for i := range r.h.Ops {
-		if op := &r.h.Ops[i]; op.Consistency == history.Session && (op.Outcome == history.OK || missing(op)) {
+		if op := &r.h.Ops[i]; op.Consistency == history.Session && answered(op) {
 			clients[op.Client] = nil
 		}
 	}
@@ -73,7 +73,7 @@ func (r *run) sessionOf(client []int32, f *finding) {
 		for ; next < len(byReturn) && ops[byReturn[next]].Return < op.Call; next++ {
 			over.take(shows(&ops[byReturn[next]]), byReturn[next])
 		}
-		if op.Consistency != history.Session || op.Outcome != history.OK && !missing(op) {
+		if op.Consistency != history.Session || !answered(op) {
 			continue
 		}
 		f.Checked++

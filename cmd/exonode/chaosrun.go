@@ -157,7 +157,7 @@ func (a *app) chaosRun(ctx context.Context, f *chaosRunFlags, args []string) (er
 		return err
 	}
 	result.Command = f.repeat(&cfg, name)
-	result.Verdicts, result.Pictures = check.Judge(result.History, result.Final, s.Limits)
+	result.Verdicts, result.Pictures = check.Evaluate(result.History, result.Final, s.Limits)
 	if err := writeReport(f.report, result); err != nil {
 		return err
 	}

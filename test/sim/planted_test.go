@@ -30,7 +30,7 @@ func TestPlanted(t *testing.T) {
 		o := Run(t, Config{Seed: seed, Dir: t.TempDir(), Length: 30 * time.Second, Pace: time.Second, Think: 200 * time.Millisecond, Kinds: network})
 		if o.Verdicts == nil {
 			for _, p := range o.Problems {
-				t.Logf("seed %d, before anything was judged: %.200s", seed, p)
+				t.Logf("seed %d, before anything was checked: %.200s", seed, p)
 			}
 		}
 		for _, v := range o.Verdicts {

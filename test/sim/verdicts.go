@@ -77,7 +77,7 @@ var rare = map[string]string{check.Approvals: "requests approved", check.Redacti
 // verdicts runs the lab's checkers. It does so outside the bubble, since Porcupine has a time limit
 // in the machine's time.
 func (o *Outcome) verdicts(l check.Limits) {
-	o.Verdicts, o.Pictures = check.Judge(o.History, o.Final, l)
+	o.Verdicts, o.Pictures = check.Evaluate(o.History, o.Final, l)
 	if o.Final == nil { // the cluster didn't recover, so there is no chain to check
 		o.Verdicts = slices.DeleteFunc(o.Verdicts, func(v history.Verdict) bool { return v.Name != check.Progress })
 		o.Final = new(history.Final)
