@@ -55,7 +55,7 @@ func config(addrs []string) bench.Config {
 // TestEveryCell runs all clients against a ledger that is there, and finds every
 // event again.
 func TestEveryCell(t *testing.T) {
-	ledger := servertest.NewLedger(nil)
+	ledger := servertest.NewLedger()
 	n1, n2 := ledger.Node("n1"), ledger.Node("n2")
 	n2.SetStatus(server.Status{State: "Leader"})
 	cfg := config(serve(t, n1, n2))
@@ -101,7 +101,7 @@ func TestEveryCell(t *testing.T) {
 }
 
 func TestOnly(t *testing.T) {
-	ledger := servertest.NewLedger(nil)
+	ledger := servertest.NewLedger()
 	cfg := config(serve(t, ledger.Node("n1")))
 	cfg.Only = []string{"client=http", "to=leader/gate=no/writers=3"}
 	report, err := bench.Run(t.Context(), cfg)

@@ -60,7 +60,7 @@ func serve(t testing.TB, nodes ...*servertest.Node) *client.Client {
 
 // TestAgainstServer makes all calls against the real server.
 func TestAgainstServer(t *testing.T) {
-	ledger := servertest.NewLedger(nil)
+	ledger := servertest.NewLedger()
 	ledger.Decide(func(ev chain.Event) *chain.Verdict {
 		switch ev.Kind {
 		case "test.denied":
@@ -173,7 +173,7 @@ func TestAgainstServer(t *testing.T) {
 // TestServerLoses checks that no event is lost or duplicated if a server commits events but then
 // reports an unknown outcome, a full queue or no leader.
 func TestServerLoses(t *testing.T) {
-	ledger := servertest.NewLedger(nil)
+	ledger := servertest.NewLedger()
 	nodes := []*servertest.Node{ledger.Node("n1"), ledger.Node("n2")}
 	var mu sync.Mutex
 	calls := 0
@@ -300,7 +300,7 @@ func TestMisdirected(t *testing.T) {
 	defer webserver.Close()
 	old := httptest.NewServer(http.NotFoundHandler())
 	defer old.Close()
-	good := serve(t, servertest.NewLedger(nil).Node("n1")).Addresses()[0]
+	good := serve(t, servertest.NewLedger().Node("n1")).Addresses()[0]
 	for _, test := range []struct{ name, address, text string }{
 		{"clear text to TLS", secure.Listener.Addr().String(), "speaks TLS"},
 		{"unknown authority", secure.URL, "unknown authority"},
@@ -347,7 +347,7 @@ func TestMisdirected(t *testing.T) {
 
 // TestTiles checks that the client returns tiles and bundles exactly as the server has them.
 func TestTiles(t *testing.T) {
-	ledger := servertest.NewLedger(nil)
+	ledger := servertest.NewLedger()
 	c := serve(t, ledger.Node("n1"))
 	if _, err := c.Pump(t.Context(), events(299), client.PumpOptions{}); err != nil {
 		t.Fatal(err)

@@ -223,7 +223,7 @@ func (s *Server) authorize(mux *http.ServeMux) http.Handler {
 		if e, ok := errors.AsType[*api.Error](err); ok && unknown && e.Code == api.Unauthorized {
 			err = &statusError{err: e, status: http.StatusUnauthorized, header: map[string]string{"WWW-Authenticate": challenge(r)}}
 		}
-		refuse(w, r, err)
+		Refuse(w, r, err)
 	})
 }
 

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync/atomic"
+	"time"
 
 	"connectrpc.com/connect"
 	"golang.org/x/sync/semaphore"
@@ -96,23 +98,26 @@ func (s *submission) wait(ctx context.Context) ([]Ack, error) {
 	return acks, nil
 }
 
+// results waits for the Acks of a submission, and counts them. err is the error of submit.
+func (s *service) results(ctx context.Context, sub submission, err error) ([]Ack, error) {
+	if err != nil {
+		return nil, err
+	}
+	acks, err := sub.wait(ctx)
+	s.metrics.acks(acks)
+	return acks, err
+}
+
 // Append implements exonodev1connect.LedgerServiceHandler.
-func (l *ledgerService) Append(ctx context.Context, req *exonodev1.AppendRequest) (*exonodev1.AppendResponse, error) {
-	events := make([]chain.Event, 1)
-	if err := api.FillEvent(&events[0], req.GetEvent()); err != nil {
-		return nil, err
-	}
-	pending, err := l.node.Submit(ctx, callerOf(ctx), events)
+func (s *service) Append(ctx context.Context, req *exonodev1.AppendRequest) (*exonodev1.AppendResponse, error) {
+	var invalid error
+	sub, err := submit(ctx, s.node, 1, func(_ int, e *chain.Event) error {
+		invalid = api.FillEvent(e, req.GetEvent())
+		return invalid
+	})
+	acks, err := s.results(ctx, sub, cmp.Or(invalid, err))
 	if err != nil {
 		return nil, err
-	}
-	acks, err := pending.Wait(ctx)
-	if err != nil {
-		return nil, err
-	}
-	l.metrics.acks(acks)
-	if len(acks) != 1 {
-		return nil, &api.Error{Code: api.Internal, Message: fmt.Sprintf("the node answered %d of 1 event", len(acks))}
 	}
 	if acks[0].Err != nil {
 		return nil, ackError(&acks[0])
@@ -123,17 +128,10 @@ func (l *ledgerService) Append(ctx context.Context, req *exonodev1.AppendRequest
 }
 
 // AppendBatch implements exonodev1connect.LedgerServiceHandler.
-func (l *ledgerService) AppendBatch(ctx context.Context, req *exonodev1.AppendBatchRequest) (*exonodev1.AppendBatchResponse, error) {
-	s, err := submitProto(ctx, l.node, req.GetEvents())
-	if err != nil {
-		return nil, err
-	}
-	acks, err := s.wait(ctx)
-	if err != nil {
-		return nil, err
-	}
-	l.metrics.acks(acks)
-	return &exonodev1.AppendBatchResponse{Acks: acksToProto(nil, acks)}, nil
+func (s *service) AppendBatch(ctx context.Context, req *exonodev1.AppendBatchRequest) (*exonodev1.AppendBatchResponse, error) {
+	sub, err := submitProto(ctx, s.node, req.GetEvents())
+	acks, err := s.results(ctx, sub, err)
+	return &exonodev1.AppendBatchResponse{Acks: acksToProto(nil, acks)}, err
 }
 
 // acksToProto appends acks to list; it shares their hashes and verdicts.
@@ -168,27 +166,23 @@ type appendStream struct {
 // It returns after the client's half-close, or when the server stops, once all submitted events are
 // acknowledged. If the stream breaks, unacknowledged events may still commit. The client must resend them with
 // the same ids.
-func (l *ledgerService) AppendStream(ctx context.Context, stream *connect.BidiStream[exonodev1.AppendStreamRequest, exonodev1.AppendStreamResponse]) error {
+func (s *service) AppendStream(ctx context.Context, stream *connect.BidiStream[exonodev1.AppendStreamRequest, exonodev1.AppendStreamResponse]) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	a := &appendStream{
-		node:    l.node,
-		metrics: l.metrics,
+		node:    s.node,
+		metrics: s.metrics,
 		window:  semaphore.NewWeighted(streamWindow),
 		pending: make(chan submission, streamPendings),
 		acks:    make(chan []Ack, streamPendings),
-		stop:    l.stop,
+		stop:    s.stopping.Done(),
 	}
 
 	// Receive may block until the handler returns, so Server.Close waits for the reader.
 	read := make(chan error, 1)
-	if !l.readers.add() {
-		return errStopping()
+	if err := s.readers.start(func() { read <- a.read(ctx, stream.Receive) }); err != nil {
+		return err
 	}
-	go func() {
-		defer l.readers.done()
-		read <- a.read(ctx, stream.Receive)
-	}()
 
 	waited := make(chan error, 1)
 	go func() { waited <- a.wait(ctx) }()
@@ -249,8 +243,13 @@ func (a *appendStream) submit(ctx context.Context, list []*exonodev1.Event) (sub
 		if api.CodeOf(err) != api.QueueFull {
 			return s, err
 		}
-		if err := pause(ctx, a.stop, err); err != nil {
-			return s, err
+		delay := time.Duration(api.AsError(err).RetryAfterMillis) * time.Millisecond
+		select {
+		case <-time.After(min(max(delay, time.Millisecond), time.Second)):
+		case <-a.stop:
+			return s, errStopping()
+		case <-ctx.Done():
+			return s, ctx.Err()
 		}
 	}
 }
@@ -270,10 +269,7 @@ func (a *appendStream) wait(ctx context.Context) error {
 				return ctx.Err()
 			}
 			// The node gave up on these events. The stream continues.
-			acks = make([]Ack, s.count)
-			for i := range acks {
-				acks[i].Err = err
-			}
+			acks = slices.Repeat([]Ack{{Err: err}}, s.count)
 		}
 		a.metrics.acks(acks)
 		a.window.Release(s.weight)
@@ -306,17 +302,8 @@ func (a *appendStream) next(taken int64) (s submission, ok bool, err error) {
 func (a *appendStream) send(send func(*exonodev1.AppendStreamResponse) error) error {
 	for acks := range a.acks {
 		list := acksToProto(make([]*exonodev1.Ack, 0, len(acks)), acks)
-	more:
-		for len(list) < maxAcks {
-			select {
-			case acks, ok := <-a.acks:
-				if !ok {
-					break more
-				}
-				list = acksToProto(list, acks)
-			default:
-				break more
-			}
+		for len(list) < maxAcks && len(a.acks) > 0 { // this goroutine is the only receiver
+			list = acksToProto(list, <-a.acks)
 		}
 		if len(list) == 0 {
 			continue

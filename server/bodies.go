@@ -56,7 +56,7 @@ func (b *bodies) limited(next http.Handler) http.Handler {
 		}
 		// The announced length takes no memory yet, but there must be room for it now.
 		if n := r.ContentLength; n > smallBody && b.large.used.Load()+n-smallBody > b.large.limit && b.large.used.Load() > 0 {
-			refuse(w, r, errBodies())
+			Refuse(w, r, errBodies())
 			return
 		}
 		body := &body{ReadCloser: r.Body, all: b}

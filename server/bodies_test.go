@@ -96,7 +96,7 @@ func TestCompressedBodiesAreCounted(t *testing.T) {
 	if err := z.Close(); err != nil {
 		t.Fatal(err)
 	}
-	all, web := newBodies(), &webService{maxBody: size}
+	all, web := newBodies(), &service{Server: &Server{cfg: Config{MaxRequest: size}}}
 	taken := func() int64 { return all.small.used.Load() + all.large.used.Load() }
 	handler := all.limited(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if text, err := web.body(w, r); err != nil || len(text) != size || taken() != size {

@@ -10,14 +10,21 @@ import (
 
 // Status implements exonodev1connect.ClusterServiceHandler.
 func (s *service) Status(ctx context.Context, req *exonodev1.StatusRequest) (*exonodev1.StatusResponse, error) {
+	status, err := s.status(ctx, req.GetAskMembers())
+	return statusToProto(status), err
+}
+
+// status returns the node's status with its readiness. If ask is set, it includes what the members report.
+func (s *service) status(ctx context.Context, ask bool) (Status, error) {
 	status, err := s.node.Status(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if req.GetAskMembers() {
+	if err == nil && ask {
 		s.node.AskMembers(ctx, &status)
 	}
-	return statusToProto(status, s.node.Ready()), nil
+	status.Ready = true
+	if why := api.AsError(s.node.Ready()); why != nil {
+		status.Ready, status.NotReady = false, why.Message
+	}
+	return status, err
 }
 
 // Members implements exonodev1connect.ClusterServiceHandler.

@@ -37,22 +37,6 @@ func ackError(a *Ack) *api.Error {
 	return e
 }
 
-func consistencyFrom(p *exonodev1.Consistency) (Consistency, error) {
-	switch p.GetLevel() {
-	case exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_UNSPECIFIED, exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_LINEARIZABLE:
-		if p.GetSequence() != 0 {
-			return Consistency{}, &api.Error{Code: api.BadField, Field: "consistency.sequence", Message: "only session reads have a sequence", Hint: "set level to CONSISTENCY_LEVEL_SESSION"}
-		}
-		return Consistency{Level: Linearizable}, nil
-	case exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_SESSION:
-		return Consistency{Level: Session, Sequence: p.GetSequence()}, nil
-	case exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_STALE:
-		return Consistency{Level: Stale}, nil
-	default:
-		return Consistency{}, &api.Error{Code: api.BadField, Field: "consistency.level", Message: "unknown consistency level"}
-	}
-}
-
 func headToProto(h Head) *exonodev1.ChainHead {
 	return &exonodev1.ChainHead{
 		Size:         h.Size,
@@ -72,7 +56,7 @@ func hashesToProto(list []chain.Hash) [][]byte {
 	return out
 }
 
-func statusToProto(s Status, ready error) *exonodev1.StatusResponse {
+func statusToProto(s Status) *exonodev1.StatusResponse {
 	p := &exonodev1.StatusResponse{
 		NodeId:       s.NodeID,
 		Version:      s.Version,
@@ -86,11 +70,9 @@ func statusToProto(s Status, ready error) *exonodev1.StatusResponse {
 		Head:         headToProto(s.Head),
 		QueueLength:  uint64(max(s.QueueLength, 0)),
 		Members:      membersToProto(s.Members),
-		Ready:        ready == nil,
+		Ready:        s.Ready,
+		NotReady:     s.NotReady,
 		Started:      optionalTime(s.Started),
-	}
-	if ready != nil {
-		p.NotReady = api.AsError(ready).Message
 	}
 	if s.ClockAhead != nil {
 		p.ClockAhead = durationpb.New(*s.ClockAhead)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -20,12 +21,8 @@ const maxElements = maxEvents * (maxFields + chain.MaxCauses + chain.MaxExtensio
 const maxFields = 32
 
 func errTooMany(list string, limit int) *api.Error {
-	name := list
-	if name == "" {
-		name = "the request"
-	}
 	return &api.Error{
-		Code: api.TooLarge, Field: list, Message: fmt.Sprintf("%s has more than %d elements", name, limit),
+		Code: api.TooLarge, Field: list, Message: fmt.Sprintf("%s has more than %d elements", cmp.Or(list, "the request"), limit),
 		Hint: "send several requests",
 	}
 }

@@ -64,7 +64,7 @@ func ackStatus(a *Ack, async bool) int {
 
 // postEvents accepts CloudEvents 1.0 in structured, batched and binary mode. The response to a single
 // event is its entry or its error. The response to a batch has a result for each event.
-func (s *webService) postEvents(w http.ResponseWriter, r *http.Request) error {
+func (s *service) postEvents(w http.ResponseWriter, r *http.Request) error {
 	q := newQuery(r)
 	workspace := cmp.Or(q.text("workspace"), r.Header.Get(workspaceHeader))
 	if err := q.done(); err != nil {
@@ -81,23 +81,19 @@ func (s *webService) postEvents(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return typeError(err)
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), s.timeout)
+	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 	defer cancel()
-	sub, err := submit(ctx, s.ledger.node, len(results), func(i int, e *chain.Event) error {
+	sub, err := submit(ctx, s.node, len(results), func(i int, e *chain.Event) error {
 		if results[i].Err != nil {
 			return results[i].Err
 		}
 		*e = results[i].Event
 		return nil
 	})
+	acks, err := s.results(ctx, sub, err)
 	if err != nil {
 		return err
 	}
-	acks, err := sub.wait(ctx)
-	if err != nil {
-		return err
-	}
-	s.ledger.metrics.acks(acks)
 	async := prefersAsync(r)
 	if mode == cloudevents.Batched {
 		writeBatch(w, acks, async)
@@ -119,7 +115,7 @@ func (s *webService) postEvents(w http.ResponseWriter, r *http.Request) error {
 // optionsEvents answers senders that ask for consent before they deliver, such as Azure Event Grid
 // (CloudEvents HTTP 1.1 Web Hooks, section 4). Browsers also send OPTIONS, but this response gives
 // them no permission.
-func (s *webService) optionsEvents(w http.ResponseWriter, r *http.Request) error {
+func (s *service) optionsEvents(w http.ResponseWriter, r *http.Request) error {
 	w.Header().Set("Allow", http.MethodPost)
 	if origin := r.Header.Get("WebHook-Request-Origin"); origin != "" {
 		w.Header().Set("WebHook-Allowed-Origin", origin)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -48,12 +49,8 @@ func filterFrom(p *exonodev1.Filter) (chain.Filter, error) {
 
 // possible returns an error if no entry can have the filter's values.
 func possible(f *chain.Filter) error {
-	entry := chain.Event{Workspace: f.Workspace, Source: f.Source, ID: "x", Kind: strings.Replace(f.Kind, "*", "x", 1)}
-	for _, field := range []*string{&entry.Workspace, &entry.Source, &entry.Kind} {
-		if *field == "" {
-			*field = "x"
-		}
-	}
+	const valid = "x"
+	entry := chain.Event{Workspace: cmp.Or(f.Workspace, valid), Source: cmp.Or(f.Source, valid), ID: valid, Kind: cmp.Or(strings.Replace(f.Kind, "*", valid, 1), valid)}
 	err := entry.Validate(0)
 	if wrong, ok := errors.AsType[*chain.FieldError](err); ok {
 		return &api.Error{Code: api.BadField, Field: wrong.Field, Message: "no entry can match the filter: " + err.Error(), Hint: "write the " + wrong.Field + " as entries have it"}

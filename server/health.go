@@ -62,21 +62,14 @@ func ready(ctx context.Context, node Operator) error {
 	return nil
 }
 
-// livez reports that the process responds.
-func livez(w http.ResponseWriter, _ *http.Request) { writeText200(w) }
-
-// readyz reports whether the node is ready, and if not, why.
-func readyz(node Operator) http.HandlerFunc {
+// probe answers "ok", or 503 with the error of check.
+func probe(check func(context.Context) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if err := ready(r.Context(), node); err != nil {
+		if err := check(r.Context()); err != nil {
 			writeError(w, &statusError{err: api.AsError(err), status: http.StatusServiceUnavailable})
 			return
 		}
-		writeText200(w)
+		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+		_, _ = w.Write([]byte("ok\n")) // fails only if the client is gone
 	}
-}
-
-func writeText200(w http.ResponseWriter) {
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	_, _ = w.Write([]byte("ok\n")) // fails only if the client is gone
 }

@@ -2,38 +2,44 @@ package server
 
 import (
 	"context"
-	"log/slog"
 	"time"
 
 	"connectrpc.com/connect"
+
+	"github.com/exonode/exonode/api"
 )
 
 // interceptor wraps every RPC. It sets the deadline, counts requests, recovers from panics, and converts all
 // errors to Connect's.
 type interceptor struct {
-	metrics *metrics
-	log     *slog.Logger
-	timeout time.Duration
+	*Server
 	refused *refusals
 }
 
 // WrapUnary implements connect.Interceptor.
 func (i *interceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (res connect.AnyResponse, err error) {
-		call := i.metrics.begin(req.Spec().Procedure)
-		defer func() {
-			if v := recover(); v != nil {
-				err = panicked(i.log, "procedure", req.Spec().Procedure, v)
-			}
-			err = call.end(err)
-		}()
+		defer i.metrics.observe(req.Spec().Procedure, time.Now())
+		defer i.finish(req.Spec().Procedure, &err)
 		if err := i.refused.take(req.Any()); err != nil {
 			return nil, err
 		}
-		ctx, cancel := context.WithTimeout(ctx, answerWithin(ctx, i.timeout))
+		ctx, cancel := context.WithTimeout(ctx, answerWithin(ctx, i.cfg.RequestTimeout))
 		defer cancel()
 		return next(ctx, req)
 	}
+}
+
+// finish recovers from a panic, counts the call, and converts its error to Connect's. It must be deferred.
+func (i *interceptor) finish(procedure string, err *error) {
+	if v := recover(); v != nil {
+		*err = panicked(i.cfg.Log, "procedure", procedure, v)
+	}
+	code := "ok"
+	if *err != nil {
+		code, *err = string(api.AsError(*err).Code), api.ToConnect(*err)
+	}
+	i.metrics.requests.WithLabelValues(procedure, code).Inc()
 }
 
 // maxHeadStart is the maximum time between an answer and the caller's deadline.
@@ -53,13 +59,10 @@ func answerWithin(ctx context.Context, without time.Duration) time.Duration {
 // WrapStreamingHandler implements connect.Interceptor.
 func (i *interceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) (err error) {
-		call := i.metrics.beginStream(conn.Spec().Procedure)
-		defer func() {
-			if v := recover(); v != nil {
-				err = panicked(i.log, "procedure", conn.Spec().Procedure, v)
-			}
-			err = call.end(err)
-		}()
+		open := i.metrics.streams.WithLabelValues(conn.Spec().Procedure)
+		open.Inc()
+		defer open.Dec()
+		defer i.finish(conn.Spec().Procedure, &err)
 		received, _ := ctx.Value(bodyKey{}).(*body)
 		return next(ctx, checked{conn, i.refused, received})
 	}

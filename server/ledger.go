@@ -10,7 +10,6 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/chain"
 )
 
@@ -26,24 +25,20 @@ const (
 	pageTime = 2 * time.Second
 )
 
-// ledgerService is exonode.v1.LedgerService over a node. Its methods return *api.Error and context errors, which
-// the interceptor converts.
-type ledgerService struct {
-	node    Node
-	stop    <-chan struct{} // closed when the server begins to shut down
-	readers *tracker
-	metrics *metrics
-	// watchers wakes watches for new entries.
-	watchers *watchers
-}
-
-var _ exonodev1connect.LedgerServiceHandler = (*ledgerService)(nil)
-
 // await waits for the consistency that a request needs.
 func await(ctx context.Context, r Reader, p *exonodev1.Consistency) (uint64, error) {
-	c, err := consistencyFrom(p)
-	if err != nil {
-		return 0, err
+	var c Consistency
+	switch p.GetLevel() {
+	case exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_UNSPECIFIED, exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_LINEARIZABLE:
+		if p.GetSequence() != 0 {
+			return 0, &api.Error{Code: api.BadField, Field: "consistency.sequence", Message: "only session reads have a sequence", Hint: "set level to CONSISTENCY_LEVEL_SESSION"}
+		}
+	case exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_SESSION:
+		c = Consistency{Level: Session, Sequence: p.GetSequence()}
+	case exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_STALE:
+		c.Level = Stale
+	default:
+		return 0, &api.Error{Code: api.BadField, Field: "consistency.level", Message: "unknown consistency level"}
 	}
 	size, err := r.Await(ctx, c)
 	if c.Level == Session && errors.Is(err, context.DeadlineExceeded) {
@@ -53,16 +48,16 @@ func await(ctx context.Context, r Reader, p *exonodev1.Consistency) (uint64, err
 }
 
 // Get implements exonodev1connect.LedgerServiceHandler.
-func (l *ledgerService) Get(ctx context.Context, req *exonodev1.GetRequest) (*exonodev1.GetResponse, error) {
-	if _, err := await(ctx, l.node, req.GetConsistency()); err != nil {
+func (s *service) Get(ctx context.Context, req *exonodev1.GetRequest) (*exonodev1.GetResponse, error) {
+	if _, err := await(ctx, s.node, req.GetConsistency()); err != nil {
 		return nil, err
 	}
-	entry, err := l.entry(ctx, req.GetSequence(), req.GetForm())
+	entry, err := s.entry(ctx, req.GetSequence(), req.GetForm())
 	return &exonodev1.GetResponse{Entry: entry}, err
 }
 
-func (l *ledgerService) entry(ctx context.Context, seq uint64, form exonodev1.EntryForm) (*exonodev1.Entry, error) {
-	record, err := l.node.Record(ctx, seq)
+func (s *service) entry(ctx context.Context, seq uint64, form exonodev1.EntryForm) (*exonodev1.Entry, error) {
+	record, err := s.node.Record(ctx, seq)
 	if err != nil {
 		return nil, err
 	}
@@ -70,19 +65,19 @@ func (l *ledgerService) entry(ctx context.Context, seq uint64, form exonodev1.En
 }
 
 // Lookup implements exonodev1connect.LedgerServiceHandler.
-func (l *ledgerService) Lookup(ctx context.Context, req *exonodev1.LookupRequest) (*exonodev1.LookupResponse, error) {
+func (s *service) Lookup(ctx context.Context, req *exonodev1.LookupRequest) (*exonodev1.LookupResponse, error) {
 	key := chain.Key{Workspace: cmp.Or(req.GetWorkspace(), api.DefaultWorkspace), Source: req.GetSource(), ID: req.GetId()}
 	if err := cmp.Or(required("source", key.Source, ""), required("id", key.ID, "")); err != nil {
 		return nil, err
 	}
-	if _, err := await(ctx, l.node, req.GetConsistency()); err != nil {
+	if _, err := await(ctx, s.node, req.GetConsistency()); err != nil {
 		return nil, err
 	}
-	found, err := l.node.Lookup(ctx, key)
+	found, err := s.node.Lookup(ctx, key)
 	if err != nil {
 		return nil, err
 	}
-	entry, err := l.entry(ctx, found.Sequence, req.GetForm())
+	entry, err := s.entry(ctx, found.Sequence, req.GetForm())
 	state := exonodev1.LookupState_value[lookupPrefix+strings.ToUpper(found.State)]
 	return &exonodev1.LookupResponse{State: exonodev1.LookupState(state), Entry: entry}, err
 }
@@ -91,7 +86,7 @@ func (l *ledgerService) Lookup(ctx context.Context, req *exonodev1.LookupRequest
 const lookupPrefix = "LOOKUP_STATE_"
 
 // List implements exonodev1connect.LedgerServiceHandler.
-func (l *ledgerService) List(ctx context.Context, req *exonodev1.ListRequest) (*exonodev1.ListResponse, error) {
+func (s *service) List(ctx context.Context, req *exonodev1.ListRequest) (*exonodev1.ListResponse, error) {
 	limit := int(req.GetPageSize())
 	if limit < 0 {
 		return nil, &api.Error{Code: api.BadField, Field: "page_size", Message: fmt.Sprintf("page_size is %d", limit), Hint: "use 0 for the default"}
@@ -102,7 +97,7 @@ func (l *ledgerService) List(ctx context.Context, req *exonodev1.ListRequest) (*
 		return nil, err
 	}
 	list := listing{filter: filter, from: req.GetSequenceFrom(), to: req.GetSequenceTo(), reverse: req.GetReverse()}
-	at, err := l.page(ctx, list, req.GetPageToken(), req.GetConsistency())
+	at, err := s.page(ctx, list, req.GetPageToken(), req.GetConsistency())
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +109,7 @@ func (l *ledgerService) List(ctx context.Context, req *exonodev1.ListRequest) (*
 	size := 0
 	search, cancel := context.WithTimeout(ctx, min(pageTime, answerWithin(ctx, 2*pageTime)/2))
 	defer cancel()
-	for record, err := range l.node.Scan(search, filter, from, to, list.reverse) {
+	for record, err := range s.node.Scan(search, filter, from, to, list.reverse) {
 		if i, ok := errors.AsType[*Interrupted](err); ok && ctx.Err() == nil {
 			res.NextPageToken = list.token(page{next: i.Next, size: at.size})
 			break
@@ -142,23 +137,19 @@ func (l *ledgerService) List(ctx context.Context, req *exonodev1.ListRequest) (*
 
 // page returns the start of a page: the position in its token, or an end of the current chain. Later pages see at
 // least the chain of the first one, on any node.
-func (l *ledgerService) page(ctx context.Context, list listing, token string, c *exonodev1.Consistency) (page, error) {
+func (s *service) page(ctx context.Context, list listing, token string, c *exonodev1.Consistency) (page, error) {
 	if token == "" {
-		size, err := await(ctx, l.node, c)
-		if err != nil {
-			return page{}, err
-		}
-		first := page{next: list.from, size: size}
+		size, err := await(ctx, s.node, c)
 		if list.reverse {
-			first.next = size
+			return page{next: size, size: size}, err
 		}
-		return first, nil
+		return page{next: list.from, size: size}, err
 	}
 	at, err := list.parse(token)
 	if err != nil || at.size == 0 {
 		return at, err
 	}
-	_, err = l.node.Await(ctx, Consistency{Level: Session, Sequence: at.size - 1})
+	_, err = s.node.Await(ctx, Consistency{Level: Session, Sequence: at.size - 1})
 	return at, err
 }
 
@@ -177,33 +168,33 @@ func (l listing) bounds(at page) (from, to uint64) {
 func recordSize(r chain.Record) int { return len(r.Header) + len(r.Envelope) + len(r.Beside) }
 
 // Head implements exonodev1connect.LedgerServiceHandler.
-func (l *ledgerService) Head(ctx context.Context, req *exonodev1.HeadRequest) (*exonodev1.HeadResponse, error) {
-	if _, err := await(ctx, l.node, req.GetConsistency()); err != nil {
+func (s *service) Head(ctx context.Context, req *exonodev1.HeadRequest) (*exonodev1.HeadResponse, error) {
+	if _, err := await(ctx, s.node, req.GetConsistency()); err != nil {
 		return nil, err
 	}
-	head, err := l.node.Head(ctx)
+	head, err := s.node.Head(ctx)
 	return &exonodev1.HeadResponse{Head: headToProto(head)}, err
 }
 
 // GetInclusionProof implements exonodev1connect.LedgerServiceHandler.
-func (l *ledgerService) GetInclusionProof(ctx context.Context, req *exonodev1.GetInclusionProofRequest) (*exonodev1.GetInclusionProofResponse, error) {
-	size, err := l.treeSize(ctx, "tree_size", req.GetTreeSize(), req.GetConsistency())
+func (s *service) GetInclusionProof(ctx context.Context, req *exonodev1.GetInclusionProofRequest) (*exonodev1.GetInclusionProofResponse, error) {
+	size, err := s.treeSize(ctx, "tree_size", req.GetTreeSize(), req.GetConsistency())
 	if err != nil {
 		return nil, err
 	}
 	if req.GetSequence() >= size {
 		return nil, beyond("sequence", req.GetSequence(), size)
 	}
-	hashes, err := l.node.InclusionProof(req.GetSequence(), size)
-	root, rootErr := l.node.RootAt(size)
+	hashes, err := s.node.InclusionProof(req.GetSequence(), size)
+	root, rootErr := s.node.RootAt(size)
 	return &exonodev1.GetInclusionProofResponse{
 		Sequence: req.GetSequence(), TreeSize: size, Root: root[:], Hashes: hashesToProto(hashes),
 	}, StoreError(cmp.Or(err, rootErr))
 }
 
 // GetConsistencyProof implements exonodev1connect.LedgerServiceHandler.
-func (l *ledgerService) GetConsistencyProof(ctx context.Context, req *exonodev1.GetConsistencyProofRequest) (*exonodev1.GetConsistencyProofResponse, error) {
-	to, err := l.treeSize(ctx, "size_to", req.GetSizeTo(), req.GetConsistency())
+func (s *service) GetConsistencyProof(ctx context.Context, req *exonodev1.GetConsistencyProofRequest) (*exonodev1.GetConsistencyProofResponse, error) {
+	to, err := s.treeSize(ctx, "size_to", req.GetSizeTo(), req.GetConsistency())
 	if err != nil {
 		return nil, err
 	}
@@ -211,29 +202,29 @@ func (l *ledgerService) GetConsistencyProof(ctx context.Context, req *exonodev1.
 	if from > to {
 		return nil, beyond("size_from", from, to)
 	}
-	hashes, err := l.node.ConsistencyProof(from, to)
-	rootFrom, fromErr := l.node.RootAt(from)
-	rootTo, toErr := l.node.RootAt(to)
+	hashes, err := s.node.ConsistencyProof(from, to)
+	rootFrom, fromErr := s.node.RootAt(from)
+	rootTo, toErr := s.node.RootAt(to)
 	return &exonodev1.GetConsistencyProofResponse{
 		SizeFrom: from, SizeTo: to, RootFrom: rootFrom[:], RootTo: rootTo[:], Hashes: hashesToProto(hashes),
 	}, StoreError(cmp.Or(err, fromErr, toErr))
 }
 
 // GetCheckpoint implements exonodev1connect.LedgerServiceHandler.
-func (l *ledgerService) GetCheckpoint(ctx context.Context, req *exonodev1.GetCheckpointRequest) (*exonodev1.GetCheckpointResponse, error) {
-	c, err := l.node.FinalCheckpoint(ctx, req.GetMinSize(), req.GetWitnessed())
+func (s *service) GetCheckpoint(ctx context.Context, req *exonodev1.GetCheckpointRequest) (*exonodev1.GetCheckpointResponse, error) {
+	c, err := s.node.FinalCheckpoint(ctx, req.GetMinSize(), req.GetWitnessed())
 	return &exonodev1.GetCheckpointResponse{Note: c.Note, Size: c.Size, Root: c.Root[:]}, err
 }
 
 // GetTrustPolicy implements exonodev1connect.LedgerServiceHandler.
-func (l *ledgerService) GetTrustPolicy(ctx context.Context, _ *exonodev1.GetTrustPolicyRequest) (*exonodev1.GetTrustPolicyResponse, error) {
-	policy, err := l.node.TrustPolicy(ctx)
+func (s *service) GetTrustPolicy(ctx context.Context, _ *exonodev1.GetTrustPolicyRequest) (*exonodev1.GetTrustPolicyResponse, error) {
+	policy, err := s.node.TrustPolicy(ctx)
 	return &exonodev1.GetTrustPolicyResponse{Policy: policy}, err
 }
 
 // treeSize returns the tree size for a proof: the requested one, or the newest.
-func (l *ledgerService) treeSize(ctx context.Context, field string, want uint64, c *exonodev1.Consistency) (uint64, error) {
-	size, err := await(ctx, l.node, c)
+func (s *service) treeSize(ctx context.Context, field string, want uint64, c *exonodev1.Consistency) (uint64, error) {
+	size, err := await(ctx, s.node, c)
 	if err != nil {
 		return 0, err
 	}

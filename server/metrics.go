@@ -22,8 +22,6 @@ type metrics struct {
 	sealed, duplicate prometheus.Counter
 }
 
-const okCode = "ok"
-
 func newMetrics(registry *prometheus.Registry, node Operator) (*metrics, error) {
 	m := &metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -46,7 +44,7 @@ func newMetrics(registry *prometheus.Registry, node Operator) (*metrics, error) 
 	}
 	m.sealed = m.events.WithLabelValues("sealed")
 	m.duplicate = m.events.WithLabelValues("duplicate")
-	for _, c := range []prometheus.Collector{m.requests, m.latency, m.streams, m.events, newNodeCollector(node)} {
+	for _, c := range []prometheus.Collector{m.requests, m.latency, m.streams, m.events, nodeCollector{node}} {
 		if err := registry.Register(c); err != nil {
 			return nil, err
 		}
@@ -54,39 +52,9 @@ func newMetrics(registry *prometheus.Registry, node Operator) (*metrics, error) 
 	return m, nil
 }
 
-// call is one unfinished request.
-type call struct {
-	metrics *metrics
-	route   string
-	start   time.Time
-	stream  bool
-}
-
-func (m *metrics) begin(route string) call {
-	return call{metrics: m, route: route, start: time.Now()}
-}
-
-func (m *metrics) beginStream(route string) call {
-	m.streams.WithLabelValues(route).Inc()
-	return call{metrics: m, route: route, stream: true}
-}
-
-// end counts the call and returns its error as Connect's.
-func (c call) end(err error) error {
-	code := okCode
-	if err != nil {
-		code = string(api.AsError(err).Code)
-	}
-	c.metrics.requests.WithLabelValues(c.route, code).Inc()
-	if c.stream {
-		c.metrics.streams.WithLabelValues(c.route).Dec()
-	} else {
-		c.metrics.latency.WithLabelValues(c.route).Observe(time.Since(c.start).Seconds())
-	}
-	if err != nil {
-		return api.ToConnect(err)
-	}
-	return nil
+// observe records the duration of a request.
+func (m *metrics) observe(route string, start time.Time) {
+	m.latency.WithLabelValues(route).Observe(time.Since(start).Seconds())
 }
 
 // acks counts the results of events.
@@ -109,11 +77,11 @@ func (m *metrics) acks(acks []Ack) {
 // route counts the requests of a plain route. Their code is the HTTP status.
 func (m *metrics) route(pattern string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		c := m.begin(pattern)
+		start := time.Now()
 		sw := &statusWriter{ResponseWriter: w, status: http.StatusOK}
 		next.ServeHTTP(sw, r)
-		m.requests.WithLabelValues(c.route, strconv.Itoa(sw.status)).Inc()
-		m.latency.WithLabelValues(c.route).Observe(time.Since(c.start).Seconds())
+		m.requests.WithLabelValues(pattern, strconv.Itoa(sw.status)).Inc()
+		m.observe(pattern, start)
 	})
 }
 
@@ -136,52 +104,42 @@ func (w *statusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 const scrapeTimeout = 2 * time.Second
 
 // nodeCollector exports the node's status at each scrape.
-type nodeCollector struct {
-	node   Operator
-	gauges []nodeGauge
-	up     *prometheus.Desc
-}
+type nodeCollector struct{ node Operator }
 
-type nodeGauge struct {
-	desc  *prometheus.Desc
-	value func(Status) float64
-}
+// Describe implements prometheus.Collector. It describes nothing, so that registration doesn't call the node.
+func (nodeCollector) Describe(chan<- *prometheus.Desc) {}
 
-func newNodeCollector(node Operator) *nodeCollector {
-	gauge := func(name, help string, value func(Status) float64) nodeGauge {
-		return nodeGauge{desc: prometheus.NewDesc(name, help, nil, nil), value: value}
+// Collect implements prometheus.Collector. If the node can't report its status, only exonode_ready is present.
+func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
+	gauge := func(name, help string, value float64) {
+		ch <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, nil), prometheus.GaugeValue, value)
 	}
-	return &nodeCollector{
-		node: node,
-		up:   prometheus.NewDesc("exonode_ready", "1 if the node serves.", nil, nil),
-		gauges: []nodeGauge{
-			gauge("exonode_chain_entries", "Entries of the chain on this node.", func(s Status) float64 { return float64(s.Head.Size) }),
-			gauge("exonode_chain_head_time_seconds", "Time of the newest entry, in Unix seconds.", func(s Status) float64 { return float64(s.Head.Time) / 1e9 }),
-			gauge("exonode_chain_epoch", "Epoch of the chain: the number of its recoveries.", func(s Status) float64 { return float64(s.Head.Epoch) }),
-			gauge("exonode_raft_term", "Raft term.", func(s Status) float64 { return float64(s.Term) }),
-			gauge("exonode_raft_commit_index", "Raft commit index known to this node.", func(s Status) float64 { return float64(s.CommitIndex) }),
-			gauge("exonode_raft_applied_index", "Last applied entry of the raft log.", func(s Status) float64 { return float64(s.AppliedIndex) }),
-			gauge("exonode_raft_last_log_index", "Last entry of the raft log.", func(s Status) float64 { return float64(s.LastLogIndex) }),
-			gauge("exonode_queue_length", "Events waiting to be committed.", func(s Status) float64 { return float64(s.QueueLength) }),
-			gauge("exonode_is_leader", "1 if this node is the leader.", func(s Status) float64 { return flag(s.State == "Leader") }),
-			gauge("exonode_has_leader", "1 if this node knows a leader.", func(s Status) float64 { return flag(s.Leader != "") }),
-			gauge("exonode_members_voters", "Number of voters.", func(s Status) float64 {
-				n := 0
-				for _, m := range s.Members {
-					if m.Suffrage == "voter" {
-						n++
-					}
-				}
-				return float64(n)
-			}),
-			gauge("exonode_catchup_missing", "Entries that the node must still fetch to catch up.", func(s Status) float64 {
-				if s.CatchUp == nil || s.CatchUp.Want < s.CatchUp.Have {
-					return 0
-				}
-				return float64(s.CatchUp.Want - s.CatchUp.Have)
-			}),
-		},
+	gauge("exonode_ready", "1 if the node serves.", flag(c.node.Ready() == nil))
+	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
+	defer cancel()
+	s, err := c.node.Status(ctx)
+	if err != nil {
+		return
 	}
+	var voters, missing float64
+	for _, m := range s.Members {
+		voters += flag(m.Suffrage == "voter")
+	}
+	if p := s.CatchUp; p != nil && p.Want > p.Have {
+		missing = float64(p.Want - p.Have)
+	}
+	gauge("exonode_chain_entries", "Entries of the chain on this node.", float64(s.Head.Size))
+	gauge("exonode_chain_head_time_seconds", "Time of the newest entry, in Unix seconds.", float64(s.Head.Time)/1e9)
+	gauge("exonode_chain_epoch", "Epoch of the chain: the number of its recoveries.", float64(s.Head.Epoch))
+	gauge("exonode_raft_term", "Raft term.", float64(s.Term))
+	gauge("exonode_raft_commit_index", "Raft commit index known to this node.", float64(s.CommitIndex))
+	gauge("exonode_raft_applied_index", "Last applied entry of the raft log.", float64(s.AppliedIndex))
+	gauge("exonode_raft_last_log_index", "Last entry of the raft log.", float64(s.LastLogIndex))
+	gauge("exonode_queue_length", "Events waiting to be committed.", float64(s.QueueLength))
+	gauge("exonode_is_leader", "1 if this node is the leader.", flag(s.State == "Leader"))
+	gauge("exonode_has_leader", "1 if this node knows a leader.", flag(s.Leader != ""))
+	gauge("exonode_members_voters", "Number of voters.", voters)
+	gauge("exonode_catchup_missing", "Entries that the node must still fetch to catch up.", missing)
 }
 
 func flag(b bool) float64 {
@@ -189,26 +147,4 @@ func flag(b bool) float64 {
 		return 1
 	}
 	return 0
-}
-
-// Describe implements prometheus.Collector.
-func (c *nodeCollector) Describe(ch chan<- *prometheus.Desc) {
-	ch <- c.up
-	for _, g := range c.gauges {
-		ch <- g.desc
-	}
-}
-
-// Collect implements prometheus.Collector. If the node can't report its status, the gauges are absent.
-func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
-	ch <- prometheus.MustNewConstMetric(c.up, prometheus.GaugeValue, flag(c.node.Ready() == nil))
-	ctx, cancel := context.WithTimeout(context.Background(), scrapeTimeout)
-	defer cancel()
-	status, err := c.node.Status(ctx)
-	if err != nil {
-		return
-	}
-	for _, g := range c.gauges {
-		ch <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, g.value(status))
-	}
 }

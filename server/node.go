@@ -206,33 +206,39 @@ type Operator interface {
 	Ready() error
 }
 
-// Status is a node's view of the cluster.
+// Status is a node's view of the cluster. GET /v1/status returns it as JSON.
 type Status struct {
-	NodeID, Version, Phase string
-	Chain                  chain.ID
-	Leader                 string // node id, or "" if none is known
-	State                  string // Leader, Follower, Candidate, Shutdown
-	Term                   uint64
-	CommitIndex            uint64
-	AppliedIndex           uint64
-	LastLogIndex           uint64
-	Head                   Head
-	CatchUp                *Progress // nil unless the node is catching up
-	QueueLength            int
-	Started                time.Time
-	Members                []Member
-	Checkpoint             CheckpointStatus
+	NodeID  string `json:"node_id"`
+	Version string `json:"version"`
+	Phase   string `json:"phase"`
+	// Ready and NotReady are the result of Operator.Ready. The server sets them.
+	Ready        bool      `json:"ready"`
+	NotReady     string    `json:"not_ready,omitempty"`
+	State        string    `json:"state"`            // Leader, Follower, Candidate, Shutdown
+	Leader       string    `json:"leader,omitempty"` // node id, or "" if none is known
+	Term         uint64    `json:"term"`
+	CommitIndex  uint64    `json:"commit_index"`
+	AppliedIndex uint64    `json:"applied_index"`
+	Head         Head      `json:"head"`
+	QueueLength  int       `json:"queue_length"`
+	Started      time.Time `json:"started,omitzero"`
+	Members      []Member  `json:"members"`
+
+	Chain        chain.ID         `json:"-"`
+	LastLogIndex uint64           `json:"-"`
+	CatchUp      *Progress        `json:"-"` // nil unless the node is catching up
+	Checkpoint   CheckpointStatus `json:"-"`
 	// ClockAhead is how far the node's clock is ahead of a quorum's, negative if it is behind; nil
 	// if it has not compared them yet.
-	ClockAhead *time.Duration
+	ClockAhead *time.Duration `json:"-"`
 	// Warning is a problem that an operator must solve, or "".
-	Warning string
+	Warning string `json:"-"`
 	// SnapshotProblem says why the node can't take a snapshot, or is "".
-	SnapshotProblem string
+	SnapshotProblem string `json:"-"`
 	// Joined is set if the node has joined a running cluster since its start.
-	Joined bool
+	Joined bool `json:"-"`
 	// Open is set if the cluster has no principals and the node serves it beyond this machine.
-	Open bool
+	Open bool `json:"-"`
 }
 
 // Progress is a number of entries out of a total.
@@ -240,24 +246,24 @@ type Progress struct{ Have, Want uint64 }
 
 // Member is a server of the raft configuration, or a gossip member outside it (Suffrage "none").
 type Member struct {
-	NodeID   string
-	ServerID string
-	Name     string
-	PeerAddr string
-	APIAddr  string
-	Suffrage string // voter, nonvoter, none
-	Gossip   string // alive, suspect, dead, left, unknown
-	Leader   bool
+	NodeID   string `json:"node_id"`
+	ServerID string `json:"-"`
+	Name     string `json:"name,omitempty"`
+	PeerAddr string `json:"peer_addr,omitempty"`
+	APIAddr  string `json:"api_addr,omitempty"`
+	Suffrage string `json:"suffrage"`         // voter, nonvoter, none
+	Gossip   string `json:"gossip,omitempty"` // alive, suspect, dead, left, unknown
+	Leader   bool   `json:"leader"`
 	// LastContact is the time since the leader last heard from the member. It is negative if unknown; only the
 	// leader knows it.
-	LastContact time.Duration
-	Applied     uint64
-	Version     string
+	LastContact time.Duration `json:"-"`
+	Applied     uint64        `json:"-"`
+	Version     string        `json:"version,omitempty"`
 	// Removing is set if the member's removal is committed but not complete. Until then, it takes part.
-	Removing bool
+	Removing bool `json:"-"`
 	// State and Entries are reported by the member. They are "" and 0 if it wasn't asked or didn't respond.
-	State   string
-	Entries uint64
+	State   string `json:"-"`
+	Entries uint64 `json:"-"`
 }
 
 // Policy is a policy of the chain.

@@ -4,7 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
-	"hash"
+	"strings"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
@@ -42,54 +42,32 @@ type page struct {
 }
 
 func (l listing) token(p page) string {
-	b := make([]byte, 0, tokenSize)
-	b = append(b, tokenVersion)
-	b = binary.BigEndian.AppendUint64(b, p.next)
-	b = binary.BigEndian.AppendUint64(b, p.size)
-	tag := l.tag(b)
-	return base64.RawURLEncoding.EncodeToString(append(b, tag[:]...))
-}
-
-// parse is the inverse of token. It refuses tokens of other listings.
-func (l listing) parse(token string) (page, error) {
-	malformed := &api.Error{Code: api.Malformed, Field: "page_token", Message: "the page token is malformed", Hint: "restart the listing without a page token"}
-	b, err := base64.RawURLEncoding.Strict().DecodeString(token)
-	if err != nil || len(b) != tokenSize || b[0] != tokenVersion {
-		return page{}, malformed
-	}
-	body := b[:tokenSize-tokenTag]
-	if tag := l.tag(body); string(tag[:]) != string(b[len(body):]) {
-		return page{}, &api.Error{Code: api.Malformed, Field: "page_token", Message: "the page token belongs to another listing, or was changed", Hint: "use the filter, range and order of the first page, or restart the listing without a page token"}
-	}
-	p := page{next: binary.BigEndian.Uint64(b[1:]), size: binary.BigEndian.Uint64(b[9:])}
-	if l.token(p) != token {
-		return page{}, malformed
-	}
-	return p, nil
-}
-
-func (l listing) tag(body []byte) [tokenTag]byte {
-	h := sha256.New()
-	writeText(h, "exonode page token")
-	for _, s := range []string{l.filter.Workspace, l.filter.Kind, l.filter.Source, l.filter.Principal} {
-		writeText(h, s)
+	body := binary.BigEndian.AppendUint64([]byte{tokenVersion}, p.next)
+	body = binary.BigEndian.AppendUint64(body, p.size)
+	var hashed []byte
+	for _, s := range []string{"exonode page token", l.filter.Workspace, l.filter.Kind, l.filter.Source, l.filter.Principal} {
+		hashed = append(binary.BigEndian.AppendUint64(hashed, uint64(len(s))), s...)
 	}
 	var order uint64
 	if l.reverse {
 		order = 1
 	}
 	for _, n := range []uint64{uint64(l.filter.TimeFrom), uint64(l.filter.TimeTo), l.from, l.to, order} {
-		writeUint(h, n)
+		hashed = binary.BigEndian.AppendUint64(hashed, n)
 	}
-	h.Write(body)
-	return [tokenTag]byte(h.Sum(nil))
+	tag := sha256.Sum256(append(hashed, body...))
+	return base64.RawURLEncoding.EncodeToString(append(body, tag[:tokenTag]...))
 }
 
-func writeText(h hash.Hash, s string) {
-	writeUint(h, uint64(len(s)))
-	h.Write([]byte(s))
-}
-
-func writeUint(h hash.Hash, n uint64) {
-	h.Write(binary.BigEndian.AppendUint64(nil, n))
+// parse is the inverse of token. It refuses tokens of other listings.
+func (l listing) parse(token string) (page, error) {
+	b, err := base64.RawURLEncoding.Strict().DecodeString(token)
+	if err != nil || len(b) != tokenSize || b[0] != tokenVersion || strings.ContainsAny(token, "\r\n") {
+		return page{}, &api.Error{Code: api.Malformed, Field: "page_token", Message: "the page token is malformed", Hint: "restart the listing without a page token"}
+	}
+	p := page{next: binary.BigEndian.Uint64(b[1:]), size: binary.BigEndian.Uint64(b[9:])}
+	if l.token(p) != token {
+		return page{}, &api.Error{Code: api.Malformed, Field: "page_token", Message: "the page token belongs to another listing, or was changed", Hint: "use the filter, range and order of the first page, or restart the listing without a page token"}
+	}
+	return p, nil
 }

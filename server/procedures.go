@@ -53,7 +53,7 @@ func knownMethods(next http.Handler) http.Handler {
 			})
 			return
 		}
-		refuse(w, r, &api.Error{
+		Refuse(w, r, &api.Error{
 			Code: api.Unimplemented, Message: fmt.Sprintf("there is no method %s", strings.TrimPrefix(r.URL.Path, "/")),
 			Hint: "docs/API.md lists the methods; the node may run an older version",
 		})

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"maps"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -85,7 +86,7 @@ func (q *query) time(name string) *timestamppb.Timestamp {
 }
 
 func (q *query) consistency() *exonodev1.Consistency {
-	level, sequence := q.text("consistency"), q.uint("at_least", maxUint64)
+	level, sequence := q.text("consistency"), q.uint("at_least", math.MaxUint64)
 	switch level {
 	case "", "linearizable":
 		return &exonodev1.Consistency{Sequence: sequence}
@@ -98,8 +99,6 @@ func (q *query) consistency() *exonodev1.Consistency {
 		return nil
 	}
 }
-
-const maxUint64 = 1<<64 - 1
 
 func (q *query) fail(name, what, hint string) {
 	if q.err == nil {

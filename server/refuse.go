@@ -35,9 +35,9 @@ func isRPC(path string) bool {
 	return strings.HasPrefix(path, "/"+apiPackage+".") || strings.HasPrefix(path, "/grpc.")
 }
 
-// refuse answers a request with an error: an RPC in its own protocol, any other request in plain JSON.
+// Refuse answers a request with an error: an RPC in its own protocol, any other request in plain JSON.
 // The path decides, because plain requests can have the content types of RPCs.
-func refuse(w http.ResponseWriter, r *http.Request, err error) {
+func Refuse(w http.ResponseWriter, r *http.Request, err error) {
 	if !isRPC(r.URL.Path) || !rpcErrors.IsSupported(r) {
 		writeError(w, err)
 		return
@@ -96,6 +96,3 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 	w.WriteHeader(status)
 	_, _ = w.Write(text.Bytes())
 }
-
-// Refuse answers a request with an error as this API does. It is for handlers around Server.Handler.
-func Refuse(w http.ResponseWriter, r *http.Request, err *api.Error) { refuse(w, r, err) }

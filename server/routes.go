@@ -24,7 +24,7 @@ func (s *Server) routes() http.Handler {
 	refused := new(refusals)
 	received := newBodies()
 	options := []connect.HandlerOption{
-		connect.WithInterceptors(&interceptor{metrics: s.metrics, log: s.cfg.Log, timeout: s.cfg.RequestTimeout, refused: refused}),
+		connect.WithInterceptors(&interceptor{s, refused}),
 		// The codecs enforce MaxRequest with an error of the API. Connect doesn't read much larger messages.
 		connect.WithReadMaxBytes(2 * s.cfg.MaxRequest),
 		// Compressing smaller messages costs more than it saves.
@@ -34,13 +34,10 @@ func (s *Server) routes() http.Handler {
 		connect.WithCodec(codec{"json", refused, s.cfg.MaxRequest}),
 		connect.WithCodec(codec{"json; charset=utf-8", refused, s.cfg.MaxRequest}),
 	}
-	node := &guarded{Node: s.cfg.Node, access: s.cfg.Access}
-	ledger := &ledgerService{node: node, stop: s.stop, readers: &s.readers, metrics: s.metrics, watchers: newWatchers(s.cfg.Node, &s.readers)}
-	rpc := &service{node}
-	web := &webService{ledger: ledger, maxBody: int64(s.cfg.MaxRequest), timeout: s.cfg.RequestTimeout}
+	rpc := &service{Server: s, node: &guarded{Node: s.cfg.Node, access: s.cfg.Access}, watchers: newWatchers(s.cfg.Node, &s.readers)}
 
 	private := &muxer{ServeMux: http.NewServeMux()}
-	private.Handle(exonodev1connect.NewLedgerServiceHandler(ledger, options...))
+	private.Handle(exonodev1connect.NewLedgerServiceHandler(rpc, options...))
 	private.Handle(exonodev1connect.NewClusterServiceHandler(rpc, options...))
 	private.Handle(exonodev1connect.NewCatalogServiceHandler(rpc, options...))
 	private.Handle(exonodev1connect.NewGovernanceServiceHandler(rpc, options...))
@@ -56,30 +53,35 @@ func (s *Server) routes() http.Handler {
 	reflector := grpcreflect.NewStaticReflector(slices.Compact(names)...)
 	private.Handle(grpcreflect.NewHandlerV1(reflector))
 	private.Handle(grpcreflect.NewHandlerV1Alpha(reflector))
-	for pattern, route := range web.routes() {
-		private.Handle(pattern, s.metrics.route(pattern, web.serve(route)))
+	for pattern, route := range rpc.webRoutes() {
+		private.Handle(pattern, s.metrics.route(pattern, rpc.plain(route)))
 	}
 
 	public := &muxer{ServeMux: http.NewServeMux()}
-	private.Handle("/", s.metrics.route("/", web.serve(noRoute(public, private))))
+	private.Handle("/", s.metrics.route("/", rpc.plain(noRoute(public, private))))
 
 	public.Handle(grpchealth.NewHandler(healthChecker{s.cfg.Node}))
 	public.Handle("GET /metrics", promhttp.HandlerFor(s.cfg.Registry, promhttp.HandlerOpts{}))
-	public.Handle("GET /livez", http.HandlerFunc(livez))
-	public.Handle("GET /readyz", readyz(s.cfg.Node))
+	public.Handle("GET /livez", probe(func(context.Context) error { return nil }))
+	public.Handle("GET /readyz", probe(func(ctx context.Context) error { return ready(ctx, s.cfg.Node) }))
 	// A web page must not write through the browser of its visitor. This doesn't affect other programs.
 	origins := http.NewCrossOriginProtection()
 	origins.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		refuse(w, r, &api.Error{Code: api.Unauthorized, Message: "the request comes from a web page of another origin", Hint: "send it from a program, or from a page of this origin"})
+		Refuse(w, r, &api.Error{Code: api.Unauthorized, Message: "the request comes from a web page of another origin", Hint: "send it from a program, or from a page of this origin"})
 	}))
 	public.Handle("/", origins.Handler(knownMethods(s.authorize(private.ServeMux))))
 	s.guarded, s.public = private.patterns, public.patterns
 	return s.recovered(received.limited(public))
 }
 
-// service implements the API's services over a node, except for exonode.v1.LedgerService. Its methods return
-// *api.Error and context errors, which the interceptor converts.
-type service struct{ node *guarded }
+// service implements the API's services and plain routes over a node. Its methods return *api.Error and
+// context errors, which the interceptor or plain converts.
+type service struct {
+	*Server
+	node *guarded
+	// watchers wakes watches for new entries.
+	watchers *watchers
+}
 
 // muxer is a ServeMux that lists its patterns.
 type muxer struct {
@@ -93,8 +95,8 @@ func (m *muxer) Handle(pattern string, handler http.Handler) {
 	m.ServeMux.Handle(pattern, handler)
 }
 
-// routes returns the plain routes by their patterns.
-func (s *webService) routes() map[string]webRoute {
+// webRoutes returns the plain routes by their patterns.
+func (s *service) webRoutes() map[string]webRoute {
 	return map[string]webRoute{
 		"POST /v1/events":            s.postEvents,
 		"OPTIONS /v1/events":         s.optionsEvents,
@@ -146,7 +148,7 @@ func (s *Server) recovered(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
 			if v := recover(); v != nil {
-				refuse(w, r, panicked(s.cfg.Log, "path", r.URL.Path, v))
+				Refuse(w, r, panicked(s.cfg.Log, "path", r.URL.Path, v))
 			}
 		}()
 		next.ServeHTTP(w, r)

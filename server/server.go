@@ -20,11 +20,9 @@ import (
 const (
 	// DefaultMaxRequest is the maximum size of an RPC message or a request body, in bytes.
 	DefaultMaxRequest = 8 << 20
-	// DefaultRequestTimeout is the time limit of requests without a deadline.
-	DefaultRequestTimeout = 30 * time.Second
-	// DefaultDrain is how long Run waits for requests after its context has ended.
-	DefaultDrain = 5 * time.Second
 
+	// drainTimeout is how long Run waits for requests after its context has ended.
+	drainTimeout  = 5 * time.Second
 	headerTimeout = 10 * time.Second
 	// stallTimeout is how long a client may make no progress while it sends a body or reads a response.
 	stallTimeout = 30 * time.Second
@@ -64,27 +62,26 @@ type Config struct {
 	PublicLog bool
 	// Registry receives the server's metrics, and /metrics serves it. If it is nil, the server creates one.
 	Registry *prometheus.Registry
+	// Wrap, if not nil, returns a handler that sees each request before the API does.
+	Wrap func(http.Handler) http.Handler
 	// Log can be nil.
 	Log *slog.Logger
 
 	// MaxRequest is in bytes. 0 is DefaultMaxRequest.
 	MaxRequest int
-	// RequestTimeout doesn't apply to streams. 0 is DefaultRequestTimeout.
+	// RequestTimeout is the time limit of requests without a deadline, except streams. 0 is 30 seconds.
 	RequestTimeout time.Duration
-	// Drain is how long Run waits for requests after its context has ended. 0 is DefaultDrain.
-	Drain time.Duration
 }
 
 // Server is the API of one node.
 type Server struct {
 	cfg     Config
 	http    *http.Server
-	handler http.Handler
 	metrics *metrics
-	// stop is closed when the server begins to shut down. Streams then end.
-	stop     chan struct{}
-	stopOnce sync.Once
-	readers  tracker
+	// stopping ends when the server begins to shut down. Streams then end.
+	stopping  context.Context
+	beginStop context.CancelFunc
+	readers   tracker
 	// guarded and public are the patterns of the routes with and without authorization.
 	guarded, public []string
 }
@@ -94,7 +91,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Node == nil {
 		return nil, errors.New("server: config without a node")
 	}
-	if cfg.MaxRequest < 0 || cfg.RequestTimeout < 0 || cfg.Drain < 0 || cfg.Connections < 0 {
+	if cfg.MaxRequest < 0 || cfg.RequestTimeout < 0 || cfg.Connections < 0 {
 		return nil, errors.New("server: negative limit in config")
 	}
 	if cfg.Registry == nil {
@@ -107,24 +104,27 @@ func New(cfg Config) (*Server, error) {
 		cfg.Access = open{}
 	}
 	cfg.MaxRequest = cmp.Or(cfg.MaxRequest, DefaultMaxRequest)
-	cfg.RequestTimeout = cmp.Or(cfg.RequestTimeout, DefaultRequestTimeout)
-	cfg.Drain = cmp.Or(cfg.Drain, DefaultDrain)
+	cfg.RequestTimeout = cmp.Or(cfg.RequestTimeout, 30*time.Second)
 	cfg.Connections = cmp.Or(cfg.Connections, 1024)
 	if cfg.Listener != nil {
 		cfg.Listener = pooled(cfg.Listener, cfg.Connections, cfg.Log)
 	}
-	s := &Server{cfg: cfg, stop: make(chan struct{})}
+	s := &Server{cfg: cfg}
+	s.stopping, s.beginStop = context.WithCancel(context.Background())
 	var err error
 	if s.metrics, err = newMetrics(cfg.Registry, cfg.Node); err != nil {
 		return nil, fmt.Errorf("server: register metrics: %w", err)
 	}
-	s.handler = moving(s.foreignPages(s.routes()), stallTimeout)
+	handler := moving(s.foreignPages(s.routes()), stallTimeout)
+	if cfg.Wrap != nil {
+		handler = cfg.Wrap(handler)
+	}
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetHTTP2(cfg.TLS != nil)
 	protocols.SetUnencryptedHTTP2(cfg.TLS == nil)
 	s.http = &http.Server{
-		Handler:           s.handler,
+		Handler:           handler,
 		Protocols:         protocols,
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
@@ -154,10 +154,10 @@ func New(cfg Config) (*Server, error) {
 
 // Handler returns the API as a handler, for tests and embedding. AppendStream works only if the caller serves
 // HTTP/2.
-func (s *Server) Handler() http.Handler { return s.handler }
+func (s *Server) Handler() http.Handler { return s.http.Handler }
 
 // Run serves until ctx ends. It then ends streams with an error that sends clients to another node, and waits up to
-// Config.Drain for other requests before it closes their connections. It returns nil if ctx ended it. Call it only
+// five seconds for other requests before it closes their connections. It returns nil if ctx ended it. Call it only
 // once.
 func (s *Server) Run(ctx context.Context) error {
 	if s.cfg.Listener == nil {
@@ -177,7 +177,7 @@ func (s *Server) Run(ctx context.Context) error {
 
 	// End streams first, since Shutdown waits for them.
 	s.beginStop()
-	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.cfg.Drain)
+	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()
 	err := s.http.Shutdown(drain)
 	s.Close()
@@ -213,31 +213,27 @@ func (s *Server) Close() error {
 	return nil
 }
 
-func (s *Server) beginStop() { s.stopOnce.Do(func() { close(s.stop) }) }
-
 func errStopping() *api.Error {
 	return &api.Error{Code: api.NotReady, Message: "the node is stopping", Hint: "continue with another node, using the same ids"}
 }
 
 // tracker counts goroutines that can outlive the handler that started them.
 type tracker struct {
-	mu     sync.Mutex // guards closed, and add against wait
+	mu     sync.Mutex // guards closed, and start against wait
 	closed bool
 	wg     sync.WaitGroup
 }
 
-// add reports whether a goroutine may start. The goroutine must then call done.
-func (t *tracker) add() bool {
+// start runs f in a goroutine. It returns an error if wait has been called.
+func (t *tracker) start(f func()) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
-		return false
+		return errStopping()
 	}
-	t.wg.Add(1)
-	return true
+	t.wg.Go(f)
+	return nil
 }
-
-func (t *tracker) done() { t.wg.Done() }
 
 // wait prevents further goroutines, and returns once all have ended.
 func (t *tracker) wait() {
@@ -245,19 +241,4 @@ func (t *tracker) wait() {
 	t.closed = true
 	t.mu.Unlock()
 	t.wg.Wait()
-}
-
-// pause waits for the delay in a full queue's error.
-func pause(ctx context.Context, stop <-chan struct{}, full error) error {
-	d := time.Duration(api.AsError(full).RetryAfterMillis) * time.Millisecond
-	timer := time.NewTimer(min(max(d, time.Millisecond), time.Second))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-stop:
-		return errStopping()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

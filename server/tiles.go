@@ -18,8 +18,8 @@ import (
 )
 
 // getCheckpoint answers GET /checkpoint (c2sp.org/tlog-tiles).
-func (s *webService) getCheckpoint(w http.ResponseWriter, r *http.Request) error {
-	note, err := s.ledger.node.Checkpoint(r.Context())
+func (s *service) getCheckpoint(w http.ResponseWriter, r *http.Request) error {
+	note, err := s.node.Checkpoint(r.Context())
 	if err != nil {
 		return err
 	}
@@ -28,7 +28,7 @@ func (s *webService) getCheckpoint(w http.ResponseWriter, r *http.Request) error
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("Cache-Control", "no-cache") // caches must revalidate it by ETag
-	serveBytes(w, r, note, "")
+	serveBytes(w, r, note)
 	return nil
 }
 
@@ -36,12 +36,12 @@ func (s *webService) getCheckpoint(w http.ResponseWriter, r *http.Request) error
 // tile of the committed tree, not only those of published checkpoints. This is safe, because a partial tile is a
 // prefix of every later one, and readers verify a checkpoint first. The node therefore doesn't have to keep the
 // published sizes.
-func (s *webService) getTile(w http.ResponseWriter, r *http.Request) error {
+func (s *service) getTile(w http.ResponseWriter, r *http.Request) error {
 	tile, err := tlogtiles.Parse(strings.TrimPrefix(r.URL.Path, "/"))
 	if err != nil {
 		return &api.Error{Code: api.NotFound, Message: err.Error()}
 	}
-	size, err := s.ledger.node.TreeSize(r.Context())
+	size, err := s.node.TreeSize(r.Context())
 	if err != nil {
 		return err
 	}
@@ -49,18 +49,14 @@ func (s *webService) getTile(w http.ResponseWriter, r *http.Request) error {
 		return &api.Error{Code: api.NotFound, Message: fmt.Sprintf("%s is beyond the tree, which has %d entries on this node", tile.Path(), size)}
 	}
 	var body []byte
-	var encoding string
 	if tile.Entries {
 		body, err = s.bundle(r, tile)
 		w.Header().Set("Vary", "Accept-Encoding")
-	} else if body, err = s.ledger.node.ReadTile(r.Context(), tile.Level, tile.Index, tile.Width); err == nil {
+	} else if body, err = s.node.ReadTile(r.Context(), tile.Level, tile.Index, tile.Width); err == nil {
 		body = body[:tile.Width*len(chain.Hash{})] // ReadTile can return more
 	}
 	if err != nil {
 		return err
-	}
-	if tile.Entries && acceptsGzip(r) {
-		body, encoding = compress(body), "gzip"
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	lasts, err := s.lasting(r.Context(), tile)
@@ -68,14 +64,18 @@ func (s *webService) getTile(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	w.Header().Set("Cache-Control", cacheable(r.Context())+", "+lasts)
-	serveBytes(w, r, body, encoding)
+	if tile.Entries && acceptsGzip(r) {
+		body = compress(body)
+		w.Header().Set("Content-Encoding", "gzip")
+	}
+	serveBytes(w, r, body)
 	return nil
 }
 
 // lasting returns how long caches may keep a tile without revalidating it. Only tiles that a final checkpoint covers
 // are immutable: after a permanent quorum loss, a recovery can replace later entries under the same paths.
-func (s *webService) lasting(ctx context.Context, tile tlogtiles.Tile) (string, error) {
-	published, err := s.ledger.node.Checkpoint(ctx)
+func (s *service) lasting(ctx context.Context, tile tlogtiles.Tile) (string, error) {
+	published, err := s.node.Checkpoint(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -95,10 +95,10 @@ func cacheable(ctx context.Context) string {
 	return "public"
 }
 
-func (s *webService) bundle(r *http.Request, tile tlogtiles.Tile) ([]byte, error) {
+func (s *service) bundle(r *http.Request, tile tlogtiles.Tile) ([]byte, error) {
 	var body []byte
 	from := tile.Index * chain.TileWidth
-	for header, err := range s.ledger.node.Headers(r.Context(), from, from+uint64(tile.Width)) {
+	for header, err := range s.node.Headers(r.Context(), from, from+uint64(tile.Width)) {
 		if err != nil {
 			return nil, err
 		}
@@ -108,13 +108,10 @@ func (s *webService) bundle(r *http.Request, tile tlogtiles.Tile) ([]byte, error
 }
 
 // serveBytes writes a body with its ETag. It supports conditional requests and HEAD.
-func serveBytes(w http.ResponseWriter, r *http.Request, body []byte, encoding string) {
+func serveBytes(w http.ResponseWriter, r *http.Request, body []byte) {
 	sum := sha256.Sum256(body)
 	w.Header().Set("ETag", `"`+hex.EncodeToString(sum[:16])+`"`)
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	if encoding != "" {
-		w.Header().Set("Content-Encoding", encoding)
-	}
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
 }
 

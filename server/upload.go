@@ -24,7 +24,7 @@ import (
 const contentTypeField = "content-type"
 
 // body reads a request's body, decompressed. The limit applies to the decompressed bytes.
-func (s *webService) body(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+func (s *service) body(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	if err := s.decompress(w, r); err != nil {
 		return nil, err
 	}
@@ -32,20 +32,20 @@ func (s *webService) body(w http.ResponseWriter, r *http.Request) ([]byte, error
 	if n := r.ContentLength; n > 0 && n <= smallBody {
 		text.Grow(int(n) + bytes.MinRead) // a larger body gets its memory as it arrives
 	}
-	if _, err := text.ReadFrom(http.MaxBytesReader(w, r.Body, s.maxBody)); err != nil {
+	if _, err := text.ReadFrom(http.MaxBytesReader(w, r.Body, int64(s.cfg.MaxRequest))); err != nil {
 		return nil, bodyError(err)
 	}
 	return text.Bytes(), nil
 }
 
 // decompress makes r.Body return the decompressed body.
-func (s *webService) decompress(w http.ResponseWriter, r *http.Request) error {
+func (s *service) decompress(w http.ResponseWriter, r *http.Request) error {
 	switch coding := strings.Join(r.Header.Values("Content-Encoding"), ","); strings.ToLower(strings.TrimSpace(coding)) {
 	case "", "identity":
 	case "gzip", "x-gzip":
 		if b, ok := r.Body.(*body); ok {
 			// Compression can add a little to a body, but never doubles it.
-			b.ReadCloser = &gunzip{from: http.MaxBytesReader(w, b.ReadCloser, 2*s.maxBody)}
+			b.ReadCloser = &gunzip{ReadCloser: http.MaxBytesReader(w, b.ReadCloser, 2*int64(s.cfg.MaxRequest))}
 		}
 	default:
 		return &statusError{
@@ -62,14 +62,14 @@ func (s *webService) decompress(w http.ResponseWriter, r *http.Request) error {
 
 // gunzip decompresses a body. It reads nothing before the first Read.
 type gunzip struct {
-	from io.ReadCloser
-	z    *gzip.Reader
+	io.ReadCloser // the compressed body
+	z             *gzip.Reader
 }
 
 // Read implements io.Reader.
 func (g *gunzip) Read(p []byte) (int, error) {
 	if g.z == nil {
-		z, err := gzip.NewReader(g.from)
+		z, err := gzip.NewReader(g.ReadCloser)
 		if err != nil {
 			return 0, incomplete(err)
 		}
@@ -88,9 +88,6 @@ func incomplete(err error) error {
 	}
 	return err
 }
-
-// Close implements io.Closer.
-func (g *gunzip) Close() error { return g.from.Close() }
 
 // bodyError returns the API's error for a body that could not be read.
 func bodyError(err error) error {

@@ -35,17 +35,12 @@ type watch struct {
 
 // Watch implements exonodev1connect.LedgerServiceHandler. It ends with api.NotReady when the server stops. The client
 // can then resume at another node.
-func (l *ledgerService) Watch(ctx context.Context, req *exonodev1.WatchRequest, stream *connect.ServerStream[exonodev1.WatchResponse]) error {
+func (s *service) Watch(ctx context.Context, req *exonodev1.WatchRequest, stream *connect.ServerStream[exonodev1.WatchResponse]) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	go func() { // ends with ctx
-		select {
-		case <-l.stop:
-			cancel(errStopping())
-		case <-ctx.Done():
-		}
-	}()
-	err := runWatch(ctx, l.node, l.watchers, req, stream.Send)
+	detach := context.AfterFunc(s.stopping, func() { cancel(errStopping()) })
+	defer detach()
+	err := runWatch(ctx, s.node, s.watchers, req, stream.Send)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -88,26 +83,22 @@ func runWatch(ctx context.Context, node Reader, all *watchers, req *exonodev1.Wa
 	return w.run(ctx)
 }
 
+// run delivers entries and heartbeats until an error occurs.
 func (w *watch) run(ctx context.Context) error {
-	if err := w.catchUp(ctx); err != nil {
-		return err
-	}
-	for {
+	err := w.catchUp(ctx)
+	for err == nil {
 		select {
 		case <-w.news.wake:
 			w.next = max(w.next, w.news.taken())
-			if err := w.catchUp(ctx); err != nil {
-				return err
-			}
+			err = w.catchUp(ctx)
 		case <-w.timer.C:
 			w.next = max(w.next, w.news.passed())
-			if err := w.heartbeat(ctx); err != nil {
-				return err
-			}
+			err = w.heartbeat(ctx)
 		case <-ctx.Done():
-			return ctx.Err()
+			err = ctx.Err()
 		}
 	}
+	return err
 }
 
 // catchUp delivers all available entries.

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"iter"
 	"strings"
 	"sync"
 
@@ -12,7 +11,7 @@ import (
 // watchers reads each new entry once for all watches, and wakes those whose filter matches. The cost of an entry
 // depends on the number of matching watches, not on all watches.
 type watchers struct {
-	node entrySource
+	node Node
 	// running tracks the goroutine that follows the chain while there are watches.
 	running *tracker
 
@@ -23,15 +22,7 @@ type watchers struct {
 	by map[property]map[*watcher]struct{}
 	// prefixes counts the watchers under a prefix of kinds.
 	prefixes int
-	count    int
 	stop     context.CancelFunc // ends the goroutine
-}
-
-// entrySource is the part of a node that watchers uses.
-type entrySource interface {
-	Await(ctx context.Context, c Consistency) (size uint64, err error)
-	Grown(size uint64) <-chan struct{}
-	Headers(ctx context.Context, from, to uint64) iter.Seq2[[]byte, error]
 }
 
 // property is a value of one field of an entry.
@@ -79,7 +70,7 @@ type watcher struct {
 	pending bool
 }
 
-func newWatchers(node entrySource, running *tracker) *watchers {
+func newWatchers(node Node, running *tracker) *watchers {
 	return &watchers{node: node, running: running, by: make(map[property]map[*watcher]struct{})}
 }
 
@@ -92,19 +83,14 @@ func (s *watchers) add(ctx context.Context, f chain.Filter) (*watcher, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.count == 0 {
-		if !s.running.add() {
-			return nil, errStopping()
-		}
-		s.seen = size
+	if len(s.by) == 0 {
 		ctx, stop := context.WithCancel(context.Background())
-		s.stop = stop
-		go func() {
-			defer s.running.done()
-			s.follow(ctx, size)
-		}()
+		if err := s.running.start(func() { s.follow(ctx, size) }); err != nil {
+			stop()
+			return nil, err
+		}
+		s.seen, s.stop = size, stop
 	}
-	s.count++
 	w := &watcher{all: s, filter: f, wake: make(chan struct{}, 1)}
 	p := propertyOf(&f)
 	if s.by[p] == nil {
@@ -129,7 +115,7 @@ func (w *watcher) remove() {
 	if p.field == byKindPrefix {
 		s.prefixes--
 	}
-	if s.count--; s.count == 0 {
+	if len(s.by) == 0 {
 		s.stop()
 	}
 }

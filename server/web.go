@@ -2,11 +2,12 @@ package server
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
@@ -14,27 +15,23 @@ import (
 	"github.com/exonode/exonode/chain/view"
 )
 
-// webService serves the plain HTTP routes: they accept CloudEvents and return JSON. They have no
+// webRoute is a plain HTTP route, which accepts CloudEvents or returns JSON. These routes have no
 // behaviour that the RPCs lack.
-type webService struct {
-	ledger  *ledgerService
-	maxBody int64
-	timeout time.Duration
-}
-
-// webRoute answers a request, or returns an error for the caller to write. A POST request has no
+//
+// It answers a request, or returns an error for the caller to write. A POST request has no
 // deadline: the route sets one after it has read the body, which may take long.
 type webRoute func(w http.ResponseWriter, r *http.Request) error
 
-func (s *webService) serve(route webRoute) http.Handler {
+// plain returns the handler of a route.
+func (s *service) plain(route webRoute) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPost {
-			ctx, cancel := context.WithTimeout(r.Context(), s.timeout)
+			ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 			defer cancel()
 			r = r.WithContext(ctx)
 		}
 		if err := route(w, r); err != nil {
-			refuse(w, r, err)
+			Refuse(w, r, err)
 		}
 	})
 }
@@ -50,7 +47,7 @@ func asJSON(get func(*http.Request) (any, error)) webRoute {
 	}
 }
 
-func (s *webService) getEntries(r *http.Request) (any, error) {
+func (s *service) getEntries(r *http.Request) (any, error) {
 	q := newQuery(r)
 	req := &exonodev1.ListRequest{
 		Filter: &exonodev1.Filter{
@@ -61,8 +58,8 @@ func (s *webService) getEntries(r *http.Request) (any, error) {
 			TimeFrom:  q.time("time_from"),
 			TimeTo:    q.time("time_to"),
 		},
-		SequenceFrom: q.uint("from", maxUint64),
-		SequenceTo:   q.uint("to", maxUint64),
+		SequenceFrom: q.uint("from", math.MaxUint64),
+		SequenceTo:   q.uint("to", math.MaxUint64),
 		Reverse:      q.bool("reverse"),
 		PageSize:     int32(q.uint("limit", maxPage)),
 		PageToken:    q.text("page_token"),
@@ -76,7 +73,7 @@ func (s *webService) getEntries(r *http.Request) (any, error) {
 	if err := q.done(); err != nil {
 		return nil, err
 	}
-	res, err := s.ledger.List(r.Context(), req)
+	res, err := s.List(r.Context(), req)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +92,7 @@ func (s *webService) getEntries(r *http.Request) (any, error) {
 	return page, nil
 }
 
-func (s *webService) getEntry(r *http.Request) (any, error) {
+func (s *service) getEntry(r *http.Request) (any, error) {
 	seq, err := strconv.ParseUint(r.PathValue("sequence"), 10, 64)
 	if err != nil {
 		return nil, &api.Error{Code: api.BadField, Field: "sequence", Message: fmt.Sprintf("%q is not a sequence", r.PathValue("sequence")), Hint: "use a whole number from 0"}
@@ -105,14 +102,14 @@ func (s *webService) getEntry(r *http.Request) (any, error) {
 	if err := q.done(); err != nil {
 		return nil, err
 	}
-	res, err := s.ledger.Get(r.Context(), req)
+	res, err := s.Get(r.Context(), req)
 	if err != nil {
 		return nil, err
 	}
 	return entryJSON(res.Entry)
 }
 
-func (s *webService) getLookup(r *http.Request) (any, error) {
+func (s *service) getLookup(r *http.Request) (any, error) {
 	q := newQuery(r)
 	req := &exonodev1.LookupRequest{
 		Workspace:   q.text("workspace"),
@@ -124,7 +121,7 @@ func (s *webService) getLookup(r *http.Request) (any, error) {
 	if err := q.done(); err != nil {
 		return nil, err
 	}
-	res, err := s.ledger.Lookup(r.Context(), req)
+	res, err := s.Lookup(r.Context(), req)
 	if err != nil {
 		return nil, err
 	}
@@ -148,97 +145,41 @@ func entryJSON(p *exonodev1.Entry) (view.Entry, error) {
 	return d.JSON(), nil
 }
 
-// headJSON is the plain JSON form of a head.
-type headJSON struct {
-	Size  uint64     `json:"size"`
-	Hash  chain.Hash `json:"hash"`
-	Time  string     `json:"time,omitempty"`
-	Root  chain.Hash `json:"root"`
-	Chain chain.ID   `json:"chain"`
-	Epoch uint64     `json:"epoch"`
-}
-
-func newHeadJSON(h Head) headJSON {
-	j := headJSON{Size: h.Size, Hash: h.Hash, Root: h.Root, Chain: h.Chain, Epoch: h.Epoch}
+// MarshalJSON returns the plain JSON form of a head.
+func (h Head) MarshalJSON() ([]byte, error) {
+	at := ""
 	if h.Size > 0 {
-		j.Time = view.Time(h.Time)
+		at = view.Time(h.Time)
 	}
-	return j
+	return json.Marshal(struct {
+		Size  uint64     `json:"size"`
+		Hash  chain.Hash `json:"hash"`
+		Time  string     `json:"time,omitempty"`
+		Root  chain.Hash `json:"root"`
+		Chain chain.ID   `json:"chain"`
+		Epoch uint64     `json:"epoch"`
+	}{h.Size, h.Hash, at, h.Root, h.Chain, h.Epoch})
 }
 
-func (s *webService) getHead(r *http.Request) (any, error) {
+func (s *service) getHead(r *http.Request) (any, error) {
 	q := newQuery(r)
 	c := q.consistency()
 	if err := q.done(); err != nil {
 		return nil, err
 	}
-	if _, err := await(r.Context(), s.ledger.node, c); err != nil {
+	if _, err := await(r.Context(), s.node, c); err != nil {
 		return nil, err
 	}
-	head, err := s.ledger.node.Head(r.Context())
-	return newHeadJSON(head), err
+	return s.node.Head(r.Context())
 }
 
-// statusJSON is the plain JSON form of a node's status.
-type statusJSON struct {
-	NodeID       string       `json:"node_id"`
-	Version      string       `json:"version"`
-	Phase        string       `json:"phase"`
-	Ready        bool         `json:"ready"`
-	NotReady     string       `json:"not_ready,omitempty"`
-	State        string       `json:"state"`
-	Leader       string       `json:"leader,omitempty"`
-	Term         uint64       `json:"term"`
-	CommitIndex  uint64       `json:"commit_index"`
-	AppliedIndex uint64       `json:"applied_index"`
-	Head         headJSON     `json:"head"`
-	QueueLength  int          `json:"queue_length"`
-	Started      time.Time    `json:"started,omitzero"`
-	Members      []memberJSON `json:"members"`
-}
-
-type memberJSON struct {
-	NodeID   string `json:"node_id"`
-	Name     string `json:"name,omitempty"`
-	PeerAddr string `json:"peer_addr,omitempty"`
-	APIAddr  string `json:"api_addr,omitempty"`
-	Suffrage string `json:"suffrage"`
-	Gossip   string `json:"gossip,omitempty"`
-	Leader   bool   `json:"leader"`
-	Version  string `json:"version,omitempty"`
-}
-
-func (s *webService) getStatus(r *http.Request) (any, error) {
+func (s *service) getStatus(r *http.Request) (any, error) {
 	if err := newQuery(r).done(); err != nil {
 		return nil, err
 	}
-	status, err := s.ledger.node.Status(r.Context())
-	if err != nil {
-		return nil, err
+	status, err := s.status(r.Context(), false)
+	if status.Members == nil {
+		status.Members = []Member{} // not null
 	}
-	j := statusJSON{
-		NodeID:       status.NodeID,
-		Version:      status.Version,
-		Phase:        status.Phase,
-		Ready:        true,
-		State:        status.State,
-		Leader:       status.Leader,
-		Term:         status.Term,
-		CommitIndex:  status.CommitIndex,
-		AppliedIndex: status.AppliedIndex,
-		Head:         newHeadJSON(status.Head),
-		QueueLength:  status.QueueLength,
-		Started:      status.Started,
-		Members:      make([]memberJSON, len(status.Members)),
-	}
-	if err := s.ledger.node.Ready(); err != nil {
-		j.Ready, j.NotReady = false, api.AsError(err).Message
-	}
-	for i, m := range status.Members {
-		j.Members[i] = memberJSON{
-			NodeID: m.NodeID, Name: m.Name, PeerAddr: m.PeerAddr, APIAddr: m.APIAddr,
-			Suffrage: m.Suffrage, Gossip: m.Gossip, Leader: m.Leader, Version: m.Version,
-		}
-	}
-	return j, nil
+	return status, err
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // postAddCheckpoint answers POST /witness/add-checkpoint (c2sp.org/tlog-witness).
-func (s *webService) postAddCheckpoint(w http.ResponseWriter, r *http.Request) error {
+func (s *service) postAddCheckpoint(w http.ResponseWriter, r *http.Request) error {
 	body, err := s.body(w, r)
 	if err != nil {
 		return err
@@ -16,7 +16,7 @@ func (s *webService) postAddCheckpoint(w http.ResponseWriter, r *http.Request) e
 	if len(body) > tlogwitness.MaxSize {
 		return &api.Error{Code: api.TooLarge, Message: "the add-checkpoint request is too large"}
 	}
-	answer, ok := s.ledger.node.AddCheckpoint(body)
+	answer, ok := s.node.AddCheckpoint(body)
 	if !ok {
 		return &api.Error{Code: api.NotFound, Message: "this node is not a witness", Hint: "start it with `exonode serve --witness-logs FILE`"}
 	}

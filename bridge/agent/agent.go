@@ -10,15 +10,16 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"time"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/server"
 )
@@ -38,17 +39,14 @@ type Config struct {
 	Log *slog.Logger
 }
 
-// drain is how long Run waits for requests after its context has ended.
-const drain = 5 * time.Second
-
 // Run serves until ctx ends, and then returns nil. Events that are still queued are delivered by the
 // next Run with the same directory.
 func Run(ctx context.Context, cfg Config) error {
-	defer cfg.Listener.Close() // has no effect after Shutdown
+	defer cfg.Listener.Close() // has no effect if the server has closed it
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	inbox := newInbox(cfg.Wait, cfg.Log)
+	inbox := &inbox{wait: cfg.Wait, log: cfg.Log, waiting: make(map[chain.Key][]chan server.Ack)}
 	queue, err := cfg.Client.Durable(cfg.Dir, client.DurableOptions{
 		MaxBytes: cfg.MaxBytes, Delivered: inbox.delivered, Refused: inbox.refused,
 	})
@@ -57,30 +55,15 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 	defer queue.Close()
 	inbox.queue = queue
-	api, err := server.New(server.Config{Node: writer{inbox: inbox}, Log: cfg.Log})
+	s, err := server.New(server.Config{Node: inbox, Listener: cfg.Listener, Connections: math.MaxInt32, Wrap: writesOnly, Log: cfg.Log})
+	if err == nil {
+		cfg.Log.Info("accepting events", "socket", cfg.Listener.Addr().String(), "data", cfg.Dir, "queued", queue.Len())
+		err = s.Run(ctx)
+	}
 	if err != nil {
 		return fmt.Errorf("agent: %w", err)
 	}
-	protocols := new(http.Protocols)
-	protocols.SetHTTP1(true)
-	protocols.SetUnencryptedHTTP2(true)
-	s := &http.Server{Handler: writesOnly(api.Handler()), Protocols: protocols, ReadHeaderTimeout: drain}
-	cfg.Log.Info("accepting events", "socket", cfg.Listener.Addr().String(), "data", cfg.Dir, "queued", queue.Len())
-	served := make(chan error, 1)
-	go func() { served <- s.Serve(cfg.Listener) }()
-	select {
-	case err := <-served:
-		return errors.Join(fmt.Errorf("agent: serve %s: %w", cfg.Listener.Addr(), err), api.Close())
-	case <-ctx.Done():
-	}
-	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), drain)
-	defer cancel()
-	closed := api.Close() // ends the streams, which Shutdown waits for
-	if err := s.Shutdown(closing); err != nil {
-		_ = s.Close() // the requests had their time
-	}
-	<-served
-	return closed
+	return nil
 }
 
 // writesOnly refuses requests that need a node.

@@ -15,19 +15,10 @@ import (
 	"github.com/exonode/exonode/server"
 )
 
-// writer is the part of server.Node that an agent has. writesOnly keeps away the calls of the others.
-type writer struct {
-	server.Node
-	inbox *inbox
-}
-
-// Submit implements server.Writer.
-func (w writer) Submit(_ context.Context, _ server.Caller, events []chain.Event) (server.Pending, error) {
-	return w.inbox.submit(events)
-}
-
 // inbox stores events in the queue, and tells the programs that wait what became of them.
 type inbox struct {
+	server.Node // nil: writesOnly lets no call through but Submit
+
 	queue *client.Durable
 	wait  time.Duration
 	log   *slog.Logger
@@ -36,10 +27,6 @@ type inbox struct {
 	away bool       // the log says that the cluster doesn't answer
 	// waiting has the programs that wait for an event, in the order of the queue.
 	waiting map[chain.Key][]chan server.Ack
-}
-
-func newInbox(wait time.Duration, log *slog.Logger) *inbox {
-	return &inbox{wait: wait, log: log, waiting: make(map[chain.Key][]chan server.Ack)}
 }
 
 // submitted are the events of one request.
@@ -53,8 +40,8 @@ type submitted struct {
 // maxPayload is above what clusters accept: they decide.
 const maxPayload = outbox.MaxItem / 2
 
-// submit stores events. An invalid one gets its error, and doesn't affect the others.
-func (b *inbox) submit(events []chain.Event) (server.Pending, error) {
+// Submit implements server.Writer. It stores the events. An invalid one gets its error, and doesn't affect the others.
+func (b *inbox) Submit(_ context.Context, _ server.Caller, events []chain.Event) (server.Pending, error) {
 	p := &submitted{inbox: b, keys: make([]chain.Key, len(events)), answers: make([]chan server.Ack, len(events)), until: time.Now().Add(b.wait)}
 	valid := make([]chain.Event, 0, len(events))
 	for i := range events {

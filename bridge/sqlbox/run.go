@@ -77,12 +77,14 @@ func Deliver(ctx context.Context, db *sql.DB, c Client) (int, error) {
 	}
 	var failed error
 	for i, result := range c.AppendBatch(ctx, events) {
-		refused, err := refusal(result.Err)
-		if err != nil {
-			failed = cmp.Or(failed, err)
-			continue
+		switch {
+		case result.Err == nil:
+			done = append(done, outcome{id: sent[i].id})
+		case refused(result.Err):
+			done = append(done, outcome{sent[i].id, result.Err.Error()})
+		default:
+			failed = cmp.Or(failed, result.Err)
 		}
-		done = append(done, outcome{sent[i].id, refused})
 	}
 	if err := settle(ctx, db, done); err != nil {
 		return 0, err
@@ -90,21 +92,12 @@ func Deliver(ctx context.Context, db *sql.DB, c Client) (int, error) {
 	return len(done), failed
 }
 
-// refusal returns why the cluster refused an event, or "" if the event is in the chain. An error means
-// that its outcome is unknown.
-func refusal(err error) (string, error) {
-	var incomplete *client.IncompleteError
-	var refused *api.Error
-	var field *chain.FieldError
-	switch {
-	case err == nil:
-		return "", nil
-	case errors.As(err, &incomplete): // first, since it may wrap a node's last error
-		return "", err
-	case errors.As(err, &refused), errors.As(err, &field):
-		return err.Error(), nil
+// refused reports whether an error is a refusal of the event. Otherwise, the event's outcome is unknown.
+func refused(err error) bool {
+	if errors.As(err, new(*client.IncompleteError)) { // first, since it may wrap a node's last error
+		return false
 	}
-	return "", err
+	return errors.As(err, new(*api.Error)) || errors.As(err, new(*chain.FieldError))
 }
 
 // outcome is what became of a row's event. refused is empty if the event is in the chain.

@@ -17,6 +17,7 @@
 package sqlbox
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -46,9 +47,7 @@ type Tx interface {
 // that wraps a [*chain.FieldError]: roll back, since its change would have no entry.
 func Add(ctx context.Context, tx Tx, event chain.Event) (chain.Event, error) {
 	row := ulid.Make().String()
-	if event.ID == "" {
-		event.ID = row
-	}
+	event.ID = cmp.Or(event.ID, row)
 	event.SetDefaults()
 	if err := check(event); err != nil {
 		return event, fmt.Errorf("sqlbox: event %q: %w", event.ID, err)
@@ -65,12 +64,8 @@ func Add(ctx context.Context, tx Tx, event chain.Event) (chain.Event, error) {
 
 // check validates an event as it will be once the client has filled it in.
 func check(event chain.Event) error {
-	if event.Workspace == "" {
-		event.Workspace = api.DefaultWorkspace
-	}
-	if event.Source == "" {
-		event.Source = "client"
-	}
+	event.Workspace = cmp.Or(event.Workspace, api.DefaultWorkspace)
+	event.Source = cmp.Or(event.Source, "client")
 	if err := event.Validate(chain.DefaultMaxPayload); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 	"sync"
 	"time"
@@ -19,8 +20,7 @@ import (
 
 // Ledger is one chain. Several Nodes can serve it, like those of a cluster.
 type Ledger struct {
-	id  chain.ID
-	now func() time.Time
+	id chain.ID
 
 	mu      sync.Mutex // guards the fields below
 	records []chain.Record
@@ -40,24 +40,15 @@ type event struct {
 	time    int64
 }
 
-// NewLedger returns a chain with its genesis entry. now is its clock. Nil means time.Now.
-func NewLedger(now func() time.Time) *Ledger {
-	if now == nil {
-		now = time.Now
-	}
+// NewLedger returns a chain with its genesis entry.
+func NewLedger() *Ledger {
 	l := &Ledger{
 		id:     chain.ID{0xe0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15},
-		now:    now,
 		keys:   make(map[chain.Key]server.Lookup),
 		events: make(map[chain.Key]event),
 		grown:  make(map[uint64]chan struct{}),
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.seal(&chain.Event{
-		Workspace: "system", Source: "exonode:genesis", ID: "0", Kind: "chain.genesis",
-		Payload: []byte(`{}`), ContentType: api.DefaultContentType,
-	}, "cluster", nil)
+	l.sealAct("exonode:genesis", "chain.genesis", struct{}{}, nil)
 	return l
 }
 
@@ -81,13 +72,7 @@ func (l *Ledger) Records() []chain.Record {
 func (l *Ledger) End(key chain.Key, kind string, payload any) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	b, err := json.Marshal(payload)
-	if err != nil {
-		panic(fmt.Sprintf("servertest: encode %s: %v", kind, err))
-	}
-	sealed := l.seal(&chain.Event{
-		Workspace: "system", Source: "exonode:api", ID: fmt.Sprint(l.head.Size), Kind: kind, Payload: b, ContentType: api.DefaultContentType,
-	}, "cluster", nil)
+	sealed := l.sealAct("exonode:api", kind, payload, nil)
 	l.keys[key] = server.Lookup{State: "closed", Sequence: sealed.Sequence}
 	return sealed.Sequence
 }
@@ -137,12 +122,7 @@ func (l *Ledger) commitOne(principal string, e *chain.Event) server.Ack {
 	if err == nil {
 		sealed = l.seal(e, principal, verdict)
 	} else {
-		// The payload consists of strings, so marshalling can't fail.
-		payload, _ := json.Marshal(map[string]string{"workspace": e.Workspace, "source": e.Source, "id": e.ID, "kind": e.Kind})
-		sealed = l.seal(&chain.Event{
-			Workspace: "system", Source: "exonode:gate", ID: fmt.Sprint(l.head.Size), Kind: kind,
-			Payload: payload, ContentType: api.DefaultContentType,
-		}, "cluster", verdict)
+		sealed = l.sealAct("exonode:gate", kind, map[string]string{"workspace": e.Workspace, "source": e.Source, "id": e.ID, "kind": e.Kind}, verdict)
 		err.Sequence, err.HasSequence = sealed.Sequence, true
 	}
 	l.keys[key] = server.Lookup{State: state, Sequence: sealed.Sequence}
@@ -193,10 +173,21 @@ func check(e *chain.Event) *api.Error {
 	return &api.Error{Code: code, Field: field, Message: err.Error()}
 }
 
+// sealAct appends an entry to workspace system.
+func (l *Ledger) sealAct(source, kind string, payload any, v *chain.Verdict) chain.Sealed {
+	b, err := json.Marshal(payload)
+	if err != nil {
+		panic(fmt.Sprintf("servertest: encode %s: %v", kind, err))
+	}
+	return l.seal(&chain.Event{
+		Workspace: "system", Source: source, ID: fmt.Sprint(l.head.Size), Kind: kind, Payload: b, ContentType: api.DefaultContentType,
+	}, "cluster", v)
+}
+
 // seal appends an entry. The event must be valid, so an error is a bug.
 func (l *Ledger) seal(e *chain.Event, principal string, v *chain.Verdict) chain.Sealed {
 	sealed, err := chain.Seal(&chain.SealInput{
-		ChainID: l.id, Prev: l.head, Stamp: l.now().UnixNano(),
+		ChainID: l.id, Prev: l.head, Stamp: time.Now().UnixNano(),
 		Event: e, Salt: [chain.SaltSize]byte{1}, Principal: principal, Verdict: v, SealingNode: "n1",
 	})
 	if err != nil {
@@ -222,17 +213,8 @@ func root(leaves []chain.Hash) chain.Hash {
 	case 1:
 		return leaves[0]
 	}
-	k := split(len(leaves))
+	k := 1 << (bits.Len(uint(len(leaves)-1)) - 1) // the largest power of two below their number
 	return chain.NodeHash(root(leaves[:k]), root(leaves[k:]))
-}
-
-// split returns the largest power of two below n.
-func split(n int) int {
-	k := 1
-	for 2*k < n {
-		k *= 2
-	}
-	return k
 }
 
 // ReadTile implements chain.TileReader.

@@ -1,6 +1,7 @@
 package servertest
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"sync"
@@ -26,9 +27,6 @@ type Node struct {
 	calls  []string
 	// checkpoint is the published checkpoint.
 	checkpoint []byte
-	// witness is the HTTP status with which the node answers as a witness. 0 means that it isn't
-	// one.
-	witness int
 }
 
 // Hooks make a Node misbehave. They are called without locks.
@@ -60,7 +58,7 @@ func (l *Ledger) Node(id string) *Node {
 }
 
 // New returns the only node, "n1", of a new ledger.
-func New() *Node { return NewLedger(nil).Node("n1") }
+func New() *Node { return NewLedger().Node("n1") }
 
 // Ledger returns the node's chain.
 func (n *Node) Ledger() *Ledger { return n.ledger }
@@ -146,9 +144,7 @@ func (n *Node) Await(ctx context.Context, c server.Consistency) (uint64, error) 
 			return 0, ctx.Err()
 		}
 	}
-	n.ledger.mu.Lock()
-	defer n.ledger.mu.Unlock()
-	return n.ledger.head.Size, nil
+	return n.TreeSize(ctx)
 }
 
 // Head implements server.Reader.
@@ -188,16 +184,12 @@ func (n *Node) Scan(ctx context.Context, f chain.Filter, from, to uint64, revers
 		records := n.ledger.Records()
 		to := min(to, uint64(len(records)))
 		for i := from; i < to; i++ {
-			if err := ctx.Err(); err != nil {
-				yield(chain.Record{}, err)
-				return
-			}
 			r := records[i]
 			if reverse {
 				r = records[to-1-(i-from)]
 			}
 			h, err := chain.DecodeHeader(r.Header)
-			if err != nil {
+			if err := cmp.Or(ctx.Err(), err); err != nil {
 				yield(chain.Record{}, err)
 				return
 			}
@@ -322,27 +314,17 @@ func (n *Node) Ready() error {
 
 // FinalCheckpoint implements server.Checkpoints. It returns the checkpoint that Publish set, as if
 // its tree had no entries and no quorum had signed it.
-func (n *Node) FinalCheckpoint(_ context.Context, size uint64, _ bool) (server.Checkpoint, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.checkpoint == nil || size > 0 {
+func (n *Node) FinalCheckpoint(ctx context.Context, size uint64, _ bool) (server.Checkpoint, error) {
+	note, _ := n.Checkpoint(ctx)
+	if note == nil || size > 0 {
 		return server.Checkpoint{}, &api.Error{Code: api.NotFinal, Message: "nobody cosigns here"}
 	}
-	return server.Checkpoint{Note: n.checkpoint}, nil
+	return server.Checkpoint{Note: note}, nil
 }
 
-// AddCheckpoint implements server.Witness. It returns the request's body.
-func (n *Node) AddCheckpoint(body []byte) (server.WitnessAnswer, bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return server.WitnessAnswer{Status: n.witness, ContentType: "text/x.test", Body: body}, n.witness != 0
-}
-
-// BeWitness makes the node a witness that answers with an HTTP status. 0 means that it isn't one.
-func (n *Node) BeWitness(status int) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.witness = status
+// AddCheckpoint implements server.Witness. The node isn't a witness.
+func (n *Node) AddCheckpoint([]byte) (server.WitnessAnswer, bool) {
+	return server.WitnessAnswer{}, false
 }
 
 // AskMembers implements server.Operator. Each member reports that it is a follower.
