@@ -66,15 +66,15 @@ const (
 
 // String returns the name of the level.
 func (c Consistency) String() string {
-	switch c {
-	case Linearizable:
-		return "linearizable"
-	case Session:
-		return "session"
-	case Stale:
-		return "stale"
+	return nameOf(c, "Consistency", "linearizable", "session", "stale")
+}
+
+// nameOf returns the name of a constant of a type, given the names of its constants in order.
+func nameOf[T ~uint8](value T, typeName string, names ...string) string {
+	if int(value) < len(names) {
+		return names[value]
 	}
-	return fmt.Sprintf("Consistency(%d)", uint8(c))
+	return fmt.Sprintf("%s(%d)", typeName, uint8(value))
 }
 
 // Entry is an entry whose bytes were checked. Header and Envelope are decoded from Record. The
@@ -177,17 +177,5 @@ const (
 
 // String returns the name of the state.
 func (s LookupState) String() string {
-	switch s {
-	case Unknown:
-		return "unknown"
-	case Sealed:
-		return "sealed"
-	case Denied:
-		return "denied"
-	case Pending:
-		return "pending"
-	case Closed:
-		return "closed"
-	}
-	return fmt.Sprintf("LookupState(%d)", uint8(s))
+	return nameOf(s, "LookupState", "unknown", "sealed", "denied", "pending", "closed")
 }

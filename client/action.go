@@ -325,10 +325,7 @@ func (a *Action) payload(outcome []byte) ([]byte, error) {
 			return nil, errors.New("the payload is not a JSON object")
 		}
 	}
-	var err error
-	if members["args_hash"], err = json.Marshal(hash); err != nil {
-		return nil, err
-	}
+	members["args_hash"], _ = json.Marshal(hash) // a string can always be encoded
 	return json.Marshal(members)
 }
 

@@ -29,9 +29,6 @@ func (c *Client) Append(ctx context.Context, ev chain.Event) (Ack, error) {
 	l := c.pick()
 	l.push(k)
 	ack, err := c.await(ctx, l, k)
-	if err == nil && c.cfg.VerifyAcks {
-		err = c.verifyAck(ctx, &ev, &ack)
-	}
 	c.answered(ev.Kind, ack, err)
 	return ack, err
 }
@@ -45,10 +42,8 @@ func (c *Client) AppendBatch(ctx context.Context, events []chain.Event) []Result
 	results := make([]Result, len(events))
 	calls := make([]*call, len(events))
 	pushed := make([]*call, 0, len(events))
-	prepared := make([]chain.Event, len(events))
-	for i := range events {
-		prepared[i] = events[i]
-		calls[i], results[i].Err = c.prepare(ctx, &prepared[i])
+	for i, ev := range events {
+		calls[i], results[i].Err = c.prepare(ctx, &ev)
 		if calls[i] != nil {
 			pushed = append(pushed, calls[i])
 		}
@@ -56,13 +51,8 @@ func (c *Client) AppendBatch(ctx context.Context, events []chain.Event) []Result
 	l := c.pick()
 	l.push(pushed...)
 	for i, k := range calls {
-		if k == nil {
-			c.answered(events[i].Kind, Ack{}, results[i].Err)
-			continue
-		}
-		results[i].Ack, results[i].Err = c.await(ctx, l, k)
-		if results[i].Err == nil && c.cfg.VerifyAcks {
-			results[i].Err = c.verifyAck(ctx, &prepared[i], &results[i].Ack)
+		if k != nil {
+			results[i].Ack, results[i].Err = c.await(ctx, l, k)
 		}
 		c.answered(events[i].Kind, results[i].Ack, results[i].Err)
 	}
@@ -85,6 +75,9 @@ func (c *Client) prepare(ctx context.Context, ev *chain.Event) (*call, error) {
 	k := c.newCall(ev.Key())
 	if _, ok := ctx.Deadline(); !ok {
 		k.since = time.Now()
+	}
+	if c.cfg.VerifyAcks {
+		k.event = new(*ev)
 	}
 	var err error
 	k.frame, k.memory, err = appendFrame(k.memory, ev)
@@ -110,7 +103,7 @@ func (c *Client) recycle(k *call) {
 	c.calls.Put(k)
 }
 
-// await waits for a pushed call and recycles it.
+// await waits for a pushed call, recycles it, and verifies its acknowledgement if it has an event.
 func (c *Client) await(ctx context.Context, l *lane, k *call) (Ack, error) {
 	select {
 	case <-k.done:
@@ -120,21 +113,20 @@ func (c *Client) await(ctx context.Context, l *lane, k *call) (Ack, error) {
 		}
 		<-k.done
 	}
-	ack, err := k.ack, k.err
+	ack, err, event := k.ack, k.err, k.event
 	c.recycle(k)
+	if err == nil && event != nil {
+		err = c.verifyAck(ctx, event, ack)
+	}
 	return ack, err
 }
 
 // pick returns the lane with the fewest pending calls.
 func (c *Client) pick() *lane {
 	best := c.lanes[0]
-	if len(c.lanes) == 1 {
-		return best
-	}
-	load := best.load.Load()
 	for _, l := range c.lanes[1:] {
-		if n := l.load.Load(); n < load {
-			best, load = l, n
+		if l.load.Load() < best.load.Load() {
+			best = l
 		}
 	}
 	return best

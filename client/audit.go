@@ -2,31 +2,15 @@ package client
 
 import (
 	"context"
-	"os"
-	"strings"
 	"time"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/internal/auditrun"
 )
 
-// addressesFrom returns the addresses in EXONODE_ADDR, which are separated by commas.
-func addressesFrom(environment string) []string {
-	return strings.FieldsFunc(environment, func(r rune) bool { return r == ',' || r == ' ' })
-}
-
-// underAudit reports whether `exonode audit run` started this process.
-func underAudit() bool { return os.Getenv(auditrun.Env) != "" }
-
 // awayFor is how long a call waits for a node that `exonode audit run --away` keeps from answering. The command's
 // help names it.
 const awayFor = 100 * time.Millisecond
-
-// unanswered reports whether `exonode audit run --away` keeps the node at an address from answering.
-func unanswered(address string) bool {
-	mode, _, _ := auditrun.Running()
-	return mode == auditrun.Away && auditrun.Counted(address)
-}
 
 // hurried returns a context that ends after awayFor if the node never answers. Otherwise, it returns ctx.
 func (c *Client) hurried(ctx context.Context) (context.Context, context.CancelFunc) {

@@ -13,10 +13,7 @@ type backoff struct {
 
 // next returns how long to wait before the next attempt.
 func (b *backoff) next() time.Duration {
-	bound := backoffMax
-	if b.attempt < 7 {
-		bound = min(backoffBase<<b.attempt, backoffMax)
-	}
+	bound := min(backoffBase<<min(b.attempt, 7), backoffMax)
 	b.attempt++
 	return time.Duration(b.rand() % uint64(bound+1))
 }
@@ -28,10 +25,8 @@ func sleep(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return ctx.Err()
 	}
-	t := time.NewTimer(d)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-time.After(d):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

@@ -64,7 +64,7 @@ func nonEmpty(b []byte) []byte {
 }
 
 // verifyAck reads an acknowledged entry back and compares it with the submitted event.
-func (c *Client) verifyAck(ctx context.Context, ev *chain.Event, ack *Ack) error {
+func (c *Client) verifyAck(ctx context.Context, ev *chain.Event, ack Ack) error {
 	r := c.At(Session)
 	c.observe(ack.Sequence + 1)
 	e, err := r.Get(ctx, ack.Sequence)

@@ -17,17 +17,14 @@ import (
 // Checkpoint doesn't verify the signatures. Use checkpoint.Policy.Verify with a policy that you
 // trust.
 func (r Reader) Checkpoint(ctx context.Context, minSize uint64) (*checkpoint.Note, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (*checkpoint.Note, error) {
-		res, err := ep.GetCheckpoint(ctx, &exonodev1.GetCheckpointRequest{MinSize: minSize, Witnessed: r.witnessed})
-		if err != nil {
-			return nil, err
-		}
+	req := &exonodev1.GetCheckpointRequest{MinSize: minSize, Witnessed: r.witnessed}
+	return fetch(ctx, r, (*endpoint).GetCheckpoint, req, func(res *exonodev1.GetCheckpointResponse, address string) (*checkpoint.Note, error) {
 		n, err := checkpoint.ParseNote(res.GetNote())
 		if err != nil {
-			return nil, &VerifyError{ep.address, minSize, err.Error()}
+			return nil, &VerifyError{address, minSize, err.Error()}
 		}
 		if n.Checkpoint.Size < minSize {
-			return nil, &VerifyError{ep.address, minSize, fmt.Sprintf("its checkpoint covers %d entries, but %d were requested", n.Checkpoint.Size, minSize)}
+			return nil, &VerifyError{address, minSize, fmt.Sprintf("its checkpoint covers %d entries, but %d were requested", n.Checkpoint.Size, minSize)}
 		}
 		r.c.observe(n.Checkpoint.Size) // later session reads see the entries it covers
 		return n, nil
@@ -37,14 +34,11 @@ func (r Reader) Checkpoint(ctx context.Context, minSize uint64) (*checkpoint.Not
 // TrustPolicy returns the policy that defines which checkpoints of the cluster are final now. The
 // caller trusts the node that answers, unless it verifies the policy by other means.
 func (r Reader) TrustPolicy(ctx context.Context) (*checkpoint.Policy, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (*checkpoint.Policy, error) {
-		res, err := ep.GetTrustPolicy(ctx, &exonodev1.GetTrustPolicyRequest{})
-		if err != nil {
-			return nil, err
-		}
+	req := &exonodev1.GetTrustPolicyRequest{}
+	return fetch(ctx, r, (*endpoint).GetTrustPolicy, req, func(res *exonodev1.GetTrustPolicyResponse, address string) (*checkpoint.Policy, error) {
 		p, err := checkpoint.ParsePolicy([]byte(res.GetPolicy()))
 		if err != nil {
-			return nil, &VerifyError{ep.address, 0, err.Error()}
+			return nil, &VerifyError{address, 0, err.Error()}
 		}
 		return p, nil
 	})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
+	"github.com/exonode/exonode/internal/auditrun"
 )
 
 // Client is a client of one cluster. It is safe for concurrent use. Its own read methods, such as
@@ -66,7 +68,7 @@ func New(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{cfg: cfg, log: cfg.Logger, name: newID(cfg.Rand), audited: underAudit()}
+	c := &Client{cfg: cfg, log: cfg.Logger, name: newID(cfg.Rand), audited: os.Getenv(auditrun.Env) != ""}
 	c.Reader = Reader{c: c, level: cfg.Consistency}
 	c.calls.New = func() any { return &call{done: make(chan struct{}, 1)} }
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -76,9 +78,8 @@ func New(cfg Config) (*Client, error) {
 		c.ownHTTP = newTransport(cfg.TLS)
 		rt = c.ownHTTP
 	}
-	hc := &http.Client{Transport: rt}
-	c.http = hc
-	streams := &http.Client{Transport: coalescer{rt}}
+	c.http = &http.Client{Transport: rt}
+	hc, streams := authorized{c, c.http}, authorized{c, &http.Client{Transport: coalescer{rt}}}
 	options := []connect.ClientOption{
 		connect.WithGRPC(),
 		connect.WithCodec(codec{}),
@@ -86,9 +87,6 @@ func New(cfg Config) (*Client, error) {
 		// network does.
 		connect.WithAcceptCompression("gzip", nil, nil),
 		connect.WithReadMaxBytes(maxReadBytes),
-	}
-	if cfg.Token != nil {
-		options = append(options, connect.WithInterceptors(tokenInterceptor{cfg.Token}))
 	}
 	for _, u := range urls {
 		base := u.String()
@@ -106,7 +104,7 @@ func New(cfg Config) (*Client, error) {
 				base+exonodev1connect.LedgerServiceAppendStreamProcedure, options...),
 		})
 	}
-	if unanswered(c.endpoints[0].address) {
+	if mode, _, _ := auditrun.Running(); mode == auditrun.Away && auditrun.Counted(c.endpoints[0].address) {
 		c.away, c.cfg.RetryFor = true, awayFor
 	}
 	lanes := 1
@@ -114,7 +112,7 @@ func New(cfg Config) (*Client, error) {
 		lanes = len(c.endpoints)
 	}
 	for i := range lanes {
-		c.lanes = append(c.lanes, newLane(c, i))
+		c.lanes = append(c.lanes, &lane{c: c, start: i, wake: make(chan struct{}, 1)})
 	}
 	return c, nil
 }
@@ -135,11 +133,7 @@ func (c *Client) Close() error {
 
 // Addresses returns the client's addresses as host:port or unix:PATH.
 func (c *Client) Addresses() []string {
-	out := make([]string, len(c.endpoints))
-	for i, ep := range c.endpoints {
-		out[i] = ep.address
-	}
-	return out
+	return convert(c.endpoints, func(ep *endpoint) string { return ep.address })
 }
 
 // endpointAt returns the endpoint with an address, in the form of Addresses or of Config.Addresses.
@@ -166,55 +160,34 @@ func (c *Client) observe(size uint64) {
 	}
 }
 
-// tokenInterceptor adds the caller's token to every call.
-type tokenInterceptor struct {
-	token func(context.Context) (string, error)
-}
-
-func (t tokenInterceptor) set(ctx context.Context, h http.Header) error {
-	token, err := t.token(ctx)
+// authorizeRequest adds the caller's token to a request.
+func (c *Client) authorizeRequest(r *http.Request) error {
+	if c.cfg.Token == nil {
+		return nil
+	}
+	token, err := c.cfg.Token(r.Context())
 	if err != nil {
 		return fmt.Errorf("get the caller's token: %w", err)
 	}
 	if token = strings.TrimSpace(token); token != "" { // files with tokens end with a newline
-		h.Set("Authorization", "Bearer "+token)
+		r.Header.Set("Authorization", "Bearer "+token)
 	}
 	return nil
 }
 
-// WrapUnary implements connect.Interceptor.
-func (t tokenInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
-	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
-		if err := t.set(ctx, req.Header()); err != nil {
-			return nil, connect.NewError(connect.CodeUnauthenticated, err)
+// authorized sends calls with the caller's token.
+type authorized struct {
+	c    *Client
+	http *http.Client
+}
+
+// Do implements connect.HTTPClient.
+func (a authorized) Do(r *http.Request) (*http.Response, error) {
+	if err := a.c.authorizeRequest(r); err != nil {
+		if r.Body != nil {
+			_ = r.Body.Close() // ends a stream's Send
 		}
-		return next(ctx, req)
+		return nil, connect.NewError(connect.CodeUnauthenticated, err)
 	}
+	return a.http.Do(r)
 }
-
-// WrapStreamingClient implements connect.Interceptor.
-func (t tokenInterceptor) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
-	return func(ctx context.Context, spec connect.Spec) connect.StreamingClientConn {
-		conn := next(ctx, spec)
-		if err := t.set(ctx, conn.RequestHeader()); err != nil {
-			return refusedConn{conn, connect.NewError(connect.CodeUnauthenticated, err)}
-		}
-		return conn
-	}
-}
-
-// WrapStreamingHandler implements connect.Interceptor.
-func (t tokenInterceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
-	return next
-}
-
-// refusedConn is a stream that can't start because there is no token for it.
-type refusedConn struct {
-	connect.StreamingClientConn
-	err error
-}
-
-func (c refusedConn) Send(any) error       { return c.err }
-func (c refusedConn) Receive(any) error    { return c.err }
-func (c refusedConn) CloseRequest() error  { return nil }
-func (c refusedConn) CloseResponse() error { return nil }

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -107,23 +108,20 @@ const (
 // withDefaults validates cfg and fills in its defaults.
 func (cfg Config) withDefaults() (Config, []*url.URL, error) {
 	if len(cfg.Addresses) == 0 {
-		cfg.Addresses = addressesFrom(os.Getenv("EXONODE_ADDR"))
+		cfg.Addresses = strings.FieldsFunc(os.Getenv("EXONODE_ADDR"), func(r rune) bool { return r == ',' || r == ' ' })
 	}
 	if len(cfg.Addresses) == 0 {
 		return cfg, nil, errors.New("client: no address: set Config.Addresses or EXONODE_ADDR to at least one node's API address (host:port)")
 	}
 	urls := make([]*url.URL, 0, len(cfg.Addresses))
-	seen := make(map[string]bool)
 	for _, a := range cfg.Addresses {
 		u, err := parseAddress(a, cfg.TLS != nil)
 		if err != nil {
 			return cfg, nil, err
 		}
-		if seen[u.String()] {
-			continue
+		if !slices.ContainsFunc(urls, func(seen *url.URL) bool { return seen.String() == u.String() }) {
+			urls = append(urls, u)
 		}
-		seen[u.String()] = true
-		urls = append(urls, u)
 	}
 	if cfg.RetryFor < 0 || cfg.Stall < 0 || cfg.MaxInFlight < 0 {
 		return cfg, nil, errors.New("client: RetryFor, Stall and MaxInFlight must not be negative")
@@ -155,15 +153,15 @@ func parseAddress(a string, useTLS bool) (*url.URL, error) {
 	if u, ok := parseSocket(a); ok {
 		return u, nil
 	}
-	raw := strings.TrimSpace(a)
-	if !strings.Contains(raw, "://") {
-		scheme := "http://"
-		if useTLS {
-			scheme = "https://"
-		}
-		raw = scheme + raw
+	scheme := ""
+	switch {
+	case strings.Contains(a, "://"):
+	case useTLS:
+		scheme = "https://"
+	default:
+		scheme = "http://"
 	}
-	u, err := url.Parse(raw)
+	u, err := url.Parse(scheme + strings.TrimSpace(a))
 	if err != nil {
 		return nil, fmt.Errorf("client: %w %q: %s", ErrAddress, a, hint)
 	}
@@ -174,7 +172,7 @@ func parseAddress(a string, useTLS bool) (*url.URL, error) {
 		return nil, fmt.Errorf("client: %w %q: %s", ErrAddress, a, hint)
 	}
 	if u.Port() == "" {
-		if !strings.Contains(a, "://") {
+		if scheme != "" {
 			return nil, fmt.Errorf("client: %w %q has no port: %s", ErrAddress, a, hint)
 		}
 		port := "80"

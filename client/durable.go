@@ -98,7 +98,11 @@ func (c *Client) Durable(dir string, opt DurableOptions) (*Durable, error) {
 	if d.opt.DeadLetter == nil {
 		d.opt.DeadLetter = d.storeDead
 	}
-	go d.run(ctx)
+	go func() {
+		defer close(d.ended)
+		err := d.run(ctx)
+		d.update(func() { d.err = err })
+	}()
 	return d, nil
 }
 
@@ -194,36 +198,31 @@ type parcel struct {
 }
 
 // run delivers events until ctx ends or the queue fails.
-func (d *Durable) run(ctx context.Context) {
-	defer close(d.ended)
+func (d *Durable) run(ctx context.Context) error {
 	pace := backoff{rand: d.c.cfg.Rand}
 	for {
 		err := d.deliver(ctx, &pace)
 		if ctx.Err() != nil {
-			d.fail(ErrClosed)
-			return
+			return ErrClosed
 		}
 		if errors.Is(err, outbox.ErrBroken) || errors.Is(err, outbox.ErrClosed) {
-			d.fail(err)
-			return
+			return err
 		}
-		d.mu.Lock()
-		d.last = err
-		d.mu.Unlock()
+		d.update(func() { d.last = err })
 		d.c.log.Warn("failed to deliver queued events; will retry", "dir", d.dir, "error", err, "waiting", d.q.Len())
 		if sleep(ctx, max(pace.next(), retryAfter(err))) != nil {
-			d.fail(ErrClosed)
-			return
+			return ErrClosed
 		}
 	}
 }
 
-func (d *Durable) fail(err error) {
+// update changes the fields that mu guards, and wakes Flush.
+func (d *Durable) update(change func()) {
 	d.mu.Lock()
-	d.err = err
+	defer d.mu.Unlock()
+	change()
 	close(d.progress)
 	d.progress = make(chan struct{})
-	d.mu.Unlock()
 }
 
 // deliver takes items from the front of the queue until an error occurs. Items are acknowledged in
@@ -312,11 +311,10 @@ func (d *Durable) parcel(item outbox.Item) parcel {
 // settle removes an item from the queue after it was delivered or became a dead letter. After an
 // error the item stays.
 func (d *Durable) settle(ctx context.Context, p parcel, ack Ack, err error) error {
-	var incomplete *IncompleteError
 	var refused *api.Error
 	switch {
 	case err == nil:
-	case errors.As(err, &incomplete):
+	case wraps[*IncompleteError](err):
 		return err
 	case api.CodeOf(err) == api.Queued: // by an agent, which delivers it
 	case errors.As(err, &refused):
@@ -335,12 +333,7 @@ func (d *Durable) settle(ctx context.Context, p parcel, ack Ack, err error) erro
 	if err := d.q.Ack(p.id); err != nil {
 		return err
 	}
-	d.mu.Lock()
-	d.settled++
-	d.last = nil
-	close(d.progress)
-	d.progress = make(chan struct{})
-	d.mu.Unlock()
+	d.update(func() { d.settled, d.last = d.settled+1, nil })
 	if err == nil && d.opt.Delivered != nil {
 		d.opt.Delivered(ack)
 	}

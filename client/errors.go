@@ -104,9 +104,6 @@ type Attempt struct {
 	Err     error
 }
 
-// Brief describes the failure in a few words.
-func (a Attempt) Brief() string { return brief(a.Err) }
-
 // Error implements error.
 func (e *UnreachableError) Error() string {
 	text := e.tried() + "; check the addresses, or start a cluster with `exonode dev`"
@@ -117,25 +114,30 @@ func (e *UnreachableError) Error() string {
 }
 
 func (e *UnreachableError) tried() string {
-	attempts := make([]string, len(e.Tried))
-	for i, t := range e.Tried {
-		attempts[i] = fmt.Sprintf("%s (%s)", t.Address, brief(t.Err))
-	}
+	attempts := convert(e.Tried, func(t Attempt) string { return fmt.Sprintf("%s (%s)", t.Address, t.Brief()) })
 	return "no address answered: tried " + strings.Join(attempts, ", ")
+}
+
+// wraps reports whether err wraps an error of a type.
+func wraps[E error](err error) bool {
+	_, ok := errors.AsType[E](err)
+	return ok
+}
+
+// netOp returns the network operation that failed, or "".
+func netOp(err error) string {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		return op.Op
+	}
+	return ""
 }
 
 // misunderstood reports that a server answered, but uses another protocol or isn't trusted by this
 // client.
 func misunderstood(err error) bool {
-	var op *net.OpError
 	var timeout interface{ Timeout() bool }
-	switch {
-	case errors.As(err, &op) && op.Op == "dial", api.CodeOf(err) != "", errors.Is(err, errStalled), errors.Is(err, errSpeaksTLS), errors.Is(err, errNoHTTP2):
-		return false
-	case errors.As(err, &timeout) && timeout.Timeout():
-		return false
-	}
-	return true
+	explained := netOp(err) == "dial" || api.CodeOf(err) != "" || errors.As(err, &timeout) && timeout.Timeout()
+	return !explained && !errors.Is(err, errStalled) && !errors.Is(err, errSpeaksTLS) && !errors.Is(err, errNoHTTP2)
 }
 
 // misdirected reports that every address leads to a server with another protocol or without trust.
@@ -146,11 +148,9 @@ func misdirected(tried []Attempt, addresses int) bool {
 
 // misplaced reports that the connection was refused before any request was read.
 func misplaced(err error) bool {
-	var cert *tls.CertificateVerificationError
-	var record tls.RecordHeaderError
-	var op *net.OpError
 	return errors.Is(err, errSpeaksTLS) || errors.Is(err, errNoHTTP2) || errors.Is(err, http.ErrSchemeMismatch) ||
-		errors.As(err, &cert) || errors.As(err, &record) || errors.As(err, &op) && op.Op == "remote error" // a TLS alert, such as for a missing client certificate
+		wraps[*tls.CertificateVerificationError](err) || wraps[tls.RecordHeaderError](err) ||
+		netOp(err) == "remote error" // a TLS alert, such as for a missing client certificate
 }
 
 // Unwrap returns Cause and the errors of the attempts.
@@ -232,14 +232,11 @@ func didNothing(e *api.Error) bool {
 
 // classifyCall returns the class of an error from a call to a node.
 func classifyCall(err error) class {
-	var e *api.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*api.Error](err); ok {
 		return classify(e)
 	}
-	var v *VerifyError
-	var i *InconsistentError
-	var u *UnreachableError
-	if errors.As(err, &v) || errors.As(err, &i) || errors.As(err, &u) && misdirected(u.Tried, len(u.Tried)) {
+	u, ok := errors.AsType[*UnreachableError](err)
+	if ok && misdirected(u.Tried, len(u.Tried)) || wraps[*VerifyError](err) || wraps[*InconsistentError](err) {
 		return determinate
 	}
 	return elsewhere
@@ -248,18 +245,12 @@ func classifyCall(err error) class {
 // fromConnect returns the [*api.Error] in an error from Connect, if the node sent one. It returns
 // transport errors unchanged.
 func fromConnect(err error) error {
-	if err == nil {
-		return nil
-	}
-	var ce *connect.Error
-	if !errors.As(err, &ce) {
+	ce, ok := errors.AsType[*connect.Error](err)
+	if !ok {
 		return err
 	}
 	for _, d := range ce.Details() {
-		v, valueErr := d.Value()
-		if valueErr != nil {
-			continue
-		}
+		v, _ := d.Value() // nil for an unknown type
 		if detail, ok := v.(*exonodev1.ErrorDetail); ok && detail.GetCode() != "" {
 			return api.ErrorFromProto(detail)
 		}
@@ -275,16 +266,15 @@ func fromConnect(err error) error {
 	return err
 }
 
-// brief returns the part of a transport error that is useful to people.
-func brief(err error) string {
+// Brief describes the failure in a few words.
+func (a Attempt) Brief() string {
+	err := a.Err
 	var errno syscall.Errno
 	var dns *net.DNSError
-	var unknownAuthority x509.UnknownAuthorityError
-	var record tls.RecordHeaderError
-	var e *api.Error
+	var ce *connect.Error
 	switch {
-	case errors.As(err, &e):
-		return string(e.Code)
+	case wraps[*api.Error](err):
+		return string(api.CodeOf(err))
 	case errors.Is(err, errStalled):
 		return errStalled.Error()
 	case errors.Is(err, errSpeaksTLS):
@@ -295,15 +285,13 @@ func brief(err error) string {
 		return errno.Error()
 	case errors.As(err, &dns):
 		return "no such host " + dns.Name
-	case errors.As(err, &unknownAuthority):
+	case wraps[x509.UnknownAuthorityError](err):
 		return "its certificate is signed by an unknown authority"
-	case errors.As(err, &record), errors.Is(err, http.ErrSchemeMismatch):
+	case wraps[tls.RecordHeaderError](err), errors.Is(err, http.ErrSchemeMismatch):
 		return "it does not speak TLS"
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return "timed out"
-	}
-	var ce *connect.Error
-	if errors.As(err, &ce) {
+	case errors.As(err, &ce):
 		return ce.Message()
 	}
 	return err.Error()

@@ -106,12 +106,9 @@ func (r Reader) request(ctx context.Context, sequence uint64) (*exonodev1.GetReq
 // signs. If the caller may neither decide the request nor read its entry, the error is an
 // [*api.Error] with the code api.Unauthorized.
 func (r Reader) Requested(ctx context.Context, sequence uint64) (Entry, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (Entry, error) {
-		res, err := ep.GetRequested(ctx, &exonodev1.GetRequestedRequest{Sequence: sequence, Consistency: r.consistency()})
-		if err != nil {
-			return Entry{}, err
-		}
-		return r.entry(res.GetEntry(), sequence, ep)
+	req := &exonodev1.GetRequestedRequest{Sequence: sequence, Consistency: r.consistency()}
+	return fetch(ctx, r, (*endpoint).GetRequested, req, func(res *exonodev1.GetRequestedResponse, address string) (Entry, error) {
+		return r.entry(res.GetEntry(), sequence, address)
 	})
 }
 
@@ -183,21 +180,15 @@ func otherDecision(message string, r *Request, word string) string {
 	if len(lines) != 9 || lines[0] != "exonode/decision/v1" || lines[8] != "" {
 		return "is not a decision"
 	}
-	for _, want := range []struct {
-		line   int
-		prefix string
-		about  string
-	}{
-		{1, "chain ", "names no chain"},
-		{2, "epoch ", "names no epoch"},
-		{3, fmt.Sprintf("request %d ", r.Sequence), "is about another request"},
-		{5, "policy ", "names no policy"},
-	} {
-		if !strings.HasPrefix(lines[want.line], want.prefix) {
-			return want.about
-		}
-	}
 	switch {
+	case !strings.HasPrefix(lines[1], "chain "):
+		return "names no chain"
+	case !strings.HasPrefix(lines[2], "epoch "):
+		return "names no epoch"
+	case !strings.HasPrefix(lines[3], fmt.Sprintf("request %d ", r.Sequence)):
+		return "is about another request"
+	case !strings.HasPrefix(lines[5], "policy "):
+		return "names no policy"
 	case lines[4] != "event "+r.Digest:
 		return "is about another event"
 	case lines[6] != "decision "+word:

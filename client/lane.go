@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,8 +21,9 @@ import (
 // lane, which ignores its answer.
 type call struct {
 	key    chain.Key
-	frame  []byte // the encoded event; see appendFrame
-	memory []byte // the memory behind frame, for reuse
+	frame  []byte       // the encoded event; see appendFrame
+	memory []byte       // the memory behind frame, for reuse
+	event  *chain.Event // set if Config.VerifyAcks is
 	// since is when the call began, if RetryFor limits it. It is zero if the context does.
 	since time.Time
 
@@ -74,24 +75,18 @@ type lane struct {
 	quiet time.Time
 }
 
-func newLane(c *Client, start int) *lane {
-	return &lane{c: c, start: start, wake: make(chan struct{}, 1)}
-}
-
 // push queues calls in order. After close they fail at once.
 func (l *lane) push(calls ...*call) {
 	l.mu.Lock()
 	l.load.Add(int64(len(calls)))
 	if l.closed {
-		settled := l.failLocked(calls, ErrClosed)
+		l.failLocked(l.failure, ErrClosed, calls...)
 		l.mu.Unlock()
-		tell(settled)
 		return
 	}
 	if !l.started {
 		l.started = true
-		l.c.wg.Add(1)
-		go l.run()
+		l.c.wg.Go(l.run)
 	}
 	idle := l.queue.len() == 0
 	for _, k := range calls {
@@ -130,21 +125,25 @@ func (l *lane) close() {
 	l.mu.Unlock()
 }
 
-// settleLocked sets a call's outcome, and reports whether a caller is waiting for it. The caller of
-// settleLocked then releases the lock and sends on done.
-func (l *lane) settleLocked(k *call, err error) bool {
-	if k.dropped {
-		return false
-	}
-	k.err = err
-	k.settled = true
+// settleLocked sets the outcome of a call that wasn't dropped. The caller of settleLocked must then
+// send on done, which never blocks.
+func (l *lane) settleLocked(k *call, err error) {
+	k.err, k.settled = err, true
 	l.load.Add(-1)
-	return true
+}
+
+// failLocked ends calls whose outcome no node has reported, and wakes their callers.
+func (l *lane) failLocked(last, cause error, calls ...*call) {
+	for _, k := range calls {
+		if !k.dropped {
+			l.settleLocked(k, &IncompleteError{Key: k.key, Sent: k.sent || k.flying, Last: last, Cause: cause})
+			k.done <- struct{}{}
+		}
+	}
 }
 
 // run keeps a stream open while there are calls to send.
 func (l *lane) run() {
-	defer l.c.wg.Done()
 	ctx := l.c.ctx
 	n := len(l.c.endpoints)
 	pace := backoff{rand: l.c.cfg.Rand}
@@ -174,30 +173,32 @@ func (l *lane) run() {
 			if sleep(ctx, max(pace.next(), retryAfter(err))) != nil {
 				break
 			}
-			l.expire()
+			l.mu.Lock()
+			l.expireLocked()
+			l.mu.Unlock()
 		}
 	}
-	l.failAll(ErrClosed)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.requeueLocked(l.inflight.takeAll())
+	l.failLocked(l.failure, ErrClosed, l.queue.takeAll()...)
 }
 
 // awaitWork blocks until a call is queued. It returns false if the client is closing.
 func (l *lane) awaitWork(ctx context.Context) bool {
-	for {
+	for ctx.Err() == nil {
 		l.mu.Lock()
 		n := l.queue.len()
 		l.mu.Unlock()
-		if ctx.Err() != nil {
-			return false
-		}
 		if n > 0 {
 			return true
 		}
 		select {
 		case <-l.wake:
 		case <-ctx.Done():
-			return false
 		}
 	}
+	return false
 }
 
 // trouble returns why the lane gets no answers, or nil if it does.
@@ -252,22 +253,27 @@ func (l *lane) held() (time.Duration, bool) {
 	return l.pause, l.hold && l.inflight.len() == 0
 }
 
+// requeueLocked ends a hold. It returns the calls to retry, followed by unanswered, to the front of the
+// queue.
+func (l *lane) requeueLocked(unanswered []*call) {
+	l.queue.prepend(append(l.again, unanswered...))
+	l.again, l.hold, l.pause = nil, false, 0
+}
+
 // release ends a hold.
 func (l *lane) release(ep *endpoint) {
 	l.mu.Lock()
 	n, cause := len(l.again), l.failure
-	l.queue.prepend(l.again)
-	l.again, l.hold, l.pause = nil, false, 0
-	settled := l.expireLocked(time.Now())
+	l.requeueLocked(nil)
+	l.expireLocked()
 	l.mu.Unlock()
-	tell(settled)
 	if f := l.c.cfg.Observer.Retried; f != nil {
 		f(ep.address, n, cause)
 	}
 }
 
-// answer matches acks with the calls in flight, in order. It returns the settled calls, and an
-// error if the lane has to leave the stream.
+// answer matches acks with the calls in flight, in order. It returns the settled calls, whose callers
+// are woken outside the lock, and an error if the lane has to leave the stream.
 func (l *lane) answer(settled []*call, acks []*exonodev1.Ack, ep *endpoint) ([]*call, error) {
 	var leave error
 	var seen uint64
@@ -280,10 +286,7 @@ func (l *lane) answer(settled []*call, acks []*exonodev1.Ack, ep *endpoint) ([]*
 	for _, a := range acks {
 		k := l.inflight.pop()
 		k.flying = false
-		var failed *api.Error
-		if d := a.GetError(); d != nil {
-			failed = api.ErrorFromProto(d)
-		}
+		failed := api.ErrorFromProto(a.GetError())
 		open := k.sent // an earlier attempt may have committed the event
 		k.sent = k.sent || failed == nil || !didNothing(failed)
 		if failed != nil {
@@ -314,12 +317,11 @@ func (l *lane) answer(settled []*call, acks []*exonodev1.Ack, ep *endpoint) ([]*
 		k.ack.Key = k.key
 		if failed == nil {
 			seen = max(seen, k.ack.Sequence+1)
-			if l.settleLocked(k, nil) {
-				settled = append(settled, k)
-			}
-		} else if l.settleLocked(k, lastWord(k, failed, open)) {
-			settled = append(settled, k)
+			l.settleLocked(k, nil)
+		} else {
+			l.settleLocked(k, lastWord(k, failed, open))
 		}
+		settled = append(settled, k)
 	}
 	l.quiet = time.Now()
 	more := l.queue.len() > 0 || l.hold
@@ -352,70 +354,46 @@ func (l *lane) ended(ep *endpoint, err error, tried []Attempt, served bool) int 
 	refused := lost || classifyCall(err) == determinate && !(unauthorized && served)
 	read := !isDial(err) && !unauthorized
 	l.mu.Lock()
-	flew := append(l.again, l.inflight.takeAll()...)
-	for _, k := range flew {
-		k.sent = k.sent || (k.flying && read)
-		k.flying = false
+	unanswered := l.inflight.takeAll()
+	for _, k := range unanswered {
+		k.sent, k.flying = k.sent || read, false
 	}
-	l.queue.prepend(flew)
-	l.again, l.hold, l.pause = nil, false, 0
-	var settled []*call
+	flew := len(l.again) + len(unanswered)
+	l.requeueLocked(unanswered)
 	if lost {
 		err = failureOf(err, tried)
 	}
 	if refused {
-		for _, k := range l.queue.takeAll() {
-			if l.settleLocked(k, &IncompleteError{Key: k.key, Sent: k.sent, Cause: err}) {
-				settled = append(settled, k)
-			}
-		}
+		l.failLocked(nil, err, l.queue.takeAll()...)
 	} else {
 		if l.failing.IsZero() && errors.Is(err, errStalled) {
 			l.failing = l.quiet
 		}
 		l.noteLocked(failureOf(err, tried))
-		settled = l.expireLocked(time.Now())
+		l.expireLocked()
 	}
 	waiting := l.queue.len()
 	l.mu.Unlock()
-	tell(settled)
-	if len(flew) > 0 {
-		l.c.log.Info("append stream ended", "address", ep.address, "error", err, "unanswered", len(flew), "waiting", waiting)
+	if flew > 0 {
+		l.c.log.Info("append stream ended", "address", ep.address, "error", err, "unanswered", flew, "waiting", waiting)
 		if f := l.c.cfg.Observer.Retried; f != nil && waiting > 0 {
-			f(ep.address, len(flew), err)
+			f(ep.address, flew, err)
 		}
 	}
 	return waiting
 }
 
-// expire settles calls that have exceeded their time to retry.
-func (l *lane) expire() {
-	l.mu.Lock()
-	settled := l.expireLocked(time.Now())
-	l.mu.Unlock()
-	tell(settled)
-}
-
 // expireLocked settles the calls that have waited longer than RetryFor, if no node has answered for
 // that long.
-func (l *lane) expireLocked(now time.Time) (settled []*call) {
-	kept := make([]*call, 0, l.queue.len())
+func (l *lane) expireLocked() {
+	hopeless := !l.failing.IsZero() && time.Since(l.failing) >= l.c.cfg.RetryFor
 	for _, k := range l.queue.takeAll() {
-		from := k.since
-		if from.Before(l.failing) {
-			from = l.failing
-		}
-		switch {
-		case k.dropped:
-		case k.since.IsZero() || l.failing.IsZero() || now.Sub(from) < l.c.cfg.RetryFor:
-			kept = append(kept, k)
-		default:
-			l.settleLocked(k, &IncompleteError{Key: k.key, Sent: k.sent, Last: l.failure, Cause: errRetryFor})
-			settled = append(settled, k)
+		if hopeless && !k.since.IsZero() && time.Since(k.since) >= l.c.cfg.RetryFor {
+			l.failLocked(l.failure, errRetryFor, k)
+		} else if !k.dropped {
+			l.queue.push(k)
 		}
 	}
-	l.queue.prepend(kept)
-	return settled
 }
 
 // noteLocked records the reason of a failed attempt.
@@ -426,37 +404,10 @@ func (l *lane) noteLocked(err error) {
 	}
 }
 
-// failAll settles all calls when the client closes.
-func (l *lane) failAll(cause error) {
-	l.mu.Lock()
-	all := append(append(l.again, l.inflight.takeAll()...), l.queue.takeAll()...)
-	l.again = nil
-	settled := l.failLocked(all, cause)
-	l.mu.Unlock()
-	tell(settled)
-}
-
-func (l *lane) failLocked(calls []*call, cause error) (settled []*call) {
-	for _, k := range calls {
-		if l.settleLocked(k, &IncompleteError{Key: k.key, Sent: k.sent || k.flying, Last: l.failure, Cause: cause}) {
-			settled = append(settled, k)
-		}
-	}
-	return settled
-}
-
-// tell wakes the callers of settled calls. It never blocks, since done is buffered.
-func tell(settled []*call) {
-	for _, k := range settled {
-		k.done <- struct{}{}
-	}
-}
-
 // failureOf returns the error for a failed round of attempts: the last answer of a node, or an
 // UnreachableError.
 func failureOf(err error, tried []Attempt) error {
-	var e *api.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*api.Error](err); ok {
 		return e
 	}
 	return &UnreachableError{Tried: append([]Attempt(nil), tried...)}
@@ -465,23 +416,18 @@ func failureOf(err error, tried []Attempt) error {
 // appendAttempt records a failed attempt. Each address has one entry with its last failure. A
 // timeout doesn't replace an earlier failure, which says more.
 func appendAttempt(tried []Attempt, address string, err error) []Attempt {
-	for i := range tried {
-		if tried[i].Address == address {
-			if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
-				err = tried[i].Err
-			}
-			copy(tried[i:], tried[i+1:])
-			tried = tried[:len(tried)-1]
-			break
+	if i := slices.IndexFunc(tried, func(t Attempt) bool { return t.Address == address }); i >= 0 {
+		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+			err = tried[i].Err
 		}
+		tried = slices.Delete(tried, i, i+1)
 	}
 	return append(tried, Attempt{Address: address, Err: err})
 }
 
 // retryAfter returns the delay that an error asks for, or 0.
 func retryAfter(err error) time.Duration {
-	var e *api.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*api.Error](err); ok {
 		return min(time.Duration(e.RetryAfterMillis)*time.Millisecond, 10*time.Second)
 	}
 	return 0
@@ -489,6 +435,5 @@ func retryAfter(err error) time.Duration {
 
 // isDial reports that no connection was made, so nothing was sent.
 func isDial(err error) bool {
-	var op *net.OpError
-	return errors.As(err, &op) && op.Op == "dial" || misplaced(err)
+	return netOp(err) == "dial" || misplaced(err)
 }

@@ -163,13 +163,8 @@ func lineID(stream string, p *piece) string {
 		return ""
 	}
 	h := sha256.New()
-	var n [8]byte
-	binary.BigEndian.PutUint64(n[:], uint64(len(stream)))
-	h.Write([]byte("exonode event line id 1\x00"))
-	h.Write(n[:])
-	h.Write([]byte(stream))
-	binary.BigEndian.PutUint64(n[:], p.at.Line)
-	h.Write(n[:])
+	b := binary.BigEndian.AppendUint64([]byte("exonode event line id 1\x00"), uint64(len(stream)))
+	h.Write(binary.BigEndian.AppendUint64(append(b, stream...), p.at.Line))
 	h.Write(p.text)
 	if p.at.Object > 0 { // JSON text can't contain a NUL byte
 		fmt.Fprintf(h, "\x00%d", p.at.Object)

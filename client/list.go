@@ -39,52 +39,25 @@ func (r Reader) List(ctx context.Context, q ListQuery) iter.Seq2[Entry, error] {
 		}
 		order := order{reverse: q.Reverse, from: q.From, to: q.To}
 		for {
-			page, err := try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (page, error) {
-				return r.page(ctx, ep, req, order)
+			entries, err := fetch(ctx, r, (*endpoint).List, req, func(res *exonodev1.ListResponse, address string) ([]Entry, error) {
+				r.c.observe(res.GetChainSize())
+				req.PageToken = res.GetNextPageToken() // an error of the check ends the listing
+				return order.check(res.GetEntries(), address)
 			})
 			if err != nil {
 				yield(Entry{}, err)
 				return
 			}
-			for _, e := range page.entries {
+			for _, e := range entries {
 				if !yield(e, nil) {
 					return
 				}
 			}
-			order = page.order
-			if req.PageToken = page.next; req.PageToken == "" {
+			if req.PageToken == "" {
 				return
 			}
 		}
 	}
-}
-
-// page is a verified page of a listing.
-type page struct {
-	entries []Entry
-	next    string
-	order   order // after its last entry
-}
-
-func (r Reader) page(ctx context.Context, ep *endpoint, req *exonodev1.ListRequest, o order) (page, error) {
-	res, err := ep.List(ctx, req)
-	if err != nil {
-		return page{}, err
-	}
-	r.c.observe(res.GetChainSize())
-	p := page{next: res.GetNextPageToken()}
-	for _, m := range res.GetEntries() {
-		e, err := checkEntry(m, ep.address)
-		if err != nil {
-			return page{}, err
-		}
-		if problem := o.next(e.Sequence); problem != "" {
-			return page{}, &VerifyError{ep.address, e.Sequence, problem}
-		}
-		p.entries = append(p.entries, e)
-	}
-	p.order = o
-	return p, nil
 }
 
 // order checks that the sequences of a listing are in order and within bounds.
@@ -94,15 +67,22 @@ type order struct {
 	from, to     uint64
 }
 
-func (o *order) next(seq uint64) (problem string) {
-	switch {
-	case seq < o.from || o.to != 0 && seq >= o.to:
-		problem = fmt.Sprintf("it is outside the requested range [%d, %d)", o.from, o.to)
-	case o.any && !o.reverse && seq <= o.last, o.any && o.reverse && seq >= o.last:
-		problem = fmt.Sprintf("it is out of order: it came after entry %d", o.last)
+// check verifies the entries of the next page. The error is a *VerifyError.
+func (o *order) check(page []*exonodev1.Entry, address string) (entries []Entry, _ error) {
+	for _, m := range page {
+		e, err := checkEntry(m, address)
+		switch seq := e.Sequence; {
+		case err != nil:
+			return nil, err
+		case seq < o.from || o.to != 0 && seq >= o.to:
+			return nil, &VerifyError{address, seq, fmt.Sprintf("it is outside the requested range [%d, %d)", o.from, o.to)}
+		case o.any && !o.reverse && seq <= o.last, o.any && o.reverse && seq >= o.last:
+			return nil, &VerifyError{address, seq, fmt.Sprintf("it is out of order: it came after entry %d", o.last)}
+		}
+		o.any, o.last = true, e.Sequence
+		entries = append(entries, e)
 	}
-	o.any, o.last = true, seq
-	return problem
+	return entries, nil
 }
 
 // WatchQuery selects entries to deliver as they are committed.
@@ -164,9 +144,8 @@ type watch struct {
 // run watches at one address after another. It returns nil if the caller broke out of the loop.
 func (w *watch) run(ctx context.Context, yield func(Entry, error) bool) error {
 	c := w.r.c
-	ctx, cancel, stop := c.attach(ctx)
-	defer cancel(nil)
-	defer stop()
+	ctx, cancel := c.attach(ctx)
+	defer cancel()
 	endpoints, at := w.r.route()
 	n := len(endpoints)
 	pace := backoff{rand: c.cfg.Rand}

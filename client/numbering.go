@@ -125,12 +125,10 @@ func (d *Durable) account(ctx context.Context, p *parcel, ack Ack, refused *api.
 		s.Outcome, s.Code = "refused", refused.Code
 	}
 	err := d.explain(ctx, p, s)
-	var other *api.Error
-	var incomplete *IncompleteError
-	switch {
-	case errors.As(err, &incomplete):
+	switch code := api.CodeOf(err); {
+	case wraps[*IncompleteError](err):
 		return err
-	case errors.As(err, &other) && (other.Code == api.Conflict || other.Code == api.NotComparable || other.Code == api.Queued):
+	case code == api.Conflict, code == api.NotComparable, code == api.Queued:
 		return nil // queued by an agent, or explained before a crash, when the reason was another one
 	case err != nil:
 		d.c.log.Warn("failed to record what became of a queued event; its number is missing in the chain",

@@ -35,10 +35,8 @@ func DecodeLine(line []byte, opt LineOptions) (chain.Event, error) {
 	if err != nil {
 		return chain.Event{}, err
 	}
-	for _, m := range members {
-		if m.name == "specversion" {
-			return cloudevents.Decode(line, opt.Workspace)
-		}
+	if hasMember(members, "specversion") {
+		return cloudevents.Decode(line, opt.Workspace)
 	}
 	ev, err := plainEvent(members)
 	if err != nil {
@@ -59,6 +57,10 @@ type member struct {
 	value json.RawMessage
 }
 
+func hasMember(members []member, name string) bool {
+	return slices.ContainsFunc(members, func(m member) bool { return m.name == name })
+}
+
 // objectMembers splits a JSON object. It refuses duplicate names, because readers differ in which one they
 // use.
 func objectMembers(text []byte) ([]member, error) {
@@ -75,11 +77,8 @@ func objectMembers(text []byte) ([]member, error) {
 		if err != nil {
 			return nil, malformed("%s", jsonProblem(err))
 		}
-		name, ok := t.(string)
-		if !ok {
-			return nil, malformed("a member has no name")
-		}
-		if slices.ContainsFunc(out, func(m member) bool { return m.name == name }) {
+		name, _ := t.(string) // the decoder accepts no other token here
+		if hasMember(out, name) {
 			return nil, &api.Error{Code: api.BadField, Field: name, Message: fmt.Sprintf("duplicate member %q", name)}
 		}
 		m := member{name: name}

@@ -31,14 +31,10 @@ func (r Reader) PolicyAt(ctx context.Context, sequence uint64) (Policy, error) {
 }
 
 func (r Reader) policy(ctx context.Context, req *exonodev1.GetPolicyRequest) (Policy, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (Policy, error) {
-		res, err := ep.GetPolicy(ctx, req)
-		if err != nil {
-			return Policy{}, err
-		}
+	return fetch(ctx, r, (*endpoint).GetPolicy, req, func(res *exonodev1.GetPolicyResponse, address string) (Policy, error) {
 		p := Policy{Document: res.GetPolicy(), Revision: res.GetRevision(), Sequence: res.GetSequence()}
 		if len(res.GetHash()) != len(p.Hash) || chain.PolicyHash([]byte(p.Document)) != chain.Hash(res.GetHash()) {
-			return p, &VerifyError{ep.address, p.Sequence, fmt.Sprintf("its policy does not match the hash %x", res.GetHash())}
+			return p, &VerifyError{address, p.Sequence, fmt.Sprintf("its policy does not match the hash %x", res.GetHash())}
 		}
 		p.Hash = chain.Hash(res.GetHash())
 		return p, nil

@@ -73,10 +73,7 @@ func (c *Client) Pump(ctx context.Context, events iter.Seq2[chain.Event, error],
 			p.lane.drop(item.call, err)
 		}
 	}
-	if err == nil {
-		err = fed
-	}
-	return p.stats, err
+	return p.stats, cmp.Or(err, fed)
 }
 
 // pump is the state of one call of Pump.
@@ -92,7 +89,6 @@ type pump struct {
 // pumped is one element of the input: a call, or the error that prevented it.
 type pumped struct {
 	call *call
-	ev   *chain.Event // set if acknowledgements are verified
 	err  error
 }
 
@@ -102,13 +98,9 @@ func (p *pump) feed(ctx context.Context, events iter.Seq2[chain.Event, error]) e
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		var item pumped
-		if err != nil {
-			item.err = err
-		} else if item.call, item.err = p.c.prepare(ctx, &ev); item.err == nil {
-			if p.c.cfg.VerifyAcks {
-				item.ev = &ev
-			}
+		item := pumped{err: err}
+		if err == nil {
+			item.call, item.err = p.c.prepare(ctx, &ev)
 		}
 		// Reserve a place in the window before sending the event.
 		select {
@@ -159,20 +151,16 @@ func (p *pump) settle(ctx context.Context, item pumped) error {
 		if err != nil && ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if err == nil && item.ev != nil {
-			err = p.c.verifyAck(ctx, item.ev, &ack)
-		}
+	}
+	if err != nil {
+		p.stats.Failed++
 	}
 	if stop := p.opt.Acked(p.stats.Done, ack, err); stop != nil {
-		if err != nil {
-			p.stats.Failed++
-		}
 		return stop
 	}
 	p.stats.Done++
 	switch {
 	case err != nil:
-		p.stats.Failed++
 	case ack.Duplicate:
 		p.stats.Duplicates++
 	default:

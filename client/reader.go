@@ -51,18 +51,11 @@ func (r Reader) On(address string) (Reader, error) {
 
 // consistency returns the level for a request.
 func (r Reader) consistency() *exonodev1.Consistency {
-	switch r.level {
-	case Session:
-		size := r.c.seen.Load()
-		if size == 0 {
-			break // nothing seen yet: anything is fresh enough
-		}
-		return &exonodev1.Consistency{
-			Level:    exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_SESSION,
-			Sequence: size - 1,
-		}
-	case Linearizable:
+	switch size := r.c.seen.Load(); {
+	case r.level == Linearizable:
 		return &exonodev1.Consistency{Level: exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_LINEARIZABLE}
+	case r.level == Session && size > 0: // if nothing was seen yet, anything is fresh enough
+		return &exonodev1.Consistency{Level: exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_SESSION, Sequence: size - 1}
 	}
 	return &exonodev1.Consistency{Level: exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_STALE}
 }
@@ -70,25 +63,20 @@ func (r Reader) consistency() *exonodev1.Consistency {
 // Get returns the entry with a sequence. If the chain is shorter, the error is an [*api.Error] with
 // the code api.NotFound.
 func (r Reader) Get(ctx context.Context, sequence uint64) (Entry, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (Entry, error) {
-		res, err := ep.Get(ctx, &exonodev1.GetRequest{
-			Sequence: sequence, Consistency: r.consistency(), Form: exonodev1.EntryForm_ENTRY_FORM_RAW,
-		})
-		if err != nil {
-			return Entry{}, err
-		}
-		return r.entry(res.GetEntry(), sequence, ep)
+	req := &exonodev1.GetRequest{Sequence: sequence, Consistency: r.consistency(), Form: exonodev1.EntryForm_ENTRY_FORM_RAW}
+	return fetch(ctx, r, (*endpoint).Get, req, func(res *exonodev1.GetResponse, address string) (Entry, error) {
+		return r.entry(res.GetEntry(), sequence, address)
 	})
 }
 
-// entry verifies an entry from an endpoint and checks its sequence.
-func (r Reader) entry(m *exonodev1.Entry, sequence uint64, ep *endpoint) (Entry, error) {
-	e, err := checkEntry(m, ep.address)
+// entry verifies an entry from a node and checks its sequence.
+func (r Reader) entry(m *exonodev1.Entry, sequence uint64, address string) (Entry, error) {
+	e, err := checkEntry(m, address)
 	if err != nil {
 		return Entry{}, err
 	}
 	if e.Sequence != sequence {
-		return Entry{}, &VerifyError{ep.address, sequence, fmt.Sprintf("the node returned entry %d", e.Sequence)}
+		return Entry{}, &VerifyError{address, sequence, fmt.Sprintf("the node returned entry %d", e.Sequence)}
 	}
 	r.c.observe(e.Sequence + 1)
 	return e, nil
@@ -99,40 +87,37 @@ func (r Reader) entry(m *exonodev1.Entry, sequence uint64, ep *endpoint) (Entry,
 func (r Reader) Lookup(ctx context.Context, key chain.Key) (Lookup, error) {
 	key.Workspace = cmp.Or(key.Workspace, r.c.cfg.Workspace)
 	key.Source = cmp.Or(key.Source, r.c.cfg.Source)
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (Lookup, error) {
-		res, err := ep.Lookup(ctx, &exonodev1.LookupRequest{
-			Workspace: key.Workspace, Source: key.Source, Id: key.ID,
-			Consistency: r.consistency(), Form: exonodev1.EntryForm_ENTRY_FORM_RAW,
-		})
-		if api.CodeOf(fromConnect(err)) == api.NotFound {
-			return Lookup{}, nil
-		}
-		if err != nil {
-			return Lookup{}, err
-		}
+	req := &exonodev1.LookupRequest{
+		Workspace: key.Workspace, Source: key.Source, Id: key.ID, Consistency: r.consistency(), Form: exonodev1.EntryForm_ENTRY_FORM_RAW,
+	}
+	l, err := fetch(ctx, r, (*endpoint).Lookup, req, func(res *exonodev1.LookupResponse, address string) (Lookup, error) {
 		l := Lookup{State: LookupState(res.GetState())}
 		if l.State > Closed {
-			return l, fmt.Errorf("%s returned the unknown state %d; use a newer client", ep.address, l.State)
+			return l, fmt.Errorf("%s returned the unknown state %d; use a newer client", address, l.State)
 		}
 		m := res.GetEntry()
 		if m == nil {
 			if l.State != Unknown {
-				return l, &VerifyError{ep.address, 0, "the lookup returned the state " + l.State.String() + " without an entry"}
+				return l, &VerifyError{address, 0, "the lookup returned the state " + l.State.String() + " without an entry"}
 			}
 			return l, nil
 		}
-		e, err := checkEntry(m, ep.address)
+		e, err := checkEntry(m, address)
 		if err != nil {
 			return l, err
 		}
 		h := &e.Header
 		if l.State == Sealed && (h.Source != key.Source || h.ID != key.ID || key.Workspace != "" && h.Workspace != key.Workspace) {
-			return l, &VerifyError{ep.address, e.Sequence, fmt.Sprintf("the node returned event %q from source %q, which was not requested", h.ID, h.Source)}
+			return l, &VerifyError{address, e.Sequence, fmt.Sprintf("the node returned event %q from source %q, which was not requested", h.ID, h.Source)}
 		}
 		l.Entry = &e
 		r.c.observe(e.Sequence + 1)
 		return l, nil
 	})
+	if api.CodeOf(err) == api.NotFound {
+		return Lookup{}, nil
+	}
+	return l, err
 }
 
 // Head returns the sequence and hash of the newest entry and the Merkle root, as reported by a
@@ -176,20 +161,15 @@ type Proof struct {
 // the newest tree. Verify the proof with chain.VerifyInclusion and a root that you trust:
 // InclusionProof doesn't.
 func (r Reader) InclusionProof(ctx context.Context, sequence, size uint64) (Proof, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (Proof, error) {
-		res, err := ep.GetInclusionProof(ctx, &exonodev1.GetInclusionProofRequest{
-			Sequence: sequence, TreeSize: size, Consistency: r.consistency(),
-		})
-		if err != nil {
-			return Proof{}, err
-		}
+	req := &exonodev1.GetInclusionProofRequest{Sequence: sequence, TreeSize: size, Consistency: r.consistency()}
+	return fetch(ctx, r, (*endpoint).GetInclusionProof, req, func(res *exonodev1.GetInclusionProofResponse, address string) (Proof, error) {
 		p := Proof{From: res.GetSequence(), Size: res.GetTreeSize()}
 		if p.From != sequence || size != 0 && p.Size != size {
-			return p, &VerifyError{ep.address, sequence, fmt.Sprintf("the proof is for entry %d in a tree of size %d", p.From, p.Size)}
+			return p, &VerifyError{address, sequence, fmt.Sprintf("the proof is for entry %d in a tree of size %d", p.From, p.Size)}
 		}
-		err = setHash(&p.Root, res.GetRoot(), "a proof's root")
+		err := setHash(&p.Root, res.GetRoot(), "a proof's root")
 		if err := cmp.Or(err, p.setHashes(res.GetHashes())); err != nil {
-			return p, &VerifyError{ep.address, sequence, err.Error()}
+			return p, &VerifyError{address, sequence, err.Error()}
 		}
 		return p, nil
 	})
@@ -199,20 +179,15 @@ func (r Reader) InclusionProof(ctx context.Context, sequence, size uint64) (Proo
 // If to is 0, it uses the newest tree. Verify the proof with chain.VerifyConsistency:
 // ConsistencyProof doesn't.
 func (r Reader) ConsistencyProof(ctx context.Context, from, to uint64) (Proof, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (Proof, error) {
-		res, err := ep.GetConsistencyProof(ctx, &exonodev1.GetConsistencyProofRequest{
-			SizeFrom: from, SizeTo: to, Consistency: r.consistency(),
-		})
-		if err != nil {
-			return Proof{}, err
-		}
+	req := &exonodev1.GetConsistencyProofRequest{SizeFrom: from, SizeTo: to, Consistency: r.consistency()}
+	return fetch(ctx, r, (*endpoint).GetConsistencyProof, req, func(res *exonodev1.GetConsistencyProofResponse, address string) (Proof, error) {
 		p := Proof{From: res.GetSizeFrom(), Size: res.GetSizeTo()}
 		if p.From != from || to != 0 && p.Size != to {
-			return p, &VerifyError{ep.address, from, fmt.Sprintf("the proof is for trees of size %d and %d", p.From, p.Size)}
+			return p, &VerifyError{address, from, fmt.Sprintf("the proof is for trees of size %d and %d", p.From, p.Size)}
 		}
-		err = errors.Join(setHash(&p.FromRoot, res.GetRootFrom(), "a proof's smaller root"), setHash(&p.Root, res.GetRootTo(), "a proof's larger root"))
+		err := errors.Join(setHash(&p.FromRoot, res.GetRootFrom(), "a proof's smaller root"), setHash(&p.Root, res.GetRootTo(), "a proof's larger root"))
 		if err := cmp.Or(err, p.setHashes(res.GetHashes())); err != nil {
-			return p, &VerifyError{ep.address, from, err.Error()}
+			return p, &VerifyError{address, from, err.Error()}
 		}
 		return p, nil
 	})

@@ -24,8 +24,7 @@ func (m mode) classify(err error) class {
 	if m == repeatable {
 		return classifyCall(err)
 	}
-	var e *api.Error
-	if errors.As(err, &e) && didNothing(e) {
+	if e, ok := errors.AsType[*api.Error](err); ok && didNothing(e) {
 		return classify(e)
 	}
 	if isDial(err) {
@@ -43,6 +42,18 @@ var errOpen = &api.Error{
 // invoke is try for a method whose response needs no verification. The response is nil after an error.
 func invoke[Req, Res any](ctx context.Context, r Reader, m mode, method func(*endpoint, context.Context, *Req) (*Res, error), req *Req) (*Res, error) {
 	return try(ctx, r, m, func(ctx context.Context, ep *endpoint) (*Res, error) { return method(ep, ctx, req) })
+}
+
+// fetch is invoke for a repeatable method whose response needs verification. check gets the address of
+// the node that sent it. If check returns a *VerifyError, no other node is asked.
+func fetch[Req, Res, T any](ctx context.Context, r Reader, method func(*endpoint, context.Context, *Req) (*Res, error), req *Req, check func(res *Res, address string) (T, error)) (T, error) {
+	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (zero T, _ error) {
+		res, err := method(ep, ctx, req)
+		if err != nil {
+			return zero, err
+		}
+		return check(res, ep.address)
+	})
 }
 
 // route returns the endpoints that the reader may use, and the index of the one to try first.
@@ -84,7 +95,7 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 			return zero, &UnreachableError{Tried: tried}
 		}
 		if ctx.Err() != nil {
-			return zero, gaveUp(ctx, err, tried)
+			return zero, gaveUp(ctx, tried)
 		}
 		c.log.Debug("call failed; will retry", "address", ep.address, "error", err)
 		failures++
@@ -97,7 +108,7 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 				pause *= 2 // leave time for a full attempt: without an answer, the caller couldn't know that nothing was done
 			}
 			if sleep(ctx, pause) != nil {
-				return zero, gaveUp(ctx, err, tried)
+				return zero, gaveUp(ctx, tried)
 			}
 		}
 	}
@@ -110,14 +121,15 @@ func (c *Client) bound(ctx context.Context) (context.Context, context.CancelFunc
 	if _, ok := ctx.Deadline(); !ok || c.away {
 		ctx, stopTimer = context.WithTimeoutCause(ctx, c.cfg.RetryFor, errRetryFor)
 	}
-	ctx, cancel, stop := c.attach(ctx)
-	return ctx, func() { stop(); cancel(nil); stopTimer() }
+	ctx, cancel := c.attach(ctx)
+	return ctx, func() { cancel(); stopTimer() }
 }
 
 // attach returns a context that also ends with the client.
-func (c *Client) attach(ctx context.Context) (context.Context, context.CancelCauseFunc, func() bool) {
+func (c *Client) attach(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	return ctx, cancel, context.AfterFunc(c.ctx, func() { cancel(ErrClosed) })
+	stop := context.AfterFunc(c.ctx, func() { cancel(ErrClosed) })
+	return ctx, func() { stop(); cancel(nil) }
 }
 
 // attempt makes one attempt. If there are other addresses, it gets half of the remaining time, and
@@ -138,7 +150,7 @@ func attempt[T any](ctx context.Context, others bool, ep *endpoint, call func(co
 
 // gaveUp returns the error for a call whose time is over: the last useful answer of a node, or an
 // UnreachableError.
-func gaveUp(ctx context.Context, err error, tried []Attempt) error {
+func gaveUp(ctx context.Context, tried []Attempt) error {
 	cause := context.Cause(ctx)
 	if errors.Is(cause, ErrClosed) {
 		return ErrClosed
@@ -146,8 +158,7 @@ func gaveUp(ctx context.Context, err error, tried []Attempt) error {
 	var said *api.Error
 	for _, t := range slices.Backward(tried) {
 		// Prefer an error that says more than that the deadline passed.
-		var e *api.Error
-		if errors.As(t.Err, &e) && (said == nil || said.Code == api.DeadlineExceeded) {
+		if e, ok := errors.AsType[*api.Error](t.Err); ok && (said == nil || said.Code == api.DeadlineExceeded) {
 			said = e
 		}
 	}

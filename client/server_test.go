@@ -430,3 +430,31 @@ func refuse(w http.ResponseWriter, status int, code api.Code) {
 	w.WriteHeader(status)
 	fmt.Fprintf(w, `{"code":%q,"message":"no"}`, code)
 }
+
+// TestTokenFails checks that calls and streams fail at once, and write nothing, if there is no token
+// for them.
+func TestTokenFails(t *testing.T) {
+	node := servertest.New()
+	c, err := client.New(client.Config{
+		Addresses: serve(t, node).Addresses(), Source: "test",
+		Token: func(context.Context) (string, error) { return "", errors.New("the file is missing") },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	errs := map[string]error{}
+	_, errs["Head"] = c.Head(t.Context())
+	_, errs["Append"] = c.Append(t.Context(), chain.Event{Kind: "agent.spawn"})
+	for _, errs["Watch"] = range c.Watch(t.Context(), client.WatchQuery{}) {
+		break
+	}
+	for call, err := range errs {
+		if api.CodeOf(err) != api.Unauthorized || !strings.Contains(err.Error(), "get the caller's token: the file is missing") {
+			t.Errorf("%s: %v", call, err)
+		}
+	}
+	if e, ok := errors.AsType[*client.IncompleteError](errs["Append"]); !ok || e.Sent || len(node.Ledger().Records()) != 1 {
+		t.Errorf("the event may have been written: %v", errs["Append"])
+	}
+}

@@ -20,8 +20,7 @@ func (l *lane) session(ctx context.Context, ep *endpoint) error {
 		received <- l.receive(stream, ep)
 		cancel(errReceiver)
 	}()
-	stall := l.watchStall(cancel)
-	defer stall.Stop()
+	l.c.wg.Go(func() { l.watchStall(ctx, cancel) })
 
 	err := l.send(ctx, stream, ep)
 	if errors.Is(err, io.EOF) {
@@ -85,14 +84,16 @@ func (l *lane) receive(stream *appendStream, ep *endpoint) error {
 	var settled []*call
 	for {
 		res, err := stream.Receive()
+		if errors.Is(err, io.EOF) {
+			return fmt.Errorf("the node ended the stream: %w", io.ErrUnexpectedEOF)
+		}
 		if err != nil {
-			if errors.Is(err, io.EOF) {
-				return fmt.Errorf("the node ended the stream: %w", io.ErrUnexpectedEOF)
-			}
 			return err
 		}
 		settled, err = l.answer(settled[:0], res.GetAcks(), ep)
-		tell(settled)
+		for _, k := range settled {
+			k.done <- struct{}{}
+		}
 		if err != nil {
 			return err
 		}
@@ -105,14 +106,11 @@ func (l *lane) receive(stream *appendStream, ep *endpoint) error {
 // watchStall ends a session whose node leaves events unanswered. It checks twice per Config.Stall,
 // and acts after three checks in a row without progress. If Config.RetryFor is short, each address
 // gets a part of it.
-func (l *lane) watchStall(cancel context.CancelCauseFunc) *time.Timer {
+func (l *lane) watchStall(ctx context.Context, cancel context.CancelCauseFunc) {
 	var last uint64
 	strikes := 0
 	period := min(l.c.cfg.Stall/2, l.c.cfg.RetryFor/time.Duration(3*len(l.c.endpoints)))
-	var t *time.Timer
-	ready := make(chan struct{})
-	t = time.AfterFunc(period, func() {
-		<-ready
+	for sleep(ctx, period) == nil {
 		l.mu.Lock()
 		flying, progress := l.inflight.len(), l.progress
 		l.mu.Unlock()
@@ -120,10 +118,6 @@ func (l *lane) watchStall(cancel context.CancelCauseFunc) *time.Timer {
 			strikes, last = 0, progress
 		} else if strikes++; strikes == 3 {
 			cancel(errStalled)
-			return
 		}
-		t.Reset(period)
-	})
-	close(ready)
-	return t
+	}
 }

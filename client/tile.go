@@ -26,10 +26,8 @@ func (r Reader) Tile(ctx context.Context, tile tlogtiles.Tile) ([]byte, error) {
 		}
 		// As with calls, compression costs a node more than the network does.
 		req.Header.Set("Accept-Encoding", "identity")
-		if r.c.cfg.Token != nil {
-			if err := (tokenInterceptor{r.c.cfg.Token}).set(ctx, req.Header); err != nil {
-				return nil, &api.Error{Code: api.Unauthorized, Message: err.Error()}
-			}
+		if err := r.c.authorizeRequest(req); err != nil {
+			return nil, &api.Error{Code: api.Unauthorized, Message: err.Error()}
 		}
 		res, err := r.c.http.Do(req)
 		if err != nil {
