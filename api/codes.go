@@ -1,9 +1,11 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -84,22 +86,17 @@ func (c Code) HTTPStatus() int { return c.carry().http }
 
 // Retryable reports whether a retry with the same ids may succeed, later or on another node.
 func (c Code) Retryable() bool {
-	switch c {
-	case QueueFull, NoLeader, UnknownOutcome, NotReady, BehindSession:
-		return true
-	default:
-		return false
-	}
+	return slices.Contains([]Code{QueueFull, NoLeader, UnknownOutcome, NotReady, BehindSession}, c)
 }
 
 // AsError returns err as an *Error, or nil for nil. It converts the errors of contexts and of Connect; any
 // other error becomes Internal. It removes secrets from the texts and truncates long ones, because nodes
 // send and record these texts.
 func AsError(err error) *Error {
-	e := asError(err)
-	if e == nil {
+	if err == nil {
 		return nil
 	}
+	e := asError(err)
 	blank := *e
 	blank.Message, blank.Hint, blank.Field = tell(e.Message), tell(e.Hint), tell(e.Field)
 	if blank == *e {
@@ -109,9 +106,6 @@ func AsError(err error) *Error {
 }
 
 func asError(err error) *Error {
-	if err == nil {
-		return nil
-	}
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e
 	}
@@ -167,33 +161,26 @@ func fromConnect(ce *connect.Error) *Error {
 			}
 		}
 	}
-	e := &Error{Code: Internal, Message: ce.Message()}
-	switch ce.Code() {
-	case connect.CodeInvalidArgument, connect.CodeOutOfRange:
-		e.Code = Malformed
-	case connect.CodeNotFound:
-		e.Code = NotFound
-	case connect.CodeAlreadyExists:
-		e.Code = Conflict
-	case connect.CodePermissionDenied, connect.CodeUnauthenticated:
-		e.Code = Unauthorized
-	case connect.CodeFailedPrecondition:
-		e.Code = Precondition
-	case connect.CodeResourceExhausted:
-		// The error of a full queue has a detail. This error means that a message exceeds Connect's
-		// size limit.
-		e.Code = TooLarge
-	case connect.CodeUnavailable, connect.CodeAborted:
-		// The node may have received the request.
-		e.Code, e.Hint = UnknownOutcome, "retry with the same id"
-	case connect.CodeDeadlineExceeded:
-		e.Code = DeadlineExceeded
-	case connect.CodeCanceled:
-		e.Code = Canceled
-	case connect.CodeUnimplemented:
-		e.Code, e.Hint = Unimplemented, "the node may run another version"
-	}
-	return e
+	e := derived[ce.Code()]
+	e.Code, e.Message = cmp.Or(e.Code, Internal), ce.Message()
+	return &e
+}
+
+// derived has the codes and hints of Connect's errors without an ErrorDetail.
+var derived = map[connect.Code]Error{
+	connect.CodeInvalidArgument:    {Code: Malformed},
+	connect.CodeOutOfRange:         {Code: Malformed},
+	connect.CodeNotFound:           {Code: NotFound},
+	connect.CodeAlreadyExists:      {Code: Conflict},
+	connect.CodePermissionDenied:   {Code: Unauthorized},
+	connect.CodeUnauthenticated:    {Code: Unauthorized},
+	connect.CodeFailedPrecondition: {Code: Precondition},
+	connect.CodeResourceExhausted:  {Code: TooLarge},                                       // Connect's size limit; a full queue has a detail
+	connect.CodeUnavailable:        {Code: UnknownOutcome, Hint: "retry with the same id"}, // the node may have received the request
+	connect.CodeAborted:            {Code: UnknownOutcome, Hint: "retry with the same id"},
+	connect.CodeDeadlineExceeded:   {Code: DeadlineExceeded},
+	connect.CodeCanceled:           {Code: Canceled},
+	connect.CodeUnimplemented:      {Code: Unimplemented, Hint: "the node may run another version"},
 }
 
 // ErrorToProto returns e as a message, or nil for nil. Texts can quote a client's input, which may not be
@@ -220,15 +207,13 @@ func ErrorFromProto(p *exonodev1.ErrorDetail) *Error {
 	if p == nil {
 		return nil
 	}
-	e := &Error{
+	return &Error{
 		Code:             Code(p.GetCode()),
 		Message:          p.GetMessage(),
 		Hint:             p.GetHint(),
 		Field:            p.GetField(),
 		RetryAfterMillis: p.GetRetryAfterMillis(),
+		Sequence:         p.GetSequence(),
+		HasSequence:      p.Sequence != nil,
 	}
-	if p.Sequence != nil {
-		e.Sequence, e.HasSequence = *p.Sequence, true
-	}
-	return e
 }

@@ -63,15 +63,14 @@ type Decoded struct {
 // DecodeRecord decodes a record. Errors are *Error with code Internal.
 func DecodeRecord(r chain.Record) (Decoded, error) {
 	d := Decoded{Hash: chain.HeaderHash(r.Header), Redacted: r.Envelope == nil}
+	part := "header"
 	var err error
-	if d.Header, err = chain.DecodeHeader(r.Header); err != nil {
-		return d, &Error{Code: Internal, Message: fmt.Sprintf("decode header of entry %d: %v", r.Sequence, err), Hint: "run exonode verify on this node's data", Sequence: r.Sequence, HasSequence: true}
+	if d.Header, err = chain.DecodeHeader(r.Header); err == nil && !d.Redacted {
+		part = "envelope"
+		d.Envelope, err = chain.DecodeEnvelope(r.Envelope)
 	}
-	if d.Redacted {
-		return d, nil
-	}
-	if d.Envelope, err = chain.DecodeEnvelope(r.Envelope); err != nil {
-		return d, &Error{Code: Internal, Message: fmt.Sprintf("decode envelope of entry %d: %v", r.Sequence, err), Hint: "run exonode verify on this node's data", Sequence: r.Sequence, HasSequence: true}
+	if err != nil {
+		return d, &Error{Code: Internal, Message: fmt.Sprintf("decode %s of entry %d: %v", part, r.Sequence, err), Hint: "run exonode verify on this node's data", Sequence: r.Sequence, HasSequence: true}
 	}
 	return d, nil
 }
@@ -133,11 +132,7 @@ func (d *Decoded) toProto() *exonodev1.ReadableEntry {
 
 // isText reports whether a content type is JSON or text.
 func isText(contentType string) bool {
-	return isJSON(contentType) || strings.HasPrefix(contentType, "text/")
-}
-
-func isJSON(contentType string) bool {
-	if contentType == DefaultContentType {
+	if contentType == DefaultContentType || strings.HasPrefix(contentType, "text/") {
 		return true
 	}
 	media, _, err := mime.ParseMediaType(contentType)

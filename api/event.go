@@ -278,10 +278,8 @@ func FilterFromProto(p *exonodev1.Filter) (chain.Filter, error) {
 	if f.TimeFrom, err = nanos("filter.time_from", p.GetTimeFrom()); err != nil {
 		return f, err
 	}
-	if f.TimeTo, err = nanos("filter.time_to", p.GetTimeTo()); err != nil {
-		return f, err
-	}
-	return f, nil
+	f.TimeTo, err = nanos("filter.time_to", p.GetTimeTo())
+	return f, err
 }
 
 // FilterToProto is the inverse of FilterFromProto.

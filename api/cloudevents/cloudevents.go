@@ -129,6 +129,9 @@ var plain = strings.NewReplacer("[", "", "]", "", "{", "", "}", "", `"`, "", ":"
 var own = []string{"specversion", "type", "source", "id", "workspace", "effect", "causes"}
 
 func (b *builder) own(name, text string) *api.Error {
+	if text == "" && name != "specversion" {
+		return nil // the same as leaving it out; finish reports the required ones
+	}
 	e := &b.event
 	switch name {
 	case "specversion":
@@ -136,9 +139,6 @@ func (b *builder) own(name, text string) *api.Error {
 			return bad(name, fmt.Sprintf("version %q, want 1.0", text))
 		}
 	case "type":
-		if text == "" {
-			return nil // finish reports that it is missing
-		}
 		if e.Kind = Kind(text); e.Kind != text {
 			return b.extension(name, text)
 		}
@@ -149,23 +149,15 @@ func (b *builder) own(name, text string) *api.Error {
 	case "workspace":
 		e.Workspace = text
 	case "effect":
-		if text == "" {
-			return nil
-		}
 		effect, err := api.ParseEffect(text)
 		if err != nil {
 			return api.AsError(err)
 		}
 		e.DeclaredEffect = &effect
 	case "causes":
-		if text == "" {
-			return nil
-		}
-		causes, err := parseCauses(text)
-		if err != nil {
-			return err
-		}
-		e.Causes = causes
+		var err *api.Error
+		e.Causes, err = parseCauses(text)
+		return err
 	}
 	return nil
 }
@@ -307,16 +299,9 @@ func parseCauses(text string) ([]uint64, *api.Error) {
 
 // isName reports whether an extension can have an attribute's name. CloudEvents allows longer ones.
 func isName(name string) bool {
-	if name == "" || len(name) > chain.MaxExtensionName {
-		return false
-	}
-	for _, c := range []byte(name) {
-		if (c < 'a' || c > 'z') && (c < '0' || c > '9') {
-			return false
-		}
-	}
+	valid := name != "" && len(name) <= chain.MaxExtensionName && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789") == ""
 	// These aren't extensions: the specification reserves data, and the last one is ours.
-	return name != "data" && name != chain.OtherAttributes
+	return valid && name != "data" && name != chain.OtherAttributes
 }
 
 func bad(field, message string) *api.Error {

@@ -32,78 +32,82 @@ const byteOrderMark = "\ufeff"
 // DecodeBatch decodes a JSON array of events. If an event is invalid, its Result has the error. The
 // returned error is about the array itself.
 func DecodeBatch(text []byte, workspace string) ([]Result, error) {
-	text = bytes.TrimPrefix(text, []byte(byteOrderMark))
-	if !utf8.Valid(text) {
-		return nil, malformed("the text is not valid UTF-8")
-	}
-	dec := json.NewDecoder(bytes.NewReader(text))
-	if err := delim(dec, '['); err != nil {
-		return nil, err
-	}
 	var results []Result
-	for dec.More() {
+	err := each(text, '[', "a JSON array of events", func(dec *json.Decoder) *api.Error {
 		if len(results) == MaxBatch {
-			return nil, &api.Error{Code: api.TooLarge, Message: "the batch has more than " + strconv.Itoa(MaxBatch) + " events", Hint: "send several batches"}
+			return &api.Error{Code: api.TooLarge, Message: "the batch has more than " + strconv.Itoa(MaxBatch) + " events", Hint: "send several batches"}
 		}
 		var raw json.RawMessage
 		if err := dec.Decode(&raw); err != nil {
-			return nil, syntax(err)
+			return syntax(err)
 		}
 		e, err := decode(raw, workspace)
 		results = append(results, Result{Event: e, Err: err})
-	}
-	if err := end(dec, ']'); err != nil {
+		return nil
+	})
+	if err != nil {
 		return nil, err
 	}
 	return results, nil
 }
 
 func decode(text []byte, workspace string) (chain.Event, *api.Error) {
-	text = bytes.TrimPrefix(text, []byte(byteOrderMark))
-	if !utf8.Valid(text) {
-		return chain.Event{}, malformed("the text is not valid UTF-8")
-	}
-	dec := json.NewDecoder(bytes.NewReader(text))
-	if err := delim(dec, '{'); err != nil {
-		return chain.Event{}, err
-	}
 	var b builder
 	var data, base64Data json.RawMessage
-	for dec.More() {
+	err := each(text, '{', "a JSON object", func(dec *json.Decoder) *api.Error {
 		name, raw, err := member(dec)
-		if err != nil {
-			return chain.Event{}, err
-		}
-		switch name {
-		case "data", "data_base64":
-			into := &data
-			if name == "data_base64" {
-				into = &base64Data
-			}
-			if *into != nil {
-				return chain.Event{}, bad(name, "the member appears twice")
-			}
-			*into = raw
-		default:
-			value, set, err := scalar(name, raw)
+		switch {
+		case err != nil:
+			return err
+		case name == "data" && data == nil:
+			data = raw
+		case name == "data_base64" && base64Data == nil:
+			base64Data = raw
+		case name == "data", name == "data_base64":
+			return bad(name, "the member appears twice")
+		case string(raw) != "null": // null is the same as unset
+			value, err := scalar(name, raw)
 			if err != nil {
-				return chain.Event{}, err
+				return err
 			}
-			if !set {
-				continue // null is the same as unset
-			}
-			if err := b.attribute(name, value); err != nil {
-				return chain.Event{}, err
-			}
+			return b.attribute(name, value)
 		}
+		return nil
+	})
+	if err == nil {
+		err = b.data(data, base64Data)
 	}
-	if err := end(dec, '}'); err != nil {
-		return chain.Event{}, err
-	}
-	if err := b.data(data, base64Data); err != nil {
+	if err != nil {
 		return chain.Event{}, err
 	}
 	return b.finish(workspace)
+}
+
+// each calls read for each element of a JSON array or object, which must be all of text. open is its
+// first bracket, and want describes it.
+func each(text []byte, open json.Delim, want string, read func(*json.Decoder) *api.Error) *api.Error {
+	text = bytes.TrimPrefix(text, []byte(byteOrderMark))
+	if !utf8.Valid(text) {
+		return malformed("the text is not valid UTF-8")
+	}
+	dec := json.NewDecoder(bytes.NewReader(text))
+	if token, err := dec.Token(); err != nil {
+		return syntax(err)
+	} else if token != open {
+		return malformed("want %s", want)
+	}
+	for dec.More() {
+		if err := read(dec); err != nil {
+			return err
+		}
+	}
+	if _, err := dec.Token(); err != nil { // the decoder accepts only the matching bracket
+		return syntax(err)
+	}
+	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
+		return malformed("unexpected data after the JSON text")
+	}
+	return nil
 }
 
 // data sets the payload: the bytes of the JSON value, the text of a string if the content type
@@ -147,10 +151,7 @@ func member(dec *json.Decoder) (string, json.RawMessage, *api.Error) {
 	if err != nil {
 		return "", nil, syntax(err)
 	}
-	name, ok := token.(string)
-	if !ok {
-		return "", nil, malformed("an object's member has no name")
-	}
+	name, _ := token.(string) // the decoder accepts no other token here
 	var raw json.RawMessage
 	if err := dec.Decode(&raw); err != nil {
 		return "", nil, syntax(err)
@@ -158,32 +159,29 @@ func member(dec *json.Decoder) (string, json.RawMessage, *api.Error) {
 	return name, raw, nil
 }
 
-// scalar returns the value of an attribute, and whether it is set.
-func scalar(name string, raw json.RawMessage) (value any, set bool, _ *api.Error) {
+// scalar returns the value of an attribute that isn't null.
+func scalar(name string, raw json.RawMessage) (any, *api.Error) {
 	switch raw[0] {
-	case 'n':
-		return nil, false, nil
 	case 't', 'f':
-		return raw[0] == 't', true, nil
+		return raw[0] == 't', nil
 	case '"':
 		if slices.Contains(own, name) {
-			s, err := str(name, raw)
-			return s, true, err
+			return str(name, raw)
 		}
 		var s string // with U+FFFD for half of a surrogate pair
 		if err := json.Unmarshal(raw, &s); err != nil {
-			return nil, false, malformed("%s: %v", name, err)
+			return nil, malformed("%s: %v", name, err)
 		}
-		return s, true, nil
+		return s, nil
 	}
 	if n, err := strconv.ParseInt(string(raw), 10, 32); err == nil && string(raw) != "-0" {
-		return n, true, nil
+		return n, nil
 	}
 	compact, err := marshal(raw)
 	if err != nil {
-		return nil, false, malformed("%s: %v", name, err)
+		return nil, malformed("%s: %v", name, err)
 	}
-	return json.RawMessage(compact), true, nil
+	return json.RawMessage(compact), nil
 }
 
 // marshal writes a value as JSON, without white space or HTML escapes.
@@ -206,36 +204,6 @@ func str(name string, raw json.RawMessage) (string, *api.Error) {
 		return "", bad(name, "the string contains half of a surrogate pair")
 	}
 	return s, nil
-}
-
-// delim reads an opening delimiter.
-func delim(dec *json.Decoder, want json.Delim) *api.Error {
-	token, err := dec.Token()
-	if err != nil {
-		return syntax(err)
-	}
-	if token != want {
-		if want == '[' {
-			return malformed("want a JSON array of events")
-		}
-		return malformed("want a JSON object")
-	}
-	return nil
-}
-
-// end reads the closing delimiter and checks that nothing follows.
-func end(dec *json.Decoder, want json.Delim) *api.Error {
-	token, err := dec.Token()
-	if err != nil {
-		return syntax(err)
-	}
-	if token != want {
-		return malformed("want %s", want)
-	}
-	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return malformed("unexpected data after the JSON text")
-	}
-	return nil
 }
 
 func syntax(err error) *api.Error {

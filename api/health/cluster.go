@@ -39,6 +39,14 @@ func (n *node) title() string { return cmp.Or(n.GetName(), n.GetNodeId()) }
 
 func (n *node) votes() bool { return n.GetSuffrage() == exonodev1.Suffrage_SUFFRAGE_VOTER }
 
+// find returns the node with an ID. If view lacks it, the node has nothing but the ID.
+func (c *cluster) find(id string) *node {
+	if i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.GetNodeId() == id }); i >= 0 {
+		return c.nodes[i]
+	}
+	return &node{Member: &exonodev1.Member{NodeId: id}}
+}
+
 // member reports whether the node is in the configuration.
 func (n *node) member() bool {
 	return n.votes() || n.GetSuffrage() == exonodev1.Suffrage_SUFFRAGE_NONVOTER

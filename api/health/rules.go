@@ -47,23 +47,12 @@ func rivals(c *cluster) []Problem {
 	if c.leader == nil {
 		return nil
 	}
-	ours := make(map[string]bool)
-	for _, n := range c.nodes {
-		ours[n.GetNodeId()] = n.votes()
-	}
+	ours := func(n *node) bool { return n.votes() && c.find(n.GetNodeId()).votes() }
 	for _, a := range c.answers {
-		if a.Status == nil || ours[a.Status.GetNodeId()] {
+		if a.Status == nil || c.find(a.Status.GetNodeId()).votes() {
 			continue
 		}
-		other := assemble([]Answer{a})
-		if other.leader == nil {
-			continue
-		}
-		common := false
-		for _, n := range other.nodes {
-			common = common || n.votes() && ours[n.GetNodeId()]
-		}
-		if !common {
+		if other := assemble([]Answer{a}); other.leader != nil && !slices.ContainsFunc(other.nodes, ours) {
 			return []Problem{{
 				Failure, other.leader.title(), fmt.Sprintf("%s and %s lead two clusters that were formed from the same cluster file and have separate chains", c.leader.title(), other.leader.title()),
 				"Decide which chain to keep. Export the other one (`exonode export`), stop its nodes, and let them join with empty data directories.",
@@ -139,7 +128,7 @@ func warnings(c *cluster) (out []Problem) {
 	for _, a := range c.answers {
 		if text := a.Status.GetWarning(); text != "" && !seen[text] {
 			seen[text] = true
-			out = append(out, Problem{Severity: Warning, Node: c.title(a.Status.GetNodeId()), Text: text})
+			out = append(out, Problem{Severity: Warning, Node: c.find(a.Status.GetNodeId()).title(), Text: text})
 		}
 	}
 	return out
@@ -149,7 +138,7 @@ func warnings(c *cluster) (out []Problem) {
 func snapshots(c *cluster) (out []Problem) {
 	for _, a := range c.answers {
 		if why := a.Status.GetSnapshotProblem(); why != "" {
-			name := c.title(a.Status.GetNodeId())
+			name := c.find(a.Status.GetNodeId()).title()
 			out = append(out, Problem{
 				Warning, name, fmt.Sprintf("%s can't take a snapshot, so its log grows and keeps redacted payloads: %s", name, why),
 				"Check the disk with its data directory. The node retries automatically.",
@@ -170,7 +159,7 @@ func clocks(c *cluster) (out []Problem) {
 		if ahead < 0 {
 			side = "behind"
 		}
-		node := c.title(a.Status.GetNodeId())
+		node := c.find(a.Status.GetNodeId()).title()
 		out = append(out, Problem{
 			Warning, node, fmt.Sprintf("the clock of %s is %v %s those of the other voters", node, ahead.Abs().Round(100*time.Millisecond), side),
 			"Set up time synchronisation (NTP) on its machine. A node whose clock is more than 10 s off does not lead.",
@@ -184,18 +173,14 @@ func strangers(c *cluster) (out []Problem) {
 	if c.voters == 0 {
 		return nil
 	}
-	members := make(map[string]bool)
-	for _, n := range c.nodes {
-		members[n.GetNodeId()] = n.member()
-	}
 	for _, a := range c.answers {
-		if s := a.Status; s != nil && !members[s.GetNodeId()] {
+		if s := a.Status; s != nil && !c.find(s.GetNodeId()).member() {
 			text := fmt.Sprintf("the node at %s is not a member of the cluster", a.Address)
 			if why := s.GetNotReady(); why != "" {
 				text += ": " + why
 			}
 			out = append(out, Problem{
-				Notice, c.title(s.GetNodeId()), text,
+				Notice, c.find(s.GetNodeId()).title(), text,
 				"A new node becomes a member once it has fetched the chain. A node that was removed can join again with an empty data directory.",
 			})
 		}
@@ -277,20 +262,10 @@ func open(c *cluster) []Problem {
 	for _, a := range c.answers {
 		if a.Status.GetOpen() {
 			return []Problem{{
-				Notice, c.title(a.Status.GetNodeId()), "the cluster is open: it has no principals, so anyone who can reach its API can do everything",
+				Notice, c.find(a.Status.GetNodeId()).title(), "the cluster is open: it has no principals, so anyone who can reach its API can do everything",
 				"Restrict access to the API (with a firewall, or `--api-listen 127.0.0.1:7482`), or create a new cluster with `exonode init --principals`.",
 			}}
 		}
 	}
 	return nil
-}
-
-// title returns the name of the node with an ID.
-func (c *cluster) title(id string) string {
-	for _, n := range c.nodes {
-		if n.GetNodeId() == id {
-			return n.title()
-		}
-	}
-	return id
 }

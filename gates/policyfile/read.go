@@ -28,11 +28,11 @@ var (
 
 func (r *reader) policy(root *yaml.Node) gates.Policy {
 	m := r.mapping(root, "", policyFields...)
-	if n, ok := m["version"]; ok && n.Value != strconv.Itoa(gates.PolicyVersion) {
+	if n, ok := m.values["version"]; ok && n.Value != strconv.Itoa(gates.PolicyVersion) {
 		r.problem(n, "version", "want %d", gates.PolicyVersion)
 	}
 	var p gates.Policy
-	if n, ok := m["environment"]; !ok {
+	if n, ok := m.values["environment"]; !ok {
 		r.problem(root, "environment", "missing: want development, staging or production")
 	} else {
 		var err error
@@ -41,35 +41,27 @@ func (r *reader) policy(root *yaml.Node) gates.Policy {
 		}
 	}
 	r.builtIn = p.Environment != ""
-	if n, ok := m["elevate"]; ok {
-		p.Elevate = r.effect(n, "elevate")
-	}
-	if n, ok := m["norm"]; ok {
-		p.Norm = r.decimal(n, "norm", gates.MaxNorm)
-	}
-	if n, ok := m["reject"]; ok {
+	optional(m, "elevate", &p.Elevate, r.effect)
+	optional(m, "norm", &p.Norm, r.norm)
+	if n, ok := m.values["reject"]; ok {
 		before := len(r.problems)
 		if e := r.effect(n, "reject"); len(r.problems) == before { // else all would seem to be denied
 			p.Reject = e
 			r.places["reject"] = place{n, "reject"}
 		}
 	}
-	if n, ok := m["unknown_kinds"]; ok {
-		p.UnknownKinds = sound(r, n, "unknown_kinds", p.UnknownKinds, func(n *yaml.Node, path string) gates.UnknownKinds {
-			return oneOf(r, n, path, gates.AcceptUnknown, gates.RefuseUnknown)
-		})
-	}
-	if n, ok := m["separation"]; ok && n.Tag != "!!null" {
-		p.Separation = oneOf(r, n, "separation", separations...)
+	optional(m, "unknown_kinds", &p.UnknownKinds, sound(r, p.UnknownKinds, oneOf(r, gates.AcceptUnknown, gates.RefuseUnknown)))
+	if n, ok := m.values["separation"]; ok && n.Tag != "!!null" {
+		p.Separation = oneOf(r, separations...)(n, "separation")
 	}
 	p.Overrides = merge(r, m, "overrides", p.Overrides, gates.CompareOverrides,
 		func(n *yaml.Node, path string) (gates.Override, bool) { return r.override(n, path, p.Overrides) })
 	p.Rules = merge(r, m, "rules", p.Rules, compareRules, r.rule)
 	p.Approvals = merge(r, m, "approvals", p.Approvals, compareApprovals, r.approval)
-	if n, ok := m["read_logging"]; ok && n.Tag != "!!null" {
-		p.ReadLogging = sound(r, n, "read_logging", nil, func(n *yaml.Node, path string) []string { return set(r, n, path, r.workspace) })
+	if n, ok := m.values["read_logging"]; ok && n.Tag != "!!null" {
+		p.ReadLogging = sound(r, nil, set(r, r.workspace))(n, "read_logging")
 	}
-	if n, ok := m["kinds_wait"]; ok && !r.flag(n, "kinds_wait") {
+	if n, ok := m.values["kinds_wait"]; ok && !r.flag(n, "kinds_wait") {
 		r.problem(n, "kinds_wait", "want true: events of a kind that approvals name wait")
 	}
 	if r.builtIn {
@@ -144,10 +136,10 @@ func selectorOf(a gates.Approval) gates.Override {
 // merge reads a list and merges it into the built-in items, which are sorted by compare. read
 // returns an item, and whether to remove the built-in one instead.
 func merge[T any](
-	r *reader, document map[string]*yaml.Node, name string, builtIn []T,
-	compare func(a, b T) int, read func(n *yaml.Node, path string) (item T, remove bool),
+	r *reader, document item, name string, builtIn []T,
+	compare func(a, b T) int, read func(n *yaml.Node, path string) (_ T, remove bool),
 ) []T {
-	n, ok := document[name]
+	n, ok := document.values[name]
 	if !ok || n.Tag == "!!null" {
 		return builtIn
 	}
@@ -184,14 +176,14 @@ func merge[T any](
 
 // removal reads "remove: true", and reports fields other than the selector, which
 // have no effect then.
-func (r *reader) removal(m map[string]*yaml.Node, path string, fields []string, selector ...string) bool {
-	n, ok := m["remove"]
-	if !ok || !r.flag(n, path+".remove") {
+func (r *reader) removal(m item, fields []string, selector ...string) bool {
+	n, ok := m.values["remove"]
+	if !ok || !r.flag(n, m.pathOf("remove")) {
 		return false
 	}
 	for _, name := range fields {
-		if value, ok := m[name]; ok && name != "remove" && !slices.Contains(selector, name) {
-			r.problem(value, path+"."+name, "can't be combined with remove")
+		if value, ok := m.values[name]; ok && name != "remove" && !slices.Contains(selector, name) {
+			r.problem(value, m.pathOf(name), "can't be combined with remove")
 		}
 	}
 	return true
@@ -208,22 +200,18 @@ func (r *reader) selects(n *yaml.Node, path, selected string) {
 	r.places[name] = place{n, path}
 }
 
-// selector reads the selector of n, an override or an approval. It returns none if the selector
+// selector reads the selector of an override or an approval. It returns none if the selector
 // has problems, or if the item has no gate and an unknown field, which may be a misspelt selector.
-func (r *reader) selector(n *yaml.Node, m map[string]*yaml.Node, path string, unknown bool) (o gates.Override) {
-	before := len(r.problems)
-	if n, ok := m["gate"]; ok {
+func (r *reader) selector(m item, unknown bool) (o gates.Override) {
+	n, path, before := m.node, m.path, len(r.problems)
+	if n, ok := m.values["gate"]; ok {
 		o.Gate = r.name(n, path+".gate")
 		if err := gates.CheckGate(o.Gate); err != nil && catalog.ValidName(o.Gate) {
 			r.problem(n, path+".gate", "%v", err)
 		}
 	}
-	if n, ok := m["workspace"]; ok {
-		o.Workspace = r.workspace(n, path+".workspace")
-	}
-	if n, ok := m["kind"]; ok {
-		o.Kind = r.name(n, path+".kind")
-	}
+	optional(m, "workspace", &o.Workspace, r.workspace)
+	optional(m, "kind", &o.Kind, r.name)
 	if len(r.problems) > before || unknown && o.Gate == "" {
 		return gates.Override{}
 	}
@@ -304,28 +292,20 @@ func (r *reader) override(n *yaml.Node, path string, builtIn []gates.Override) (
 	before := len(r.problems)
 	m := r.mapping(n, path, overrideFields...)
 	unknown := len(r.problems) > before
-	o := r.selector(n, m, path, unknown)
-	if r.removal(m, path, overrideFields, "gate", "workspace", "kind") {
+	o := r.selector(m, unknown)
+	if r.removal(m, overrideFields, "gate", "workspace", "kind") {
 		return o, true
 	}
 	before = len(r.problems)
 	at, found := slices.BinarySearchFunc(builtIn, o, gates.CompareOverrides)
-	if found && slices.ContainsFunc(overrideValues, func(name string) bool { return m[name] != nil }) {
+	if found && slices.ContainsFunc(overrideValues, func(name string) bool { return m.values[name] != nil }) {
 		o = builtIn[at]
 	}
-	if n, ok := m["elevate"]; ok {
-		o.Elevate = own(n, path+".elevate", o.Elevate, r.effect)
-	}
-	if n, ok := m["norm"]; ok {
-		o.Norm = own(n, path+".norm", o.Norm, func(n *yaml.Node, path string) uint16 { return r.decimal(n, path, gates.MaxNorm) })
-	}
-	if n, ok := m["reject"]; ok {
-		o.Reject = own(n, path+".reject", o.Reject, r.effect)
-	}
-	if n, ok := m["signed"]; ok {
-		o.Signed = r.flag(n, path+".signed")
-	}
-	if n, ok := m["at_least"]; ok && n.Tag == "!!null" && o.AtLeast != 0 {
+	optional(m, "elevate", &o.Elevate, own(o.Elevate, r.effect))
+	optional(m, "norm", &o.Norm, own(o.Norm, r.norm))
+	optional(m, "reject", &o.Reject, own(o.Reject, r.effect))
+	optional(m, "signed", &o.Signed, r.flag)
+	if n, ok := m.values["at_least"]; ok && n.Tag == "!!null" && o.AtLeast != 0 {
 		o.AtLeast = 0
 	} else if ok {
 		var err error
@@ -347,47 +327,38 @@ func (r *reader) override(n *yaml.Node, path string, builtIn []gates.Override) (
 }
 
 // own reads a value of an override. Null removes the built-in value.
-func own[T any](n *yaml.Node, path string, builtIn *T, read func(*yaml.Node, string) T) *T {
-	if n.Tag == "!!null" && builtIn != nil {
-		return nil
+func own[T any](builtIn *T, read value[T]) value[*T] {
+	return func(n *yaml.Node, path string) *T {
+		if n.Tag == "!!null" && builtIn != nil {
+			return nil
+		}
+		return new(read(n, path))
 	}
-	v := read(n, path)
-	return &v
 }
 
 func (r *reader) rule(n *yaml.Node, path string) (gates.Rule, bool) {
 	m := r.mapping(n, path, ruleFields...)
 	var rule gates.Rule
-	if n := r.required(m, n, path, "id"); n != nil {
-		rule.ID = r.name(n, path+".id")
-	}
+	required(r, m, "id", &rule.ID, r.name)
 	if rule.ID != "" {
 		r.selects(n, path, rule.ID)
 	}
-	if r.removal(m, path, ruleFields, "id") {
+	if r.removal(m, ruleFields, "id") {
 		return rule, true
 	}
-	if n := r.required(m, n, path, "branch"); n != nil {
-		rule.Branch = oneOf(r, n, path+".branch", gates.Branches()...)
-	}
-	if n := r.required(m, n, path, "severity"); n != nil {
-		rule.Severity = oneOf(r, n, path+".severity", gates.Severities()...)
-	}
-	if n := r.required(m, n, path, "when"); n != nil {
-		rule.When = r.condition(n, path+".when")
-	}
-	if n, ok := m["shadow"]; ok {
-		rule.Shadow = r.flag(n, path+".shadow")
-	}
+	required(r, m, "branch", &rule.Branch, oneOf(r, gates.Branches()...))
+	required(r, m, "severity", &rule.Severity, oneOf(r, gates.Severities()...))
+	required(r, m, "when", &rule.When, r.condition)
+	optional(m, "shadow", &rule.Shadow, r.flag)
 	return rule, false
 }
 
 func (r *reader) approval(n *yaml.Node, path string) (gates.Approval, bool) {
 	before := len(r.problems)
 	m := r.mapping(n, path, approvalFields...)
-	o := r.selector(n, m, path, len(r.problems) > before)
+	o := r.selector(m, len(r.problems) > before)
 	a := gates.Approval{Gate: o.Gate, Workspace: o.Workspace, Kind: o.Kind}
-	if r.removal(m, path, approvalFields, "gate", "workspace", "kind") {
+	if r.removal(m, approvalFields, "gate", "workspace", "kind") {
 		return a, true
 	}
 	// Check each part together with valid values of the others, so that it reports only
@@ -395,21 +366,11 @@ func (r *reader) approval(n *yaml.Node, path string) (gates.Approval, bool) {
 	good := gates.Needs{Count: gates.MaxApprovals, Roles: slices.Sorted(slices.Values(gates.Roles())), TTL: time.Hour}
 	a.Needs = good
 	a.Count = 1
-	if n, ok := m["count"]; ok {
-		a.Count = sound(r, n, path+".count", good.Count, func(n *yaml.Node, path string) int { return r.integer(n, path, 1, gates.MaxApprovals) })
-	}
-	if n := r.required(m, n, path, "roles"); n != nil {
-		a.Roles = sound(r, n, path+".roles", good.Roles, func(n *yaml.Node, path string) []gates.Role { return names(r, n, path, gates.Roles()...) })
-	}
-	if n, ok := m["branches"]; ok {
-		a.Branches = sound(r, n, path+".branches", nil, func(n *yaml.Node, path string) []gates.Branch { return names(r, n, path, gates.Branches()...) })
-	}
-	if n := r.required(m, n, path, "ttl"); n != nil {
-		a.TTL = sound(r, n, path+".ttl", good.TTL, r.duration)
-	}
-	if n, ok := m["wait"]; ok {
-		a.Wait = sound(r, n, path+".wait", 0, r.duration)
-	}
+	optional(m, "count", &a.Count, sound(r, good.Count, r.count))
+	required(r, m, "roles", &a.Roles, sound(r, good.Roles, set(r, oneOf(r, gates.Roles()...))))
+	optional(m, "branches", &a.Branches, sound(r, nil, set(r, oneOf(r, gates.Branches()...))))
+	required(r, m, "ttl", &a.TTL, sound(r, good.TTL, r.duration))
+	optional(m, "wait", &a.Wait, sound(r, 0, r.duration))
 	for _, part := range []gates.Needs{
 		{Count: good.Count, Roles: a.Roles, Branches: a.Branches, TTL: good.TTL},
 		{Count: a.Count, Roles: good.Roles, Branches: a.Branches, TTL: good.TTL},
@@ -421,13 +382,4 @@ func (r *reader) approval(n *yaml.Node, path string) (gates.Approval, bool) {
 		}
 	}
 	return a, false
-}
-
-// required returns a field's value. It reports a missing one and returns nil.
-func (r *reader) required(m map[string]*yaml.Node, item *yaml.Node, path, name string) *yaml.Node {
-	n := m[name]
-	if n == nil && item.Kind == yaml.MappingNode {
-		r.problem(item, path+"."+name, "missing")
-	}
-	return n
 }

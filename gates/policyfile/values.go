@@ -57,41 +57,65 @@ func (r *reader) effect(n *yaml.Node, path string) (e chain.Effect) {
 	}
 	m := r.mapping(n, path, names[:]...)
 	for i, name := range names {
-		v, ok := m[name]
-		if !ok {
-			if n.Kind == yaml.MappingNode {
-				r.problem(n, path+"."+name, "missing: give one number, or all of %s", strings.Join(names[:], ", "))
-			}
-			continue
+		if v, ok := m.values[name]; ok {
+			e[i] = r.decimal(v, m.pathOf(name), gates.Scale)
+		} else if n.Kind == yaml.MappingNode {
+			r.problem(n, m.pathOf(name), "missing: give one number, or all of %s", strings.Join(names[:], ", "))
 		}
-		e[i] = r.decimal(v, path+"."+name, gates.Scale)
 	}
 	return e
 }
 
-// mapping returns a mapping's values by key, and reports unknown and duplicate keys.
-func (r *reader) mapping(n *yaml.Node, path string, known ...string) map[string]*yaml.Node {
+// value reads a value of a document, and reports its problems.
+type value[T any] = func(n *yaml.Node, path string) T
+
+// item is a mapping of a document.
+type item struct {
+	place
+	values map[string]*yaml.Node
+}
+
+// pathOf returns the path of one of the item's fields.
+func (m item) pathOf(name string) string {
+	if m.path == "" {
+		return name
+	}
+	return m.path + "." + name
+}
+
+// optional reads a field if the item has it.
+func optional[T any](m item, name string, into *T, read value[T]) {
+	if n, ok := m.values[name]; ok {
+		*into = read(n, m.pathOf(name))
+	}
+}
+
+// required is like optional, but reports a missing field.
+func required[T any](r *reader, m item, name string, into *T, read value[T]) {
+	if m.values[name] == nil && m.node.Kind == yaml.MappingNode {
+		r.problem(m.node, m.pathOf(name), "missing")
+	}
+	optional(m, name, into, read)
+}
+
+// mapping reads a mapping, and reports unknown and duplicate keys.
+func (r *reader) mapping(n *yaml.Node, path string, known ...string) item {
+	m := item{place{n, path}, map[string]*yaml.Node{}}
 	if n.Kind != yaml.MappingNode {
 		r.problem(n, path, "want a mapping")
-		return nil
+		return m
 	}
-	m := map[string]*yaml.Node{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i], n.Content[i+1]
-		name := key.Value
-		if path != "" {
-			name = path + "." + name
-		}
-		_, twice := m[key.Value]
-		switch {
+		switch name := m.pathOf(key.Value); {
 		case key.Kind != yaml.ScalarNode || !slices.Contains(known, key.Value):
 			r.problem(key, name, "unknown field: want one of %s", strings.Join(known, ", "))
-		case twice:
+		case m.values[key.Value] != nil:
 			r.problem(key, name, "is set twice")
 		case value.Kind == yaml.AliasNode || value.Anchor != "":
 			r.problem(value, name, "anchors and aliases are not allowed")
 		default:
-			m[key.Value] = value
+			m.values[key.Value] = value
 		}
 	}
 	return m
@@ -125,32 +149,39 @@ func (r *reader) flag(n *yaml.Node, path string) bool {
 	return strings.EqualFold(n.Value, "true")
 }
 
-func (r *reader) integer(n *yaml.Node, path string, least, most int) int {
+func (r *reader) norm(n *yaml.Node, path string) uint16 { return r.decimal(n, path, gates.MaxNorm) }
+
+// count reads a number of approvals.
+func (r *reader) count(n *yaml.Node, path string) int {
 	v, err := strconv.Atoi(n.Value)
-	if n.Kind != yaml.ScalarNode || n.Tag != "!!int" || err != nil || v < least || v > most {
-		r.problem(n, path, "want an integer of %d to %d", least, most)
+	if n.Kind != yaml.ScalarNode || n.Tag != "!!int" || err != nil || v < 1 || v > gates.MaxApprovals {
+		r.problem(n, path, "want an integer of 1 to %d", gates.MaxApprovals)
 	}
 	return v
 }
 
-// sound returns the value that read returns. If read reports problems, sound returns otherwise,
-// which is a valid value. So later checks of the whole item report only problems of their own.
-func sound[T any](r *reader, n *yaml.Node, path string, otherwise T, read func(n *yaml.Node, path string) T) T {
-	before := len(r.problems)
-	if v := read(n, path); len(r.problems) == before {
-		return v
+// sound returns a function like read. If read reports problems, it returns otherwise, which is a valid
+// value. So later checks of the whole item report only problems of their own.
+func sound[T any](r *reader, otherwise T, read value[T]) value[T] {
+	return func(n *yaml.Node, path string) T {
+		before := len(r.problems)
+		if v := read(n, path); len(r.problems) == before {
+			return v
+		}
+		return otherwise
 	}
-	return otherwise
 }
 
 // oneOf reads one of two or more known names.
-func oneOf[T ~string](r *reader, n *yaml.Node, path string, known ...T) T {
-	if name := T(n.Value); n.Kind == yaml.ScalarNode && slices.Contains(known, name) {
-		return name
+func oneOf[T ~string](r *reader, known ...T) value[T] {
+	return func(n *yaml.Node, path string) T {
+		if name := T(n.Value); n.Kind == yaml.ScalarNode && slices.Contains(known, name) {
+			return name
+		}
+		last := len(known) - 1
+		r.problem(n, path, "want %s or %s", joined(known[:last]), known[last])
+		return ""
 	}
-	last := len(known) - 1
-	r.problem(n, path, "want %s or %s", joined(known[:last]), known[last])
-	return ""
 }
 
 // name reads the name of a gate, a kind or a rule.
@@ -171,27 +202,24 @@ func (r *reader) workspace(n *yaml.Node, path string) string {
 	return name
 }
 
-// names reads a list of known names, and sorts it.
-func names[T ~string](r *reader, n *yaml.Node, path string, known ...T) []T {
-	return set(r, n, path, func(n *yaml.Node, path string) T { return oneOf(r, n, path, known...) })
-}
-
 // set reads a list without duplicates, and sorts it.
-func set[T ~string](r *reader, n *yaml.Node, path string, read func(n *yaml.Node, path string) T) []T {
-	if n.Kind != yaml.SequenceNode {
-		r.problem(n, path, "want a list")
-		return nil
-	}
-	var list []T
-	for i, item := range n.Content {
-		name := read(item, fmt.Sprintf("%s[%d]", path, i))
-		if slices.Contains(list, name) && name != "" {
-			r.problem(item, fmt.Sprintf("%s[%d]", path, i), "is listed twice")
+func set[T ~string](r *reader, read value[T]) value[[]T] {
+	return func(n *yaml.Node, path string) []T {
+		if n.Kind != yaml.SequenceNode {
+			r.problem(n, path, "want a list")
+			return nil
 		}
-		list = append(list, name)
+		var list []T
+		for i, item := range n.Content {
+			name := read(item, fmt.Sprintf("%s[%d]", path, i))
+			if slices.Contains(list, name) && name != "" {
+				r.problem(item, fmt.Sprintf("%s[%d]", path, i), "is listed twice")
+			}
+			list = append(list, name)
+		}
+		slices.Sort(list)
+		return list
 	}
-	slices.Sort(list)
-	return list
 }
 
 // condition reads a rule's condition, and joins the lines of a block, since conditions in a
