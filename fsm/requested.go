@@ -85,7 +85,7 @@ func refused(v *chain.Verdict) *chain.Verdict {
 // obstacle to go away.
 func (a *applier) approved(b *Batch, p *Proposal) (status Status, why, err error) {
 	why = a.state.enters(p)
-	if why == nil && gates.ActOf(p.Workspace, p.Kind).People && b.Older == 0 { // other holders may have left since the request
+	if why == nil && gates.ActOf(p.Workspace, p.Kind).People { // other holders may have left since the request
 		_, why = (&View{meta: Meta{Head: a.head}, state: a.state}).After(p, b.Stamp)
 	}
 	if why == nil {

@@ -1,6 +1,36 @@
 package node
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+)
+
+// checkUnapplied returns an error if raft's log has an act about principals that an older build
+// wrote, but that the ledger lacks. A crash leaves such entries. That build may have served another
+// outcome than this one would seal, since their rules about last holders differ.
+func (s *storage) checkUnapplied(from, to uint64) error {
+	for index := from; index <= to; index++ {
+		var entry raft.Log
+		if err := s.stores.Log.GetLog(index, &entry); err != nil {
+			return fmt.Errorf("read raft's log entry %d: %w", index, err)
+		}
+		var c fsm.Command
+		if entry.Type != raft.LogCommand || c.UnmarshalBinary(entry.Data) != nil || c.Batch == nil || c.Batch.Older == 0 {
+			continue // Apply reports a command that it can't read
+		}
+		for _, p := range c.Batch.Events {
+			if gates.ActOf(p.Workspace, p.Kind).People {
+				return fmt.Errorf("%w: the previous version stopped before it stored the outcome of an %s: start that version once more and stop it with SIGTERM, then upgrade",
+					ErrDataMissing, p.Kind)
+			}
+		}
+	}
+	return nil
+}
 
 // forgetOlder drops applied entries from raft's log, before raft runs. An older build applied
 // them, and this one might get a different result. Followers that lack these entries get a
@@ -20,6 +50,9 @@ func (s *storage) forgetOlder() error {
 	index, term, c := v.Meta().Applied, v.Meta().AppliedTerm, v.Configuration()
 	if state.SnapshotIndex > index { // by entries that the state machine never sees
 		index, term = state.SnapshotIndex, state.SnapshotTerm
+	}
+	if err := s.checkUnapplied(max(index+1, state.FirstLog), state.LastLog); err != nil {
+		return err
 	}
 	s.log.Info("dropping applied raft log entries written by an older build", "first_log", state.FirstLog, "last_log", state.LastLog, "applied", index)
 	if err := s.persist(index, term, c.Servers, c.RaftIndex); err != nil {

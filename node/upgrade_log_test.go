@@ -1,6 +1,8 @@
 package node
 
 import (
+	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -8,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
 
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/ledger/ledgertest"
@@ -73,6 +76,37 @@ func TestUpgrade(t *testing.T) {
 				f.await(6)
 			})
 		}
+	}
+}
+
+// TestUpgradeAfterCrash checks that a newer build doesn't start if it would have to apply an older
+// build's act about principals, and that it leaves raft's log to that build.
+func TestUpgradeAfterCrash(t *testing.T) {
+	leader := newLeaderLog(t)
+	leader.command(t, fsm.Command{Batch: &fsm.Batch{Stamp: 9, Node: "n2", Revision: 1, Events: []fsm.Proposal{{
+		Event:     chain.Event{Workspace: "system", Source: "test", ID: "1", Kind: catalog.KindAuthRevoke, Salt: new([chain.SaltSize]byte)},
+		Principal: "olga",
+	}}}})
+	leader.logs[5].Data[2] = 3 // the version, after the map's header and key 0
+	dir, store := t.TempDir(), ledgertest.NewMemory()
+	f := openFollower(t, dir, raftstore.WAL, store).start()
+	if !f.append(2, 0, 0, 3, leader.entries(1, 6)...) {
+		t.Fatal("the entries are refused")
+	}
+	f.await(3)
+	if err := f.host.stop(); err != nil {
+		t.Fatal(err)
+	}
+	makeOlder(t, f, store, leader, 0)
+	if err := f.stores.Close(); err != nil {
+		t.Fatal(err)
+	}
+	f = openFollower(t, dir, raftstore.WAL, store)
+	if err := f.fsm.Renew(f.forgetOlder); !errors.Is(err, ErrDataMissing) || !strings.Contains(err.Error(), "start that version once more") {
+		t.Errorf("the upgrade ends with %v", err)
+	}
+	if state, err := f.stores.State(); err != nil || state.FirstLog != 1 || state.SnapshotIndex != 0 {
+		t.Errorf("raft's stores have changed: %+v, %v", state, err)
 	}
 }
 
