@@ -30,18 +30,30 @@ func (s State) KeepsHolders(before State, actor string, now int64) error {
 			other := func(who string) bool { return who != actor }
 			switch {
 			case len(was) > 0 && len(is) == 0:
-				return fmt.Errorf("%w: %s is the last %s who can act", ErrLastHolder, was[0], role)
+				return fmt.Errorf("%w: %s is the last %s %s", ErrLastHolder, was[0], role, capacity(role, keyed))
 			case slices.ContainsFunc(was, other) && !slices.ContainsFunc(is, other):
-				return fmt.Errorf("%w: %s would be the only %s who can act", ErrLastHolder, actor, role)
+				return fmt.Errorf("%w: %s would be the only %s %s", ErrLastHolder, actor, role, capacity(role, keyed))
 			}
 		}
 	}
 	return nil
 }
 
+// capacity describes the holders that capable returns.
+func capacity(role Role, keyed bool) string {
+	switch {
+	case keyed:
+		return "with a registered key"
+	case role == Approver:
+		return "who can approve an operator's requests"
+	}
+	return "who can act"
+}
+
 // capable returns the principals that have a role without a scope, a valid token and, if keyed is
-// set, an active key. A suspension in workspace system excludes a principal unless it is
-// temporary. It always excludes a judge, since only judges lift suspensions.
+// set, an active key. A suspension from any act excludes a principal unless it is temporary. It
+// always excludes a judge, since only judges lift suspensions. The only operator is no capable
+// approver, since it can't approve its own grants.
 func (s *State) capable(role Role, keyed bool, now int64) []string {
 	can, signs := make(map[string]bool), s.signers()
 	for _, t := range s.people.tokens {
@@ -50,8 +62,13 @@ func (s *State) capable(role Role, keyed bool, now int64) []string {
 		}
 	}
 	for _, x := range s.Suspensions() {
-		if x.stops(x.Principal, catalog.SystemWorkspace, x.Gate) && (role == Judge || x.lasts(now)) {
+		if slices.ContainsFunc(Acts(), func(a *Act) bool { return x.stops(x.Principal, catalog.SystemWorkspace, a.Gate) }) && (role == Judge || x.lasts(now)) {
 			delete(can, x.Principal)
+		}
+	}
+	if role == Approver && s.separation() != NoSeparation {
+		if operators := s.capable(Operator, false, now); len(operators) == 1 {
+			delete(can, operators[0])
 		}
 	}
 	return s.holders(func(g Grant) bool { return g.Role == role && g.Scope == Scope{} && can[g.Principal] })

@@ -47,6 +47,7 @@ func TestKeepsHolders(t *testing.T) {
 	otto := staffed(t, gates.Production, gates.FirstGrant{Principal: "otto", Role: gates.Operator})
 	scoped := staffed(t, gates.Production, gates.FirstGrant{Principal: "abel", Role: gates.Approver, Scope: "workspace=prod"})
 	jude := staffed(t, gates.Production, gates.FirstGrant{Principal: "jude", Role: gates.Judge})
+	both := after(t, staffed(t, gates.Production, gates.FirstGrant{Principal: "otto", Role: gates.Operator}), grant("otto", "olga", gates.Approver, ""), revoke("otto", "otto", gates.Operator, ""))
 	lone := after(t, s, revoke("joel", "joel", gates.Judge, ""))
 	successor := after(t, s, grant("olga", "nina", gates.Approver, ""), issue("olga", "ninatoken", "nina", 0))
 	for _, test := range []struct {
@@ -58,8 +59,9 @@ func TestKeepsHolders(t *testing.T) {
 		{"the last approver's role", s, revoke("olga", "anna", gates.Approver, ""), last},
 		{"the last approver resigns", s, revoke("anna", "anna", gates.Approver, ""), last},
 		{"the other approver has a scope", scoped, revoke("olga", "anna", gates.Approver, ""), last},
-		{"the successor has no key", successor, revoke("anna", "anna", gates.Approver, ""), last},
+		{"the successor has no key", successor, revoke("anna", "anna", gates.Approver, ""), "last approver with a registered key"},
 		{"the successor has a key", after(t, successor, register("nina", "nina", "nina", "")), revoke("anna", "anna", gates.Approver, ""), ""},
+		{"the other approver is the only operator", both, revoke("anna", "anna", gates.Approver, ""), "last approver who can approve"},
 		{"a role without a capable holder", after(t, s, end("anna", "annatoken")), revoke("olga", "anna", gates.Approver, ""), ""},
 
 		{"the last operator's token", s, end("olga", "olgatoken"), last},
@@ -73,6 +75,7 @@ func TestKeepsHolders(t *testing.T) {
 		{"a long suspension", s, suspend("jane", "olga", "", "", now+most+1), last},
 		{"a suspension from one gate", s, suspend("jane", "lena", "gate=governance.amend", "", 0), last},
 		{"a temporary suspension", s, suspend("jane", "olga", "", "", now+most), ""},
+		{"a suspension from a gate that no act passes", s, suspend("jane", "olga", "gate=tool.execute", "", 0), ""},
 		{"a suspension elsewhere", s, suspend("jane", "olga", "workspace=prod", "", 0), ""},
 
 		{"the other judge is suspended", s, suspend("jane", "joel", "", "", now+int64(time.Hour)), only},
