@@ -23,6 +23,9 @@ func (a *Acts) AddHold(ctx context.Context, caller server.Caller, h catalog.Chai
 	case slot.State != chain.SlotSealed:
 		h.Scope = scope(&h)
 		ack, err := a.seal(ctx, caller, sourceRedaction, server.Act{ID: id, Payload: h})
+		if api.CodeOf(err) == api.Conflict && ctx.Err() == nil { // another call has just used the ID
+			return a.AddHold(ctx, caller, h)
+		}
 		return ack.Sequence, err
 	case active != gates.Hold{ID: h.HoldID, Workspace: h.Workspace, Source: h.Source, Kind: h.Kind, From: h.From, To: h.To, Reason: h.Reason}:
 		e := errorAt(slot.Sequence, api.Conflict, fmt.Sprintf("id %q is already used by another hold", h.HoldID), "use another id")

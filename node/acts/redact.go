@@ -68,9 +68,12 @@ func (a *Acts) Redact(ctx context.Context, caller server.Caller, seqs []uint64, 
 	case len(todo) == 0:
 		return done, nil
 	}
-	// A conflict means that another call has just redacted the entry.
-	if _, err := a.seal(ctx, caller, sourceRedaction, todo...); err != nil && api.CodeOf(err) != api.Escalated && api.CodeOf(err) != api.Conflict {
-		return nil, err
+	// Each act repeats the reason, so forward about a megabyte of them at a time.
+	for acts := range slices.Chunk(todo, 1+(1<<20)/(256+len(reason))) {
+		// A conflict means that another call has just redacted the entry.
+		if _, err := a.seal(ctx, caller, sourceRedaction, acts...); err != nil && api.CodeOf(err) != api.Escalated && api.CodeOf(err) != api.Conflict {
+			return nil, err
+		}
 	}
 	// Check again: the event of a redacted request may have been committed just before the redaction.
 	return a.Redact(ctx, caller, seqs, reason)
