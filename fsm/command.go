@@ -19,12 +19,8 @@ const CommandVersion = 4
 // with commands that the previous build wrote but didn't apply.
 const oldestCommand = 3
 
-// MaxCommandSize limits the total size of a command's events in bytes, as ProposalSize counts them.
-// The last event may exceed the limit by up to its own size.
-const MaxCommandSize = 1 << 20
-
-// MaxCommandEvents limits the number of events per command. ProposalSize is large enough that a
-// command reaches MaxCommandSize long before.
+// MaxCommandEvents limits the number of events per command. A leader's limit on bytes applies long
+// before.
 const MaxCommandEvents = 1 << 14
 
 // Command is a raft log entry. Exactly one of its fields is set.

@@ -25,7 +25,9 @@ const (
 // ErrUnreachable or ErrTiles.
 func Tree(ctx context.Context, source Source, note *checkpoint.Note) *follow.Tree {
 	tiles := Tiles(ctx, source, note.Checkpoint.Size)
-	leaf := func(index uint64) (evidence.Leaf, error) { return fetchLeaf(ctx, source, &note.Checkpoint, tiles, index) }
+	leaf := func(index uint64) (evidence.Leaf, error) {
+		return fetchLeaf(ctx, source, &note.Checkpoint, tiles, index)
+	}
 	return &follow.Tree{Note: note, Tiles: tiles, Mismatch: ErrTiles, Leaf: leaf}
 }
 
