@@ -24,7 +24,7 @@ func (s *storage) checkUnapplied(from, to uint64) error {
 		}
 		for _, p := range c.Batch.Events {
 			if gates.ActOf(p.Workspace, p.Kind).People {
-				return fmt.Errorf("%w: the previous version stopped before it stored the outcome of an %s: start that version once more and stop it with SIGTERM, then upgrade",
+				return fmt.Errorf("%w: the previous version stopped before it stored the outcome of an %s: start that version once more and stop it with SIGTERM (without a quorum, run its `exonode cluster recover`), then upgrade",
 					ErrDataMissing, p.Kind)
 			}
 		}

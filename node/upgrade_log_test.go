@@ -102,7 +102,7 @@ func TestUpgradeAfterCrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	f = openFollower(t, dir, raftstore.WAL, store)
-	if err := f.fsm.Renew(f.forgetOlder); !errors.Is(err, ErrDataMissing) || !strings.Contains(err.Error(), "start that version once more") {
+	if err := f.fsm.Renew(f.forgetOlder); !errors.Is(err, ErrDataMissing) || !strings.Contains(err.Error(), "start that version once more") || !strings.Contains(err.Error(), "cluster recover") {
 		t.Errorf("the upgrade ends with %v", err)
 	}
 	if state, err := f.stores.State(); err != nil || state.FirstLog != 1 || state.SnapshotIndex != 0 {
