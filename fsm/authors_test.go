@@ -9,8 +9,8 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// TestActsNeedRoles: whoever proposes them, and however. Nobody's role is a node's, nor is a
-// node's word anybody's.
+// TestActsNeedRoles checks that acts need their roles, whoever proposes them. Nodes and callers
+// can't write each other's acts.
 func TestActsNeedRoles(t *testing.T) {
 	const (
 		hold, release = `{"hold_id":"case","reason":"r"}`, `{"hold_id":"case","reason":"over"}`

@@ -39,8 +39,8 @@ func named(t *testing.T, id chain.ID, node string, cosign byte, own ed25519.Priv
 	}
 }
 
-// TestKeysOfNodes: a node alone says what it cosigns with, whoever leads and can write in its name. Chains
-// from before nodes signed that still verify, up to the first entry in which one did.
+// TestKeysOfNodes checks that only a node itself can register its cosigning keys, even if the
+// leader writes in its name.
 func TestKeysOfNodes(t *testing.T) {
 	r, h := begun(t, gates.Development)
 	id, own := r.View().Genesis().ChainID, seeded(1)

@@ -106,7 +106,7 @@ func TestRecover(t *testing.T) {
 	r.verify()
 }
 
-// TestRecoverRemoved: a node goes on alone also where it was to be removed, and those who stay are lost.
+// TestRecoverRemoved checks that a node can recover alone even if its removal was sealed.
 func TestRecoverRemoved(t *testing.T) {
 	r, h := cluster3(t)
 	for _, id := range []string{"n1", "n3"} {
@@ -199,7 +199,7 @@ func TestSurvivorVotesAgain(t *testing.T) {
 	}
 }
 
-// TestRecoverRefuses: nothing is changed where a node has no business to go on alone.
+// TestRecoverRefuses checks that a refused recovery changes nothing.
 func TestRecoverRefuses(t *testing.T) {
 	empty := newReplica(t, ledgertest.NewMemory())
 	empty.apply(newHistory(t).servers("n1"))
@@ -233,8 +233,8 @@ func TestRecoverRefuses(t *testing.T) {
 	}
 }
 
-// TestOlderEpochStandsApart: who has entries that the survivor lacked can't be made to
-// follow it, whether by a manifest or by its log.
+// TestOlderEpochStandsApart checks that a node with entries that the survivor lacked can't follow
+// it, by a manifest or by its log.
 func TestOlderEpochStandsApart(t *testing.T) {
 	survivor, h := cluster3(t)
 	lost := newReplica(t, ledgertest.NewMemory())
@@ -270,7 +270,7 @@ func installed(r *replica, manifest []byte, index uint64) bool {
 	}
 }
 
-// TestReplayRefusesRecovery: what a recovery must be for a verifier.
+// TestReplayRefusesRecovery checks that a verifier rejects malformed recoveries.
 func TestReplayRefusesRecovery(t *testing.T) {
 	r, h := cluster3(t)
 	at := int(r.store.Meta().Head.Size)

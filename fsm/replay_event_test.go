@@ -12,8 +12,8 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// TestAlteredDecision: what a denial, or a request, says of its verdict in its payload is what its header
-// says, and until when approvals may come what policy says. The one that differs is named.
+// TestAlteredDecision checks that the payload of a denial or request must agree with its header and
+// the policy, and that the error names the difference.
 func TestAlteredDecision(t *testing.T) {
 	r, h := begun(t, gates.Production)
 	v := r.View()
@@ -52,7 +52,7 @@ func TestAlteredDecision(t *testing.T) {
 	}
 }
 
-// TestReplayGoesOn: who asks for it is told of every verdict that does not follow.
+// TestReplayGoesOn checks that Wrong is called for every verdict that doesn't follow.
 func TestReplayGoesOn(t *testing.T) {
 	r, h := begun(t, gates.Production)
 	v := r.View()
@@ -88,7 +88,8 @@ func TestReplayGoesOn(t *testing.T) {
 	}
 }
 
-// TestVerdictsCompared: an error names what of a verdict differs, and has both values.
+// TestVerdictsCompared checks that an error names the parts of a verdict that differ, with both
+// values.
 func TestVerdictsCompared(t *testing.T) {
 	r, h := begun(t, gates.Production)
 	r.results(h.batch(1, h.gated(r.View(), "a", 3_000)))

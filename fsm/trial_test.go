@@ -14,8 +14,8 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// TestTrial: verdicts that would differ are grouped, counted, and told with examples;
-// the bounds hold, and what does not follow from the chain is still found.
+// TestTrial checks that differing verdicts are grouped and counted with examples, within the
+// bounds, and that a trial still finds entries that don't follow.
 func TestTrial(t *testing.T) {
 	r, h := begun(t, gates.Production)
 	v := r.View()
@@ -78,7 +78,8 @@ func TestTrial(t *testing.T) {
 	}
 }
 
-// TestTrialEmergency: what an emergency let in was to wait by policy, and is listed as on record.
+// TestTrialEmergency checks that an event that an emergency let in is compared as one that required
+// approval.
 func TestTrialEmergency(t *testing.T) {
 	r, h := begun(t, gates.Production)
 	p := h.urgently(r, "site")
@@ -106,8 +107,8 @@ func TestTrialEmergency(t *testing.T) {
 	}
 }
 
-// TestTrialRefuses: what the other policy would refuse is listed, with a gate or without. What
-// only nodes write is not.
+// TestTrialRefuses checks that a trial lists the clients' events that the other policy would
+// refuse, with or without a gate.
 func TestTrialRefuses(t *testing.T) {
 	r, h := begun(t, gates.Development)
 	v := r.View()
@@ -158,8 +159,8 @@ func TestTrialRefuses(t *testing.T) {
 	}
 }
 
-// TestTrialCounts: rules of the other policy read what came before, also where the
-// policy in force had nothing counted.
+// TestTrialCounts checks that the other policy's rules see earlier events, even if the policy in
+// force counted none.
 func TestTrialCounts(t *testing.T) {
 	r, h := begun(t, gates.Development)
 	v := r.View()
@@ -185,7 +186,7 @@ func TestTrialCounts(t *testing.T) {
 	}
 }
 
-// TestShadowRule: a rule that runs in the shadow is on record, and decides nothing.
+// TestShadowRule checks that a shadow rule is recorded, but decides nothing.
 func TestShadowRule(t *testing.T) {
 	r, h := begun(t, gates.Development)
 	p, err := gates.BuiltIn(gates.Development)
@@ -206,8 +207,8 @@ func TestShadowRule(t *testing.T) {
 	r.verify()
 }
 
-// TestShadowTrial: what the rules in the shadow would have changed is counted by rule, since the
-// policy is in force; what they note alone changes nothing.
+// TestShadowTrial checks that the decisions that shadow rules would have changed are counted per
+// rule, since the policy came into force.
 func TestShadowTrial(t *testing.T) {
 	rule := func(id string, s gates.Severity, when string) gates.Rule {
 		return gates.Rule{ID: id, Branch: gates.Executive, Severity: s, When: when, Shadow: true}

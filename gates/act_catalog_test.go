@@ -59,7 +59,7 @@ func TestKindsKeepTheirGates(t *testing.T) {
 	}
 }
 
-// TestOverridesNeedGates: what policy decides about a kind binds who registers it.
+// TestOverridesNeedGates checks that a kind with an override can't be registered without a gate.
 func TestOverridesNeedGates(t *testing.T) {
 	norm := uint16(1)
 	for _, test := range []struct {

@@ -19,8 +19,8 @@ func (d decides) try(t testing.TB, s gates.State) error {
 	return err
 }
 
-// TestOldSignatureIsNoNewOne: whose approval stopped counting signs anew. The old one is in the chain, and
-// whoever has his token could give it once more.
+// TestOldSignatureIsNoNewOne checks that a voided approval needs a new signature. The old one is in
+// the chain, so a token thief could repeat it.
 func TestOldSignatureIsNoNewOne(t *testing.T) {
 	s := court(t)
 	s = asks(t, s, 12, func(p *catalog.GovernanceEscalate) {
@@ -60,9 +60,8 @@ func TestOldSignatureIsNoNewOne(t *testing.T) {
 	}
 }
 
-// TestLateDecisions: by the leader's clock a decision comes before its request's time is over, however far
-// checkpoints are. The request stays until one covers that: where it was the clock that was wrong, it is
-// decided later.
+// TestLateDecisions checks that the leader refuses decisions after the deadline by its own clock.
+// The request stays until a checkpoint covers the deadline, in case that clock was wrong.
 func TestLateDecisions(t *testing.T) {
 	s := court(t)
 	expires := now + int64(time.Hour)
@@ -94,8 +93,7 @@ func TestLateDecisions(t *testing.T) {
 	}
 }
 
-// TestDecisionsRefused: each thing that is wrong with a decision has its own error,
-// and changes nothing.
+// TestDecisionsRefused checks that each fault in a decision has its own error, and changes nothing.
 func TestDecisionsRefused(t *testing.T) {
 	s := court(t)
 	with := func(d decides, change func(*decides)) decides { change(&d); return d }
@@ -140,8 +138,8 @@ func TestDecisionsRefused(t *testing.T) {
 	}
 }
 
-// TestRoomForEachBranch: however many of one branch approve, the others that have to still can; and
-// approvals that do not count any more keep nobody out.
+// TestRoomForEachBranch checks that neither the approvals of one branch nor void ones keep another
+// branch from approving.
 func TestRoomForEachBranch(t *testing.T) {
 	s := founded(t, gates.Staging)
 	next := *s.Policy()
@@ -178,7 +176,8 @@ func TestRoomForEachBranch(t *testing.T) {
 	}
 }
 
-// TestNoSayInOnesOwn: who has something at stake in a request neither approves nor rejects it. Others do.
+// TestNoSayInOnesOwn checks that a principal can't approve or reject a request that affects it,
+// while others can.
 func TestNoSayInOnesOwn(t *testing.T) {
 	s := after(t, founded(t, gates.Staging, gates.FirstGrant{Principal: "lena", Role: gates.Judge}),
 		register("lena", "lena", "lena", ""), register("joel", "joel", "joel", ""), issue("olga", "janetoken", "jane", 0))

@@ -230,7 +230,7 @@ func TestRecoveryIsReviewed(t *testing.T) {
 	}
 }
 
-// TestRoomForEmergencies: permits that are left over keep nobody from what can't wait.
+// TestRoomForEmergencies checks that unused permits don't block an emergency.
 func TestRoomForEmergencies(t *testing.T) {
 	s := after(t, founded(t, gates.Staging), grant("olga", "rosa", gates.Responder, ""))
 	permit := func(seq uint64) (gates.State, error) {

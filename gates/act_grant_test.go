@@ -67,8 +67,7 @@ func TestRevokeOtherBranch(t *testing.T) {
 	}
 }
 
-// TestRevocationAsksAgain: a role that was revoked does not come back by what was approved
-// before.
+// TestRevocationAsksAgain checks that earlier approvals can't restore a revoked role.
 func TestRevocationAsksAgain(t *testing.T) {
 	s := asks(t, after(t, court(t), grant("olga", "carl", gates.Auditor, "")), 12, func(p *catalog.GovernanceEscalate) {
 		p.Gate, p.Workspace, p.Kind, p.Actor, p.Subject = catalog.GateAuthGrant, "system", catalog.KindAuthGrant, "olga", gates.RoleSubject(gates.Auditor, "carl")
@@ -89,7 +88,7 @@ func TestRevocationAsksAgain(t *testing.T) {
 	}
 }
 
-// TestRoomForOthers: nobody who governs less than everything fills what all share.
+// TestRoomForOthers checks that a restricted operator can't use up the limits that all share.
 func TestRoomForOthers(t *testing.T) {
 	s := founded(t, gates.Staging)
 	fill := func(s gates.State, act func(i int) act) (int, error) {

@@ -105,7 +105,7 @@ func TestHoldsRefuse(t *testing.T) {
 	}
 }
 
-// TestRoomForJudgesHolds: however many holds operators place, judges can place theirs.
+// TestRoomForJudgesHolds checks that judges can place holds, however many operators have placed.
 func TestRoomForJudgesHolds(t *testing.T) {
 	s := founded(t, gates.Production)
 	fill := func(by string) (n int, err error) {

@@ -7,7 +7,7 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// TestRoomForKeys: whoever makes principals and tokens does not use up the room for keys, which stay for ever.
+// TestRoomForKeys checks that operators can't use up the room for keys, which are never deleted.
 func TestRoomForKeys(t *testing.T) {
 	s := founded(t, gates.Staging).WithKeys(gates.MaxKeysAlone)
 	for name, test := range map[string]struct {

@@ -11,8 +11,8 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// TestDeadlines: a request expires, and a waiting period ends, only as final
-// checkpoints let time pass; a veto stays, lapses, and has the period begin anew.
+// TestDeadlines checks that requests expire and waiting periods end only by final checkpoints, and
+// that a lapsed veto restarts the waiting period.
 func TestDeadlines(t *testing.T) {
 	amend := func(p *catalog.GovernanceEscalate) {
 		p.Gate, p.Kind, p.Workspace, p.Actor, p.Subject = catalog.GateGovernanceAmend, catalog.KindGovernanceAmend, "system", "lena", gates.AmendSubject(1)
@@ -75,8 +75,8 @@ func TestDeadlines(t *testing.T) {
 	}
 }
 
-// TestApprovedHasAnEnd: whoever leads, what is approved comes in before its time is over, or
-// never; until then who may decide it can turn it down.
+// TestApprovedHasAnEnd checks that an approved event commits before its deadline or never, and can
+// be rejected until then.
 func TestApprovedHasAnEnd(t *testing.T) {
 	s, err := approves("anna", 10).on(t, court(t))
 	if err != nil {
@@ -104,8 +104,8 @@ func TestApprovedHasAnEnd(t *testing.T) {
 	}
 }
 
-// TestRooms: whatever waits, there is room for what governs, and for vetoes before all; and
-// nobody takes all of that.
+// TestRooms checks that pending requests never block acts or vetoes, and that one principal can't
+// fill a room.
 func TestRooms(t *testing.T) {
 	s := founded(t, gates.Staging)
 	seq := uint64(10)

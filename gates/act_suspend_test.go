@@ -37,9 +37,8 @@ func TestCriticalRuleSuspends(t *testing.T) {
 	}
 }
 
-// TestRestoredDecidesAnew: an approval that stopped counting does not come back with what its
-// giver had lost: nobody's word is to let an event in by what happens to somebody else. Who
-// has it back approves once more, and so does who has a new key.
+// TestRestoredDecidesAnew checks that an approval doesn't count again when its approver is restored
+// or gets a new key. The approver must repeat it.
 func TestRestoredDecidesAnew(t *testing.T) {
 	s, err := approves("anna", 10).on(t, court(t))
 	if err != nil {

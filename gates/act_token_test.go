@@ -23,8 +23,8 @@ func approved(a act) act {
 	return a
 }
 
-// TestBranchesHaveASayInTokens: who gets a token of somebody may keep it, and who takes the last one
-// shuts him out. So the branches that he acts for are asked, as they are about the roles themselves.
+// TestBranchesHaveASayInTokens checks that a principal's branches must approve its tokens. The
+// issuer could keep a copy, and revoking the last one locks the principal out.
 func TestBranchesHaveASayInTokens(t *testing.T) {
 	out := founded(t, gates.Staging, gates.FirstGrant{Principal: "otto", Role: gates.Operator}, gates.FirstGrant{Principal: "otto", Role: gates.Judge, Scope: "workspace=prod"},
 		gates.FirstGrant{Principal: "omar", Role: gates.Judge}, gates.FirstGrant{Principal: "paul", Role: gates.Approver, Scope: "workspace=prod"})
@@ -79,8 +79,8 @@ func TestBranchesHaveASayInTokens(t *testing.T) {
 	}
 }
 
-// TestKeptTokenIsNoJudge: who issued a token before its principal was a judge is none by it, nor by a
-// key that he registers with it.
+// TestKeptTokenIsNoJudge checks that the issuer of a token doesn't become a judge through it, or
+// through a key registered with it.
 func TestKeptTokenIsNoJudge(t *testing.T) {
 	s := after(t, founded(t, gates.Staging), issue("olga", "rosatoken", "rosa", 0), approved(issue("olga", "joeltoken", "joel", 0)))
 	if err := grant("olga", "rosa", gates.Judge, "workspace=prod").try(t, s); !errors.Is(err, gates.ErrTokenKept) {
@@ -100,8 +100,8 @@ func TestKeptTokenIsNoJudge(t *testing.T) {
 	}
 }
 
-// TestJudgeReplacesStolenToken: whoever stole the only operator's token is put out by a judge and an approver:
-// the one entry that gives the operator another token ends all that she had.
+// TestJudgeReplacesStolenToken checks that a judge and an approver can lock out the thief of the
+// only operator's token, with one entry that replaces all its tokens.
 func TestJudgeReplacesStolenToken(t *testing.T) {
 	for _, env := range []gates.Environment{gates.Staging, gates.Production} {
 		s := after(t, founded(t, env), issue("olga", "annatoken", "anna", 0), approved(issue("olga", "janetoken", "jane", 0)), approved(issue("olga", "joeltoken", "joel", 0)))
@@ -163,8 +163,8 @@ func TestJudgeReplacesStolenToken(t *testing.T) {
 	}
 }
 
-// TestJudgeReplacesJudgesToken: whoever stole the token of one of two judges suspends everybody but the other one,
-// as fast as that one restores them. The two put him out: one asks, and the other one has his key.
+// TestJudgeReplacesJudgesToken checks that two judges can lock out the thief of one judge's token:
+// the other judge asks, and the victim approves with its key.
 func TestJudgeReplacesJudgesToken(t *testing.T) {
 	s := after(t, founded(t, gates.Production), approved(issue("olga", "janetoken", "jane", 0)), approved(issue("olga", "joeltoken", "joel", 0)), register("joel", "joel", "joel", ""))
 	for _, who := range []string{"olga", "anna", "abel", "lena", "luis"} {
@@ -209,8 +209,8 @@ func TestJudgeReplacesJudgesToken(t *testing.T) {
 	}
 }
 
-// TestOperatorEndsJudgesToken: whoever stole one of a judge's tokens can end her others, so that she approves
-// nothing. An operator and the other judge put him out.
+// TestOperatorEndsJudgesToken checks that an operator and a second judge can lock out a thief who
+// has revoked a judge's other tokens.
 func TestOperatorEndsJudgesToken(t *testing.T) {
 	s := after(t, founded(t, gates.Production), approved(issue("olga", "janetoken", "jane", 0)), approved(issue("olga", "stolen01", "jane", 0)), approved(issue("olga", "joeltoken", "joel", 0)),
 		register("joel", "joel", "joel", ""), suspend("jane", "olga", "", "", now+1), end("jane", "janetoken"), restore("joel", "olga", ""))
@@ -238,8 +238,8 @@ func TestOperatorEndsJudgesToken(t *testing.T) {
 	}
 }
 
-// TestWayBackIn: where nobody of the executive branch comes in any more, as when all tokens are over, a judge has an
-// operator get one once legislators had others approve that.
+// TestWayBackIn checks that a judge can issue an operator's token after all executive tokens have
+// expired, once legislators have named other approvers.
 func TestWayBackIn(t *testing.T) {
 	s := after(t, founded(t, gates.Production), register("joel", "joel", "joel", ""), end("olga", "olgatoken"))
 	next := *s.Policy()

@@ -10,7 +10,7 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// TestWhoVetoes: nobody who is suspended, or judges one workspace, vetoes any more. In older chains they did.
+// TestWhoVetoes checks that suspended and restricted judges can't veto.
 func TestWhoVetoes(t *testing.T) {
 	s := after(t, court(t), suspend("joel", "jane", "", "", now+1), grant("olga", "nina", gates.Reader, ""))
 	scoped := founded(t, gates.Staging, gates.FirstGrant{Principal: "jude", Role: gates.Judge, Scope: "workspace=prod"})
@@ -39,7 +39,7 @@ func TestWhoVetoes(t *testing.T) {
 	}
 }
 
-// TestVetoOfNoRequest: a veto names a request that waits and is no veto, from the first.
+// TestVetoOfNoRequest checks that a veto must name a pending request that is not a veto itself.
 func TestVetoOfNoRequest(t *testing.T) {
 	veto := func(s gates.State, seq uint64, judge, target string) (gates.State, error) {
 		return s.Fold(gates.Fact{

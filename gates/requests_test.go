@@ -101,8 +101,8 @@ func court(t testing.TB) gates.State {
 	return asks(t, asks(t, s, 10, nil), 11, nil)
 }
 
-// TestApprovalsStopCounting: what an approval rests on must still be so when the event
-// is let in.
+// TestApprovalsStopCounting checks that an approval's conditions must still hold when the event
+// commits.
 func TestApprovalsStopCounting(t *testing.T) {
 	s := court(t)
 	if err := s.Granted(10); !errors.Is(err, gates.ErrUnapproved) {
@@ -139,8 +139,8 @@ func enact(s gates.State, next *gates.Policy) act {
 	return act{by: "lena", kind: catalog.KindGovernanceAmend, payload: s.AmendPayload(next, "")}
 }
 
-// TestAmendmentKeepsApprovals: an approval counts as long as policy asks the same of its
-// request, and does not any more once that has changed.
+// TestAmendmentKeepsApprovals checks that an approval counts only while the policy has the same
+// requirements for its request.
 func TestAmendmentKeepsApprovals(t *testing.T) {
 	approved, err := approves("anna", 10).on(t, court(t))
 	if err != nil {
