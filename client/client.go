@@ -189,5 +189,6 @@ func (a authorized) Do(r *http.Request) (*http.Response, error) {
 		}
 		return nil, connect.NewError(connect.CodeUnauthenticated, err)
 	}
+	//exonode:exempt it only carries RPCs, and the cluster records what they change
 	return a.http.Do(r)
 }
