@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -337,7 +338,7 @@ func (n *node) Head(ctx context.Context, r *exonodev1.HeadRequest) (*exonodev1.H
 		root[0] ^= 1
 	}
 	return &exonodev1.HeadResponse{Head: &exonodev1.ChainHead{
-		Size: n.c.head.Size, Hash: n.c.head.Hash[:], TimeUnixNano: n.c.head.Time, Root: root[:],
+		Size: n.c.head.Size, Hash: bytes.Clone(n.c.head.Hash[:]), TimeUnixNano: n.c.head.Time, Root: root[:],
 		ChainId: n.c.id.String(), Epoch: n.c.epoch,
 	}}, nil
 }
