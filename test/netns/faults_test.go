@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -280,45 +281,51 @@ type tcp struct {
 	waiting uint64
 }
 
-// established are the IPv4 connections that hold on a process's host, by the kernel's
-// word, with ports of its own that are not a node's: those that were opened there.
+// established returns the connections that were opened on a process's host. They include IPv6,
+// which a node uses for a peer that it first found by that address.
 func established(t *testing.T, p *process) []tcp {
 	t.Helper()
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/tcp", p.cmd.Process.Pid))
+	path := fmt.Sprintf("/proc/%d/net/tcp", p.cmd.Process.Pid)
+	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+	text6, _ := os.ReadFile(path + "6") // missing in a kernel without IPv6
+	text = append(text, text6...)
 	var out []tcp
 	for line := range strings.Lines(string(text)) {
 		f := strings.Fields(line)
 		if len(f) < 5 || f[3] != "01" {
 			continue
 		}
-		_, local := endpoint(t, f[1])
-		addr, port := endpoint(t, f[2])
+		local := endpoint(t, f[1]).Port()
 		queued, _, _ := strings.Cut(f[4], ":")
 		waiting, err := strconv.ParseUint(queued, 16, 64)
 		if err != nil {
 			t.Fatalf("connection %q: %v", line, err)
 		}
 		if local != peerPort && local != apiPort && local != gossipPort {
-			out = append(out, tcp{local, fmt.Sprintf("%s:%d", addr, port), waiting})
+			out = append(out, tcp{local, endpoint(t, f[2]).String(), waiting})
 		}
 	}
 	return out
 }
 
-// endpoint reads an address of /proc/net/tcp: a number as it lies in the memory of a
-// little-endian machine, and a port.
-func endpoint(t *testing.T, s string) (string, uint16) {
+// endpoint reads an address of /proc/net/tcp or tcp6: little-endian words of four bytes, and a
+// port.
+func endpoint(t *testing.T, s string) netip.AddrPort {
 	t.Helper()
 	addr, port, _ := strings.Cut(s, ":")
 	b, err := hex.DecodeString(addr)
 	p, perr := strconv.ParseUint(port, 16, 16)
-	if err = errors.Join(err, perr); err != nil || len(b) != 4 {
+	if err = errors.Join(err, perr); err != nil || len(b) != 4 && len(b) != 16 {
 		t.Fatalf("endpoint %q: %v", s, err)
 	}
-	return fmt.Sprintf("%d.%d.%d.%d", b[3], b[2], b[1], b[0]), uint16(p)
+	for word := range slices.Chunk(b, 4) {
+		slices.Reverse(word)
+	}
+	ip, _ := netip.AddrFromSlice(b) // the length is checked
+	return netip.AddrPortFrom(ip.Unmap(), uint16(p))
 }
 
 // dead are connections that a process opened, and that carry in one direction alone.
@@ -334,7 +341,7 @@ func (s *stage) halfOpen(p *process, on *netns.Host, port uint16, sent bool, to 
 	s.t.Helper()
 	cut := dead{of: p}
 	for _, c := range established(s.t, p) {
-		i := slices.IndexFunc(to, func(n *nodeAt) bool { return n.host.At(port) == c.peer })
+		i := slices.IndexFunc(to, func(n *nodeAt) bool { return n.host.At(port) == c.peer || n.host.At6(port) == c.peer })
 		if i < 0 {
 			continue
 		}

@@ -36,6 +36,9 @@ func (h *Host) Addr() netip.Addr { return h.addr }
 // At returns the host's address with a port, as host:port.
 func (h *Host) At(port uint16) string { return netip.AddrPortFrom(h.addr, port).String() }
 
+// At6 is like At, for the host's link-local IPv6 address without a zone.
+func (h *Host) At6(port uint16) string { return netip.AddrPortFrom(h.addr6, port).String() }
+
 // tool returns a command that runs a packet filter program on the host.
 func (h *Host) tool(name string, args ...string) command {
 	return append(ip("netns", "exec", h.ns, name, "-w", "10"), args...)
