@@ -298,6 +298,7 @@ func (c *Coder) head(major byte, v, limit uint64) uint64 {
 }
 
 // appendHead appends the head of a CBOR item. Numbers from 24 on follow in 1, 2, 4 or 8 bytes.
+// It repeats package chain/cbor, because packages in internal may not import chain.
 func appendHead(b []byte, major byte, v uint64) []byte {
 	if v < 24 {
 		return append(b, major|byte(v))
