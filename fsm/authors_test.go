@@ -9,8 +9,8 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// TestActsNeedRoles checks that acts need their roles, whoever proposes them. Nodes and callers
-// can't write each other's acts.
+// TestActsNeedRoles checks that the state machine rejects an act whose author lacks the required
+// role. Nodes and callers can't write each other's acts.
 func TestActsNeedRoles(t *testing.T) {
 	const (
 		hold, release = `{"hold_id":"case","reason":"r"}`, `{"hold_id":"case","reason":"over"}`

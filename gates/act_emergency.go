@@ -39,8 +39,8 @@ func reviewSequence(r *Review) uint64 { return r.Sequence }
 
 // Limits of emergencies.
 const (
-	// MaxReviews limits the number of open reviews. At the limit, or if one is overdue, nobody
-	// can declare another emergency.
+	// MaxReviews limits the number of open reviews. New emergencies are refused while the limit
+	// is reached or a review is overdue.
 	MaxReviews = 2
 	// MaxReviewTime is how long a review may be left open.
 	MaxReviewTime = 30 * 24 * time.Hour

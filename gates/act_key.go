@@ -65,8 +65,8 @@ func foldKeyRegister(s *State, f *Fact) error {
 	return nil
 }
 
-// lent reports whether someone who could not grant all rights of a credential's principal may
-// have a copy of the credential. For a token that has just been revoked, this is unknown.
+// lent reports whether a token's issuer, who may have kept a copy, lacks the authority to grant
+// all of its principal's rights. A token that is no longer in the state counts as lent.
 func (s *State) lent(credential string) bool {
 	_, id, shown := strings.Cut(credential, ":")
 	t, ok := s.Token(id)

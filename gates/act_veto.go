@@ -68,7 +68,7 @@ func vetoApprovable(s *State, signs func(principal string) bool) error {
 }
 
 // fileVeto records the principal of a request that is a veto. Each principal can veto a request
-// only once, so that nobody can block it forever.
+// only once, so repeated vetoes can't block it forever.
 func fileVeto(s *State, f *Fact, q *Request) error {
 	if !IsVeto(q.Workspace, q.Kind) {
 		return nil

@@ -81,7 +81,7 @@ func TestVetoOfNoRequest(t *testing.T) {
 	if _, err := veto(own, 22, "joel", "21"); err != nil {
 		t.Errorf("another judge's: %v", err)
 	}
-	// What it stays may end for another reason: then it is over, too.
+	// A veto expires when its target ends for another reason.
 	if d := s.Due(); len(d.Expired) != 0 {
 		t.Errorf("over before its target: %+v", d)
 	}

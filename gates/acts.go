@@ -17,7 +17,7 @@ import (
 // the kinds themselves. Each file act_*.go defines its rows next to their folds, and
 // testdata/acts.txt shows the whole table.
 //
-// What a row does with given bytes never changes, since all versions must fold a chain alike.
+// Never change how a row folds existing entries: all versions must reach the same state.
 type Act struct {
 	// Kind is the kind's name. Its payload is defined in catalog/data/kinds.tsv.
 	Kind string
@@ -178,7 +178,7 @@ func (a *Act) apply(s *State, f *Fact) error {
 	if err := a.fold(s, f); err != nil {
 		return err
 	}
-	return before.heard(f) // last, so that nobody is asked to approve an invalid act
+	return before.heard(f) // checked last, so invalid acts never reach approvers
 }
 
 // Subject returns the subject of an act with a payload, or "" if the act has none.
