@@ -1,5 +1,7 @@
 package chain
 
+import "strings"
+
 // FormatVersion is the version of the header format that this package reads and writes.
 const FormatVersion = 1
 
@@ -61,7 +63,7 @@ type Verdict struct {
 	Declared   *Effect       // 4: declared by the submitter
 	Effective  Effect        // 5, always: element-wise maximum of gate and declared
 	Rules      []RuleOutcome // 6
-	Counts     []Count       // 7: the rate counts that were used, sorted by name
+	Counts     []Count       // 7: the rate counts and facts that were used, sorted by name
 	Profile    string        // 8: evaluator profile, "thresholds/1" or "cel/1"
 	Request    uint64        // 9: sequence of the governance.escalate entry whose request was approved
 	Permit     uint64        // 10: sequence of the governance.permit or .warn entry for the reported operation
@@ -89,11 +91,15 @@ type RuleOutcome struct {
 	Failed   bool   // 2: the condition could not be evaluated
 }
 
-// Count is a rate count that an evaluation used.
+// Count is a rate count or a fact that an evaluation used.
 type Count struct {
 	Name  string // 0, always
 	Value uint64 // 1, always
 }
+
+// Fact returns the name and JSON value of a payload's field, if the count stands for one. Its name
+// then has the form name=value. The value is "" if the payload had none that a verdict can hold.
+func (c Count) Fact() (name, value string, ok bool) { return strings.Cut(c.Name, "=") }
 
 // Envelope is the part of an entry that can be redacted. It is encoded as a CBOR map; the comments
 // give the keys.

@@ -88,6 +88,8 @@ type Verdict struct {
 	Request   uint64            `json:"request,omitempty"`
 	Permit    uint64            `json:"permit,omitempty"`
 	Emergency uint64            `json:"emergency,omitempty"`
+	// Facts are the payload's fields that the verdict holds. Unknown ones are null.
+	Facts map[string]json.RawMessage `json:"facts,omitempty"`
 }
 
 // Rule is a rule that fired or failed.
@@ -171,13 +173,24 @@ func NewVerdict(v *chain.Verdict) *Verdict {
 	for _, r := range v.Rules {
 		j.Rules = append(j.Rules, Rule{ID: r.ID, Severity: r.Severity, Failed: r.Failed})
 	}
-	if len(v.Counts) > 0 {
-		j.Counts = make(map[string]uint64, len(v.Counts))
-		for _, c := range v.Counts {
-			j.Counts[c.Name] = c.Value
+	for _, c := range v.Counts {
+		switch name, value, fact := c.Fact(); {
+		case fact && value == "":
+			put(&j.Facts, name, json.RawMessage("null"))
+		case fact && json.Valid([]byte(value)):
+			put(&j.Facts, name, json.RawMessage(value))
+		default:
+			put(&j.Counts, c.Name, c.Value)
 		}
 	}
 	return j
+}
+
+func put[V any](m *map[string]V, key string, value V) {
+	if *m == nil {
+		*m = make(map[string]V)
+	}
+	(*m)[key] = value
 }
 
 func newEffect(e *chain.Effect) Effect {

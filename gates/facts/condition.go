@@ -1,0 +1,175 @@
+package facts
+
+import (
+	"math/big"
+	"slices"
+	"strings"
+)
+
+// Answer is the result of a condition. With this order, && is the minimum and || the maximum.
+type Answer int8
+
+// The answers. Unknown means that the result depends on a fact that is unknown or of another type.
+const (
+	No Answer = iota - 1
+	Unknown
+	Yes
+)
+
+func answer(holds bool) Answer {
+	if holds {
+		return Yes
+	}
+	return No
+}
+
+// Header has the fields of an event that conditions can read besides facts.
+type Header struct{ Workspace, Source, Kind, Subject, Principal string }
+
+// headerPrefix starts the names of a Header's fields. All other names are those of facts.
+const headerPrefix = "event."
+
+// HeaderNames returns the names of a Header's fields in conditions.
+func HeaderNames() []string {
+	return []string{"event.workspace", "event.source", "event.kind", "event.subject", "event.principal"}
+}
+
+// Condition is a parsed condition. It is never modified.
+type Condition struct {
+	// op is "||", "&&" or "!" with operands. Otherwise, it compares name with literal.
+	op            string
+	operands      []*Condition
+	name, literal string
+}
+
+// Eval evaluates the condition for an event.
+func (c *Condition) Eval(h *Header, s Set) Answer {
+	return c.eval(func(name string) string {
+		if !strings.HasPrefix(name, headerPrefix) {
+			return s.Value(name)
+		}
+		return quote([]string{h.Workspace, h.Source, h.Kind, h.Subject, h.Principal}[slices.Index(HeaderNames(), name)])
+	})
+}
+
+func (c *Condition) eval(value func(name string) string) Answer {
+	switch c.op {
+	case "!":
+		return -c.operands[0].eval(value)
+	case "&&":
+		return min(c.operands[0].eval(value), c.operands[1].eval(value))
+	case "||":
+		return max(c.operands[0].eval(value), c.operands[1].eval(value))
+	}
+	return compare(value(c.name), c.op, c.literal)
+}
+
+var (
+	// orders maps each operator to the results of a comparison for which it holds.
+	orders   = map[string][]int{"==": {0}, "!=": {-1, 1}, "<": {-1}, "<=": {-1, 0}, ">": {1}, ">=": {0, 1}}
+	searches = map[string]func(text, part string) bool{"startsWith": strings.HasPrefix, "endsWith": strings.HasSuffix, "contains": strings.Contains}
+)
+
+func compare(value, op, literal string) Answer {
+	holds := func(order int) Answer { return answer(slices.Contains(orders[op], order)) }
+	text, isText := unquote(value)
+	if want, ok := unquote(literal); ok {
+		switch search := searches[op]; {
+		case !isText:
+			return Unknown
+		case search != nil:
+			return answer(search(text, want))
+		}
+		return holds(strings.Compare(text, want))
+	}
+	if isText { // amounts are often written as strings, to keep their digits
+		value = text
+	}
+	if want, got := number(literal), number(value); want != nil && got != nil {
+		return holds(got.Cmp(want))
+	}
+	if boolean(literal) && boolean(value) {
+		return holds(strings.Compare(value, literal))
+	}
+	return Unknown
+}
+
+func boolean(text string) bool { return text == "true" || text == "false" }
+
+// number returns the exact value of a decimal number, or nil.
+func number(text string) *big.Rat {
+	if !numberForm.MatchString(text) {
+		return nil
+	}
+	r, _ := new(big.Rat).SetString(text)
+	return r
+}
+
+// comparisons returns the comparisons in the condition.
+func (c *Condition) comparisons() (all []*Condition) {
+	if c.name != "" {
+		return []*Condition{c}
+	}
+	for _, operand := range c.operands {
+		all = append(all, operand.comparisons()...)
+	}
+	return all
+}
+
+// Reads returns the names of the facts that the condition reads, sorted.
+func (c *Condition) Reads() (names []string) {
+	for _, comparison := range c.comparisons() {
+		if !strings.HasPrefix(comparison.name, headerPrefix) {
+			names = append(names, comparison.name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// maxTrials limits the combinations of values that Never tries.
+const maxTrials = 10_000
+
+// Never reports whether no values can make the condition hold. It tries values on each side of each
+// literal. If there are too many, or the condition searches in texts, it returns false.
+func (c *Condition) Never() bool {
+	var names []string
+	candidates := make(map[string][]string)
+	for _, comparison := range c.comparisons() {
+		if searches[comparison.op] != nil {
+			return false
+		}
+		if candidates[comparison.name] == nil {
+			names = append(names, comparison.name)
+		}
+		candidates[comparison.name] = append(candidates[comparison.name], around(comparison.literal)...)
+	}
+	for trial := range maxTrials {
+		values, rest := make(map[string]string), trial
+		for _, name := range names {
+			values[name] = candidates[name][rest%len(candidates[name])]
+			rest /= len(candidates[name])
+		}
+		if rest > 0 {
+			return true // all combinations were tried
+		}
+		if c.eval(func(name string) string { return values[name] }) == Yes {
+			break
+		}
+	}
+	return false
+}
+
+// around returns a literal and its neighbours.
+func around(literal string) []string {
+	if boolean(literal) {
+		return []string{"true", "false"}
+	}
+	n := number(literal)
+	if n == nil {
+		return []string{literal, quote("\x00")}
+	}
+	const places = 12
+	step := big.NewRat(1, 1e12)
+	return []string{literal, new(big.Rat).Sub(n, step).FloatString(places), new(big.Rat).Add(n, step).FloatString(places)}
+}
