@@ -98,6 +98,7 @@ const (
 	KindGovernanceEscalate        = "governance.escalate"
 	KindGovernanceExpire          = "governance.expire"
 	KindGovernanceGenesis         = "governance.genesis"
+	KindGovernanceGrantExpire     = "governance.grant.expire"
 	KindGovernancePermit          = "governance.permit"
 	KindGovernanceReject          = "governance.reject"
 	KindGovernanceReviewClose     = "governance.review.close"
@@ -298,11 +299,12 @@ var kinds = [...]Kind{
 		{Name: "reason", Type: TypeString},
 		{Name: "count", Type: TypeInteger, Optional: true},
 	}},
-	{Name: KindAuthGrant, Subsystem: "auth", Item: "H-11", Gate: GateAuthGrant, SchemaVersion: 1, Fields: []Field{
+	{Name: KindAuthGrant, Subsystem: "auth", Item: "H-11", Gate: GateAuthGrant, SchemaVersion: 2, Fields: []Field{
 		{Name: "principal", Type: TypeString},
 		{Name: "role", Type: TypeString},
 		{Name: "scope", Type: TypeString},
 		{Name: "granted_by", Type: TypeString},
+		{Name: "ttl_secs", Type: TypeInteger, Optional: true},
 	}},
 	{Name: KindAuthKeyRegister, Subsystem: "auth", Item: "H-11", SchemaVersion: 2, Fields: []Field{
 		{Name: "principal", Type: TypeString},
@@ -736,6 +738,10 @@ var kinds = [...]Kind{
 		{Name: "environment", Type: TypeString},
 		{Name: "rules", Type: TypeArray, Elem: TypeString},
 		{Name: "policy", Type: TypeObject},
+	}},
+	{Name: KindGovernanceGrantExpire, Subsystem: "governance", Item: "C-2", SchemaVersion: 1, Fields: []Field{
+		{Name: "principal", Type: TypeString},
+		{Name: "grant_seq", Type: TypeInteger},
 	}},
 	{Name: KindGovernancePermit, Subsystem: "governance", Item: "C-2", SchemaVersion: 1, Fields: []Field{
 		{Name: "gate", Type: TypeString},

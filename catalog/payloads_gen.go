@@ -171,6 +171,7 @@ type AuthGrant struct {
 	Role      string `json:"role"`
 	Scope     string `json:"scope"`
 	GrantedBy string `json:"granted_by"`
+	TTLSecs   int64  `json:"ttl_secs,omitempty"`
 }
 
 // AuthKeyRegister is the payload of kind auth.key.register.
@@ -744,6 +745,12 @@ type GovernanceGenesis struct {
 	Environment string       `json:"environment"`
 	Rules       List[string] `json:"rules"`
 	Policy      Object       `json:"policy"`
+}
+
+// GovernanceGrantExpire is the payload of kind governance.grant.expire.
+type GovernanceGrantExpire struct {
+	Principal string `json:"principal"`
+	GrantSeq  int64  `json:"grant_seq"`
 }
 
 // GovernancePermit is the payload of kind governance.permit.
@@ -1516,6 +1523,8 @@ func KindOf(payload any) string {
 		return KindGovernanceExpire
 	case GovernanceGenesis, *GovernanceGenesis:
 		return KindGovernanceGenesis
+	case GovernanceGrantExpire, *GovernanceGrantExpire:
+		return KindGovernanceGrantExpire
 	case GovernancePermit, *GovernancePermit:
 		return KindGovernancePermit
 	case GovernanceReject, *GovernanceReject:

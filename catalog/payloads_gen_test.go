@@ -102,6 +102,7 @@ var payloads = []struct {
 	{KindGovernanceEscalate, &GovernanceEscalate{}},
 	{KindGovernanceExpire, &GovernanceExpire{}},
 	{KindGovernanceGenesis, &GovernanceGenesis{}},
+	{KindGovernanceGrantExpire, &GovernanceGrantExpire{}},
 	{KindGovernancePermit, &GovernancePermit{}},
 	{KindGovernanceReject, &GovernanceReject{}},
 	{KindGovernanceReviewClose, &GovernanceReviewClose{}},

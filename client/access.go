@@ -14,6 +14,8 @@ type Principal struct {
 	Keys        []Key        `json:"keys,omitempty"`
 	Tokens      []Token      `json:"tokens,omitempty"`
 	Suspensions []Suspension `json:"suspensions,omitempty"`
+	// Teams are those in which the policy lists the principal. A grant of the role "team:NAME" adds others.
+	Teams []string `json:"teams,omitempty"`
 }
 
 // Grant is a role with a scope, such as "workspace=prod kind=agent source=ci". An empty scope
@@ -24,6 +26,8 @@ type Grant struct {
 	// Sequence is the entry that granted the role; 0 is the genesis entry.
 	Sequence uint64 `json:"sequence"`
 	By       string `json:"granted_by,omitempty"`
+	// Expires is zero if the grant doesn't expire.
+	Expires time.Time `json:"expires,omitzero"`
 }
 
 // Key is a public key with which a principal signs decisions.
@@ -75,9 +79,9 @@ func (r Reader) Principals(ctx context.Context, at *uint64) ([]Principal, error)
 }
 
 func principal(p *exonodev1.Principal) Principal {
-	out := Principal{Name: p.GetName()}
+	out := Principal{Name: p.GetName(), Teams: p.GetTeams()}
 	for _, g := range p.GetGrants() {
-		out.Grants = append(out.Grants, Grant{Role: g.GetRole(), Scope: g.GetScope(), Sequence: g.GetSequence(), By: g.GetGrantedBy()})
+		out.Grants = append(out.Grants, Grant{Role: g.GetRole(), Scope: g.GetScope(), Sequence: g.GetSequence(), By: g.GetGrantedBy(), Expires: unix(g.GetExpiresUnixNano())})
 	}
 	for _, k := range p.GetKeys() {
 		out.Keys = append(out.Keys, Key{ID: k.GetId(), Public: k.GetPublicKey(), Revoked: k.GetRevoked(), Sequence: k.GetSequence()})
@@ -104,7 +108,17 @@ func unix(ns int64) time.Time {
 // change takes effect once it is approved. This applies to all changes of principals, tokens and
 // keys.
 func (c *Client) Grant(ctx context.Context, principal, role, scope string) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).Grant, &exonodev1.GrantRequest{Principal: principal, Role: role, Scope: scope}))
+	return c.GrantFor(ctx, principal, role, scope, 0)
+}
+
+// GrantFor is like Grant, but the grant expires ttl after it takes effect, rounded up to whole
+// seconds. 0 means never. The role "team:NAME" makes the principal a member of a team.
+func (c *Client) GrantFor(ctx context.Context, principal, role, scope string, ttl time.Duration) (uint64, error) {
+	seconds := int64(ttl / time.Second)
+	if rest := ttl % time.Second; rest != 0 {
+		seconds += int64(rest / rest.Abs())
+	}
+	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).Grant, &exonodev1.GrantRequest{Principal: principal, Role: role, Scope: scope, TtlSeconds: seconds}))
 }
 
 // Revoke takes a role from a principal. Role and scope must be those of the grant.

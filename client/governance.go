@@ -46,6 +46,20 @@ type Request struct {
 	MissingBranches []string   `json:"missing_branches,omitempty"`
 	Roles           []string   `json:"roles,omitempty"`
 	Approvals       []Approval `json:"approvals,omitempty"`
+	// Teams are the approvals that the policy's protect list still requires. One approval can count
+	// for several.
+	Teams []TeamNeed `json:"teams,omitempty"`
+	// Facts are the payload's fields that the policy read, as JSON texts. Unknown ones are "".
+	Facts map[string]string `json:"facts,omitempty"`
+}
+
+// TeamNeed is a number of approvals that a request still needs from some teams.
+type TeamNeed struct {
+	// Teams is empty if every approver and team member may approve.
+	Teams   []string `json:"teams,omitempty"`
+	Missing int      `json:"missing"`
+	// Who lists the principals who could give the approvals.
+	Who []string `json:"who"`
 }
 
 // Approval is one principal's approval of a request.
@@ -67,7 +81,10 @@ func requestFrom(p *exonodev1.Request) Request {
 		Sequence: p.GetSequence(), State: p.GetState(), Workspace: p.GetWorkspace(), Source: p.GetSource(), ID: p.GetId(),
 		Kind: p.GetKind(), Subject: p.GetSubject(), Digest: p.GetDigest(), Gate: p.GetGate(), Actor: p.GetActor(), OnBehalfOf: p.GetOnBehalfOf(),
 		Opened: unix(p.GetOpenedUnixNano()), Expires: unix(p.GetExpiresUnixNano()), Commits: unix(p.GetCommitsUnixNano()),
-		Missing: int(p.GetMissing()), MissingBranches: p.GetMissingBranches(), Roles: p.GetRoles(),
+		Missing: int(p.GetMissing()), MissingBranches: p.GetMissingBranches(), Roles: p.GetRoles(), Facts: p.GetFacts(),
+	}
+	for _, t := range p.GetTeams() {
+		r.Teams = append(r.Teams, TeamNeed{Teams: t.GetTeams(), Missing: int(t.GetMissing()), Who: t.GetWho()})
 	}
 	for _, a := range p.GetApprovals() {
 		by := a.GetPrincipal()

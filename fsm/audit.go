@@ -97,7 +97,7 @@ func (c *content) check(s gates.State) (fits bool, err error) {
 	accepted := c.workspace != catalog.SystemWorkspace && !s.Catalog().Retired(c.kind) && s.Policy() != nil && s.Policy().UnknownKinds == gates.AcceptUnknown
 	builtIn := kind.Schema == nil
 	switch {
-	case !known && accepted, known && builtIn && accepted && c.version == 0: // older releases may not have this built-in kind
+	case !known && accepted, known && kind.SchemaVersion == 0, known && builtIn && accepted && c.version == 0: // older releases may not have this built-in kind
 		if c.missing {
 			return false, nil
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/gates/fields"
 )
 
@@ -217,7 +218,7 @@ func (r *Replay) submitted(o *chain.Outline) bool {
 
 // evaluatedAgain evaluates an ordinary event again, without decoding the rest of its entry. It returns
 // false and changes nothing if the result differs from the recorded verdict, or if the verdict
-// affects more than the tally. Check then handles the entry.
+// has facts or affects more than the tally. Check then handles the entry.
 func (r *Replay) evaluatedAgain(o *chain.Outline) bool {
 	e := &r.last
 	for _, f := range [...]struct {
@@ -233,7 +234,7 @@ func (r *Replay) evaluatedAgain(o *chain.Outline) bool {
 	}
 	e.Declared, e.Time = o.Declared, o.Time
 	again, gated, err := r.state.gates.Verdict(*e, nil)
-	if err != nil || !gated || again.Decision > chain.Warn || r.state.gates.MustSign(*e) ||
+	if err != nil || !gated || again.Decision > chain.Warn || facts.Of(&again) != "" || r.state.gates.MustSign(*e) ||
 		slices.ContainsFunc(again.Rules, func(o chain.RuleOutcome) bool { return o.Severity == string(gates.Critical) }) {
 		return false
 	}
@@ -249,13 +250,14 @@ func (r *Replay) evaluatedAgain(o *chain.Outline) bool {
 }
 
 // decodeFor decodes the parts of a record that a replay needs. It skips the payload unless the
-// entry is in workspace system, is signed, or was let in by a request, permit or emergency.
+// entry is in workspace system, is signed, has facts, or was let in by a request, permit or emergency.
 func decodeFor(rec *chain.Record) (chain.Entry, error) {
 	e := chain.Entry{Record: *rec}
 	if err := e.Header.UnmarshalBinary(rec.Header); err != nil {
 		return e, err
 	}
-	if e.Header.Workspace != catalog.SystemWorkspace && e.Header.ClientKeyID == "" && gates.BasisOf(e.Header.Verdict) == (gates.Basis{}) {
+	if e.Header.Workspace != catalog.SystemWorkspace && e.Header.ClientKeyID == "" && gates.BasisOf(e.Header.Verdict) == (gates.Basis{}) &&
+		facts.Of(e.Header.Verdict) == "" {
 		return e, nil
 	}
 	return rec.Check()
@@ -361,6 +363,9 @@ func (r *Replay) checkVerdict(entry *chain.Entry, about subject) error {
 		return replayError("entry %d has a verdict of profile %q, which this version does not know", h.Sequence, v.Profile)
 	}
 	e.Declared = v.Declared
+	if payload, ok := evaluatedPayload(entry, about); ok {
+		e.Facts = r.state.gates.FactsOf(&e, payload)
+	}
 	var again chain.Verdict
 	var err error
 	gated := true
@@ -418,8 +423,20 @@ func (r *Replay) permitOf(entry *chain.Entry, e *gates.Event) *gates.OpenPermit 
 func eventOf(h *chain.Header, about subject) gates.Event {
 	return gates.Event{
 		Workspace: about.key.Workspace, Source: about.key.Source, ID: about.key.ID, Kind: about.kind, Subject: h.Subject,
-		Principal: h.Principal, Credential: h.Credential, SignedBy: h.ClientKeyID, Time: h.Time,
+		Principal: h.Principal, Credential: h.Credential, SignedBy: h.ClientKeyID, Time: h.Time, Facts: facts.Of(h.Verdict),
 	}
+}
+
+// evaluatedPayload returns the payload that an entry's verdict took its facts from, if the chain has
+// it. It doesn't after a redaction or denial, or for a permit that nobody had to approve.
+func evaluatedPayload(e *chain.Entry, about subject) (payload []byte, ok bool) {
+	switch {
+	case about.state == Pending && e.Beside != nil:
+		return e.Beside.Payload, true
+	case about.state == Sealed && e.Envelope != nil && !gates.IsPermit(e.Header.Workspace, e.Header.Kind):
+		return e.Envelope.Payload, true
+	}
+	return nil, false
 }
 
 func sameVerdict(a, b *chain.Verdict) bool {

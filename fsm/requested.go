@@ -8,15 +8,17 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/gates/fields"
 )
 
 // gateEvent converts a proposal to the form that gates evaluate, as if sealed at the given time.
+// It has the facts of the proposal's verdict.
 func gateEvent(p *Proposal, now int64) gates.Event {
 	return gates.Event{
 		Workspace: p.Workspace, Source: p.Source, ID: p.ID, Kind: p.Kind, Subject: p.Subject,
 		Principal: p.Principal, Credential: p.Credential,
-		Declared: p.DeclaredEffect, SignedBy: p.ClientKeyID, Time: now,
+		Declared: p.DeclaredEffect, SignedBy: p.ClientKeyID, Time: now, Facts: facts.Of(p.Verdict),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/gates/fields"
 )
 
@@ -105,6 +106,7 @@ func (s *state) fold(f fact) (effects, error) {
 			Time:       h.Time,
 			Workspace:  h.Workspace,
 			Kind:       h.Kind,
+			Facts:      facts.Of(h.Verdict),
 			Source:     h.Source,
 			ID:         h.ID,
 			Subject:    h.Subject,

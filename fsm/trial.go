@@ -117,6 +117,9 @@ func (t *Trial) compare(e *chain.Entry) error {
 		v = &chain.Verdict{Decision: chain.Permit}
 	}
 	event.Declared = v.Declared
+	if payload, ok := evaluatedPayload(e, about); ok {
+		event.Facts = t.state.FactsOf(&event, payload)
+	}
 	again, gated, err := t.state.Verdict(event, nil)
 	if err != nil || !gated && v.Gate != gates.GateEventSubmit {
 		return err // if the event should have a gate, Replay reports it

@@ -99,7 +99,7 @@ func admitCatalog(s State, workspace, kind string, payload []byte) error {
 		}
 		return cmp.Or(s.catalog.CheckRegister(name, gate, schema), s.checkGate("", name, gate))
 	}
-	_, known := s.Kind(f.Text("kind"))
+	_, known := s.catalog.Lookup(f.Text("kind"))
 	if err := foldRetire(&s, &f); err != nil {
 		got := err.Error()
 		if known {

@@ -123,13 +123,20 @@ func signedBy(s *State, f *Fact, q *Request, g *Given, decision, signature strin
 	return nil
 }
 
-// inTime returns an error if a decision comes after its request's deadline by the leader's clock.
+// inTime returns an error if a decision comes too late by the leader's clock, for its request or its grant.
 // That may be long before a checkpoint covers the deadline and the request ends. An approved request
 // can still be rejected during its waiting period. Replicas rely on checkpoints alone, so that no
 // wrong clock can end a request.
 func inTime(s *State, f *Fact) error {
 	q, ok := s.Request(f.Number("request_seq"))
-	if !ok || f.Time < q.Expires {
+	if !ok {
+		return nil
+	}
+	who, branch := f.Text("approver"), Branch(f.Text("branch"))
+	if s.mayDecide(&q, who, branch) == nil && s.unexpired(f.Time).mayDecide(&q, who, branch) != nil {
+		return fmt.Errorf("%w: the grant of %s has expired", ErrNotApprover, who)
+	}
+	if f.Time < q.Expires {
 		return nil
 	}
 	if missing := s.Missing(&q); f.Kind == catalog.KindGovernanceReject && !missing.any() {
@@ -144,7 +151,7 @@ func foldApprove(s *State, f *Fact) error {
 		return err
 	}
 	q := *s.docket.requests[i]
-	if q.Actor == g.Principal && !s.Open() && s.policy.Separation != NoSeparation {
+	if q.Actor == g.Principal && !s.Open() && (s.policy.Separation != NoSeparation || s.needs(&q).Teams != nil) {
 		return ErrOwnRequest
 	}
 	// An approval that no longer counts may be repeated.
@@ -163,8 +170,8 @@ func foldApprove(s *State, f *Fact) error {
 		voided := q.voided()
 		kept = slices.DeleteFunc(kept, func(a Given) bool { return !counts(&a) && a.Sequence != voided })
 	}
-	// There is always room for a branch that still has to approve.
-	if n := count(kept, counts); n >= MaxApprovals && !slices.Contains(s.Missing(&q).Branches, g.Branch) {
+	// There is always room for a branch or team that still has to approve.
+	if n := count(kept, counts); n >= MaxApprovals && !s.Missing(&q).awaits(&g) || n >= maxGiven {
 		return fmt.Errorf("%w: the request has %d approvals", ErrTooMany, n)
 	}
 	q.Approvals, q.Since = append(kept, g), f.Time

@@ -1,6 +1,7 @@
 package gates
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,7 +12,7 @@ import (
 func init() {
 	define(Act{
 		Kind: catalog.KindAuthGrant, Gate: catalog.GateAuthGrant, By: Caller, Bumps: true, People: true,
-		subject: roleSubject, fold: foldGrant, check: checkGrant, branches: grantBranches,
+		subject: roleSubject, fold: foldGrant, check: checkGrant, branches: grantBranches, empowers: grantEmpowers,
 	})
 	define(Act{
 		Kind: catalog.KindAuthRevoke, Gate: catalog.GateAuthRevoke, By: Caller, Bumps: true, People: true,
@@ -30,6 +31,11 @@ func roleSubject(_ *State, f *Fact) string {
 func losesRole(_ *State, subject, principal string) bool {
 	_, name, _ := strings.Cut(subject, " ")
 	return name == principal
+}
+
+func grantEmpowers(_ *State, subject string) (string, []Role) {
+	role, principal, _ := strings.Cut(subject, " ")
+	return principal, []Role{Role(role)}
 }
 
 func grantBranches(s *State, e *Event) []Branch {
@@ -73,7 +79,7 @@ func checkGrant(s *State, f *Fact) error {
 func readGrant(f *Fact, by string) (Grant, error) {
 	g := Grant{Sequence: f.Sequence, Principal: f.Text("principal"), Role: Role(f.Text("role")), By: f.Text(by)}
 	scope := f.Text("scope")
-	if f.Err != nil {
+	if g.Expires = f.expiry(); f.Err != nil {
 		return g, f.Err
 	}
 	if g.By != f.Principal {
@@ -86,7 +92,7 @@ func (g *Grant) read(scope string) (err error) {
 	if !ValidPrincipal(g.Principal) {
 		return fmt.Errorf("bad principal %.80q", g.Principal)
 	}
-	if _, err := ParseRole(string(g.Role)); err != nil {
+	if _, err := ParseRole(string(g.Role)); err != nil && g.Role.Team() == "" {
 		return err
 	}
 	g.Scope, err = ParseScope(scope)
@@ -113,11 +119,31 @@ func foldGrant(s *State, f *Fact) error {
 	if err := s.reaches(&g, f.Time); err != nil {
 		return err
 	}
-	if err := s.people.addGrant(g); err != nil {
+	if err := cmp.Or(s.joins(&g), s.people.addGrant(g)); err != nil {
 		return err
 	}
 	if g.Role.Branch() != "" && s.separation() == StaticSeparation {
 		return s.Separated()
+	}
+	return nil
+}
+
+// joins returns an error if a grant is for a team that its principal can't join.
+func (s *State) joins(g *Grant) error {
+	name := g.Role.Team()
+	if name == "" {
+		return nil
+	}
+	if err := CheckTeam(s.policy.Teams, name); err != nil {
+		return fmt.Errorf("%w: %w", ErrUnknown, err)
+	}
+	switch team, _ := s.policy.Team(name); {
+	case slices.Contains(team.Members, g.Principal):
+		return fmt.Errorf("%w: the policy lists %s in team %s", ErrExists, g.Principal, name)
+	case g.Scope != Scope{}:
+		return fmt.Errorf("%w: membership of a team has no scope", ErrNotAllowed)
+	case !s.signers()(g.Principal):
+		return fmt.Errorf("%w: %s", ErrKeyless, g.Principal)
 	}
 	return nil
 }
@@ -137,9 +163,14 @@ func (s *State) reaches(g *Grant, at int64) error {
 	return nil
 }
 
+// addGrant adds a grant, or replaces a temporary one.
 func (p *people) addGrant(g Grant) error {
 	i, found := slices.BinarySearchFunc(p.grants, g, compareGrants)
 	switch {
+	case found && p.grants[i].temporary():
+		p.grants = slices.Clone(p.grants)
+		p.grants[i] = g
+		return nil
 	case found:
 		return fmt.Errorf("%w: %s has role %s for scope %q", ErrExists, g.Principal, g.Role, g.Scope)
 	case len(p.grants) >= MaxGrants:
@@ -155,6 +186,9 @@ func foldRevoke(s *State, f *Fact) error {
 		return err
 	}
 	i, found := slices.BinarySearchFunc(s.people.grants, g, compareGrants)
+	if !found && s.Member(g.Principal, g.Role.Team()) {
+		return fmt.Errorf("%w: the policy lists %s in team %s, so only an amendment can change that", ErrNotAllowed, g.Principal, g.Role.Team())
+	}
 	if !found {
 		return fmt.Errorf("%w: %s does not have role %s for scope %q", ErrUnknown, g.Principal, g.Role, g.Scope)
 	}

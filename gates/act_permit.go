@@ -10,6 +10,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/gates/fields"
 )
 
@@ -60,6 +61,8 @@ type OpenPermit struct {
 	// Args is the hash of the authorized arguments, or "". The event's payload must have the
 	// same args_hash. For an emergency it is the event's digest.
 	Args string
+	// Facts are those that the gate evaluated. The event must have the same.
+	Facts facts.Set
 	// ID is the ID of the event, for an emergency.
 	ID string
 	// Expires is in Unix nanoseconds.
@@ -108,7 +111,7 @@ func (p *OpenPermit) lets(e *Event) bool {
 		return p.ID == e.ID // the digest covers the rest
 	}
 	within := e.Declared == nil || p.Effect.Max(*e.Declared) == p.Effect
-	return within && p.Subject == e.Subject
+	return within && p.Subject == e.Subject && p.Facts.Admits(e.Facts)
 }
 
 // ArgsOf returns the args_hash in an event's payload, or "".
@@ -117,7 +120,7 @@ func ArgsOf(payload []byte) string { return fields.Read(payload).Text("args_hash
 func foldPermit(s *State, f *Fact) error {
 	p := OpenPermit{
 		Sequence: f.Sequence, Principal: f.Principal, Workspace: f.Text("workspace"), Source: f.Text("source"), Kind: f.Text("kind"),
-		Subject: f.Text("subject"), Args: f.Text("args_hash"),
+		Subject: f.Text("subject"), Args: f.Text("args_hash"), Facts: f.Facts,
 		// Don't trust the effect and the time in the payload: they are claims of the
 		// node that wrote it.
 		Effect: f.Effective, Expires: min(int64(f.Number("expires_at")), f.Time+int64(MaxPermitTime)),

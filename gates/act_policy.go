@@ -167,6 +167,9 @@ func amend(s *State, f *Fact, hash string) error {
 	}
 	before := *s
 	s.enact(&p, own)
+	if err := cmp.Or(s.staffs(&p), s.retainTeams(&before)); err != nil {
+		return err
+	}
 	if !s.Open() {
 		if err := s.decides(s.signers()); err != nil && before.decides(before.signers()) == nil {
 			return fmt.Errorf("with the currently registered keys: %w", err)
@@ -192,7 +195,7 @@ func (s *State) keepApprovals(before *State) {
 		}
 		r.Approvals = slices.Clone(r.Approvals)
 		for k := range r.Approvals {
-			if a := &r.Approvals[k]; a.Policy == before.policyHash {
+			if a := &r.Approvals[k]; a.Policy == before.policyHash && (is.Teams == nil || s.mayDecide(old, a.Principal, a.Branch) == nil) {
 				a.Policy = s.policyHash
 			}
 		}

@@ -43,7 +43,7 @@ func foldEscalate(s *State, f *Fact) error {
 	q := Request{
 		Sequence: f.Sequence, Hash: f.Hash, Opened: f.Time, Expires: int64(f.Number("expires_at")),
 		Workspace: f.Text("workspace"), Source: f.Text("source"), ID: f.Text("id"), Kind: f.Text("kind"), Subject: f.Text("subject"),
-		Digest: f.Text("digest"), Gate: f.Text("gate"), Actor: f.Principal,
+		Digest: f.Text("digest"), Gate: f.Text("gate"), Actor: f.Principal, Facts: f.Facts,
 	}
 	if f.Err != nil {
 		return f.Err

@@ -13,7 +13,7 @@ import (
 func init() {
 	define(Act{
 		Kind: catalog.KindAuthTokenIssue, Gate: catalog.GateAuthGrant, By: Caller, Bumps: true, People: true,
-		subject: issueSubject, fold: foldTokenIssue, branches: issueBranches,
+		subject: issueSubject, fold: foldTokenIssue, branches: issueBranches, empowers: tokenEmpowers,
 	})
 	define(Act{
 		Kind: catalog.KindAuthTokenRevoke, Gate: catalog.GateAuthRevoke, By: Caller, Bumps: true, People: true,
@@ -40,6 +40,17 @@ func losesToken(s *State, subject, principal string) bool {
 	_, id, _ := strings.Cut(subject, " ")
 	t, ok := s.Token(id)
 	return ok && t.Principal == principal
+}
+
+func tokenEmpowers(s *State, subject string) (principal string, roles []Role) {
+	principal = strings.TrimPrefix(subject, tokenPrefix)
+	for _, g := range s.grantsOf(principal) {
+		roles = append(roles, g.Role)
+	}
+	for _, team := range s.TeamsOf(principal) {
+		roles = append(roles, TeamRole(team))
+	}
+	return principal, roles
 }
 
 // issueBranches gives the branches of a token's principal a say, except those of the issuing
@@ -78,15 +89,8 @@ func foldTokenIssue(s *State, f *Fact) error {
 		ID: f.Text("token_id"), Principal: f.Text("agent_id"), Name: f.Text("credential_name"),
 		Hash: f.Hex32("token_hash"), Sequence: f.Sequence, By: f.Principal,
 	}
-	ttl := f.Integer("ttl_secs", math.MaxInt64/int64(time.Second)/2)
-	if f.Err != nil {
+	if t.Expires = f.expiry(); f.Err != nil {
 		return f.Err
-	}
-	if ttl > 0 {
-		if f.Time < 0 || f.Time > math.MaxInt64/2 {
-			return fmt.Errorf("the entry's time is %d", f.Time)
-		}
-		t.Expires = f.Time + ttl*int64(time.Second)
 	}
 	if err := f.checkSubject(s); err != nil {
 		return err
@@ -107,6 +111,18 @@ func foldTokenIssue(s *State, f *Fact) error {
 		return fmt.Errorf("%w: a judge must issue this token", ErrBranch)
 	}
 	return nil
+}
+
+// expiry reads ttl_secs, and returns when that time is over. It returns 0 for never.
+func (f *Fact) expiry() int64 {
+	ttl := f.Integer("ttl_secs", math.MaxInt64/int64(time.Second)/2)
+	if ttl == 0 {
+		return 0
+	}
+	if f.Time < 0 || f.Time > math.MaxInt64/2 {
+		f.Fail("ttl_secs", fmt.Errorf("the entry's time is %d", f.Time))
+	}
+	return f.Time + ttl*int64(time.Second)
 }
 
 // replaces reports whether a judge replaces all tokens of another principal that acts for a

@@ -58,6 +58,8 @@ type Act struct {
 	target string
 	// branches returns the branches that must approve the act, whatever its gate decides.
 	branches func(s *State, e *Event) []Branch
+	// empowers returns the principal who gets roles through the act, or a credential for them.
+	empowers func(s *State, subject string) (principal string, roles []Role)
 	// concerns reports whether a request for the act affects a principal, who then can't decide it.
 	concerns func(s *State, subject, principal string) bool
 	// obsolete returns an error if a request for the act can no longer be granted.

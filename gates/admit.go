@@ -8,7 +8,7 @@ import (
 )
 
 // Admit returns an error unless an event is allowed in the chain, apart from what its gate
-// decides. Its kind must be known, or the policy must accept unknown kinds. The kind must not
+// decides. Its kind must be known, or the policy must declare it or accept unknown kinds. The kind must not
 // be reserved in the event's workspace, and the payload must be valid. Callers check this
 // before they put an event into a command. The state machine doesn't check it, since the result
 // depends on the version of the program.
@@ -27,7 +27,7 @@ func (s State) Admit(workspace, kind, contentType string, payload []byte) error 
 		return err
 	case !catalog.ValidName(kind):
 		return fmt.Errorf("gates: kind %.140q: %w", kind, catalog.ErrBadName)
-	case workspace == catalog.SystemWorkspace || s.policy == nil || s.policy.UnknownKinds != AcceptUnknown:
+	case workspace == catalog.SystemWorkspace || s.policy == nil || s.policy.UnknownKinds != AcceptUnknown && !s.guards.declares(kind):
 		return err
 	}
 	return nil

@@ -79,6 +79,8 @@ func (d docket) Covered() int64 { return d.covered }
 type Due struct {
 	// Release lists the requests whose events can commit, and Expired those that have ended.
 	Release, Expired []uint64
+	// Lapsed lists the grants whose time is over, one for each entry that made any.
+	Lapsed []Grant
 	// Next is the earliest deadline that Covered hasn't passed, or 0 if there is none. Once a
 	// clock has passed it, two checkpoints must be recorded, one after the other.
 	Next int64
@@ -122,6 +124,12 @@ func (s State) Due() Due {
 	}
 	for _, p := range s.docket.permits {
 		wait(p.Expires)
+	}
+	for i := range s.people.grants {
+		g := &s.people.grants[i]
+		if wait(g.Expires); s.past(g.Expires) && !slices.ContainsFunc(d.Lapsed, func(o Grant) bool { return o.Sequence == g.Sequence }) {
+			d.Lapsed = append(d.Lapsed, *g)
+		}
 	}
 	for i := range s.people.suspensions {
 		wait(s.people.suspensions[i].Until)

@@ -89,11 +89,15 @@ func (s State) Evaluate(e Event) (v chain.Verdict, gated bool, err error) {
 	}
 	gate, known := lookupGate(name)
 	gate.Name = name
+	if k, ok := s.policy.Kind(e.Kind); ok && e.Workspace != catalog.SystemWorkspace {
+		gate.Effect[0] = max(gate.Effect[0], k.Risk.Score())
+	}
 	v = Evaluate(Input{
 		Policy: s.policy, PolicyHash: s.policyHash, Revision: s.revision,
 		Gate: gate, Workspace: e.Workspace, Kind: e.Kind, Declared: e.Declared,
 	})
 	s.enforce(&v, &e)
+	s.protect(&v, e)
 	if !known {
 		// A later version registered a kind with a gate that this version doesn't have, so it
 		// can't evaluate it.

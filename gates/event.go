@@ -1,6 +1,9 @@
 package gates
 
-import "github.com/exonode/exonode/chain"
+import (
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates/facts"
+)
 
 // Event is the part of an event that a gate evaluates.
 type Event struct {
@@ -15,6 +18,8 @@ type Event struct {
 	SignedBy string
 	// Time is the time of the event's entry, in Unix nanoseconds.
 	Time int64
+	// Facts are the payload's fields that the policy reads: see State.FactsOf.
+	Facts facts.Set
 }
 
 // About returns what a gate decides about: the event itself, or the operation for which it

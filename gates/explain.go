@@ -1,8 +1,11 @@
 package gates
 
 import (
+	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/exonode/exonode/internal/plural"
 )
 
 // Explain describes the reason codes of a verdict for people. If a score denies the event, the reasons
@@ -13,7 +16,7 @@ func Explain(reasons []string) string {
 	for _, reason := range reasons {
 		score, limit, _ := strings.Cut(reason, ">")
 		switch {
-		case denied && (limit == "elevate" || reason == ReasonApproval):
+		case denied && (limit == "elevate" || slices.Contains([]string{ReasonApproval, ReasonProtected, ReasonFactUnknown, ReasonEmpowers}, reason)):
 			continue
 		case limit == "reject":
 			reason = score + " is above what the policy permits, even with approval"
@@ -25,6 +28,12 @@ func Explain(reasons []string) string {
 			reason = "an override decides about this kind"
 		case reason == ReasonApproval:
 			reason = "the policy requires approval of this kind"
+		case reason == ReasonProtected:
+			reason = "the policy protects this event"
+		case reason == ReasonFactUnknown:
+			reason = "a field that the policy reads is missing from the payload, or has another type"
+		case reason == ReasonEmpowers:
+			reason = "it gives someone a say in protected events"
 		case reason == ReasonBranch:
 			reason = "the role's branch decides about it"
 		case reason == ReasonGateUnknown:
@@ -35,4 +44,33 @@ func Explain(reasons []string) string {
 		why = append(why, reason)
 	}
 	return strings.Join(why, "; ")
+}
+
+// Describe says who must approve, such as "2 approvals by finance".
+func (n *Needs) Describe() string {
+	var parts []string
+	if n.Count > 0 {
+		text := plural.Of(n.Count, "approval") + " by " + joinNames(n.Roles, " or ")
+		if len(n.Branches) > 0 {
+			text += " (branches: " + joinNames(n.Branches, ", ") + ")"
+		}
+		parts = append(parts, text)
+	}
+	for _, t := range n.Teams {
+		parts = append(parts, t.Describe())
+	}
+	return strings.Join(parts, ", and ")
+}
+
+// Describe says who must approve.
+func (n TeamNeed) Describe() string {
+	return plural.Of(n.Count, "approval") + " by " + cmp.Or(strings.Join(n.Teams, " or "), "any approver or team member")
+}
+
+func joinNames[T ~string](names []T, separator string) string {
+	texts := make([]string, len(names))
+	for i, name := range names {
+		texts[i] = string(name)
+	}
+	return strings.Join(texts, separator)
 }

@@ -76,6 +76,9 @@ type Needs struct {
 	// TTL is how long a request may wait for its approvals, and Wait how long it waits after
 	// the last one. Both are whole seconds.
 	TTL, Wait time.Duration
+	// Teams is what the protect list requires in addition. Only State.NeedsOf sets it, and Count
+	// may then be 0, without Roles.
+	Teams []TeamNeed
 }
 
 // Limits on the parts of a policy.
@@ -134,6 +137,11 @@ func (p *Policy) waits(workspace, kind string) bool {
 		}
 	}
 	return false
+}
+
+// gates reports whether clients' events of a kind pass a gate in a workspace, even if the kind has none.
+func (p *Policy) gates(workspace, kind string) bool {
+	return p.waits(workspace, kind) || p.covers(workspace, kind)
 }
 
 func compareApprovals(a, b Approval) int {
@@ -254,9 +262,12 @@ func (n *Needs) Check() error {
 }
 
 // NeedsText returns the requirements as governance.escalate has them: codes such as
-// "approvals=1", "role=approver", "branch=judicial", "wait=86400".
+// "approvals=1", "role=approver", "branch=judicial", "wait=86400", "from=finance:2".
 func (n *Needs) NeedsText() []string {
-	codes := []string{fmt.Sprintf("approvals=%d", n.Count)}
+	var codes []string
+	if n.Count > 0 {
+		codes = append(codes, fmt.Sprintf("approvals=%d", n.Count))
+	}
 	for _, r := range n.Roles {
 		codes = append(codes, "role="+string(r))
 	}
@@ -265,6 +276,9 @@ func (n *Needs) NeedsText() []string {
 	}
 	if n.Wait > 0 {
 		codes = append(codes, fmt.Sprintf("wait=%d", int64(n.Wait.Seconds())))
+	}
+	for _, t := range n.Teams {
+		codes = append(codes, t.String())
 	}
 	return codes
 }

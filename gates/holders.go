@@ -50,7 +50,7 @@ func capacity(role Role, keyed bool) string {
 	return "who can act"
 }
 
-// capable returns the principals that have a role without a scope, a valid token and, if keyed is
+// capable returns the principals that have a role without a scope or expiry, a valid token and, if keyed is
 // set, an active key. A suspension from any act excludes a principal unless it is temporary. It
 // always excludes a judge, since only judges lift suspensions. The only operator is no capable
 // approver, since it can't approve its own grants.
@@ -71,7 +71,7 @@ func (s *State) capable(role Role, keyed bool, now int64) []string {
 			delete(can, operators[0])
 		}
 	}
-	return s.holders(func(g Grant) bool { return g.Role == role && g.Scope == Scope{} && can[g.Principal] })
+	return s.holders(func(g Grant) bool { return g.Role == role && g.Scope == Scope{} && !g.temporary() && can[g.Principal] })
 }
 
 // signers returns a function that reports whether a principal has an active key.

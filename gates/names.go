@@ -66,7 +66,7 @@ func (book rulebook) checkKinds(prefix string) error {
 		return nil
 	}
 	var all []string
-	for _, k := range book.catalog.Kinds() {
+	for _, k := range book.Kinds() {
 		if (Scope{Kind: prefix}).Covers(Scope{Kind: k.Name}) {
 			return nil
 		}
@@ -98,6 +98,14 @@ func Similar(name string, names []string) string {
 		if len(name) > 2 && strings.Contains(strings.ToLower(other), name) {
 			return other
 		}
+	}
+	return ""
+}
+
+// Misspelt returns a name that differs from another one by one or two letters, or "".
+func Misspelt(name string, names []string) string {
+	if nearest := Nearest(name, names); distance(name, nearest) <= 2 {
+		return nearest
 	}
 	return ""
 }

@@ -23,10 +23,14 @@ type Grant struct {
 	Scope     Scope
 	// By is the principal that granted the role, or "" in the genesis document.
 	By string
+	// Expires is when the leader ends the grant, in Unix nanoseconds. 0 means never.
+	Expires int64
 }
 
-// governs reports whether the holder of the grant can grant everything.
-func (g Grant) governs() bool { return g.Role == Operator && g.Scope == Scope{} }
+func (g Grant) temporary() bool { return g.Expires != 0 }
+
+// governs reports whether the holder of the grant can grant everything, permanently.
+func (g Grant) governs() bool { return g.Role == Operator && g.Scope == Scope{} && !g.temporary() }
 
 // Key is the public part of an Ed25519 key with which a principal signs decisions.
 type Key struct {

@@ -37,7 +37,7 @@ func (s State) Found(p *Policy, grants, keys, tokens [][]byte) (State, error) {
 		if len(keys)+len(tokens) > 0 {
 			return s, fmt.Errorf("gates: keys or tokens without grants: %w", ErrOpen)
 		}
-		if err := s.signable(p); err != nil {
+		if err := cmp.Or(s.signable(p), s.staffs(p)); err != nil {
 			return s, fmt.Errorf("gates: policy: %w", err)
 		}
 		return s, nil
@@ -67,7 +67,7 @@ func (s State) Found(p *Policy, grants, keys, tokens [][]byte) (State, error) {
 	}
 	err := next.people.governed()
 	if err == nil {
-		err = next.livesBy(p, "")
+		err = cmp.Or(next.livesBy(p, ""), next.staffs(p))
 	}
 	if err != nil {
 		return s, fmt.Errorf("gates: grants: %w", err)

@@ -77,6 +77,11 @@ type Policy struct {
 	// gate decides. Policies of version 0.1 don't have this: there, only events that a
 	// gate escalates wait.
 	KindsWait bool
+	// Protect lists what needs approval, sorted by CompareProtections. Teams are the people who
+	// give it, and Kinds describes kinds. Both are sorted by name.
+	Protect []Protection
+	Teams   []Team
+	Kinds   []DeclaredKind
 }
 
 // Override changes thresholds for a gate, or for a kind, in one workspace or in all of them.
@@ -182,7 +187,7 @@ func (p *Policy) Check() error {
 			return bad("override %d: not sorted, or its selector appears twice", i)
 		}
 	}
-	if err := p.checkGovernment(); err != nil {
+	if err := cmp.Or(p.checkGovernment(), p.checkProtection()); err != nil {
 		return bad("%w", err)
 	}
 	if len(p.ReadLogging) > MaxReadLogging {

@@ -16,12 +16,13 @@ const PolicyVersion = 1
 
 // Encode returns the policy's canonical form, which is hashed, and which governance.genesis and
 // governance.amend contain. It is frozen: JSON without white space, with exactly these keys in
-// this order (here on four lines):
+// this order (here on five lines):
 //
 //	{"version":1,"environment":ENV,"elevate":EFFECT,"norm":DECIMAL,"reject":EFFECT,
 //	 "unknown_kinds":"accept"|"refuse","overrides":[OVERRIDE...]
 //	 [,"separation":"static"|"dynamic"|"none"] [,"rules":[RULE...]] [,"approvals":[APPROVAL...]]
-//	 [,"read_logging":[WORKSPACE...]] [,"kinds_wait":true]}
+//	 [,"read_logging":[WORKSPACE...]] [,"kinds_wait":true]
+//	 [,"protect":[PROTECTION...]] [,"teams":[TEAM...]] [,"kinds":[KIND...]]}
 //
 // EFFECT is an object of all five dimensions in order, DECIMAL is the shortest decimal of at
 // most four places, and OVERRIDE is
@@ -38,10 +39,16 @@ const PolicyVersion = 1
 //	{["gate":NAME,|["workspace":NAME,]"kind":NAME,]"count":N,"roles":[ROLE...],
 //	 "branches":[BRANCH...],"ttl":SECONDS,"wait":SECONDS}
 //
-// Approvals are sorted like overrides. Roles, branches and workspaces are sorted as well. In a
-// condition, quotation marks and backslashes are escaped by a backslash, and <, >, &, U+2028
-// and U+2029 as \u003c and so on. No other string needs an escape. Members that later versions
-// add are absent if they are empty.
+// Approvals are sorted like overrides. PROTECTION, TEAM and KIND are
+//
+//	{"what":SELECTOR,["if":CONDITION,]"approvals":N,"by":[NAME...] [,"ttl":SECONDS]}
+//	{"name":NAME,"members":[PRINCIPAL...]}
+//	{"name":NAME,["risk":RISK,]"facts":[NAME...]}
+//
+// Protections are sorted by (what, if, by), teams and kinds by name. Lists of names are sorted as
+// well. In a condition, quotation marks and backslashes are escaped by a backslash, and <, >, &,
+// U+2028 and U+2029 as \u003c and so on. No other string needs an escape. Members that later
+// versions add are absent if they are empty.
 func (p *Policy) Encode() []byte {
 	w := &policyWriter{b: append(make([]byte, 0, 512), '{')}
 	w.integer("version", PolicyVersion)
@@ -60,7 +67,37 @@ func (p *Policy) Encode() []byte {
 		writeNames(w, "read_logging", p.ReadLogging)
 	}
 	w.flag("kinds_wait", p.KindsWait)
+	if len(p.Protect) > 0 {
+		writeObjects(w, "protect", p.Protect, (*Protection).write)
+	}
+	if len(p.Teams) > 0 {
+		writeObjects(w, "teams", p.Teams, (*Team).write)
+	}
+	if len(p.Kinds) > 0 {
+		writeObjects(w, "kinds", p.Kinds, (*DeclaredKind).write)
+	}
 	return append(w.b, '}')
+}
+
+func (x *Protection) write(w *policyWriter) {
+	w.text("what", x.What)
+	w.text("if", escapeCondition.Replace(x.If))
+	w.integer("approvals", int64(x.Approvals))
+	writeNames(w, "by", x.By)
+	if x.TTL != 0 {
+		w.integer("ttl", int64(x.TTL/time.Second))
+	}
+}
+
+func (t *Team) write(w *policyWriter) {
+	w.text("name", t.Name)
+	writeNames(w, "members", t.Members)
+}
+
+func (k *DeclaredKind) write(w *policyWriter) {
+	w.text("name", k.Name)
+	w.text("risk", string(k.Risk))
+	writeNames(w, "facts", k.Facts)
 }
 
 func (o *Override) write(w *policyWriter) {
@@ -197,7 +234,21 @@ func decodePolicy(text []byte) (Policy, error) {
 	p.Approvals = fields.Objects(r, "approvals", readPolicyApproval)
 	p.ReadLogging = fields.Texts[string](r, "read_logging")
 	p.KindsWait = string(r.Members["kinds_wait"]) == "true"
+	p.Protect = fields.Objects(r, "protect", readProtection)
+	p.Teams = fields.Objects(r, "teams", func(r *fields.Reader) Team {
+		return Team{Name: r.Text("name"), Members: fields.Texts[string](r, "members")}
+	})
+	p.Kinds = fields.Objects(r, "kinds", func(r *fields.Reader) DeclaredKind {
+		return DeclaredKind{Name: r.Text("name"), Risk: Risk(r.Text("risk")), Facts: fields.Texts[string](r, "facts")}
+	})
 	return p, r.Err
+}
+
+func readProtection(r *fields.Reader) Protection {
+	return Protection{
+		What: r.Text("what"), If: r.Text("if"), Approvals: int(r.Integer("approvals", MaxApprovals)), By: fields.Texts[string](r, "by"),
+		TTL: time.Duration(r.Integer("ttl", int64(MaxWait/time.Second))) * time.Second,
+	}
 }
 
 func orZero[T any](p *T) (v T) {

@@ -96,7 +96,7 @@ func (p *Policy) checkSelector(workspace, kind string) error {
 		return fmt.Errorf("events of kind %s are always in workspace %s, whatever they are about: leave workspace out", kind, catalog.SystemWorkspace)
 	case system && !ActOf(catalog.SystemWorkspace, kind).Proposed():
 		return fmt.Errorf("only the cluster submits events to workspace %s, and none of kind %s: leave workspace out", catalog.SystemWorkspace, kind)
-	case known && k.Gate == "" && !p.Approves(workspace, kind):
+	case known && k.Gate == "" && !p.Approves(workspace, kind) && !p.covers(workspace, kind):
 		return fmt.Errorf("events of kind %s pass no gate: add an approval for the kind to have them wait", kind)
 	}
 	return nil

@@ -35,7 +35,7 @@ func (o *Override) needsGate() bool {
 // kind as long as the kind has no gate. See State.CheckGate.
 func (p *Policy) NeedsGate(o *Override) bool {
 	_, builtIn := catalog.Lookup(o.Kind)
-	return o.Kind != "" && !builtIn && o.needsGate() && !p.waits(o.Workspace, o.Kind)
+	return o.Kind != "" && !builtIn && o.needsGate() && !p.gates(o.Workspace, o.Kind)
 }
 
 // CheckRegistered returns an error if one of the policy's overrides would make the cluster refuse

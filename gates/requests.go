@@ -1,6 +1,7 @@
 package gates
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/gates/facts"
 )
 
 // Request is an escalated event that waits for a decision.
@@ -32,7 +34,12 @@ type Request struct {
 	Since int64
 	// Vetoes are the principals that vetoed the request, each once.
 	Vetoes []string
+	// Facts are those in the request's verdict.
+	Facts facts.Set
 }
+
+// maxGiven limits the approvals that count for one request, over all its branches and teams.
+const maxGiven = 16 * MaxApprovals
 
 // Given is an approval.
 type Given struct {
@@ -88,7 +95,7 @@ func (d docket) Request(seq uint64) (Request, bool) {
 // about returns what a request is for: its event, or the operation that a permit would allow.
 // This determines who decides, and how many approvals are needed.
 func (r *Request) about() Event {
-	e := Event{Workspace: r.Workspace, Source: r.Source, ID: r.ID, Kind: r.Kind, Subject: r.Subject, Principal: r.Actor}
+	e := Event{Workspace: r.Workspace, Source: r.Source, ID: r.ID, Kind: r.Kind, Subject: r.Subject, Principal: r.Actor, Facts: r.Facts}
 	return e.About()
 }
 
@@ -105,6 +112,13 @@ func (s State) NeedsOf(gate string, e Event) Needs {
 	if s.Open() {
 		n.Count, n.Branches = 1, nil
 	}
+	if teams, ttl := s.teamNeeds(&about); teams != nil {
+		// The protect list takes the place of the approval for all other requests.
+		if a := s.policy.approvalOf(gate, about.Workspace, about.Kind); a == nil || a.Gate == "" && a.Kind == "" {
+			n = Needs{TTL: n.TTL}
+		}
+		n.Teams, n.TTL = teams, cmp.Or(ttl, n.TTL)
+	}
 	for _, b := range s.branchesNeeded(&about) {
 		n = n.with(b)
 	}
@@ -113,10 +127,25 @@ func (s State) NeedsOf(gate string, e Event) Needs {
 
 // Missing is what a request still lacks.
 type Missing struct {
+	// Approvals is the least number of further approvals. One person's can count in several places.
 	Approvals int
 	Branches  []Branch
-	// Roles are the roles that allow an approval. An approver needs one of them.
+	// Roles are the roles that allow an approval. An approver needs one of them, or one of Teams.
 	Roles []Role
+	// Teams are the needs of the protect list that aren't met yet.
+	Teams []MissingTeam
+}
+
+// MissingTeam is a need of the protect list, with the number of approvals that it still lacks.
+type MissingTeam struct {
+	TeamNeed
+	// Who could give them.
+	Who []string
+}
+
+// awaits reports whether an approval is for a branch or team that still has to approve.
+func (m Missing) awaits(a *Given) bool {
+	return slices.Contains(m.Branches, a.Branch) || slices.ContainsFunc(m.Teams, func(t MissingTeam) bool { return slices.Contains(t.Who, a.Principal) })
 }
 
 func (m *Missing) any() bool { return m.Approvals > 0 || len(m.Branches) > 0 }
@@ -133,19 +162,33 @@ func (s State) ApprovalCounts(r *Request, a *Given) bool {
 func (s State) Missing(r *Request) Missing {
 	needs := s.needs(r)
 	m := Missing{Approvals: needs.Count, Roles: needs.Roles}
-	given := make(map[Branch]bool)
+	about, given := r.about(), make(map[Branch]bool)
+	var approvers []string
 	for i := range r.Approvals {
 		a := &r.Approvals[i]
 		if !s.ApprovalCounts(r, a) {
 			continue
 		}
-		m.Approvals--
-		given[a.Branch] = true
+		approvers = append(approvers, a.Principal)
+		if s.holdsFor(&needs, &about, a.Principal, a.Branch) {
+			m.Approvals--
+			given[a.Branch] = true
+		}
 	}
 	m.Approvals = max(m.Approvals, 0)
 	for _, b := range needs.Branches {
 		if !given[b] {
 			m.Branches = append(m.Branches, b)
+		}
+	}
+	if needs.Teams != nil && !m.any() {
+		m.Roles = nil
+	}
+	for _, n := range needs.Teams {
+		n.Count -= count(approvers, func(name *string) bool { return s.eligible(&n, &about, *name) })
+		if n.Count > 0 {
+			who := slices.DeleteFunc(s.Eligible(&n, about), func(name string) bool { return slices.Contains(approvers, name) })
+			m.Teams, m.Approvals = append(m.Teams, MissingTeam{n, who}), max(m.Approvals, n.Count)
 		}
 	}
 	return m
@@ -179,30 +222,41 @@ func (s State) mayDecide(r *Request, principal string, branch Branch) error {
 	if r.takesFrom(principal) { // unlike the rest of concerns, this also stops approvals from counting
 		return errOwn
 	}
-	roles := s.needs(r).Roles
-	for _, role := range roles {
-		if role.Branch() == branch && s.Holds(principal, role, about.Workspace, about.Kind, about.Source) {
-			return nil
-		}
+	needs := s.needs(r)
+	member := slices.ContainsFunc(needs.Teams, func(n TeamNeed) bool { return s.eligible(&n, &about, principal) })
+	switch {
+	case s.holdsFor(&needs, &about, principal, branch), member && branch == "":
+		return nil
+	case needs.Teams != nil && principal == r.Actor:
+		return ErrOwnRequest
+	case needs.Teams != nil:
+		return fmt.Errorf("%w: it needs %s", ErrNotApprover, needs.Describe())
 	}
-	err := fmt.Errorf("%w: want one of %v", ErrNotApprover, roles)
+	err := fmt.Errorf("%w: want one of %v", ErrNotApprover, needs.Roles)
 	if branch != "" {
 		err = fmt.Errorf("%w, for branch %s", err, branch)
 	}
 	return err
 }
 
+// holdsFor reports whether a principal has one of the roles that a request needs, for a branch.
+func (s *State) holdsFor(n *Needs, about *Event, principal string, branch Branch) bool {
+	return s.Open() || slices.ContainsFunc(n.Roles, func(role Role) bool {
+		return role.Branch() == branch && s.Holds(principal, role, about.Workspace, about.Kind, about.Source)
+	})
+}
+
 // BranchFor returns the branch for which a principal may decide a request. It prefers a branch
-// that still has to approve.
+// that still has to approve. Members of a team decide for no branch.
 func (s State) BranchFor(r *Request, principal string) (Branch, error) {
 	if s.concerns(r, principal) {
 		return "", errOwn
 	}
-	missing := s.Missing(r).Branches
+	missing, needs, about := s.Missing(r).Branches, s.needs(r), r.about()
 	var first *Branch
-	for _, role := range s.needs(r).Roles {
+	for _, role := range needs.Roles {
 		b := role.Branch()
-		if s.mayDecide(r, principal, b) != nil {
+		if !s.holdsFor(&needs, &about, principal, b) || s.mayDecide(r, principal, b) != nil {
 			continue
 		}
 		if slices.Contains(missing, b) {
@@ -269,7 +323,7 @@ func (s State) grantedBut(r *Request, stays map[string]uint64) error {
 		if s.docket.covered >= r.Expires {
 			return ErrExpired
 		}
-		return fmt.Errorf("%w: %d of %d", ErrUnapproved, m.Approvals, needs.Count)
+		return fmt.Errorf("%w: %d of %d", ErrUnapproved, m.Approvals, max(needs.Count, m.Approvals))
 	}
 	if veto, ok := stays[strconv.FormatUint(r.Sequence, 10)]; ok {
 		return fmt.Errorf("%w: request %d", ErrStayed, veto)

@@ -2,6 +2,7 @@ package gates
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/exonode/exonode/catalog"
 )
@@ -18,6 +19,7 @@ type rulebook struct {
 	enforced *enforced
 	// signs is set if the policy requires signatures for events of some kinds.
 	signs   bool
+	guards  guards
 	catalog catalog.Set
 }
 
@@ -47,8 +49,27 @@ func (book rulebook) PolicyRevision() uint64 {
 // Catalog returns the chain's kinds.
 func (book rulebook) Catalog() catalog.Set { return book.catalog }
 
-// Kind returns a kind that events can have. It returns false if the kind is unknown or retired.
-func (book rulebook) Kind(kind string) (catalog.Kind, bool) { return book.catalog.Lookup(kind) }
+// Kind returns a kind that events can have. It returns false if the kind is unknown or retired. A kind
+// that only the policy declares accepts any payload, and its SchemaVersion is 0.
+func (book rulebook) Kind(kind string) (catalog.Kind, bool) {
+	k, ok := book.catalog.Lookup(kind)
+	if !ok && book.guards.declares(kind) && !book.catalog.Retired(kind) {
+		return catalog.Kind{Name: kind, Schema: []byte("{}")}, true
+	}
+	return k, ok
+}
+
+// Kinds returns all kinds that events can have, sorted by name.
+func (book rulebook) Kinds() []catalog.Kind {
+	all := book.catalog.Kinds()
+	for _, name := range book.guards.declared {
+		if k, ok := book.Kind(name); ok && k.SchemaVersion == 0 {
+			all = append(all, k)
+		}
+	}
+	slices.SortFunc(all, func(a, b catalog.Kind) int { return strings.Compare(a.Name, b.Name) })
+	return all
+}
 
 // Gate returns the name of the gate that a kind passes, or "" if there is none.
 func (book rulebook) Gate(kind string) string {
@@ -57,11 +78,11 @@ func (book rulebook) Gate(kind string) string {
 }
 
 // GateIn returns the name of the gate that events of a kind pass in a workspace, or "" if there
-// is none. A kind without a gate of its own passes GateEventSubmit if the policy requires
-// approval for its events.
+// is none. A kind without a gate of its own passes GateEventSubmit if the policy describes it,
+// or may require approval for its events.
 func (book rulebook) GateIn(workspace, kind string) string {
 	gate := book.Gate(kind)
-	if gate == "" && workspace != catalog.SystemWorkspace && book.policy != nil && book.policy.waits(workspace, kind) {
+	if gate == "" && workspace != catalog.SystemWorkspace && book.policy != nil && book.policy.gates(workspace, kind) {
 		return GateEventSubmit
 	}
 	return gate

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/gates/fields"
 )
 
@@ -49,7 +50,9 @@ type Fact struct {
 	Basis Basis
 	// Effective is the effect that the verdict was based on.
 	Effective chain.Effect
-	Payload   []byte
+	// Facts are those in the verdict.
+	Facts   facts.Set
+	Payload []byte
 	// Asked is set if others still have to approve the entry. It is folded as if all branches
 	// had approved it.
 	Asked bool
@@ -109,6 +112,7 @@ func (s State) Fold(f Fact) (State, error) {
 func (s *State) enact(p *Policy, hash [32]byte) {
 	s.policy, s.policyHash = p, hash
 	s.signs = slices.ContainsFunc(p.Overrides, func(o Override) bool { return o.Signed })
+	s.guards = newGuards(p)
 	s.tally = s.tally.keeping(p.needs())
 	if s.enforced = nil; len(p.Rules) > 0 {
 		s.enforced = &enforced{rules: p.Rules}

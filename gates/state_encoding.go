@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/internal/codec"
@@ -51,6 +52,8 @@ func (s *State) code(c *codec.Coder) {
 	c.Section(3, !s.tally.empty(), s.tally.code)
 	c.Section(4, s.amendments.count > 0, s.amendments.code)
 	c.Section(5, len(s.holds) > 0, s.codeHolds)
+	c.Section(6, s.docket.hasFacts(), s.docket.codeFacts)
+	c.Section(7, slices.ContainsFunc(s.people.grants, Grant.temporary), s.people.codeExpiries)
 }
 
 // codePolicy codes the policy's canonical form, which is empty if there is no policy.
@@ -97,6 +100,21 @@ func (d *docket) code(c *codec.Coder) {
 	codePending(c, &d.reviews, reviewSequence, (*Review).code)
 }
 
+func (d *docket) hasFacts() bool {
+	return slices.ContainsFunc(d.requests, func(r *Request) bool { return r.Facts != "" }) ||
+		slices.ContainsFunc(d.permits, func(p *OpenPermit) bool { return p.Facts != "" })
+}
+
+// codeFacts codes the facts of each request and permit.
+func (d *docket) codeFacts(c *codec.Coder) {
+	for _, r := range d.requests {
+		c.Text((*string)(&r.Facts))
+	}
+	for _, p := range d.permits {
+		c.Text((*string)(&p.Facts))
+	}
+}
+
 // codePending codes one of the docket's lists, which are sorted by sequence.
 func codePending[E any](c *codec.Coder, list *[]*E, sequence func(*E) uint64, code func(*E, *codec.Coder)) {
 	compare := func(a, b *E) int { return cmp.Compare(sequence(a), sequence(b)) }
@@ -110,7 +128,7 @@ func (r *Request) code(c *codec.Coder) {
 	c.Text(&r.Workspace, &r.Source, &r.ID, &r.Kind, &r.Subject, &r.Digest, &r.Gate, &r.Actor)
 	c.Text(new(string)) // reserved, always empty
 	codec.List(c, &r.Vetoes, MaxVetoes, codec.String)
-	codec.List(c, &r.Approvals, MaxApprovals+len(Branches())+1, (*Given).code) // one may be void
+	codec.List(c, &r.Approvals, maxGiven+1, (*Given).code) // one may be void
 }
 
 func (a *Given) code(c *codec.Coder) {
@@ -141,6 +159,13 @@ func (p *people) code(c *codec.Coder) {
 	codec.Sorted(c, &p.keys, MaxKeys, func(a, b Key) int { return compareKey(a, b.ID) }, (*Key).code)
 	codec.Sorted(c, &p.tokens, MaxTokens, func(a, b Token) int { return compareToken(a, b.ID) }, (*Token).code)
 	codec.Sorted(c, &p.suspensions, MaxSuspensions, compareSuspensions, (*Suspension).code)
+}
+
+// codeExpiries codes the expiry of each grant.
+func (p *people) codeExpiries(c *codec.Coder) {
+	for i := range p.grants {
+		c.Int(&p.grants[i].Expires)
+	}
 }
 
 func (g *Grant) code(c *codec.Coder) {

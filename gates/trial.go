@@ -16,6 +16,7 @@ func (s State) Under(p *Policy) State {
 // Supposing returns s with the policy and tally of a state that Under returned.
 func (s State) Supposing(trial State) State {
 	s.policy, s.policyHash, s.signs, s.enforced, s.tally = trial.policy, trial.policyHash, trial.signs, trial.enforced, trial.tally
+	s.guards = trial.guards
 	return s
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates/facts"
 )
 
 // PermitProfile is the profile of a verdict that wasn't evaluated, since a permit lets the
@@ -20,13 +21,16 @@ const ReasonPermitExpired = "permit-expired"
 const ReasonSelfApproved = "self-approved"
 
 // Plain reports whether a verdict depends on the event's workspace, kind and declared
-// effect alone: no rules are in force, no permits are open, and nothing must be signed.
-func (s State) Plain() bool { return s.enforced == nil && len(s.docket.permits) == 0 && !s.signs }
+// effect alone: the policy has no rules and no protect list, no permits are open, and nothing must
+// be signed.
+func (s State) Plain() bool {
+	return s.enforced == nil && s.guards.empty() && len(s.docket.permits) == 0 && !s.signs
+}
 
 // Verdict returns the verdict on an event. It does the same as Evaluate, unless a permit or an emergency
 // lets the event through. p is nil if there is neither. Verdict doesn't see the payload, which
-// may be redacted by the time the verdict is evaluated again. The payload only determines which
-// permit the event may use, and the verdict records that.
+// may be redacted by the time the verdict is evaluated again. The payload only determines the
+// event's facts and which permit it may use, and the verdict records both.
 func (s State) Verdict(e Event, p *OpenPermit) (v chain.Verdict, gated bool, err error) {
 	about := e.About()
 	v, gated, err = s.Evaluate(about)
@@ -37,12 +41,18 @@ func (s State) Verdict(e Event, p *OpenPermit) (v chain.Verdict, gated bool, err
 		raise(&v, chain.Escalate, ReasonBranch)
 		slices.Sort(v.Reasons)
 	}
+	if len(s.empowering(&about)) > 0 {
+		raise(&v, chain.Escalate, ReasonEmpowers)
+		slices.Sort(v.Reasons)
+	}
 	switch {
 	case p != nil && !p.Emergency:
+		known := facts.Of(&v)
 		v = chain.Verdict{
 			Gate: v.Gate, Decision: chain.Permit, Revision: v.Revision, PolicyHash: v.PolicyHash,
 			Declared: v.Declared, Effective: v.Effective, Profile: PermitProfile, Permit: p.Sequence,
 		}
+		known.Seal(&v)
 		if s.Lapsed(p) {
 			raise(&v, chain.Warn, ReasonPermitExpired)
 		}
@@ -69,6 +79,7 @@ func (s State) Grant(e Event, request uint64) (chain.Verdict, error) {
 		return chain.Verdict{}, err
 	}
 	about := e.About()
+	about.Facts = r.Facts // approvers were asked because of these
 	v, gated, err := s.Evaluate(about)
 	if err != nil {
 		return chain.Verdict{}, err

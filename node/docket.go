@@ -39,6 +39,9 @@ func (l *leadership) runDocket(ctx context.Context) {
 				RequestID: strconv.FormatUint(seq, 10), RequestSeq: int64(seq),
 			})
 		}
+		for _, g := range due.Lapsed {
+			overdue(g.Sequence, catalog.GovernanceGrantExpire{Principal: g.Principal, GrantSeq: int64(g.Sequence)})
+		}
 		for _, r := range state.Reviews() {
 			if !r.Overdue && r.Deadline <= state.Covered() {
 				overdue(r.Sequence, catalog.GovernanceReviewOverdue{
@@ -48,7 +51,7 @@ func (l *leadership) runDocket(ctx context.Context) {
 		}
 		if len(late) > 0 { // a conflict means that an earlier attempt has recorded the event
 			if err := l.journal.commit(ctx, l.pipeline, state, late...); err != nil && api.CodeOf(err) != api.Conflict && ctx.Err() == nil {
-				l.log.Warn("failed to record expired requests or overdue reviews; will retry", "error", err)
+				l.log.Warn("failed to record expired requests and grants, or overdue reviews; will retry", "error", err)
 			}
 		}
 		if !wait.For(ctx, docketEvery) {

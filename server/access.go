@@ -101,8 +101,8 @@ type need struct {
 
 // Common needs.
 var (
-	anybody  = need{roles: gates.Roles()}
-	changes  = need{roles: gates.Roles(), acts: true}
+	anybody  = need{roles: append(gates.Roles(), gates.AnyTeam)}
+	changes  = need{roles: anybody.roles, acts: true}
 	submits  = need{roles: []gates.Role{gates.Submitter}, acts: true}
 	reads    = need{roles: append([]gates.Role{gates.Reader}, gates.SystemReaders()...)}
 	operates = need{roles: []gates.Role{gates.Operator}, everywhere: true, acts: true}

@@ -40,7 +40,7 @@ func (s *service) ListPrincipals(ctx context.Context, req *exonodev1.ListPrincip
 	return &exonodev1.ListPrincipalsResponse{Principals: slices.SortedFunc(maps.Values(principals(state)), byName)}, nil
 }
 
-// principals returns, by name, everyone whom the state mentions in a grant, key, token or suspension.
+// principals returns, by name, everyone whom the state mentions in a grant, team, key, token or suspension.
 func principals(s gates.State) map[string]*exonodev1.Principal {
 	all := make(map[string]*exonodev1.Principal)
 	of := func(name string) *exonodev1.Principal {
@@ -49,7 +49,15 @@ func principals(s gates.State) map[string]*exonodev1.Principal {
 	}
 	for _, g := range s.Grants() {
 		p := of(g.Principal)
-		p.Grants = append(p.Grants, &exonodev1.RoleGrant{Role: string(g.Role), Scope: g.Scope.String(), Sequence: g.Sequence, GrantedBy: g.By})
+		p.Grants = append(p.Grants, &exonodev1.RoleGrant{Role: string(g.Role), Scope: g.Scope.String(), Sequence: g.Sequence, GrantedBy: g.By, ExpiresUnixNano: g.Expires})
+	}
+	if policy := s.Policy(); policy != nil {
+		for _, t := range policy.Teams {
+			for _, name := range t.Members {
+				p := of(name)
+				p.Teams = append(p.Teams, t.Name)
+			}
+		}
 	}
 	for _, k := range s.Keys() {
 		p := of(k.Principal)
@@ -74,8 +82,11 @@ func (s *service) seal(ctx context.Context, payload any) (uint64, error) {
 
 // Grant implements exonodev1connect.AccessServiceHandler.
 func (s *service) Grant(ctx context.Context, req *exonodev1.GrantRequest) (*exonodev1.GrantResponse, error) {
+	if req.GetTtlSeconds() < 0 {
+		return nil, &api.Error{Code: api.BadField, Field: "ttl_seconds", Message: "ttl_seconds is negative", Hint: "use 0 for a grant that does not expire"}
+	}
 	seq, err := s.seal(ctx, catalog.AuthGrant{
-		Principal: req.GetPrincipal(), Role: req.GetRole(), Scope: req.GetScope(), GrantedBy: callerOf(ctx).Principal,
+		Principal: req.GetPrincipal(), Role: req.GetRole(), Scope: req.GetScope(), GrantedBy: callerOf(ctx).Principal, TTLSecs: req.GetTtlSeconds(),
 	})
 	return &exonodev1.GrantResponse{Sequence: seq}, err
 }

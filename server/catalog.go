@@ -15,7 +15,7 @@ import (
 // ListKinds implements exonodev1connect.CatalogServiceHandler.
 func (s *service) ListKinds(_ context.Context, req *exonodev1.ListKindsRequest) (*exonodev1.ListKindsResponse, error) {
 	resp := new(exonodev1.ListKindsResponse)
-	for _, k := range s.node.View().Gates().Catalog().Kinds() {
+	for _, k := range s.node.View().Gates().Kinds() {
 		if strings.HasPrefix(k.Name, req.GetPrefix()) {
 			resp.Kinds = append(resp.Kinds, &exonodev1.Kind{
 				Name: k.Name, Gate: k.Gate, Schema: string(k.JSONSchema()), Subsystem: k.Subsystem, Item: k.Item,

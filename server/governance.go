@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -97,6 +98,12 @@ func RequestToProto(state gates.State, r *gates.Request) *exonodev1.Request {
 		Sequence: r.Sequence, Workspace: r.Workspace, Source: r.Source, Id: r.ID, Kind: r.Kind, Subject: r.Subject,
 		Gate: r.Gate, Actor: r.Actor, Digest: r.Digest, OpenedUnixNano: r.Opened, ExpiresUnixNano: r.Expires,
 		State: "open", Missing: uint32(missing.Approvals), MissingBranches: texts(missing.Branches), Roles: texts(missing.Roles),
+	}
+	for _, t := range missing.Teams {
+		out.Teams = append(out.Teams, &exonodev1.TeamNeed{Teams: t.Teams, Missing: uint32(t.Count), Who: t.Who})
+	}
+	if r.Facts != "" {
+		out.Facts = maps.Collect(r.Facts.All())
 	}
 	for _, a := range r.Approvals {
 		out.Approvals = append(out.Approvals, &exonodev1.Approval{

@@ -30,7 +30,7 @@ func (a *app) policyCommand() *cobra.Command {
 		Long: `Manage the policy that gates enforce. A policy is a YAML document with an environment
 and its differences from that environment's built-in policy. See docs/GATES.md.`,
 	}
-	cmd.AddCommand(a.policyShowCommand(), a.policyDiffCommand(), a.policyCheckCommand(), a.policySchemaCommand(), a.policyTryCommand(), a.policyAmendCommand())
+	cmd.AddCommand(a.policyShowCommand(), a.policyDiffCommand(), a.policyCheckCommand(), a.policyExplainCommand(), a.policySchemaCommand(), a.policyTryCommand(), a.policyAmendCommand())
 	return cmd
 }
 
@@ -51,12 +51,17 @@ func (a *app) policyShowCommand() *cobra.Command {
 		Args: noArgs,
 	}
 	at := atFlag(cmd)
+	full := cmd.Flags().Bool("full", false, "include the built-in values, even if the policy has a protect list")
 	cmd.RunE = a.online(func(ctx context.Context, c *client.Client, _ []string) error {
 		p, policy, err := policyAt(ctx, c, at())
 		if err != nil {
 			return err
 		}
-		document, err := policyfile.Format(policy)
+		format := policyfile.Format
+		if len(policy.Protect) > 0 && !*full {
+			format = policyfile.Brief
+		}
+		document, err := format(policy)
 		if err != nil {
 			return err
 		}
@@ -179,13 +184,13 @@ func (a *app) doubt(ctx context.Context, c *client.Client, path string, document
 	if err != nil {
 		return err
 	}
-	_, doubts, err := policyfile.Check(document, func(kind string) (string, bool) {
-		i := slices.IndexFunc(kinds, func(k client.Kind) bool { return k.Name == kind })
-		if i < 0 {
-			return "", false
+	known := make(map[string]string)
+	for _, k := range kinds {
+		if k.SchemaVersion > 0 { // otherwise only the policy in force declares it
+			known[k.Name] = k.Gate
 		}
-		return kinds[i].Gate, true
-	})
+	}
+	_, doubts, err := policyfile.Check(document, known)
 	for _, d := range doubts {
 		a.note("note: %s: %s", path, d)
 	}
@@ -212,8 +217,8 @@ func (a *app) policyCheckCommand() *cobra.Command {
 		Use:   "check FILE",
 		Short: "Check a policy file offline",
 		Long: `Report all problems of a policy file with their lines, and exit with status 1 if there
-are any. Possible mistakes, such as kinds that are not built in, are notes. With -o
-json, the command prints a valid policy in the canonical form that the API accepts.
+are any. Possible mistakes, such as items that never apply, are notes. With -o json,
+the command prints a valid policy in the canonical form that the API accepts.
 "exonode policy amend" checks the rest, which depends on the cluster.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -240,7 +245,9 @@ json, the command prints a valid policy in the canonical form that the API accep
 				for _, d := range v.Doubts {
 					a.note("note: %s: %s", v.File, d)
 				}
-				if v.OK {
+				if v.OK && len(p.Protect) > 0 {
+					out.printf("good  %s: %s, protects %s, %s\n", v.File, p.Environment, plural.Of(len(p.Protect), "item"), plural.Of(len(p.Teams), "team"))
+				} else if v.OK {
 					out.printf("good  %s: %s, %s, %s, %s\n", v.File, p.Environment,
 						plural.Of(len(p.Overrides), "override"), plural.Of(len(p.Rules), "rule"), plural.Of(len(p.Approvals), "approval"))
 				}

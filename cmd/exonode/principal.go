@@ -12,6 +12,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/gates"
 )
 
 func (a *app) principalCommand() *cobra.Command {
@@ -63,6 +64,9 @@ func (a *app) principalsCommand() *cobra.Command {
 		var roles []string
 		for _, g := range p.Grants {
 			roles = append(roles, strings.TrimSpace(g.Role+" "+g.Scope))
+		}
+		for _, team := range p.Teams {
+			roles = append(roles, string(gates.TeamRole(team)))
 		}
 		keys := 0
 		for _, k := range p.Keys {
@@ -118,7 +122,17 @@ func (a *app) showPrincipalCommand() *cobra.Command {
 func describe(p client.Principal) [][]string {
 	lines := [][]string{{"principal", p.Name}}
 	for _, g := range p.Grants {
-		lines = append(lines, []string{"role", fmt.Sprintf("%s of %s%s", g.Role, everything(g.Scope), since(g.By, g.Sequence))})
+		line := []string{"role", g.Role + " of " + everything(g.Scope)}
+		if team := gates.Role(g.Role).Team(); team != "" {
+			line = []string{"team", team}
+		}
+		if !g.Expires.IsZero() {
+			line[1] += " until " + g.Expires.Format(time.RFC3339)
+		}
+		lines = append(lines, []string{line[0], line[1] + since(g.By, g.Sequence)})
+	}
+	for _, team := range p.Teams {
+		lines = append(lines, []string{"team", team + ", listed in the policy"})
 	}
 	for _, k := range p.Keys {
 		state := ""

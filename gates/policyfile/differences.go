@@ -65,6 +65,7 @@ func (v *values) effect(path string, e *chain.Effect) {
 func valuesOf(p *gates.Policy) *values {
 	v := &values{byPath: map[string]string{}}
 	v.add("environment", string(p.Environment))
+	v.protection(p)
 	v.add("unknown_kinds", string(p.UnknownKinds))
 	v.add("separation", string(cmp.Or(p.Separation, gates.NoSeparation)))
 	v.effect("elevate", &p.Elevate)

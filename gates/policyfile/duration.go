@@ -29,15 +29,15 @@ func (r *reader) duration(n *yaml.Node, path string) time.Duration {
 	if n.Tag == "!!int" {
 		text += "s"
 	}
-	d, err := parseDuration(text)
+	d, err := ParseDuration(text)
 	if err != nil {
 		r.problem(n, path, "%v", err)
 	}
 	return d
 }
 
-// parseDuration reads the output of FormatDuration. It also accepts larger numbers: 24h is 1d.
-func parseDuration(text string) (time.Duration, error) {
+// ParseDuration reads the output of FormatDuration. It also accepts larger numbers: 24h is 1d.
+func ParseDuration(text string) (time.Duration, error) {
 	var sum time.Duration
 	rest := text
 	for _, unit := range durationUnits {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 
@@ -21,8 +22,38 @@ func Format(p *gates.Policy) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	return document(p, &builtIn).encode()
+}
+
+// Brief is like Format, but leaves out the built-in values.
+func Brief(p *gates.Policy) ([]byte, error) {
+	builtIn, err := gates.BuiltIn(p.Environment)
+	if err != nil {
+		return nil, err
+	}
+	all, usual, brief := document(p, &builtIn), document(&builtIn, &builtIn), fields()
+	for i := 0; i < len(all.Content); i += 2 {
+		name, value := all.Content[i].Value, all.Content[i+1]
+		was := usual.value(name)
+		same := func(a *yaml.Node) func(*yaml.Node) bool {
+			return func(b *yaml.Node) bool { return reflect.DeepEqual(a, b) }
+		}
+		switch {
+		case was == nil || name == "environment":
+		case same(was)(value):
+			continue
+		case value.Kind == yaml.SequenceNode: // items add to the built-in ones
+			value.Content = slices.DeleteFunc(value.Content, func(n *yaml.Node) bool { return slices.ContainsFunc(was.Content, same(n)) })
+		}
+		brief.add(name, value)
+	}
+	return brief.encode()
+}
+
+func document(p, builtIn *gates.Policy) *mapping {
 	root := fields()
 	root.add("environment", text(string(p.Environment)))
+	writeProtection(root, p)
 	root.add("unknown_kinds", text(string(p.UnknownKinds)))
 	root.add("separation", text(string(cmp.Or(p.Separation, gates.NoSeparation))))
 	root.add("elevate", effect(&p.Elevate))
@@ -40,10 +71,14 @@ func Format(p *gates.Policy) ([]byte, error) {
 	if len(p.ReadLogging) > 0 {
 		root.add("read_logging", flow(p.ReadLogging))
 	}
+	return root
+}
+
+func (m *mapping) encode() ([]byte, error) {
 	var b bytes.Buffer
 	e := yaml.NewEncoder(&b)
 	e.SetIndent(2)
-	if err := e.Encode((*yaml.Node)(root)); err != nil {
+	if err := e.Encode((*yaml.Node)(m)); err != nil {
 		return nil, fmt.Errorf("policy: %w", err)
 	}
 	return b.Bytes(), nil
@@ -142,6 +177,16 @@ func fields() *mapping { return &mapping{Kind: yaml.MappingNode} }
 
 func (m *mapping) add(name string, value *yaml.Node) {
 	m.Content = append(m.Content, text(name), value)
+}
+
+// value returns the value of a field, or nil.
+func (m *mapping) value(name string) *yaml.Node {
+	for i := 0; i < len(m.Content); i += 2 {
+		if m.Content[i].Value == name {
+			return m.Content[i+1]
+		}
+	}
+	return nil
 }
 
 // name adds a text unless it is empty.

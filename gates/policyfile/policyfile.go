@@ -4,6 +4,12 @@
 // A document names an environment, and the values that differ from its built-in ones:
 //
 //	environment: production        # development, staging or production
+//	protect:                       # what needs approval by other people
+//	  - {what: app.deploy, approvals: 1, by: sre}
+//	  - {what: "prod/payment.*", if: amount > 1000, approvals: 2, ttl: 3d}
+//	teams: {sre: [ann, bob]}
+//	kinds:
+//	  payment.send: {risk: medium, facts: [amount]}
 //	elevate:                       # one number for all, or all five
 //	  {risk: 0.5, fairness: 0.5, privacy: 0.4, novelty: 0.5, security: 0.6}
 //	norm: 0.75
@@ -42,6 +48,7 @@ package policyfile
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -91,15 +98,9 @@ func Parse(text []byte) (gates.Policy, error) {
 	return p, err
 }
 
-func builtInGate(kind string) (gate string, ok bool) {
-	k, ok := catalog.Lookup(kind)
-	return k.Gate, ok
-}
-
 // Check is Parse with warnings: it also returns possible mistakes, such as items for kinds that
-// don't exist. gateOf returns a kind's gate, and false for an unknown kind. If it is nil, Check
-// knows the built-in kinds.
-func Check(text []byte, gateOf func(kind string) (gate string, ok bool)) (gates.Policy, []Problem, error) {
+// don't exist. kinds maps a cluster's kinds to their gates. The built-in kinds are always known.
+func Check(text []byte, kinds map[string]string) (gates.Policy, []Problem, error) {
 	if len(text) > MaxSize {
 		return gates.Policy{}, nil, &Error{[]Problem{{Text: fmt.Sprintf("too large: at most %d bytes", MaxSize)}}}
 	}
@@ -107,10 +108,11 @@ func Check(text []byte, gateOf func(kind string) (gate string, ok bool)) (gates.
 	if err != nil {
 		return gates.Policy{}, nil, &Error{[]Problem{{Text: err.Error()}}}
 	}
-	if gateOf == nil {
-		gateOf = builtInGate
+	r := &reader{gates: map[string]string{}, places: map[string]place{}}
+	for _, k := range catalog.Kinds() {
+		r.gates[k.Name] = k.Gate
 	}
-	r := &reader{gateOf: gateOf, places: map[string]place{}}
+	maps.Copy(r.gates, kinds)
 	p := r.policy(root)
 	if len(r.problems) > 0 {
 		slices.SortStableFunc(r.problems, func(a, b Problem) int { return a.Line - b.Line })

@@ -197,8 +197,8 @@ approvals:
   - {gate: tool.execute, roles: [judge], ttl: 1h}
   - {gate: agent.elevate, roles: [judge], ttl: 1h}
 `)
-	doubts := func(gateOf func(string) (string, bool)) (lines []string) {
-		_, list, err := policyfile.Check(document, gateOf)
+	doubts := func(kinds map[string]string) (lines []string) {
+		_, list, err := policyfile.Check(document, kinds)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -217,7 +217,7 @@ approvals:
 	}, doubts(nil)); diff != "" {
 		t.Errorf("kinds (-want +got):\n%s", diff)
 	}
-	if got := doubts(func(string) (string, bool) { return "tool.execute", true }); len(got) != 1 || !strings.Contains(got[0], "gate tool.execute") {
+	if got := doubts(map[string]string{"shel.exec": "tool.execute", "artifact.stored": "tool.execute", "app.deploy": "tool.execute", "agent.exit": "tool.execute"}); len(got) != 1 || !strings.Contains(got[0], "gate tool.execute") {
 		t.Errorf("with kinds that are registered: %v", got)
 	}
 }
@@ -232,7 +232,7 @@ func TestOverrideWithoutGate(t *testing.T) {
 		"approvals: [{kind: refund.issue, roles: [approver], ttl: 1h}]":                                               true,
 		"overrides: [{kind: refund.issue, norm: 0.5}]\napprovals: [{kind: refund.issue, roles: [approver], ttl: 1h}]": true,
 	} {
-		_, doubts, err := policyfile.Check([]byte("environment: development\n"+items+"\nseparation: dynamic"), func(kind string) (string, bool) { return "", kind == "refund.issue" })
+		_, doubts, err := policyfile.Check([]byte("environment: development\n"+items+"\nseparation: dynamic"), map[string]string{"refund.issue": ""})
 		if ok != (err == nil) || len(doubts) > 0 || !ok && !strings.Contains(err.Error(), "line 2: overrides[0]: refund.issue has no gate, so this override would have all its events refused") {
 			t.Errorf("%s: %v, %v", items, doubts, err)
 		}
@@ -311,7 +311,7 @@ line 2: elevate.privacy: want a number, without quotes
 line 2: elevate.novelty: malformed: "1e-1" is not a decimal with at most four places
 line 2: elevate.security: missing: give one number, or all of risk, fairness, privacy, novelty, security
 line 3: norm: want a number, without quotes
-line 4: colour: unknown field: want one of version, environment, elevate, norm, reject, unknown_kinds, separation, overrides, rules, approvals, read_logging, kinds_wait
+line 4: colour: unknown field: want one of version, environment, protect, teams, kinds, elevate, norm, reject, unknown_kinds, separation, overrides, rules, approvals, read_logging, kinds_wait
 line 6: overrides[0]: changes nothing
 line 8: overrides[1].at_least: want warn, escalate or deny
 line 9: overrides[2]: selects the same as an earlier item

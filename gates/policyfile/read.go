@@ -17,7 +17,7 @@ import (
 // The fields of a document's parts. A test compares the schema with them.
 var (
 	policyFields = []string{
-		"version", "environment", "elevate", "norm", "reject", "unknown_kinds", "separation",
+		"version", "environment", "protect", "teams", "kinds", "elevate", "norm", "reject", "unknown_kinds", "separation",
 		"overrides", "rules", "approvals", "read_logging", "kinds_wait",
 	}
 	overrideValues = []string{"elevate", "norm", "reject", "at_least", "signed"}
@@ -32,7 +32,14 @@ func (r *reader) policy(root *yaml.Node) gates.Policy {
 		r.problem(n, "version", "want %d", gates.PolicyVersion)
 	}
 	var p gates.Policy
-	if n, ok := m.values["environment"]; !ok {
+	for _, name := range []string{"environment", "separation"} {
+		if n, ok := m.values[name]; ok {
+			r.places[name] = place{n, name}
+		}
+	}
+	if n, ok := m.values["environment"]; !ok && m.values["protect"] != nil {
+		p, _ = gates.BuiltIn(gates.Production) // it exists
+	} else if !ok {
 		r.problem(root, "environment", "missing: want development, staging or production")
 	} else {
 		var err error
@@ -41,6 +48,7 @@ func (r *reader) policy(root *yaml.Node) gates.Policy {
 		}
 	}
 	r.builtIn = p.Environment != ""
+	r.protection(m, &p)
 	optional(m, "elevate", &p.Elevate, r.effect)
 	optional(m, "norm", &p.Norm, r.norm)
 	if n, ok := m.values["reject"]; ok {
@@ -85,7 +93,7 @@ func (r *reader) together(p *gates.Policy) {
 			r.problemOf(name, err)
 			continue
 		}
-		if gate, known := r.gateOf(o.Kind); known {
+		if gate, known := r.gates[o.Kind]; known {
 			if err := p.CheckRegistered(o, gate); err != nil {
 				r.problemOf(name, err)
 				continue
@@ -106,6 +114,7 @@ func (r *reader) together(p *gates.Policy) {
 		r.doubtClients(name, &o)
 	}
 	r.doubtOwn(p)
+	r.doubtProtection(p)
 	for _, lock := range p.CheckAmendable() {
 		_, ok := r.places["reject"]
 		switch {
@@ -227,7 +236,7 @@ func (r *reader) selector(m item, unknown bool) (o gates.Override) {
 
 // doubtKind warns about an item for a kind that may be misspelt, or that must still be registered.
 func (r *reader) doubtKind(p *gates.Policy, name string, o *gates.Override) {
-	if _, known := r.gateOf(o.Kind); known || o.Kind == "" {
+	if _, known := r.gates[o.Kind]; known || slices.Contains(p.Declared(), o.Kind) || o.Kind == "" {
 		return
 	}
 	text := o.Kind + " is not a built-in kind"

@@ -40,7 +40,7 @@ func Schema() ([]byte, error) {
 		"norm":    norm,
 		"reject":  effect("An operation is denied if its effect is higher: one number for all dimensions, or all five."),
 	}
-	schema := described("An Exonode policy: what gates permit, and who approves the rest.", policyFields, thresholds, object{
+	schema := described("An Exonode policy: what gates permit, and who approves the rest.", policyFields, thresholds, protectionSchemas(), object{
 		"version":       object{"const": gates.PolicyVersion},
 		"environment":   enum("The environment whose built-in values the document changes.", environments()),
 		"unknown_kinds": enum("Whether to accept events of kinds that aren't in the catalog.", []gates.UnknownKinds{gates.AcceptUnknown, gates.RefuseUnknown}),
@@ -53,7 +53,7 @@ func Schema() ([]byte, error) {
 	})
 	schema["$schema"] = "https://json-schema.org/draft/2020-12/schema"
 	schema["title"] = "Exonode policy"
-	schema["required"] = []string{"environment"}
+	schema["anyOf"] = []object{{"required": []string{"environment"}}, {"required": []string{"protect"}}}
 	b, err := json.MarshalIndent(schema, "", "  ")
 	return append(b, '\n'), err
 }
@@ -153,21 +153,22 @@ func complete(item object, required ...string) object {
 	return item
 }
 
+func durationSchema(text string) object {
+	return object{"description": text + " Such as 24h, 7d or 1h30m.", "oneOf": []object{
+		{"type": "string", "minLength": 2, "pattern": `^(\d+d)?(\d+h)?(\d+m)?(\d+s)?$`}, {"type": "integer", "minimum": 0},
+	}}
+}
+
 func approvalSchema() object {
 	names := func(text string, least int, of object) object {
 		return object{"description": text, "type": "array", "items": of, "uniqueItems": true, "minItems": least}
-	}
-	duration := func(text string) object {
-		return object{"description": text + " Such as 24h, 7d or 1h30m.", "oneOf": []object{
-			{"type": "string", "minLength": 2, "pattern": `^(\d+d)?(\d+h)?(\d+m)?(\d+s)?$`}, {"type": "integer", "minimum": 0},
-		}}
 	}
 	s := described("What a request needs to be granted.", approvalFields, selectors(), object{
 		"count":    object{"description": fmt.Sprintf("The number of approvals: 1 to %d.", gates.MaxApprovals), "type": "integer", "minimum": 1, "maximum": gates.MaxApprovals, "default": 1},
 		"roles":    names("An approver needs one of these roles.", 1, object{"enum": gates.Roles()}),
 		"branches": names("Each of these branches must approve.", 0, object{"enum": gates.Branches()}),
-		"ttl":      duration("How long a request waits for its approvals."),
-		"wait":     duration("How long it waits after the last approval."),
+		"ttl":      durationSchema("How long a request waits for its approvals."),
+		"wait":     durationSchema("How long it waits after the last approval."),
 	})
 	return complete(s, "roles", "ttl")
 }

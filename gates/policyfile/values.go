@@ -18,8 +18,8 @@ import (
 // reader walks a document and collects its problems.
 type reader struct {
 	problems, doubts []Problem
-	// gateOf returns a kind's gate, and whether the kind exists.
-	gateOf func(kind string) (gate string, ok bool)
+	// gates has the gate of each known kind, or "".
+	gates map[string]string
 	// builtIn is set once the environment, and so the built-in values, are known.
 	builtIn bool
 	// places holds the document's items by the beginning of their Difference.Path. It is used

@@ -8,6 +8,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/server"
 )
 
@@ -61,7 +62,9 @@ func amendError(err error) error {
 	case errors.Is(err, gates.ErrNotAllowed):
 		e.Code, e.Hint = api.Unauthorized, "ask a legislator to amend the policy"
 	case errors.Is(err, gates.ErrOpen):
-		e.Field, e.Hint = "policy", "remove `signed`: only clusters created with `exonode init --principals` have registered keys"
+		e.Field, e.Hint = "policy", "remove `signed`, `protect` and `teams`: they need a cluster that was created with `exonode init --principals`"
+	case errors.Is(err, gates.ErrKeyless):
+		e.Field, e.Hint = "policy", pipeline.KeylessHint
 	case errors.Is(err, gates.ErrHolders):
 		e.Field, e.Hint = "policy", "grant the roles first, to principals with registered keys, or require fewer approvals"
 	case errors.Is(err, gates.ErrUntried):

@@ -111,8 +111,8 @@ func admit(view *fsm.View, it *item) *api.Error {
 	if err := state.Admit(e.Workspace, e.Kind, e.ContentType, e.Payload); err != nil {
 		return admitError(e, err)
 	}
-	kind, inCatalog := state.Kind(e.Kind)
-	if !inCatalog { // policy accepts unknown kinds
+	kind, _ := state.Kind(e.Kind)
+	if kind.SchemaVersion == 0 { // the policy declares the kind, or accepts unknown ones
 		if err := catalog.ValidateAny(e.Kind, e.ContentType, e.Payload); err != nil {
 			return admitError(e, err)
 		}

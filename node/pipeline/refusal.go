@@ -24,7 +24,7 @@ var refusals = []struct {
 	{fsm.ErrLastVoter, api.Precondition, "wait until another node is a voter; `exonode status` shows the voters", ""},
 	{gates.ErrNoRequest, api.NotFound, "run `exonode request list` to see the pending requests", ""},
 	{gates.ErrOwnRequest, api.Unauthorized, "ask another principal to approve the request", ""},
-	{gates.ErrNotApprover, api.Unauthorized, "run `exonode request show` to see which roles can decide it", ""},
+	{gates.ErrNotApprover, api.Unauthorized, "run `exonode request show` to see who can decide it", ""},
 	{gates.ErrSuspended, api.Unauthorized, "ask a judge to lift the suspension", ""},
 	{gates.ErrNotRequester, api.Unauthorized, "use `exonode request reject` for the request of another principal", ""},
 	{gates.ErrNotSubmitter, api.Unauthorized, "ask an operator for the submitter role: `exonode grant add`", ""},
@@ -47,6 +47,7 @@ var refusals = []struct {
 	{gates.ErrNeedsGate, api.Precondition, "register the kind with a gate, or ask a legislator to amend the policy first", "gate"},
 	{gates.ErrKeyTaken, api.Conflict, "create a new key: `exonode key new`", ""},
 	{gates.ErrKeyProof, api.BadField, "sign with the new key and with one of your older keys, or ask a judge to vouch for it", ""},
+	{gates.ErrKeyless, api.Precondition, KeylessHint, ""},
 	{gates.ErrUnknown, api.NotFound, "run `exonode principal list` for all principals, or `exonode principal show NAME` for one's grants, tokens, keys and suspensions", ""},
 	{gates.ErrExists, api.Conflict, "run `exonode principal show NAME` to see the principal's grants, tokens, keys and suspensions", ""},
 	{gates.ErrFull, api.Precondition, "revoke or release what is no longer used", ""},
@@ -82,3 +83,6 @@ func cause(err error) error {
 	}
 	return err
 }
+
+// KeylessHint says how to prepare a new member of a team.
+const KeylessHint = "check the names; a new person gets a token from an operator (`exonode token issue NAME --out FILE`), and runs `exonode key new FILE` and `exonode key register FILE`"

@@ -33,7 +33,9 @@ type Principal struct {
 	// Its tokens that are good.
 	Tokens []*Token `protobuf:"bytes,4,rep,name=tokens,proto3" json:"tokens,omitempty"`
 	// What it is suspended from.
-	Suspensions   []*Suspension `protobuf:"bytes,5,rep,name=suspensions,proto3" json:"suspensions,omitempty"`
+	Suspensions []*Suspension `protobuf:"bytes,5,rep,name=suspensions,proto3" json:"suspensions,omitempty"`
+	// The teams in which the policy lists it. A grant of the role "team:NAME" adds others.
+	Teams         []string `protobuf:"bytes,6,rep,name=teams,proto3" json:"teams,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -103,6 +105,13 @@ func (x *Principal) GetSuspensions() []*Suspension {
 	return nil
 }
 
+func (x *Principal) GetTeams() []string {
+	if x != nil {
+		return x.Teams
+	}
+	return nil
+}
+
 // RoleGrant is a role in a scope.
 type RoleGrant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -113,9 +122,11 @@ type RoleGrant struct {
 	// sequence is that of the entry that granted it, 0 that of the genesis document.
 	Sequence uint64 `protobuf:"varint,3,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// Who granted it; empty in the genesis document.
-	GrantedBy     string `protobuf:"bytes,4,opt,name=granted_by,json=grantedBy,proto3" json:"granted_by,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	GrantedBy string `protobuf:"bytes,4,opt,name=granted_by,json=grantedBy,proto3" json:"granted_by,omitempty"`
+	// When it expires, in Unix nanoseconds; 0 is never.
+	ExpiresUnixNano int64 `protobuf:"varint,5,opt,name=expires_unix_nano,json=expiresUnixNano,proto3" json:"expires_unix_nano,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *RoleGrant) Reset() {
@@ -174,6 +185,13 @@ func (x *RoleGrant) GetGrantedBy() string {
 		return x.GrantedBy
 	}
 	return ""
+}
+
+func (x *RoleGrant) GetExpiresUnixNano() int64 {
+	if x != nil {
+		return x.ExpiresUnixNano
+	}
+	return 0
 }
 
 // PublicKey is a key with which a principal signs decisions.
@@ -605,7 +623,9 @@ type GrantRequest struct {
 	// One of the roles of docs/ACCESS.md.
 	Role string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
 	// What it covers, such as "workspace=prod kind=agent source=ci"; empty is everything.
-	Scope         string `protobuf:"bytes,3,opt,name=scope,proto3" json:"scope,omitempty"`
+	Scope string `protobuf:"bytes,3,opt,name=scope,proto3" json:"scope,omitempty"`
+	// How long the grant lasts once it takes effect; 0 is forever.
+	TtlSeconds    int64 `protobuf:"varint,4,opt,name=ttl_seconds,json=ttlSeconds,proto3" json:"ttl_seconds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -659,6 +679,13 @@ func (x *GrantRequest) GetScope() string {
 		return x.Scope
 	}
 	return ""
+}
+
+func (x *GrantRequest) GetTtlSeconds() int64 {
+	if x != nil {
+		return x.TtlSeconds
+	}
+	return 0
 }
 
 // GrantResponse answers a GrantRequest.
@@ -1501,19 +1528,21 @@ var File_exonode_v1_access_proto protoreflect.FileDescriptor
 const file_exonode_v1_access_proto_rawDesc = "" +
 	"\n" +
 	"\x17exonode/v1/access.proto\x12\n" +
-	"exonode.v1\"\xde\x01\n" +
+	"exonode.v1\"\xf4\x01\n" +
 	"\tPrincipal\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
 	"\x06grants\x18\x02 \x03(\v2\x15.exonode.v1.RoleGrantR\x06grants\x12)\n" +
 	"\x04keys\x18\x03 \x03(\v2\x15.exonode.v1.PublicKeyR\x04keys\x12)\n" +
 	"\x06tokens\x18\x04 \x03(\v2\x11.exonode.v1.TokenR\x06tokens\x128\n" +
-	"\vsuspensions\x18\x05 \x03(\v2\x16.exonode.v1.SuspensionR\vsuspensions\"p\n" +
+	"\vsuspensions\x18\x05 \x03(\v2\x16.exonode.v1.SuspensionR\vsuspensions\x12\x14\n" +
+	"\x05teams\x18\x06 \x03(\tR\x05teams\"\x9c\x01\n" +
 	"\tRoleGrant\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x14\n" +
 	"\x05scope\x18\x02 \x01(\tR\x05scope\x12\x1a\n" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\x12\x1d\n" +
 	"\n" +
-	"granted_by\x18\x04 \x01(\tR\tgrantedBy\"p\n" +
+	"granted_by\x18\x04 \x01(\tR\tgrantedBy\x12*\n" +
+	"\x11expires_unix_nano\x18\x05 \x01(\x03R\x0fexpiresUnixNano\"p\n" +
 	"\tPublicKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
@@ -1543,11 +1572,13 @@ const file_exonode_v1_access_proto_rawDesc = "" +
 	"\x16ListPrincipalsResponse\x125\n" +
 	"\n" +
 	"principals\x18\x01 \x03(\v2\x15.exonode.v1.PrincipalR\n" +
-	"principals\"V\n" +
+	"principals\"w\n" +
 	"\fGrantRequest\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x14\n" +
-	"\x05scope\x18\x03 \x01(\tR\x05scope\"+\n" +
+	"\x05scope\x18\x03 \x01(\tR\x05scope\x12\x1f\n" +
+	"\vttl_seconds\x18\x04 \x01(\x03R\n" +
+	"ttlSeconds\"+\n" +
 	"\rGrantResponse\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\"W\n" +
 	"\rRevokeRequest\x12\x1c\n" +

@@ -55,18 +55,22 @@ type Request struct {
 	// "stayed" (by a pending request to veto it or to redact its event), "ready", or "over" (which is about to
 	// be on record).
 	State string `protobuf:"bytes,13,opt,name=state,proto3" json:"state,omitempty"`
-	// How many approvals are missing.
+	// The least number of further approvals.
 	Missing uint32 `protobuf:"varint,14,opt,name=missing,proto3" json:"missing,omitempty"`
 	// Branches of which somebody still has to approve.
 	MissingBranches []string `protobuf:"bytes,15,rep,name=missing_branches,json=missingBranches,proto3" json:"missing_branches,omitempty"`
-	// Roles of which an approver must have one.
+	// Roles of which an approver must have one, unless teams names them.
 	Roles []string `protobuf:"bytes,16,rep,name=roles,proto3" json:"roles,omitempty"`
 	// The approvals that it has.
 	Approvals []*Approval `protobuf:"bytes,17,rep,name=approvals,proto3" json:"approvals,omitempty"`
 	// When its event commits at the earliest, in Unix nanoseconds; 0 is unknown.
 	CommitsUnixNano int64 `protobuf:"varint,18,opt,name=commits_unix_nano,json=commitsUnixNano,proto3" json:"commits_unix_nano,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The approvals that the policy's protect list still requires. One approval can count for several.
+	Teams []*TeamNeed `protobuf:"bytes,19,rep,name=teams,proto3" json:"teams,omitempty"`
+	// The payload's fields that the policy read, as JSON texts. Unknown ones are empty.
+	Facts         map[string]string `protobuf:"bytes,20,rep,name=facts,proto3" json:"facts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Request) Reset() {
@@ -225,6 +229,84 @@ func (x *Request) GetCommitsUnixNano() int64 {
 	return 0
 }
 
+func (x *Request) GetTeams() []*TeamNeed {
+	if x != nil {
+		return x.Teams
+	}
+	return nil
+}
+
+func (x *Request) GetFacts() map[string]string {
+	if x != nil {
+		return x.Facts
+	}
+	return nil
+}
+
+// TeamNeed is a number of approvals that a request still needs from some teams.
+type TeamNeed struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The teams whose members may approve. If empty, every approver and team member may.
+	Teams []string `protobuf:"bytes,1,rep,name=teams,proto3" json:"teams,omitempty"`
+	// How many approvals are missing.
+	Missing uint32 `protobuf:"varint,2,opt,name=missing,proto3" json:"missing,omitempty"`
+	// The principals who could give them.
+	Who           []string `protobuf:"bytes,3,rep,name=who,proto3" json:"who,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TeamNeed) Reset() {
+	*x = TeamNeed{}
+	mi := &file_exonode_v1_governance_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TeamNeed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TeamNeed) ProtoMessage() {}
+
+func (x *TeamNeed) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_governance_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TeamNeed.ProtoReflect.Descriptor instead.
+func (*TeamNeed) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *TeamNeed) GetTeams() []string {
+	if x != nil {
+		return x.Teams
+	}
+	return nil
+}
+
+func (x *TeamNeed) GetMissing() uint32 {
+	if x != nil {
+		return x.Missing
+	}
+	return 0
+}
+
+func (x *TeamNeed) GetWho() []string {
+	if x != nil {
+		return x.Who
+	}
+	return nil
+}
+
 // Approval is one principal's word for a request.
 type Approval struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -245,7 +327,7 @@ type Approval struct {
 
 func (x *Approval) Reset() {
 	*x = Approval{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[1]
+	mi := &file_exonode_v1_governance_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -257,7 +339,7 @@ func (x *Approval) String() string {
 func (*Approval) ProtoMessage() {}
 
 func (x *Approval) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[1]
+	mi := &file_exonode_v1_governance_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -270,7 +352,7 @@ func (x *Approval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Approval.ProtoReflect.Descriptor instead.
 func (*Approval) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{1}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Approval) GetSequence() uint64 {
@@ -319,7 +401,7 @@ type ListRequestsRequest struct {
 
 func (x *ListRequestsRequest) Reset() {
 	*x = ListRequestsRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[2]
+	mi := &file_exonode_v1_governance_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -331,7 +413,7 @@ func (x *ListRequestsRequest) String() string {
 func (*ListRequestsRequest) ProtoMessage() {}
 
 func (x *ListRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[2]
+	mi := &file_exonode_v1_governance_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -344,7 +426,7 @@ func (x *ListRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequestsRequest.ProtoReflect.Descriptor instead.
 func (*ListRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{2}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListRequestsRequest) GetConsistency() *Consistency {
@@ -365,7 +447,7 @@ type ListRequestsResponse struct {
 
 func (x *ListRequestsResponse) Reset() {
 	*x = ListRequestsResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[3]
+	mi := &file_exonode_v1_governance_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -377,7 +459,7 @@ func (x *ListRequestsResponse) String() string {
 func (*ListRequestsResponse) ProtoMessage() {}
 
 func (x *ListRequestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[3]
+	mi := &file_exonode_v1_governance_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -390,7 +472,7 @@ func (x *ListRequestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequestsResponse.ProtoReflect.Descriptor instead.
 func (*ListRequestsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{3}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListRequestsResponse) GetRequests() []*Request {
@@ -413,7 +495,7 @@ type GetRequestRequest struct {
 
 func (x *GetRequestRequest) Reset() {
 	*x = GetRequestRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[4]
+	mi := &file_exonode_v1_governance_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -425,7 +507,7 @@ func (x *GetRequestRequest) String() string {
 func (*GetRequestRequest) ProtoMessage() {}
 
 func (x *GetRequestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[4]
+	mi := &file_exonode_v1_governance_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -438,7 +520,7 @@ func (x *GetRequestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequestRequest.ProtoReflect.Descriptor instead.
 func (*GetRequestRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{4}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GetRequestRequest) GetSequence() uint64 {
@@ -472,7 +554,7 @@ type GetRequestResponse struct {
 
 func (x *GetRequestResponse) Reset() {
 	*x = GetRequestResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[5]
+	mi := &file_exonode_v1_governance_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -484,7 +566,7 @@ func (x *GetRequestResponse) String() string {
 func (*GetRequestResponse) ProtoMessage() {}
 
 func (x *GetRequestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[5]
+	mi := &file_exonode_v1_governance_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -497,7 +579,7 @@ func (x *GetRequestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequestResponse.ProtoReflect.Descriptor instead.
 func (*GetRequestResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{5}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetRequestResponse) GetRequest() *Request {
@@ -541,7 +623,7 @@ type GetRequestedRequest struct {
 
 func (x *GetRequestedRequest) Reset() {
 	*x = GetRequestedRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[6]
+	mi := &file_exonode_v1_governance_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -553,7 +635,7 @@ func (x *GetRequestedRequest) String() string {
 func (*GetRequestedRequest) ProtoMessage() {}
 
 func (x *GetRequestedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[6]
+	mi := &file_exonode_v1_governance_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -566,7 +648,7 @@ func (x *GetRequestedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequestedRequest.ProtoReflect.Descriptor instead.
 func (*GetRequestedRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{6}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetRequestedRequest) GetSequence() uint64 {
@@ -594,7 +676,7 @@ type GetRequestedResponse struct {
 
 func (x *GetRequestedResponse) Reset() {
 	*x = GetRequestedResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[7]
+	mi := &file_exonode_v1_governance_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -606,7 +688,7 @@ func (x *GetRequestedResponse) String() string {
 func (*GetRequestedResponse) ProtoMessage() {}
 
 func (x *GetRequestedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[7]
+	mi := &file_exonode_v1_governance_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -619,7 +701,7 @@ func (x *GetRequestedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequestedResponse.ProtoReflect.Descriptor instead.
 func (*GetRequestedResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{7}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GetRequestedResponse) GetEntry() *Entry {
@@ -653,7 +735,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[8]
+	mi := &file_exonode_v1_governance_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -665,7 +747,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[8]
+	mi := &file_exonode_v1_governance_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -678,7 +760,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{8}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DecideRequest) GetSequence() uint64 {
@@ -743,7 +825,7 @@ type DecideResponse struct {
 
 func (x *DecideResponse) Reset() {
 	*x = DecideResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[9]
+	mi := &file_exonode_v1_governance_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -755,7 +837,7 @@ func (x *DecideResponse) String() string {
 func (*DecideResponse) ProtoMessage() {}
 
 func (x *DecideResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[9]
+	mi := &file_exonode_v1_governance_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -768,7 +850,7 @@ func (x *DecideResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideResponse.ProtoReflect.Descriptor instead.
 func (*DecideResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{9}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DecideResponse) GetSequence() uint64 {
@@ -798,7 +880,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[10]
+	mi := &file_exonode_v1_governance_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -810,7 +892,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[10]
+	mi := &file_exonode_v1_governance_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -823,7 +905,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{10}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *WithdrawRequest) GetSequence() uint64 {
@@ -851,7 +933,7 @@ type WithdrawResponse struct {
 
 func (x *WithdrawResponse) Reset() {
 	*x = WithdrawResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[11]
+	mi := &file_exonode_v1_governance_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -863,7 +945,7 @@ func (x *WithdrawResponse) String() string {
 func (*WithdrawResponse) ProtoMessage() {}
 
 func (x *WithdrawResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[11]
+	mi := &file_exonode_v1_governance_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -876,7 +958,7 @@ func (x *WithdrawResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{11}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WithdrawResponse) GetSequence() uint64 {
@@ -899,7 +981,7 @@ type VetoRequest struct {
 
 func (x *VetoRequest) Reset() {
 	*x = VetoRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[12]
+	mi := &file_exonode_v1_governance_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -911,7 +993,7 @@ func (x *VetoRequest) String() string {
 func (*VetoRequest) ProtoMessage() {}
 
 func (x *VetoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[12]
+	mi := &file_exonode_v1_governance_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -924,7 +1006,7 @@ func (x *VetoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VetoRequest.ProtoReflect.Descriptor instead.
 func (*VetoRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{12}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *VetoRequest) GetSequence() uint64 {
@@ -954,7 +1036,7 @@ type VetoResponse struct {
 
 func (x *VetoResponse) Reset() {
 	*x = VetoResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[13]
+	mi := &file_exonode_v1_governance_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -966,7 +1048,7 @@ func (x *VetoResponse) String() string {
 func (*VetoResponse) ProtoMessage() {}
 
 func (x *VetoResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[13]
+	mi := &file_exonode_v1_governance_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -979,7 +1061,7 @@ func (x *VetoResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VetoResponse.ProtoReflect.Descriptor instead.
 func (*VetoResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{13}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *VetoResponse) GetSequence() uint64 {
@@ -1036,7 +1118,7 @@ type AuthorizeRequest struct {
 
 func (x *AuthorizeRequest) Reset() {
 	*x = AuthorizeRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[14]
+	mi := &file_exonode_v1_governance_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1048,7 +1130,7 @@ func (x *AuthorizeRequest) String() string {
 func (*AuthorizeRequest) ProtoMessage() {}
 
 func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[14]
+	mi := &file_exonode_v1_governance_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1061,7 +1143,7 @@ func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeRequest.ProtoReflect.Descriptor instead.
 func (*AuthorizeRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{14}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AuthorizeRequest) GetId() string {
@@ -1156,7 +1238,7 @@ type AuthorizeResponse struct {
 
 func (x *AuthorizeResponse) Reset() {
 	*x = AuthorizeResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[15]
+	mi := &file_exonode_v1_governance_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1168,7 +1250,7 @@ func (x *AuthorizeResponse) String() string {
 func (*AuthorizeResponse) ProtoMessage() {}
 
 func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[15]
+	mi := &file_exonode_v1_governance_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1181,7 +1263,7 @@ func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeResponse.ProtoReflect.Descriptor instead.
 func (*AuthorizeResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{15}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AuthorizeResponse) GetSequence() uint64 {
@@ -1230,7 +1312,7 @@ type Permit struct {
 
 func (x *Permit) Reset() {
 	*x = Permit{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[16]
+	mi := &file_exonode_v1_governance_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1242,7 +1324,7 @@ func (x *Permit) String() string {
 func (*Permit) ProtoMessage() {}
 
 func (x *Permit) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[16]
+	mi := &file_exonode_v1_governance_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1255,7 +1337,7 @@ func (x *Permit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Permit.ProtoReflect.Descriptor instead.
 func (*Permit) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{16}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Permit) GetSequence() uint64 {
@@ -1325,7 +1407,7 @@ type ListPermitsRequest struct {
 
 func (x *ListPermitsRequest) Reset() {
 	*x = ListPermitsRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[17]
+	mi := &file_exonode_v1_governance_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1337,7 +1419,7 @@ func (x *ListPermitsRequest) String() string {
 func (*ListPermitsRequest) ProtoMessage() {}
 
 func (x *ListPermitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[17]
+	mi := &file_exonode_v1_governance_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1350,7 +1432,7 @@ func (x *ListPermitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPermitsRequest.ProtoReflect.Descriptor instead.
 func (*ListPermitsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{17}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListPermitsRequest) GetConsistency() *Consistency {
@@ -1371,7 +1453,7 @@ type ListPermitsResponse struct {
 
 func (x *ListPermitsResponse) Reset() {
 	*x = ListPermitsResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[18]
+	mi := &file_exonode_v1_governance_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1383,7 +1465,7 @@ func (x *ListPermitsResponse) String() string {
 func (*ListPermitsResponse) ProtoMessage() {}
 
 func (x *ListPermitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[18]
+	mi := &file_exonode_v1_governance_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1396,7 +1478,7 @@ func (x *ListPermitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPermitsResponse.ProtoReflect.Descriptor instead.
 func (*ListPermitsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{18}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListPermitsResponse) GetPermits() []*Permit {
@@ -1422,7 +1504,7 @@ type DeclareEmergencyRequest struct {
 
 func (x *DeclareEmergencyRequest) Reset() {
 	*x = DeclareEmergencyRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[19]
+	mi := &file_exonode_v1_governance_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1434,7 +1516,7 @@ func (x *DeclareEmergencyRequest) String() string {
 func (*DeclareEmergencyRequest) ProtoMessage() {}
 
 func (x *DeclareEmergencyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[19]
+	mi := &file_exonode_v1_governance_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1447,7 +1529,7 @@ func (x *DeclareEmergencyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareEmergencyRequest.ProtoReflect.Descriptor instead.
 func (*DeclareEmergencyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{19}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DeclareEmergencyRequest) GetEvent() *Event {
@@ -1485,7 +1567,7 @@ type DeclareEmergencyResponse struct {
 
 func (x *DeclareEmergencyResponse) Reset() {
 	*x = DeclareEmergencyResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[20]
+	mi := &file_exonode_v1_governance_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1497,7 +1579,7 @@ func (x *DeclareEmergencyResponse) String() string {
 func (*DeclareEmergencyResponse) ProtoMessage() {}
 
 func (x *DeclareEmergencyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[20]
+	mi := &file_exonode_v1_governance_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1510,7 +1592,7 @@ func (x *DeclareEmergencyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareEmergencyResponse.ProtoReflect.Descriptor instead.
 func (*DeclareEmergencyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{20}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DeclareEmergencyResponse) GetSequence() uint64 {
@@ -1548,7 +1630,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[21]
+	mi := &file_exonode_v1_governance_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1560,7 +1642,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[21]
+	mi := &file_exonode_v1_governance_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1573,7 +1655,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{21}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Review) GetReviewId() string {
@@ -1629,7 +1711,7 @@ type ListReviewsRequest struct {
 
 func (x *ListReviewsRequest) Reset() {
 	*x = ListReviewsRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[22]
+	mi := &file_exonode_v1_governance_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1641,7 +1723,7 @@ func (x *ListReviewsRequest) String() string {
 func (*ListReviewsRequest) ProtoMessage() {}
 
 func (x *ListReviewsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[22]
+	mi := &file_exonode_v1_governance_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1654,7 +1736,7 @@ func (x *ListReviewsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReviewsRequest.ProtoReflect.Descriptor instead.
 func (*ListReviewsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{22}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListReviewsRequest) GetConsistency() *Consistency {
@@ -1675,7 +1757,7 @@ type ListReviewsResponse struct {
 
 func (x *ListReviewsResponse) Reset() {
 	*x = ListReviewsResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[23]
+	mi := &file_exonode_v1_governance_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1687,7 +1769,7 @@ func (x *ListReviewsResponse) String() string {
 func (*ListReviewsResponse) ProtoMessage() {}
 
 func (x *ListReviewsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[23]
+	mi := &file_exonode_v1_governance_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1700,7 +1782,7 @@ func (x *ListReviewsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReviewsResponse.ProtoReflect.Descriptor instead.
 func (*ListReviewsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{23}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListReviewsResponse) GetReviews() []*Review {
@@ -1725,7 +1807,7 @@ type CloseReviewRequest struct {
 
 func (x *CloseReviewRequest) Reset() {
 	*x = CloseReviewRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[24]
+	mi := &file_exonode_v1_governance_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1737,7 +1819,7 @@ func (x *CloseReviewRequest) String() string {
 func (*CloseReviewRequest) ProtoMessage() {}
 
 func (x *CloseReviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[24]
+	mi := &file_exonode_v1_governance_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1750,7 +1832,7 @@ func (x *CloseReviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseReviewRequest.ProtoReflect.Descriptor instead.
 func (*CloseReviewRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{24}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CloseReviewRequest) GetReviewId() string {
@@ -1785,7 +1867,7 @@ type CloseReviewResponse struct {
 
 func (x *CloseReviewResponse) Reset() {
 	*x = CloseReviewResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[25]
+	mi := &file_exonode_v1_governance_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1797,7 +1879,7 @@ func (x *CloseReviewResponse) String() string {
 func (*CloseReviewResponse) ProtoMessage() {}
 
 func (x *CloseReviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[25]
+	mi := &file_exonode_v1_governance_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1810,7 +1892,7 @@ func (x *CloseReviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseReviewResponse.ProtoReflect.Descriptor instead.
 func (*CloseReviewResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{25}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CloseReviewResponse) GetSequence() uint64 {
@@ -1825,7 +1907,7 @@ var File_exonode_v1_governance_proto protoreflect.FileDescriptor
 const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\n" +
 	"\x1bexonode/v1/governance.proto\x12\n" +
-	"exonode.v1\x1a\x18exonode/v1/exonode.proto\"\xa4\x04\n" +
+	"exonode.v1\x1a\x18exonode/v1/exonode.proto\"\xc0\x05\n" +
 	"\aRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1c\n" +
 	"\tworkspace\x18\x02 \x01(\tR\tworkspace\x12\x16\n" +
@@ -1846,7 +1928,17 @@ const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\x10missing_branches\x18\x0f \x03(\tR\x0fmissingBranches\x12\x14\n" +
 	"\x05roles\x18\x10 \x03(\tR\x05roles\x122\n" +
 	"\tapprovals\x18\x11 \x03(\v2\x14.exonode.v1.ApprovalR\tapprovals\x12*\n" +
-	"\x11commits_unix_nano\x18\x12 \x01(\x03R\x0fcommitsUnixNano\"\x87\x01\n" +
+	"\x11commits_unix_nano\x18\x12 \x01(\x03R\x0fcommitsUnixNano\x12*\n" +
+	"\x05teams\x18\x13 \x03(\v2\x14.exonode.v1.TeamNeedR\x05teams\x124\n" +
+	"\x05facts\x18\x14 \x03(\v2\x1e.exonode.v1.Request.FactsEntryR\x05facts\x1a8\n" +
+	"\n" +
+	"FactsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"L\n" +
+	"\bTeamNeed\x12\x14\n" +
+	"\x05teams\x18\x01 \x03(\tR\x05teams\x12\x18\n" +
+	"\amissing\x18\x02 \x01(\rR\amissing\x12\x10\n" +
+	"\x03who\x18\x03 \x03(\tR\x03who\"\x87\x01\n" +
 	"\bApproval\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x16\n" +
@@ -1973,82 +2065,86 @@ func file_exonode_v1_governance_proto_rawDescGZIP() []byte {
 	return file_exonode_v1_governance_proto_rawDescData
 }
 
-var file_exonode_v1_governance_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_exonode_v1_governance_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_exonode_v1_governance_proto_goTypes = []any{
 	(*Request)(nil),                  // 0: exonode.v1.Request
-	(*Approval)(nil),                 // 1: exonode.v1.Approval
-	(*ListRequestsRequest)(nil),      // 2: exonode.v1.ListRequestsRequest
-	(*ListRequestsResponse)(nil),     // 3: exonode.v1.ListRequestsResponse
-	(*GetRequestRequest)(nil),        // 4: exonode.v1.GetRequestRequest
-	(*GetRequestResponse)(nil),       // 5: exonode.v1.GetRequestResponse
-	(*GetRequestedRequest)(nil),      // 6: exonode.v1.GetRequestedRequest
-	(*GetRequestedResponse)(nil),     // 7: exonode.v1.GetRequestedResponse
-	(*DecideRequest)(nil),            // 8: exonode.v1.DecideRequest
-	(*DecideResponse)(nil),           // 9: exonode.v1.DecideResponse
-	(*WithdrawRequest)(nil),          // 10: exonode.v1.WithdrawRequest
-	(*WithdrawResponse)(nil),         // 11: exonode.v1.WithdrawResponse
-	(*VetoRequest)(nil),              // 12: exonode.v1.VetoRequest
-	(*VetoResponse)(nil),             // 13: exonode.v1.VetoResponse
-	(*AuthorizeRequest)(nil),         // 14: exonode.v1.AuthorizeRequest
-	(*AuthorizeResponse)(nil),        // 15: exonode.v1.AuthorizeResponse
-	(*Permit)(nil),                   // 16: exonode.v1.Permit
-	(*ListPermitsRequest)(nil),       // 17: exonode.v1.ListPermitsRequest
-	(*ListPermitsResponse)(nil),      // 18: exonode.v1.ListPermitsResponse
-	(*DeclareEmergencyRequest)(nil),  // 19: exonode.v1.DeclareEmergencyRequest
-	(*DeclareEmergencyResponse)(nil), // 20: exonode.v1.DeclareEmergencyResponse
-	(*Review)(nil),                   // 21: exonode.v1.Review
-	(*ListReviewsRequest)(nil),       // 22: exonode.v1.ListReviewsRequest
-	(*ListReviewsResponse)(nil),      // 23: exonode.v1.ListReviewsResponse
-	(*CloseReviewRequest)(nil),       // 24: exonode.v1.CloseReviewRequest
-	(*CloseReviewResponse)(nil),      // 25: exonode.v1.CloseReviewResponse
-	(*Consistency)(nil),              // 26: exonode.v1.Consistency
-	(*Entry)(nil),                    // 27: exonode.v1.Entry
-	(*Effect)(nil),                   // 28: exonode.v1.Effect
-	(*Verdict)(nil),                  // 29: exonode.v1.Verdict
-	(*Event)(nil),                    // 30: exonode.v1.Event
+	(*TeamNeed)(nil),                 // 1: exonode.v1.TeamNeed
+	(*Approval)(nil),                 // 2: exonode.v1.Approval
+	(*ListRequestsRequest)(nil),      // 3: exonode.v1.ListRequestsRequest
+	(*ListRequestsResponse)(nil),     // 4: exonode.v1.ListRequestsResponse
+	(*GetRequestRequest)(nil),        // 5: exonode.v1.GetRequestRequest
+	(*GetRequestResponse)(nil),       // 6: exonode.v1.GetRequestResponse
+	(*GetRequestedRequest)(nil),      // 7: exonode.v1.GetRequestedRequest
+	(*GetRequestedResponse)(nil),     // 8: exonode.v1.GetRequestedResponse
+	(*DecideRequest)(nil),            // 9: exonode.v1.DecideRequest
+	(*DecideResponse)(nil),           // 10: exonode.v1.DecideResponse
+	(*WithdrawRequest)(nil),          // 11: exonode.v1.WithdrawRequest
+	(*WithdrawResponse)(nil),         // 12: exonode.v1.WithdrawResponse
+	(*VetoRequest)(nil),              // 13: exonode.v1.VetoRequest
+	(*VetoResponse)(nil),             // 14: exonode.v1.VetoResponse
+	(*AuthorizeRequest)(nil),         // 15: exonode.v1.AuthorizeRequest
+	(*AuthorizeResponse)(nil),        // 16: exonode.v1.AuthorizeResponse
+	(*Permit)(nil),                   // 17: exonode.v1.Permit
+	(*ListPermitsRequest)(nil),       // 18: exonode.v1.ListPermitsRequest
+	(*ListPermitsResponse)(nil),      // 19: exonode.v1.ListPermitsResponse
+	(*DeclareEmergencyRequest)(nil),  // 20: exonode.v1.DeclareEmergencyRequest
+	(*DeclareEmergencyResponse)(nil), // 21: exonode.v1.DeclareEmergencyResponse
+	(*Review)(nil),                   // 22: exonode.v1.Review
+	(*ListReviewsRequest)(nil),       // 23: exonode.v1.ListReviewsRequest
+	(*ListReviewsResponse)(nil),      // 24: exonode.v1.ListReviewsResponse
+	(*CloseReviewRequest)(nil),       // 25: exonode.v1.CloseReviewRequest
+	(*CloseReviewResponse)(nil),      // 26: exonode.v1.CloseReviewResponse
+	nil,                              // 27: exonode.v1.Request.FactsEntry
+	(*Consistency)(nil),              // 28: exonode.v1.Consistency
+	(*Entry)(nil),                    // 29: exonode.v1.Entry
+	(*Effect)(nil),                   // 30: exonode.v1.Effect
+	(*Verdict)(nil),                  // 31: exonode.v1.Verdict
+	(*Event)(nil),                    // 32: exonode.v1.Event
 }
 var file_exonode_v1_governance_proto_depIdxs = []int32{
-	1,  // 0: exonode.v1.Request.approvals:type_name -> exonode.v1.Approval
-	26, // 1: exonode.v1.ListRequestsRequest.consistency:type_name -> exonode.v1.Consistency
-	0,  // 2: exonode.v1.ListRequestsResponse.requests:type_name -> exonode.v1.Request
-	26, // 3: exonode.v1.GetRequestRequest.consistency:type_name -> exonode.v1.Consistency
-	0,  // 4: exonode.v1.GetRequestResponse.request:type_name -> exonode.v1.Request
-	26, // 5: exonode.v1.GetRequestedRequest.consistency:type_name -> exonode.v1.Consistency
-	27, // 6: exonode.v1.GetRequestedResponse.entry:type_name -> exonode.v1.Entry
-	28, // 7: exonode.v1.AuthorizeRequest.effect:type_name -> exonode.v1.Effect
-	29, // 8: exonode.v1.AuthorizeResponse.verdict:type_name -> exonode.v1.Verdict
-	26, // 9: exonode.v1.ListPermitsRequest.consistency:type_name -> exonode.v1.Consistency
-	16, // 10: exonode.v1.ListPermitsResponse.permits:type_name -> exonode.v1.Permit
-	30, // 11: exonode.v1.DeclareEmergencyRequest.event:type_name -> exonode.v1.Event
-	26, // 12: exonode.v1.ListReviewsRequest.consistency:type_name -> exonode.v1.Consistency
-	21, // 13: exonode.v1.ListReviewsResponse.reviews:type_name -> exonode.v1.Review
-	2,  // 14: exonode.v1.GovernanceService.ListRequests:input_type -> exonode.v1.ListRequestsRequest
-	4,  // 15: exonode.v1.GovernanceService.GetRequest:input_type -> exonode.v1.GetRequestRequest
-	6,  // 16: exonode.v1.GovernanceService.GetRequested:input_type -> exonode.v1.GetRequestedRequest
-	8,  // 17: exonode.v1.GovernanceService.Decide:input_type -> exonode.v1.DecideRequest
-	10, // 18: exonode.v1.GovernanceService.Withdraw:input_type -> exonode.v1.WithdrawRequest
-	12, // 19: exonode.v1.GovernanceService.Veto:input_type -> exonode.v1.VetoRequest
-	14, // 20: exonode.v1.GovernanceService.Authorize:input_type -> exonode.v1.AuthorizeRequest
-	17, // 21: exonode.v1.GovernanceService.ListPermits:input_type -> exonode.v1.ListPermitsRequest
-	19, // 22: exonode.v1.GovernanceService.DeclareEmergency:input_type -> exonode.v1.DeclareEmergencyRequest
-	22, // 23: exonode.v1.GovernanceService.ListReviews:input_type -> exonode.v1.ListReviewsRequest
-	24, // 24: exonode.v1.GovernanceService.CloseReview:input_type -> exonode.v1.CloseReviewRequest
-	3,  // 25: exonode.v1.GovernanceService.ListRequests:output_type -> exonode.v1.ListRequestsResponse
-	5,  // 26: exonode.v1.GovernanceService.GetRequest:output_type -> exonode.v1.GetRequestResponse
-	7,  // 27: exonode.v1.GovernanceService.GetRequested:output_type -> exonode.v1.GetRequestedResponse
-	9,  // 28: exonode.v1.GovernanceService.Decide:output_type -> exonode.v1.DecideResponse
-	11, // 29: exonode.v1.GovernanceService.Withdraw:output_type -> exonode.v1.WithdrawResponse
-	13, // 30: exonode.v1.GovernanceService.Veto:output_type -> exonode.v1.VetoResponse
-	15, // 31: exonode.v1.GovernanceService.Authorize:output_type -> exonode.v1.AuthorizeResponse
-	18, // 32: exonode.v1.GovernanceService.ListPermits:output_type -> exonode.v1.ListPermitsResponse
-	20, // 33: exonode.v1.GovernanceService.DeclareEmergency:output_type -> exonode.v1.DeclareEmergencyResponse
-	23, // 34: exonode.v1.GovernanceService.ListReviews:output_type -> exonode.v1.ListReviewsResponse
-	25, // 35: exonode.v1.GovernanceService.CloseReview:output_type -> exonode.v1.CloseReviewResponse
-	25, // [25:36] is the sub-list for method output_type
-	14, // [14:25] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	2,  // 0: exonode.v1.Request.approvals:type_name -> exonode.v1.Approval
+	1,  // 1: exonode.v1.Request.teams:type_name -> exonode.v1.TeamNeed
+	27, // 2: exonode.v1.Request.facts:type_name -> exonode.v1.Request.FactsEntry
+	28, // 3: exonode.v1.ListRequestsRequest.consistency:type_name -> exonode.v1.Consistency
+	0,  // 4: exonode.v1.ListRequestsResponse.requests:type_name -> exonode.v1.Request
+	28, // 5: exonode.v1.GetRequestRequest.consistency:type_name -> exonode.v1.Consistency
+	0,  // 6: exonode.v1.GetRequestResponse.request:type_name -> exonode.v1.Request
+	28, // 7: exonode.v1.GetRequestedRequest.consistency:type_name -> exonode.v1.Consistency
+	29, // 8: exonode.v1.GetRequestedResponse.entry:type_name -> exonode.v1.Entry
+	30, // 9: exonode.v1.AuthorizeRequest.effect:type_name -> exonode.v1.Effect
+	31, // 10: exonode.v1.AuthorizeResponse.verdict:type_name -> exonode.v1.Verdict
+	28, // 11: exonode.v1.ListPermitsRequest.consistency:type_name -> exonode.v1.Consistency
+	17, // 12: exonode.v1.ListPermitsResponse.permits:type_name -> exonode.v1.Permit
+	32, // 13: exonode.v1.DeclareEmergencyRequest.event:type_name -> exonode.v1.Event
+	28, // 14: exonode.v1.ListReviewsRequest.consistency:type_name -> exonode.v1.Consistency
+	22, // 15: exonode.v1.ListReviewsResponse.reviews:type_name -> exonode.v1.Review
+	3,  // 16: exonode.v1.GovernanceService.ListRequests:input_type -> exonode.v1.ListRequestsRequest
+	5,  // 17: exonode.v1.GovernanceService.GetRequest:input_type -> exonode.v1.GetRequestRequest
+	7,  // 18: exonode.v1.GovernanceService.GetRequested:input_type -> exonode.v1.GetRequestedRequest
+	9,  // 19: exonode.v1.GovernanceService.Decide:input_type -> exonode.v1.DecideRequest
+	11, // 20: exonode.v1.GovernanceService.Withdraw:input_type -> exonode.v1.WithdrawRequest
+	13, // 21: exonode.v1.GovernanceService.Veto:input_type -> exonode.v1.VetoRequest
+	15, // 22: exonode.v1.GovernanceService.Authorize:input_type -> exonode.v1.AuthorizeRequest
+	18, // 23: exonode.v1.GovernanceService.ListPermits:input_type -> exonode.v1.ListPermitsRequest
+	20, // 24: exonode.v1.GovernanceService.DeclareEmergency:input_type -> exonode.v1.DeclareEmergencyRequest
+	23, // 25: exonode.v1.GovernanceService.ListReviews:input_type -> exonode.v1.ListReviewsRequest
+	25, // 26: exonode.v1.GovernanceService.CloseReview:input_type -> exonode.v1.CloseReviewRequest
+	4,  // 27: exonode.v1.GovernanceService.ListRequests:output_type -> exonode.v1.ListRequestsResponse
+	6,  // 28: exonode.v1.GovernanceService.GetRequest:output_type -> exonode.v1.GetRequestResponse
+	8,  // 29: exonode.v1.GovernanceService.GetRequested:output_type -> exonode.v1.GetRequestedResponse
+	10, // 30: exonode.v1.GovernanceService.Decide:output_type -> exonode.v1.DecideResponse
+	12, // 31: exonode.v1.GovernanceService.Withdraw:output_type -> exonode.v1.WithdrawResponse
+	14, // 32: exonode.v1.GovernanceService.Veto:output_type -> exonode.v1.VetoResponse
+	16, // 33: exonode.v1.GovernanceService.Authorize:output_type -> exonode.v1.AuthorizeResponse
+	19, // 34: exonode.v1.GovernanceService.ListPermits:output_type -> exonode.v1.ListPermitsResponse
+	21, // 35: exonode.v1.GovernanceService.DeclareEmergency:output_type -> exonode.v1.DeclareEmergencyResponse
+	24, // 36: exonode.v1.GovernanceService.ListReviews:output_type -> exonode.v1.ListReviewsResponse
+	26, // 37: exonode.v1.GovernanceService.CloseReview:output_type -> exonode.v1.CloseReviewResponse
+	27, // [27:38] is the sub-list for method output_type
+	16, // [16:27] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_governance_proto_init() }
@@ -2063,7 +2159,7 @@ func file_exonode_v1_governance_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_governance_proto_rawDesc), len(file_exonode_v1_governance_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

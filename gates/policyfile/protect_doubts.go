@@ -1,0 +1,106 @@
+package policyfile
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/facts"
+	"github.com/exonode/exonode/internal/plural"
+)
+
+// doubtProtection warns about items of the protect list that never apply, or that may not do what
+// their author expects.
+func (r *reader) doubtProtection(p *gates.Policy) {
+	for i := range p.Protect {
+		x := &p.Protect[i]
+		for _, text := range []string{r.doubtWhat(p, x), doubtIf(x), doubtBy(p, x)} {
+			if text != "" {
+				r.doubtOf(protectPath(x), text)
+			}
+		}
+	}
+	for _, t := range p.Teams {
+		if !slices.ContainsFunc(p.Protect, func(x gates.Protection) bool { return x.By == nil || slices.Contains(x.By, t.Name) }) {
+			r.doubtOf("teams."+t.Name, "no item of protect asks this team")
+		}
+	}
+	if len(p.Protect) > 0 && p.Environment != gates.Production {
+		r.doubtOf("environment", fmt.Sprintf("in %s, an operator issues tokens without approval, and can use them to request what they then approve: use production for protection that holds", p.Environment))
+	} else if len(p.Protect) > 0 && p.Separation == gates.NoSeparation {
+		r.doubtOf("separation", "a legislator alone can remove the protection: use dynamic or static")
+	}
+}
+
+func (r *reader) doubtWhat(p *gates.Policy, x *gates.Protection) string {
+	workspace, kind := x.Selects()
+	known := r.knownKinds(p)
+	switch {
+	case catalog.Reserved(kind) || workspace == catalog.SystemWorkspace:
+		if !x.Matches(catalog.SystemWorkspace, kind) {
+			return "never applies: of the cluster's own events, protect selects only changes that pass a gate, by their full name and without a workspace, such as catalog.retire. For amendments and vetoes, use approvals"
+		}
+	case strings.HasSuffix(kind, "*"):
+		matches := func(name string) bool { return x.Matches(workspace, name) }
+		if p.UnknownKinds == gates.RefuseUnknown && !slices.ContainsFunc(append(known, p.Declared()...), matches) {
+			return "never applies until such a kind exists: list one under kinds, or register it"
+		}
+	case gates.Evaluate(gates.Input{Policy: p, Gate: r.gate(kind), Workspace: workspace, Kind: kind}).Decision == chain.Deny:
+		return "never applies: the policy denies these events, even with approval"
+	case gates.OnlyClients(workspace, kind):
+		return fmt.Sprintf("the cluster's own %s events are in workspace %s: leave the workspace out to include them", kind, catalog.SystemWorkspace)
+	case slices.Contains(known, kind):
+	default:
+		if meant := gates.Misspelt(kind, known); meant != "" {
+			return fmt.Sprintf("applies only to a new kind %s, and not to %s. If you mean the new kind, list it under kinds", kind, meant)
+		}
+	}
+	return ""
+}
+
+// gate returns the gate of a kind, which is empty if there is none.
+func (r *reader) gate(kind string) catalog.Gate {
+	g, _ := catalog.LookupGate(r.gates[kind])
+	return g
+}
+
+func doubtIf(x *gates.Protection) string {
+	c, err := facts.Parse(x.If)
+	if err != nil {
+		return "" // there is no condition
+	}
+	if c.Never() {
+		return "never applies: no values meet the condition " + x.If
+	}
+	_, name := x.Selects()
+	kind, builtIn := catalog.Lookup(name)
+	for _, fact := range c.Reads() {
+		top, rest, nested := strings.Cut(fact, ".")
+		switch {
+		case slices.ContainsFunc(kind.Fields, func(f catalog.Field) bool { return f.Name == top }):
+		case slices.Contains(facts.HeaderNames(), "event."+fact):
+			return fmt.Sprintf("%s is a field of the payload here. For the event's own, write event.%[1]s", fact)
+		case nested && (top == "data" || top == "payload"):
+			return fmt.Sprintf("%s reads a field %s inside the payload. For the payload's own field, write %s", fact, top, rest)
+		case builtIn:
+			return fmt.Sprintf("%s has no field %s, so all events without it need approval", name, top)
+		}
+	}
+	return ""
+}
+
+func doubtBy(p *gates.Policy, x *gates.Protection) string {
+	var members []string
+	for _, name := range x.By {
+		t, _ := p.Team(name)
+		members = append(members, t.Members...)
+	}
+	slices.Sort(members)
+	if n := len(slices.Compact(members)); x.By != nil && n < x.Approvals {
+		return fmt.Sprintf("needs %s, but the policy lists %s of %s", plural.Of(x.Approvals, "approval"), plural.Of(n, "member"), strings.Join(x.By, " or "))
+	}
+	return ""
+}

@@ -1,0 +1,201 @@
+package gates
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/gates/facts"
+)
+
+// Protection is an item of a policy's protect list. The events that it matches need approvals by
+// people other than the requester. If several items match, each must be met.
+type Protection struct {
+	// What selects events: a kind, a family such as "payment.*", or "*". A workspace and a slash
+	// may come first. A kind that it names in full needs no registration.
+	What string
+	// If is a condition of package facts, or "". The item applies unless it is known to be false.
+	If string
+	// Approvals is how many people must approve: 1 to MaxApprovals.
+	Approvals int
+	// By are the teams that may approve, sorted. If there are none, every approver and every member
+	// of a team may.
+	By []string
+	// TTL is how long a request waits, or 0 for as long as other requests.
+	TTL time.Duration
+}
+
+// DeclaredKind is a kind that a policy describes. It needs no registration.
+type DeclaredKind struct {
+	Name string
+	// Risk may be "".
+	Risk Risk
+	// Facts are the payload's fields that verdicts hold, sorted. Verdicts also hold those that
+	// conditions read.
+	Facts []string
+}
+
+// Risk is a kind's minimum score for the dimension risk, as a word.
+type Risk string
+
+// Risks returns all risks, the lowest first.
+func Risks() []Risk { return []Risk{"low", "medium", "high"} }
+
+// Score returns the risk in ten-thousandths. The built-in policy for production requires approval of
+// a high risk.
+func (r Risk) Score() uint16 { return [...]uint16{0, 2000, 5000, 7000}[slices.Index(Risks(), r)+1] }
+
+// Limits on the protect list, and on the kinds of a policy.
+const (
+	MaxProtections = 256
+	MaxKinds       = 1024
+)
+
+// Selects returns the two parts of What. workspace is "" for all of them.
+func (x *Protection) Selects() (workspace, kinds string) {
+	if workspace, kinds, ok := strings.Cut(x.What, "/"); ok {
+		return workspace, kinds
+	}
+	return "", x.What
+}
+
+// Matches reports whether What selects a kind in a workspace. In workspace system, it selects only
+// gated acts of callers, and only by their full name.
+func (x *Protection) Matches(workspace, kind string) bool {
+	in, kinds := x.Selects()
+	if in != "" && in != workspace {
+		return false
+	}
+	if workspace == catalog.SystemWorkspace {
+		return kinds == kind && protectable(kind)
+	}
+	prefix, family := strings.CutSuffix(kinds, "*")
+	return kinds == kind || family && strings.HasPrefix(kind, prefix)
+}
+
+// protectable reports whether a protect list can name an act. Amendments and vetoes are left to the
+// policy's approvals, which are checked for lock-outs.
+func protectable(kind string) bool {
+	a := ActOf(catalog.SystemWorkspace, kind)
+	return a.By&Caller != 0 && a.Gate != "" && a.vital == nil && a.Gate != catalog.GateChainEmergency
+}
+
+// CheckWhat returns an error if a text can't be the What of a Protection.
+func CheckWhat(what string) error {
+	workspace, kinds := (&Protection{What: what}).Selects()
+	prefix, family := strings.CutSuffix(kinds, ".*")
+	switch {
+	case strings.HasPrefix(what, "*/"):
+		return fmt.Errorf("for all workspaces, write %.140q", kinds)
+	case strings.Contains(what, "/") && !ValidWorkspace(workspace):
+		return fmt.Errorf("bad workspace name %.80q", workspace)
+	case kinds != "*" && !catalog.ValidName(kinds) && !(family && catalog.ValidName(prefix+".x")):
+		return fmt.Errorf(`%.140q selects nothing: want a kind in lower case (app.deploy), a family ("payment.*") or a workspace ("prod/*")`, what)
+	}
+	return nil
+}
+
+// Check returns an error if x can't be part of a policy with the given teams.
+func (x *Protection) Check(teams []Team) error {
+	if x.If != "" {
+		if _, err := facts.Parse(x.If); err != nil {
+			return fmt.Errorf("if: %w", err)
+		}
+	}
+	if x.Approvals < 1 || x.Approvals > MaxApprovals {
+		return fmt.Errorf("approvals is %d, want 1 to %d", x.Approvals, MaxApprovals)
+	}
+	if x.TTL < 0 || x.TTL > MaxWait || x.TTL%time.Second != 0 {
+		return fmt.Errorf("ttl is %v, want whole seconds up to %v", x.TTL, MaxWait)
+	}
+	return cmp.Or(CheckWhat(x.What), checkSorted("by", x.By, MaxTeams, strings.Compare, func(name *string) error { return CheckTeam(teams, *name) }))
+}
+
+// CompareProtections orders items by (What, If, By).
+func CompareProtections(a, b Protection) int {
+	return cmp.Or(strings.Compare(a.What, b.What), strings.Compare(a.If, b.If), slices.Compare(a.By, b.By))
+}
+
+// Check returns an error if k can't be part of a policy.
+func (k *DeclaredKind) Check() error {
+	switch {
+	case !catalog.ValidName(k.Name):
+		return fmt.Errorf("bad kind name %.140q", k.Name)
+	case catalog.Reserved(k.Name):
+		return errors.New("kinds under chain.* and governance.* belong to the cluster")
+	case k.Risk != "" && !slices.Contains(Risks(), k.Risk):
+		return fmt.Errorf("risk is %.20q, want one of %v", k.Risk, Risks())
+	}
+	return checkSorted("facts", k.Facts, facts.Max, strings.Compare, func(name *string) error { return CheckFact(*name) })
+}
+
+// CheckFact returns an error if a name can't be that of a fact.
+func CheckFact(name string) error {
+	if !facts.ValidName(name) {
+		return fmt.Errorf("bad name %.80q: want the name of a payload's field, such as amount or payee.country", name)
+	}
+	return nil
+}
+
+// checkProtection checks the form of the protect list, the teams and the kinds.
+func (p *Policy) checkProtection() error {
+	return cmp.Or(
+		checkSorted("teams", p.Teams, MaxTeams, func(a, b Team) int { return strings.Compare(a.Name, b.Name) }, (*Team).Check),
+		checkSorted("protect", p.Protect, MaxProtections, CompareProtections, func(x *Protection) error { return x.Check(p.Teams) }),
+		checkSorted("kinds", p.Kinds, MaxKinds, func(a, b DeclaredKind) int { return strings.Compare(a.Name, b.Name) }, (*DeclaredKind).Check),
+	)
+}
+
+// checkSorted checks the size and order of a list, and each of its items.
+func checkSorted[T any](name string, list []T, limit int, compare func(a, b T) int, check func(*T) error) error {
+	if len(list) > limit {
+		return fmt.Errorf("%s has %d items, at most %d", name, len(list), limit)
+	}
+	for i := range list {
+		if err := check(&list[i]); err != nil {
+			return fmt.Errorf("%s[%d]: %w", name, i, err)
+		}
+		if i > 0 && compare(list[i-1], list[i]) >= 0 {
+			return fmt.Errorf("%s is not sorted, or has an item twice", name)
+		}
+	}
+	return nil
+}
+
+// Kind returns what the policy says about a kind under Kinds.
+func (p *Policy) Kind(name string) (DeclaredKind, bool) {
+	return find(p.Kinds, name, func(k DeclaredKind, name string) int { return strings.Compare(k.Name, name) })
+}
+
+// Declared returns the kinds that the policy names in full, under Kinds or Protect, sorted.
+func (p *Policy) Declared() []string {
+	var names []string
+	for _, k := range p.Kinds {
+		names = append(names, k.Name)
+	}
+	for i := range p.Protect {
+		if _, kind := p.Protect[i].Selects(); catalog.ValidName(kind) && !catalog.Reserved(kind) {
+			names = append(names, kind)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// covers reports whether the policy has an item or a description for clients' events of a kind. They
+// then pass a gate, even if the kind has none.
+func (p *Policy) covers(workspace, kind string) bool {
+	if _, described := p.Kind(kind); described {
+		return true
+	}
+	for i := range p.Protect {
+		if kind != "" && p.Protect[i].Matches(workspace, kind) {
+			return true
+		}
+	}
+	return false
+}
