@@ -42,7 +42,7 @@ func Read(payload []byte, names []string) Set {
 	if len(names) == 0 {
 		return ""
 	}
-	top, _ := catalog.ReadObject(payload) // without an object, all facts are unknown
+	top := object(payload)
 	return build(names, func(name string) string { return scalar(lookup(top, name)) })
 }
 
@@ -58,8 +58,16 @@ func lookup(members map[string][]byte, path string) []byte {
 	if !nested {
 		return members[name]
 	}
-	inner, _ := catalog.ReadObject(members[name])
-	return lookup(inner, rest)
+	return lookup(object(members[name]), rest)
+}
+
+// object returns the members of a JSON object, or nil if the text is anything else.
+func object(text []byte) map[string][]byte {
+	members, err := catalog.ReadObject(text)
+	if err != nil {
+		return nil
+	}
+	return members
 }
 
 // scalar returns JSON text as the value of a fact.

@@ -114,6 +114,8 @@ func (r *reader) protect(n *yaml.Node, path string, p *gates.Policy) gates.Prote
 		r.problem(n, path, "%v", err)
 	} else if m.values["ttl"] != nil && x.TTL == 0 {
 		r.problem(n, path+".ttl", "want at least 1s")
+	} else if m.values["by"] != nil && x.By == nil {
+		r.problem(n, path+".by", "want a team; without by, every approver and team member may approve")
 	}
 	r.selects(n, path, Selected(&x))
 	return x
