@@ -47,6 +47,7 @@ func tell(t *rapid.T) *story {
 		{ID: "test.odd", Branch: gates.Judicial, Severity: gates.Critical, When: "1 / (minute % 5) > 0 && first_time && risk > 3000"},
 	}
 	h.governed = rapid.Bool().Draw(t, "governed")
+	h.protected = h.governed && rapid.Bool().Draw(t, "protected")
 	env := rapid.SampledFrom([]gates.Environment{gates.Development, gates.Staging, gates.Production}).Draw(t, "environment")
 	add := func(l *raft.Log) {
 		s.logs = append(s.logs, l)
@@ -149,6 +150,9 @@ func batchOf(t *rapid.T, h *history, leader *replica) *raft.Log {
 			p := h.event(id, rapid.SampledFrom([]string{`{"a":1}`, `{"a":2}`, ""}).Draw(t, "payload"))
 			if size := v.Head().Size; size > 0 && rapid.Bool().Draw(t, "with a cause") {
 				p.Causes = []uint64{rapid.Uint64Range(0, size+1).Draw(t, "cause")}
+			}
+			if h.protected {
+				h.judge(v, &p)
 			}
 			events = append(events, p)
 		}

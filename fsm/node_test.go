@@ -243,6 +243,8 @@ type history struct {
 	// names principals.
 	rules    []gates.Rule
 	governed bool
+	// protected is set if events whose payload has a above 1, and grants of approvers, need approval.
+	protected bool
 	// approvals are in force in addition to those of the environment.
 	approvals []gates.Approval
 	who       string // the principal who submits events
@@ -306,12 +308,15 @@ func (h *history) genesis(env gates.Environment) *raft.Log {
 	if h.governed {
 		people(h.t, g)
 	}
-	if len(h.approvals) > 0 {
+	if len(h.approvals) > 0 || h.protected {
 		policy, err := gates.DecodePolicy(g.Policy)
 		if err != nil {
 			h.t.Fatalf("policy: %v", err)
 		}
 		policy.Approvals = append(policy.Approvals, h.approvals...)
+		if h.protected {
+			policy.Protect, policy.Teams = []gates.Protection{{What: "agent.exit", If: "a > 1", Approvals: 1}}, []gates.Team{{Name: "sre", Members: []string{"luis"}}}
+		}
 		policy.SortGovernment()
 		g.Policy = policy.Encode()
 	}

@@ -625,7 +625,7 @@ func golden(t *testing.T, path string, got []byte) {
 
 // documents returns valid documents, including the examples in docs/GATES.md.
 func documents(t *testing.T) map[string][]byte {
-	all := map[string][]byte{"everything": []byte(everything), "empty lists": []byte("environment: staging\noverrides: []\nrules:\nread_logging: []")}
+	all := map[string][]byte{"everything": []byte(everything), "protecting": []byte(protecting), "empty lists": []byte("environment: staging\noverrides: []\nrules:\nread_logging: []")}
 	for _, env := range environments {
 		p := parse(t, "environment: "+string(env))
 		all[string(env)], all[string(env)+", canonical"] = format(t, &p), p.Encode()
@@ -664,6 +664,8 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte("environment: production\noverrides:\n- {gate: a.b, at_least: warn}\n"))
 	f.Add([]byte("environment: staging\nrules:\n- {id: a.b, branch: judicial, severity: warning, when: 'kind == \"\\ # x: y\"'}\napprovals:\n- {remove: true}\n- {kind: a.b, roles: [judge], ttl: 1h1s}\n"))
 	f.Add([]byte(`{environment: staging, rules: [{id: a.b, branch: judicial, severity: warning, when: " kind == '\u0085\u2028\ufeff\uffff😀- ' "}]}`))
+	f.Add([]byte(protecting))
+	f.Add([]byte("protect: [{what: '*', by: 1}]\nteams: {1: [2, 'null']}\nkinds: {1.5: {facts: y}}"))
 	f.Add([]byte("? {a: b}\n: [c]"))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		p, err := policyfile.Parse(text)
