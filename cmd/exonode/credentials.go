@@ -102,9 +102,14 @@ func readCertificate(path string) (*x509.Certificate, error) {
 
 // writeSecret creates a file that only its owner can read. It never replaces a file.
 func writeSecret(path string, content []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	return createFile(path, content, 0o600, "choose another file: exonode never replaces a secret")
+}
+
+// createFile writes a new file. If one exists, it returns an error with the hint.
+func createFile(path string, content []byte, perm fs.FileMode, hint string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, perm)
 	if errors.Is(err, fs.ErrExist) {
-		return failf(codeFile, "choose another file: exonode never replaces a secret", "%s exists already", path)
+		return failf(codeFile, hint, "%s exists already", path)
 	}
 	if err != nil {
 		return misuse(codeFile, "", err)
@@ -114,7 +119,7 @@ func writeSecret(path string, content []byte) error {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
-		return errors.Join(err, os.Remove(path)) // half a secret is useless, and would block the next attempt
+		return errors.Join(err, os.Remove(path)) // half a file is useless, and would block the next attempt
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func (a *app) policyCommand() *cobra.Command {
 		Long: `Manage the policy that gates enforce. A policy is a YAML document with an environment
 and its differences from that environment's built-in policy. See docs/GATES.md.`,
 	}
-	cmd.AddCommand(a.policyShowCommand(), a.policyDiffCommand(), a.policyCheckCommand(), a.policyExplainCommand(), a.policySchemaCommand(), a.policyTryCommand(), a.policyAmendCommand())
+	cmd.AddCommand(a.policyNewCommand(), a.policyShowCommand(), a.policyDiffCommand(), a.policyCheckCommand(), a.policyExplainCommand(), a.policySchemaCommand(), a.policyTryCommand(), a.policyAmendCommand())
 	return cmd
 }
 
