@@ -8,6 +8,7 @@
 package lab
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -36,6 +37,10 @@ type Config struct {
 	Dir string
 	// Environment is the built-in policy for a new cluster. "" means development.
 	Environment string
+	// Policy is the text of a policy file for a new cluster, which replaces Environment. It may be nil.
+	Policy []byte
+	// PolicyPrincipals creates only the principals that Policy needs, even if Principals is set.
+	PolicyPrincipals bool
 	// Principals creates a new cluster with principals, one for every role. Requests without a
 	// token count as those of the operator.
 	Principals bool
@@ -130,12 +135,15 @@ func (l *Lab) prepare(ctx context.Context) error {
 	if !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("read the lab: %w", err)
 	}
-	args := []string{"init", "--out", l.ClusterFile(), "--environment", l.cfg.Environment, "--name", "lab"}
-	if l.cfg.Principals {
-		args = append(args, "--principals", "--credentials", l.Credentials())
+	args := []string{"init", "--out", l.ClusterFile(), "--environment", l.cfg.Environment, "--name", "lab", "--credentials", l.Credentials()}
+	if l.cfg.Principals && !l.cfg.PolicyPrincipals {
+		args = append(args, "--principals")
+	}
+	if l.cfg.Policy != nil {
+		args = append(args, "--policy", "-")
 	}
 	init := exec.CommandContext(ctx, l.cfg.Binary, args...)
-	init.Env = Environment()
+	init.Env, init.Stdin = Environment(), bytes.NewReader(l.cfg.Policy)
 	if out, err := init.CombinedOutput(); err != nil {
 		return fmt.Errorf("exonode init: %w: %s", err, strings.TrimSpace(string(out)))
 	}

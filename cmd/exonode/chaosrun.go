@@ -109,7 +109,7 @@ func (a *app) chaosScenario(f *chaosRunFlags, args []string, seed uint64) (strin
 	if err := s.Validate(); err != nil {
 		return "", nil, usagef("%w", err)
 	}
-	if _, err := a.firstPolicy(f.environment, ""); err != nil {
+	if _, _, err := a.firstPolicy(f.environment, ""); err != nil {
 		return "", nil, err
 	}
 	if n, err := s.Faults(seed); err != nil || breaks && n == 0 {

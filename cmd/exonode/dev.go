@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/plural"
 )
 
@@ -26,7 +27,7 @@ const devRestart = time.Second
 
 func (a *app) devCommand() *cobra.Command {
 	var nodes int
-	var dir, environment string
+	var dir, environment, policyPath string
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a local cluster for development",
@@ -35,16 +36,25 @@ directory is temporary, and deleted at the end. With --data, the next run contin
 same cluster. A node that ends is started again. To break a cluster, use "exonode chaos
 up" instead.
 
+With --policy, every team member gets a token and a key. A cluster in --data keeps its
+policy, so dev refuses a file that differs from it.
+
 All other commands connect to the first node by default. If its usual port is taken, set
 EXONODE_ADDR as shown at the start: otherwise, commands reach the other program.`,
-		Example: `  exonode dev --nodes 5 --data ./cluster`,
-		Args:    noArgs,
+		Example: `  exonode dev --policy policy.yaml
+  exonode dev --nodes 5 --data ./cluster`,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("addr") {
 				return usagef("--addr is for running clusters: dev takes free ports, and prints them")
 			}
 			if nodes < 1 {
 				return usagef("--nodes is %d: want at least 1", nodes)
+			}
+			cfg := lab.Config{Nodes: nodes, Dir: dir, Environment: environment, BasePort: devBasePort, Principals: true}
+			wanted, err := a.devPolicy(&cfg, policyPath)
+			if err != nil {
+				return err
 			}
 			if dir != "" { // it may belong to a chaos lab
 				kept, err := lab.Keep(dir)
@@ -57,7 +67,7 @@ EXONODE_ADDR as shown at the start: otherwise, commands reach the other program.
 						fmt.Errorf("%s already has a cluster, which keeps its nodes and its policy", dir))
 				}
 			}
-			return a.dev(cmd.Context(), lab.Config{Nodes: nodes, Dir: dir, Environment: environment, BasePort: devBasePort, Principals: true})
+			return a.dev(cmd.Context(), cfg, wanted)
 		},
 	}
 	flags := cmd.Flags()
@@ -65,13 +75,17 @@ EXONODE_ADDR as shown at the start: otherwise, commands reach the other program.
 	flags.StringVar(&dir, "data", "", "`directory` that keeps the cluster (default: a temporary one)")
 	flags.StringVar(&environment, "environment", "development", "built-in policy: production, staging or development")
 	settings(flags)
+	// This is no setting: EXONODE_POLICY may be meant for init or verify.
+	flags.StringVar(&policyPath, "policy", "", "policy `file` (YAML) instead of a built-in policy")
+	exclusive(cmd, "environment", "policy")
 	// This replaces the shared flag, which the environment may set for other commands.
 	flags.StringSlice("addr", nil, "")
 	flags.Lookup("addr").Hidden = true
 	return cmd
 }
 
-func (a *app) dev(ctx context.Context, cfg lab.Config) (err error) {
+// dev runs a cluster until ctx ends. wanted is the policy that it must have, or nil for any.
+func (a *app) dev(ctx context.Context, cfg lab.Config, wanted *gates.Policy) (err error) {
 	l, err := lab.New(ctx, cfg)
 	if err != nil {
 		return err
@@ -88,7 +102,11 @@ func (a *app) dev(ctx context.Context, cfg lab.Config) (err error) {
 		}
 		return err
 	}
-	if err := a.printLab(l, time.Since(start)); err != nil {
+	policy, err := a.labPolicy(ctx, l, wanted)
+	if err != nil {
+		return err
+	}
+	if err := a.printLab(l, policy, time.Since(start)); err != nil {
 		return err
 	}
 	if api := l.Nodes()[0].API; api != devAPI {
@@ -147,7 +165,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-func (a *app) printLab(l *lab.Lab, took time.Duration) error {
+func (a *app) printLab(l *lab.Lab, policy *gates.Policy, took time.Duration) error {
 	type row struct {
 		lab.Node
 		Data string `json:"data"`
@@ -163,7 +181,10 @@ func (a *app) printLab(l *lab.Lab, took time.Duration) error {
 			lines = append(lines, []string{r.Name, "http://" + r.API, r.Peer, r.Log})
 		}
 		p.table(lines)
-		if exists(l.Credentials()) { // clusters of older versions have none
+		people := policy != nil && needsPeople(policy)
+		if people {
+			printLabPeople(p, l, policy)
+		} else if exists(l.Credentials()) { // clusters of older versions have none
 			p.printf(`
 Without a token, you act as the operator. The principals for the other roles have tokens
 and keys, too. For example, to approve request 42 as the approver:
@@ -181,10 +202,16 @@ In another terminal, run:
 
   export EXONODE_ADDR=%s
   exonode status
-  exonode submit --kind artifact.store --source me --data '{"hash":"abc","size":3,"content_type":"text/plain"}'
+`, took.Round(10*time.Millisecond), then, strings.Join(l.Addrs(), ","))
+		if people {
+			printNextSteps(p, policy, l.Credentials(), labFounders(l, policy))
+			p.printf("\nCtrl-C stops the cluster.\n")
+		} else {
+			p.printf(`  exonode submit --kind artifact.store --source me --data '{"hash":"abc","size":3,"content_type":"text/plain"}'
   exonode tail
 
 Ctrl-C stops it.
-`, took.Round(10*time.Millisecond), then, strings.Join(l.Addrs(), ","))
+`)
+		}
 	})
 }

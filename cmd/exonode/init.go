@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bufio"
+	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -21,90 +23,159 @@ import (
 	"github.com/exonode/exonode/transport"
 )
 
+// initFlags are the flags of init.
+type initFlags struct {
+	name, environment, policy, out, dir string
+	principals                          bool
+	named                               []string
+}
+
 func (a *app) initCommand() *cobra.Command {
-	var name, environment, policyPath, out, dir string
-	var principals bool
-	var named []string
+	var f initFlags
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Create the cluster file for a new cluster",
 		Long: `Create the cluster file: the cluster's secret and its first policy. Every node needs
 this file and nothing else. Anyone who has it can join the cluster, so keep it secret.
 
-With --principals or --principal, the cluster authenticates callers. The command writes
-each principal's token and signing key to the directory --credentials; the cluster file
-contains only hashes and public keys.
+On a terminal, init asks who the people are and what needs approval, and also writes
+policy.yaml. Any flag for the policy or principals skips the questions.
+
+With principals, the cluster authenticates callers. Their tokens and signing keys go to
+--credentials. A policy with "protect" or "teams" adds its members, and principals for
+the missing roles except emergency.
 
 Without principals, the cluster is open permanently: anyone who reaches its API may do
 everything. Its nodes serve only this machine, unless they are started with --api-open.`,
-		Example: `  exonode init --name audit --out cluster.json --principals
-  exonode init --principal alice=operator,approver --principal ci=submitter --environment development
-  exonode serve --cluster cluster.json --data /var/lib/exonode --bootstrap-expect 3 --mdns`,
+		Example: `  exonode init --policy policy.yaml
+  exonode init --name audit --out cluster.json --principals
+  exonode init --principal alice=operator,approver --principal ci=submitter --environment development`,
 		Args: noArgs,
-		RunE: func(*cobra.Command, []string) error {
-			founders, err := parseFounders("--principal", named)
-			if err != nil {
-				return err
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			decided := slices.ContainsFunc([]string{"environment", "policy", "principals", "principal"}, cmd.Flags().Changed)
+			if !decided && a.output == "text" && terminal(a.stdin) && terminal(a.stdout) {
+				return a.initByInterview(cmd.Context(), &f)
 			}
-			policy, err := a.firstPolicy(environment, policyPath)
-			if err != nil {
-				return err
-			}
-			c, credentials, err := newClusterFile(name, policy, principals, founders)
-			if err != nil {
-				return err
-			}
-			if len(credentials) > 0 {
-				if err := writeCredentials(dir, credentials); err != nil {
-					return err
-				}
-			}
-			if err := node.CreateClusterFile(out, c); err != nil {
-				if len(credentials) > 0 {
-					err = errors.Join(err, os.RemoveAll(dir)) // the credentials are useless without the cluster file
-				}
-				if errors.Is(err, fs.ErrExist) {
-					return failf(codeFile, "use another file with --out: cluster files are never overwritten", "%s exists already", out)
-				}
-				return err
-			}
-			result := struct {
-				File        string `json:"file"`
-				Chain       string `json:"chain"`
-				Genesis     string `json:"genesis"`
-				Environment string `json:"environment"`
-				Open        bool   `json:"open"`
-				Credentials string `json:"credentials,omitempty"`
-			}{out, c.Genesis.ChainID.String(), c.Hash.String(), c.Genesis.Environment, len(credentials) == 0, dir}
-			if result.Open {
-				result.Credentials = ""
-				if c.Genesis.Environment == string(gates.Production) {
-					a.note("warning: this cluster is open permanently: anyone who reaches its API may do everything. For production, create it with --principals")
-				}
-			}
-			return a.show(result, func(p *page) {
-				printFounders(p, dir, credentials)
-				p.printf(`wrote %s
+			return a.initByFlags(&f)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.name, "name", "exonode", "`name` of the cluster")
+	flags.StringVar(&f.environment, "environment", string(gates.Production), "built-in policy: production, staging or development")
+	flags.StringVar(&f.policy, "policy", "", "policy `file` (YAML) instead of a built-in policy")
+	flags.StringVar(&f.out, "out", "cluster.json", "output `file`")
+	flags.BoolVar(&f.principals, "principals", false, "create a principal for every role")
+	flags.StringArrayVar(&f.named, "principal", nil, "create this principal: `NAME=role,role`; repeatable")
+	flags.StringVar(&f.dir, "credentials", "credentials", "new `directory` for tokens and signing keys")
+	settings(flags)
+	return cmd
+}
+
+func (a *app) initByFlags(f *initFlags) error {
+	named, err := parseFounders("--principal", f.named)
+	if err != nil {
+		return err
+	}
+	policy, _, err := a.firstPolicy(f.environment, f.policy)
+	if err != nil {
+		return err
+	}
+	return a.createCluster(f, policy, foundersFor(policy, f.principals, named))
+}
+
+// initByInterview asks for the people and the policy. It writes nothing before the last answer.
+func (a *app) initByInterview(ctx context.Context, f *initFlags) error {
+	if exists(f.out) {
+		return errClusterFileExists(f.out)
+	}
+	v := interview{bufio.NewReader(a.stdin), a.stdout}
+	people, err := v.askPeople(ctx)
+	if err != nil {
+		return err
+	}
+	if people == nil {
+		return a.initByFlags(f)
+	}
+	f.policy = filepath.Join(filepath.Dir(f.out), "policy.yaml")
+	if exists(f.policy) {
+		return failf(codeFile, "move it away, or use it: "+quoted([]string{"exonode", "init", "--policy", f.policy}), "%s exists already", f.policy)
+	}
+	if exists(f.dir) {
+		return errCredentialsExist(f.dir)
+	}
+	plan, err := v.askRules(ctx, people)
+	if err != nil {
+		return err
+	}
+	document := plan.document()
+	policy, err := policyfile.Parse(document)
+	if err != nil {
+		return err
+	}
+	if err := createPolicyFile(f.policy, document); err != nil {
+		return err
+	}
+	if err := a.createCluster(f, &policy, foundersFor(&policy, false, plan.founders())); err != nil {
+		return errors.Join(err, os.Remove(f.policy))
+	}
+	a.note("\nThe policy is in %s. Its first lines say how to change it.", f.policy)
+	return nil
+}
+
+func errClusterFileExists(path string) error {
+	return failf(codeFile, "use another file with --out: cluster files are never overwritten", "%s exists already", path)
+}
+
+// createCluster writes the cluster file and the founders' credentials, and says what to do with them.
+func (a *app) createCluster(f *initFlags, policy *gates.Policy, founders []founder) error {
+	c, credentials, err := newClusterFile(f.name, policy, founders)
+	if err != nil {
+		return err
+	}
+	if len(credentials) > 0 {
+		if err := writeCredentials(f.dir, credentials); err != nil {
+			return err
+		}
+	}
+	if err := node.CreateClusterFile(f.out, c); err != nil {
+		if len(credentials) > 0 {
+			err = errors.Join(err, os.RemoveAll(f.dir)) // the credentials are useless without the cluster file
+		}
+		if errors.Is(err, fs.ErrExist) {
+			return errClusterFileExists(f.out)
+		}
+		return err
+	}
+	result := struct {
+		File        string `json:"file"`
+		Chain       string `json:"chain"`
+		Genesis     string `json:"genesis"`
+		Environment string `json:"environment"`
+		Open        bool   `json:"open"`
+		Credentials string `json:"credentials,omitempty"`
+	}{f.out, c.Genesis.ChainID.String(), c.Hash.String(), c.Genesis.Environment, len(credentials) == 0, f.dir}
+	if result.Open {
+		result.Credentials = ""
+		if c.Genesis.Environment == string(gates.Production) {
+			a.note("warning: this cluster is open permanently: anyone who reaches its API may do everything. For production, create it with --principals")
+		}
+	}
+	return a.show(result, func(p *page) {
+		printFounders(p, f.dir, credentials)
+		p.printf(`wrote %s
   chain    %s
   genesis  %s
   policy   %s
 
 Copy this file to every node, keep it secret, and start each node with
   exonode serve --cluster %s --data DIR --bootstrap-expect 3 --seeds HOST:PORT,…
-`, out, result.Chain, result.Genesis, result.Environment, out)
-			})
-		},
-	}
-	flags := cmd.Flags()
-	flags.StringVar(&name, "name", "exonode", "`name` of the cluster")
-	flags.StringVar(&environment, "environment", string(gates.Production), "built-in policy: production, staging or development")
-	flags.StringVar(&policyPath, "policy", "", "policy `file` (YAML) instead of a built-in policy")
-	flags.StringVar(&out, "out", "cluster.json", "output `file`")
-	flags.BoolVar(&principals, "principals", false, "create a principal for every role")
-	flags.StringArrayVar(&named, "principal", nil, "create this principal: `NAME=role,role`; repeatable")
-	flags.StringVar(&dir, "credentials", "credentials", "new `directory` for tokens and signing keys")
-	settings(flags)
-	return cmd
+`, f.out, result.Chain, result.Genesis, result.Environment, f.out)
+		if needsPeople(policy) {
+			p.printf("or start a single node with\n  exonode serve --cluster %s --data DIR --bootstrap-expect 1\n", f.out)
+			printNextSteps(p, policy, f.dir, founders)
+			p.printf("\nApprovals hold only if different people have these files: anyone with two principals'\nfiles can act as both.\n")
+		}
+	})
 }
 
 // printFounders lists the first principals, with the files of their credentials.
@@ -116,7 +187,7 @@ func printFounders(p *page, dir string, all []credentials) {
 	rows := [][]string{{"PRINCIPAL", "TOKEN", "KEY", "ROLES"}}
 	for _, c := range all {
 		rows = append(rows, []string{c.name, filepath.Join(dir, c.name+".token"), filepath.Join(dir, c.name+".key"), rolesOf(c.founder)})
-		if slices.Contains(c.roles, gates.Operator) {
+		if c.has(gates.Operator) {
 			operators = append(operators, c.name)
 		}
 	}
@@ -135,10 +206,7 @@ Give each principal its two files, and keep no copy. Commands read the token fro
 }
 
 // newClusterFile generates a secret, a chain ID and the first principals' credentials.
-func newClusterFile(name string, policy *gates.Policy, principals bool, founders []founder) (*node.ClusterFile, []credentials, error) {
-	if principals {
-		founders = append(defaultFounders(policy.Separation), founders...)
-	}
+func newClusterFile(name string, policy *gates.Policy, founders []founder) (*node.ClusterFile, []credentials, error) {
 	secret, err := transport.NewSecret()
 	if err != nil {
 		return nil, nil, err
@@ -157,6 +225,9 @@ func newClusterFile(name string, policy *gates.Policy, principals bool, founders
 	if errors.Is(err, gates.ErrOpen) {
 		return nil, nil, misuse(codeUsage, "create the cluster with --principals, or remove `signed` from the policy", err)
 	}
+	if errors.Is(err, gates.ErrHolders) && needsPeople(policy) {
+		return nil, nil, misuse(codeUsage, "name more people for that team or role, or require fewer approvals", err)
+	}
 	if err != nil {
 		return nil, nil, misuse("", "", err)
 	}
@@ -164,23 +235,23 @@ func newClusterFile(name string, policy *gates.Policy, principals bool, founders
 	return c, credentials, err
 }
 
-// firstPolicy returns the policy of a file, or a built-in one if path is "". It prints possible
-// mistakes.
-func (a *app) firstPolicy(environment, path string) (*gates.Policy, error) {
+// firstPolicy returns the policy and text of a file, or a built-in policy if path is "". It prints
+// possible mistakes.
+func (a *app) firstPolicy(environment, path string) (*gates.Policy, []byte, error) {
 	if path == "" {
 		p, err := gates.BuiltIn(gates.Environment(environment))
 		if err != nil {
-			return nil, misuse("", "", err)
+			return nil, nil, misuse("", "", err)
 		}
-		return &p, nil
+		return &p, nil, nil
 	}
 	p, document, err := a.readPolicyText(path)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	_, doubts, err := policyfile.Check(document, nil)
 	for _, d := range doubts {
 		a.note("note: %s: %s", path, d)
 	}
-	return p, err
+	return p, document, err
 }

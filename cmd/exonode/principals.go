@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/exonode/exonode/fsm"
@@ -15,8 +16,62 @@ import (
 
 // founder is one of a chain's first principals.
 type founder struct {
-	name  string
+	name string
+	// roles include a gates.TeamRole for each team that the policy lists the founder in.
 	roles []gates.Role
+}
+
+func (f founder) has(role gates.Role) bool { return slices.Contains(f.roles, role) }
+
+// approves reports whether the founder's approval counts for an item of the protect list.
+func (f founder) approves(item gates.Protection) bool {
+	return slices.ContainsFunc(f.roles, func(r gates.Role) bool {
+		return slices.Contains(item.By, r.Team()) || item.By == nil && (r == gates.Approver || r.Team() != "")
+	})
+}
+
+// needsPeople reports whether a policy can't run in an open cluster, because it has teams or a protect list.
+func needsPeople(policy *gates.Policy) bool { return len(policy.Protect)+len(policy.Teams) > 0 }
+
+// foundersFor returns a cluster's first principals: the named ones, one per role if everyRole is set, and
+// those that a policy with teams or a protect list needs besides.
+func foundersFor(policy *gates.Policy, everyRole bool, named []founder) []founder {
+	all := slices.Clone(named)
+	if everyRole {
+		all = append(defaultFounders(policy.Separation), named...)
+	}
+	if !needsPeople(policy) {
+		return all
+	}
+	add := func(name string, roles ...gates.Role) {
+		i := slices.IndexFunc(all, func(f founder) bool { return f.name == name })
+		if i < 0 {
+			all = append(all, founder{name, roles})
+		} else if roles[0].Team() != "" { // a named principal gets no further roles
+			all[i].roles = slices.Concat(all[i].roles, roles)
+		}
+	}
+	for _, f := range defaultFounders(gates.StaticSeparation) {
+		role := f.roles[0]
+		if role != gates.Responder && role != gates.Reader && !slices.ContainsFunc(named, func(n founder) bool { return n.has(role) }) {
+			add(f.name, f.roles...)
+		}
+	}
+	for _, t := range policy.Teams {
+		for _, name := range t.Members {
+			add(name, gates.TeamRole(t.Name))
+		}
+	}
+	for _, item := range policy.Protect {
+		// An operator who is also an approver doesn't count: in `exonode dev`, it is the usual requester.
+		others := func() int {
+			return len(slices.DeleteFunc(slices.Clone(all), func(f founder) bool { return f.name == "operator" || !f.approves(item) }))
+		}
+		for n := 2; item.By == nil && named == nil && others() < item.Approvals; n++ {
+			add("approver"+strconv.Itoa(n), gates.Approver, gates.Reader)
+		}
+	}
+	return all
 }
 
 // defaultFounders returns a principal for every role, and enough of them for the built-in policies:
@@ -87,7 +142,9 @@ func found(g *fsm.Genesis, founders []founder) ([]credentials, error) {
 		}
 		c := credentials{founder: f, token: newToken(), key: key}
 		for _, r := range f.roles {
-			add(&g.Grants, gates.FirstGrant{Principal: f.name, Role: r})
+			if r.Team() == "" { // the policy lists the members
+				add(&g.Grants, gates.FirstGrant{Principal: f.name, Role: r})
+			}
 		}
 		add(&g.Keys, gates.FirstKey{Principal: f.name, PublicKey: publicHex(publicOf(key))})
 		add(&g.Tokens, gates.FirstToken{ID: c.token.id, Principal: f.name, Name: "init", Hash: publicHex(c.token.hash())})
@@ -101,7 +158,7 @@ func found(g *fsm.Genesis, founders []founder) ([]credentials, error) {
 func writeCredentials(dir string, all []credentials) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		if errors.Is(err, os.ErrExist) {
-			return failf(codeFile, "use another directory with --credentials", "the directory %s exists already", dir)
+			return errCredentialsExist(dir)
 		}
 		return misuse(codeFile, "", err)
 	}
@@ -116,14 +173,24 @@ func writeCredentials(dir string, all []credentials) error {
 	return errors.Join(syncDirectory(dir), syncDirectory(filepath.Dir(filepath.Clean(dir))))
 }
 
-// rolesOf lists a founder's roles for people.
+func errCredentialsExist(dir string) error {
+	return failf(codeFile, "use another directory with --credentials", "the directory %s exists already", dir)
+}
+
+// rolesOf lists a founder's teams and roles for people.
 func rolesOf(f founder) string {
-	if len(f.roles) == len(gates.Roles()) {
-		return "every role"
+	var roles, teams []string
+	for _, r := range f.roles {
+		if r.Team() != "" {
+			teams = append(teams, "team "+r.Team())
+		} else {
+			roles = append(roles, string(r))
+		}
 	}
-	names := make([]string, len(f.roles))
-	for i, r := range f.roles {
-		names[i] = string(r)
+	if all := len(gates.Roles()); len(roles) == all {
+		roles = []string{"every role"}
+	} else if len(roles) == all-1 && !f.has(gates.Responder) {
+		roles = []string{"every role except " + string(gates.Responder)}
 	}
-	return strings.Join(names, ", ")
+	return strings.Join(append(teams, roles...), ", ")
 }

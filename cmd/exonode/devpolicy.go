@@ -1,0 +1,71 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/policyfile"
+)
+
+// devPolicy reads the policy file of `exonode dev` into cfg. It returns nil if path is "".
+func (a *app) devPolicy(cfg *lab.Config, path string) (*gates.Policy, error) {
+	if path == "" {
+		return nil, nil
+	}
+	policy, document, err := a.firstPolicy("", path)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Policy, cfg.PolicyPrincipals = document, needsPeople(policy)
+	if cfg.Dir == "" || !lab.Exists(cfg.Dir) {
+		// The lab would report the same problems, but without their codes and hints.
+		_, _, err = newClusterFile("lab", policy, foundersFor(policy, !cfg.PolicyPrincipals, nil))
+	}
+	return policy, err
+}
+
+// labPolicy returns the policy in force in a running lab, and an error if it differs from wanted. If
+// wanted is nil, the policy only serves to print advice, and is nil if it can't be read.
+func (a *app) labPolicy(ctx context.Context, l *lab.Lab, wanted *gates.Policy) (*gates.Policy, error) {
+	ctx, cancel := context.WithTimeout(ctx, a.timeout)
+	defer cancel()
+	c, err := client.New(client.Config{Addresses: l.Addrs()}) // the user's token may be for another cluster
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	_, policy, err := policyAt(ctx, c, nil)
+	if wanted == nil {
+		return policy, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("read the cluster's policy: %w", err)
+	}
+	if differences := policyfile.Compare(policy, wanted); len(differences) > 0 {
+		fmt.Fprint(a.stderr, differenceText(differences))
+		return nil, misuse(codeUsage, "to start a new cluster with the file, omit --data or use another directory; to change this one, omit --policy and run `exonode policy amend`",
+			fmt.Errorf("%s already has a cluster, and the file differs from its policy", l.Dir()))
+	}
+	return policy, nil
+}
+
+// labFounders returns the principals whose files a lab has. Members who joined later have theirs elsewhere.
+func labFounders(l *lab.Lab, policy *gates.Policy) []founder {
+	return slices.DeleteFunc(foundersFor(policy, false, nil), func(f founder) bool {
+		return !exists(filepath.Join(l.Credentials(), f.name+".token"))
+	})
+}
+
+func printLabPeople(p *page, l *lab.Lab, policy *gates.Policy) {
+	rows := [][]string{{"PRINCIPAL", "ROLES"}}
+	for _, f := range labFounders(l, policy) {
+		rows = append(rows, []string{f.name, rolesOf(f)})
+	}
+	p.printf("\n")
+	p.table(rows)
+	p.printf("\nEach has the files NAME.token and NAME.key in %s.\nWithout a token, you act as the operator.\n", l.Credentials())
+}
