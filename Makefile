@@ -35,7 +35,7 @@ GOTEST := $(GO) test -vet=off -ldflags='-s -w'
 # could not reuse cached results.
 INMEM = dir=$(MEMDIR)/exonode-$(firstword $(shell ls -di .))-$@ && trap "rm -rf $$dir" EXIT && trap "exit 130" INT TERM HUP && mkdir -p $$dir && TMPDIR=$$dir
 
-.PHONY: all build demo test e2e race lint audit properties generate generate-check wasm web web-test fuzz sim traps overlay sim-planted bench crash bridges e2e-long interop example compliance gaps verify-python planted chaos netns clean help
+.PHONY: all build demo test e2e race lint audit properties generate generate-check wasm web web-test fuzz sim traps overlay sim-planted bench crash bridges e2e-long interop signin example compliance gaps verify-python planted chaos netns clean help
 
 all: build
 
@@ -130,6 +130,9 @@ web-test: ## test the JavaScript verifier in Node.js, and in a browser with MUST
 
 interop: ## test with other tools for transparency logs: x/mod, formats, tessera, torchwood, transparency-dev/witness
 	cd test/interop && $(GO) vet . && $(GOTEST) -count=1 .
+
+signin: ## test exonode login with three nodes and ZITADEL's OpenID provider
+	cd test/signin && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 .
 
 bridges: ## kill each bridge KILLS=100 times, and the leader as well; test sqlbox with SQLite and PostgreSQL (Debian's package postgresql)
 	$(INMEM) $(GOTEST) -count=1 -timeout 60m -v ./test/bridges -args -kills=$(KILLS)

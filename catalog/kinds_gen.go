@@ -105,6 +105,7 @@ const (
 	KindGovernanceReviewOpen      = "governance.review.open"
 	KindGovernanceReviewOverdue   = "governance.review.overdue"
 	KindGovernanceRule            = "governance.rule"
+	KindGovernanceSignIn          = "governance.sign_in"
 	KindGovernanceSupersede       = "governance.supersede"
 	KindGovernanceVeto            = "governance.veto"
 	KindGovernanceWarn            = "governance.warn"
@@ -794,6 +795,16 @@ var kinds = [...]Kind{
 		{Name: "rule_id", Type: TypeString},
 		{Name: "branch", Type: TypeString},
 		{Name: "severity", Type: TypeString},
+	}},
+	{Name: KindGovernanceSignIn, Subsystem: "governance", Item: "H-11", SchemaVersion: 1, Fields: []Field{
+		{Name: "issuer", Type: TypeString},
+		{Name: "subject", Type: TypeString},
+		{Name: "item", Type: TypeString},
+		{Name: "principal", Type: TypeString},
+		{Name: "teams", Type: TypeArray, Elem: TypeString},
+		{Name: "token_id", Type: TypeString},
+		{Name: "token_hash", Type: TypeString},
+		{Name: "ttl_secs", Type: TypeInteger},
 	}},
 	{Name: KindGovernanceSupersede, Subsystem: "governance", Item: "C-2", Gate: GateGovernanceAmend, SchemaVersion: 2, Fields: []Field{
 		{Name: "from_constitution", Type: TypeString},

@@ -817,6 +817,18 @@ type GovernanceRule struct {
 	Severity string `json:"severity"`
 }
 
+// GovernanceSignIn is the payload of kind governance.sign_in.
+type GovernanceSignIn struct {
+	Issuer    string       `json:"issuer"`
+	Subject   string       `json:"subject"`
+	Item      string       `json:"item"`
+	Principal string       `json:"principal"`
+	Teams     List[string] `json:"teams"`
+	TokenID   string       `json:"token_id"`
+	TokenHash string       `json:"token_hash"`
+	TTLSecs   int64        `json:"ttl_secs"`
+}
+
 // GovernanceSupersede is the payload of kind governance.supersede.
 type GovernanceSupersede struct {
 	FromConstitution string       `json:"from_constitution"`
@@ -1537,6 +1549,8 @@ func KindOf(payload any) string {
 		return KindGovernanceReviewOverdue
 	case GovernanceRule, *GovernanceRule:
 		return KindGovernanceRule
+	case GovernanceSignIn, *GovernanceSignIn:
+		return KindGovernanceSignIn
 	case GovernanceSupersede, *GovernanceSupersede:
 		return KindGovernanceSupersede
 	case GovernanceVeto, *GovernanceVeto:

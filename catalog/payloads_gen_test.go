@@ -109,6 +109,7 @@ var payloads = []struct {
 	{KindGovernanceReviewOpen, &GovernanceReviewOpen{}},
 	{KindGovernanceReviewOverdue, &GovernanceReviewOverdue{}},
 	{KindGovernanceRule, &GovernanceRule{}},
+	{KindGovernanceSignIn, &GovernanceSignIn{}},
 	{KindGovernanceSupersede, &GovernanceSupersede{}},
 	{KindGovernanceVeto, &GovernanceVeto{}},
 	{KindGovernanceWarn, &GovernanceWarn{}},

@@ -59,6 +59,7 @@ type endpoint struct {
 	exonodev1connect.GovernanceServiceClient
 	exonodev1connect.RedactionServiceClient
 	exonodev1connect.PolicyServiceClient
+	exonodev1connect.SignInServiceClient
 }
 
 // New returns a client. It connects on first use, so New doesn't report unreachable nodes. The
@@ -100,6 +101,7 @@ func New(cfg Config) (*Client, error) {
 			GovernanceServiceClient: exonodev1connect.NewGovernanceServiceClient(hc, base, options...),
 			RedactionServiceClient:  exonodev1connect.NewRedactionServiceClient(hc, base, options...),
 			PolicyServiceClient:     exonodev1connect.NewPolicyServiceClient(hc, base, options...),
+			SignInServiceClient:     exonodev1connect.NewSignInServiceClient(hc, base, options...),
 			stream: connect.NewClient[rawRequest, exonodev1.AppendStreamResponse](streams,
 				base+exonodev1connect.LedgerServiceAppendStreamProcedure, options...),
 		})

@@ -134,7 +134,11 @@ func (s *state) checkAuthor(f fact) error {
 	if gates.ChangesVoters(h.Kind) && gates.IsNode(h.Principal) && h.Principal != NodePrincipal(h.SealingNode) {
 		return fmt.Errorf("%w: %s submitted a change of voters, but node %s is the leader", gates.ErrNotAllowed, h.Principal, h.SealingNode)
 	}
-	if act := gates.ActOf(h.Workspace, h.Kind); !act.Proposed() {
+	act := gates.ActOf(h.Workspace, h.Kind)
+	if act.Attested && h.SealingNode != "" && h.Principal != NodePrincipal(h.SealingNode) { // a trial fold has no sealing node
+		return fmt.Errorf("%w: %s submitted %s, but node %s is the leader", gates.ErrNotAllowed, h.Principal, h.Kind, h.SealingNode)
+	}
+	if !act.Proposed() {
 		return nil // the state machine writes it, or a later version
 	}
 	return s.gates.Writes(h.Principal, h.Kind)

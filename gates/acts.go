@@ -36,6 +36,8 @@ type Act struct {
 	// People is set if the act concerns principals. An open chain refuses it, and the leader
 	// folds it on trial before it asks for approval.
 	People bool
+	// Attested is set if only the leader has seen the evidence for the act. No other node may write it.
+	Attested bool
 	// Guarded is set if the built-in policy for production requires approval of the act.
 	Guarded bool
 	// Outcome is set if the act records what became of another event, such as "was vetoed".
@@ -179,6 +181,9 @@ func (a *Act) apply(s *State, f *Fact) error {
 	}
 	if err := a.fold(s, f); err != nil {
 		return err
+	}
+	if a.People || s.policy != before.policy {
+		s.endSessions()
 	}
 	return before.heard(f) // checked last, so invalid acts never reach approvers
 }

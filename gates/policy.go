@@ -82,6 +82,8 @@ type Policy struct {
 	Protect []Protection
 	Teams   []Team
 	Kinds   []DeclaredKind
+	// SignIn says who may sign in with OpenID Connect. The first item that accepts a token applies.
+	SignIn []SignIn
 }
 
 // Override changes thresholds for a gate, or for a kind, in one workspace or in all of them.
@@ -187,7 +189,7 @@ func (p *Policy) Check() error {
 			return bad("override %d: not sorted, or its selector appears twice", i)
 		}
 	}
-	if err := cmp.Or(p.checkGovernment(), p.checkProtection()); err != nil {
+	if err := cmp.Or(p.checkGovernment(), p.checkProtection(), p.checkSignIns()); err != nil {
 		return bad("%w", err)
 	}
 	if len(p.ReadLogging) > MaxReadLogging {

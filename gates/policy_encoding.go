@@ -76,6 +76,7 @@ func (p *Policy) Encode() []byte {
 	if len(p.Kinds) > 0 {
 		writeObjects(w, "kinds", p.Kinds, (*DeclaredKind).write)
 	}
+	writeSignIns(w, p.SignIn)
 	return append(w.b, '}')
 }
 
@@ -241,6 +242,7 @@ func decodePolicy(text []byte) (Policy, error) {
 	p.Kinds = fields.Objects(r, "kinds", func(r *fields.Reader) DeclaredKind {
 		return DeclaredKind{Name: r.Text("name"), Risk: Risk(r.Text("risk")), Facts: fields.Texts[string](r, "facts")}
 	})
+	p.SignIn = fields.Objects(r, "sign_in", readSignIn)
 	return p, r.Err
 }
 

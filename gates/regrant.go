@@ -57,6 +57,7 @@ func (s *State) regrant(g Regrant, sequence uint64) error {
 	for i, k := range p.keys {
 		p.keys[i].Revoked = k.Revoked || k.Principal == g.Principal
 	}
+	s.endSessions()
 	s.voidApprovals(g.Principal)
 	// The token has no issuer, as in a genesis document, so it doesn't stand in the way of later grants.
 	if err := p.addToken(Token{ID: g.TokenID, Principal: g.Principal, Name: "recovery", Hash: hash, Sequence: sequence}); err != nil {

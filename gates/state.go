@@ -26,7 +26,8 @@ type State struct {
 	docket   // pending requests, permits and reviews
 	// tally is what the policy's rules need to know about earlier events.
 	tally    tally
-	holds    []Hold // sorted by ID; never modified in place
+	holds    []Hold    // sorted by ID; never modified in place
+	sessions []session // oldest first; never modified in place
 	revision uint64
 }
 

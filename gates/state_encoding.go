@@ -54,6 +54,7 @@ func (s *State) code(c *codec.Coder) {
 	c.Section(5, len(s.holds) > 0, s.codeHolds)
 	c.Section(6, s.docket.hasFacts(), s.docket.codeFacts)
 	c.Section(7, slices.ContainsFunc(s.people.grants, Grant.temporary), s.people.codeExpiries)
+	c.Section(9, len(s.sessions) > 0, s.codeSessions)
 }
 
 // codePolicy codes the policy's canonical form, which is empty if there is no policy.

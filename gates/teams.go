@@ -177,7 +177,10 @@ func (s *State) empowering(e *Event) (needs []TeamNeed) {
 		if !slices.Contains(roles, Responder) && !slices.ContainsFunc(roles, n.admits) {
 			continue
 		}
-		if n.Count = min(g.Approvals, len(s.Eligible(&n, *e))); n.Count > 0 {
+		if n.Count = g.Approvals; !s.policy.Fills(&n) { // members who are signed out still have a say
+			n.Count = min(n.Count, len(s.Eligible(&n, *e)))
+		}
+		if n.Count > 0 {
 			needs = withNeed(needs, n)
 		}
 	}
@@ -215,7 +218,7 @@ func (s State) staffs(p *Policy) error {
 		can := s.holders(func(g Grant) bool { return n.admits(g.Role) && g.Scope.meets(where) })
 		can = append(can, s.Eligible(&n, Event{})...)
 		slices.Sort(can)
-		if can = slices.Compact(can); len(can) < x.Approvals {
+		if can = slices.Compact(can); len(can) < x.Approvals && !p.Fills(&n) {
 			return fmt.Errorf("%w: %s needs %d to approve, but only %d could: %v", ErrHolders, x.What, x.Approvals, len(can), can)
 		}
 	}

@@ -114,6 +114,9 @@ func (a *access) Identify(shown server.Secret) (server.Caller, error) {
 	method, what, hint := "token", "token", "ask an operator for a token: `exonode token issue`"
 	var known gates.Token
 	refuse := func(why, hint string) (server.Caller, error) {
+		if p := a.view().Gates().Policy(); p != nil && len(p.SignIn) > 0 && method == "token" {
+			hint = "run `exonode login`, or " + hint
+		}
 		return server.Caller{Principal: known.Principal, Credential: method}, &api.Error{Code: api.Unauthorized, Message: why, Hint: hint}
 	}
 	if shown == "" {

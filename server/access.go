@@ -92,6 +92,8 @@ type need struct {
 	// everywhere requires an unrestricted role. Otherwise a role of any scope is sufficient, and each
 	// event or entry is checked.
 	everywhere bool
+	// roleless requires no role. People who sign in may have none.
+	roleless bool
 	// public requires no identification.
 	public bool
 	// acts marks calls that change something. The node decides which of them a suspended principal may
@@ -143,7 +145,7 @@ var needs = map[string]need{
 	"/exonode.v1.AccessService/Grant":          {roles: []gates.Role{gates.Operator}, acts: true},
 	"/exonode.v1.AccessService/Revoke":         changes,                                                        // the caller's own, or any as an operator
 	"/exonode.v1.AccessService/IssueToken":     {roles: []gates.Role{gates.Operator, gates.Judge}, acts: true}, // a judge replaces the tokens of others
-	"/exonode.v1.AccessService/RevokeToken":    changes,                                                        // the caller's own, or any as an operator or judge
+	"/exonode.v1.AccessService/RevokeToken":    {roleless: true, acts: true},                                   // the caller's own, or any as an operator or judge
 	"/exonode.v1.AccessService/RegisterKey":    changes,                                                        // the caller's own, or any as a judge
 	"/exonode.v1.AccessService/RevokeKey":      changes,                                                        // the caller's own, or any as a judge
 	"/exonode.v1.AccessService/Suspend":        {roles: []gates.Role{gates.Judge}, acts: true},
@@ -162,6 +164,9 @@ var needs = map[string]need{
 	"/exonode.v1.GovernanceService/DeclareEmergency": {roles: []gates.Role{gates.Responder}, acts: true},
 	"/exonode.v1.GovernanceService/ListReviews":      anybody,
 	"/exonode.v1.GovernanceService/CloseReview":      {roles: []gates.Role{gates.Judge}, acts: true},
+
+	"/exonode.v1.SignInService/ListProviders": {public: true},
+	"/exonode.v1.SignInService/SignIn":        {public: true}, // the ID token identifies the caller
 
 	"/exonode.v1.PolicyService/GetPolicy": anybody,
 	"/exonode.v1.PolicyService/Amend":     {roles: []gates.Role{gates.Legislator}, acts: true},
@@ -273,6 +278,9 @@ func permitted(rights Rights, principal string, n need, known bool) error {
 		if err != nil {
 			return suspension(err)
 		}
+	}
+	if n.roleless {
+		return nil
 	}
 	for _, role := range n.roles {
 		if n.everywhere && rights.Holds(principal, role, "", "", "") || !n.everywhere && rights.Has(principal, role) {

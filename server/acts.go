@@ -37,6 +37,10 @@ type Acts interface {
 	DeclareEmergency(ctx context.Context, caller Caller, e Emergency) (seq uint64, review string, err error)
 	CloseReview(ctx context.Context, caller Caller, id, verdict, reason string) (uint64, error)
 
+	// SignIn starts a session for the holder of an ID token. The error is api.Unauthorized if the policy doesn't
+	// accept the token. The caller of the method records that.
+	SignIn(ctx context.Context, idToken Secret) (SignedIn, error)
+
 	Amend(ctx context.Context, caller Caller, a Amendment) (uint64, error)
 	// RegisterKind returns the earlier entry if the kind is already registered in the same way. Gate "" keeps
 	// the kind's gate, and catalog.NoGate removes it.

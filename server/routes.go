@@ -44,6 +44,7 @@ func (s *Server) routes() http.Handler {
 	private.Handle(exonodev1connect.NewRedactionServiceHandler(rpc, options...))
 	private.Handle(exonodev1connect.NewPolicyServiceHandler(rpc, options...))
 	private.Handle(exonodev1connect.NewAccessServiceHandler(rpc, options...))
+	private.Handle(exonodev1connect.NewSignInServiceHandler(rpc, options...))
 	var names []string
 	for procedure := range procedures() {
 		service, _, _ := strings.Cut(strings.TrimPrefix(procedure, "/"), "/")

@@ -32,7 +32,7 @@ func (t newBearer) text() string { return "exo_" + t.id + "_" + t.secret }
 
 func (t newBearer) hash() [32]byte { return gates.TokenHash(t.id, t.secret) }
 
-// bearer returns the token that requests carry, from --token-file or else from the environment. There is no flag
+// bearer returns the token that requests carry, from --token-file, the environment or login. There is no flag
 // for the token itself, because other users can see a command's arguments.
 func (a *app) bearer() (func(context.Context) (string, error), error) {
 	text, from := os.Getenv("EXONODE_TOKEN"), "EXONODE_TOKEN"
@@ -46,6 +46,9 @@ func (a *app) bearer() (func(context.Context) (string, error), error) {
 	token, err := findToken(text)
 	if err != nil {
 		return nil, usagef("%s %w", from, err)
+	}
+	if token == "" {
+		token = a.loginToken()
 	}
 	if token == "" {
 		if a.tokenFile != "" {

@@ -108,6 +108,7 @@ or not done (redact, status).`,
 		{"governance", "Governance:", []*cobra.Command{
 			a.execCommand(), a.requestCommand(), a.vetoCommand(), a.permitCommand(), a.reviewCommand(),
 			a.policyCommand(), a.principalCommand(), a.grantCommand(), a.tokenCommand(), a.keyCommand(),
+			a.loginCommand(), a.logoutCommand(),
 		}},
 		{"audit", "Audit:", []*cobra.Command{a.verifyCommand(), a.exportCommand(), a.checkpointCommand(), a.receiptCommand(), a.trustCommand(), a.monitorCommand(), a.evidenceCommand(), a.anchorCommand(), a.auditCommand(), a.benchCommand()}},
 		{"cluster", "Cluster:", []*cobra.Command{a.statusCommand(), a.clusterCommand()}},

@@ -96,6 +96,7 @@ func valuesOf(p *gates.Policy) *values {
 	}
 	v.section++
 	v.add("read_logging", strings.Join(p.ReadLogging, ", "))
+	v.signIns(p.SignIn)
 	return v
 }
 

@@ -71,6 +71,7 @@ func document(p, builtIn *gates.Policy) *mapping {
 	if len(p.ReadLogging) > 0 {
 		root.add("read_logging", flow(p.ReadLogging))
 	}
+	writeSignIns(root, p.SignIn)
 	return root
 }
 

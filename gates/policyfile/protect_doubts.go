@@ -99,7 +99,7 @@ func doubtBy(p *gates.Policy, x *gates.Protection) string {
 		members = append(members, t.Members...)
 	}
 	slices.Sort(members)
-	if n := len(slices.Compact(members)); x.By != nil && n < x.Approvals {
+	if n := len(slices.Compact(members)); x.By != nil && n < x.Approvals && !p.Fills(&gates.TeamNeed{Teams: x.By}) {
 		return fmt.Sprintf("needs %s, but the policy lists %s of %s", plural.Of(x.Approvals, "approval"), plural.Of(n, "member"), strings.Join(x.By, " or "))
 	}
 	return ""

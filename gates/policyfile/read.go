@@ -18,7 +18,7 @@ import (
 var (
 	policyFields = []string{
 		"version", "environment", "protect", "teams", "kinds", "elevate", "norm", "reject", "unknown_kinds", "separation",
-		"overrides", "rules", "approvals", "read_logging", "kinds_wait",
+		"overrides", "rules", "approvals", "read_logging", "kinds_wait", "sign_in",
 	}
 	overrideValues = []string{"elevate", "norm", "reject", "at_least", "signed"}
 	overrideFields = slices.Concat([]string{"gate", "workspace", "kind"}, overrideValues, []string{"remove"})
@@ -72,6 +72,7 @@ func (r *reader) policy(root *yaml.Node) gates.Policy {
 	if n, ok := m.values["kinds_wait"]; ok && !r.flag(n, "kinds_wait") {
 		r.problem(n, "kinds_wait", "want true: events of a kind that approvals name wait")
 	}
+	r.signIns(m, &p)
 	if r.builtIn {
 		r.together(&p)
 	}

@@ -29,6 +29,11 @@ type asked struct {
 // leads. Request and answer travel as JSON. The error is api.NoLeader if no leader is known or reachable. The
 // operation may then have taken place.
 func AtLeader[Q, A any](a *Acts, method string, do Operation[Q, A]) Operation[Q, A] {
+	return atLeader(a, method, a.cfg.Check, do)
+}
+
+// atLeader is AtLeader with another check of forwarded callers.
+func atLeader[Q, A any](a *Acts, method string, check func(server.Caller, server.Secret) error, do Operation[Q, A]) Operation[Q, A] {
 	a.cfg.Transport.Handle(transport.ClassCall, method, func(ctx context.Context, from transport.Peer, b []byte) ([]byte, error) {
 		var q asked
 		var request Q
@@ -36,7 +41,7 @@ func AtLeader[Q, A any](a *Acts, method string, do Operation[Q, A]) Operation[Q,
 			return nil, err
 		}
 		q.Caller.Via = from.NodeID
-		if err := a.cfg.Check(q.Caller, server.Secret(q.Token)); err != nil {
+		if err := check(q.Caller, server.Secret(q.Token)); err != nil {
 			return nil, toRemote(err)
 		}
 		answer, err := do(ctx, q.Caller, request)

@@ -22,6 +22,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/idtoken"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
@@ -65,12 +66,16 @@ type Acts struct {
 	cfg     Config
 	chain   Chain
 	forward Operation[batch, server.Ack]
+
+	signIn   Operation[signIn, server.SignedIn]
+	verifier idtoken.Verifier
 }
 
 // New returns the Acts of a node, and serves the acts that other members forward.
 func New(cfg Config) *Acts {
 	a := &Acts{cfg: cfg, chain: cfg.Chain}
 	a.forward = AtLeader(a, "seal", a.commit)
+	a.signIn = atLeader(a, "sign-in", func(server.Caller, server.Secret) error { return nil }, a.startSession) // it has no caller yet
 	return a
 }
 

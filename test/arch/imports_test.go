@@ -60,6 +60,8 @@ var foreign = map[string][]string{
 	"github.com/anishathalye/porcupine":   {"chaos"},
 	"github.com/google/pprof":             {"bench"},
 	"github.com/robfig/cron":              {"cmd"},
+	"github.com/coreos/go-oidc":           {"internal"},
+	"golang.org/x/oauth2":                 {"internal"},
 	"golang.org/x/tools":                  {"audit"},
 }
 

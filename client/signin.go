@@ -1,0 +1,55 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+)
+
+// Provider is an OpenID Connect provider at which people can sign in.
+type Provider struct {
+	// Issuer is its URL, and Audience the client ID to use there.
+	Issuer, Audience string
+	// Groups is set if the policy reads the claim "groups".
+	Groups bool
+}
+
+// Providers returns the providers that the policy names for people. It needs no token.
+func (c *Client) Providers(ctx context.Context) ([]Provider, error) {
+	res, err := invoke(ctx, c.Reader, repeatable, (*endpoint).ListProviders, &exonodev1.ListProvidersRequest{})
+	var providers []Provider
+	for _, p := range res.GetProviders() {
+		providers = append(providers, Provider{Issuer: p.GetIssuer(), Audience: p.GetAudience(), Groups: p.GetGroups()})
+	}
+	return providers, err
+}
+
+// SignedIn is the result of [Client.SignIn].
+type SignedIn struct {
+	// Token is the secret for [Config.Token], and TokenID its ID for [Client.RevokeToken].
+	Token, TokenID string
+	Principal      string
+	// Teams are the teams that the provider's groups map to. The memberships end with the token.
+	Teams   []string
+	Expires time.Time
+	// Sequence is that of the entry that records the sign-in.
+	Sequence uint64
+	// Warning says why teams were withheld, or is empty.
+	Warning string
+}
+
+// SignIn exchanges an OpenID Connect ID token for a short-lived token of the principal that the
+// policy maps it to. It needs no token, and doesn't change the one that c uses. If the policy
+// doesn't accept the ID token, the error is an [*api.Error] with the code api.Unauthorized.
+func (c *Client) SignIn(ctx context.Context, idToken string) (SignedIn, error) {
+	// A retry may leave an unused token behind. Its secret is lost, and it expires.
+	res, err := invoke(ctx, c.Reader, repeatable, (*endpoint).SignIn, &exonodev1.SignInRequest{IdToken: idToken})
+	if err != nil {
+		return SignedIn{}, err
+	}
+	return SignedIn{
+		Token: res.GetToken(), TokenID: res.GetTokenId(), Principal: res.GetPrincipal(), Teams: res.GetTeams(),
+		Expires: time.Unix(0, res.GetExpiresUnixNano()).UTC(), Sequence: res.GetSequence(), Warning: res.GetWarning(),
+	}, nil
+}

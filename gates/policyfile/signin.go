@@ -1,0 +1,163 @@
+package policyfile
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/exonode/exonode/gates"
+)
+
+// This file reads, writes, compares and describes the list sign_in.
+
+var signInFields = []string{"issuer", "audience", "match", "domain", "principal", "teams", "ttl"}
+
+// The default lengths of sessions: a working day for an item with a domain, and an hour for others.
+const (
+	personTTL = 8 * time.Hour
+	jobTTL    = time.Hour
+)
+
+// ownerClaims lists providers at which anyone can get a token for any audience, and the claims that
+// say whose job it is.
+var ownerClaims = map[string][]string{
+	"https://token.actions.githubusercontent.com": {"repository", "repository_id", "repository_owner", "repository_owner_id", "sub"},
+	"https://gitlab.com":                          {"project_path", "project_id", "namespace_path", "namespace_id", "groups_direct", "email", "sub"},
+}
+
+// signIns reads the document's sign-in items into p.
+func (r *reader) signIns(document item, p *gates.Policy) {
+	n, ok := document.values["sign_in"]
+	if !ok || n.Tag == "!!null" {
+		return
+	}
+	if n.Kind != yaml.SequenceNode {
+		r.problem(n, "sign_in", "want a list")
+		return
+	}
+	for i, node := range n.Content {
+		path, before := fmt.Sprintf("sign_in[%d]", i), len(r.problems)
+		in := r.signIn(node, path)
+		if len(r.problems) > before {
+			continue
+		}
+		owners := ownerClaims[in.Issuer]
+		owned := slices.ContainsFunc(in.Match, func(m gates.Pair) bool { return slices.Contains(owners, m.Key) })
+		if err := p.CheckSignIn(&in, len(p.SignIn)); err != nil {
+			r.problem(node, path, "%v", err)
+		} else if owners != nil && in.Principal != "" && !owned {
+			r.problem(node, path, "anyone's project could sign in as %s: match one of %s", in.Principal, joined(owners))
+		} else {
+			p.SignIn = append(p.SignIn, in)
+		}
+	}
+}
+
+func (r *reader) signIn(n *yaml.Node, path string) gates.SignIn {
+	m := r.mapping(n, path, signInFields...)
+	in := gates.SignIn{TTL: jobTTL}
+	required(r, m, "issuer", &in.Issuer, r.text)
+	required(r, m, "audience", &in.Audience, r.claim)
+	optional(m, "match", &in.Match, r.pairs)
+	optional(m, "domain", &in.Domain, r.text)
+	optional(m, "principal", &in.Principal, r.text)
+	optional(m, "teams", &in.Teams, r.pairs)
+	if in.Domain != "" {
+		in.TTL = personTTL
+	}
+	optional(m, "ttl", &in.TTL, r.duration)
+	return in
+}
+
+// claim reads a text, number or flag as it is written.
+func (r *reader) claim(n *yaml.Node, path string) string {
+	switch {
+	case n.Kind != yaml.ScalarNode || n.Tag == "!!null":
+		r.problem(n, path, "want one value")
+	case strings.Contains(n.Value, "*"):
+		r.problem(n, path, "want an exact value: * is not a wildcard here")
+	}
+	return n.Value
+}
+
+// pairs reads a mapping with any keys, and sorts it.
+func (r *reader) pairs(n *yaml.Node, path string) (pairs []gates.Pair) {
+	var keys []string
+	for i := 0; i < len(n.Content); i += 2 {
+		keys = append(keys, n.Content[i].Value)
+	}
+	m := r.mapping(n, path, keys...)
+	for _, key := range slices.Sorted(maps.Keys(m.values)) {
+		pairs = append(pairs, gates.Pair{Key: key, Value: r.claim(m.values[key], m.pathOf(key))})
+	}
+	return pairs
+}
+
+func writeSignIns(root *mapping, list []gates.SignIn) {
+	if len(list) == 0 {
+		return
+	}
+	root.add("sign_in", items(list, nil, nil, func(*mapping, *gates.SignIn) {}, func(m *mapping, in *gates.SignIn) {
+		m.name("issuer", in.Issuer)
+		m.name("audience", in.Audience)
+		m.pairs("match", in.Match)
+		m.name("domain", in.Domain)
+		m.name("principal", in.Principal)
+		m.pairs("teams", in.Teams)
+		m.name("ttl", FormatDuration(in.TTL))
+	}))
+}
+
+// pairs adds a mapping unless it is empty.
+func (m *mapping) pairs(name string, pairs []gates.Pair) {
+	inner := fields()
+	inner.Style = yaml.FlowStyle
+	for _, p := range pairs {
+		inner.name(p.Key, p.Value)
+	}
+	if len(pairs) > 0 {
+		m.add(name, (*yaml.Node)(inner))
+	}
+}
+
+// signIns names items by their position, since the first one that accepts a token applies.
+func (v *values) signIns(list []gates.SignIn) {
+	v.section++
+	for i, in := range list {
+		path := fmt.Sprintf("sign_in[%d].", i)
+		v.add(path+"issuer", in.Issuer)
+		v.add(path+"audience", in.Audience)
+		for _, p := range in.Match {
+			v.add(path+"match."+p.Key, p.Value)
+		}
+		v.add(path+"domain", in.Domain)
+		v.add(path+"principal", in.Principal)
+		for _, p := range in.Teams {
+			v.add(path+"teams."+p.Key, p.Value)
+		}
+		v.add(path+"ttl", FormatDuration(in.TTL))
+	}
+}
+
+func signInSchema() object {
+	of := func(text string, types ...string) object { return object{"description": text, "type": types} }
+	mapped := func(text string) object {
+		return object{"description": text, "type": "object", "additionalProperties": object{"type": []string{"string", "number", "boolean"}}}
+	}
+	s := described("Accepts ID tokens of an OpenID Connect provider.", signInFields, object{
+		"issuer":    of("The provider's URL, exactly as in its tokens.", "string"),
+		"audience":  of("The audience of the tokens. For people, this is the client ID.", "string", "number", "boolean"),
+		"match":     mapped("Claims, and the exact values that they must have."),
+		"domain":    of("The verified e-mail address NAME@domain signs in as principal NAME.", "string"),
+		"principal": of("The principal of all matching tokens.", "string"),
+		"teams":     mapped("Maps the provider's groups to teams."),
+		"ttl":       of("How long a session lasts. The default is 8h with domain, and 1h with principal.", "string", "integer"),
+	})
+	s["required"] = []string{"issuer", "audience"}
+	s["oneOf"] = []object{{"required": []string{"domain"}}, {"required": []string{"principal", "match"}}}
+	return list("Who may sign in with OpenID Connect. The first item that accepts a token applies.", gates.MaxSignIns, s)
+}

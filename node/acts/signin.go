@@ -1,0 +1,91 @@
+package acts
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/idtoken"
+	"github.com/exonode/exonode/server"
+)
+
+// signIn asks the leader for a session. The secret of the new token stays on the caller's node.
+type signIn struct {
+	IDToken   string   `json:"id_token"`
+	TokenID   string   `json:"token_id"`
+	TokenHash [32]byte `json:"token_hash"`
+}
+
+// SignIn implements server.Acts.
+func (a *Acts) SignIn(ctx context.Context, idToken server.Secret) (server.SignedIn, error) {
+	if _, err := idtoken.Issuer(string(idToken)); err != nil { // spares the leader
+		return server.SignedIn{}, notSignedIn(err)
+	}
+	id, secret := strings.ToLower(rand.Text()[:16]), strings.ToLower(rand.Text()+rand.Text())
+	in, err := a.signIn(ctx, server.Caller{}, signIn{string(idToken), id, gates.TokenHash(id, secret)})
+	if err != nil {
+		return server.SignedIn{}, err
+	}
+	in.Token = server.Secret("exo_" + id + "_" + secret)
+	return in, a.chain.AwaitSize(ctx, in.Sequence+1)
+}
+
+// startSession runs on the leader. It verifies the ID token, and records the session in the leader's name.
+func (a *Acts) startSession(ctx context.Context, _ server.Caller, q signIn) (server.SignedIn, error) {
+	view, err := a.current(ctx) // a new leader may not have applied the newest policy yet
+	if err != nil {
+		return server.SignedIn{}, err
+	}
+	state := view.Gates()
+	if state.Open() {
+		return server.SignedIn{}, refusal(gates.ErrOpen)
+	}
+	who, err := a.identify(ctx, state.Policy(), q.IDToken)
+	if ctx.Err() != nil {
+		return server.SignedIn{}, ctx.Err()
+	}
+	if err != nil {
+		return server.SignedIn{}, notSignedIn(err)
+	}
+	in := server.SignedIn{TokenID: q.TokenID, Principal: who.Principal, Teams: who.Teams}
+	if t, ok := state.IssuedToken(who.Principal); ok && len(who.Teams) > 0 {
+		in.Teams, in.Warning = nil, fmt.Sprintf(
+			"this session does not add you to team %s, because %s issued token %s to %s and may have a copy: run `exonode token revoke %[3]s`, and sign in again",
+			strings.Join(who.Teams, ", "), t.By, t.ID, t.Principal)
+	}
+	ack, err := a.SealHere(ctx, server.Caller{Principal: fsm.NodePrincipal(a.cfg.NodeID)}, server.Act{Payload: catalog.GovernanceSignIn{
+		Issuer: who.Item.Issuer, Subject: who.Subject, Item: fmt.Sprintf("%x", who.Item.Hash()), Principal: who.Principal,
+		Teams: append([]string{}, in.Teams...), TokenID: q.TokenID, TokenHash: fmt.Sprintf("%x", q.TokenHash), TTLSecs: int64(who.Item.TTL / time.Second),
+	}})
+	in.Sequence, in.Expires = ack.Sequence, ack.Time+int64(who.Item.TTL)
+	return in, err
+}
+
+// identify verifies an ID token. It contacts only issuers that the policy names.
+func (a *Acts) identify(ctx context.Context, policy *gates.Policy, token string) (gates.Identity, error) {
+	issuer, err := idtoken.Issuer(token)
+	if err != nil {
+		return gates.Identity{}, err
+	}
+	if !policy.Trusts(issuer) {
+		return gates.Identity{}, fmt.Errorf("the policy does not accept ID tokens of issuer %.200q", issuer)
+	}
+	claims, err := a.verifier.Verify(ctx, token, issuer, a.cfg.Clock())
+	if err != nil {
+		return gates.Identity{}, err
+	}
+	return policy.Identify(issuer, claims)
+}
+
+func notSignedIn(err error) error {
+	return &api.Error{
+		Code: api.Unauthorized, Message: err.Error(),
+		Hint: "use a current ID token that an item of the policy's sign_in accepts; `exonode login --help` explains the items",
+	}
+}
