@@ -13,6 +13,8 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -47,13 +49,16 @@ func TestMain(m *testing.M) {
 }
 
 // TestScripts runs the program as people do, against real nodes within the test's process.
-func TestScripts(t *testing.T) {
+func TestScripts(t *testing.T) { testscript.Run(t, scriptParams(t, "testdata/script")) }
+
+// scriptParams returns the environment and commands for the scripts in a directory.
+func scriptParams(t *testing.T, dir string) testscript.Params {
 	released, err := filepath.Abs("testdata/released")
 	if err != nil {
 		t.Fatal(err)
 	}
-	testscript.Run(t, testscript.Params{
-		Dir:                 "testdata/script",
+	return testscript.Params{
+		Dir:                 dir,
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
@@ -66,6 +71,7 @@ func TestScripts(t *testing.T) {
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
+			"as":        runAs,
 			"node":      startNode,
 			"pair":      startPair,
 			"halt":      stopNode,
@@ -89,7 +95,7 @@ func TestScripts(t *testing.T) {
 			"metrics":   saveMetrics,
 			"overtake":  overtake,
 		},
-	})
+	}
 }
 
 type nodesKey struct{}
@@ -397,6 +403,27 @@ func wantStatus(ts *testscript.TestScript, _ bool, args []string) {
 		ts.Fatalf("exit status %d, want %s", got, args[0])
 	}
 }
+
+// runAs implements `as NAME ARGS…`. It runs a command with a principal's files from the directory
+// credentials. That happens in this process, which is faster, so paths must be absolute. If the
+// command's event waits for approval, R is set to the request's number.
+func runAs(ts *testscript.TestScript, neg bool, args []string) {
+	files := ts.MkAbs(filepath.Join("credentials", args[0]))
+	args = append([]string{"--addr", ts.Getenv("EXONODE_ADDR"), "--token-file", files + ".token"}, args[1:]...)
+	if slices.Contains(args, "approve") && !slices.Contains(args, "--key-file") {
+		args = append(args, "--key-file", files+".key")
+	}
+	var out bytes.Buffer
+	status := run(context.Background(), args, strings.NewReader(""), io.MultiWriter(ts.Stdout(), &out), io.MultiWriter(ts.Stderr(), &out))
+	if neg != (status != exitOK) {
+		ts.Fatalf("exit status %d", status)
+	}
+	if m := newRequest.FindSubmatch(out.Bytes()); m != nil {
+		ts.Setenv("R", string(m[1]))
+	}
+}
+
+var newRequest = regexp.MustCompile(`(?:requires approval: request|valid once request|requested by entry) (\d+)`)
 
 // tail implements `tail FLAGS…`. It runs the command tail in this process, submits an event once
 // the newest entry was printed, and interrupts the command once the new one was. The command must
