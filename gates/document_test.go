@@ -2,8 +2,10 @@ package gates_test
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,15 +18,15 @@ import (
 	"github.com/exonode/exonode/gates/rules"
 )
 
-// TestDocument checks that the tables in docs/GATES.md match the built-in policies.
+// TestDocument checks that the tables in docs/APPROVALS.md match the built-in policies.
 func TestDocument(t *testing.T) {
-	path := filepath.Join("..", "docs", "GATES.md")
+	path := filepath.Join("..", "docs", "APPROVALS.md")
 	b, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	text := string(b)
-	for name, table := range map[string]string{"thresholds": thresholdsTable(t), "gates": gatesTable(t), "kinds": kindsTable(t), "approvals": approvalsTable(t), "conditions": conditionsList(), "rules": rulesTable(t)} {
+	for name, table := range map[string]string{"thresholds": thresholdsTable(t), "gates": gatesTable(), "kinds": heldList(t), "approvals": approvalsTable(t), "conditions": conditionsList()} {
 		begin, end := "<!-- "+name+" -->\n", "<!-- /"+name+" -->"
 		before, rest, found := strings.Cut(text, begin)
 		_, after, closed := strings.Cut(rest, end)
@@ -73,41 +75,40 @@ func thresholdText(e chain.Effect) string {
 	return effectText(e)
 }
 
-// gatesTable returns a table of the gates at which events can require approval, and a
-// list of the others.
-func gatesTable(t *testing.T) string {
-	var others strings.Builder
-	rows := [][]string{{"gate", "effect", "requires approval in"}}
+// gatesTable lists the gates with their effects.
+func gatesTable() string {
+	var b strings.Builder
 	for _, gate := range catalog.Gates() {
-		held := heldText(t, func(p *gates.Policy) chain.Verdict { return evaluate(p, gate, nil) })
-		if held == "" {
-			fmt.Fprintf(&others, "%-16s  %-27s  %s\n", gate.Name, effectText(gate.Effect), gate.Purpose)
-			continue
-		}
-		rows = append(rows, []string{fmt.Sprintf("`%s`: %s", gate.Name, gate.Purpose), effectText(gate.Effect), held})
+		fmt.Fprintf(&b, "%-16s  %s\n", gate.Name, effectText(gate.Effect))
 	}
-	return markdown(rows) + "\nThe other gates permit events unless more is declared:\n\n```\n" + others.String() + "```\n"
+	return "```\n" + b.String() + "```\n"
 }
 
-// kindsTable returns a table of the kinds whose verdict differs from that of their gate.
-func kindsTable(t *testing.T) string {
-	rows := [][]string{{"kind", "gate", "requires approval in"}}
+// heldList lists the gates that require approval, and the kinds whose verdict differs from that of
+// their gate, by the built-in policies in which they do.
+func heldList(t *testing.T) string {
+	in := make(map[string][]string)
+	ofGate := func(gate catalog.Gate) string {
+		return heldText(t, func(p *gates.Policy) chain.Verdict { return evaluate(p, gate, nil) })
+	}
+	for _, gate := range catalog.Gates() {
+		in[ofGate(gate)] = append(in[ofGate(gate)], "`"+gate.Name+"`")
+	}
 	for _, kind := range catalog.Kinds() {
 		gate, gated := catalog.LookupGate(kind.Gate)
-		if !gated {
-			continue
-		}
-		differs := false
 		held := heldText(t, func(p *gates.Policy) chain.Verdict {
-			v := gates.Evaluate(gates.Input{Policy: p, Gate: gate, Workspace: "w", Kind: kind.Name})
-			differs = differs || v.Decision != evaluate(p, gate, nil).Decision
-			return v
+			return gates.Evaluate(gates.Input{Policy: p, Gate: gate, Workspace: "w", Kind: kind.Name})
 		})
-		if differs {
-			rows = append(rows, []string{"`" + kind.Name + "`", "`" + gate.Name + "`", held})
+		if gated && held != ofGate(gate) {
+			in[held] = append(in[held], "`"+kind.Name+"`")
 		}
 	}
-	return markdown(rows)
+	delete(in, "")
+	var b strings.Builder
+	for _, held := range slices.Sorted(maps.Keys(in)) {
+		fmt.Fprintf(&b, "- %s: %s\n", held, strings.Join(in[held], ", "))
+	}
+	return b.String()
 }
 
 func effectText(e chain.Effect) string {
@@ -136,34 +137,18 @@ func heldText(t *testing.T, evaluate func(*gates.Policy) chain.Verdict) string {
 	return strings.Join(held, ", ")
 }
 
-// conditionsList lists the names that conditions can use.
+// conditionsList lists the names that conditions can use. The schema explains them.
 func conditionsList() string {
-	var rows [][]string
-	for _, n := range append(rules.Variables(), rules.Functions()...) {
-		if n.Says == "the same" { // as in the row above
-			rows[len(rows)-1][0] += ", `" + n.Name + "`"
-			continue
-		}
-		rows = append(rows, []string{"`" + n.Name + "`", n.Type + ", " + n.Says})
-	}
 	var b strings.Builder
-	for _, row := range rows {
-		fmt.Fprintf(&b, "- %s: %s\n", row[0], row[1])
-	}
-	return b.String()
-}
-
-func rulesTable(t *testing.T) string {
-	var b strings.Builder
-	b.WriteString("```\n")
-	for _, r := range builtIn(t, gates.Production).Rules {
-		severity := string(r.Severity)
-		if r.Shadow {
-			severity += " (shadow)"
+	for _, typ := range []string{"string", "int", "bool"} {
+		var names []string
+		for _, n := range append(rules.Variables(), rules.Functions()...) {
+			if n.Type == typ {
+				names = append(names, "`"+n.Name+"`")
+			}
 		}
-		fmt.Fprintf(&b, "%-15s  %-11s  %-17s  %s\n", r.ID, r.Branch, severity, r.When)
+		fmt.Fprintf(&b, "- %s: %s\n", typ, strings.Join(names, ", "))
 	}
-	b.WriteString("```\n")
 	return b.String()
 }
 

@@ -5,11 +5,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/gates"
 )
 
 // viewOf renders an entry.
@@ -105,6 +108,9 @@ func printEntry(p *page, v view.Entry) {
 	if v.Verdict != nil {
 		p.field("verdict", verdictText(v.Verdict.Decision, v.Verdict.Gate, v.Verdict.Reasons))
 		p.field("effect", effectText(&v.Verdict.Effective))
+		for _, name := range slices.Sorted(maps.Keys(v.Verdict.Facts)) {
+			p.field("fact", name+" = "+string(v.Verdict.Facts[name]))
+		}
 	}
 	if len(v.Causes) > 0 {
 		p.field("caused by", "entry "+strings.ReplaceAll(strings.Trim(fmt.Sprint(v.Causes), "[]"), " ", ", entry "))
@@ -142,7 +148,10 @@ func printData(p *page, d view.Data) {
 }
 
 func verdictText(decision, gate string, reasons []string) string {
-	text := decision + " by gate " + gate
+	text := decision
+	if gate != gates.GateEventSubmit { // which stands for the policy itself
+		text += " by gate " + gate
+	}
 	if len(reasons) > 0 {
 		text += ": " + strings.Join(reasons, ", ")
 	}

@@ -47,7 +47,7 @@ func (a *app) registerKeyCommand() *cobra.Command {
 		Use:   "register FILE",
 		Short: "Register a principal's signing key",
 		Long: `Register the public half of a private key: yours, or as a judge that of --principal. A
-principal that already had a key needs --voucher, as do some others (docs/ACCESS.md).`,
+principal that already had a key needs --voucher, as do some others (docs/APPROVALS.md).`,
 		Example: `  exonode key register alice.key
   exonode key register new.key --voucher alice.key`,
 		Args: cobra.ExactArgs(1),

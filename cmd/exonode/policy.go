@@ -28,7 +28,7 @@ func (a *app) policyCommand() *cobra.Command {
 		Use:   "policy",
 		Short: "Manage the policy that gates enforce",
 		Long: `Manage the policy that gates enforce. A policy is a YAML document with an environment
-and its differences from that environment's built-in policy. See docs/GATES.md.`,
+and its differences from that environment's built-in policy. See docs/APPROVALS.md.`,
 	}
 	cmd.AddCommand(a.policyNewCommand(), a.policyShowCommand(), a.policyDiffCommand(), a.policyCheckCommand(), a.policyExplainCommand(), a.policySchemaCommand(), a.policyTryCommand(), a.policyAmendCommand())
 	return cmd
@@ -294,7 +294,7 @@ waiting period is over.
 
 The command fails if the file would undo changes made since "exonode policy show"
 printed it, or if nobody could give the approvals that the new policy requires. See
-docs/GATES.md.`,
+docs/APPROVALS.md.`,
 		Example: "  exonode policy amend policy.yaml --reason 'payments need a second pair of eyes'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

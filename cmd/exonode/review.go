@@ -66,7 +66,7 @@ func (a *app) closeReviewCommand() *cobra.Command {
 		Use:   "close REVIEW --verdict TEXT --reason TEXT",
 		Short: "Close the review of an emergency (requires the judge role)",
 		Long: `Close the review of an emergency with your verdict. You must have been a judge before
-the emergency, and must not have declared it; docs/GOVERNANCE.md has the exceptions.`,
+the emergency, and must not have declared it; docs/APPROVALS.md has the exceptions.`,
 		Example: "  exonode review close emergency-5f0c2a9b1e773d42 --verdict justified --reason 'the site was down'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

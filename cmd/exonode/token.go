@@ -20,7 +20,7 @@ func (a *app) tokenCommand() *cobra.Command {
 		Use:   "token",
 		Short: "Manage API tokens and client certificates",
 		Long: `Manage API tokens and client certificates. A registered certificate counts as a token,
-with an ID that starts with "cert". Some changes need approval: see docs/ACCESS.md.`,
+with an ID that starts with "cert". Some changes need approval: see docs/APPROVALS.md.`,
 	}
 	cmd.AddCommand(a.issueCommand(), a.registerCertificateCommand(), a.tokensCommand(), a.revokeTokenCommand())
 	return cmd

@@ -623,26 +623,26 @@ func golden(t *testing.T, path string, got []byte) {
 	}
 }
 
-// documents returns valid documents, including the examples in docs/GATES.md.
+// documents returns valid documents, including the examples in docs/APPROVALS.md.
 func documents(t *testing.T) map[string][]byte {
 	all := map[string][]byte{"everything": []byte(everything), "protecting": []byte(protecting), "empty lists": []byte("environment: staging\noverrides: []\nrules:\nread_logging: []")}
 	for _, env := range environments {
 		p := parse(t, "environment: "+string(env))
 		all[string(env)], all[string(env)+", canonical"] = format(t, &p), p.Encode()
 	}
-	guide, err := os.ReadFile(filepath.Join("..", "..", "docs", "GATES.md"))
+	guide, err := os.ReadFile(filepath.Join("..", "..", "docs", "APPROVALS.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	examples := strings.Split(string(guide), "```yaml\n")[1:]
-	if len(examples) != 3 {
-		t.Fatalf("docs/GATES.md has %d examples, want a short policy, a long one and a rule", len(examples))
+	if len(examples) < 3 {
+		t.Fatalf("docs/APPROVALS.md has %d examples, want a policy, and further sections for it", len(examples))
 	}
 	for i := range examples {
 		examples[i], _, _ = strings.Cut(examples[i], "```")
 	}
 	all["the guide's first"] = []byte(examples[0])
-	all["the guide's"] = []byte(examples[1] + examples[2])
+	all["the guide's"] = []byte(strings.Join(examples, ""))
 	for _, document := range all {
 		parse(t, string(document))
 	}

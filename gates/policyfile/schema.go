@@ -9,6 +9,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/rules"
 )
 
 // object is a JSON object.
@@ -141,11 +142,20 @@ func ruleSchema() object {
 		"id":       name("The rule's name: two or more words joined by dots.", nil),
 		"branch":   enum("The branch that owns the rule.", gates.Branches()),
 		"severity": enum("What happens if the rule matches: a note, a warning, a denial, or a denial and a suspension.", gates.Severities()),
-		"when":     object{"description": "The condition.", "type": "string", "minLength": 1},
+		"when":     object{"description": conditionText(), "type": "string", "minLength": 1},
 		"shadow":   object{"description": "Record the result of the rule, but decide nothing.", "type": "boolean"},
 		"remove":   selectors()["remove"],
 	})
 	return complete(s, "id", "branch", "severity", "when")
+}
+
+// conditionText describes a rule's condition, with all that it can read.
+func conditionText() string {
+	text := "A condition in CEL. It can use:"
+	for _, n := range append(rules.Variables(), rules.Functions()...) {
+		text += fmt.Sprintf("\n%s (%s): %s", n.Name, n.Type, n.Says)
+	}
+	return text
 }
 
 // complete requires the given fields, unless the item removes a built-in one.

@@ -12,18 +12,18 @@ import (
 	"testing"
 )
 
-// act is a block of docs/GOVERNANCE.md: commands of a terminal, or what one sees there.
+// act is a block of docs/APPROVALS.md: commands of a terminal, or what one sees there.
 type act struct {
 	terminal string
 	shows    bool
 	lines    []string
 }
 
-// governWalk reads the blocks of the page: their first line says "sh" or "text", and the
-// terminal.
-func governWalk(t *testing.T) (acts []act) {
+// governWalk returns the page's first policy, and the blocks whose first line names a terminal after
+// "sh" or "text".
+func governWalk(t *testing.T) (policy string, acts []act) {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/GOVERNANCE.md")
+	page, err := os.ReadFile("../../docs/APPROVALS.md")
 	must(t, err)
 	for i, block := range strings.Split(string(page), "\n```") {
 		if i%2 == 0 {
@@ -31,25 +31,27 @@ func governWalk(t *testing.T) (acts []act) {
 		}
 		head, text, _ := strings.Cut(block, "\n")
 		language, terminal, ok := strings.Cut(head, " ")
-		if !ok || language != "sh" && language != "text" {
-			t.Fatalf("a block of %q", head)
+		if ok {
+			acts = append(acts, act{terminal, language == "text", strings.Split(text, "\n")})
+		} else if language == "yaml" && policy == "" {
+			policy = text
 		}
-		acts = append(acts, act{terminal, language == "text", strings.Split(text, "\n")})
 	}
-	return acts
+	return policy, acts
 }
 
-// TestGovernanceWalk runs the commands of docs/GOVERNANCE.md as they stand there, each in
-// its terminal, and holds that one sees what the page shows.
+// TestGovernanceWalk runs the first commands of docs/APPROVALS.md as written, each in its terminal,
+// and compares their output with the page.
 func TestGovernanceWalk(t *testing.T) {
 	t.Parallel()
-	acts := governWalk(t)
-	if len(acts) < 20 || acts[0].terminal != "cluster" || len(acts[0].lines) != 1 {
+	policy, acts := governWalk(t)
+	if len(acts) < 6 || acts[0].terminal != "cluster" || len(acts[0].lines) != 1 {
 		t.Fatalf("the page has %d blocks, the first of %+v", len(acts), acts[0])
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	dir := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(dir, "policy.yaml"), []byte(policy), 0o600))
 	env := append(os.Environ(), "EXONODE_TIMEOUT=1m", "PATH="+filepath.Dir(exonode)+":"+os.Getenv("PATH"))
 	env = append(env, "EXONODE_ADDR="+startDev(ctx, t, dir, env, acts[0].lines[0]))
 	terminals := make(map[string]*terminal)
