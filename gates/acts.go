@@ -218,6 +218,9 @@ func (f *Fact) checkSubject(s *State) error {
 	return nil
 }
 
+// Empowers reports whether the act can give someone a say in protected events.
+func (a *Act) Empowers() bool { return a.empowers != nil }
+
 // Checked reports whether Check has anything to check for the act.
 func (a *Act) Checked() bool { return a.check != nil }
 

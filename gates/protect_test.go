@@ -3,6 +3,7 @@ package gates_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -213,5 +214,26 @@ func TestGrantExpires(t *testing.T) {
 	s = after(t, s, lends("dan", gates.Operator, time.Hour))
 	if _, err := revoke("olga", "olga", gates.Operator, "").on(t, s); !errors.Is(err, gates.ErrLastHolder) {
 		t.Errorf("the last permanent operator leaves: %v", err)
+	}
+}
+
+// BenchmarkProtect shows what a protect list adds to the evaluation of an event that needs no approval.
+func BenchmarkProtect(b *testing.B) {
+	for _, items := range []int{0, 3, 30, gates.MaxProtections} {
+		document := "environment: production\nunknown_kinds: accept\n"
+		if items > 0 {
+			document += guards
+		}
+		for i := range items - 3 {
+			document += fmt.Sprintf("  - {what: other.kind%d, if: n > 1}\n", i)
+		}
+		s := protected(b, strings.Replace(document, "payment.send", "tool.execute", 1))
+		b.Run(fmt.Sprint(items), func(b *testing.B) {
+			for b.Loop() {
+				if v, _, err := s.Verdict(submitted(s, "sven", "dev/tool.execute", `{"amount":999.5,"payee":"acme"}`), nil); err != nil || v.Decision != chain.Permit {
+					b.Fatal(v, err)
+				}
+			}
+		})
 	}
 }

@@ -247,7 +247,7 @@ func (g *guarded) showsPermit(ctx context.Context, p *gates.OpenPermit) bool {
 // Ended implements Acts. Callers that can't see a pending request can't see its end either.
 func (g *guarded) Ended(ctx context.Context, request uint64) (gates.Request, string, error) {
 	r, how, err := g.Node.Ended(ctx, request)
-	if err == nil && !g.mayKnow(callerOf(ctx).Principal, &r) {
+	if who := callerOf(ctx).Principal; err == nil && !g.mayKnow(who, &r) && !g.decides(who, &r) {
 		return gates.Request{}, "", NoRequest(request)
 	}
 	return r, how, err

@@ -39,8 +39,11 @@ func (a *app) kindsCommand() *cobra.Command {
 }
 
 func origin(k client.Kind) string {
-	if k.BuiltIn {
+	switch {
+	case k.BuiltIn:
 		return "built in"
+	case k.SchemaVersion == 0:
+		return "the policy"
 	}
 	return "this chain"
 }

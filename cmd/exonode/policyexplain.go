@@ -213,6 +213,11 @@ func (v *explanation) all(s gates.State, e gates.Event) {
 		c.Asks = []string{need.Describe() + among(s.Eligible(&need, event))}
 		v.Cases = append(v.Cases, c)
 	}
+	if p.Protect != nil && gates.ActOf(e.Workspace, e.Kind).Empowers() && e.Subject == "" {
+		v.Cases = append(v.Cases, explained{
+			When: "if it gives someone a say in protected events", Decision: chain.Escalate.String(), Asks: []string{"the approvals of those events"},
+		})
+	}
 	for _, workspace := range workspacesOf(p, e) {
 		c := outlook(s.Unprotected(), in(workspace))
 		c.When = "in workspace " + workspace

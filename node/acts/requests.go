@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/server"
 )
 
@@ -107,7 +108,10 @@ func (a *Acts) Ended(ctx context.Context, request uint64) (r gates.Request, how 
 		return r, "", cmp.Or(err, server.NoRequest(request))
 	}
 	how, err = a.became(ctx, slot, &asked)
-	return gates.Request{Sequence: request, Workspace: asked.Workspace, Source: asked.Source, ID: asked.ID, Kind: asked.Kind, Actor: e.Header.Principal}, how, err
+	return gates.Request{
+		Sequence: request, Workspace: asked.Workspace, Source: asked.Source, ID: asked.ID, Kind: asked.Kind, Subject: asked.Subject,
+		Gate: asked.Gate, Actor: e.Header.Principal, Facts: facts.Of(e.Header.Verdict),
+	}, how, err
 }
 
 // became returns the outcome of an event that no longer waits, as a phrase. asked is its

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/hashicorp/raft"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/server"
 )
 
@@ -263,7 +266,7 @@ func ackOf(p *fsm.Proposal, r *fsm.Result) server.Ack {
 		if p.Kind == catalog.KindCatalogRegister {
 			effect = "the kind is registered"
 		}
-		ack.Err = about(api.Escalated, fmt.Sprintf("%s requires approval: request %d", p.Kind, r.Sequence),
+		ack.Err = about(api.Escalated, fmt.Sprintf("%s requires approval%s: request %d", p.Kind, doubt(r.Verdict), r.Sequence),
 			fmt.Sprintf("%s once request %d is approved; `exonode request show %d` lists the missing approvals", effect, r.Sequence, r.Sequence))
 	case fsm.Refused:
 		ack.Err = Refusal(r.Err)
@@ -278,6 +281,18 @@ func ackOf(p *fsm.Proposal, r *fsm.Result) server.Ack {
 func earlier(r *fsm.Result) string {
 	how := cmp.Or(gates.ActOf(SystemWorkspace, r.Kind).Outcome, "is redacted")
 	return fmt.Sprintf("its event %s (entry %d)", how, r.Sequence)
+}
+
+// doubt tells a submitter if an event waits because a condition could not be evaluated.
+func doubt(v *chain.Verdict) string {
+	if v == nil || !slices.Contains(v.Reasons, gates.ReasonFactUnknown) {
+		return ""
+	}
+	var all []string
+	for name, value := range facts.Of(v).All() {
+		all = append(all, name+" is "+cmp.Or(value, "missing or unreadable"))
+	}
+	return ", since the policy's condition can't be evaluated (" + strings.Join(all, ", ") + ")"
 }
 
 // denial says why a gate denied an event.
