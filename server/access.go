@@ -92,7 +92,7 @@ type need struct {
 	// everywhere requires an unrestricted role. Otherwise a role of any scope is sufficient, and each
 	// event or entry is checked.
 	everywhere bool
-	// roleless requires no role. People who sign in may have none.
+	// roleless requires no role. People have none before they join a team, or if they only sign in.
 	roleless bool
 	// public requires no identification.
 	public bool
@@ -105,6 +105,7 @@ type need struct {
 var (
 	anybody  = need{roles: append(gates.Roles(), gates.AnyTeam)}
 	changes  = need{roles: anybody.roles, acts: true}
+	own      = need{roleless: true, acts: true}
 	submits  = need{roles: []gates.Role{gates.Submitter}, acts: true}
 	reads    = need{roles: append([]gates.Role{gates.Reader}, gates.SystemReaders()...)}
 	operates = need{roles: []gates.Role{gates.Operator}, everywhere: true, acts: true}
@@ -140,13 +141,13 @@ var needs = map[string]need{
 	"/exonode.v1.CatalogService/RetireKind":   operates,
 
 	// The state machine checks whether the caller may make the change.
-	"/exonode.v1.AccessService/WhoAmI":         changes, // suspended principals can see their state
+	"/exonode.v1.AccessService/WhoAmI":         own, // suspended principals can see their state
 	"/exonode.v1.AccessService/ListPrincipals": governs,
 	"/exonode.v1.AccessService/Grant":          {roles: []gates.Role{gates.Operator}, acts: true},
 	"/exonode.v1.AccessService/Revoke":         changes,                                                        // the caller's own, or any as an operator
 	"/exonode.v1.AccessService/IssueToken":     {roles: []gates.Role{gates.Operator, gates.Judge}, acts: true}, // a judge replaces the tokens of others
-	"/exonode.v1.AccessService/RevokeToken":    {roleless: true, acts: true},                                   // the caller's own, or any as an operator or judge
-	"/exonode.v1.AccessService/RegisterKey":    changes,                                                        // the caller's own, or any as a judge
+	"/exonode.v1.AccessService/RevokeToken":    own,                                                            // the caller's own, or any as an operator or judge
+	"/exonode.v1.AccessService/RegisterKey":    own,                                                            // the caller's own, or any as a judge
 	"/exonode.v1.AccessService/RevokeKey":      changes,                                                        // the caller's own, or any as a judge
 	"/exonode.v1.AccessService/Suspend":        {roles: []gates.Role{gates.Judge}, acts: true},
 	"/exonode.v1.AccessService/Restore":        {roles: []gates.Role{gates.Judge}, acts: true},
