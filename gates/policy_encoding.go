@@ -3,6 +3,8 @@ package gates
 import (
 	"bytes"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,13 +18,14 @@ const PolicyVersion = 1
 
 // Encode returns the policy's canonical form, which is hashed, and which governance.genesis and
 // governance.amend contain. It is frozen: JSON without white space, with exactly these keys in
-// this order (here on five lines):
+// this order (here on several lines):
 //
 //	{"version":1,"environment":ENV,"elevate":EFFECT,"norm":DECIMAL,"reject":EFFECT,
 //	 "unknown_kinds":"accept"|"refuse","overrides":[OVERRIDE...]
 //	 [,"separation":"static"|"dynamic"|"none"] [,"rules":[RULE...]] [,"approvals":[APPROVAL...]]
 //	 [,"read_logging":[WORKSPACE...]] [,"kinds_wait":true]
-//	 [,"protect":[PROTECTION...]] [,"teams":[TEAM...]] [,"kinds":[KIND...]]}
+//	 [,"protect":[PROTECTION...]] [,"teams":{NAME:[PRINCIPAL...]...}] [,"kinds":{NAME:KIND...}]
+//	 [,"sign_in":[ITEM...]]}
 //
 // EFFECT is an object of all five dimensions in order, DECIMAL is the shortest decimal of at
 // most four places, and OVERRIDE is
@@ -39,11 +42,10 @@ const PolicyVersion = 1
 //	{["gate":NAME,|["workspace":NAME,]"kind":NAME,]"count":N,"roles":[ROLE...],
 //	 "branches":[BRANCH...],"ttl":SECONDS,"wait":SECONDS}
 //
-// Approvals are sorted like overrides. PROTECTION, TEAM and KIND are
+// Approvals are sorted like overrides. PROTECTION and KIND are
 //
-//	{"what":SELECTOR,["if":CONDITION,]"approvals":N,"by":[NAME...] [,"ttl":SECONDS]}
-//	{"name":NAME,"members":[PRINCIPAL...]}
-//	{"name":NAME,["risk":RISK,]"facts":[NAME...]}
+//	{"what":SELECTOR,["if":CONDITION,]"approvals":N [,"by":[NAME...]] [,"ttl":SECONDS]}
+//	{["risk":RISK,]"facts":[NAME...]}
 //
 // Protections are sorted by (what, if, by), teams and kinds by name. Lists of names are sorted as
 // well. In a condition, quotation marks and backslashes are escaped by a backslash, and <, >, &,
@@ -70,12 +72,13 @@ func (p *Policy) Encode() []byte {
 	if len(p.Protect) > 0 {
 		writeObjects(w, "protect", p.Protect, (*Protection).write)
 	}
-	if len(p.Teams) > 0 {
-		writeObjects(w, "teams", p.Teams, (*Team).write)
-	}
-	if len(p.Kinds) > 0 {
-		writeObjects(w, "kinds", p.Kinds, (*DeclaredKind).write)
-	}
+	writeMembers(w, "teams", p.Teams, func(t *Team) { writeNames(w, t.Name, t.Members) })
+	writeMembers(w, "kinds", p.Kinds, func(k *DeclaredKind) {
+		w.member(k.Name, "{")
+		w.text("risk", string(k.Risk))
+		writeNames(w, "facts", k.Facts)
+		w.b = append(w.b, '}')
+	})
 	writeSignIns(w, p.SignIn)
 	return append(w.b, '}')
 }
@@ -84,21 +87,12 @@ func (x *Protection) write(w *policyWriter) {
 	w.text("what", x.What)
 	w.text("if", escapeCondition.Replace(x.If))
 	w.integer("approvals", int64(x.Approvals))
-	writeNames(w, "by", x.By)
+	if len(x.By) > 0 {
+		writeNames(w, "by", x.By)
+	}
 	if x.TTL != 0 {
 		w.integer("ttl", int64(x.TTL/time.Second))
 	}
-}
-
-func (t *Team) write(w *policyWriter) {
-	w.text("name", t.Name)
-	writeNames(w, "members", t.Members)
-}
-
-func (k *DeclaredKind) write(w *policyWriter) {
-	w.text("name", k.Name)
-	w.text("risk", string(k.Risk))
-	writeNames(w, "facts", k.Facts)
 }
 
 func (o *Override) write(w *policyWriter) {
@@ -190,6 +184,18 @@ func writeObjects[T any](w *policyWriter, name string, list []T, write func(*T, 
 	w.b = append(w.b, ']')
 }
 
+// writeMembers writes an object with a member for each item of a list, unless that is empty.
+func writeMembers[T any](w *policyWriter, name string, list []T, write func(*T)) {
+	if len(list) == 0 {
+		return
+	}
+	w.member(name, "{")
+	for i := range list {
+		write(&list[i])
+	}
+	w.b = append(w.b, '}')
+}
+
 func writeNames[T ~string](w *policyWriter, name string, names []T) {
 	w.member(name, "[")
 	for _, n := range names {
@@ -236,12 +242,14 @@ func decodePolicy(text []byte) (Policy, error) {
 	p.ReadLogging = fields.Texts[string](r, "read_logging")
 	p.KindsWait = string(r.Members["kinds_wait"]) == "true"
 	p.Protect = fields.Objects(r, "protect", readProtection)
-	p.Teams = fields.Objects(r, "teams", func(r *fields.Reader) Team {
-		return Team{Name: r.Text("name"), Members: fields.Texts[string](r, "members")}
-	})
-	p.Kinds = fields.Objects(r, "kinds", func(r *fields.Reader) DeclaredKind {
-		return DeclaredKind{Name: r.Text("name"), Risk: Risk(r.Text("risk")), Facts: fields.Texts[string](r, "facts")}
-	})
+	teams, kinds := fields.Read(r.Members["teams"]), fields.Read(r.Members["kinds"])
+	for _, name := range slices.Sorted(maps.Keys(teams.Members)) {
+		p.Teams = append(p.Teams, Team{Name: name, Members: fields.Texts[string](teams, name)})
+	}
+	for _, name := range slices.Sorted(maps.Keys(kinds.Members)) {
+		k := fields.Read(kinds.Members[name])
+		p.Kinds = append(p.Kinds, DeclaredKind{Name: name, Risk: Risk(k.Text("risk")), Facts: fields.Texts[string](k, "facts")})
+	}
 	p.SignIn = fields.Objects(r, "sign_in", readSignIn)
 	return p, r.Err
 }
