@@ -18,7 +18,7 @@ import (
 // have passed its Check. Parse reads the same policy back, except that a missing separation
 // becomes none.
 func Format(p *gates.Policy) ([]byte, error) {
-	builtIn, err := gates.BuiltIn(p.Environment)
+	builtIn, err := base(p.Environment, len(p.Protect) > 0)
 	if err != nil {
 		return nil, err
 	}
@@ -27,7 +27,7 @@ func Format(p *gates.Policy) ([]byte, error) {
 
 // Brief is like Format, but leaves out the built-in values.
 func Brief(p *gates.Policy) ([]byte, error) {
-	builtIn, err := gates.BuiltIn(p.Environment)
+	builtIn, err := base(p.Environment, len(p.Protect) > 0)
 	if err != nil {
 		return nil, err
 	}

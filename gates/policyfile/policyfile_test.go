@@ -20,14 +20,24 @@ import (
 	"github.com/exonode/exonode/gates/policyfile"
 )
 
+// TestEnvironmentAlone checks that a document without a protect list has the defaults of commit 51b0d3d,
+// which printed these hashes. With one, it has the built-in policy's.
 func TestEnvironmentAlone(t *testing.T) {
-	for _, env := range []gates.Environment{gates.Development, gates.Staging, gates.Production} {
+	for env, released := range map[gates.Environment]string{
+		gates.Development: "769c000a9910fde3a7ad8c6188db7d2dc34ebc8ddc891b2474cb3a2fec8da5f9",
+		gates.Staging:     "67096fc8a66521d4cde6f9477bff1794a48f59942e605ec4db3da7d1003a91ee",
+		gates.Production:  "b64454a7e726df509395bda20bde7ee440625cc7e6c7381cb9060aa2cc49047a",
+	} {
+		old := parse(t, "environment: "+string(env))
+		if old.KindsWait = false; chain.PolicyHash(old.Encode()).String() != released {
+			t.Errorf("%s has other defaults than it had: %s", env, old.Encode())
+		}
 		want, err := gates.BuiltIn(env)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := policyfile.Parse([]byte("environment: " + string(env)))
-		if err != nil || !cmp.Equal(got, want) {
+		got, err := policyfile.Parse([]byte("protect: [{what: a.b}]\nenvironment: " + string(env)))
+		if got.Protect = nil; err != nil || !cmp.Equal(got, want) {
 			t.Errorf("%s: %v\n%s", env, err, cmp.Diff(want, got))
 		}
 		// The canonical form is YAML too.
@@ -84,7 +94,7 @@ func TestDocument(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want, err := gates.BuiltIn(gates.Production)
+	want, err := policyfile.Parse([]byte("environment: production"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +148,7 @@ overrides:
   - {kind: catalog.register, norm: 0.5}
   - {kind: catalog.retire, norm: 0.5, at_least: null}
 `)
-	want, err := gates.BuiltIn(gates.Production)
+	want, err := policyfile.Parse([]byte("environment: production"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -208,6 +218,7 @@ approvals:
 		return lines
 	}
 	if diff := cmp.Diff([]string{
+		"line 1: environment: as in version 0.1, an operator can redact without approval: add the override {kind: chain.redact, at_least: escalate}",
 		"line 3: overrides[0]: shel.exec is not a built-in kind: its events are refused until it is registered with a gate. " +
 			"To make them wait for approval, replace this override with an approval for the kind. Did you mean shell.exec?",
 		"line 6: overrides[3]: artifact.stored is not a built-in kind: this item applies once it is registered. Did you mean artifact.store?",
@@ -217,7 +228,7 @@ approvals:
 	}, doubts(nil)); diff != "" {
 		t.Errorf("kinds (-want +got):\n%s", diff)
 	}
-	if got := doubts(map[string]string{"shel.exec": "tool.execute", "artifact.stored": "tool.execute", "app.deploy": "tool.execute", "agent.exit": "tool.execute"}); len(got) != 1 || !strings.Contains(got[0], "gate tool.execute") {
+	if got := doubts(map[string]string{"shel.exec": "tool.execute", "artifact.stored": "tool.execute", "app.deploy": "tool.execute", "agent.exit": "tool.execute"}); len(got) != 2 || !strings.Contains(got[1], "gate tool.execute") {
 		t.Errorf("with kinds that are registered: %v", got)
 	}
 }
@@ -626,6 +637,7 @@ func golden(t *testing.T, path string, got []byte) {
 // documents returns valid documents, including the examples in docs/APPROVALS.md.
 func documents(t *testing.T) map[string][]byte {
 	all := map[string][]byte{"everything": []byte(everything), "protecting": []byte(protecting), "empty lists": []byte("environment: staging\noverrides: []\nrules:\nread_logging: []")}
+	all["protecting, canonical"] = new(parse(t, protecting)).Encode()
 	for _, env := range environments {
 		p := parse(t, "environment: "+string(env))
 		all[string(env)], all[string(env)+", canonical"] = format(t, &p), p.Encode()

@@ -37,13 +37,13 @@ func (r *reader) policy(root *yaml.Node) gates.Policy {
 			r.places[name] = place{n, name}
 		}
 	}
-	if n, ok := m.values["environment"]; !ok && m.values["protect"] != nil {
-		p, _ = gates.BuiltIn(gates.Production) // it exists
+	if n, ok := m.values["environment"]; !ok && protects(m) {
+		p, _ = base(gates.Production, true) // it exists
 	} else if !ok {
 		r.problem(root, "environment", "missing: want development, staging or production")
 	} else {
 		var err error
-		if p, err = gates.BuiltIn(gates.Environment(r.text(n, "environment"))); err != nil {
+		if p, err = base(gates.Environment(r.text(n, "environment")), protects(m)); err != nil {
 			r.problem(n, "environment", "want development, staging or production")
 		}
 	}
@@ -77,6 +77,34 @@ func (r *reader) policy(root *yaml.Node) gates.Policy {
 		r.together(&p)
 	}
 	return p
+}
+
+// base returns the values that a document changes. Without a protect list, they are those of version
+// 0.1, so that its documents keep their meaning. Production didn't hold redactions for approval then.
+func base(env gates.Environment, protects bool) (gates.Policy, error) {
+	p, err := gates.BuiltIn(env)
+	if !protects {
+		p.Overrides = slices.DeleteFunc(p.Overrides, redacts)
+	}
+	return p, err
+}
+
+func redacts(o gates.Override) bool { return gates.ActOf(catalog.SystemWorkspace, o.Kind).Redacts }
+
+func protects(document item) bool {
+	n := document.values["protect"]
+	return n != nil && len(n.Content) > 0
+}
+
+// doubtRedactions warns if a document for production lets an operator redact alone, unlike the
+// built-in policy.
+func (r *reader) doubtRedactions(p *gates.Policy) {
+	builtIn, _ := gates.BuiltIn(p.Environment) // the caller has checked the environment
+	i := slices.IndexFunc(builtIn.Overrides, redacts)
+	if i < 0 || len(p.Protect) > 0 || slices.ContainsFunc(p.Overrides, redacts) || p.Approves("", builtIn.Overrides[i].Kind) {
+		return
+	}
+	r.doubtOf("environment", fmt.Sprintf("as in version 0.1, an operator can redact without approval: add the override {kind: %s, at_least: escalate}", builtIn.Overrides[i].Kind))
 }
 
 // together reports problems of the policy as a whole. Items with problems of their own aren't in p.
@@ -115,6 +143,7 @@ func (r *reader) together(p *gates.Policy) {
 		r.doubtClients(name, &o)
 	}
 	r.doubtOwn(p)
+	r.doubtRedactions(p)
 	r.doubtProtection(p)
 	for _, lock := range p.CheckAmendable() {
 		_, ok := r.places["reject"]

@@ -9,8 +9,6 @@ overrides:
     at_least: escalate
   - kind: catalog.retire
     at_least: escalate
-  - kind: chain.redact
-    at_least: escalate
   - kind: cluster.peer.remove
     at_least: escalate
   - kind: workspace.delete
