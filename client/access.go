@@ -45,6 +45,11 @@ type Token struct {
 	Expires  time.Time `json:"expires,omitzero"`
 	Sequence uint64    `json:"sequence"`
 	By       string    `json:"issued_by,omitempty"`
+	// LastUsed is the last use on any node, to within an hour, or zero if none is recorded. In that
+	// case, UseUnknownBefore is when recording began, if the token is older. Only
+	// [Reader.PrincipalsWithUse] sets them.
+	LastUsed         time.Time `json:"last_used,omitzero"`
+	UseUnknownBefore time.Time `json:"use_unknown_before,omitzero"`
 }
 
 // Suspension suspends a principal's grants. Scope is such as "workspace=prod gate=tool.execute"; an
@@ -78,6 +83,13 @@ func (r Reader) Principals(ctx context.Context, at *uint64) ([]Principal, error)
 	return listOf(res.GetPrincipals(), err, principal)
 }
 
+// PrincipalsWithUse returns the current principals, with the last use of each token. The node asks all
+// members for that.
+func (r Reader) PrincipalsWithUse(ctx context.Context) ([]Principal, error) {
+	res, err := invoke(ctx, r, repeatable, (*endpoint).ListPrincipals, &exonodev1.ListPrincipalsRequest{TokenUse: true})
+	return listOf(res.GetPrincipals(), err, principal)
+}
+
 func principal(p *exonodev1.Principal) Principal {
 	out := Principal{Name: p.GetName(), Teams: p.GetTeams()}
 	for _, g := range p.GetGrants() {
@@ -87,7 +99,10 @@ func principal(p *exonodev1.Principal) Principal {
 		out.Keys = append(out.Keys, Key{ID: k.GetId(), Public: k.GetPublicKey(), Revoked: k.GetRevoked(), Sequence: k.GetSequence()})
 	}
 	for _, t := range p.GetTokens() {
-		out.Tokens = append(out.Tokens, Token{ID: t.GetId(), Name: t.GetName(), Expires: unix(t.GetExpiresUnixNano()), Sequence: t.GetSequence(), By: t.GetIssuedBy()})
+		out.Tokens = append(out.Tokens, Token{
+			ID: t.GetId(), Name: t.GetName(), Expires: unix(t.GetExpiresUnixNano()), Sequence: t.GetSequence(), By: t.GetIssuedBy(),
+			LastUsed: unix(t.GetLastUsedUnixNano()), UseUnknownBefore: unix(t.GetUseUnknownBeforeUnixNano()),
+		})
 	}
 	for _, x := range p.GetSuspensions() {
 		out.Suspensions = append(out.Suspensions, Suspension{Scope: x.GetScope(), Rule: x.GetRule(), Until: unix(x.GetUntilUnixNano()), Sequence: x.GetSequence()})

@@ -31,6 +31,7 @@ type access struct {
 	waiting   func() string    // for what the node is waiting
 	now       func() time.Time // the chain's time
 	record    func(kind, cause, subject string, payload any) error
+	used      func(gates.Token, time.Time)
 	log       *slog.Logger
 
 	mu       sync.Mutex // guards this group; flush resets all but recorded
@@ -144,6 +145,7 @@ func (a *access) Identify(shown server.Secret) (server.Caller, error) {
 	case cert != nil && (now.Before(cert.NotBefore) || now.After(cert.NotAfter)):
 		return refuse("the certificate has expired or is not valid yet", "renew the certificate; if it keeps its key, you need not register it again")
 	}
+	a.used(known, now)
 	return server.Caller{Principal: known.Principal, Credential: method + ":" + id, Token: shown}, nil
 }
 

@@ -82,6 +82,7 @@ func newWatched(t *testing.T, logged []string, more ...gates.FirstToken) *watche
 		t.Fatal(err)
 	}
 	w.access = &access{
+		used: func(gates.Token, time.Time) {},
 		view: machine.View, now: func() time.Time { return w.now }, log: slog.New(slog.DiscardHandler), waiting: func() string { return "for the cluster" },
 		record: func(kind, cause, subject string, payload any) error {
 			b, err := json.Marshal(payload)

@@ -42,6 +42,7 @@ var (
 //	LOCK           locked while a process runs
 //	recovery.json  the decisions of a recovery after quorum loss, while it is in progress
 //	purged.json    the newest redaction whose bytes have been removed from this disk
+//	tokens.json    when tokens were last used
 //	identity/      the node's TLS key
 //	keys/          the keys that sign checkpoints: the node's own, and the log's if it has it
 //	signed/        what was last signed with them, how far the chain was verified for that, and
@@ -52,7 +53,7 @@ var (
 //	outbox/        the node's own events that are not yet in the chain
 //
 // Only ledger/ is derived from raft/. Everything else is synced before it counts, except the
-// last applied index (see mark).
+// last applied index (see mark) and the values of package shared.
 type dataDir struct {
 	path   string
 	unlock func() error

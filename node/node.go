@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/clocks"
 	"github.com/exonode/exonode/node/pipeline"
+	"github.com/exonode/exonode/node/tokenuse"
 	"github.com/exonode/exonode/outbox"
 	"github.com/exonode/exonode/server"
 )
@@ -33,6 +34,7 @@ type Node struct {
 	access     *access
 	leadership *leadership
 	purge      *purge
+	tokens     *tokenuse.Tracker
 	server     *server.Server
 
 	// These parts implement server.Node.
@@ -131,7 +133,9 @@ func (n *Node) connect() (err error) {
 	n.clocks = clocks.New(clocks.Config{
 		Now: n.faults.Now, Voters: members.otherVoters, Ask: n.net.askClock, Log: n.log, Trusting: n.cfg.Platform.Without.Clocks,
 	})
+	n.tokens = tokenuse.Open(sharing(n.net, "tokens", func(r tokenuse.Record) tokenuse.Record { return n.tokens.Add(r) }), tokenChain{store})
 	n.access = newAccess(store)
+	n.access.used = n.tokens.Note
 	n.pipeline = pipeline.New(pipeline.Config{
 		NodeID: n.id, Log: host, Peer: peerCaller{trans}, Identify: n.access.Identify, Denied: n.access.denied,
 		View: store.view, Find: store.ledger.Find, Record: store.ledger.Record, Head: store.head,
@@ -163,7 +167,7 @@ func (n *Node) connect() (err error) {
 	}
 	n.operator = &operator{
 		process: p, store: store, host: host, members: members, net: n.net, planner: plans, reader: n.reader,
-		pipeline: n.pipeline, access: n.access, clocks: n.clocks, checkpoints: checkpoints,
+		pipeline: n.pipeline, access: n.access, tokens: n.tokens, clocks: n.clocks, checkpoints: checkpoints,
 		remove: acts.AtLeader(n.Acts, methodRemove, plans.remove), purged: serve(trans, n.id, methodPurged, n.purge.state),
 	}
 	n.operator.left, n.operator.end = context.WithCancel(context.Background())
@@ -241,6 +245,9 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	run("compaction", n.host.compactLog)
 	run("purge", n.purge.run)
 	run("access", n.access.run)
+	if !n.access.open {
+		run("token use", n.tokens.Run)
+	}
 	if !n.cfg.Checkpoints.Off {
 		run("checkpoints", n.notary.checkpoints.Run)
 	}
@@ -253,6 +260,7 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 			return ctx.Err()
 		}
 	}
+	n.tokens.Begin(time.Since(n.started))
 	n.enter(Ready)
 	head := n.store.head()
 	return n.journal.record("ready", "", catalog.BootReady{
@@ -263,6 +271,11 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 // Submit implements server.Writer.
 func (n *Node) Submit(ctx context.Context, caller server.Caller, events []chain.Event) (server.Pending, error) {
 	return n.pipeline.Submit(ctx, caller, events)
+}
+
+// TokenUse implements server.Tokens.
+func (n *Node) TokenUse(ctx context.Context) (map[string]server.TokenUse, error) {
+	return n.tokens.TokenUse(ctx)
 }
 
 // APIAddr returns the address where clients reach this node, as host:port.

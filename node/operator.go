@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/clocks"
 	"github.com/exonode/exonode/node/pipeline"
+	"github.com/exonode/exonode/node/tokenuse"
 	"github.com/exonode/exonode/server"
 )
 
@@ -34,6 +35,7 @@ type operator struct {
 	reader      *reader
 	pipeline    *pipeline.Pipeline
 	access      *access
+	tokens      *tokenuse.Tracker
 	clocks      *clocks.Clocks
 	checkpoints *checkpoints.Service
 	remove      acts.Operation[string, struct{}]
@@ -169,6 +171,9 @@ func (o *operator) AskMembers(ctx context.Context, status *server.Status) {
 	defer cancel()
 	var wg sync.WaitGroup
 	wg.Go(func() { status.Checkpoint = o.checkpoints.Explained(ctx).CheckpointStatus })
+	if !o.access.open {
+		wg.Go(func() { status.ForgottenTokens = o.tokens.Forgotten(ctx) })
+	}
 	for i := range status.Members {
 		m := &status.Members[i]
 		wg.Go(func() {

@@ -36,8 +36,20 @@ func (s *service) ListPrincipals(ctx context.Context, req *exonodev1.ListPrincip
 			return nil, err
 		}
 	}
+	all := principals(state)
+	if req.GetTokenUse() && req.At == nil {
+		use, err := s.node.TokenUse(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range all {
+			for _, t := range p.GetTokens() {
+				t.LastUsedUnixNano, t.UseUnknownBeforeUnixNano = use[t.GetId()].Last, use[t.GetId()].UnknownBefore
+			}
+		}
+	}
 	byName := func(a, b *exonodev1.Principal) int { return cmp.Compare(a.GetName(), b.GetName()) }
-	return &exonodev1.ListPrincipalsResponse{Principals: slices.SortedFunc(maps.Values(principals(state)), byName)}, nil
+	return &exonodev1.ListPrincipalsResponse{Principals: slices.SortedFunc(maps.Values(all), byName)}, nil
 }
 
 // principals returns, by name, everyone whom the state mentions in a grant, team, key, token or suspension.

@@ -11,7 +11,13 @@ import (
 // Status implements exonodev1connect.ClusterServiceHandler.
 func (s *service) Status(ctx context.Context, req *exonodev1.StatusRequest) (*exonodev1.StatusResponse, error) {
 	status, err := s.status(ctx, req.GetAskMembers())
-	return statusToProto(status), err
+	out := statusToProto(status)
+	if s.node.governs(callerOf(ctx).Principal) { // as for ListPrincipals
+		for _, t := range status.ForgottenTokens {
+			out.ForgottenTokens = append(out.ForgottenTokens, &exonodev1.ForgottenToken{Id: t.ID, Principal: t.Principal})
+		}
+	}
+	return out, err
 }
 
 // status returns the node's status with its readiness. If ask is set, it includes what the members report.

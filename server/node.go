@@ -10,6 +10,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
 )
 
 // Node is the part of a node that the server uses. All methods are safe for concurrent use. Errors are *api.Error or
@@ -23,6 +24,7 @@ type Node interface {
 	Tiles
 	Checkpoints
 	Witness
+	Tokens
 }
 
 // Caller is an authenticated caller.
@@ -137,6 +139,15 @@ type Checkpoints interface {
 	TrustPolicy(ctx context.Context) (string, error)
 }
 
+// Tokens reports the use of tokens.
+type Tokens interface {
+	// TokenUse returns the last use of each token on any node, by ID. It skips members that don't respond quickly.
+	TokenUse(ctx context.Context) (map[string]TokenUse, error)
+}
+
+// TokenUse is a token's last use; see exonode.v1.Token. Times are in Unix nanoseconds, or 0.
+type TokenUse struct{ Last, UnknownBefore int64 }
+
 // Witness cosigns checkpoints of other logs (c2sp.org/tlog-witness).
 type Witness interface {
 	// AddCheckpoint answers a request to cosign. ok is false if this node isn't a witness.
@@ -239,6 +250,8 @@ type Status struct {
 	Joined bool `json:"-"`
 	// Open is set if the cluster has no principals and the node serves it beyond this machine.
 	Open bool `json:"-"`
+	// ForgottenTokens never expire, and were not used for 90 days. AskMembers sets them.
+	ForgottenTokens []gates.Token `json:"-"`
 }
 
 // Progress is a number of entries out of a total.

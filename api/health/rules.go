@@ -12,7 +12,7 @@ import (
 
 // rules find the problems, most urgent first. They only use the nodes' answers, without a clock.
 var rules = []func(*cluster) []Problem{
-	unformed, leaderless, rivals, missing, cutOff, warnings, clocks, snapshots, strangers, unreachable, catchingUp, checkpoints, small, open,
+	unformed, leaderless, rivals, missing, cutOff, warnings, clocks, snapshots, strangers, unreachable, catchingUp, checkpoints, small, open, forgotten,
 }
 
 // unformed reports a cluster that hasn't formed yet.
@@ -268,4 +268,19 @@ func open(c *cluster) []Problem {
 		}
 	}
 	return nil
+}
+
+// forgotten reports tokens that never expire and are no longer used.
+func forgotten(c *cluster) []Problem {
+	var names []string
+	for _, t := range c.view.GetForgottenTokens() {
+		names = append(names, fmt.Sprintf("%s (%s)", t.GetId(), t.GetPrincipal()))
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []Problem{{
+		Notice, "", fmt.Sprintf("%s without expiry went unused for 90 days: %s", plural.Of(len(names), "token"), strings.Join(names, ", ")),
+		"Run `exonode token revoke ID` for each that is no longer needed. `exonode token list` shows the last use.",
+	}}
 }

@@ -41,15 +41,20 @@ func (a *app) listPrincipals(cmd *cobra.Command, head []string, pick func(client
 		if err != nil {
 			return err
 		}
-		picked, lines := []client.Principal{}, [][]string{head}
-		for _, p := range all {
-			if r := rows(p); len(r) > 0 && (len(args) == 0 || p.Name == args[0]) {
-				picked, lines = append(picked, pick(p)), append(lines, r...)
-			}
-		}
-		return a.show(picked, func(p *page) { p.table(lines) })
+		return a.showPrincipals(all, args, head, pick, rows)
 	})
 	return cmd
+}
+
+// showPrincipals prints the result of listPrincipals.
+func (a *app) showPrincipals(all []client.Principal, args, head []string, pick func(client.Principal) client.Principal, rows func(client.Principal) [][]string) error {
+	picked, lines := []client.Principal{}, [][]string{head}
+	for _, p := range all {
+		if r := rows(p); len(r) > 0 && (len(args) == 0 || p.Name == args[0]) {
+			picked, lines = append(picked, pick(p)), append(lines, r...)
+		}
+	}
+	return a.show(picked, func(p *page) { p.table(lines) })
 }
 
 func (a *app) principalsCommand() *cobra.Command {

@@ -151,18 +151,45 @@ func (a *app) showToken(t newBearer, principal, out string, seq, request uint64)
 
 func (a *app) tokensCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "list [PRINCIPAL]",
-		Short:   "List tokens and certificates that are not revoked",
+		Use:   "list [PRINCIPAL]",
+		Short: "List tokens and certificates that are not revoked",
+		Long: `List tokens and certificates that are not revoked. LAST USED counts every call on any
+node, to within an hour. "not since" marks a token that is older than the records of use.`,
 		Example: "  exonode token list ci",
 		Args:    cobra.MaximumNArgs(1),
 	}
-	pick := func(p client.Principal) client.Principal { return client.Principal{Name: p.Name, Tokens: p.Tokens} }
-	return a.listPrincipals(cmd, []string{"PRINCIPAL", "ID", "NAME", "VALID", "BY", "ENTRY"}, pick, func(p client.Principal) (rows [][]string) {
-		for _, t := range p.Tokens {
-			rows = append(rows, []string{p.Name, t.ID, orDash(t.Name), expiry(t.Expires), orDash(t.By), fmt.Sprint(t.Sequence)})
+	at := atFlag(cmd)
+	cmd.RunE = a.online(func(ctx context.Context, c *client.Client, args []string) (err error) {
+		var all []client.Principal
+		used := lastUse
+		if at() == nil {
+			all, err = c.PrincipalsWithUse(ctx)
+		} else {
+			all, err = c.Principals(ctx, at())
+			used = func(client.Token) string { return "-" }
 		}
-		return rows
+		if err != nil {
+			return err
+		}
+		pick := func(p client.Principal) client.Principal { return client.Principal{Name: p.Name, Tokens: p.Tokens} }
+		return a.showPrincipals(all, args, []string{"PRINCIPAL", "ID", "NAME", "VALID", "BY", "ENTRY", "LAST USED"}, pick, func(p client.Principal) (rows [][]string) {
+			for _, t := range p.Tokens {
+				rows = append(rows, []string{p.Name, t.ID, orDash(t.Name), expiry(t.Expires), orDash(t.By), fmt.Sprint(t.Sequence), used(t)})
+			}
+			return rows
+		})
 	})
+	return cmd
+}
+
+func lastUse(t client.Token) string {
+	switch {
+	case !t.LastUsed.IsZero():
+		return t.LastUsed.Format(time.RFC3339)
+	case !t.UseUnknownBefore.IsZero():
+		return "not since " + t.UseUnknownBefore.Format(time.RFC3339)
+	}
+	return "never"
 }
 
 func (a *app) revokeTokenCommand() *cobra.Command {

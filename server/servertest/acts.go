@@ -50,3 +50,6 @@ func (n *Node) Purged(context.Context, uint64) ([]server.MemberPurge, error) {
 		{NodeID: "n3", Name: "three"},
 	}, nil
 }
+
+// TokenUse implements server.Tokens: no token was used.
+func (n *Node) TokenUse(context.Context) (map[string]server.TokenUse, error) { return nil, nil }

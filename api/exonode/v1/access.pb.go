@@ -279,9 +279,14 @@ type Token struct {
 	// The sequence of the entry that did it.
 	Sequence uint64 `protobuf:"varint,4,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// Who issued it; empty in the genesis document.
-	IssuedBy      string `protobuf:"bytes,5,opt,name=issued_by,json=issuedBy,proto3" json:"issued_by,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	IssuedBy string `protobuf:"bytes,5,opt,name=issued_by,json=issuedBy,proto3" json:"issued_by,omitempty"`
+	// When it was last used on any node; 0 if no use is recorded. Uses within an hour after
+	// this time don't change it. It is set only with ListPrincipalsRequest.token_use.
+	LastUsedUnixNano int64 `protobuf:"varint,6,opt,name=last_used_unix_nano,json=lastUsedUnixNano,proto3" json:"last_used_unix_nano,omitempty"`
+	// When the cluster began to record uses, if the token is older and has no recorded use.
+	UseUnknownBeforeUnixNano int64 `protobuf:"varint,7,opt,name=use_unknown_before_unix_nano,json=useUnknownBeforeUnixNano,proto3" json:"use_unknown_before_unix_nano,omitempty"`
+	unknownFields            protoimpl.UnknownFields
+	sizeCache                protoimpl.SizeCache
 }
 
 func (x *Token) Reset() {
@@ -347,6 +352,20 @@ func (x *Token) GetIssuedBy() string {
 		return x.IssuedBy
 	}
 	return ""
+}
+
+func (x *Token) GetLastUsedUnixNano() int64 {
+	if x != nil {
+		return x.LastUsedUnixNano
+	}
+	return 0
+}
+
+func (x *Token) GetUseUnknownBeforeUnixNano() int64 {
+	if x != nil {
+		return x.UseUnknownBeforeUnixNano
+	}
+	return 0
 }
 
 // Suspension says what a principal may not do for a time.
@@ -527,7 +546,9 @@ func (x *WhoAmIResponse) GetChainId() string {
 type ListPrincipalsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// at is the entry after which to look; absent is now.
-	At            *uint64 `protobuf:"varint,1,opt,name=at,proto3,oneof" json:"at,omitempty"`
+	At *uint64 `protobuf:"varint,1,opt,name=at,proto3,oneof" json:"at,omitempty"`
+	// token_use adds the last use of each token, unless at is set. The node asks all members.
+	TokenUse      bool `protobuf:"varint,2,opt,name=token_use,json=tokenUse,proto3" json:"token_use,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -567,6 +588,13 @@ func (x *ListPrincipalsRequest) GetAt() uint64 {
 		return *x.At
 	}
 	return 0
+}
+
+func (x *ListPrincipalsRequest) GetTokenUse() bool {
+	if x != nil {
+		return x.TokenUse
+	}
+	return false
 }
 
 // ListPrincipalsResponse answers a ListPrincipalsRequest.
@@ -1548,13 +1576,15 @@ const file_exonode_v1_access_proto_rawDesc = "" +
 	"\n" +
 	"public_key\x18\x02 \x01(\fR\tpublicKey\x12\x18\n" +
 	"\arevoked\x18\x03 \x01(\bR\arevoked\x12\x1a\n" +
-	"\bsequence\x18\x04 \x01(\x04R\bsequence\"\x90\x01\n" +
+	"\bsequence\x18\x04 \x01(\x04R\bsequence\"\xff\x01\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12*\n" +
 	"\x11expires_unix_nano\x18\x03 \x01(\x03R\x0fexpiresUnixNano\x12\x1a\n" +
 	"\bsequence\x18\x04 \x01(\x04R\bsequence\x12\x1b\n" +
-	"\tissued_by\x18\x05 \x01(\tR\bissuedBy\"z\n" +
+	"\tissued_by\x18\x05 \x01(\tR\bissuedBy\x12-\n" +
+	"\x13last_used_unix_nano\x18\x06 \x01(\x03R\x10lastUsedUnixNano\x12>\n" +
+	"\x1cuse_unknown_before_unix_nano\x18\a \x01(\x03R\x18useUnknownBeforeUnixNano\"z\n" +
 	"\n" +
 	"Suspension\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x12\n" +
@@ -1565,9 +1595,10 @@ const file_exonode_v1_access_proto_rawDesc = "" +
 	"\x0eWhoAmIResponse\x123\n" +
 	"\tprincipal\x18\x01 \x01(\v2\x15.exonode.v1.PrincipalR\tprincipal\x12\x12\n" +
 	"\x04open\x18\x02 \x01(\bR\x04open\x12\x19\n" +
-	"\bchain_id\x18\x03 \x01(\tR\achainId\"3\n" +
+	"\bchain_id\x18\x03 \x01(\tR\achainId\"P\n" +
 	"\x15ListPrincipalsRequest\x12\x13\n" +
-	"\x02at\x18\x01 \x01(\x04H\x00R\x02at\x88\x01\x01B\x05\n" +
+	"\x02at\x18\x01 \x01(\x04H\x00R\x02at\x88\x01\x01\x12\x1b\n" +
+	"\ttoken_use\x18\x02 \x01(\bR\btokenUseB\x05\n" +
 	"\x03_at\"O\n" +
 	"\x16ListPrincipalsResponse\x125\n" +
 	"\n" +

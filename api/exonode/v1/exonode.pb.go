@@ -3234,9 +3234,12 @@ type StatusResponse struct {
 	SnapshotProblem string `protobuf:"bytes,20,opt,name=snapshot_problem,json=snapshotProblem,proto3" json:"snapshot_problem,omitempty"`
 	// The cluster has no principals, and the node serves it beyond this machine: whoever
 	// reaches the API may do everything.
-	Open          bool `protobuf:"varint,21,opt,name=open,proto3" json:"open,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Open bool `protobuf:"varint,21,opt,name=open,proto3" json:"open,omitempty"`
+	// Tokens that never expire and were not used for 90 days. It is set only with ask_members,
+	// and only for callers who may list tokens.
+	ForgottenTokens []*ForgottenToken `protobuf:"bytes,22,rep,name=forgotten_tokens,json=forgottenTokens,proto3" json:"forgotten_tokens,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -3416,6 +3419,68 @@ func (x *StatusResponse) GetOpen() bool {
 	return false
 }
 
+func (x *StatusResponse) GetForgottenTokens() []*ForgottenToken {
+	if x != nil {
+		return x.ForgottenTokens
+	}
+	return nil
+}
+
+// ForgottenToken is a token that is probably no longer needed.
+type ForgottenToken struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its ID.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Its owner.
+	Principal     string `protobuf:"bytes,2,opt,name=principal,proto3" json:"principal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgottenToken) Reset() {
+	*x = ForgottenToken{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgottenToken) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgottenToken) ProtoMessage() {}
+
+func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgottenToken.ProtoReflect.Descriptor instead.
+func (*ForgottenToken) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *ForgottenToken) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ForgottenToken) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
 // CheckpointStatus is how checkpoints stand, as a node knows it.
 type CheckpointStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3440,7 +3505,7 @@ type CheckpointStatus struct {
 
 func (x *CheckpointStatus) Reset() {
 	*x = CheckpointStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3452,7 +3517,7 @@ func (x *CheckpointStatus) String() string {
 func (*CheckpointStatus) ProtoMessage() {}
 
 func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3465,7 +3530,7 @@ func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointStatus.ProtoReflect.Descriptor instead.
 func (*CheckpointStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{39}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CheckpointStatus) GetFinalSize() uint64 {
@@ -3530,7 +3595,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3542,7 +3607,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3555,7 +3620,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Progress) GetHave() uint64 {
@@ -3609,7 +3674,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3621,7 +3686,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3634,7 +3699,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Member) GetNodeId() string {
@@ -3744,7 +3809,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3756,7 +3821,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3769,7 +3834,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -3783,7 +3848,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3795,7 +3860,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3808,7 +3873,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -3829,7 +3894,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3841,7 +3906,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3854,7 +3919,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -3873,7 +3938,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3885,7 +3950,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3898,7 +3963,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -3912,7 +3977,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3924,7 +3989,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3937,7 +4002,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -3956,7 +4021,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3968,7 +4033,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3981,7 +4046,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -3995,7 +4060,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4007,7 +4072,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4020,7 +4085,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -4039,7 +4104,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4051,7 +4116,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4064,7 +4129,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -4076,7 +4141,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4088,7 +4153,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4101,7 +4166,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -4115,7 +4180,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4127,7 +4192,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4140,7 +4205,7 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
@@ -4173,7 +4238,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4185,7 +4250,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4198,7 +4263,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Kind) GetName() string {
@@ -4261,7 +4326,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4273,7 +4338,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4286,7 +4351,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -4307,7 +4372,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4319,7 +4384,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4332,7 +4397,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -4354,7 +4419,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4366,7 +4431,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4379,7 +4444,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -4400,7 +4465,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4412,7 +4477,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4425,7 +4490,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -4448,7 +4513,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4460,7 +4525,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4473,7 +4538,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -4501,7 +4566,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4513,7 +4578,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4526,7 +4591,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -4755,7 +4820,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\"0\n" +
 	"\rStatusRequest\x12\x1f\n" +
 	"\vask_members\x18\x01 \x01(\bR\n" +
-	"askMembers\"\xf2\x05\n" +
+	"askMembers\"\xb9\x06\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x14\n" +
@@ -4781,7 +4846,11 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\vclock_ahead\x18\x13 \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"clockAhead\x12)\n" +
 	"\x10snapshot_problem\x18\x14 \x01(\tR\x0fsnapshotProblem\x12\x12\n" +
-	"\x04open\x18\x15 \x01(\bR\x04open\"\xd3\x03\n" +
+	"\x04open\x18\x15 \x01(\bR\x04open\x12E\n" +
+	"\x10forgotten_tokens\x18\x16 \x03(\v2\x1a.exonode.v1.ForgottenTokenR\x0fforgottenTokens\">\n" +
+	"\x0eForgottenToken\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
+	"\tprincipal\x18\x02 \x01(\tR\tprincipal\"\xd3\x03\n" +
 	"\x10CheckpointStatus\x12\x1d\n" +
 	"\n" +
 	"final_size\x18\x01 \x01(\x04R\tfinalSize\x125\n" +
@@ -4919,7 +4988,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -4965,35 +5034,36 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*GetTrustPolicyResponse)(nil),      // 41: exonode.v1.GetTrustPolicyResponse
 	(*StatusRequest)(nil),               // 42: exonode.v1.StatusRequest
 	(*StatusResponse)(nil),              // 43: exonode.v1.StatusResponse
-	(*CheckpointStatus)(nil),            // 44: exonode.v1.CheckpointStatus
-	(*Progress)(nil),                    // 45: exonode.v1.Progress
-	(*Member)(nil),                      // 46: exonode.v1.Member
-	(*MembersRequest)(nil),              // 47: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 48: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 49: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 50: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 51: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 52: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 53: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 54: exonode.v1.TransferResponse
-	(*RotateLogKeyRequest)(nil),         // 55: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 56: exonode.v1.RotateLogKeyResponse
-	(*Kind)(nil),                        // 57: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 58: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 59: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 60: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 61: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 62: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 63: exonode.v1.RetireKindResponse
-	nil,                                 // 64: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 65: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 66: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 67: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 68: google.protobuf.Duration
+	(*ForgottenToken)(nil),              // 44: exonode.v1.ForgottenToken
+	(*CheckpointStatus)(nil),            // 45: exonode.v1.CheckpointStatus
+	(*Progress)(nil),                    // 46: exonode.v1.Progress
+	(*Member)(nil),                      // 47: exonode.v1.Member
+	(*MembersRequest)(nil),              // 48: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 49: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 50: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 51: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 52: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 53: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 54: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 55: exonode.v1.TransferResponse
+	(*RotateLogKeyRequest)(nil),         // 56: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 57: exonode.v1.RotateLogKeyResponse
+	(*Kind)(nil),                        // 58: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 59: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 60: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 61: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 62: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 63: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 64: exonode.v1.RetireKindResponse
+	nil,                                 // 65: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 66: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 67: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 68: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 69: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,  // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	64, // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	65, // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
 	19, // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
 	9,  // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
 	5,  // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
@@ -5005,7 +5075,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,  // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18, // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,  // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	67, // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	68, // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19, // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,  // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,  // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -5019,15 +5089,15 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,  // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,  // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17, // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	67, // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	67, // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	68, // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	68, // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
 	26, // 29: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
 	16, // 30: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
 	1,  // 31: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
 	17, // 32: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
 	26, // 33: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
 	1,  // 34: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	68, // 35: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	69, // 35: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
 	17, // 36: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
 	33, // 37: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
 	16, // 38: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
@@ -5035,67 +5105,68 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	16, // 40: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
 	16, // 41: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
 	33, // 42: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
-	45, // 43: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	67, // 44: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
-	46, // 45: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
-	44, // 46: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	68, // 47: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
-	67, // 48: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	65, // 49: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	66, // 50: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,  // 51: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	68, // 52: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	46, // 53: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	57, // 54: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	57, // 55: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,  // 56: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10, // 57: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12, // 58: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14, // 59: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22, // 60: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24, // 61: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27, // 62: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29, // 63: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31, // 64: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34, // 65: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36, // 66: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38, // 67: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40, // 68: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42, // 69: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	47, // 70: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	49, // 71: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	51, // 72: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	53, // 73: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	55, // 74: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	58, // 75: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	60, // 76: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	62, // 77: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11, // 78: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13, // 79: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15, // 80: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23, // 81: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25, // 82: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28, // 83: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30, // 84: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32, // 85: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35, // 86: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37, // 87: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39, // 88: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41, // 89: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43, // 90: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	48, // 91: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	50, // 92: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	52, // 93: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	54, // 94: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	56, // 95: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	59, // 96: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	61, // 97: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	63, // 98: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	78, // [78:99] is the sub-list for method output_type
-	57, // [57:78] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	46, // 43: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
+	68, // 44: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	47, // 45: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
+	45, // 46: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
+	69, // 47: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	44, // 48: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
+	68, // 49: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	66, // 50: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	67, // 51: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,  // 52: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	69, // 53: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	47, // 54: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	58, // 55: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	58, // 56: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,  // 57: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10, // 58: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12, // 59: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14, // 60: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22, // 61: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24, // 62: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27, // 63: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29, // 64: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31, // 65: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34, // 66: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36, // 67: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38, // 68: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40, // 69: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42, // 70: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	48, // 71: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	50, // 72: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	52, // 73: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	54, // 74: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	56, // 75: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	59, // 76: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	61, // 77: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	63, // 78: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11, // 79: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13, // 80: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15, // 81: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23, // 82: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25, // 83: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28, // 84: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30, // 85: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32, // 86: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35, // 87: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37, // 88: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39, // 89: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41, // 90: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43, // 91: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	49, // 92: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	51, // 93: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	53, // 94: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	55, // 95: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	57, // 96: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	60, // 97: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	62, // 98: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	64, // 99: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	79, // [79:100] is the sub-list for method output_type
+	58, // [58:79] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -5115,7 +5186,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   62,
+			NumMessages:   63,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

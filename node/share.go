@@ -1,0 +1,39 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node/shared"
+)
+
+// sharing connects a shared value with its file, NAME.json, and with the peers, which call the method NAME.
+// add is the value's Add.
+func sharing[T any](n *network, name string, add func(T) T) shared.Config[T] {
+	return shared.Config[T]{
+		Path: n.store.dir.sub(name + ".json"), Peers: n.members.others, Log: n.log,
+		Exchange: serve(n.trans, n.id, name, func(_ context.Context, theirs T) (T, error) { return add(theirs), nil }),
+	}
+}
+
+// tokenChain implements tokenuse.Chain.
+type tokenChain struct{ store *storage }
+
+func (c tokenChain) Now() time.Time { return c.store.clock.Now() }
+
+func (c tokenChain) Tokens() ([]gates.Token, uint64) {
+	view := c.store.view()
+	return view.Gates().Tokens(), view.Head().Size
+}
+
+func (c tokenChain) TimeOf(sequence uint64) (int64, error) {
+	b, err := c.store.ledger.Header(sequence)
+	if err != nil {
+		return 0, fmt.Errorf("read entry %d: %w", sequence, err)
+	}
+	h, err := chain.DecodeHeader(b)
+	return h.Time, err
+}

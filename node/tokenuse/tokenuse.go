@@ -1,0 +1,141 @@
+// Package tokenuse tracks when tokens were last used, on any node. Reads count as use, so the times
+// are kept outside the chain. They inform operators, and must not decide access. Package node calls it.
+package tokenuse
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"time"
+
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node/shared"
+	"github.com/exonode/exonode/server"
+)
+
+const (
+	// resolution is how long further uses of a token go unrecorded, which keeps writes rare.
+	resolution = time.Hour
+	// forgottenAfter is how long a token without expiry may go unused before the status names it.
+	forgottenAfter = 90 * 24 * time.Hour
+)
+
+// Record is what the members share. Times are the chain's, in Unix nanoseconds.
+type Record struct {
+	// Since is when recording began, or 0. Earlier uses are unknown.
+	Since int64 `json:"since"`
+	// Tokens has the last uses by token ID.
+	Tokens map[string]use `json:"tokens"`
+}
+
+type use struct {
+	// Issued is the entry that issued the token. A certificate keeps its ID if it is registered again.
+	Issued uint64 `json:"issued"`
+	At     int64  `json:"at"`
+}
+
+// Chain is the part of the chain that a Tracker reads. It must be safe for concurrent use.
+type Chain interface {
+	// Now returns the chain's time.
+	Now() time.Time
+	// Tokens returns the tokens that exist after the first size entries, for the current size.
+	Tokens() (tokens []gates.Token, size uint64)
+	// TimeOf returns the time of an entry, in Unix nanoseconds.
+	TimeOf(sequence uint64) (int64, error)
+}
+
+// Tracker records the use of tokens. It is safe for concurrent use.
+type Tracker struct {
+	*shared.Value[Record]
+	chain Chain
+}
+
+// Open reads what this node has recorded. The caller then calls Run and Begin.
+func Open(cfg shared.Config[Record], chain Chain) *Tracker {
+	t := &Tracker{chain: chain}
+	t.Value = shared.Open(cfg, t.merge)
+	return t
+}
+
+// merge keeps the earliest start, and the latest use of each token that isn't revoked.
+func (t *Tracker) merge(a, b Record) Record {
+	m := Record{Since: cmp.Or(min(a.Since, b.Since), a.Since, b.Since), Tokens: make(map[string]use)}
+	tokens, size := t.chain.Tokens()
+	for _, r := range []Record{a, b} {
+		for id, u := range r.Tokens {
+			if old := m.Tokens[id]; u.Issued > old.Issued || u.Issued == old.Issued && u.At > old.At {
+				m.Tokens[id] = u
+			}
+		}
+	}
+	valid := make(map[string]bool, len(tokens))
+	for i := range tokens {
+		valid[tokens[i].ID] = true
+	}
+	// A node that lags keeps the uses of tokens that it doesn't know yet.
+	maps.DeleteFunc(m.Tokens, func(id string, u use) bool { return u.Issued < size && !valid[id] })
+	return m
+}
+
+// Begin notes that this node has been recording for a while. Call it once the node has caught up, since
+// the chain's time may be wrong until then.
+func (t *Tracker) Begin(uptime time.Duration) {
+	t.Add(Record{Since: t.chain.Now().Add(-uptime).UnixNano()})
+}
+
+// Note records a use of a token. Most calls only look up a map.
+func (t *Tracker) Note(token gates.Token, now time.Time) {
+	if now.UnixNano()-t.Get().last(&token) >= int64(resolution) {
+		t.Add(Record{Tokens: map[string]use{token.ID: {token.Sequence, now.UnixNano()}}})
+	}
+}
+
+// last returns the last use of a token, or 0.
+func (r Record) last(token *gates.Token) int64 {
+	if u := r.Tokens[token.ID]; u.Issued == token.Sequence {
+		return u.At
+	}
+	return 0
+}
+
+// TokenUse implements server.Tokens.
+func (t *Tracker) TokenUse(ctx context.Context) (map[string]server.TokenUse, error) {
+	t.Sync(ctx)
+	record, all := t.Get(), make(map[string]server.TokenUse)
+	since := cmp.Or(record.Since, t.chain.Now().UnixNano())
+	tokens, _ := t.chain.Tokens()
+	for _, token := range tokens {
+		u := server.TokenUse{Last: record.last(&token)}
+		if u.Last == 0 {
+			issued, err := t.chain.TimeOf(token.Sequence)
+			if err != nil {
+				return nil, err
+			}
+			if issued < since {
+				u.UnknownBefore = since
+			}
+		}
+		all[token.ID] = u
+	}
+	return all, nil
+}
+
+// Forgotten returns the tokens that never expire and were not used for 90 days.
+func (t *Tracker) Forgotten(ctx context.Context) (found []gates.Token) {
+	t.Sync(ctx)
+	record, limit := t.Get(), t.chain.Now().Add(-forgottenAfter).UnixNano()
+	if record.Since == 0 || record.Since > limit {
+		return nil
+	}
+	tokens, _ := t.chain.Tokens()
+	for _, token := range tokens {
+		if token.Expires != 0 || record.last(&token) > limit {
+			continue
+		}
+		// The status must work even if an entry can't be read.
+		if issued, err := t.chain.TimeOf(token.Sequence); err == nil && issued <= limit {
+			found = append(found, token)
+		}
+	}
+	return found
+}
