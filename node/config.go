@@ -20,6 +20,7 @@ import (
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/raftstore"
+	"github.com/exonode/exonode/node/webhook"
 	"github.com/exonode/exonode/server"
 )
 
@@ -42,7 +43,9 @@ type Config struct {
 	Limits pipeline.Limits
 	// Checkpoints configures how often a leader makes a checkpoint, and how this node cosigns.
 	Checkpoints Checkpoints
-	Logger      *slog.Logger
+	// Webhook is notified of requests while this node leads. It may be nil.
+	Webhook *webhook.Endpoint
+	Logger  *slog.Logger
 	// Fatal must end the process at once. It is called if a store has failed. The disk's
 	// contents are unknown then, so an orderly shutdown would be wrong. Required.
 	Fatal func(error)
@@ -212,7 +215,8 @@ func (c *Config) hash() (string, error) {
 		Limits      pipeline.Limits
 		Checkpoints Checkpoints
 		Chaos       bool
-	}{c.Cluster.Hash.String(), c.Listen, c.Discovery, c.API, c.API.TLS != nil, c.Storage, c.Timing, c.Limits, c.Checkpoints, c.Chaos})
+		Webhook     bool `json:",omitempty"`
+	}{c.Cluster.Hash.String(), c.Listen, c.Discovery, c.API, c.API.TLS != nil, c.Storage, c.Timing, c.Limits, c.Checkpoints, c.Chaos, c.Webhook != nil})
 	if err != nil {
 		return "", err
 	}

@@ -43,6 +43,7 @@ var (
 //	recovery.json  the decisions of a recovery after quorum loss, while it is in progress
 //	purged.json    the newest redaction whose bytes have been removed from this disk
 //	tokens.json    when tokens were last used
+//	webhook.json   which of the webhook's messages were delivered
 //	identity/      the node's TLS key
 //	keys/          the keys that sign checkpoints: the node's own, and the log's if it has it
 //	signed/        what was last signed with them, how far the chain was verified for that, and

@@ -15,10 +15,11 @@ import (
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/clocks"
 	"github.com/exonode/exonode/node/pipeline"
+	"github.com/exonode/exonode/node/webhook"
 )
 
-// leadership follows who leads, and tells the pipeline. While this node leads, it runs the planner and the
-// docket.
+// leadership follows who leads, and tells the pipeline. While this node leads, it runs the planner, the
+// docket and the webhook.
 type leadership struct {
 	*process
 	store       *storage
@@ -28,6 +29,7 @@ type leadership struct {
 	clocks      *clocks.Clocks
 	checkpoints *checkpoints.Service
 	planner     *planner
+	webhook     *webhook.Sender
 }
 
 const (
@@ -154,6 +156,7 @@ func (l *leadership) lead(ctx context.Context, r *instance, term uint64) error {
 		return err
 	}
 	defer spawn(ctx, l.runDocket)()
+	defer spawn(ctx, l.webhook.Lead)()
 	l.planner.runPlans(ctx, r)
 	return context.Cause(ctx)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/node/clocks"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/tokenuse"
+	"github.com/exonode/exonode/node/webhook"
 	"github.com/exonode/exonode/outbox"
 	"github.com/exonode/exonode/server"
 )
@@ -34,6 +35,7 @@ type Node struct {
 	access     *access
 	leadership *leadership
 	purge      *purge
+	webhook    *webhook.Sender
 	tokens     *tokenuse.Tracker
 	server     *server.Server
 
@@ -162,8 +164,11 @@ func (n *Node) connect() (err error) {
 	if err := n.net.openMembership(); err != nil {
 		return err
 	}
+	progress := sharing(n.net, "webhook", func(p webhook.Progress) webhook.Progress { return n.webhook.Add(p) })
+	n.webhook = webhook.Open(progress, webhookDocket{n.reader, n.Acts}, n.cfg.Webhook)
 	n.leadership = &leadership{
 		process: p, store: store, host: host, members: members, pipeline: n.pipeline, clocks: n.clocks, checkpoints: checkpoints, planner: plans,
+		webhook: n.webhook,
 	}
 	n.operator = &operator{
 		process: p, store: store, host: host, members: members, net: n.net, planner: plans, reader: n.reader,
@@ -247,6 +252,9 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	run("access", n.access.run)
 	if !n.access.open {
 		run("token use", n.tokens.Run)
+	}
+	if n.cfg.Webhook != nil {
+		run("webhook", n.webhook.Run)
 	}
 	if !n.cfg.Checkpoints.Off {
 		run("checkpoints", n.notary.checkpoints.Run)

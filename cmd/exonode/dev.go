@@ -28,6 +28,7 @@ const devRestart = time.Second
 func (a *app) devCommand() *cobra.Command {
 	var nodes int
 	var dir, environment, policyPath string
+	var hook webhookFlags
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a local cluster for development",
@@ -56,6 +57,9 @@ EXONODE_ADDR as shown at the start: otherwise, commands reach the other program.
 			if err != nil {
 				return err
 			}
+			if cfg.Args, err = hook.args(); err != nil {
+				return err
+			}
 			if dir != "" { // it may belong to a chaos lab
 				kept, err := lab.Keep(dir)
 				if err != nil {
@@ -74,6 +78,7 @@ EXONODE_ADDR as shown at the start: otherwise, commands reach the other program.
 	flags.IntVarP(&nodes, "nodes", "n", 3, "number of nodes")
 	flags.StringVar(&dir, "data", "", "`directory` that keeps the cluster (default: a temporary one)")
 	flags.StringVar(&environment, "environment", "development", "built-in policy: production, staging or development")
+	hook.register(flags)
 	settings(flags)
 	// This is no setting: EXONODE_POLICY may be meant for init or verify.
 	flags.StringVar(&policyPath, "policy", "", "policy `file` (YAML) instead of a built-in policy")

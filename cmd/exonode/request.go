@@ -12,12 +12,12 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/wording"
 )
 
 func (a *app) requestCommand() *cobra.Command {
 	return group("request", "Review and decide approval requests",
-		a.listRequestsCommand(), a.showRequestCommand(), a.approveCommand(), a.rejectCommand(), a.withdrawCommand())
+		a.listRequestsCommand(), a.watchRequestsCommand(), a.showRequestCommand(), a.approveCommand(), a.rejectCommand(), a.withdrawCommand())
 }
 
 func (a *app) listRequestsCommand() *cobra.Command {
@@ -49,17 +49,7 @@ func standing(r *client.Request) string {
 	case "over":
 		return "can no longer take effect: it expired, or circumstances changed"
 	}
-	if r.Missing == 0 {
-		return "lacks an approval of branch " + strings.Join(r.MissingBranches, " and one of branch ")
-	}
-	lacks := plural.Of(r.Missing, "approval")
-	if len(r.Roles) > 0 {
-		lacks += " by " + strings.Join(r.Roles, " or ")
-	}
-	if len(r.MissingBranches) > 0 {
-		lacks += ", of branch " + strings.Join(r.MissingBranches, " and ")
-	}
-	return "lacks " + lacks
+	return "lacks " + wording.Needs{Missing: r.Missing, Roles: r.Roles, Branches: r.MissingBranches}.String()
 }
 
 // tellWaiting prints what a command waits for, and who can approve it.
@@ -73,11 +63,10 @@ func (a *app) tellWaiting(r client.Request) {
 // approval returns the command that approves a request. The names of its files are those that
 // `exonode init` gives to the principal for a role.
 func approval(r *client.Request) string {
-	command := fmt.Sprintf("exonode request approve %d", r.Sequence)
 	if r.Actor == "local" || len(r.Roles) == 0 { // an open cluster has no tokens and keys
-		return command
+		return wording.Approve(r.Sequence, "")
 	}
-	return fmt.Sprintf("%s --token-file %s.token --key-file %[2]s.key", command, r.Roles[0])
+	return wording.Approve(r.Sequence, r.Roles[0])
 }
 
 func (a *app) showRequestCommand() *cobra.Command {

@@ -9,7 +9,7 @@ import (
 )
 
 // secretFlags name files that hold a secret.
-var secretFlags = []string{"cluster", "token-file", "key-file", "sign", "client-key", "tls-key"}
+var secretFlags = []string{"cluster", "token-file", "key-file", "sign", "client-key", "tls-key", "webhook-secret-file"}
 
 // openSecrets returns a warning for each file with a secret that other users of this machine can read or
 // replace.

@@ -45,6 +45,7 @@ type serveFlags struct {
 	maxPayload                     int
 	logLevel, logFormat            string
 	exitWithStdin                  bool
+	webhook                        webhookFlags
 	// pair is the current certificate of tlsCert and tlsKey; nil without them.
 	pair                    *certfile.Pair
 	pprof, chaos, chaosPlan string
@@ -150,6 +151,7 @@ func (f *serveFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&f.witnesses, "witnesses", "", "trust policy `file` with the outside witnesses, their URLs and their quorum")
 	flags.StringVar(&f.witnessLogs, "witness-logs", "", "trust policy `file` with other logs, for which this node is a witness at /witness/")
 	flags.StringVar(&f.witnessName, "witness-name", "", "`name` of that witness's key (default: exonode/witness/ and the node ID)")
+	f.webhook.register(flags)
 	flags.IntVar(&f.queueEvents, "queue-events", 1<<16, "maximum number of events queued on this node")
 	flags.IntVar(&f.queueBytes, "queue-bytes", 64<<20, "maximum bytes of events queued on this node")
 	flags.IntVar(&f.maxPayload, "max-payload", 1<<20, "maximum bytes of an event's payload; the same on all nodes")
@@ -274,6 +276,9 @@ func (f *serveFlags) config(a *app, logger *slog.Logger) (node.Config, error) {
 	}
 	cfg.Timing = timing()
 	var err error
+	if cfg.Webhook, err = f.webhook.endpoint(); err != nil {
+		return cfg, err
+	}
 	if cfg.Cluster, err = node.LoadClusterFile(f.cluster); err != nil {
 		if errors.Is(err, os.ErrNotExist) {
 			return cfg, misuse(codeClusterFile, fmt.Sprintf("make one with `exonode init --out %s`, and copy the same file to every node", f.cluster), err)

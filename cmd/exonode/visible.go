@@ -3,29 +3,15 @@ package main
 import (
 	"bytes"
 	"encoding/json"
-	"strconv"
 	"strings"
-	"unicode"
+
+	"github.com/exonode/exonode/internal/wording"
 )
 
 // Text from users must not move the cursor, hide itself, or look like the command's own output.
 
 // visible escapes characters that are invisible or would affect the text around them.
-func visible(s string) string {
-	s = strings.ToValidUTF8(s, "\uFFFD")
-	if !strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) {
-		return s
-	}
-	var b strings.Builder
-	for _, r := range s {
-		if unicode.IsPrint(r) {
-			b.WriteRune(r)
-		} else {
-			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		}
-	}
-	return b.String()
-}
+func visible(s string) string { return wording.Visible(s) }
 
 // indent prints text indented, so that none of its lines looks like the command's own output.
 func (p *page) indent(text string) {

@@ -1,0 +1,153 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/wait"
+)
+
+const (
+	// watchEvery is the interval at which requests are listed. Watching the chain instead would need the
+	// right to read it, which approvers may lack.
+	watchEvery = time.Second
+	// notifyFor limits one run of --exec, and notifyAgain is the delay after a failed one.
+	notifyFor, notifyAgain = time.Minute, time.Minute
+)
+
+func (a *app) watchRequestsCommand() *cobra.Command {
+	var command string
+	cmd := &cobra.Command{
+		Use:   "watch",
+		Short: "Print each pending request, or run a command for it",
+		Long: `Print the pending requests that you may see, then each new one, until interrupted. The
+command outlasts restarts of the cluster. With -o json, it prints one request per line.
+
+With --exec, the shell runs COMMAND per request, with that JSON on standard input, and
+with EXONODE_REQUEST (the number) and EXONODE_REQUEST_KIND, _SUBJECT, _WORKSPACE, _ACTOR,
+_TEXT and _COMMAND in the environment. Quote these variables: requesters choose the texts.
+If COMMAND fails or takes over a minute, it runs again a minute later.`,
+		Example: `  exonode request watch --exec 'notify-send "$EXONODE_REQUEST_TEXT"'`,
+		Args:    noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c, err := a.connect(cmd.Context())
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			notify := func(context.Context, *notice) error { return nil }
+			if command != "" {
+				notify = func(ctx context.Context, n *notice) error { return a.runFor(ctx, command, n) }
+			}
+			return a.watchRequests(cmd.Context(), c.Requests, notify)
+		},
+	}
+	cmd.Flags().StringVar(&command, "exec", "", "shell `command` to run per request; its output goes to standard error")
+	return cmd
+}
+
+// notice is the output of watch for a request.
+type notice struct {
+	client.Request
+	Text    string `json:"text"`
+	Command string `json:"command"`
+}
+
+func newNotice(r client.Request) *notice {
+	what := strings.TrimSpace(r.Kind + " " + subjectOf(&r))
+	return &notice{r, visible(fmt.Sprintf("request %d by %s: %s; it %s", r.Sequence, r.Actor, what, standing(&r))), approval(&r)}
+}
+
+// watchRequests prints each request once, and calls notify for it until that succeeds. It returns nil when
+// ctx ends.
+func (a *app) watchRequests(ctx context.Context, list func(context.Context) ([]client.Request, error), notify func(context.Context, *notice) error) error {
+	type key struct {
+		sequence uint64
+		digest   string // a recovery can reuse sequences
+	}
+	retry := make(map[key]time.Time) // has all printed requests; zero once notify has succeeded
+	for away := false; ; wait.For(ctx, watchEvery) {
+		soon, cancel := context.WithTimeout(ctx, a.timeout)
+		pending, err := list(soon)
+		cancel()
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case api.CodeOf(err) == api.Unauthorized, err != nil && exitStatus(err) == exitUsage:
+			return err
+		case err != nil && !away:
+			a.note("can't list requests; will retry: %s", reason(err))
+		case err == nil && away:
+			a.note("connected again")
+		}
+		if away = err != nil; away {
+			continue
+		}
+		still := make(map[key]time.Time)
+		for _, r := range pending {
+			k, n := key{r.Sequence, r.Digest}, newNotice(r)
+			at, printed := retry[k]
+			if !printed {
+				if err := a.printNotice(n); err != nil {
+					return err
+				}
+			}
+			if !printed || !at.IsZero() && time.Now().After(at) {
+				at = time.Time{}
+				if err := notify(ctx, n); err != nil && ctx.Err() == nil {
+					a.note("--exec failed for request %d; will retry: %v", r.Sequence, err)
+					at = time.Now().Add(notifyAgain)
+				}
+			}
+			still[k] = at
+		}
+		retry = still
+	}
+}
+
+func (a *app) printNotice(n *notice) error {
+	if a.output == "json" {
+		return a.emitLine(n)
+	}
+	return a.show(n, func(p *page) {
+		p.printf("%s\n", n.Text)
+		if n.State == "open" {
+			p.printf("  %s\n", n.Command)
+		}
+	})
+}
+
+// runFor runs a shell command for a request. The request never becomes part of the command line.
+func (a *app) runFor(ctx context.Context, command string, n *notice) error {
+	input, err := json.Marshal(n)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, notifyFor)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", command)
+	if runtime.GOOS == "windows" { // not cmd.exe, which would run what it finds in a variable
+		cmd = exec.CommandContext(ctx, "powershell", "-NoProfile", "-Command", command)
+	}
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(append(input, '\n')), a.stderr, a.stderr, time.Second
+	cmd.Env = os.Environ()
+	for name, value := range map[string]string{
+		"": fmt.Sprint(n.Sequence), "_KIND": n.Kind, "_SUBJECT": subjectOf(&n.Request), "_WORKSPACE": n.Workspace,
+		"_ACTOR": n.Actor, "_TEXT": n.Text, "_COMMAND": n.Command,
+	} {
+		cmd.Env = append(cmd.Env, envName("request")+name+"="+value)
+	}
+	//exonode:exempt the user's own command, which announces what the chain has recorded
+	return cmd.Run()
+}

@@ -1,0 +1,116 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/node/acts"
+	"github.com/exonode/exonode/node/webhook"
+	"github.com/exonode/exonode/server"
+)
+
+// webhookDocket implements webhook.Docket.
+type webhookDocket struct {
+	*reader
+	acts *acts.Acts
+}
+
+func (d webhookDocket) Pending() (epoch, size uint64, requests []uint64) {
+	view := d.view()
+	for _, r := range view.Gates().Requests() {
+		requests = append(requests, r.Sequence)
+	}
+	return view.Epoch(), view.Head().Size, requests
+}
+
+func (d webhookDocket) Opened(ctx context.Context, from, to uint64) (requests []uint64, _ error) {
+	for r, err := range d.Scan(ctx, chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindGovernanceEscalate}, from, to, false) {
+		if err != nil {
+			return nil, err
+		}
+		requests = append(requests, r.Sequence)
+	}
+	return requests, nil
+}
+
+func (d webhookDocket) Describe(ctx context.Context, request uint64) (r webhook.Request, err error) {
+	record, err := d.Record(ctx, request)
+	if err != nil {
+		return r, err
+	}
+	e, err := record.Decode()
+	if err != nil {
+		return r, err
+	}
+	var asked catalog.GovernanceEscalate
+	if err := json.Unmarshal(e.Envelope.Payload, &asked); err != nil {
+		return r, err
+	}
+	view := d.view()
+	r = webhook.Request{
+		Cluster: view.Genesis().ClusterName, Sequence: request, Hash: chain.HeaderHash(record.Header),
+		Workspace: asked.Workspace, Kind: asked.Kind, Subject: asked.Subject, Permit: gates.IsPermit(asked.Workspace, asked.Kind),
+		Actor: e.Header.Principal, Opened: time.Unix(0, e.Header.Time).UTC(), Expires: time.Unix(0, asked.ExpiresAt).UTC(),
+	}
+	if r.Permit {
+		r.Workspace, r.Kind, _, r.Subject = gates.ParsePermitSubject(asked.Subject)
+	}
+	if pending, ok := view.Gates().Request(request); ok {
+		describeNeeds(&r, view.Gates(), &pending)
+		return r, nil
+	}
+	err = d.describeEnd(ctx, &r, chain.Key{Workspace: asked.Workspace, Source: asked.Source, ID: asked.ID})
+	return r, err
+}
+
+// describeNeeds adds what a pending request lacks, and who can approve it.
+func describeNeeds(r *webhook.Request, state gates.State, pending *gates.Request) {
+	p := server.RequestToProto(state, pending)
+	if p.GetState() != "open" {
+		return
+	}
+	r.Lacks = wording.Needs{Missing: int(p.GetMissing()), Roles: p.GetRoles(), Branches: p.GetMissingBranches()}.String()
+	r.Approvers = approvers(state, pending)
+	first := ""
+	if len(r.Approvers) > 0 {
+		first = r.Approvers[0]
+	}
+	r.Command = wording.Approve(r.Sequence, first)
+}
+
+// approvers returns the principals, other than the requester, who may still approve a request.
+func approvers(state gates.State, r *gates.Request) (names []string) {
+	for _, g := range state.Grants() {
+		names = append(names, g.Principal)
+	}
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
+		_, err := state.BranchFor(r, name)
+		return err != nil || name == r.Actor || slices.ContainsFunc(r.Approvals, func(a gates.Given) bool {
+			return a.Principal == name && state.ApprovalCounts(r, &a)
+		})
+	})
+}
+
+// describeEnd adds how the request for an event ended.
+func (d webhookDocket) describeEnd(ctx context.Context, r *webhook.Request, event chain.Key) (err error) {
+	if _, r.Outcome, err = d.acts.Ended(ctx, r.Sequence); err != nil {
+		return err
+	}
+	found, err := d.Lookup(ctx, event)
+	if err != nil {
+		return err
+	}
+	record, err := d.Record(ctx, found.Sequence)
+	if err != nil {
+		return err
+	}
+	h, err := chain.DecodeHeader(record.Header)
+	r.Entry, r.State, r.Ended = found.Sequence, found.State, time.Unix(0, h.Time).UTC()
+	return err
+}

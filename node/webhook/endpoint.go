@@ -1,0 +1,81 @@
+package webhook
+
+import (
+	"bytes"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// timeout limits one delivery.
+const timeout = 15 * time.Second
+
+// minSecret is the minimum size of a secret in Standard Webhooks, in bytes.
+const minSecret = 24
+
+// Errors of NewEndpoint. They don't quote their input: the URL of a chat's webhook is a secret, too.
+var (
+	ErrURL    = errors.New("want a URL that starts with https:// or http://")
+	ErrSecret = fmt.Errorf("want at least %d random bytes in Base64, with or without the prefix whsec_", minSecret)
+)
+
+// Endpoint is the receiver of messages.
+type Endpoint struct {
+	url    *url.URL
+	key    []byte
+	client http.Client
+}
+
+// NewEndpoint returns the endpoint with a URL and a signing secret.
+func NewEndpoint(address, secret string) (*Endpoint, error) {
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" {
+		return nil, ErrURL
+	}
+	key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(strings.TrimSpace(secret), "whsec_"))
+	if err != nil || len(key) < minSecret {
+		return nil, ErrSecret
+	}
+	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return &Endpoint{url: u, key: key, client: http.Client{Timeout: timeout, CheckRedirect: stay}}, nil
+}
+
+// sign returns the signature of a message, as https://www.standardwebhooks.com specifies it.
+func (e *Endpoint) sign(id, timestamp string, body []byte) string {
+	mac := hmac.New(sha256.New, e.key)
+	fmt.Fprintf(mac, "%s.%s.%s", id, timestamp, body)
+	return "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil))
+}
+
+// post makes one attempt to deliver a message.
+func (e *Endpoint) post(ctx context.Context, id string, body []byte, now time.Time) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url.String(), bytes.NewReader(body))
+	if err != nil {
+		return ErrURL
+	}
+	timestamp := strconv.FormatInt(now.Unix(), 10)
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Webhook-Id", id)
+	req.Header.Set("Webhook-Timestamp", timestamp)
+	req.Header.Set("Webhook-Signature", e.sign(id, timestamp, body))
+	//exonode:exempt it only announces what the chain has recorded
+	res, err := e.client.Do(req)
+	if err != nil {
+		return errors.Unwrap(err) // a *url.Error, which quotes the URL
+	}
+	defer res.Body.Close()
+	_, _ = io.CopyN(io.Discard, res.Body, 4096) // so that the connection can be reused
+	if res.StatusCode/100 != 2 {
+		return fmt.Errorf("the receiver answered %d %s", res.StatusCode, http.StatusText(res.StatusCode))
+	}
+	return nil
+}

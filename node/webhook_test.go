@@ -1,0 +1,80 @@
+package node_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/webhook"
+	"github.com/exonode/exonode/server"
+)
+
+// TestWebhook checks that a request is announced without its payload, and that the next leader reports its end.
+func TestWebhook(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	bodies := make(chan []byte, 16)
+	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		bodies <- body
+	}))
+	defer receiver.Close()
+	next := func(typ string) webhook.Request {
+		t.Helper()
+		for {
+			select {
+			case <-ctx.Done():
+				t.Fatalf("no %s arrived", typ)
+			case body := <-bodies:
+				var m struct {
+					Type string
+					Data webhook.Request
+				}
+				if err := json.Unmarshal(body, &m); err != nil || strings.Contains(string(body), "confidential") {
+					t.Fatalf("%s: %v", body, err)
+				}
+				if m.Type == typ { // the other type may be repeated
+					return m.Data
+				}
+			}
+		}
+	}
+	to, err := webhook.NewEndpoint(receiver.URL, strings.Repeat("A", 32))
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodes := startCluster(t, gates.Production, 3, func(c *node.Config) { c.Webhook = to })
+	first := leader(t, ctx, nodes)
+	acks, err := first.submit(ctx, chain.Event{
+		Workspace: "app", Source: "test", ID: "1", Kind: "agent.kill", Subject: "a", DeclaredEffect: &chain.Effect{6000},
+		Payload: []byte(`{"agent_id":"a","pid":1,"signal":"KILL","reason":"confidential"}`), ContentType: "application/json",
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	request := acks[0].Sequence
+	if r := next("request.opened"); r.Sequence != request || r.Kind != "agent.kill" || r.Subject != "a" || r.Actor != "local" ||
+		r.Lacks != "1 approval by approver" || r.Command != fmt.Sprint("exonode request approve ", request) {
+		t.Errorf("opened: %+v", r)
+	}
+
+	first.stop(t)
+	second := leader(t, ctx, slices.DeleteFunc(nodes, func(n *testNode) bool { return n == first }))
+	entry, err := second.Withdraw(ctx, server.Caller{Principal: "local"}, request, "a mistake")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r := next("request.ended"); r.Sequence != request || r.Entry != entry || r.State != "closed" || !strings.HasSuffix(r.Outcome, "a mistake") {
+		t.Errorf("ended: %+v", r)
+	}
+}
