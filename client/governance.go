@@ -74,6 +74,8 @@ type Approval struct {
 	// Self reports that the approver is the requester. Only a policy without separation of branches
 	// allows this.
 	Self bool `json:"self,omitempty"`
+	// Reason is the approver's reason, if any. Only [Reader.Request] sets it.
+	Reason string `json:"reason,omitempty"`
 }
 
 func requestFrom(p *exonodev1.Request) Request {
@@ -90,6 +92,7 @@ func requestFrom(p *exonodev1.Request) Request {
 		by := a.GetPrincipal()
 		r.Approvals = append(r.Approvals, Approval{
 			Sequence: a.GetSequence(), Principal: by, Branch: a.GetBranch(), KeyID: a.GetKeyId(), Void: a.GetVoid(), Self: by == r.Actor || by == r.OnBehalfOf,
+			Reason: a.GetReason(),
 		})
 	}
 	return r
@@ -131,7 +134,8 @@ func (r Reader) Requested(ctx context.Context, sequence uint64) (Entry, error) {
 
 // Decision is an approval or a rejection.
 type Decision struct {
-	// Approve approves the request. Otherwise it is rejected, and Reason is recorded.
+	// Approve approves the request. Otherwise it is rejected, which requires a Reason. The chain
+	// records the reason in both cases.
 	Approve bool
 	Reason  string
 	// Key signs the decision. It must be registered for the caller. A chain without principals

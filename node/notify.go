@@ -72,10 +72,14 @@ func (d webhookDocket) Describe(ctx context.Context, request uint64) (r webhook.
 // describeNeeds adds what a pending request lacks, and who can approve it.
 func describeNeeds(r *webhook.Request, state gates.State, pending *gates.Request) {
 	p := server.RequestToProto(state, pending)
+	r.Facts = p.GetFacts()
 	if p.GetState() != "open" {
 		return
 	}
-	r.Lacks = wording.Needs{Missing: int(p.GetMissing()), Roles: p.GetRoles(), Branches: p.GetMissingBranches()}.String()
+	for _, t := range p.GetTeams() {
+		r.Teams = append(r.Teams, wording.Team{Teams: t.GetTeams(), Missing: int(t.GetMissing()), Who: t.GetWho()})
+	}
+	r.Lacks = wording.Needs{Missing: int(p.GetMissing()), Roles: p.GetRoles(), Branches: p.GetMissingBranches(), Teams: r.Teams}.String()
 	r.Approvers = approvers(state, pending)
 	first := ""
 	if len(r.Approvers) > 0 {
@@ -84,14 +88,21 @@ func describeNeeds(r *webhook.Request, state gates.State, pending *gates.Request
 	r.Command = wording.Approve(r.Sequence, first)
 }
 
-// approvers returns the principals, other than the requester, who may still approve a request.
+// approvers returns the principals, other than the requester, whose approval a request can still use.
 func approvers(state gates.State, r *gates.Request) (names []string) {
-	for _, g := range state.Grants() {
-		names = append(names, g.Principal)
+	for _, k := range state.Keys() {
+		if !k.Revoked { // an approval needs a signature
+			names = append(names, k.Principal)
+		}
 	}
+	slices.Sort(names)
+	m := state.Missing(r)
+	anyRole := len(m.Roles) > 0 && m.Approvals > len(m.Branches)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
-		_, err := state.BranchFor(r, name)
-		return err != nil || name == r.Actor || slices.ContainsFunc(r.Approvals, func(a gates.Given) bool {
+		branch, err := state.BranchFor(r, name)
+		wanted := anyRole || slices.Contains(m.Branches, branch) ||
+			slices.ContainsFunc(m.Teams, func(t gates.MissingTeam) bool { return slices.Contains(t.Who, name) })
+		return err != nil || !wanted || name == r.Actor || slices.ContainsFunc(r.Approvals, func(a gates.Given) bool {
 			return a.Principal == name && state.ApprovalCounts(r, &a)
 		})
 	})

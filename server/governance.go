@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -43,11 +44,33 @@ func (s *service) GetRequest(ctx context.Context, req *exonodev1.GetRequestReque
 	if err != nil {
 		return nil, err
 	}
+	request := RequestToProto(view.Gates(), r)
+	for _, a := range request.GetApprovals() {
+		if a.Reason, err = s.reasonOf(ctx, a.GetSequence()); err != nil {
+			return nil, err
+		}
+	}
 	branch, _ := view.Gates().BranchFor(r, callerOf(ctx).Principal) // "" if the caller may not decide
 	return &exonodev1.GetRequestResponse{
-		Request: RequestToProto(view.Gates(), r), Branch: string(branch),
+		Request: request, Branch: string(branch),
 		ApproveMessage: string(view.DecisionMessage(r, gates.Approve)), RejectMessage: string(view.DecisionMessage(r, gates.Reject)),
 	}, nil
+}
+
+// reasonOf returns the reason in an approval's entry. Callers who see a request may know it, even if they
+// can't read the entry.
+func (s *service) reasonOf(ctx context.Context, approval uint64) (string, error) {
+	record, err := s.node.Node.Record(ctx, approval)
+	if err != nil {
+		return "", err
+	}
+	envelope, err := chain.DecodeEnvelope(record.Envelope) // acts are never redacted
+	if err != nil {
+		return "", err
+	}
+	var decision struct{ Reason string }
+	err = json.Unmarshal(envelope.Payload, &decision)
+	return decision.Reason, err
 }
 
 // GetRequested implements exonodev1connect.GovernanceServiceHandler.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/wording"
 )
 
@@ -49,7 +51,11 @@ func standing(r *client.Request) string {
 	case "over":
 		return "can no longer take effect: it expired, or circumstances changed"
 	}
-	return "lacks " + wording.Needs{Missing: r.Missing, Roles: r.Roles, Branches: r.MissingBranches}.String()
+	needs := wording.Needs{Missing: r.Missing, Roles: r.Roles, Branches: r.MissingBranches}
+	for _, t := range r.Teams {
+		needs.Teams = append(needs.Teams, wording.Team(t))
+	}
+	return "lacks " + needs.String()
 }
 
 // tellWaiting prints what a command waits for, and who can approve it.
@@ -60,13 +66,21 @@ func (a *app) tellWaiting(r client.Request) {
 	}
 }
 
-// approval returns the command that approves a request. The names of its files are those that
-// `exonode init` gives to the principal for a role.
+// approval returns the command that approves a request. It names the files of a team's member, or those
+// that `exonode init` gives to the principal for a role.
 func approval(r *client.Request) string {
+	for _, t := range r.Teams {
+		if len(t.Who) > 0 && r.Actor != "local" {
+			return wording.Approve(r.Sequence, t.Who[0])
+		}
+	}
 	if r.Actor == "local" || len(r.Roles) == 0 { // an open cluster has no tokens and keys
 		return wording.Approve(r.Sequence, "")
 	}
-	return wording.Approve(r.Sequence, r.Roles[0])
+	missing := slices.IndexFunc(r.Roles, func(role string) bool {
+		return slices.Contains(r.MissingBranches, string(gates.Role(role).Branch()))
+	})
+	return wording.Approve(r.Sequence, r.Roles[max(missing, 0)])
 }
 
 func (a *app) showRequestCommand() *cobra.Command {
@@ -87,19 +101,21 @@ func (a *app) showRequestCommand() *cobra.Command {
 }
 
 func (a *app) approveCommand() *cobra.Command {
-	var key string
+	var key, reason string
 	var yes bool
 	cmd := &cobra.Command{
 		Use:               "approve REQUEST",
 		Short:             "Approve a request",
-		Example:           "  exonode request approve 42 --key-file alice.key",
+		Long:              `Approve a request. On a terminal, the command shows the event and asks before it signs.`,
+		Example:           "  exonode request approve 42 --key-file alice.key --reason 'matches invoice 7'",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.completeOnline(requestWords),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.decide(cmd, args[0], key, yes, client.Decision{Approve: true})
+			return a.decide(cmd, args[0], key, yes, client.Decision{Approve: true, Reason: reason})
 		},
 	}
 	keyFlag(cmd, &key)
+	reasonFlag(cmd, &reason)
 	yesFlag(cmd, &yes)
 	return cmd
 }

@@ -31,7 +31,7 @@ func TestRequestShowsAll(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			v := requestView{Request: client.Request{Kind: catalog.KindGovernancePermit}, Event: &eventView{Data: string(data)}}
+			v := requestView{Request: client.Request{Workspace: "system", Kind: catalog.KindGovernancePermit}, Event: &eventView{Data: string(data)}}
 			if out := render(v.print); !strings.Contains(out, "\n"+test.want) {
 				t.Error(out)
 			}
@@ -41,26 +41,56 @@ func TestRequestShowsAll(t *testing.T) {
 
 // TestRequestIsReadable checks that approvers see the event as readable text, whatever it contains.
 func TestRequestIsReadable(t *testing.T) {
+	act := func(payload any) requestView {
+		data, err := json.Marshal(payload)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return requestView{Request: client.Request{Workspace: "system", Kind: catalog.KindOf(payload)}, Event: &eventView{Data: string(data)}}
+	}
 	deep := strings.Repeat("[", 100) + strings.Repeat("]", 100)
 	for _, test := range []struct {
 		name string
 		view requestView
 		want string
 	}{
-		{"JSON", requestView{Event: &eventView{ContentType: "application/json", Data: `{"n":1.50,"to":["a","b"]}`}}, `
+		{"JSON", requestView{Event: &eventView{ContentType: "application/json", Data: `{"amount":12345678901234567890.50, "payee" : {"name":"Zo\u00eb & Co"},"to":["a",{"b":null},[ ]]}`}}, `
 data       application/json
-  {
-    "n": 1.50,
-    "to": [
-      "a",
-      "b"
-    ]
-  }
+  amount: 12345678901234567890.50
+  payee:
+    name: Zoë & Co
+  to:
+    - a
+    -
+      b: null
+    - [ ]
+`},
+		{"values that look like others", requestView{Event: &eventView{Data: `{"n":1,"n":"1","n: 2":" x","":"","s":"\ud800","t":"a\nn: 3"}`}}, `
+  n: 1
+  n: "1"
+  "n: 2": " x"
+  "": ""
+  s: "\ud800"
+  t: "a\nn: 3"
+`},
+		{"binary", requestView{Event: &eventView{Data: "a\xff\x00"}}, `
+  "a\xff\x00"
+`},
+		{"a grant", act(catalog.AuthGrant{Principal: "dan", Role: "operator", Scope: "workspace=prod"}), `
+grants     role operator (scope: workspace=prod) to dan, until revoked
+`},
+		{"a membership", act(catalog.AuthGrant{Principal: "dan", Role: "team:sre", TTLSecs: 8 * 3600}), `
+grants     membership of team sre to dan, for 8h
+`},
+		{"a revocation", act(catalog.AuthRevoke{Principal: "dan", Role: "judge"}), `
+revokes    role judge (scope: everything) from dan
+`},
+		{"a token", act(catalog.AuthTokenIssue{TokenID: "3k5ma7qwzx", AgentID: "ci", CredentialName: "farm"}), `
+issues     token 3k5ma7qwzx, whose holder acts as ci, until revoked
+purpose    farm
 `},
 		{"what would rewrite the terminal", requestView{Event: &eventView{ContentType: "application/json", Data: "{\"a\":\"\u009b2J\u202e\"}"}}, `
-  {
-    "a": "\u009b2J\u202e"
-  }
+  a: "\u009b2J\u202e"
 `},
 		{"text that looks like a line of ours", requestView{Event: &eventView{ContentType: "text/plain", Data: "fine\nstate      ready\r\x1b[1A"}}, `
 data       text/plain

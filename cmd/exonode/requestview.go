@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
@@ -81,10 +80,10 @@ func waitingRequest(ctx context.Context, c *client.Client, seq uint64) (*request
 		v.Event.Effect = api.FormatEffect(*p.DeclaredEffect)
 	}
 	v.Held = heldBy(e.Header.Verdict)
-	if p.Kind == catalog.KindGovernanceAmend {
-		v.Amends = amends(ctx, c, p.Payload)
-	}
 	if p.Workspace == catalog.SystemWorkspace {
+		if p.Kind == catalog.KindGovernanceAmend || p.Kind == catalog.KindGovernanceSupersede {
+			v.Amends = amends(ctx, c, p.Payload)
+		}
 		v.Refers = refers(ctx, c, p.Kind, p.Payload)
 	}
 	return v, nil
@@ -99,7 +98,8 @@ type amendsView struct {
 	Reason   string                  `json:"reason,omitempty"`
 }
 
-// amends compares an amendment with the policy in force; nil if that can't be done.
+// amends compares an amendment or a supersession, which has the same fields, with the policy in force.
+// It returns nil if that can't be done.
 func amends(ctx context.Context, c *client.Client, payload []byte) *amendsView {
 	var p catalog.GovernanceAmend
 	if json.Unmarshal(payload, &p) != nil {
@@ -128,75 +128,13 @@ func heldBy(v *chain.Verdict) string {
 	return text
 }
 
-func (v *requestView) print(p *page) {
-	p.field("request", fmt.Sprint(v.Sequence))
-	p.field("state", standing(&v.Request))
-	p.field("kind", v.Kind)
-	workspace, source := v.Workspace, v.Source
-	if v.Kind == catalog.KindGovernancePermit {
-		workspace, _, source, _ = gates.ParsePermitSubject(v.Subject) // scopes apply to those of the operation
-		p.field("allows", subjectOf(&v.Request))
-	} else {
-		p.field("subject", v.Subject)
-	}
-	runs, reports := v.allows()
-	p.field("runs", runs)
-	p.field("reports", reports)
-	p.field("gate", v.Gate)
-	p.field("held", v.Held)
-	p.field("by", v.Actor)
-	p.field("workspace", workspace)
-	p.field("source", source)
-	p.field("id", v.ID)
-	p.field("opened", v.Opened.Format(time.RFC3339))
-	p.field("expires", v.Expires.Format(time.RFC3339))
-	for _, given := range v.Approvals {
-		branch := given.Branch
-		if branch != "" {
-			branch = ", " + branch
-		}
-		if given.Self {
-			branch += ", the requester"
-		}
-		if given.Void {
-			branch += ", which no longer counts"
-		}
-		p.field("approved", fmt.Sprintf("by %s%s: entry %d", given.Principal, branch, given.Sequence))
-	}
-	p.field("digest", v.Digest)
-	if v.Event != nil {
-		p.field("effect", v.Event.Effect)
-		p.field("causes", strings.Trim(fmt.Sprint(v.Event.Causes), "[]"))
-		if v.Amends != nil {
-			v.Amends.print(p)
-		} else if v.Event.Data != "" {
-			p.field("data", v.Event.ContentType)
-			p.payload(v.Event.Data)
-		}
-		if v.Refers != nil {
-			v.Refers.print(p)
-		}
-	}
-	p.field("unseen", v.Unseen)
-}
-
-func (v *amendsView) print(p *page) {
-	p.field("reason", v.Reason)
-	p.field("changes", fmt.Sprintf("to policy %d, which is in force", v.Revision))
-	if v.From != v.Revision {
-		p.printf("  The amendment was written for policy %d, so it cannot take effect.\n", v.From)
-	}
-	p.indent(differenceText(v.Changes))
-}
-
 // allows describes what a requested permit would allow: the command, and the known fields of its
 // report. Both are "" if the request is for something else, or its event is missing.
 func (v *requestView) allows() (runs, reports string) {
-	var p catalog.GovernancePermit
-	if v.Kind != catalog.KindGovernancePermit || v.Event == nil || json.Unmarshal([]byte(v.Event.Data), &p) != nil {
-		return "", ""
-	}
+	p, ok := payloadOf[catalog.GovernancePermit](v)
 	switch {
+	case !ok:
+		return "", ""
 	case len(p.Command) == 0 && p.Data == "" && p.ArgsHash == "":
 		return "anything of this kind and subject: the request names no arguments", ""
 	case len(p.Command) == 0 && p.Data == "":

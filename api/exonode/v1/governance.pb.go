@@ -320,7 +320,9 @@ type Approval struct {
 	KeyId string `protobuf:"bytes,4,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
 	// Whether it does not count any more: who gave it has lost the role or the key, or the
 	// policy asks for something else by now.
-	Void          bool `protobuf:"varint,5,opt,name=void,proto3" json:"void,omitempty"`
+	Void bool `protobuf:"varint,5,opt,name=void,proto3" json:"void,omitempty"`
+	// The approver's reason, if any. Only GetRequest sets it.
+	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -388,6 +390,13 @@ func (x *Approval) GetVoid() bool {
 		return x.Void
 	}
 	return false
+}
+
+func (x *Approval) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
 }
 
 // ListRequestsRequest asks for what waits.
@@ -718,7 +727,7 @@ type DecideRequest struct {
 	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// Whether it is approved; else it is rejected.
 	Approve bool `protobuf:"varint,2,opt,name=approve,proto3" json:"approve,omitempty"`
-	// Why it is rejected.
+	// The reason, for the record. A rejection requires one.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// For which branch, as GetRequest says.
 	Branch string `protobuf:"bytes,4,opt,name=branch,proto3" json:"branch,omitempty"`
@@ -1938,13 +1947,14 @@ const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\bTeamNeed\x12\x14\n" +
 	"\x05teams\x18\x01 \x03(\tR\x05teams\x12\x18\n" +
 	"\amissing\x18\x02 \x01(\rR\amissing\x12\x10\n" +
-	"\x03who\x18\x03 \x03(\tR\x03who\"\x87\x01\n" +
+	"\x03who\x18\x03 \x03(\tR\x03who\"\x9f\x01\n" +
 	"\bApproval\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x16\n" +
 	"\x06branch\x18\x03 \x01(\tR\x06branch\x12\x15\n" +
 	"\x06key_id\x18\x04 \x01(\tR\x05keyId\x12\x12\n" +
-	"\x04void\x18\x05 \x01(\bR\x04void\"P\n" +
+	"\x04void\x18\x05 \x01(\bR\x04void\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"P\n" +
 	"\x13ListRequestsRequest\x129\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x17.exonode.v1.ConsistencyR\vconsistency\"G\n" +
 	"\x14ListRequestsResponse\x12/\n" +

@@ -1,0 +1,139 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/policyfile"
+)
+
+// print prints three paragraphs: what is decided, where the decision stands, and details for experts.
+func (v *requestView) print(p *page) {
+	workspace, source := v.Workspace, v.Source
+	p.field("request", fmt.Sprint(v.Sequence))
+	p.field("by", v.Actor)
+	p.field("kind", v.Kind)
+	if v.Kind == catalog.KindGovernancePermit {
+		workspace, _, source, _ = gates.ParsePermitSubject(v.Subject) // scopes apply to those of the operation
+		p.field("allows", subjectOf(&v.Request))
+	} else {
+		p.field("subject", v.Subject)
+	}
+	p.field("workspace", workspace)
+	v.printEvent(p)
+
+	p.printf("\n")
+	p.field("state", standing(&v.Request))
+	for _, given := range v.Approvals {
+		printApproval(p, given)
+	}
+	p.field("held", v.Held)
+	for _, name := range slices.Sorted(maps.Keys(v.Facts)) {
+		if v.Facts[name] == "" {
+			p.field("fact", name+" is unknown")
+		} else {
+			p.field("fact", name+" = "+v.Facts[name])
+		}
+	}
+	p.field("opened", v.Opened.Format(time.RFC3339))
+	p.field("expires", v.Expires.Format(time.RFC3339))
+
+	p.printf("\n")
+	p.field("source", source)
+	p.field("id", v.ID)
+	p.field("gate", v.Gate)
+	if v.Event != nil {
+		_, reports := v.allows()
+		p.field("reports", reports)
+		p.field("effect", v.Event.Effect)
+		p.field("causes", strings.Trim(fmt.Sprint(v.Event.Causes), "[]"))
+	}
+	p.field("digest", v.Digest)
+}
+
+// printEvent prints what an approval would commit.
+func (v *requestView) printEvent(p *page) {
+	if v.Event == nil {
+		p.field("unseen", v.Unseen)
+		return
+	}
+	if v.Refers != nil {
+		v.Refers.print(p)
+	}
+	if permit, ok := payloadOf[catalog.GovernancePermit](v); ok {
+		runs, reports := v.allows()
+		p.field("runs", runs)
+		if reports != "" {
+			p.field("data", "application/json")
+			p.fields(reports)
+		}
+		p.field("start by", time.Unix(0, permit.ExpiresAt).UTC().Format(time.RFC3339))
+	} else if g, ok := payloadOf[catalog.AuthGrant](v); ok {
+		p.field("grants", fmt.Sprintf("%s to %s, %s", roleText(g.Role, g.Scope), g.Principal, lasting(g.TTLSecs)))
+	} else if g, ok := payloadOf[catalog.AuthRevoke](v); ok {
+		p.field("revokes", fmt.Sprintf("%s from %s", roleText(g.Role, g.Scope), g.Principal))
+	} else if t, ok := payloadOf[catalog.AuthTokenIssue](v); ok {
+		p.field("issues", fmt.Sprintf("token %s, whose holder acts as %s, %s", t.TokenID, t.AgentID, lasting(t.TTLSecs)))
+		p.field("purpose", t.CredentialName)
+		p.field("hash", t.TokenHash)
+	} else if v.Amends != nil {
+		v.Amends.print(p)
+	} else if v.Event.Data != "" {
+		p.field("data", v.Event.ContentType)
+		p.fields(v.Event.Data)
+	}
+}
+
+// payloadOf returns the payload of a request's event, if that is an act of P's kind.
+func payloadOf[P any](v *requestView) (p P, ok bool) {
+	if v.Event == nil || v.Workspace != catalog.SystemWorkspace || v.Kind != catalog.KindOf(p) {
+		return p, false
+	}
+	err := json.Unmarshal([]byte(v.Event.Data), &p)
+	return p, err == nil
+}
+
+func roleText(role, scope string) string {
+	if team := gates.Role(role).Team(); team != "" {
+		return "membership of team " + team
+	}
+	return fmt.Sprintf("role %s (scope: %s)", role, everything(scope))
+}
+
+func lasting(seconds int64) string {
+	if seconds == 0 {
+		return "until revoked"
+	}
+	return "for " + policyfile.FormatDuration(time.Duration(seconds)*time.Second)
+}
+
+func printApproval(p *page, given client.Approval) {
+	by := given.Principal
+	if given.Branch != "" {
+		by += ", " + given.Branch
+	}
+	if given.Self {
+		by += ", the requester"
+	}
+	if given.Void {
+		by += ", which no longer counts"
+	}
+	p.field("approved", fmt.Sprintf("by %s: entry %d", by, given.Sequence))
+	p.field("  reason", given.Reason)
+}
+
+func (v *amendsView) print(p *page) {
+	p.field("reason", v.Reason)
+	p.field("changes", fmt.Sprintf("to policy %d, which is in force", v.Revision))
+	if v.From != v.Revision {
+		p.printf("  The amendment was written for policy %d, so it cannot take effect.\n", v.From)
+	}
+	p.indent(differenceText(v.Changes))
+}
