@@ -2,12 +2,16 @@ package gates
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/exonode/exonode/catalog"
 )
+
+// ErrListed: only an amendment removes a member whom the policy lists.
+var ErrListed = errors.New("only an amendment removes a member whom the policy lists")
 
 func init() {
 	define(Act{
@@ -68,10 +72,10 @@ func revokeBranches(s *State, e *Event) []Branch {
 	return []Branch{b}
 }
 
-// checkGrant refuses a grant whose scope covers no kind.
+// checkGrant refuses a grant whose scope covers no kind, or that too few people could approve.
 func checkGrant(s *State, f *Fact) error {
 	scope, _ := ParseScope(f.Text("scope")) // the fold has checked it
-	return s.checkKinds(scope.Kind)
+	return cmp.Or(s.checkKinds(scope.Kind), checkEmpowers(s, f))
 }
 
 // readGrant reads the payload of auth.grant or auth.revoke. by is the field that names the
@@ -187,7 +191,7 @@ func foldRevoke(s *State, f *Fact) error {
 	}
 	i, found := slices.BinarySearchFunc(s.people.grants, g, compareGrants)
 	if !found && s.Member(g.Principal, g.Role.Team()) {
-		return fmt.Errorf("%w: the policy lists %s in team %s, so only an amendment can change that", ErrNotAllowed, g.Principal, g.Role.Team())
+		return fmt.Errorf("%w: %s is in team %s", ErrListed, g.Principal, g.Role.Team())
 	}
 	if !found {
 		return fmt.Errorf("%w: %s does not have role %s for scope %q", ErrUnknown, g.Principal, g.Role, g.Scope)

@@ -61,6 +61,8 @@ func foldKeyRegister(s *State, f *Fact) error {
 		return fmt.Errorf("%w: key %.80q cannot vouch for the new key", ErrKeyProof, voucher)
 	case !ed25519.Verify(v.Public[:], KeyMessage(f.ChainID, k.Principal, k.Public, v.ID), voucherProof):
 		return fmt.Errorf("%w: the signature by key %s is invalid", ErrKeyProof, v.ID)
+	case v.Principal != k.Principal:
+		return s.vouchable(k.Principal)
 	}
 	return nil
 }

@@ -184,3 +184,16 @@ func (s *State) cancelPermits(x *Suspension) {
 		return x.stops(p.Principal, p.Workspace, s.GateIn(p.Workspace, p.Kind))
 	})
 }
+
+// cancelStricter cancels the permits for which a new policy's protect list requires more than the
+// previous one did. Otherwise, permits could be collected while an amendment waits.
+func (s *State) cancelStricter(before *State) {
+	s.docket.permits = slices.DeleteFunc(slices.Clone(s.docket.permits), func(p *OpenPermit) bool {
+		e := Event{Workspace: p.Workspace, Source: p.Source, Kind: p.Kind, Subject: p.Subject, Principal: p.Principal, Facts: p.Facts}
+		was, _ := before.teamNeeds(&e)
+		is, _ := s.teamNeeds(&e)
+		return !p.Emergency && slices.ContainsFunc(is, func(n TeamNeed) bool {
+			return !slices.ContainsFunc(was, func(met TeamNeed) bool { return met.implies(n) })
+		})
+	})
+}

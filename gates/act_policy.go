@@ -176,6 +176,7 @@ func amend(s *State, f *Fact, hash string) error {
 		}
 	}
 	s.keepApprovals(&before)
+	s.cancelStricter(&before)
 	s.amendments = amendments{count: s.amendments.count + 1, last: f.Sequence}
 	return nil
 }

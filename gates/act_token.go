@@ -42,15 +42,12 @@ func losesToken(s *State, subject, principal string) bool {
 	return ok && t.Principal == principal
 }
 
+// tokenEmpowers returns the roles that a token alone is enough for: declaring emergencies, and all
+// others if its holder can register the principal's first key.
 func tokenEmpowers(s *State, subject string) (principal string, roles []Role) {
 	principal = strings.TrimPrefix(subject, tokenPrefix)
-	for _, g := range s.grantsOf(principal) {
-		roles = append(roles, g.Role)
-	}
-	for _, team := range s.TeamsOf(principal) {
-		roles = append(roles, TeamRole(team))
-	}
-	return principal, roles
+	keyed := slices.ContainsFunc(s.people.keys, func(k Key) bool { return k.Principal == principal })
+	return principal, slices.DeleteFunc(s.rolesOf(principal), func(r Role) bool { return keyed && r != Responder })
 }
 
 // issueBranches gives the branches of a token's principal a say, except those of the issuing

@@ -83,21 +83,28 @@ func (book rulebook) Matches(e Event) (list []Match) {
 
 // factNames returns the names of the facts that verdicts hold for a kind in a workspace. Those that
 // don't fit stay unknown.
-func (book rulebook) factNames(workspace, kind string) (names []string) {
-	if book.guards.empty() {
-		return nil
-	}
-	if k, ok := book.policy.Kind(kind); ok && workspace != catalog.SystemWorkspace {
+func (book rulebook) factNames(workspace, kind string) []string {
+	names := book.guards.factNames(book.policy, workspace, kind)
+	return names[:min(len(names), facts.Max)]
+}
+
+// FactNames returns the names of all facts that the policy has for a kind in a workspace, sorted.
+func (p *Policy) FactNames(workspace, kind string) []string {
+	all := newGuards(p)
+	return all.factNames(p, workspace, kind)
+}
+
+func (all *guards) factNames(p *Policy, workspace, kind string) (names []string) {
+	if k, ok := p.Kind(kind); ok && workspace != catalog.SystemWorkspace {
 		names = append(names, k.Facts...)
 	}
-	for i := range book.guards.items {
-		if g := &book.guards.items[i]; g.reads != nil && g.Matches(workspace, kind) {
+	for i := range all.items {
+		if g := &all.items[i]; g.reads != nil && g.Matches(workspace, kind) {
 			names = append(names, g.reads...)
 		}
 	}
 	slices.Sort(names)
-	names = slices.Compact(names)
-	return names[:min(len(names), facts.Max)]
+	return slices.Compact(names)
 }
 
 // FactsOf reads an event's facts from its payload. Those of a permit are in the data of its operation.

@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/gates/policyfile"
 )
 
@@ -91,6 +92,7 @@ func TestProtectNeeds(t *testing.T) {
   - {what: shell.exec, by: sre}
 kinds: {db.drop: {risk: high}, db.read: {risk: low}, refund.issue: }
 approvals: [{gate: tool.execute, roles: [judge], ttl: 1h}]`)
+	s = after(t, s, grant("olga", "nora", gates.Approver, ""))
 	for _, test := range []struct{ what, payload, want string }{
 		{"dev/app.deploy", ``, "from=sre:1"},
 		{"prod/app.deploy", ``, "from=sre:1"},
@@ -106,13 +108,15 @@ approvals: [{gate: tool.execute, roles: [judge], ttl: 1h}]`)
 		{"dev/shell.exec", ``, "approvals=1 role=judge from=sre:1"},
 		{"system/catalog.retire", ``, "from=finance:1"},
 		{"system/boot.ready", ``, ""},
-		// Acts that give someone a say need the same approvals, as far as others can give them.
+		// Acts that give someone a say need the same approvals, however few could give them.
 		{"system/auth.grant reader dan", ``, "approvals=1 role=approver"},
 		{"system/auth.grant approver dan", ``, "from=*:1"},
 		{"system/auth.grant team:finance dan", ``, "from=finance:2"},
 		{"system/auth.grant emergency dan", ``, "from=sre:1 from=finance:2"},
-		{"system/auth.token.issue token eve", ``, "from=finance:2"},
-		{"system/auth.token.issue token ann", ``, "from=sre:1 from=finance|sre:2"},
+		{"system/auth.grant team:sre dan", ``, "from=sre:1 from=finance|sre:2"},
+		// A token gives a say only with a key, but it can register the first one.
+		{"system/auth.token.issue token eve", ``, "approvals=1 role=approver"},
+		{"system/auth.token.issue token nora", ``, "from=*:1"},
 	} {
 		o := s.Foresee(submitted(s, "olga", test.what, test.payload))
 		if got := strings.Join(o.Needs.NeedsText(), " "); got != test.want || o.Refused != "" {
@@ -173,6 +177,56 @@ func TestProtectAmended(t *testing.T) {
 	}
 	if _, err := gates.NewState(hash).Found(parsed(t, guards), nil, nil, nil); !errors.Is(err, gates.ErrOpen) {
 		t.Errorf("in an open chain: %v", err)
+	}
+}
+
+// TestApproversCannotBeMade checks the ways in which a few people could act for further approvers.
+func TestApproversCannotBeMade(t *testing.T) {
+	s := protected(t, "protect: [{what: a.b, approvals: 2}]")
+	s = after(t, s, revoke("olga", "abel", gates.Approver, ""))
+	if needs := s.Foresee(submitted(s, "olga", "system/auth.grant approver dan", "")).Needs; needs.Describe() != "2 approvals by any approver or team member" {
+		t.Errorf("after a revocation, a new approver needs %s", needs.Describe())
+	}
+	if err := s.Check(catalog.KindAuthGrant, marshal(t, grant("olga", "dan", gates.Approver, "").payload), now); !errors.Is(err, gates.ErrTooFew) {
+		t.Errorf("a grant that can never be approved: %v", err)
+	}
+	s = protected(t, guards)
+	for a, want := range map[act]error{
+		register("jane", "eve", "other", "jane"): gates.ErrVouched, register("eve", "eve", "other", "jane"): gates.ErrVouched,
+		register("jane", "anna", "other", "jane"): gates.ErrVouched,
+		register("eve", "eve", "other", "eve"):    nil, register("jane", "dan", "other", "jane"): nil,
+	} {
+		if _, err := a.on(t, s); !errors.Is(err, want) {
+			t.Errorf("%+v: %v, want %v", a, err, want)
+		}
+	}
+}
+
+// TestProtectNeverLowers checks that the policy's own approval for all requests also applies to protected ones.
+func TestProtectNeverLowers(t *testing.T) {
+	s := protected(t, guards+"approvals: [{count: 2, roles: [approver], ttl: 1h, wait: 1m}]")
+	needs := s.Foresee(submitted(s, "sven", "dev/app.deploy", "")).Needs
+	if got := strings.Join(needs.NeedsText(), " "); got != "approvals=2 role=approver wait=60 from=sre:1" {
+		t.Error(got)
+	}
+}
+
+// TestAmendmentCancelsPermits checks that permits don't outlast a stricter protect list.
+func TestAmendmentCancelsPermits(t *testing.T) {
+	s := protected(t, guards)
+	for i, amount := range []facts.Set{"amount=5", "amount=900", "amount=5000"} {
+		var err error
+		s, err = s.Fold(gates.Fact{
+			Sequence: uint64(20 + i), Time: now, Workspace: "system", Kind: catalog.KindGovernancePermit, Principal: "sven", Facts: amount,
+			Subject: gates.PermitSubject("dev", "payment.send", "", ""), Payload: marshal(t, catalog.GovernancePermit{Workspace: "dev", Kind: "payment.send"}),
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	s = after(t, s, enact(s, parsed(t, strings.Replace(guards, "1000", "500", 1))))
+	if p := s.Permits(); len(p) != 2 || p[0].Sequence != 20 || p[1].Sequence != 22 {
+		t.Errorf("%d permits are left", len(p))
 	}
 }
 

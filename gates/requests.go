@@ -113,8 +113,8 @@ func (s State) NeedsOf(gate string, e Event) Needs {
 		n.Count, n.Branches = 1, nil
 	}
 	if teams, ttl := s.teamNeeds(&about); teams != nil {
-		// The protect list takes the place of the approval for all other requests.
-		if a := s.policy.approvalOf(gate, about.Workspace, about.Kind); a == nil || a.Gate == "" && a.Kind == "" {
+		// The protect list takes the place of the built-in approval for all other requests.
+		if a := s.policy.approvalOf(gate, about.Workspace, about.Kind); a == nil || a.same(builtInApprovals(0)[0]) {
 			n = Needs{TTL: n.TTL}
 		}
 		n.Teams, n.TTL = teams, cmp.Or(ttl, n.TTL)

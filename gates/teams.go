@@ -2,7 +2,6 @@ package gates
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -162,31 +161,6 @@ func (s *State) teamNeeds(e *Event) (needs []TeamNeed, ttl time.Duration) {
 	return needs, ttl
 }
 
-// empowering returns the needs of an act that gives someone a say in protected events, or lets them
-// skip approval. The act needs the approvals of these events, or those of everyone else who has a say.
-// Otherwise an operator could create the missing approvers.
-func (s *State) empowering(e *Event) (needs []TeamNeed) {
-	empowers := ActOf(e.Workspace, e.Kind).empowers
-	if empowers == nil || len(s.guards.items) == 0 {
-		return nil
-	}
-	state := *s // a copy, so that other events allocate nothing
-	principal, roles := empowers(&state, e.Subject)
-	for _, g := range s.guards.items {
-		n := TeamNeed{Teams: g.By, Except: principal}
-		if !slices.Contains(roles, Responder) && !slices.ContainsFunc(roles, n.admits) {
-			continue
-		}
-		if n.Count = g.Approvals; !s.policy.Fills(&n) { // members who are signed out still have a say
-			n.Count = min(n.Count, len(s.Eligible(&n, *e)))
-		}
-		if n.Count > 0 {
-			needs = withNeed(needs, n)
-		}
-	}
-	return needs
-}
-
 // withNeed adds a need, and leaves out those that another one implies.
 func withNeed(needs []TeamNeed, n TeamNeed) []TeamNeed {
 	if slices.ContainsFunc(needs, func(other TeamNeed) bool { return other.implies(n) }) {
@@ -200,49 +174,4 @@ func (n TeamNeed) implies(other TeamNeed) bool {
 	within := len(other.Teams) == 0 ||
 		len(n.Teams) > 0 && !slices.ContainsFunc(n.Teams, func(team string) bool { return !slices.Contains(other.Teams, team) })
 	return within && n.Count >= other.Count && (n.Except == other.Except || other.Except == "")
-}
-
-// ErrKeyless: whoever has a copy of a principal's token can register its first key. So a principal
-// must have a key before it joins a team.
-var ErrKeyless = errors.New("members of a team need a registered key first")
-
-// staffs returns an error if too few people could approve the events that a policy protects.
-func (s State) staffs(p *Policy) error {
-	if s.policy = p; s.Open() && len(p.Protect)+len(p.Teams) > 0 {
-		return fmt.Errorf("the policy requires approvals by other people, but all callers are one principal: %w", ErrOpen)
-	}
-	for _, x := range p.Protect {
-		n := TeamNeed{Teams: x.By}
-		workspace, kinds := x.Selects()
-		where := Scope{Workspace: workspace, Kind: strings.TrimRight(kinds, ".*")}
-		can := s.holders(func(g Grant) bool { return n.admits(g.Role) && g.Scope.meets(where) })
-		can = append(can, s.Eligible(&n, Event{})...)
-		slices.Sort(can)
-		if can = slices.Compact(can); len(can) < x.Approvals && !p.Fills(&n) {
-			return fmt.Errorf("%w: %s needs %d to approve, but only %d could: %v", ErrHolders, x.What, x.Approvals, len(can), can)
-		}
-	}
-	return nil
-}
-
-// retainTeams adapts the people to the teams of a new policy. It ends grants of teams that are gone,
-// and returns an error if a new member has no key.
-func (s *State) retainTeams(before *State) error {
-	s.people.grants = slices.DeleteFunc(slices.Clone(s.people.grants), func(g Grant) bool {
-		_, exists := s.policy.Team(g.Role.Team())
-		return g.Role.Team() != "" && !exists
-	})
-	var keyless []string
-	signs := s.signers()
-	for _, t := range s.policy.Teams {
-		for _, name := range t.Members {
-			if !signs(name) && !before.Member(name, t.Name) && !slices.Contains(keyless, name) {
-				keyless = append(keyless, name)
-			}
-		}
-	}
-	if keyless != nil {
-		return fmt.Errorf("%w: %.500s", ErrKeyless, strings.Join(keyless, ", "))
-	}
-	return nil
 }
