@@ -2,6 +2,7 @@ package facts
 
 import (
 	"math/big"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -82,7 +83,7 @@ func compare(value, op, literal string) Answer {
 		}
 		return holds(strings.Compare(text, want))
 	}
-	if isText { // amounts are often written as strings, to keep their digits
+	if isText && !grouped.MatchString(text) { // amounts are often written as strings, to keep their digits
 		value = text
 	}
 	if want, got := number(literal), number(value); want != nil && got != nil {
@@ -93,6 +94,9 @@ func compare(value, op, literal string) Answer {
 	}
 	return Unknown
 }
+
+// grouped matches texts such as "5.000", which means five thousand in many countries.
+var grouped = regexp.MustCompile(`^-?[1-9][0-9]{0,2}\.[0-9]{3}$`)
 
 func boolean(text string) bool { return text == "true" || text == "false" }
 

@@ -29,7 +29,7 @@ func TestAmounts(t *testing.T) {
 		},
 		facts.Unknown: {
 			``, `{}`, `[1]`, `amount=5`, `{"amount":null}`, `{"amount":[5]}`, `{"amount":{"value":5}}`, `{"amount":true}`, `{"Amount":5}`,
-			`{"amount":"1,500"}`, `{"amount":"5 EUR"}`, `{"amount":"0x10"}`, `{"amount":"1/2"}`, `{"amount":""}`, `{"amount":1e-99999999}`,
+			`{"amount":"1,500"}`, `{"amount":"5.000"}`, `{"amount":"5 EUR"}`, `{"amount":"0x10"}`, `{"amount":"1/2"}`, `{"amount":""}`, `{"amount":1e-99999999}`,
 			`{"amount":5,"amount":5000}`, `{"amount":5,"AMOUNT":5000}`, `{"amount":5}{"amount":5000}`, `{"amount":"5\n"}`,
 			`{"amount":0.` + strings.Repeat("0", 200) + `1}`,
 		},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/facts"
+	"github.com/exonode/exonode/internal/plural"
 )
 
 // This file reads, writes, compares and describes the sections protect, teams and kinds.
@@ -171,7 +172,7 @@ func protectPath(x *gates.Protection) string { return "protect[" + Selected(x) +
 func (v *values) protection(p *gates.Policy) {
 	for i := range p.Protect {
 		x := &p.Protect[i]
-		v.add(protectPath(x)+".approvals", strconv.Itoa(x.Approvals))
+		v.add(protectPath(x), plural.Of(x.Approvals, "approval"))
 		if x.TTL != 0 {
 			v.add(protectPath(x)+".ttl", FormatDuration(x.TTL))
 		}

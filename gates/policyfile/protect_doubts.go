@@ -17,7 +17,7 @@ import (
 func (r *reader) doubtProtection(p *gates.Policy) {
 	for i := range p.Protect {
 		x := &p.Protect[i]
-		for _, text := range []string{r.doubtWhat(p, x), doubtIf(x), doubtBy(p, x)} {
+		for _, text := range []string{r.doubtWhat(p, x), doubtIf(x), doubtFacts(p, x), doubtBy(p, x)} {
 			if text != "" {
 				r.doubtOf(protectPath(x), text)
 			}
@@ -80,6 +80,8 @@ func doubtIf(x *gates.Protection) string {
 	for _, fact := range c.Reads() {
 		top, rest, nested := strings.Cut(fact, ".")
 		switch {
+		case fact == "command":
+			return "`exonode exec` asks with the fields of --data alone, so all its commands need approval"
 		case slices.ContainsFunc(kind.Fields, func(f catalog.Field) bool { return f.Name == top }):
 		case slices.Contains(facts.HeaderNames(), "event."+fact):
 			return fmt.Sprintf("%s is a field of the payload here. For the event's own, write event.%[1]s", fact)
@@ -92,6 +94,15 @@ func doubtIf(x *gates.Protection) string {
 	return ""
 }
 
+// doubtFacts warns if an item's events have more facts than a verdict has room for.
+func doubtFacts(p *gates.Policy, x *gates.Protection) string {
+	workspace, kind := x.Selects()
+	if n := len(p.FactNames(workspace, kind)); x.If != "" && n > facts.Max {
+		return fmt.Sprintf("these events have %d facts, but a verdict holds %d: conditions on the others always require approval", n, facts.Max)
+	}
+	return ""
+}
+
 func doubtBy(p *gates.Policy, x *gates.Protection) string {
 	var members []string
 	for _, name := range x.By {
@@ -100,7 +111,7 @@ func doubtBy(p *gates.Policy, x *gates.Protection) string {
 	}
 	slices.Sort(members)
 	if n := len(slices.Compact(members)); x.By != nil && n < x.Approvals && !p.Fills(&gates.TeamNeed{Teams: x.By}) {
-		return fmt.Sprintf("needs %s, but the policy lists %s of %s", plural.Of(x.Approvals, "approval"), plural.Of(n, "member"), strings.Join(x.By, " or "))
+		return fmt.Sprintf("needs %s, but the policy lists %s of %s: a cluster refuses that unless grants add others", plural.Of(x.Approvals, "approval"), plural.Of(n, "member"), strings.Join(x.By, " or "))
 	}
 	return ""
 }

@@ -108,6 +108,8 @@ func (r *reader) mapping(n *yaml.Node, path string, known ...string) item {
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i], n.Content[i+1]
 		switch name := m.pathOf(key.Value); {
+		case n.Style == yaml.FlowStyle && i > 0 && value.Tag == "!!null" && !slices.Contains(known, key.Value):
+			r.problem(key, name, "unknown field: between braces, a comma ends the previous value. Write numbers without commas, and put other values in quotes")
 		case key.Kind != yaml.ScalarNode || !slices.Contains(known, key.Value):
 			r.problem(key, name, "unknown field: want one of %s", strings.Join(known, ", "))
 		case m.values[key.Value] != nil:

@@ -9,6 +9,7 @@ import (
 	"io"
 	"regexp"
 	"strings"
+	"unicode"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -32,11 +33,28 @@ func Parse(text []byte) (*yaml.Node, error) {
 	}
 	switch err := d.Decode(new(yaml.Node)); {
 	case errors.Is(err, io.EOF):
-		return doc.Content[0], nil
+		return doc.Content[0], negated(doc.Content[0], strings.Split(string(text), "\n"))
 	case err != nil:
 		return nil, Explain(err, text)
 	}
 	return nil, ErrMore
+}
+
+// negated returns an error if an unquoted value starts with "! ". YAML takes that for an empty tag and
+// drops it, which would invert a condition.
+func negated(n *yaml.Node, lines []string) error {
+	if n.Kind == yaml.ScalarNode && n.Line <= len(lines) {
+		line := []rune(strings.TrimPrefix(lines[n.Line-1], "\ufeff"))
+		if at := n.Column - 1; at+1 < len(line) && line[at] == '!' && unicode.IsSpace(line[at+1]) {
+			return fmt.Errorf("line %d has a value that starts with !, so it needs quotes", n.Line)
+		}
+	}
+	for _, child := range n.Content {
+		if err := negated(child, lines); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // culprits lists common mistakes for which the yaml package reports something else. Each pattern
@@ -50,13 +68,14 @@ var culprits = []struct {
 	{regexp.MustCompile(`(?m)^\s*(//|/\*)`), "is a comment of another language: start comments with #"},
 	{regexp.MustCompile(`[\x{00A0}\x{200B}-\x{200F}\x{2028}-\x{202F}\x{3000}\x{FEFF}]`), "has an invisible character, as text from a web page often does: type a plain space"},
 	{regexp.MustCompile(`[“”„‘’]`), "has typographic quotes: use plain ones"},
+	{regexp.MustCompile(`: +\*([.,/} \r\n]|$)`), "has a value that starts with *, so it needs quotes"},
 }
 
 // Explain rewrites an error of the yaml package in plain English.
 func Explain(err error, text []byte) error {
 	for _, c := range culprits {
 		if at := c.pattern.FindIndex(text); at != nil {
-			return fmt.Errorf("line %d %s", 1+bytes.Count(text[:at[1]], []byte{'\n'}), c.problem)
+			return fmt.Errorf("line %d %s", 1+bytes.Count(bytes.TrimRight(text[:at[1]], "\r\n"), []byte{'\n'}), c.problem)
 		}
 	}
 	message := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "yaml: "), "unmarshal errors:\n  ")
