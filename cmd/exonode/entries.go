@@ -157,7 +157,10 @@ func (a *app) getCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.show(v, func(p *page) { printEntry(p, v) })
+			return a.show(v, func(p *page) {
+				printEntry(p, v)
+				printApprovers(ctx, p, c, &e.Header)
+			})
 		}),
 	}
 	r.register(cmd)

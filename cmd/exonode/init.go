@@ -42,8 +42,8 @@ On a terminal, init asks who the people are and what needs approval, and also wr
 policy.yaml. Any flag for the policy or principals skips the questions.
 
 With principals, the cluster authenticates callers. Their tokens and signing keys go to
---credentials. A policy with "protect" or "teams" adds its members, and principals for
-the missing roles except emergency.
+--credentials. A policy with "protect" or "teams" adds its members, who may submit and
+read, and principals for the missing roles except emergency.
 
 Without principals, the cluster is open permanently: anyone who reaches its API may do
 everything. Its nodes serve only this machine, unless they are started with --api-open.`,
@@ -119,6 +119,9 @@ func (a *app) initByInterview(ctx context.Context, f *initFlags) error {
 		return errors.Join(err, os.Remove(f.policy))
 	}
 	a.note("\nThe policy is in %s. Its first lines say how to change it.", f.policy)
+	if len(people) == 2 {
+		a.note("Every change needs both of you. If one loses their files, only `exonode cluster recover --grant` restores access.")
+	}
 	return nil
 }
 

@@ -95,14 +95,14 @@ For a cluster without tokens, in which anyone may do everything, answer: open`, 
 
 // askRules asks what needs approval among some people.
 func (v *interview) askRules(ctx context.Context, people []string) (*teamPlan, error) {
-	plan := &teamPlan{people: people, approvals: 1}
+	plan := &teamPlan{people: people}
 	var doubted string
 	err := v.ask(ctx, `What needs approval? List kinds of events, separated by commas, or * for everything.
 For example: app.deploy, payment.send if amount > 1000`, "Protect", "app.deploy", func(answer string) error {
 		plan.items = nil
 		for text := range strings.SplitSeq(answer, ",") {
 			what, condition, _ := strings.Cut(strings.TrimSpace(text), " if ")
-			plan.items = append(plan.items, gates.Protection{What: strings.Trim(what, ` "'`), If: strings.TrimSpace(condition)})
+			plan.items = append(plan.items, gates.Protection{What: strings.Trim(what, ` "'`), If: strings.TrimSpace(condition), Approvals: 1})
 		}
 		_, doubts, err := policyfile.Check(plan.document(), nil)
 		if bad, ok := errors.AsType[*policyfile.Error](err); ok {
@@ -114,15 +114,16 @@ For example: app.deploy, payment.send if amount > 1000`, "Protect", "app.deploy"
 		}
 		return err
 	})
-	if most := min(len(people)-1, gates.MaxApprovals); err == nil && most > 1 {
-		err = v.ask(ctx, "How many people must approve, besides the requester?", "Approvals", "1", func(answer string) error {
-			if plan.approvals, _ = strconv.Atoi(answer); plan.approvals < 1 || plan.approvals > most {
+	for i, most := 0, min(len(people)-1, gates.MaxApprovals); i < len(plan.items) && most > 1 && err == nil; i++ {
+		x := &plan.items[i]
+		err = v.ask(ctx, "How many people must approve "+policyfile.Selected(x)+", besides the requester?", "Approvals", "1", func(answer string) error {
+			if x.Approvals, _ = strconv.Atoi(answer); x.Approvals < 1 || x.Approvals > most {
 				return fmt.Errorf("enter a number from 1 to %d", most)
 			}
 			return nil
 		})
 	}
-	if err == nil && plan.approvals == 1 {
+	if err == nil && len(plan.single()) > 0 {
 		err = v.ask(ctx, `Applications and CI jobs submit as "`+application+`". A person who can use its token could request
 something in its name, and then approve it. To prevent that, its requests can need two approvals.`,
 			"Require two approvals for requests by "+application+"?", "yes", func(answer string) error {

@@ -77,7 +77,7 @@ principal that already had a key needs --voucher, as do some others (docs/APPROV
 		},
 	}
 	cmd.Flags().StringVar(&principal, "principal", "", "`name` of the principal (default: yours)")
-	cmd.Flags().StringVar(&voucher, "voucher", "", "`file` of the older key, or the output of a judge's \"exonode key vouch\"")
+	cmd.Flags().StringVar(&voucher, "voucher", "", "the older key's file, or the `text` printed by a judge's \"exonode key vouch\"")
 	return cmd
 }
 

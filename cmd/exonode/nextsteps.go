@@ -35,8 +35,8 @@ func printNextSteps(p *page, policy *gates.Policy, dir string, founders []founde
 	}
 }
 
-// threshold matches a condition such as "amount > 1000".
-var threshold = regexp.MustCompile(`^(\w+) *>=? *(\d{1,9})$`)
+// threshold matches a condition such as "amount > 1000", also before "||".
+var threshold = regexp.MustCompile(`^(\w+) *>=? *(\d{1,9})( *\|\||$)`)
 
 // sampleEvent returns an item of the protect list, and the flags of submit for an event that it selects.
 // Built-in kinds require certain fields, so the flags have placeholders unless the policy has a kind of its own.

@@ -200,6 +200,17 @@ func (a *app) doubt(ctx context.Context, c *client.Client, path string, document
 	return nil
 }
 
+// noteRivals warns about pending amendments, since only one amendment of a policy can take effect.
+func (a *app) noteRivals(ctx context.Context, c *client.Client) error {
+	requests, err := c.Requests(ctx)
+	for _, r := range requests {
+		if r.Workspace == catalog.SystemWorkspace && r.Gate == catalog.GateGovernanceAmend && r.State != "over" {
+			a.note("warning: request %d also amends the policy, and whichever takes effect first ends the other. To keep both changes, put them in one file, and withdraw or reject request %[1]d", r.Sequence)
+		}
+	}
+	return err
+}
+
 // checkView is the outcome of policy check.
 type checkView struct {
 	OK   bool        `json:"ok"`
@@ -314,6 +325,9 @@ docs/APPROVALS.md.`,
 			}
 			if err == nil {
 				err = a.doubt(ctx, c, args[0], document)
+			}
+			if err == nil {
+				err = a.noteRivals(ctx, c)
 			}
 			cancel()
 			if err != nil {

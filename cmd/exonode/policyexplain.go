@@ -128,6 +128,12 @@ func sketch(ctx context.Context, c *client.Client) (s gates.State, err error) {
 			}
 		}
 	}
+	for _, name := range policy.Declared() { // if the cluster doesn't list it, it is retired
+		if !slices.ContainsFunc(kinds, func(k client.Kind) bool { return k.Name == name }) {
+			set, _ = set.Register(name, "", nil) // the cluster's catalog has room for it
+			set, _ = set.Retire(name)
+		}
+	}
 	me, err := c.WhoAmI(ctx)
 	if err != nil || me.Open {
 		return gates.Sketch(policy, set, nil), err
@@ -261,14 +267,14 @@ func outlook(s gates.State, e gates.Event) (c explained) {
 	o := s.Foresee(e)
 	switch o.Refused {
 	case gates.ReasonKindUnknown:
-		return explained{Decision: refuse, Why: []string{"the kind is unknown: name it under protect or kinds, or register it"}}
+		return explained{Decision: refuse, Why: []string{"the kind is unknown or retired: name it under protect or kinds, or register it"}}
 	case gates.ReasonNoGate:
 		return explained{Decision: refuse, Why: []string{gates.ErrNeedsGate.Error()}}
 	}
 	c.Decision = o.Verdict.Decision.String()
 	reasons := slices.DeleteFunc(o.Verdict.Reasons, func(r string) bool { return r == gates.ReasonProtected || r == gates.ReasonFactUnknown })
 	if len(reasons) > 0 {
-		c.Why = append(c.Why, gates.Explain(reasons))
+		c.Why = append(c.Why, explainFor(e.Workspace, reasons))
 	}
 	byRole := o.Needs
 	if byRole.Teams = nil; byRole.Count > 0 {
@@ -281,6 +287,16 @@ func outlook(s gates.State, e gates.Event) (c explained) {
 		c.Asks = append(c.Asks, "then a wait of "+policyfile.FormatDuration(o.Needs.Wait))
 	}
 	return c
+}
+
+// explainFor explains a verdict's reasons. For the cluster's own changes, scores are only
+// the means by which a policy requires approval.
+func explainFor(workspace string, reasons []string) string {
+	others := slices.DeleteFunc(slices.Clone(reasons), func(r string) bool { return strings.HasSuffix(r, ">elevate") })
+	if workspace == catalog.SystemWorkspace && len(others) < len(reasons) {
+		reasons = append([]string{gates.ReasonApproval}, others...)
+	}
+	return gates.Explain(reasons)
 }
 
 func among(names []string) string {

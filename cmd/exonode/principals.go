@@ -59,6 +59,7 @@ func foundersFor(policy *gates.Policy, everyRole bool, named []founder) []founde
 	}
 	for _, t := range policy.Teams {
 		for _, name := range t.Members {
+			add(name, gates.Submitter, gates.Reader)
 			add(name, gates.TeamRole(t.Name))
 		}
 	}

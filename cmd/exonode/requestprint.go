@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
@@ -136,4 +138,22 @@ func (v *amendsView) print(p *page) {
 		p.printf("  The amendment was written for policy %d, so it cannot take effect.\n", v.From)
 	}
 	p.indent(differenceText(v.Changes))
+}
+
+// printApprovers prints the approvals of an entry's request, as far as the caller may read them.
+func printApprovers(ctx context.Context, p *page, c *client.Client, h *chain.Header) {
+	request := gates.BasisOf(h.Verdict).Request
+	if request == 0 {
+		return
+	}
+	p.field("request", fmt.Sprint(request))
+	approvals := client.ListQuery{Filter: chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindGovernanceApprove}, From: request, To: h.Sequence}
+	for e, err := range c.List(ctx, approvals) {
+		var given struct{ Reason string }
+		if err != nil {
+			p.field("approved", "unknown: "+err.Error())
+		} else if e.Header.Subject == fmt.Sprint(request) && e.Envelope != nil && json.Unmarshal(e.Envelope.Payload, &given) == nil {
+			printApproval(p, client.Approval{Sequence: e.Sequence, Principal: e.Header.Principal, Reason: given.Reason})
+		}
+	}
 }

@@ -79,7 +79,7 @@ func waitingRequest(ctx context.Context, c *client.Client, seq uint64) (*request
 	if p.DeclaredEffect != nil {
 		v.Event.Effect = api.FormatEffect(*p.DeclaredEffect)
 	}
-	v.Held = heldBy(e.Header.Verdict)
+	v.Held = heldBy(&p, e.Header.Verdict)
 	if p.Workspace == catalog.SystemWorkspace {
 		if p.Kind == catalog.KindGovernanceAmend || p.Kind == catalog.KindGovernanceSupersede {
 			v.Amends = amends(ctx, c, p.Payload)
@@ -117,9 +117,12 @@ func amends(ctx context.Context, c *client.Client, payload []byte) *amendsView {
 }
 
 // heldBy explains why a gate required approval.
-func heldBy(v *chain.Verdict) string {
+func heldBy(p *fsm.Proposal, v *chain.Verdict) string {
 	if v == nil {
 		return ""
+	}
+	if p.Workspace == catalog.SystemWorkspace && !gates.IsPermit(p.Workspace, p.Kind) {
+		return explainFor(p.Workspace, v.Reasons)
 	}
 	text := gates.Explain(v.Reasons)
 	if effect := api.FormatEffect(v.Effective); effect != "" {

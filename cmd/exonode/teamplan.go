@@ -15,9 +15,8 @@ const application = "ci"
 type teamPlan struct {
 	// people are at least two.
 	people []string
-	// items say what is protected, with What and If only.
-	items     []gates.Protection
-	approvals int
+	// items say what is protected, without By.
+	items []gates.Protection
 	// sharedToken is set if the people may have the application's token. One approval of its request
 	// could then be the requester's own, so it needs two.
 	sharedToken bool
@@ -30,6 +29,11 @@ func (t *teamPlan) founders() (all []founder) {
 		all = append(all, founder{name: name, roles: roles})
 	}
 	return append(all, founder{name: application, roles: []gates.Role{gates.Submitter, gates.Reader}})
+}
+
+// single returns the items that need only one approval.
+func (t *teamPlan) single() []gates.Protection {
+	return slices.DeleteFunc(slices.Clone(t.items), func(x gates.Protection) bool { return x.Approvals > 1 })
 }
 
 // document returns the policy file.
@@ -59,11 +63,11 @@ protect:
 		p.printf("  - {what: %q%s, approvals: %d, by: reviewers}\n", what, condition, approvals)
 	}
 	for _, x := range t.items {
-		item(x.What, x.If, t.approvals)
+		item(x.What, x.If, x.Approvals)
 	}
 	if t.sharedToken {
 		p.printf("  # With the token of %s, a reviewer could approve their own request. So it needs two approvals.\n", application)
-		for _, x := range t.items {
+		for _, x := range t.single() {
 			condition := "event.principal == '" + application + "'"
 			if x.If != "" {
 				condition += " && (" + x.If + ")"

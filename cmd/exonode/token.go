@@ -77,12 +77,17 @@ func (a *app) doubtPrincipal(ctx context.Context, c *client.Client, name string)
 	}
 	var names []string
 	for _, p := range all {
-		if len(p.Grants) > 0 {
+		if len(p.Grants)+len(p.Teams) > 0 {
 			names = append(names, p.Name)
 		}
 	}
-	if len(names) > 0 && !slices.Contains(names, name) {
-		a.note("%s has no role: the nearest name that has one is %s", name, gates.Nearest(name, names))
+	if len(names) == 0 || slices.Contains(names, name) {
+		return
+	}
+	if meant := gates.Similar(name, names); meant != "" {
+		a.note("%s has no role: the nearest name that has one is %s", name, meant)
+	} else {
+		a.note("%s has no role or team yet: `exonode grant add` gives one", name)
 	}
 }
 

@@ -65,6 +65,8 @@ func amendError(err error) error {
 		e.Field, e.Hint = "policy", "remove `signed`, `protect` and `teams`: they need a cluster that was created with `exonode init --principals`"
 	case errors.Is(err, gates.ErrKeyless):
 		e.Field, e.Hint = "policy", pipeline.KeylessHint
+	case errors.Is(err, gates.ErrSeparation):
+		e.Field, e.Hint = "policy", "revoke one of these roles, or add `separation: dynamic`; to try the policy on a new cluster, run `exonode dev --policy FILE`"
 	case errors.Is(err, gates.ErrHolders):
 		e.Field, e.Hint = "policy", "grant the roles first, to principals with registered keys, or require fewer approvals"
 	case errors.Is(err, gates.ErrUntried):

@@ -73,7 +73,7 @@ func (r *Request) text() string {
 	text := fmt.Sprintf("Request %d by %s in %s: %s\n", r.Sequence, literal(r.Actor), literal(r.Cluster+"/"+r.Workspace), what)
 	switch {
 	case r.ended():
-		return text + "It " + literal(r.Outcome) + "."
+		return text + "Outcome: " + literal(r.Outcome)
 	case r.Lacks == "":
 		return text + "It is approved, and has not committed yet."
 	}

@@ -76,7 +76,7 @@ func TestUserTextStaysText(t *testing.T) {
 		Cluster: "shop", Sequence: 7, Workspace: "prod", Kind: "app.deploy", Actor: "ci", Subject: "`<!channel>\n[a](b) & \u202e",
 		Outcome: "was rejected by ann: " + strings.Repeat("x", 1000),
 	}
-	want := "Request 7 by `ci` in `shop/prod`: `app.deploy` `'&lt;!channel&gt;\\n[a](b) &amp; \\u202e`\nIt `was rejected by ann: " + strings.Repeat("x", 279) + "…`."
+	want := "Request 7 by `ci` in `shop/prod`: `app.deploy` `'&lt;!channel&gt;\\n[a](b) &amp; \\u202e`\nOutcome: `was rejected by ann: " + strings.Repeat("x", 279) + "…`"
 	if got := r.text(); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

@@ -14,7 +14,7 @@ teams:
 # Each payment counts on its own: small ones aren't added up.
 protect:
   - what: payment.send
-    if: amount > 1000
+    if: amount > 1000 || amount < 0
     approvals: 2
     by: finance
 
