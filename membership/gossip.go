@@ -8,7 +8,6 @@ import (
 	"log"
 	"log/slog"
 	"maps"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -222,7 +221,7 @@ func (g *Gossip) memberlistConfig() (*memberlist.Config, error) {
 	c.Label = g.cfg.Genesis.String()
 	c.SecretKey = g.cfg.Key
 	c.Transport = g.cfg.Transport
-	c.Logger = log.New(gossipLog{g.cfg.Log}, "", 0)
+	c.Logger = log.New(&gossipLog{log: g.cfg.Log}, "", 0)
 	c.LogOutput = nil
 	// Packets of a few hundred bytes hardly shrink, and compressing each one allocates a table
 	// of 64 KiB. Compressed packets from other nodes can still be read.
@@ -449,31 +448,4 @@ func (d *gossipDelegate) NotifyMerge(peers []*memberlist.Node) error {
 		refused = err
 	}
 	return refused
-}
-
-// gossipLog converts memberlist's log lines to records with a constant message.
-type gossipLog struct{ log *slog.Logger }
-
-func (l gossipLog) Write(line []byte) (int, error) {
-	text := strings.TrimSpace(string(line))
-	if strings.Contains(text, net.ErrClosed.Error()) {
-		return len(line), nil // expected: this node closed it
-	}
-	level := slog.LevelInfo
-	// Most of what memberlist calls an error is an invalid packet from another host.
-	for prefix, as := range map[string]slog.Level{
-		"[DEBUG]": slog.LevelDebug,
-		"[INFO]":  slog.LevelDebug,
-		"[WARN]":  slog.LevelInfo,
-		"[ERR]":   slog.LevelWarn,
-		"[ERROR]": slog.LevelWarn,
-	} {
-		if rest, ok := strings.CutPrefix(text, prefix); ok {
-			text, level = strings.TrimSpace(rest), as
-			break
-		}
-	}
-	text = strings.TrimSpace(strings.TrimPrefix(text, "memberlist:"))
-	l.log.Log(context.Background(), level, "gossip", "detail", text)
-	return len(line), nil
 }

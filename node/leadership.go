@@ -30,6 +30,7 @@ type leadership struct {
 	checkpoints *checkpoints.Service
 	planner     *planner
 	webhook     *webhook.Sender
+	leaders     leaderLog
 }
 
 const (
@@ -58,6 +59,7 @@ func (l *leadership) run(ctx context.Context) error {
 	defer func() { stop() }()
 	for {
 		r := l.host.get()
+		l.leaders.see(r.leader(), r.CurrentTerm())
 		leading := r.State() == raft.Leader
 		switch {
 		case leading && r.CurrentTerm() != term:

@@ -12,8 +12,10 @@ import (
 // metrics contains what the node measures itself. The server adds metrics from the node's
 // status.
 type metrics struct {
-	snapshots     prometheus.Histogram
-	snapshotBytes prometheus.Gauge
+	snapshots      prometheus.Histogram
+	snapshotBytes  prometheus.Gauge
+	commits, syncs prometheus.Histogram
+	leaderChanges  prometheus.Counter
 }
 
 // newMetrics adds the node's metrics to a new registry. The pipeline and catch-up keep their own counters,
@@ -29,9 +31,23 @@ func (n *Node) newMetrics(registry *prometheus.Registry) *metrics {
 			Name: "exonode_snapshot_bytes",
 			Help: "Size of this node's newest snapshot.",
 		}),
+		commits: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name:    "exonode_raft_commit_seconds",
+			Help:    "Time from proposing a command as leader until it is committed and applied.",
+			Buckets: prometheus.ExponentialBuckets(0.00025, 2, 16),
+		}),
+		syncs: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name:    "exonode_raft_sync_seconds",
+			Help:    "Time to append to the raft log and sync it to disk.",
+			Buckets: prometheus.ExponentialBuckets(0.00025, 2, 16),
+		}),
+		leaderChanges: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "exonode_leader_changes_total",
+			Help: "Times that this node saw leadership pass to another node.",
+		}),
 	}
 	registry.MustRegister(
-		m.snapshots, m.snapshotBytes, shadowRules{n.pipeline.Shadows},
+		m.snapshots, m.snapshotBytes, m.commits, m.syncs, m.leaderChanges, vitals{n.process, n.host}, shadowRules{n.pipeline.Shadows},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
 	stats := n.pipeline.Stats()

@@ -142,6 +142,7 @@ func (n *Node) connect() (err error) {
 		NodeID: n.id, Log: host, Peer: peerCaller{trans}, Identify: n.access.Identify, Denied: n.access.denied,
 		View: store.view, Find: store.ledger.Find, Record: store.ledger.Record, Head: store.head,
 		Clock: n.clocks.Time, Steady: n.clocks.Steady, Limits: n.cfg.Limits, Logger: n.log,
+		Committed: func(took time.Duration) { host.metrics.commits.Observe(took.Seconds()) },
 	})
 	servePipeline(trans, n.pipeline)
 	n.reader = &reader{
@@ -178,6 +179,7 @@ func (n *Node) connect() (err error) {
 	n.operator.left, n.operator.end = context.WithCancel(context.Background())
 	registry := prometheus.NewRegistry()
 	host.metrics = n.newMetrics(registry)
+	n.leadership.leaders = leaderLog{log: n.log, name: n.net.nameOf, changes: host.metrics.leaderChanges}
 	n.server, err = server.New(server.Config{
 		Node: n, Access: n.access, PublicLog: n.cfg.API.PublicLog, Listener: n.net.apiListener, Connections: share.Clients,
 		TLS: n.cfg.API.TLS, Log: n.log, Registry: registry,

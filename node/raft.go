@@ -127,7 +127,11 @@ func (h *raftHost) startLocked() error {
 	if err != nil {
 		return fmt.Errorf("attach raft to the transport: %w", err)
 	}
-	r, err := raft.NewRaft(h.config(), h.fsm, rootedLog{h.stores.Log, h.stores.Manifests}, h.stores.Vote, snapshots{h.stores.Manifests, &h.unreadable}, session)
+	var log raft.LogStore = h.stores.Log
+	if h.metrics != nil {
+		log = timedLog{log, h.metrics.syncs}
+	}
+	r, err := raft.NewRaft(h.config(), h.fsm, rootedLog{log, h.stores.Manifests}, h.stores.Vote, snapshots{h.stores.Manifests, &h.unreadable}, session)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), session.Close())
 	}

@@ -121,9 +121,10 @@ func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	if err != nil {
 		return
 	}
-	var voters, missing float64
+	var voters, dead, missing float64
 	for _, m := range s.Members {
 		voters += flag(m.Suffrage == "voter")
+		dead += flag(m.Suffrage == "voter" && silent(m))
 	}
 	if p := s.CatchUp; p != nil && p.Want > p.Have {
 		missing = float64(p.Want - p.Have)
@@ -139,7 +140,13 @@ func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	gauge("exonode_is_leader", "1 if this node is the leader.", flag(s.State == "Leader"))
 	gauge("exonode_has_leader", "1 if this node knows a leader.", flag(s.Leader != ""))
 	gauge("exonode_members_voters", "Number of voters.", voters)
+	gauge("exonode_members_dead_voters", "Voters that miss the leader's heartbeats or, on other nodes, that gossip doesn't report as alive.", dead)
 	gauge("exonode_catchup_missing", "Entries that the node must still fetch to catch up.", missing)
+}
+
+// silent reports whether a member seems to be down. Only the leader knows its last contact.
+func silent(m Member) bool {
+	return m.LastContact > 0 || m.LastContact < 0 && m.Gossip != "alive"
 }
 
 func flag(b bool) float64 {

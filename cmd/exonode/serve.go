@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
@@ -85,6 +86,7 @@ each other by --seeds or --mdns. See docs/OPERATIONS.md.`,
 			if err != nil {
 				return err
 			}
+			logStart(cfg)
 			for _, w := range openSecrets(cmd) {
 				logger.Warn(w)
 			}
@@ -181,6 +183,16 @@ func (f *serveFlags) check() error {
 		}
 	}
 	return errors.Join(checkLoopback("--pprof", f.pprof), checkLoopback("--chaos", f.chaos))
+}
+
+// logStart writes the log's first line. It has the addresses as configured, since nothing listens yet.
+func logStart(cfg node.Config) {
+	dir, err := filepath.Abs(cfg.DataDir)
+	if err != nil || cfg.DataDir == "" {
+		dir = cfg.DataDir
+	}
+	cfg.Logger.Info("starting", "version", cfg.Version, "build", cfg.Build, "data", dir,
+		"peer_listen", cfg.Listen.Peer, "gossip_listen", cfg.Listen.Gossip, "api_listen", cfg.API.Listen)
 }
 
 // fatal returns the function that ends the process after a store failed. Several goroutines may call

@@ -3,20 +3,16 @@
 package raftlog
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-)
 
-// every is the time between two lines with the same message about the same peer. Raft repeats some
-// of them several times per second for as long as a peer is down.
-const every = time.Minute
+	"github.com/exonode/exonode/internal/repeats"
+)
 
 // Levels says at which level to log raft's lines. Levels that it lacks become Debug.
 type Levels map[hclog.Level]slog.Level
@@ -24,23 +20,15 @@ type Levels map[hclog.Level]slog.Level
 // New returns a logger for raft. It adds prefix to each message.
 func New(log *slog.Logger, prefix string, levels Levels) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Debug, Output: io.Discard})
-	l.RegisterSink(&sink{log: log, prefix: prefix, levels: levels, lines: make(map[string]*line)})
+	l.RegisterSink(&sink{log: log, prefix: prefix, levels: levels})
 	return l
 }
 
 type sink struct {
-	log    *slog.Logger
-	prefix string
-	levels Levels
-
-	mu    sync.Mutex // guards lines
-	lines map[string]*line
-}
-
-// line is a message about a peer.
-type line struct {
-	logged  time.Time
-	repeats int // since then
+	log     *slog.Logger
+	prefix  string
+	levels  Levels
+	repeats repeats.Filter
 }
 
 // Accept implements hclog.SinkAdapter.
@@ -58,32 +46,7 @@ func (s *sink) Accept(_ string, from hclog.Level, msg string, args ...any) {
 		}
 		attrs = append(attrs, a)
 	}
-	if level > slog.LevelDebug {
-		repeats, due := s.due(msg + "\x00" + peer)
-		if !due {
-			level = slog.LevelDebug
-		} else if repeats > 0 {
-			attrs = append(attrs, slog.Int("repeats", repeats))
-		}
-	}
-	s.log.LogAttrs(context.Background(), level, s.prefix+msg, attrs...)
-}
-
-// due reports whether to log a line now. If so, it returns how often the line was repeated since it
-// was last logged.
-func (s *sink) due(text string) (repeats int, due bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	l, now := s.lines[text], time.Now()
-	if l != nil && now.Sub(l.logged) < every {
-		l.repeats++
-		return 0, false
-	}
-	if l != nil {
-		repeats = l.repeats
-	}
-	s.lines[text] = &line{logged: now}
-	return repeats, true
+	s.repeats.Log(s.log, msg+"\x00"+peer, level, s.prefix+msg, attrs...)
 }
 
 // key renames the keys that every log line of a node has already, and "from" if it is an index: it

@@ -80,6 +80,8 @@ type Config struct {
 	// entries, or the event was refused before its gate. Any goroutine may call Denied, and it
 	// must not block.
 	Denied func(Denial)
+	// Committed, if not nil, is called with the time that raft took to commit and apply a command.
+	Committed func(time.Duration)
 	// Head returns the head of what this node has applied.
 	Head func() chain.Head
 	// Clock returns the time to stamp entries with.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -26,6 +27,7 @@ type command struct {
 	reads []*read
 	// revision is the governance revision at which the events were evaluated.
 	revision uint64
+	proposed time.Time
 }
 
 // propose takes a group from the queue, evaluates it and hands it to raft. It returns false if
@@ -79,7 +81,7 @@ func (p *Pipeline) propose() bool {
 		}
 		return false
 	}
-	c := command{items: items, revision: view.Revision(), reads: p.reads.takeAll()}
+	c := command{items: items, revision: view.Revision(), reads: p.reads.takeAll(), proposed: time.Now()}
 	c.future = p.cfg.Log.Apply(encoded, enqueueTimeout)
 	p.stats.Commands.Add(1)
 	p.stats.Events.Add(uint64(len(items)))
@@ -194,6 +196,9 @@ func (p *Pipeline) reap() {
 func (p *Pipeline) land(c command) {
 	err := c.future.Error()
 	if err == nil {
+		if p.cfg.Committed != nil {
+			p.cfg.Committed(time.Since(c.proposed))
+		}
 		if result, ok := c.future.Response().(*fsm.BatchResult); ok && len(result.Results) == len(c.items) {
 			p.answer(c, result)
 			return

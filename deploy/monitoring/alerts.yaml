@@ -1,0 +1,131 @@
+# Prometheus alert rules for one cluster. They expect a scrape job named exonode with each node's API
+# address as a target. For another cluster, copy the file, and change the names of the group and the job.
+groups:
+  - name: exonode
+    rules:
+      - alert: ExonodeNodeDown
+        expr: up{job="exonode"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} does not answer scrapes.'
+          description: Start the node, or restore its connection.
+
+      - alert: ExonodeNoLeader
+        expr: max by (job) (exonode_has_leader{job="exonode"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No node knows a leader, so no event commits.
+          description: Start a quorum of the voters. `exonode status` shows which are missing.
+
+      - alert: ExonodeAllNodesDown
+        expr: absent(up{job="exonode"} == 1)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No node answers scrapes.
+          description: Start the nodes, or check the scrape job, which must be named exonode.
+
+      - alert: ExonodeDeadVoter
+        expr: exonode_members_dead_voters{job="exonode"} > 0 and exonode_is_leader{job="exonode"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The leader does not reach {{ $value }} of the voters.
+          description: Start or replace them before another one fails. `exonode status` names them.
+
+      - alert: ExonodeNodeCutOff
+        expr: exonode_raft_heartbeat_age_seconds{job="exonode"} > 10
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has not heard from a leader for {{ $value | humanizeDuration }}.'
+          description: Check the network between the peer addresses. A new node must fetch the chain first.
+
+      - alert: ExonodeLeaderFlapping
+        expr: max by (job) (increase(exonode_leader_changes_total{job="exonode"}[15m])) > 5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The leader changed more than five times in 15 minutes.
+          description: Check for slow disks, packet loss and overloaded hosts.
+
+      - alert: ExonodeSlowCommits
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(exonode_raft_commit_seconds_bucket{job="exonode"}[5m]))) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: One in 100 commits on {{ $labels.instance }} takes over {{ $value | humanizeDuration }}.
+          description: Check the disks of the voters, and the network between them.
+
+      - alert: ExonodeSlowDisk
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(exonode_raft_sync_seconds_bucket{job="exonode"}[5m]))) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: One in 100 syncs on {{ $labels.instance }} takes over {{ $value | humanizeDuration }}.
+          description: Move the data directory to a faster disk, or other work off this one.
+
+      - alert: ExonodeDiskLow
+        expr: exonode_disk_free_bytes{job="exonode"} / exonode_disk_size_bytes{job="exonode"} < 0.15
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left.'
+          description: Enlarge the disk. The chain never shrinks.
+
+      - alert: ExonodeDiskAlmostFull
+        expr: exonode_disk_free_bytes{job="exonode"} < 512 * 1024 * 1024
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk left.'
+          description: Make room now. A node stops when its disk is full.
+
+      - alert: ExonodeClockOffset
+        expr: abs(exonode_clock_ahead_seconds{job="exonode"}) >= 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}.
+          description: Set up time synchronisation. A node that is 10 s off does not lead.
+
+      - alert: ExonodeCertificateExpiring
+        expr: exonode_certificate_expiry_time_seconds{job="exonode"} - time() < 14 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The API certificate of {{ $labels.instance }} expires within 14 days, or has expired.
+          description: Renew the files of --tls-cert and --tls-key. The node reloads them.
+
+      - alert: ExonodeCheckpointsBlocked
+        expr: exonode_checkpoint_blocked{job="exonode"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} reports that no newer checkpoint becomes final.'
+          description: '`exonode status` says which voter does not cosign, and why.'
+
+      - alert: ExonodeFinalityLag
+        expr: exonode_checkpoint_final_size{job="exonode"} < exonode_chain_entries{job="exonode"} offset 5m
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has entries that are not final after five minutes.'
+          description: '`exonode status` says which voter does not cosign, and why.'
+
+      - alert: ExonodeSnapshotsFailing
+        expr: increase(exonode_snapshot_failures_total{job="exonode"}[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} failed to take a snapshot, so its log grows and keeps redacted payloads.'
+          description: Check the disk with the data directory.
+
+      - alert: ExonodeMixedBuilds
+        expr: count by (job) (count by (job, version, build) (exonode_build_info{job="exonode"})) > 1
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: The nodes have run different builds for six hours.
+          description: Finish the upgrade, or roll it back.

@@ -1,0 +1,39 @@
+# Run with `promtool test rules alerts_test.yaml`. These cases cover the rules that combine several series.
+rule_files: [alerts.yaml]
+tests:
+  - name: a voter dies, and later the quorum is lost
+    interval: 1m
+    input_series:
+      - {series: 'up{job="exonode", instance="a"}', values: 1x20}
+      - {series: 'up{job="exonode", instance="b"}', values: 1x4 0x15}
+      - {series: 'exonode_is_leader{job="exonode", instance="a"}', values: 1x14 0x5}
+      - {series: 'exonode_has_leader{job="exonode", instance="a"}', values: 1x14 0x5}
+      - {series: 'exonode_members_dead_voters{job="exonode", instance="a"}', values: 0x4 1x9 2x5}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+      - expr: &firing count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="ExonodeNodeDown"}', value: 1}
+          - {labels: '{alertname="ExonodeDeadVoter"}', value: 1}
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ExonodeNodeDown"}', value: 1}
+          - {labels: '{alertname="ExonodeNoLeader"}', value: 1}
+
+  - name: checkpoints trail a growing chain, and later stall while the disk fills
+    interval: 1m
+    input_series:
+      - {series: 'up{job="exonode", instance="a"}', values: 1x40}
+      - {series: 'exonode_chain_entries{job="exonode", instance="a"}', values: 10+1000x40}
+      - {series: 'exonode_checkpoint_final_size{job="exonode", instance="a"}', values: 0+1000x20 20000x19}
+      - {series: 'exonode_disk_size_bytes{job="exonode", instance="a"}', values: 10000000000x40}
+      - {series: 'exonode_disk_free_bytes{job="exonode", instance="a"}', values: 5000000000x20 1000000000x19}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 20m, exp_samples: []}
+      - expr: *firing
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="ExonodeFinalityLag"}', value: 1}
+          - {labels: '{alertname="ExonodeDiskLow"}', value: 1}

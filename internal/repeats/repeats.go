@@ -1,0 +1,62 @@
+// Package repeats keeps a log readable while a library repeats a message, as raft and gossip do for
+// as long as a peer is down.
+package repeats
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+)
+
+const (
+	// every is the time between two lines with the same key.
+	every = time.Minute
+	// maxKeys bounds memory, since keys can come from the network.
+	maxKeys = 1024
+)
+
+// Filter logs each kind of line once per minute. The zero value is ready, and safe for concurrent use.
+type Filter struct {
+	mu    sync.Mutex // guards lines
+	lines map[string]*line
+}
+
+type line struct {
+	logged  time.Time
+	repeats int // since then
+}
+
+// Log logs a line. If a line with the same key was logged within the last minute, it lowers the level
+// to Debug. The next line at the full level counts these lines in the attribute "repeats".
+func (f *Filter) Log(log *slog.Logger, key string, level slog.Level, msg string, attrs ...slog.Attr) {
+	if level > slog.LevelDebug {
+		repeats, due := f.due(key)
+		if !due {
+			level = slog.LevelDebug
+		} else if repeats > 0 {
+			attrs = append(attrs, slog.Int("repeats", repeats))
+		}
+	}
+	log.LogAttrs(context.Background(), level, msg, attrs...)
+}
+
+// due reports whether to log a line now. If so, it returns how often the line was repeated since it
+// was last logged.
+func (f *Filter) due(key string) (repeats int, due bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	l, now := f.lines[key], time.Now()
+	if l != nil && now.Sub(l.logged) < every {
+		l.repeats++
+		return 0, false
+	}
+	if l != nil {
+		repeats = l.repeats
+	}
+	if f.lines == nil || len(f.lines) >= maxKeys {
+		f.lines = make(map[string]*line)
+	}
+	f.lines[key] = &line{logged: now}
+	return repeats, true
+}
