@@ -17,6 +17,7 @@ import (
 
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/discovery"
+	"github.com/exonode/exonode/internal/logtail"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/raftstore"
@@ -55,8 +56,17 @@ type Config struct {
 	WrapStores func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore)
 	// Platform replaces parts of the operating system. Nil fields keep the real ones.
 	Platform Platform
+	Diagnostics
+}
+
+// Diagnostics is what a node reports about how it was started. It doesn't affect how the node behaves.
+type Diagnostics struct {
 	// Sources lists where the configuration came from, for boot.config.
 	Sources []string
+	// Settings are the flags by name, without secrets, for `exonode debug`.
+	Settings map[string]string
+	// LogTail, if not nil, has wrapped Logger. Otherwise the node wraps Logger in a tail of its own.
+	LogTail *logtail.Tail
 }
 
 // Listen contains the addresses for connections from other nodes, as host:port. An empty host
@@ -136,6 +146,10 @@ func (c *Config) setDefaults() {
 	c.Storage.SnapshotBytes = cmp.Or(c.Storage.SnapshotBytes, 64<<20)
 	c.Storage.SnapshotLogs = cmp.Or(c.Storage.SnapshotLogs, 16384)
 	c.Timing = cmp.Or(c.Timing, LAN())
+	if c.LogTail == nil && c.Logger != nil {
+		c.LogTail = new(logtail.Tail)
+		c.Logger = c.LogTail.Wrap(c.Logger)
+	}
 	if fatal := c.Fatal; c.Platform.Ledger == nil {
 		c.Platform.Ledger = func(o *ledger.Options) { o.Fatal = fatal }
 	}

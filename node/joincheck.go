@@ -2,6 +2,8 @@ package node
 
 import (
 	"context"
+	"crypto/ed25519"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -32,21 +34,29 @@ func (nobody) Removed(string) bool                 { return false }
 // Both sides prove theirs, as when a node joins. CheckSeed uses a temporary key, and requests
 // nothing. Errors wrap membership.ErrWrongSecret or ErrForeignCluster, or say that no node
 // answered.
-func CheckSeed(ctx context.Context, cluster *ClusterFile, seed string) (err error) {
+func CheckSeed(ctx context.Context, cluster *ClusterFile, seed string) error {
+	return visitSeed(cluster, seed, func(t *transport.Transport, addr string) error {
+		hello, err := json.Marshal(membership.Hello{
+			Genesis: cluster.Hash, Self: membership.Member{NodeID: t.NodeID(), ServerID: string(t.ServerID())}, State: membership.Forming,
+		})
+		if err != nil {
+			return err
+		}
+		// Both sides prove the secret while they connect. The answer to the greeting adds nothing.
+		_, _, err = callAt(ctx, t, addr, membership.MethodHello, hello)
+		return err
+	})
+}
+
+// visitSeed calls visit with a seed's address, and a transport that has a temporary key.
+func visitSeed(cluster *ClusterFile, seed string, visit func(t *transport.Transport, addr string) error) (err error) {
 	where, err := discovery.ParseSeed(seed, DefaultPeerPort)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	dir, err := os.MkdirTemp("", "exonode-join-*")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	identity, err := transport.CreateIdentity(dir)
-	if err != nil {
-		return err
-	}
-	incarnation, err := transport.CreateIncarnation(dir)
+	var key [ed25519.SeedSize]byte
+	rand.Read(key[:])
+	incarnation, err := transport.NewIncarnation()
 	if err != nil {
 		return err
 	}
@@ -56,7 +66,7 @@ func CheckSeed(ctx context.Context, cluster *ClusterFile, seed string) (err erro
 		return err
 	}
 	t, err := transport.New(transport.Config{
-		Identity: identity, Incarnation: incarnation, Listener: listener,
+		Identity: transport.NewIdentity(key), Incarnation: incarnation, Listener: listener,
 		Members: nobody{}, Resolve: func(string) (string, bool) { return "", false },
 		Secret: cluster.Secret, Genesis: cluster.Hash, Logger: slog.New(slog.DiscardHandler),
 	})
@@ -64,19 +74,11 @@ func CheckSeed(ctx context.Context, cluster *ClusterFile, seed string) (err erro
 		return errors.Join(err, listener.Close())
 	}
 	defer func() { err = errors.Join(err, t.Close()) }()
-	hello, err := json.Marshal(membership.Hello{
-		Genesis: cluster.Hash, Self: membership.Member{NodeID: identity.NodeID(), ServerID: string(t.ServerID())}, State: membership.Forming,
-	})
-	if err != nil {
-		return err
-	}
 	host := where.Name
 	if host == "" {
 		host = where.Addr.String()
 	}
-	// Both sides prove the secret while they connect. The answer to the greeting adds nothing.
-	_, _, err = callAt(ctx, t, net.JoinHostPort(host, strconv.Itoa(int(where.Port))), membership.MethodHello, hello)
-	return err
+	return visit(t, net.JoinHostPort(host, strconv.Itoa(int(where.Port))))
 }
 
 // CheckFresh returns an error if a node can't join with a data directory. The directory must be

@@ -88,6 +88,7 @@ func (n *network) listen(share conns.Shares) (err error) {
 	}
 	n.host.attach = func() (raftSession, error) { return n.trans.AttachRaft() }
 	n.stats = serve(n.trans, n.id, methodStats, n.localStats)
+	n.trans.Handle(transport.ClassJoin, methodAbout, n.about)
 	serveRanges(n.trans, n.store.ledger)
 	n.catchup, err = fsm.NewCatchup(n.store.fsm, &fetcher{trans: n.trans, peers: n.members.fetchPeers})
 	return err

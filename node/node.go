@@ -183,6 +183,7 @@ func (n *Node) connect() (err error) {
 	n.server, err = server.New(server.Config{
 		Node: n, Access: n.access, PublicLog: n.cfg.API.PublicLog, Listener: n.net.apiListener, Connections: share.Clients,
 		TLS: n.cfg.API.TLS, Log: n.log, Registry: registry,
+		Maintenance: newMaintenance(n.operator, registry),
 	})
 	return err
 }

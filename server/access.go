@@ -181,6 +181,9 @@ var needs = map[string]need{
 	"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo":      anybody,
 	"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo": anybody,
 
+	"POST /v1/debug":     operates,
+	"POST /v1/log-level": operates,
+
 	"POST /v1/events":            submits,
 	"OPTIONS /v1/events":         submits, // consent to deliveries, so only for senders that may deliver
 	"GET /v1/entries":            reads,

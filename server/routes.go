@@ -109,6 +109,9 @@ func (s *service) webRoutes() map[string]webRoute {
 		"GET /checkpoint":            s.getCheckpoint,
 		"GET /tile/":                 s.getTile,
 
+		"POST /v1/debug":     maintain(s, postDebug),
+		"POST /v1/log-level": maintain(s, postLogLevel),
+
 		"POST /witness/" + tlogwitness.Path: s.postAddCheckpoint,
 	}
 }

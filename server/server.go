@@ -47,6 +47,8 @@ const (
 type Config struct {
 	// Node is required.
 	Node Node
+	// Maintenance serves the routes for operators. If it is nil, they are unimplemented.
+	Maintenance Maintenance
 	// Listener is required by Run, which closes it. Call CheckListen before opening it.
 	Listener net.Listener
 	// Connections is the maximum number of connections; 0 is 1024. Further clients wait, or replace idle

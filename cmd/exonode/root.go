@@ -52,7 +52,7 @@ there. Flags override the environment, which overrides the file.
 
 Exit status: 0 success; 1 failure, or a failed check; 2 invalid command line or
 configuration; 3 a node's store failed; 4 partial success: some nodes are missing
-or not done (redact, status).`,
+or not done (redact, status, debug), or there are warnings (check).`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
@@ -71,6 +71,8 @@ or not done (redact, status).`,
 			a.started = true
 			if cmd.Name() != "serve" { // serve has a log, and handles SIGHUP itself
 				a.endOnHangup(cmd)
+			}
+			if cmd.Flags().Lookup("peer-listen") == nil { // serve and check report these themselves
 				for _, w := range openSecrets(cmd) {
 					a.note("warning: %s", w)
 				}
@@ -100,7 +102,7 @@ or not done (redact, status).`,
 		id, title string
 		commands  []*cobra.Command
 	}{
-		{"nodes", "Nodes:", []*cobra.Command{a.initCommand(), a.serveCommand(), a.devCommand(), a.agentCommand(), a.chaosCommand(), a.resetCommand()}},
+		{"nodes", "Nodes:", []*cobra.Command{a.initCommand(), a.checkCommand(), a.serveCommand(), a.devCommand(), a.agentCommand(), a.chaosCommand(), a.resetCommand()}},
 		{"events", "Events and entries:", []*cobra.Command{
 			a.submitCommand(), a.getCommand(), a.listCommand(), a.tailCommand(), a.headCommand(), a.lookupCommand(), a.catalogCommand(),
 			a.redactCommand(), a.holdCommand(),
@@ -111,7 +113,7 @@ or not done (redact, status).`,
 			a.loginCommand(), a.logoutCommand(),
 		}},
 		{"audit", "Audit:", []*cobra.Command{a.verifyCommand(), a.exportCommand(), a.checkpointCommand(), a.receiptCommand(), a.trustCommand(), a.monitorCommand(), a.evidenceCommand(), a.anchorCommand(), a.auditCommand(), a.benchCommand()}},
-		{"cluster", "Cluster:", []*cobra.Command{a.statusCommand(), a.clusterCommand()}},
+		{"cluster", "Cluster:", []*cobra.Command{a.statusCommand(), a.debugCommand(), a.clusterCommand()}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.id, Title: g.title})
 		for _, c := range g.commands {

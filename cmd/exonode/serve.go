@@ -18,6 +18,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/internal/certfile"
+	"github.com/exonode/exonode/internal/logtail"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/pipeline"
@@ -79,6 +80,8 @@ each other by --seeds or --mdns. See docs/OPERATIONS.md.`,
 			if err != nil {
 				return err
 			}
+			tail := new(logtail.Tail)
+			logger = tail.Wrap(logger)
 			if err := f.check(); err != nil {
 				return err
 			}
@@ -96,6 +99,7 @@ each other by --seeds or --mdns. See docs/OPERATIONS.md.`,
 			}
 			ctx := hangups(cmd.Context(), func() { f.reload(logger) })
 			cfg.Sources = sources(cmd, a.configFile)
+			cfg.Settings, cfg.LogTail = shownSettings(cmd), tail
 			cfg.Chaos = f.chaos != ""
 			n, err := boot(ctx, cfg)
 			if err != nil {

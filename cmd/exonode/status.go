@@ -197,12 +197,8 @@ two voters; 1 if it is down or no node responds.`,
 func (a *app) clusterStatus(cmd *cobra.Command) (*clusterView, error) {
 	ctx, cancel := a.request(cmd)
 	defer cancel()
-	if len(a.addrs) == 0 {
-		_, err := a.connect(ctx)
-		return nil, err
-	}
-	all := survey(ctx, a.addrs, a.withScheme, a.askStatus)
-	if err := surveyed(ctx, all); err != nil {
+	all, err := a.surveyNodes(ctx)
+	if err != nil {
 		return nil, err
 	}
 	v := newClusterView(all)

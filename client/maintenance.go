@@ -1,0 +1,62 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/exonode/exonode/api"
+)
+
+// Debug returns a node's recent log, metrics, profiles, settings and state, by file name. nodeID names any
+// member; "" is the node that responds. cpu is the duration of the CPU profile; 0 omits it. It requires the
+// operator role, but no quorum.
+func (c *Client) Debug(ctx context.Context, nodeID string, cpu time.Duration) (map[string][]byte, error) {
+	return post[map[string][]byte](ctx, c, "/v1/debug", api.DebugRequest{NodeID: nodeID, CPUSeconds: cpu.Seconds()})
+}
+
+// SetLogLevel sets a node's log level (debug, info, warn or error) until it restarts. nodeID and the
+// requirements are as for Debug.
+func (c *Client) SetLogLevel(ctx context.Context, nodeID, level string) error {
+	_, err := post[struct{}](ctx, c, "/v1/log-level", api.LogLevelRequest{NodeID: nodeID, Level: level})
+	return err
+}
+
+// maxMaintenance is the maximum size of a response to post, in bytes.
+const maxMaintenance = 64 << 20
+
+// post calls a plain route whose request and response are JSON.
+func post[A any](ctx context.Context, c *Client, path string, request any) (answer A, err error) {
+	body, err := json.Marshal(request)
+	if err != nil {
+		return answer, err
+	}
+	return try(ctx, c.Reader, once, func(ctx context.Context, ep *endpoint) (answer A, err error) {
+		req, err := http.NewRequestWithContext(ctx, http.MethodPost, ep.base+path, bytes.NewReader(body))
+		if err != nil {
+			return answer, err
+		}
+		req.Header.Set("Content-Type", "application/json")
+		if err := c.authorizeRequest(req); err != nil {
+			return answer, &api.Error{Code: api.Unauthorized, Message: err.Error()}
+		}
+		//exonode:exempt the node records the call as auth.decision
+		res, err := c.http.Do(req)
+		if err != nil {
+			return answer, err
+		}
+		defer res.Body.Close()
+		b, err := io.ReadAll(io.LimitReader(res.Body, maxMaintenance))
+		if err != nil {
+			return answer, err
+		}
+		if res.StatusCode != http.StatusOK {
+			return answer, refusal(res, b)
+		}
+		err = json.Unmarshal(b, &answer)
+		return answer, err
+	})
+}

@@ -1,0 +1,147 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/exonode/exonode/discovery"
+	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/transport"
+)
+
+// seedAnswer is what the node at one address of a seed said.
+type seedAnswer struct {
+	addr string
+	node.About
+	err error
+}
+
+// seedPatience is how long a seed's name may take to resolve, and its nodes to respond.
+const seedPatience = 5 * time.Second
+
+// askSeeds asks the nodes at all addresses of the seeds.
+func askSeeds(ctx context.Context, cluster *node.ClusterFile, seeds []string) []seedAnswer {
+	ctx, cancel := context.WithTimeout(ctx, seedPatience)
+	defer cancel()
+	answers := make([][]seedAnswer, len(seeds))
+	var wg sync.WaitGroup
+	for i, seed := range seeds {
+		wg.Go(func() {
+			addrs, err := resolveSeed(ctx, seed)
+			if err != nil {
+				answers[i] = []seedAnswer{{addr: seed, err: err}}
+				return
+			}
+			answers[i] = make([]seedAnswer, len(addrs))
+			for k, addr := range addrs {
+				wg.Go(func() {
+					about, err := node.AskSeed(ctx, cluster, addr)
+					answers[i][k] = seedAnswer{addr, about, err}
+				})
+			}
+		})
+	}
+	wg.Wait()
+	return slices.Concat(answers...)
+}
+
+func resolveSeed(ctx context.Context, text string) (addrs []string, err error) {
+	seed, err := discovery.ParseSeed(text, node.DefaultPeerPort)
+	ips := []netip.Addr{seed.Addr}
+	if err == nil && seed.Name != "" {
+		ips, err = net.DefaultResolver.LookupNetIP(ctx, "ip", seed.Name)
+	}
+	for _, ip := range ips {
+		addrs = append(addrs, netip.AddrPortFrom(ip.Unmap(), seed.Port).String())
+	}
+	return addrs, err
+}
+
+// judgeSeeds checks that the node can find its cluster. used says whether it was a member before.
+func judgeSeeds(seeds []seedAnswer, d node.Discovery, used bool) (found []finding) {
+	const check = "peers"
+	reached := false
+	for _, s := range seeds {
+		switch {
+		case s.err == nil:
+			reached = true
+			found = append(found, fine(check, "%s (%s) belongs to this cluster", s.addr, s.Name))
+		case errors.Is(s.err, membership.ErrWrongSecret), errors.Is(s.err, membership.ErrForeignCluster):
+			found = append(found, broken(check, "use the same cluster file as that node, or correct --seeds", "%s: %s", s.addr, seedProblem(s.err)))
+		case errors.Is(s.err, transport.ErrVersion): // see judgeVersions
+		default:
+			found = append(found, risky(check, "unless that node is this one or has yet to start, check its address and the firewalls", "%s: %s", s.addr, seedProblem(s.err)))
+		}
+	}
+	switch {
+	case !reached && !used && !d.MDNS && d.Expect == 0:
+		found = append(found, broken(check, "set --seeds to running nodes, or --bootstrap-expect to form a new cluster", "the node is new and has no cluster to join"))
+	case len(seeds) == 0 && !used && !d.MDNS && d.Expect > 1:
+		found = append(found, risky(check, "set --seeds or --mdns", "the node knows no others, and waits until they contact it"))
+	case len(seeds) == 0:
+		found = append(found, fine(check, "no seeds to ask"))
+	}
+	return found
+}
+
+func judgeVersions(seeds []seedAnswer, own string) finding {
+	const check, remedy = "versions", `run the same version on all nodes; see "Upgrade" in docs/OPERATIONS.md`
+	var others []string
+	for _, s := range seeds {
+		if errors.Is(s.err, transport.ErrVersion) {
+			return broken(check, remedy, "%s runs a version that can't work with %s", s.addr, own)
+		}
+		if s.err == nil && s.Version != own {
+			others = append(others, fmt.Sprintf("%s runs %s", s.Name, s.Version))
+		}
+	}
+	if len(others) > 0 {
+		return risky(check, remedy, "this is %s, but %s", own, strings.Join(others, ", "))
+	}
+	return fine(check, "this is %s, and no seed reports another version", own)
+}
+
+// A node warns if its clock is off by clockWarning, and doesn't lead if it is off by clockFailure.
+const (
+	clockWarning = time.Second
+	clockFailure = 10 * time.Second
+)
+
+// judgeClock compares the clock with the seeds' clocks, and with two times that must have passed.
+func judgeClock(seeds []seedAnswer, now, created, applied time.Time) finding {
+	const check, remedy = "clock", "synchronise the clocks of all nodes (NTP, chrony) before they start"
+	var offsets []time.Duration
+	for _, s := range seeds {
+		if s.err == nil { // the seed read its clock between Sent and Received
+			offsets = append(offsets, max(s.Sent.Sub(s.Clock), 0)+min(s.Received.Sub(s.Clock), 0))
+		}
+	}
+	if len(offsets) == 0 {
+		switch {
+		case applied.Sub(now) >= clockFailure:
+			return risky(check, remedy, "the data directory was written %v in the future", applied.Sub(now).Round(time.Second))
+		case created.Sub(now) >= clockFailure:
+			return risky(check, remedy, "the cluster file was created %v in the future", created.Sub(now).Round(time.Second))
+		}
+		return fine(check, "%s; no seed to compare it with", now.UTC().Format(time.RFC3339))
+	}
+	slices.Sort(offsets)
+	// Of two medians, take the smaller offset: one of two seeds may be wrong itself.
+	off := min(offsets[len(offsets)/2].Abs(), offsets[(len(offsets)-1)/2].Abs()).Round(time.Millisecond)
+	const text = "it differs from the seeds' clocks by %v"
+	switch {
+	case off >= clockFailure:
+		return broken(check, remedy, text, off)
+	case off >= clockWarning:
+		return risky(check, remedy, text, off)
+	}
+	return fine(check, text, off)
+}

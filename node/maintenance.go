@@ -1,0 +1,67 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/server"
+)
+
+// Calls between members on behalf of an operator.
+const (
+	methodDebug    = "debug"
+	methodLogLevel = "log-level"
+)
+
+// maintenance implements server.Maintenance. It relays requests to other members, whose APIs may listen on
+// loopback only.
+type maintenance struct {
+	*operator
+	metrics  prometheus.Gatherer
+	debug    memberCall[time.Duration, map[string][]byte]
+	logLevel memberCall[slog.Level, struct{}]
+}
+
+func newMaintenance(o *operator, metrics prometheus.Gatherer) *maintenance {
+	m := &maintenance{operator: o, metrics: metrics}
+	m.debug = serve(o.net.trans, o.id, methodDebug, m.diagnostics)
+	m.logLevel = serve(o.net.trans, o.id, methodLogLevel, m.setLogLevel)
+	return m
+}
+
+// Debug implements server.Maintenance.
+func (m *maintenance) Debug(ctx context.Context, caller server.Caller, nodeID string, cpu time.Duration) (map[string][]byte, error) {
+	return relay(ctx, m, caller, methodDebug, nodeID, m.debug, cpu)
+}
+
+// SetLogLevel implements server.Maintenance.
+func (m *maintenance) SetLogLevel(ctx context.Context, caller server.Caller, nodeID string, level slog.Level) error {
+	_, err := relay(ctx, m, caller, methodLogLevel+" "+level.String(), nodeID, m.logLevel, level)
+	return err
+}
+
+// relay calls a member for an operator, and records that it did.
+func relay[Q, A any](ctx context.Context, m *maintenance, caller server.Caller, what, nodeID string, call memberCall[Q, A], request Q) (none A, err error) {
+	nodeID = cmp.Or(nodeID, m.id)
+	if _, member := m.members.Member(nodeID); !member && nodeID != m.id {
+		return none, &api.Error{Code: api.NotFound, Field: "node_id", Message: "no member has this node id", Hint: "`exonode cluster members` lists the nodes"}
+	}
+	answer, err := call(ctx, nodeID, request)
+	if err != nil {
+		return none, &api.Error{Code: api.Precondition, Message: fmt.Sprintf("%s got no answer from it: %v", m.cfg.Name, err), Hint: "run `exonode status`"}
+	}
+	m.access.did(caller, what, nodeID)
+	return answer, nil
+}
+
+func (m *maintenance) setLogLevel(ctx context.Context, level slog.Level) (struct{}, error) {
+	m.cfg.LogTail.SetLevel(level)
+	m.log.Log(ctx, max(level, slog.LevelInfo), "log level changed", "now", level)
+	return struct{}{}, nil
+}

@@ -1,0 +1,104 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/exonode/exonode/internal/lockfile"
+	"github.com/exonode/exonode/transport"
+)
+
+// This file has what `exonode check` needs to know about a node that hasn't started.
+
+// Check returns the error that New would return for an invalid configuration.
+func (c Config) Check() error {
+	c.setDefaults()
+	return c.validate()
+}
+
+// DataState describes a data directory.
+type DataState struct {
+	// Used is set if a node has applied entries there. Applied is when it last did, by the file system's clock.
+	Used    bool
+	Applied time.Time
+}
+
+// CheckData returns an error if New would refuse the data directory. It opens no store, and so finds no
+// damage within one. It changes nothing.
+func (c Config) CheckData() (state DataState, err error) {
+	if _, err := os.Stat(c.DataDir); errors.Is(err, fs.ErrNotExist) {
+		return state, nil
+	}
+	d := &dataDir{path: c.DataDir}
+	if fresh, err := d.inspect(c.Cluster.Hash.String()); fresh || err != nil {
+		return state, err
+	}
+	if info, err := os.Stat(d.sub("raft/applied")); err == nil && info.Size() > 0 {
+		state = DataState{Used: true, Applied: info.ModTime()}
+	}
+	if err := d.checkUnlocked(); err != nil {
+		return state, err
+	}
+	if err := d.checkRecovered(); err != nil {
+		return state, err
+	}
+	if _, err := transport.LoadIdentity(d.sub("identity")); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return state, accessError(d.path, err)
+	}
+	backend, err := raftBackend(d.sub("raft"))
+	if want := c.Storage.LogBackend; want != "" && backend != "" && want != backend {
+		return state, fmt.Errorf("%w: %s was created with --raft-log %s: omit the flag", ErrConfig, d.path, backend)
+	}
+	return state, err
+}
+
+// checkUnlocked returns an error if a process has locked the directory. It doesn't create the lock's file.
+func (d *dataDir) checkUnlocked() error {
+	if _, err := os.Stat(d.sub("LOCK")); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	unlock, err := lockfile.Lock(d.sub("LOCK"))
+	switch {
+	case errors.Is(err, lockfile.ErrLocked):
+		return fmt.Errorf("%w: %s: stop the other node, or use another directory", ErrDataInUse, d.path)
+	case err != nil:
+		return accessError(d.path, err)
+	}
+	return unlock()
+}
+
+// methodAbout returns an About. It uses connections of the join class.
+const methodAbout = "about"
+
+// About is what a node tells anyone who has the cluster file.
+type About struct {
+	Name    string `json:"name"`
+	Version string `json:"version"`
+	// Clock is the time on the node's clock.
+	Clock time.Time `json:"clock"`
+
+	// Sent and Received are when AskSeed sent its request and received the answer.
+	Sent, Received time.Time `json:"-"`
+}
+
+func (n *network) about(context.Context, transport.Peer, []byte) ([]byte, error) {
+	return json.Marshal(About{Name: n.cfg.Name, Version: n.cfg.Version, Clock: n.faults.Now()})
+}
+
+// AskSeed is CheckSeed, and also returns the node's version and clock.
+func AskSeed(ctx context.Context, cluster *ClusterFile, seed string) (about About, err error) {
+	err = visitSeed(cluster, seed, func(t *transport.Transport, addr string) error {
+		about.Sent = time.Now()
+		reply, _, err := callAt(ctx, t, addr, methodAbout, nil)
+		if about.Received = time.Now(); err != nil {
+			return err
+		}
+		return json.Unmarshal(reply, &about)
+	})
+	return about, err
+}
