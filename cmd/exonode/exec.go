@@ -162,7 +162,9 @@ func (a *app) exec(ctx context.Context, f *execFlags, args []string) error {
 	}
 	ack, err := c.Report(context.WithoutCancel(ctx), action, permit, done.outcome())
 	if err != nil {
-		err = &failure{hint: "report it once the cluster is reachable:\n  " + reportLater(&action, permit, done.outcome()), err: err}
+		if _, waits := escalated(err); !waits { // otherwise, the permit has ended, and the report waits for approval
+			err = &failure{hint: "report it once the cluster is reachable:\n  " + reportLater(&action, permit, done.outcome()), err: err}
+		}
 		fmt.Fprintln(a.stderr, a.explain(err))
 		if done.ExitCode == 0 {
 			return &statusError{exitUnreported, errSilent}

@@ -140,8 +140,14 @@ func (v *amendsView) print(p *page) {
 	p.indent(differenceText(v.Changes))
 }
 
-// printApprovers prints the approvals of an entry's request, as far as the caller may read them.
+// printApprovers prints the approvals of an entry or of its permit, as far as the caller may read them.
 func printApprovers(ctx context.Context, p *page, c *client.Client, h *chain.Header) {
+	if seq := gates.BasisOf(h.Verdict).Permit; seq != 0 {
+		p.field("permit", fmt.Sprint("entry ", seq))
+		if permit, err := c.Get(ctx, seq); err == nil {
+			h = &permit.Header
+		}
+	}
 	request := gates.BasisOf(h.Verdict).Request
 	if request == 0 {
 		return
