@@ -116,6 +116,9 @@ func signedBy(s *State, f *Fact, q *Request, g *Given, decision, signature strin
 	if !ok || key.Revoked || key.Principal != g.Principal {
 		return fmt.Errorf("%w: %q has no key %q", ErrForeignKey, g.Principal, g.Key)
 	}
+	if key.Vouched && decision == Approve && s.needs(q).Teams != nil {
+		return fmt.Errorf("%w: key %s has a judge's voucher", ErrVouched, key.ID)
+	}
 	raw, err := hex.DecodeString(signature)
 	if err != nil || !ed25519.Verify(key.Public[:], s.DecisionMessage(f.ChainID, f.Epoch, q, decision), raw) {
 		return ErrSignature

@@ -61,10 +61,14 @@ func foldKeyRegister(s *State, f *Fact) error {
 		return fmt.Errorf("%w: key %.80q cannot vouch for the new key", ErrKeyProof, voucher)
 	case !ed25519.Verify(v.Public[:], KeyMessage(f.ChainID, k.Principal, k.Public, v.ID), voucherProof):
 		return fmt.Errorf("%w: the signature by key %s is invalid", ErrKeyProof, v.ID)
-	case v.Principal != k.Principal:
-		return s.vouchable(k.Principal)
 	}
-	return nil
+	i, _ := slices.BinarySearchFunc(s.people.keys, k.ID, compareKey) // addKey has copied the keys
+	if v.Principal == k.Principal {
+		s.people.keys[i].Vouched = v.Vouched
+		return nil
+	}
+	s.people.keys[i].Vouched = len(s.guards.items) > 0
+	return s.vouchable(k.Principal)
 }
 
 // lent reports whether a token's issuer, who may have kept a copy, lacks the authority to grant

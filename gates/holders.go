@@ -36,6 +36,19 @@ func (s State) KeepsHolders(before State, actor string, now int64) error {
 			}
 		}
 	}
+	return s.keepsSigners(&before)
+}
+
+// keepsSigners returns an error if keys were revoked, and too few are left to approve protected events.
+func (s *State) keepsSigners(before *State) error {
+	had, has := before.signers(), s.signers()
+	for _, g := range s.guards.items {
+		can := s.Eligible(&TeamNeed{Teams: g.By}, Event{})
+		signing := func(signs func(string) bool) int { return count(can, func(name *string) bool { return signs(*name) }) }
+		if signing(has) < g.Approvals && signing(had) >= g.Approvals {
+			return fmt.Errorf("%w: too few people would have a key to approve %s; a judge can suspend the key's owner meanwhile", ErrLastHolder, g.What)
+		}
+	}
 	return nil
 }
 

@@ -61,6 +61,18 @@ func checkEmpowers(s *State, f *Fact) error {
 	return nil
 }
 
+// lostKeys reports whether a principal had keys, and all are revoked.
+func (p *people) lostKeys(principal string) (lost bool) {
+	for i := range p.keys {
+		if k := &p.keys[i]; k.Principal == principal {
+			if lost = k.Revoked; !lost {
+				break
+			}
+		}
+	}
+	return lost
+}
+
 // ErrVouched: a judge who could also get a token for the principal would have its say.
 var ErrVouched = errors.New("a judge cannot vouch for someone who approves protected events")
 

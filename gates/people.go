@@ -41,6 +41,9 @@ type Key struct {
 	Sequence uint64
 	// Revoked keys are kept, since a key belongs to one principal forever.
 	Revoked bool
+	// Vouched is set if the key goes back to a judge's word, given under a policy with a protect
+	// list. The judge may have it, so it approves no protected events.
+	Vouched bool
 }
 
 // Token is a credential of a principal. The state has only its hash.

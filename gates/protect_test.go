@@ -202,6 +202,34 @@ func TestApproversCannotBeMade(t *testing.T) {
 	}
 }
 
+// TestVouchedKeysApproveNothing checks that a judge gains nothing by vouching before someone joins.
+func TestVouchedKeysApproveNothing(t *testing.T) {
+	s := after(t, protected(t, guards),
+		register("jane", "dan", "spare", "jane"), register("dan", "dan", "heir", "spare"), register("dan", "dan", "next", "dan"), lends("dan", gates.TeamRole("sre"), 0))
+	encoded, _ := waits(t, s, submitted(s, "sven", "dev/app.deploy", "")).AppendBinary(nil)
+	s, err := gates.DecodeState(encoded, hash)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for key, want := range map[string]error{"spare": gates.ErrVouched, "heir": gates.ErrVouched, "dan": nil, "next": nil} {
+		if _, err := (decides{by: "dan", key: key, word: gates.Approve, request: 10}).on(t, s); !errors.Is(err, want) {
+			t.Errorf("key %s: %v, want %v", key, err, want)
+		}
+	}
+}
+
+func TestTeamKeepsKeys(t *testing.T) {
+	all := protected(t, guards)
+	all = waits(t, all, submitted(all, "sven", "dev/payment.send", ""))
+	two := after(t, all, disown("jane", "eve", "eve"))
+	if who := two.Missing(two.Requests()[0]).Teams[0].Who; two.KeepsHolders(all, "jane", now) != nil || !slices.Equal(who, []string{"joe", "kim"}) {
+		t.Errorf("with two keys left, %v can approve: %v", who, two.KeepsHolders(all, "jane", now))
+	}
+	if err := after(t, two, disown("jane", "joe", "joe")).KeepsHolders(two, "jane", now); !errors.Is(err, gates.ErrLastHolder) {
+		t.Errorf("with one key left: %v", err)
+	}
+}
+
 // TestProtectNeverLowers checks that the policy's own approval for all requests also applies to protected ones.
 func TestProtectNeverLowers(t *testing.T) {
 	s := protected(t, guards+"approvals: [{count: 2, roles: [approver], ttl: 1h, wait: 1m}]")

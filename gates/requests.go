@@ -187,7 +187,7 @@ func (s State) Missing(r *Request) Missing {
 	for _, n := range needs.Teams {
 		n.Count -= count(approvers, func(name *string) bool { return s.eligible(&n, &about, *name) })
 		if n.Count > 0 {
-			who := slices.DeleteFunc(s.Eligible(&n, about), func(name string) bool { return slices.Contains(approvers, name) })
+			who := slices.DeleteFunc(s.Eligible(&n, about), func(name string) bool { return slices.Contains(approvers, name) || s.lostKeys(name) })
 			m.Teams, m.Approvals = append(m.Teams, MissingTeam{n, who}), max(m.Approvals, n.Count)
 		}
 	}

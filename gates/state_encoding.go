@@ -54,6 +54,7 @@ func (s *State) code(c *codec.Coder) {
 	c.Section(5, len(s.holds) > 0, s.codeHolds)
 	c.Section(6, s.docket.hasFacts(), s.docket.codeFacts)
 	c.Section(7, slices.ContainsFunc(s.people.grants, Grant.temporary), s.people.codeExpiries)
+	c.Section(8, slices.ContainsFunc(s.people.keys, func(k Key) bool { return k.Vouched }), s.people.codeVouched)
 	c.Section(9, len(s.sessions) > 0, s.codeSessions)
 }
 
@@ -160,6 +161,13 @@ func (p *people) code(c *codec.Coder) {
 	codec.Sorted(c, &p.keys, MaxKeys, func(a, b Key) int { return compareKey(a, b.ID) }, (*Key).code)
 	codec.Sorted(c, &p.tokens, MaxTokens, func(a, b Token) int { return compareToken(a, b.ID) }, (*Token).code)
 	codec.Sorted(c, &p.suspensions, MaxSuspensions, compareSuspensions, (*Suspension).code)
+}
+
+// codeVouched codes for each key whether a judge vouched for it.
+func (p *people) codeVouched(c *codec.Coder) {
+	for i := range p.keys {
+		c.Bool(&p.keys[i].Vouched)
+	}
 }
 
 // codeExpiries codes the expiry of each grant.

@@ -47,7 +47,7 @@ var refusals = []struct {
 	{gates.ErrNeedsGate, api.Precondition, "register the kind with a gate, or ask a legislator to amend the policy first", "gate"},
 	{gates.ErrKeyTaken, api.Conflict, "create a new key: `exonode key new`", ""},
 	{gates.ErrKeyProof, api.BadField, "sign with the new key and with one of your older keys, or ask a judge to vouch for it", ""},
-	{gates.ErrVouched, api.Unauthorized, "sign with an older key; if none is left, add the person under a new name, or take them out of their teams and the approver role first", ""},
+	{gates.ErrVouched, api.Unauthorized, "sign with an older key; if none is left, add the person under a new name", ""},
 	{gates.ErrTooFew, api.Precondition, "ask an operator who is not one of the approvers, or change the teams with `exonode policy amend`", ""},
 	{gates.ErrListed, api.Unauthorized, "remove the name under teams, and run `exonode policy amend`; to lock the person out at once, revoke their tokens", ""},
 	{gates.ErrKeyless, api.Precondition, KeylessHint, ""},
