@@ -45,6 +45,10 @@ help: ## list the targets
 build: ## build bin/exonode, a single static binary
 	$(GO) build -o $(BIN) ./cmd/exonode
 
+.PHONY: next
+next: ## build bin/exonode-next, which supports one more rules version, for tests of rolling upgrades
+	$(GO) run ./test/next bin/exonode-next
+
 demo: build ## run three nodes with a git history, and kill the leader (REPO=path, ARGS=--exit)
 	@$(GO) run ./scripts/demo --binary $(BIN) --repo $(REPO) $(ARGS)
 

@@ -69,6 +69,7 @@ const (
 	KindClusterPeerRemove         = "cluster.peer.remove"
 	KindClusterPeerState          = "cluster.peer.state"
 	KindClusterPromote            = "cluster.promote"
+	KindClusterRules              = "cluster.rules"
 	KindClusterTransfer           = "cluster.transfer"
 	KindConfigDelete              = "config.delete"
 	KindConfigSecretSet           = "config.secret.set"
@@ -550,6 +551,9 @@ var kinds = [...]Kind{
 	{Name: KindClusterPromote, Subsystem: "cluster", Item: "H-9", Gate: GateMeshConnect, SchemaVersion: 1, Fields: []Field{
 		{Name: "node_id", Type: TypeString},
 		{Name: "server_id", Type: TypeString, Optional: true},
+	}},
+	{Name: KindClusterRules, Subsystem: "cluster", Item: "H-9", SchemaVersion: 1, Fields: []Field{
+		{Name: "version", Type: TypeInteger},
 	}},
 	{Name: KindClusterTransfer, Subsystem: "cluster", Item: "H-9", SchemaVersion: 1, Fields: []Field{
 		{Name: "from_node", Type: TypeString},

@@ -500,6 +500,11 @@ type ClusterPromote struct {
 	ServerID string `json:"server_id,omitempty"`
 }
 
+// ClusterRules is the payload of kind cluster.rules.
+type ClusterRules struct {
+	Version int64 `json:"version"`
+}
+
 // ClusterTransfer is the payload of kind cluster.transfer.
 type ClusterTransfer struct {
 	FromNode string `json:"from_node"`
@@ -1477,6 +1482,8 @@ func KindOf(payload any) string {
 		return KindClusterPeerState
 	case ClusterPromote, *ClusterPromote:
 		return KindClusterPromote
+	case ClusterRules, *ClusterRules:
+		return KindClusterRules
 	case ClusterTransfer, *ClusterTransfer:
 		return KindClusterTransfer
 	case ConfigDelete, *ConfigDelete:

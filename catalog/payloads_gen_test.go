@@ -73,6 +73,7 @@ var payloads = []struct {
 	{KindClusterPeerRemove, &ClusterPeerRemove{}},
 	{KindClusterPeerState, &ClusterPeerState{}},
 	{KindClusterPromote, &ClusterPromote{}},
+	{KindClusterRules, &ClusterRules{}},
 	{KindClusterTransfer, &ClusterTransfer{}},
 	{KindConfigDelete, &ConfigDelete{}},
 	{KindConfigSecretSet, &ConfigSecretSet{}},

@@ -112,6 +112,7 @@ type Status struct {
 	// behind, and nil if the node has not compared the clocks yet.
 	ClockAhead *time.Duration
 	Warning    string // a problem that needs an operator; "" if there is none
+	Rules      uint64 // the rules version in force; 0 from nodes of version 0.1
 }
 
 // CheckpointStatus is a node's view of the log's checkpoints.
@@ -153,6 +154,11 @@ type Member struct {
 	// member answered. Otherwise they are "" and 0.
 	State   string
 	Entries uint64
+	// The member also reports its program's revision, the newest rules version that it supports, and
+	// whether it keeps the leader from raising the version in force.
+	Build      string
+	Rules      uint64
+	HoldsRules bool
 }
 
 // Lookup is the outcome of an event.

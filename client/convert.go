@@ -60,7 +60,7 @@ func fromStatus(m *exonodev1.StatusResponse, address string) Status {
 		CommitIndex: m.GetCommitIndex(), AppliedIndex: m.GetAppliedIndex(), LastLogIndex: m.GetLastLogIndex(),
 		QueueLength: m.GetQueueLength(), Started: timeOf(m.GetStarted()), Warning: m.GetWarning(),
 		Members: convert(m.GetMembers(), fromMember),
-		Ready:   m.GetReady(), NotReady: m.GetNotReady(),
+		Ready:   m.GetReady(), NotReady: m.GetNotReady(), Rules: m.GetRules(),
 	}
 	if h, err := fromHead(m.GetHead()); err == nil {
 		s.Head = h
@@ -92,6 +92,7 @@ func fromMember(m *exonodev1.Member) Member {
 		LastContact: -1,
 		Applied:     m.GetApplied(), Version: m.GetVersion(),
 		State: m.GetState(), Entries: m.GetEntries(), Removing: m.GetRemoving(),
+		Build: m.GetBuild(), Rules: m.GetRules(), HoldsRules: m.GetHoldsRules(),
 	}
 	if d := m.GetLastContact(); d != nil {
 		out.LastContact = d.AsDuration()

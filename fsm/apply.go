@@ -226,6 +226,9 @@ func (a *applier) event(b *Batch, p *Proposal, stored Slot, r *Result) error {
 	if errors.As(err, &fatal) {
 		return fatal.err
 	}
+	if errors.Is(err, gates.ErrNewerRules) {
+		return err // newer builds append the entry, so refusing it would fork the chain
+	}
 	if err != nil {
 		// Nothing was appended: sealing fails before it changes a.
 		*r = Result{Status: Refused, Err: err}

@@ -537,9 +537,12 @@ func TestHalt(t *testing.T) {
 		}, "", fsm.ErrCommand},
 		"unknown version": {func(h *history) []*raft.Log {
 			l := h.batch(1, h.event("a", "{}"))
-			l.Data[2] = fsm.CommandVersion + 1 // bytes: map, key 0, version
+			l.Data[2] = gates.NewestRules + 1 // bytes: map, key 0, version
 			return []*raft.Log{l}
 		}, "", fsm.ErrCommand},
+		"newer rules": {func(h *history) []*raft.Log {
+			return []*raft.Log{h.batch(1, raise(h, gates.NewestRules+1, fsm.NodePrincipal("n1")))}
+		}, "", gates.ErrNewerRules},
 		"empty": {func(h *history) []*raft.Log {
 			return []*raft.Log{h.log(raft.LogCommand, nil)}
 		}, "", fsm.ErrCommand},

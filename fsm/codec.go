@@ -6,11 +6,12 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/cbor"
+	"github.com/exonode/exonode/gates"
 )
 
 // A command is a map in the deterministic CBOR of package chain/cbor:
 //
-//	0 version   CommandVersion, or an older one
+//	0 version   the rules version
 //	1 type      1 batch, 2 genesis
 //	2 stamp     Unix ns
 //	3 node      sealing node
@@ -88,7 +89,7 @@ func (c *Command) AppendBinary(b []byte) ([]byte, error) {
 			n++
 		}
 		b = cbor.AppendMap(b, n)
-		b = appendCommandHead(b, typeGenesis, g.Stamp, g.Node)
+		b = appendCommandHead(b, g.Rules, typeGenesis, g.Stamp, g.Node)
 		b = cbor.AppendBytes(cbor.AppendUint(b, keyDocument), g.Document)
 		b = cbor.AppendBytes(cbor.AppendUint(b, keyLogKey), g.LogKey[:])
 		if g.Epoch > 0 {
@@ -102,8 +103,8 @@ func (c *Command) AppendBinary(b []byte) ([]byte, error) {
 // MarshalBinary implements encoding.BinaryMarshaler.
 func (c *Command) MarshalBinary() ([]byte, error) { return c.AppendBinary(nil) }
 
-func appendCommandHead(b []byte, typ uint64, stamp int64, node string) []byte {
-	b = cbor.AppendUint(cbor.AppendUint(b, keyVersion), CommandVersion)
+func appendCommandHead(b []byte, rules, typ uint64, stamp int64, node string) []byte {
+	b = cbor.AppendUint(cbor.AppendUint(b, keyVersion), writtenAs(rules))
 	b = cbor.AppendUint(cbor.AppendUint(b, keyType), typ)
 	b = cbor.AppendInt(cbor.AppendUint(b, keyStamp), stamp)
 	return cbor.AppendText(cbor.AppendUint(b, keyNode), node)
@@ -124,7 +125,7 @@ func appendBatch(b []byte, batch *Batch) ([]byte, error) {
 		b = append(make([]byte, 0, len(b)+size), b...)
 	}
 	b = cbor.AppendMap(b, 6)
-	b = appendCommandHead(b, typeBatch, batch.Stamp, batch.Node)
+	b = appendCommandHead(b, batch.Rules, typeBatch, batch.Stamp, batch.Node)
 	b = cbor.AppendUint(cbor.AppendUint(b, keyRevision), batch.Revision)
 	b = cbor.AppendArray(cbor.AppendUint(b, keyEvents), len(batch.Events))
 	for i := range batch.Events {
@@ -268,8 +269,8 @@ func readCommand(r *cbor.Reader) Command {
 	m := r.Map()
 	next(r, &m, keyVersion)
 	version := r.Uint()
-	if r.Err() == nil && (version < oldestCommand || version > CommandVersion) {
-		r.Fail(start, fmt.Sprintf("command version %d, but this build reads %d to %d: start the newest build that has run on this data", version, oldestCommand, CommandVersion))
+	if r.Err() == nil && (version < oldestCommand || version > gates.NewestRules) {
+		r.Fail(start, fmt.Sprintf("command version %d, but this build reads %d to %d: start the newest build that has run on this data", version, oldestCommand, gates.NewestRules))
 	}
 	next(r, &m, keyType)
 	at := r.Offset()
@@ -283,7 +284,7 @@ func readCommand(r *cbor.Reader) Command {
 	node := r.Text()
 	switch typ {
 	case typeBatch:
-		batch := &Batch{Stamp: stamp, Node: node}
+		batch := &Batch{Rules: rulesOf(version), Stamp: stamp, Node: node}
 		if version < CommandVersion {
 			batch.Older = version
 		}
@@ -302,7 +303,7 @@ func readCommand(r *cbor.Reader) Command {
 		}
 		return Command{Batch: batch}
 	case typeGenesis:
-		g := &GenesisCommand{Stamp: stamp, Node: node}
+		g := &GenesisCommand{Rules: rulesOf(version), Stamp: stamp, Node: node}
 		next(r, &m, keyDocument)
 		g.Document = r.Bytes()
 		next(r, &m, keyLogKey)

@@ -233,7 +233,7 @@ func FuzzCommand(f *testing.F) {
 			return
 		}
 		data = bytes.Clone(data)
-		data[2] = fsm.CommandVersion // older versions are accepted, too
+		data[2] = max(data[2], fsm.CommandVersion) // older versions are accepted, too
 		again, err := c.MarshalBinary()
 		if err != nil || !bytes.Equal(again, data) {
 			t.Errorf("two encodings of one command (%v):\n%x\n%x", err, data, again)
@@ -254,7 +254,7 @@ func FuzzManifest(f *testing.F) {
 			return
 		}
 		data = bytes.Clone(data)
-		data[2] = fsm.CommandVersion // older versions are accepted, too
+		data[2] = max(data[2], fsm.CommandVersion) // older versions are accepted, too
 		again, err := m.AppendBinary(nil)
 		if err != nil || !bytes.Equal(again, data) {
 			t.Errorf("two encodings of one manifest (%v):\n%x\n%x", err, data, again)

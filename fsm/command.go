@@ -4,18 +4,28 @@ import (
 	"crypto/ed25519"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
 )
 
-// CommandVersion is the version of commands, and of the rules by which this package applies and
-// folds them. Raise it, together with transport.Version, whenever the format of a command or of the
-// folded state changes, or when a rule changes the outcome of an existing command or entry.
+// CommandVersion is the version of commands, manifests and the folded state until the chain puts a later
+// rules version in force (see gates.NewestRules). From then on, they are written with that version.
 //
-// Two builds that apply the same log differently produce different chains. Nodes with different
-// versions therefore don't talk to each other, and a node folds its state again when a newer
-// version first starts (see Renew).
-const CommandVersion = 4
+// Older versions were not recorded in the chain. Their nodes can't share a cluster with this build, which
+// folds their state again when it first starts (see Renew).
+const CommandVersion = gates.FirstRules
 
-// oldestCommand is the CommandVersion of the first release. After an upgrade, raft's log may end
+// writtenAs returns the version to write for a field Rules.
+func writtenAs(rules uint64) uint64 { return max(rules, CommandVersion) }
+
+// rulesOf returns the field Rules for a version that was read.
+func rulesOf(version uint64) uint64 {
+	if version <= CommandVersion {
+		return 0
+	}
+	return version
+}
+
+// oldestCommand is the version of the first release. After an upgrade, raft's log may end
 // with commands that the previous build wrote but didn't apply.
 const oldestCommand = 3
 
@@ -31,9 +41,11 @@ type Command struct {
 
 // Batch appends events in order.
 type Batch struct {
-	// Older is the version of the older build that wrote the command, or 0 for a command of this
-	// build. Some nodes may have applied the command with that build already, so Apply follows
-	// that build's rules for it.
+	// Rules is the rules version in force when the command was written; 0 means CommandVersion. It selects
+	// only the command's format. The outcome depends on the version in force when the command is applied.
+	Rules uint64
+	// Older is the command's version if it is below CommandVersion, or else 0. Some nodes may have
+	// applied the command with an older build already, so Apply follows that build's rules for it.
 	Older uint64
 	// Stamp is the leader's clock in Unix nanoseconds. An entry's time is Stamp or the previous
 	// entry's time plus one, whichever is later.
@@ -72,6 +84,8 @@ const EpochsPerLedger = 10_000
 
 // GenesisCommand starts the chain. It does nothing if the chain has already started.
 type GenesisCommand struct {
+	// Rules is the rules version that the chain starts with; 0 means CommandVersion.
+	Rules uint64
 	// Epoch is the first epoch, a multiple of EpochsPerLedger.
 	Epoch uint64
 	// Stamp and Node have the same meaning as in Batch.

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"bytes"
-	"crypto/ed25519"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -236,15 +235,18 @@ func isObject(raw json.RawMessage) bool {
 
 // genesisPayload returns the payload of entry 0. It contains the document as a string, so that
 // every reader gets the exact bytes.
-func genesisPayload(g *Genesis, policyHash chain.Hash, document []byte, logKey *[ed25519.PublicKeySize]byte) []byte {
+func genesisPayload(g *Genesis, policyHash chain.Hash, c *GenesisCommand) []byte {
 	j := new(frozenJSON)
 	j.open('{')
 	j.text("chain_id", g.ChainID.String())
 	j.text("format", g.Format)
 	j.text("constitution_hash", policyHash.String())
 	j.text("origin", g.OriginAt(0))
-	j.text("document", string(document))
-	j.text("log_key", hex.EncodeToString(logKey[:]))
+	j.text("document", string(c.Document))
+	j.text("log_key", hex.EncodeToString(c.LogKey[:]))
+	if c.Rules > CommandVersion {
+		j.uint("rules", c.Rules)
+	}
 	j.close('}')
 	return j.b
 }
@@ -273,6 +275,13 @@ func parseGenesisPayload(payload []byte) (*GenesisFacts, *Genesis, error) {
 func (s *state) foldGenesis(f fact) error {
 	if f.header.Sequence != 0 {
 		return errors.New("the chain already has a genesis")
+	}
+	// The version comes first: a build that is too old may not understand the document.
+	if m := fields.Read(f.payload); m.Has("rules") {
+		var err error
+		if s.gates, err = s.gates.Raise(m.Number("rules")); err != nil {
+			return err
+		}
 	}
 	facts, document, err := parseGenesisPayload(f.payload)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/codec"
 )
 
@@ -12,6 +13,8 @@ import (
 // that head. It contains neither the entries nor the state, so it is small however long the chain
 // is. A node that installs it fetches the entries that it lacks, and folds them.
 type Manifest struct {
+	// Rules is the rules version in force at the head; 0 means CommandVersion.
+	Rules   uint64
 	ChainID chain.ID
 	// Epoch is the chain's epoch.
 	Epoch uint64
@@ -34,7 +37,7 @@ var ErrManifest = errors.New("cannot read the manifest")
 
 // AppendBinary implements encoding.BinaryAppender. The error is always nil.
 func (m *Manifest) AppendBinary(b []byte) ([]byte, error) {
-	version := uint64(CommandVersion)
+	version := writtenAs(m.Rules)
 	return codec.Encode(b, codec.CBOR, func(c *codec.Coder) { m.code(c, &version) }), nil
 }
 
@@ -43,12 +46,7 @@ func (m *Manifest) AppendBinary(b []byte) ([]byte, error) {
 func (m *Manifest) code(c *codec.Coder, version *uint64) {
 	c.Map()
 	c.Key(0).Uint(version)
-	c.Check(func() error {
-		if *version > CommandVersion {
-			return fmt.Errorf("manifest version %d, but this build reads %d", *version, CommandVersion)
-		}
-		return nil
-	})
+	c.Check(func() error { return gates.Supported(*version) })
 	c.Key(1).Fixed(m.ChainID[:])
 	c.Key(2).Uint(&m.Epoch)
 	c.Key(3).Uint(&m.Head.Size)
@@ -82,6 +80,7 @@ func decodeManifest(data []byte) (*Manifest, state, error) {
 	if err := codec.Decode(data, codec.CBOR, func(c *codec.Coder) { m.code(c, &version) }); err != nil {
 		return nil, state{}, fmt.Errorf("%w: %w", ErrManifest, err)
 	}
+	m.Rules = rulesOf(version)
 	if m.State != nil && m.Digest != chain.StateDigest(m.State) {
 		return nil, state{}, fmt.Errorf("%w: the saved state does not match its digest", ErrManifest)
 	}

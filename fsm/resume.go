@@ -27,7 +27,10 @@ func (r *Replay) Manifest(head chain.Head) (*Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Manifest{ChainID: r.state.genesisID(), Epoch: r.state.epoch, Head: head, Digest: chain.StateDigest(state), State: state}, nil
+	return &Manifest{
+		Rules: rulesOf(r.state.gates.Rules()), ChainID: r.state.genesisID(), Epoch: r.state.epoch, Head: head,
+		Digest: chain.StateDigest(state), State: state,
+	}, nil
 }
 
 // ResumeReplay returns a Replay that continues from the encoded manifest of an earlier one. The

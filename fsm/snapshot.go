@@ -58,6 +58,7 @@ func (s *snapshot) manifest() (*Manifest, error) {
 		return nil, err
 	}
 	m := &Manifest{
+		Rules:       rulesOf(v.Rules()),
 		ChainID:     s.chainID,
 		Epoch:       v.state.epoch,
 		Head:        v.meta.Head,

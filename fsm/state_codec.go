@@ -21,7 +21,8 @@ func (s *state) encode() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("fsm: encode state: %w", err)
 	}
-	return codec.Encode(nil, codec.CBOR, func(c *codec.Coder) { s.code(c, &governance) }), nil
+	version := s.gates.Rules()
+	return codec.Encode(nil, codec.CBOR, func(c *codec.Coder) { s.code(c, &version, &governance) }), nil
 }
 
 // digest returns the digest of the encoded state, which manifests contain.
@@ -37,10 +38,14 @@ func (s *state) digest() (chain.Hash, error) {
 // state.
 func decodeState(data []byte) (state, error) {
 	var s state
+	var version uint64
 	var governance []byte
-	err := codec.Decode(data, codec.CBOR, func(c *codec.Coder) { s.code(c, &governance) })
+	err := codec.Decode(data, codec.CBOR, func(c *codec.Coder) { s.code(c, &version, &governance) })
 	if err == nil {
 		s.gates, err = gates.DecodeState(governance, policyHash)
+	}
+	if err == nil && version != s.gates.Rules() {
+		err = fmt.Errorf("state version %d, but rules version %d", version, s.gates.Rules())
 	}
 	if err != nil {
 		return state{}, fmt.Errorf("%w: %w", ErrState, err)
@@ -51,17 +56,14 @@ func decodeState(data []byte) (state, error) {
 // code defines the encoding of the state: a map in which empty fields are absent. governance is the
 // encoding of s.gates. Key 11 is reserved. A new field takes the next key and is optional, so that states without it
 // keep their digests.
-func (s *state) code(c *codec.Coder, governance *[]byte) {
+func (s *state) code(c *codec.Coder, version *uint64, governance *[]byte) {
 	c.Map()
-	version := uint64(CommandVersion)
-	c.Key(0).Uint(&version)
+	c.Key(0).Uint(version)
 	c.Check(func() error {
-		if version < CommandVersion {
+		if *version < CommandVersion {
 			return errUpgrade
-		} else if version > CommandVersion {
-			return fmt.Errorf("state version %d, this build reads %d", version, CommandVersion)
 		}
-		return nil
+		return gates.Supported(*version)
 	})
 	c.Key(1).Uint(&s.epoch)
 	if c.Optional(2, s.genesis != nil) {

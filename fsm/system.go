@@ -63,7 +63,7 @@ func (a *applier) genesis(c *GenesisCommand) (*GenesisResult, error) {
 func (a *applier) begin(c *GenesisCommand, g *Genesis) error {
 	waiting := a.state.waiting
 	a.state.epoch = c.Epoch
-	document := genesisPayload(g, chain.PolicyHash(g.Policy), c.Document, &c.LogKey)
+	document := genesisPayload(g, chain.PolicyHash(g.Policy), c)
 	if err := a.sealGenesis(c, catalog.KindChainGenesis, g.ChainID.String(), document, nil); err != nil {
 		return err
 	}

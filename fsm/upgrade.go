@@ -5,11 +5,11 @@ import (
 	"fmt"
 )
 
-// errUpgrade means that a release with a lower CommandVersion folded the state, possibly by other
+// errUpgrade means that a release from before CommandVersion folded the state, possibly by other
 // rules. Fold the entries again.
 var errUpgrade = fmt.Errorf("%w: an older build's", ErrState)
 
-// Renew completes the first start after an upgrade. It drops staged entries whose state an older
+// Renew completes the first start after an upgrade from version 0.1. It drops staged entries whose state an older
 // build folded. If New had to fold the state again for the same reason, Renew calls before and then
 // stores the new state. Until it succeeds, every start folds the state and calls before again.
 func (f *FSM) Renew(before func() error) error {

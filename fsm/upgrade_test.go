@@ -73,7 +73,7 @@ func TestOlderChains(t *testing.T) {
 	for i, c := range chains {
 		if at := i * len(chain.Hash{}); !bytes.HasPrefix(want[min(at, len(want)):], folded[at:at+len(chain.Hash{})]) {
 			t.Errorf("%s: the chain is folded to another state than before. Nodes that have the older one would seal other entries, and nobody could "+
-				"join them: raise CommandVersion, and transport.Version with it, unless this release has done so. Then run with -update", c.Name)
+				"join them: put the change behind a rules version (see CONTRIBUTING.md)", c.Name)
 		}
 	}
 }
@@ -90,7 +90,7 @@ func TestKindsKeepTheirGates(t *testing.T) {
 	}
 	if !bytes.Equal(stored(t, "kinds-gates"), now) {
 		t.Error("built-in kinds pass other gates than before, or are others: nodes of two builds would judge one registration or permit differently. " +
-			"Raise CommandVersion, and transport.Version with it, unless this release has done so. Then run with -update")
+			"Put the change behind a rules version (see CONTRIBUTING.md). Then run with -update")
 	}
 }
 

@@ -50,6 +50,9 @@ func (v *View) Configuration() Configuration { return *v.state.latest() }
 // Gates returns the governance state.
 func (v *View) Gates() gates.State { return v.state.gates }
 
+// Rules returns the rules version in force.
+func (v *View) Rules() uint64 { return v.state.gates.Rules() }
+
 // Revision returns the governance revision.
 func (v *View) Revision() uint64 { return v.state.gates.Revision() }
 

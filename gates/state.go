@@ -29,6 +29,7 @@ type State struct {
 	holds    []Hold    // sorted by ID; never modified in place
 	sessions []session // oldest first; never modified in place
 	revision uint64
+	raised   uint64 // the rules version, or 0 while it is FirstRules
 }
 
 // NewState returns the state of the empty chain.

@@ -11,8 +11,7 @@ import (
 )
 
 // stateVersion is the first byte of an encoded State, and never changes. If the encoding of an
-// existing state changes, or what entries fold to, raise fsm.CommandVersion instead. Every node
-// then folds its state again.
+// existing state changes, or what entries fold to, add a rules version instead (see NewestRules).
 const stateVersion = 1
 
 // ErrState means that the data is not an encoded State of this version.
@@ -56,6 +55,7 @@ func (s *State) code(c *codec.Coder) {
 	c.Section(7, slices.ContainsFunc(s.people.grants, Grant.temporary), s.people.codeExpiries)
 	c.Section(8, slices.ContainsFunc(s.people.keys, func(k Key) bool { return k.Vouched }), s.people.codeVouched)
 	c.Section(9, len(s.sessions) > 0, s.codeSessions)
+	c.Section(10, s.raised > FirstRules, s.codeRules)
 }
 
 // codePolicy codes the policy's canonical form, which is empty if there is no policy.

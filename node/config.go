@@ -34,6 +34,8 @@ type Config struct {
 	Name string
 	// Version and Build identify the program in boot.init and in the status.
 	Version, Build string
+	// HoldRules keeps the leader from raising the rules version while this node is a member.
+	HoldRules bool
 
 	Listen    Listen
 	Discovery Discovery
@@ -230,7 +232,8 @@ func (c *Config) hash() (string, error) {
 		Checkpoints Checkpoints
 		Chaos       bool
 		Webhook     bool `json:",omitempty"`
-	}{c.Cluster.Hash.String(), c.Listen, c.Discovery, c.API, c.API.TLS != nil, c.Storage, c.Timing, c.Limits, c.Checkpoints, c.Chaos, c.Webhook != nil})
+		HoldRules   bool `json:",omitempty"`
+	}{c.Cluster.Hash.String(), c.Listen, c.Discovery, c.API, c.API.TLS != nil, c.Storage, c.Timing, c.Limits, c.Checkpoints, c.Chaos, c.Webhook != nil, c.HoldRules})
 	if err != nil {
 		return "", err
 	}

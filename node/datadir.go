@@ -6,17 +6,20 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/lockfile"
 	"github.com/exonode/exonode/node/raftstore"
 )
 
-// dataFormat is the first line of a data directory's FORMAT file. The second line is the
-// genesis hash of the directory's cluster.
-const dataFormat = "exonode-data/1"
+// A data directory's FORMAT file has two lines: dataFormat with a number, and the genesis hash of the
+// directory's cluster. The number is the rules version that a build must support. It is 1 in directories
+// of version 0.1, and until a node has opened its ledger.
+const dataFormat = "exonode-data/"
 
 // Errors about a data directory. Each comment says what the operator should do.
 var (
@@ -83,7 +86,7 @@ func openDataDir(path, genesis string) (_ *dataDir, err error) {
 	// Check again: another process may have used the directory in the meantime.
 	fresh, err := d.inspect(genesis)
 	if err == nil && fresh {
-		if werr := writeFileSynced(d.sub("FORMAT"), []byte(dataFormat+"\n"+genesis+"\n")); werr != nil {
+		if werr := writeFileSynced(d.sub("FORMAT"), []byte(dataFormat+"1\n"+genesis+"\n")); werr != nil {
 			err = accessError(path, werr)
 		}
 	}
@@ -147,13 +150,31 @@ func mustBeEmpty(path string) error {
 func checkFormat(path, format, genesis string) error {
 	lines := strings.Split(format, "\n")
 	name, version, ok := strings.Cut(lines[0], "/")
+	rules, _ := strconv.ParseUint(version, 10, 64)
 	switch {
 	case !ok || name != "exonode-data" || len(lines) < 2:
 		return fmt.Errorf("%w: %s: use another directory", ErrForeignData, path)
-	case lines[0] != dataFormat:
-		return fmt.Errorf("%w: %s has format %s, this version reads %s", ErrNewerData, path, version, dataFormat)
+	case rules != 1 && (rules < gates.FirstRules || rules > gates.NewestRules):
+		return fmt.Errorf("%w: %s has format %s, but this build supports rules up to version %d", ErrNewerData, path, version, gates.NewestRules)
 	case lines[1] != genesis:
 		return fmt.Errorf("%w: %s was created for genesis %s, the cluster file has %s", ErrOtherCluster, path, lines[1], genesis)
+	}
+	return nil
+}
+
+// raiseFormat records that builds must support a rules version. It never lowers the number: after a
+// crash, the ledger may be behind it.
+func (d *dataDir) raiseFormat(rules uint64) error {
+	format, err := os.ReadFile(d.sub("FORMAT"))
+	if err != nil {
+		return accessError(d.path, err)
+	}
+	number, rest, _ := strings.Cut(strings.TrimPrefix(string(format), dataFormat), "\n")
+	if has, _ := strconv.ParseUint(number, 10, 64); has >= rules {
+		return nil
+	}
+	if err := writeFileSynced(d.sub("FORMAT"), fmt.Appendf(nil, "%s%d\n%s", dataFormat, rules, rest)); err != nil {
+		return accessError(d.path, err)
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/exonode/exonode/discovery"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
 )
@@ -69,6 +70,7 @@ func visitSeed(cluster *ClusterFile, seed string, visit func(t *transport.Transp
 		Identity: transport.NewIdentity(key), Incarnation: incarnation, Listener: listener,
 		Members: nobody{}, Resolve: func(string) (string, bool) { return "", false },
 		Secret: cluster.Secret, Genesis: cluster.Hash, Logger: slog.New(slog.DiscardHandler),
+		Rules: func() transport.Rules { return transport.Rules{Newest: gates.NewestRules} },
 	})
 	if err != nil {
 		return errors.Join(err, listener.Close())

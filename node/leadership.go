@@ -141,7 +141,7 @@ func (l *leadership) lead(ctx context.Context, r *instance, term uint64) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer spawn(ctx, func(ctx context.Context) { cancel(l.clocks.Watch(ctx)) })()
 	if l.store.view().Genesis() == nil {
-		if err := l.beginChain(r); err != nil {
+		if err := l.beginChain(ctx, r); err != nil {
 			return err
 		}
 	}
@@ -158,6 +158,7 @@ func (l *leadership) lead(ctx context.Context, r *instance, term uint64) error {
 		return err
 	}
 	defer spawn(ctx, l.runDocket)()
+	defer spawn(ctx, l.runRules)()
 	defer spawn(ctx, l.webhook.Lead)()
 	l.planner.runPlans(ctx, r)
 	return context.Cause(ctx)
@@ -176,15 +177,16 @@ func (l *leadership) endTransfer() {
 
 // beginChain proposes entry 0. If an earlier leader has already started the chain, the state
 // machine does nothing.
-func (l *leadership) beginChain(r *instance) error {
+func (l *leadership) beginChain(ctx context.Context, r *instance) error {
 	key, err := l.checkpoints.BeginLog()
 	if err != nil {
 		return err
 	}
+	rules := l.agreedRules(ctx)
 	genesis, now := l.cfg.Cluster.Genesis, l.clocks.Time()
 	epoch := firstEpoch(genesis.Created, now)
 	command := fsm.Command{Genesis: &fsm.GenesisCommand{
-		Epoch: epoch, Stamp: now.UnixNano(), Node: l.id, Document: l.cfg.Cluster.Document, LogKey: key,
+		Rules: rules, Epoch: epoch, Stamp: now.UnixNano(), Node: l.id, Document: l.cfg.Cluster.Document, LogKey: key,
 	}}
 	b, err := command.AppendBinary(nil)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/conns"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
@@ -55,10 +56,6 @@ type network struct {
 	refresh chan struct{}
 }
 
-// This compiles only while the two versions are equal: always raise them together. Nodes that
-// read different commands must not talk to each other.
-var _ = [1]struct{}{}[transport.Version-fsm.CommandVersion]
-
 // ErrPort is wrapped if the node can't listen on an address. Choose another address, or stop
 // the process that uses it.
 var ErrPort = errors.New("cannot listen")
@@ -80,7 +77,7 @@ func (n *network) listen(share conns.Shares) (err error) {
 		Members: n.members, Resolve: n.members.resolve, Missed: n.members.missed,
 		Secret: n.cfg.Cluster.Secret, Genesis: n.cfg.Cluster.Hash,
 		InstallGuard: n.host.guardInstall, Refused: n.refusedPeer, Dial: n.cfg.Platform.Dial, Logger: n.log,
-		Limits: transport.Limits{Pending: share.Peers},
+		Rules: n.store.rules, Outdated: n.store.outdated, Limits: transport.Limits{Pending: share.Peers},
 	}
 	n.faultyTransport(&trans)
 	if n.trans, err = transport.New(trans); err != nil {
@@ -153,6 +150,11 @@ type serverStats struct {
 	Entries uint64
 	// Clock is the time on the node's clock, in Unix nanoseconds.
 	Clock int64
+	// Build is the revision of the node's program, and Rules the newest rules version that it supports.
+	// HoldsRules is Config.HoldRules.
+	Build      string
+	Rules      uint64
+	HoldsRules bool
 }
 
 // localStats reports this node's replication progress and clock to other members.
@@ -173,6 +175,7 @@ func (n *network) localStats(context.Context, struct{}) (none serverStats, err e
 	return serverStats{
 		Contact: contact, Term: term, Index: r.LastIndex(), Applied: n.store.ledger.Meta().Applied,
 		State: r.State().String(), Entries: n.store.head().Size, Clock: n.faults.Now().UnixNano(),
+		Build: n.cfg.Build, Rules: gates.NewestRules, HoldsRules: n.cfg.HoldRules,
 	}, nil
 }
 

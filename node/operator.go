@@ -111,6 +111,7 @@ func (o *operator) Status(context.Context) (server.Status, error) {
 		s.Warning = "nothing has become final for over a minute, so lost voters can't be replaced: " + why +
 			`; see "When something fails" in docs/OPERATIONS.md, or "When a clock was ahead"`
 	}
+	s.Rules = o.store.view().Rules()
 	s.Joined = o.net.joined.Load()
 	s.SnapshotProblem, s.Open = o.host.failed.problem(), o.cfg.Exposed()
 	return s, nil
@@ -179,6 +180,7 @@ func (o *operator) AskMembers(ctx context.Context, status *server.Status) {
 		wg.Go(func() {
 			if s, err := o.net.stats(ctx, m.NodeID, struct{}{}); err == nil {
 				m.State, m.Applied, m.Entries = s.State, s.Applied, s.Entries
+				m.Build, m.Rules, m.HoldsRules = s.Build, s.Rules, s.HoldsRules
 			}
 		})
 	}

@@ -42,6 +42,8 @@ type storage struct {
 	configIndex  uint64
 	recorded     []fsm.Node
 	reconfigured chan struct{}
+	// marked is the rules version that keepOlderOut last saw. After the start, only raft's goroutine uses it.
+	marked uint64
 }
 
 // view returns the state after the entries that this node has applied.
@@ -107,7 +109,10 @@ func (s *storage) open() (err error) {
 	if err := s.checkBoot(); err != nil {
 		return err
 	}
-	return s.fsm.Renew(s.forgetOlder)
+	if err := s.fsm.Renew(s.forgetOlder); err != nil {
+		return err
+	}
+	return s.keepOlderOut(s.view())
 }
 
 // openLedger opens the ledger, or creates it if the node never had one. It returns an error if
@@ -236,6 +241,9 @@ func (s *storage) readManifest(id string) (*fsm.Manifest, error) {
 // applied is called after every commit of the state machine, on raft's goroutine.
 func (s *storage) applied(v *fsm.View) {
 	s.mark.set(v.Meta().Applied) // before any client can learn of it
+	if err := s.keepOlderOut(v); err != nil {
+		s.cfg.Fatal(err)
+	}
 	s.clock.set(v.Head())
 	s.growth.set(v.Head().Size)
 	// Every change to the node records creates a new slice, so there is no need to compare the contents.

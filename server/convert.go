@@ -61,6 +61,7 @@ func statusToProto(s Status) *exonodev1.StatusResponse {
 		NodeId:       s.NodeID,
 		Version:      s.Version,
 		Phase:        s.Phase,
+		Rules:        s.Rules,
 		Leader:       s.Leader,
 		State:        s.State,
 		Term:         s.Term,
@@ -93,19 +94,22 @@ func membersToProto(list []Member) []*exonodev1.Member {
 	out := make([]*exonodev1.Member, len(list))
 	for i, m := range list {
 		out[i] = &exonodev1.Member{
-			NodeId:   m.NodeID,
-			ServerId: m.ServerID,
-			Name:     m.Name,
-			PeerAddr: m.PeerAddr,
-			ApiAddr:  m.APIAddr,
-			Suffrage: exonodev1.Suffrage(exonodev1.Suffrage_value["SUFFRAGE_"+strings.ToUpper(m.Suffrage)]),
-			Gossip:   m.Gossip,
-			Leader:   m.Leader,
-			Applied:  m.Applied,
-			Version:  m.Version,
-			State:    m.State,
-			Entries:  m.Entries,
-			Removing: m.Removing,
+			NodeId:     m.NodeID,
+			ServerId:   m.ServerID,
+			Name:       m.Name,
+			PeerAddr:   m.PeerAddr,
+			ApiAddr:    m.APIAddr,
+			Suffrage:   exonodev1.Suffrage(exonodev1.Suffrage_value["SUFFRAGE_"+strings.ToUpper(m.Suffrage)]),
+			Gossip:     m.Gossip,
+			Leader:     m.Leader,
+			Applied:    m.Applied,
+			Version:    m.Version,
+			State:      m.State,
+			Entries:    m.Entries,
+			Removing:   m.Removing,
+			Build:      m.Build,
+			Rules:      m.Rules,
+			HoldsRules: m.HoldsRules,
 		}
 		if m.LastContact >= 0 {
 			out[i].LastContact = durationpb.New(m.LastContact)

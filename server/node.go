@@ -246,6 +246,8 @@ type Status struct {
 	Warning string `json:"-"`
 	// SnapshotProblem says why the node can't take a snapshot, or is "".
 	SnapshotProblem string `json:"-"`
+	// Rules is the rules version in force.
+	Rules uint64 `json:"-"`
 	// Joined is set if the node has joined a running cluster since its start.
 	Joined bool `json:"-"`
 	// Open is set if the cluster has no principals and the node serves it beyond this machine.
@@ -277,6 +279,11 @@ type Member struct {
 	// State and Entries are reported by the member. They are "" and 0 if it wasn't asked or didn't respond.
 	State   string `json:"-"`
 	Entries uint64 `json:"-"`
+	// The member also reports its program's revision, the newest rules version that it supports, and whether
+	// it holds the version in force.
+	Build      string `json:"-"`
+	Rules      uint64 `json:"-"`
+	HoldsRules bool   `json:"-"`
 }
 
 // Policy is a policy of the chain.

@@ -287,6 +287,7 @@ func (d *decoder) response(resp any) {
 
 // hello is the dialer's first frame.
 type hello struct {
+	rules          Rules
 	server, target raft.ServerID // own and expected server ID; "" if unknown
 	tag, proof     []byte        // only on fetch and join connections
 }
@@ -294,11 +295,13 @@ type hello struct {
 // welcome is the acceptor's answer.
 type welcome struct {
 	status status
+	rules  Rules // zero unless the dialer has proven who it is
 	proof  []byte
 }
 
-// Version is the version of hello, welcome and everything that follows them, including the commands
-// in raft's log (fsm.CommandVersion). Nodes with different versions don't talk to each other.
+// Version is the version of hello, welcome and the framing of what follows them. Nodes with different
+// versions don't talk to each other, so raising it rules out a rolling upgrade. Add a rules version
+// instead (see Rules).
 const Version = 4
 
 // checkVersion returns an error that wraps ErrVersion if a hello or welcome has another version,
@@ -314,7 +317,7 @@ func checkVersion(b []byte) error {
 const helloLimit = 512
 
 func (h hello) append(b []byte) []byte {
-	b = append(b, Version)
+	b = h.rules.append(append(b, Version))
 	b = appendBytes(b, string(h.server))
 	b = appendBytes(b, string(h.target))
 	b = appendBytes(b, h.tag)
@@ -327,6 +330,7 @@ func decodeHello(b []byte) (hello, error) {
 		d.fail()
 	}
 	h := hello{
+		rules:  d.rules(),
 		server: raft.ServerID(d.bytes()), target: raft.ServerID(d.bytes()),
 		tag: d.bytes(), proof: d.bytes(),
 	}
@@ -334,7 +338,7 @@ func decodeHello(b []byte) (hello, error) {
 }
 
 func (w welcome) append(b []byte) []byte {
-	return appendBytes(append(b, Version, byte(w.status)), w.proof)
+	return w.rules.append(appendBytes(append(b, Version, byte(w.status)), w.proof))
 }
 
 func decodeWelcome(b []byte) (welcome, error) {
@@ -342,6 +346,6 @@ func decodeWelcome(b []byte) (welcome, error) {
 	if d.byte() != Version {
 		d.fail()
 	}
-	w := welcome{status: status(d.byte()), proof: d.bytes()}
+	w := welcome{status: status(d.byte()), proof: d.bytes(), rules: d.rules()}
 	return w, d.done()
 }

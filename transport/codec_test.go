@@ -133,12 +133,12 @@ func TestGoldenMessages(t *testing.T) {
 			t.Errorf("frame %d: %v\n%s", f.typ, err, diff)
 		}
 	}
-	h := hello{server: "server", target: "target", tag: []byte("tag"), proof: []byte("proof")}
+	h := hello{rules: Rules{InForce: 4, Newest: 5}, server: "server", target: "target", tag: []byte("tag"), proof: []byte("proof")}
 	fmt.Fprintf(&out, "hello %x\n", h.append(nil))
 	if got, err := decodeHello(h.append(nil)); err != nil || !cmp.Equal(h, got, cmp.AllowUnexported(hello{})) {
 		t.Errorf("hello: %+v, %v", got, err)
 	}
-	w := welcome{status: statusRemoved, proof: []byte("proof")}
+	w := welcome{status: statusRemoved, rules: Rules{InForce: 4, Newest: 5}, proof: []byte("proof")}
 	fmt.Fprintf(&out, "welcome %x\n", w.append(nil))
 	if got, err := decodeWelcome(w.append(nil)); err != nil || !cmp.Equal(w, got, cmp.AllowUnexported(welcome{})) {
 		t.Errorf("welcome: %+v, %v", got, err)

@@ -90,8 +90,12 @@ type Config struct {
 	// Refused, if not nil, is called for every connection that is refused after the peer has proven
 	// its key. The peer is a stranger or an unknown member. Refused must not block.
 	Refused func(nodeID string, class Class, reason error)
-	Logger  *slog.Logger
-	Limits  Limits
+	// Rules, if not nil, returns this node's rules versions for each new connection. It must not block.
+	Rules func() Rules
+	// Outdated, if not nil, is called if a member has rules in force that this build doesn't support.
+	Outdated func(inForce uint64)
+	Logger   *slog.Logger
+	Limits   Limits
 
 	// Dial and Conn allow tests to inject faults. Dial opens a connection to a host:port; nil means
 	// TCP. Conn, if not nil, wraps each connection once both ends are known, and before anything

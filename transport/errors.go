@@ -48,7 +48,7 @@ var (
 	// ErrBackoff: the last attempt has just failed, and it is too early for the next. The error
 	// also wraps that of the last attempt.
 	ErrBackoff = errors.New("waiting before the next attempt")
-	// ErrVersion: the peer runs another build, which would interpret replicated data differently.
+	// ErrVersion: one of the two builds is too old for the protocol, or for the rules in force.
 	// Upgrade the older of the two.
 	ErrVersion = errors.New("the peer runs an incompatible version: upgrade the older of the two")
 	// ErrProtocol: the peer violated the protocol.
@@ -99,12 +99,13 @@ const (
 	statusNotReady    status = 6
 	statusBusy        status = 7
 	statusBadHello    status = 8
+	statusRules       status = 9
 )
 
 // statusErrors maps statuses to errors and back. The index is the status.
 var statusErrors = [...]error{
 	nil, ErrForeignCluster, ErrWrongSecret, ErrNotMember, ErrRemoved,
-	ErrWrongServer, ErrNotReady, ErrBusy, ErrProtocol,
+	ErrWrongServer, ErrNotReady, ErrBusy, ErrProtocol, ErrVersion,
 }
 
 func (s status) err() error {

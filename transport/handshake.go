@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/hmac"
@@ -105,7 +106,7 @@ func (t *Transport) secure(ctx context.Context, raw net.Conn, inbound bool, clas
 
 // introduce is the dialer's side of hello and welcome.
 func (t *Transport) introduce(c *conn, s *session, target raft.ServerID) error {
-	h := hello{server: t.ServerID(), target: target}
+	h := hello{rules: t.rules(), server: t.ServerID(), target: target}
 	if s.class.proven() {
 		h.target = "" // nodes find each other here before ids are settled
 		h.tag, h.proof = s.tag(), s.proof(t.joinKey, roleDialer)
@@ -133,6 +134,8 @@ func (t *Transport) introduce(c *conn, s *session, target raft.ServerID) error {
 		// It took our proof and has none: it does not have the secret. That
 		// we were removed, which is for ever, only a member may say.
 		return ErrWrongSecret
+	case proven && errors.Is(err, ErrVersion):
+		return cmp.Or(t.checkRules(s.class, w.rules), err)
 	case err != nil:
 		return err
 	}
@@ -157,7 +160,11 @@ func (t *Transport) receive(c *conn, s *session) error {
 	if err = t.admit(c, s, h); err != nil {
 		w.status = statusOf(err)
 	}
-	if s.class.proven() && (err == nil || errors.Is(err, ErrRemoved)) {
+	known := err == nil || errors.Is(err, ErrVersion)
+	if known {
+		w.rules = t.rules()
+	}
+	if s.class.proven() && (known || errors.Is(err, ErrRemoved)) {
 		w.proof = s.proof(t.joinKey, roleAcceptor) // to one that has proven it
 	}
 	if err != nil {
@@ -190,6 +197,9 @@ func (t *Transport) admit(c *conn, s *session, h hello) error {
 		c.peer.ServerID = h.server
 	}
 	if err := t.allowed(c.peer); err != nil {
+		return err
+	}
+	if err := t.checkRules(s.class, h.rules); err != nil {
 		return err
 	}
 	if !s.class.proven() && h.target != t.ServerID() {

@@ -290,7 +290,7 @@ func selfSigned(t *testing.T, seed string) tls.Certificate {
 
 func TestMalformedStrangers(t *testing.T) {
 	hello := func(parts ...string) []byte {
-		b := []byte{0, 0, 0, 0, transport.Version}
+		b := []byte{0, 0, 0, 0, transport.Version, 0, 0}
 		for _, p := range parts {
 			b = append(append(b, byte(len(p))), p...)
 		}
@@ -340,7 +340,7 @@ func TestMalformedStrangers(t *testing.T) {
 				switch {
 				case tc.reply == 0 && len(got) != 0:
 					t.Errorf("the stranger was told %x", got)
-				case tc.reply != 0 && (len(got) != 7 || got[5] != tc.reply):
+				case tc.reply != 0 && (len(got) != 9 || got[5] != tc.reply):
 					t.Errorf("the stranger was told %x (%v), want status %d", got, err, tc.reply)
 				}
 				synctest.Wait()
@@ -390,6 +390,7 @@ func TestRogueAcceptor(t *testing.T) {
 						proof = frame[n-33 : n] // with its length
 					}
 					reply := append([]byte{0, 0, 0, 0, transport.Version, tc.status}, proof...)
+					reply = append(reply, 0, 0) // rules
 					binary.BigEndian.PutUint32(reply, uint32(len(reply)-4))
 					_, _ = c.Write(reply)
 					_, _ = io.Copy(io.Discard, c)

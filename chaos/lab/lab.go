@@ -30,6 +30,8 @@ import (
 type Config struct {
 	// Binary is the exonode program. "" means the running program.
 	Binary string
+	// NodeBinary returns the program that a node starts with, in place of Binary. It may be nil.
+	NodeBinary func(Node) string
 	// Nodes is the number of nodes. The default is 3.
 	Nodes int
 	// Dir is the directory for the cluster. "" means a temporary directory, which Close removes. If
@@ -319,7 +321,11 @@ func (l *Lab) Start(name string) error {
 	if l.cfg.NodeArgs != nil {
 		args = append(args, l.cfg.NodeArgs(n)...)
 	}
-	p, err := l.run(name, args)
+	binary := l.cfg.Binary
+	if l.cfg.NodeBinary != nil {
+		binary = l.cfg.NodeBinary(n)
+	}
+	p, err := l.run(name, binary, args)
 	if err != nil {
 		return err
 	}

@@ -40,12 +40,12 @@ func Environment() []string {
 	return append(env, "EXONODE_CONFIG="+os.DevNull)
 }
 
-func (l *Lab) run(name string, args []string) (*process, error) {
+func (l *Lab) run(name, binary string, args []string) (*process, error) {
 	log, err := os.OpenFile(l.LogFile(name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("open the log of %s: %w", name, err)
 	}
-	p := &process{cmd: exec.Command(l.cfg.Binary, args...), done: make(chan struct{})}
+	p := &process{cmd: exec.Command(binary, args...), done: make(chan struct{})}
 	p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = Environment(), log, log
 	// With a group of its own, the node doesn't get the terminal's Ctrl-C: this process stops it in order.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

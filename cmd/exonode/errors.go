@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/tiledir"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
@@ -136,6 +137,7 @@ var known = []struct {
 	{syscall.EMFILE, codeFailed, "raise the limit on open files (ulimit -n, or LimitNOFILE in a systemd unit), and start again"},
 	{node.ErrForeignData, codeForeignData, ""},
 	{node.ErrNewerData, codeNewerData, "use the exonode version that wrote the data, or a newer one; data cannot be downgraded"},
+	{gates.ErrNewerRules, codeNewerData, "upgrade exonode; `exonode status` shows the builds that the members run"},
 	{node.ErrOtherCluster, codeOtherCluster, "use that cluster's file with --cluster, or another directory with --data"},
 	{node.ErrDataInUse, codeDataInUse, ""},
 	{node.ErrDataAccess, codeDataAccess, "correct its permissions or owner, free disk space, or use another directory with --data"},

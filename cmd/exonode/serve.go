@@ -35,6 +35,7 @@ type serveFlags struct {
 	tlsCert, tlsKey                string
 	insecure, open                 bool
 	withoutToken                   string
+	holdRules                      bool
 	publicLog                      bool
 	logBackend, timing             string
 	writeTimeout                   time.Duration
@@ -143,6 +144,7 @@ func (f *serveFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&f.tlsKey, "tls-key", "", "private key `file` (PEM) of the API")
 	flags.BoolVar(&f.insecure, "api-insecure", false, "serve the API in plaintext beyond loopback; exposes data and tokens")
 	flags.BoolVar(&f.open, "api-open", false, "serve the API of an open cluster beyond loopback; anyone there may do everything")
+	flags.BoolVar(&f.holdRules, "hold-rules", false, "keep the cluster at its rules version, so that an upgrade can be reversed; one node with this flag is enough")
 	flags.BoolVar(&f.publicLog, "public-log", false, "serve checkpoints and tiles without a token; they contain all headers, but no payloads")
 	flags.StringVar(&f.withoutToken, "without-token", "", "`principal` for requests without a token, on loopback only; for development")
 	flags.StringVar(&f.logBackend, "raft-log", "", "store of Raft's log: wal or boltdb (default: the data directory's, or wal)")
@@ -260,6 +262,7 @@ func (f *serveFlags) config(a *app, logger *slog.Logger) (node.Config, error) {
 		},
 		Checkpoints: node.Checkpoints{Off: f.noCheckpoints, Interval: f.checkpoints, MLDSA: f.mldsa, WitnessName: f.witnessName},
 		Limits:      pipeline.Limits{QueueEvents: f.queueEvents, QueueBytes: f.queueBytes, Payload: f.maxPayload},
+		HoldRules:   f.holdRules,
 		Logger:      logger,
 		Fatal:       fatal(logger, os.Exit),
 	}

@@ -22,6 +22,7 @@ type clusterView struct {
 	Node     string        `json:"node"`
 	Address  string        `json:"address"`
 	Version  string        `json:"version"`
+	Rules    uint64        `json:"rules,omitempty"`
 	Ready    bool          `json:"ready"`
 	NotReady string        `json:"not_ready,omitempty"`
 	Phase    string        `json:"phase"`
@@ -148,12 +149,17 @@ type memberView struct {
 	Applied *uint64 `json:"applied_index,omitempty"`
 	Size    *uint64 `json:"entries,omitempty"`
 	Lag     *uint64 `json:"lag,omitempty"`
+	Build   string  `json:"build,omitempty"`
+	// Rules is the newest rules version that the member supports.
+	Rules      uint64 `json:"rules,omitempty"`
+	HoldsRules bool   `json:"holds_rules,omitempty"`
 }
 
 func newMemberView(m client.Member) memberView {
 	v := memberView{
 		ID: m.NodeID, ServerID: m.ServerID, Name: m.Name, Leader: m.Leader, Suffrage: m.Suffrage, Removing: m.Removing, Gossip: m.Gossip,
 		PeerAddr: m.PeerAddr, APIAddr: m.APIAddr, Version: m.Version, Answers: m.State != "", State: m.State,
+		Build: m.Build, Rules: m.Rules, HoldsRules: m.HoldsRules,
 	}
 	if v.Answers {
 		v.Applied, v.Size = &m.Applied, &m.Entries
@@ -236,7 +242,7 @@ func newClusterView(all []answer) *clusterView {
 		Node: s.NodeID, Address: s.Address, Version: s.Version, Ready: s.Ready, NotReady: s.NotReady, Phase: s.Phase,
 		State: s.State, Leader: best.Leader, Term: s.Term, Commit: s.CommitIndex, Queue: s.QueueLength,
 		Started: s.Started.UTC().Format(time.RFC3339), Head: newHeadView(s.Head), Members: []memberView{},
-		Final: newFinalView(best.Checkpoint), Warning: s.Warning,
+		Final: newFinalView(best.Checkpoint), Warning: s.Warning, Rules: best.Rules,
 	}
 	if s.CatchUp != nil {
 		v.CatchUp = &catchUpView{s.CatchUp.Have, s.CatchUp.Want}
@@ -300,6 +306,7 @@ func (v *clusterView) print(p *page) {
 	}
 	v.Head.print(p)
 	v.Final.print(p, v.name)
+	v.printRules(p)
 	if d := v.Docket; d != nil {
 		p.printf("waiting  %s, %s, %s (%d overdue)\n",
 			plural.Of(d.Requests, "request"), plural.Of(d.DanglingPermits, "dangling permit"), plural.Of(d.Reviews, "review"), d.OverdueReviews)
@@ -309,7 +316,7 @@ func (v *clusterView) print(p *page) {
 }
 
 func printMembers(p *page, members []memberView) {
-	rows := [][]string{{"NAME", "ID", "ROLE", "GOSSIP", "STATE", "APPLIED", "ENTRIES", "LAG", "API", "PEER"}}
+	rows := [][]string{{"NAME", "ID", "ROLE", "GOSSIP", "STATE", "APPLIED", "ENTRIES", "LAG", "API", "PEER", "BUILD"}}
 	for _, m := range members {
 		role := m.Suffrage
 		if m.Leader {
@@ -320,7 +327,7 @@ func printMembers(p *page, members []memberView) {
 		}
 		rows = append(rows, []string{
 			orDash(m.Name), m.ID, role, orDash(m.Gossip), orDash(m.State), numberOrDash(m.Applied), numberOrDash(m.Size),
-			numberOrDash(m.Lag), orDash(m.APIAddr), orDash(m.PeerAddr),
+			numberOrDash(m.Lag), orDash(m.APIAddr), orDash(m.PeerAddr), m.build(),
 		})
 	}
 	p.table(rows)

@@ -55,7 +55,7 @@ func (p *Pipeline) forward(role *roleState, done func()) bool {
 		return false
 	}
 	// The command has no verdicts and no timestamp: the leader decides.
-	batch := fsm.Batch{Node: p.cfg.NodeID, Events: make([]fsm.Proposal, len(items))}
+	batch := fsm.Batch{Rules: p.cfg.View().Rules(), Node: p.cfg.NodeID, Events: make([]fsm.Proposal, len(items))}
 	salt(items)
 	for i, it := range items {
 		it.admitted = false // the leader checks it, and so does this node if it leads next

@@ -96,6 +96,7 @@ func (p *Pipeline) propose() bool {
 // encode encodes evaluated items as a command.
 func (p *Pipeline) encode(view *fsm.View, items []*item, now int64) ([]byte, error) {
 	batch := fsm.Batch{
+		Rules:    view.Rules(),
 		Stamp:    now,
 		Node:     p.cfg.NodeID,
 		Revision: view.Revision(),

@@ -3238,8 +3238,10 @@ type StatusResponse struct {
 	// Tokens that never expire and were not used for 90 days. It is set only with ask_members,
 	// and only for callers who may list tokens.
 	ForgottenTokens []*ForgottenToken `protobuf:"bytes,22,rep,name=forgotten_tokens,json=forgottenTokens,proto3" json:"forgotten_tokens,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The rules version in force, as far as the node has applied the chain.
+	Rules         uint64 `protobuf:"varint,23,opt,name=rules,proto3" json:"rules,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -3424,6 +3426,13 @@ func (x *StatusResponse) GetForgottenTokens() []*ForgottenToken {
 		return x.ForgottenTokens
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetRules() uint64 {
+	if x != nil {
+		return x.Rules
+	}
+	return 0
 }
 
 // ForgottenToken is a token that is probably no longer needed.
@@ -3667,7 +3676,13 @@ type Member struct {
 	// How many entries it has, as it says itself; set where state is.
 	Entries uint64 `protobuf:"varint,13,opt,name=entries,proto3" json:"entries,omitempty"`
 	// Its removal is sealed; until that is made it takes part as before.
-	Removing      bool `protobuf:"varint,14,opt,name=removing,proto3" json:"removing,omitempty"`
+	Removing bool `protobuf:"varint,14,opt,name=removing,proto3" json:"removing,omitempty"`
+	// The revision that its program was built from; set if state is.
+	Build string `protobuf:"bytes,15,opt,name=build,proto3" json:"build,omitempty"`
+	// The newest rules version that its build supports; set if state is.
+	Rules uint64 `protobuf:"varint,16,opt,name=rules,proto3" json:"rules,omitempty"`
+	// It keeps the leader from raising the rules version; set if state is.
+	HoldsRules    bool `protobuf:"varint,17,opt,name=holds_rules,json=holdsRules,proto3" json:"holds_rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3796,6 +3811,27 @@ func (x *Member) GetEntries() uint64 {
 func (x *Member) GetRemoving() bool {
 	if x != nil {
 		return x.Removing
+	}
+	return false
+}
+
+func (x *Member) GetBuild() string {
+	if x != nil {
+		return x.Build
+	}
+	return ""
+}
+
+func (x *Member) GetRules() uint64 {
+	if x != nil {
+		return x.Rules
+	}
+	return 0
+}
+
+func (x *Member) GetHoldsRules() bool {
+	if x != nil {
+		return x.HoldsRules
 	}
 	return false
 }
@@ -4820,7 +4856,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\"0\n" +
 	"\rStatusRequest\x12\x1f\n" +
 	"\vask_members\x18\x01 \x01(\bR\n" +
-	"askMembers\"\xb9\x06\n" +
+	"askMembers\"\xcf\x06\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x14\n" +
@@ -4847,7 +4883,8 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"clockAhead\x12)\n" +
 	"\x10snapshot_problem\x18\x14 \x01(\tR\x0fsnapshotProblem\x12\x12\n" +
 	"\x04open\x18\x15 \x01(\bR\x04open\x12E\n" +
-	"\x10forgotten_tokens\x18\x16 \x03(\v2\x1a.exonode.v1.ForgottenTokenR\x0fforgottenTokens\">\n" +
+	"\x10forgotten_tokens\x18\x16 \x03(\v2\x1a.exonode.v1.ForgottenTokenR\x0fforgottenTokens\x12\x14\n" +
+	"\x05rules\x18\x17 \x01(\x04R\x05rules\">\n" +
 	"\x0eForgottenToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\"\xd3\x03\n" +
@@ -4868,7 +4905,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"2\n" +
 	"\bProgress\x12\x12\n" +
 	"\x04have\x18\x01 \x01(\x04R\x04have\x12\x12\n" +
-	"\x04want\x18\x02 \x01(\x04R\x04want\"\xaa\x03\n" +
+	"\x04want\x18\x02 \x01(\x04R\x04want\"\xf7\x03\n" +
 	"\x06Member\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1b\n" +
 	"\tserver_id\x18\x02 \x01(\tR\bserverId\x12\x12\n" +
@@ -4884,7 +4921,11 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\aversion\x18\v \x01(\tR\aversion\x12\x14\n" +
 	"\x05state\x18\f \x01(\tR\x05state\x12\x18\n" +
 	"\aentries\x18\r \x01(\x04R\aentries\x12\x1a\n" +
-	"\bremoving\x18\x0e \x01(\bR\bremoving\"\x10\n" +
+	"\bremoving\x18\x0e \x01(\bR\bremoving\x12\x14\n" +
+	"\x05build\x18\x0f \x01(\tR\x05build\x12\x14\n" +
+	"\x05rules\x18\x10 \x01(\x04R\x05rules\x12\x1f\n" +
+	"\vholds_rules\x18\x11 \x01(\bR\n" +
+	"holdsRules\"\x10\n" +
 	"\x0eMembersRequest\"?\n" +
 	"\x0fMembersResponse\x12,\n" +
 	"\amembers\x18\x01 \x03(\v2\x12.exonode.v1.MemberR\amembers\"(\n" +

@@ -1,0 +1,66 @@
+package gates
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/internal/codec"
+)
+
+// A rules version names everything that all nodes must do alike: the formats of commands and of the
+// folded state, and the outcome of applying and folding them. The chain records the version in force.
+// A build follows every version from FirstRules to NewestRules, so different builds can share a cluster.
+// CONTRIBUTING.md says how to add a version.
+const (
+	// FirstRules is in force unless the chain names a later version. It never changes.
+	FirstRules = 4
+	// NewestRules is the newest version that this build supports.
+	NewestRules = 4
+)
+
+// ErrNewerRules means that the chain follows rules that this build doesn't know. Nothing is wrong with
+// the chain: run a newer build. A replica must stop, since those that know the rules continue.
+var ErrNewerRules = errors.New("this build of Exonode is too old")
+
+// Supported returns an error that wraps ErrNewerRules if a rules version is too new for this build.
+func Supported(version uint64) error {
+	if version > NewestRules {
+		return fmt.Errorf("%w: it supports rules up to version %d, but version %d is in force", ErrNewerRules, NewestRules, version)
+	}
+	return nil
+}
+
+func init() {
+	// Only the leader has asked the members what they support.
+	define(Act{Kind: catalog.KindClusterRules, By: Leader, Attested: true, Bumps: true, fold: foldRules})
+}
+
+// Rules returns the rules version in force.
+func (s State) Rules() uint64 { return max(s.raised, FirstRules) }
+
+// Raise returns the state with a later rules version in force.
+func (s State) Raise(version uint64) (State, error) {
+	if version <= s.Rules() {
+		return s, fmt.Errorf("rules version %d is not later than version %d, which is in force", version, s.Rules())
+	}
+	if err := Supported(version); err != nil {
+		return s, err
+	}
+	s.raised = version
+	return s, nil
+}
+
+func foldRules(s *State, f *Fact) (err error) {
+	version := f.Number("version")
+	if f.Err != nil {
+		return f.Err
+	}
+	*s, err = s.Raise(version)
+	return err
+}
+
+func (s *State) codeRules(c *codec.Coder) {
+	c.Uint(&s.raised)
+	c.Check(func() error { return Supported(s.raised) })
+}

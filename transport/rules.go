@@ -1,0 +1,43 @@
+package transport
+
+import (
+	"encoding/binary"
+	"fmt"
+)
+
+// Rules is what a node tells its peers about rules versions when they connect. It is zero for a
+// caller that applies no log, and so suits every version.
+type Rules struct {
+	// InForce is the version in force, as far as the node has applied the chain. Newest is the newest
+	// version that its build supports.
+	InForce, Newest uint64
+}
+
+func (r Rules) append(b []byte) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(b, r.InForce), r.Newest)
+}
+
+func (d *decoder) rules() Rules { return Rules{InForce: d.uvarint(), Newest: d.uvarint()} }
+
+func (t *Transport) rules() Rules {
+	if t.cfg.Rules == nil {
+		return Rules{}
+	}
+	return t.cfg.Rules()
+}
+
+// checkRules returns an error that wraps ErrVersion if either end's build is too old for the rules in
+// force at the other end. The peer must have proven that it is a member, or that it knows the secret.
+func (t *Transport) checkRules(class Class, peer Rules) error {
+	switch own := t.rules(); {
+	case own == Rules{} || peer == Rules{}:
+	case peer.InForce > own.Newest:
+		if !class.proven() && t.cfg.Outdated != nil {
+			t.cfg.Outdated(peer.InForce)
+		}
+		return fmt.Errorf("%w: this build is too old: it supports rules up to version %d, but version %d is in force", ErrVersion, own.Newest, peer.InForce)
+	case own.InForce > peer.Newest:
+		return fmt.Errorf("%w: the peer supports rules up to version %d, but version %d is in force", ErrVersion, peer.Newest, own.InForce)
+	}
+	return nil
+}

@@ -1,0 +1,49 @@
+package transport_test
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/exonode/exonode/transport"
+)
+
+// TestRules checks that builds talk to each other while both support the rules in force, and that only
+// a member can tell a node that it is outdated.
+func TestRules(t *testing.T) {
+	old, upgraded, raised := transport.Rules{InForce: 4, Newest: 4}, transport.Rules{InForce: 4, Newest: 5}, transport.Rules{InForce: 5, Newest: 5}
+	for name, tc := range map[string]struct {
+		dialer, acceptor transport.Rules
+		class            transport.Class
+		want             error
+		outdated         uint64
+	}{
+		"mixed builds":       {old, upgraded, transport.ClassCall, nil, 0},
+		"behind the raise":   {upgraded, raised, transport.ClassCall, nil, 0},
+		"not a node":         {transport.Rules{}, raised, transport.ClassJoin, nil, 0},
+		"old dialer":         {old, raised, transport.ClassCall, transport.ErrVersion, 5},
+		"old acceptor":       {raised, old, transport.ClassCall, transport.ErrVersion, 5},
+		"old joiner":         {old, raised, transport.ClassJoin, transport.ErrVersion, 0},
+		"joiner with claims": {raised, old, transport.ClassJoin, transport.ErrVersion, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var outdated atomic.Uint64
+				with := func(r transport.Rules) func(*transport.Config) {
+					return func(c *transport.Config) {
+						c.Rules, c.Outdated = func() transport.Rules { return r }, outdated.Store
+					}
+				}
+				w := newWorld(t)
+				a, b := w.start(t, "a", with(tc.dialer)), w.start(t, "b", with(tc.acceptor))
+				a.members.add(a, b)
+				b.members.add(a, b)
+				b.echo(tc.class)
+				if _, err := a.call(b, tc.class, "echo", ""); !errors.Is(err, tc.want) || outdated.Load() != tc.outdated {
+					t.Errorf("error %v, outdated by version %d; want %v and %d", err, outdated.Load(), tc.want, tc.outdated)
+				}
+			})
+		})
+	}
+}
