@@ -26,6 +26,14 @@ BUGS ?= altered double fork head lost_ack no_lookup reorder session stale_read s
 # power or run for long use a disk.
 MEMDIR ?= $(or $(shell grep -qs ' /dev/shm .*noexec' /proc/mounts || df -k /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 6e6 {print "/dev/shm"}'),$(TMPDIR),/tmp)
 
+PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
+DIST ?= dist
+# In a checkout, git knows the commit, and a tag on an unchanged commit is the version.
+COMMIT = $(if $(wildcard .git),$(shell git describe --always --abbrev=40 --exclude '*' --dirty=+changes))
+TAG = $(if $(filter-out %+changes,$(COMMIT)),$(shell git describe --tags --exact-match --match 'v[0-9]*' 2>/dev/null))
+VERSION = $(TAG:v%=%)
+DEVELOPMENT = $(shell sed -n 's/^const development = "\(.*\)"/\1/p' cmd/exonode/version.go)
+
 export CGO_ENABLED ?= 0
 
 # "make lint" runs vet, and nobody debugs test binaries from here. This halves the time for linking.
@@ -35,7 +43,7 @@ GOTEST := $(GO) test -vet=off -ldflags='-s -w'
 # could not reuse cached results.
 INMEM = dir=$(MEMDIR)/exonode-$(firstword $(shell ls -di .))-$@ && trap "rm -rf $$dir" EXIT && trap "exit 130" INT TERM HUP && mkdir -p $$dir && TMPDIR=$$dir
 
-.PHONY: all build demo test e2e race lint audit properties generate generate-check wasm web web-test fuzz sim traps overlay sim-planted bench crash bridges e2e-long interop signin example compliance gaps verify-python planted chaos netns clean help
+.PHONY: all build platforms demo test e2e race lint audit properties generate generate-check wasm web web-test fuzz sim traps overlay sim-planted bench crash bridges e2e-long interop signin example compliance gaps verify-python planted chaos netns clean help
 
 all: build
 
@@ -43,7 +51,10 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "%-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build bin/exonode, a single static binary
-	$(GO) build -o $(BIN) ./cmd/exonode
+	$(GO) build -ldflags '-X main.linkedVersion=$(VERSION) -X main.linkedCommit=$(COMMIT)' -o $(BIN) ./cmd/exonode
+
+platforms: ## check that the program type-checks for Windows and macOS, which takes seconds instead of a build's minutes
+	$(GO) run ./scripts/platforms windows/amd64 darwin/arm64
 
 .PHONY: next
 next: ## build bin/exonode-next, which supports one more rules version, for tests of rolling upgrades

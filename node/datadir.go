@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -68,6 +69,9 @@ func (d *dataDir) sub(name string) string { return filepath.Join(d.path, name) }
 // openDataDir opens or creates the data directory of the cluster with the given genesis hash,
 // and locks it.
 func openDataDir(path, genesis string) (_ *dataDir, err error) {
+	if runtime.GOOS == "windows" {
+		return nil, errors.New("nodes don't run on Windows, which can't sync directories: use Linux, a container or WSL")
+	}
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		if err := makeSynced(path, durable.SyncDir); err != nil {
 			return nil, accessError(path, err)

@@ -15,10 +15,10 @@ import (
 	"strconv"
 
 	"github.com/hashicorp/raft"
-	"golang.org/x/sys/unix"
 
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/lockfile"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
 )
@@ -95,11 +95,13 @@ func CheckFresh(path, genesis string) error {
 	if fresh || err != nil {
 		return err
 	}
-	lock, err := os.Open(d.sub("LOCK"))
-	if err == nil {
-		defer lock.Close() // also releases the lock
-		if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
+	if _, err := os.Stat(d.sub("LOCK")); err == nil { // Lock would create a missing file
+		unlock, err := lockfile.Lock(d.sub("LOCK"))
+		if errors.Is(err, lockfile.ErrLocked) {
 			return fmt.Errorf("%w: %s: a node is running on it", ErrDataInUse, path)
+		}
+		if err == nil {
+			defer unlock()
 		}
 	}
 	ahead, err := ReadLogAhead(path, 0)

@@ -6,8 +6,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-
-	"golang.org/x/sys/unix"
 )
 
 var (
@@ -61,7 +59,7 @@ func Claim(dir string) (_ io.Closer, err error) {
 		}
 	}
 	// From now on, child processes inherit the file, and the lock with it.
-	if _, err := unix.FcntlInt(file.Fd(), unix.F_SETFD, 0); err != nil {
+	if err := inherit(file); err != nil {
 		return nil, fmt.Errorf("claim the lab's directory: %w", err)
 	}
 	return file, nil
@@ -128,12 +126,4 @@ func Claimed(dir string) bool {
 	}
 	defer file.Close()
 	return errors.Is(lock(file), ErrInUse)
-}
-
-func lock(file *os.File) error {
-	err := unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	if errors.Is(err, unix.EWOULDBLOCK) {
-		return ErrInUse
-	}
-	return err
 }

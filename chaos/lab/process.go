@@ -48,7 +48,7 @@ func (l *Lab) run(name, binary string, args []string) (*process, error) {
 	p := &process{cmd: exec.Command(binary, args...), done: make(chan struct{})}
 	p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = Environment(), log, log
 	// With a group of its own, the node doesn't get the terminal's Ctrl-C: this process stops it in order.
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	newGroup(p.cmd)
 	// The pipe is closed when this process ends for any reason, and then the node ends, too.
 	if _, err = p.cmd.StdinPipe(); err == nil {
 		err = p.cmd.Start()
@@ -138,10 +138,10 @@ func (l *Lab) Stop(ctx context.Context, name string) error {
 }
 
 // Pause pauses a process. Resume continues it.
-func (l *Lab) Pause(name string) error { return l.signal(name, syscall.SIGSTOP) }
+func (l *Lab) Pause(name string) error { return l.signal(name, pauseSignal) }
 
 // Resume continues a paused process.
-func (l *Lab) Resume(name string) error { return l.signal(name, syscall.SIGCONT) }
+func (l *Lab) Resume(name string) error { return l.signal(name, resumeSignal) }
 
 func (l *Lab) signal(name string, s os.Signal) error {
 	p, err := l.running(name, false)
@@ -176,9 +176,6 @@ func (l *Lab) Crashed(name string) time.Time {
 	}
 	return time.Time{}
 }
-
-// Detach puts a process into its own session, so it continues when the terminal is closed.
-func Detach(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }
 
 // killed reports whether an error from Wait means that SIGKILL ended the process.
 func killed(err error) bool {

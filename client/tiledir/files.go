@@ -3,6 +3,7 @@ package tiledir
 import (
 	"io"
 	"os"
+	"runtime"
 )
 
 // Files is a file system. It is safe for concurrent use. If a file doesn't exist, errors wrap
@@ -55,6 +56,9 @@ func (osFiles) Create(path string) (File, error) {
 }
 
 func (osFiles) Sync(dir string) error {
+	if runtime.GOOS == "windows" { // it can't sync a directory
+		return nil
+	}
 	d, err := os.Open(dir)
 	if err != nil {
 		return err

@@ -103,21 +103,6 @@ func existing(path string) (fs.FileInfo, error) {
 	return old, nil // opening a pipe would wait for its reader
 }
 
-// createAs makes a temporary file whose errors name the path that the user knows. The umask
-// restricts its mode.
-func createAs(path, name string, perm fs.FileMode) (*os.File, error) {
-	for {
-		fd, err := syscall.Open(name, syscall.O_RDWR|syscall.O_CREAT|syscall.O_EXCL|syscall.O_CLOEXEC, uint32(perm))
-		switch err {
-		case nil:
-			return os.NewFile(uintptr(fd), path), nil
-		case syscall.EINTR:
-		default:
-			return nil, &fs.PathError{Op: "create", Path: path, Err: err}
-		}
-	}
-}
-
 // followLinks returns the path that a path leads to, whether or not a file exists there.
 func followLinks(path string) string {
 	for range 40 { // Linux has the same limit
@@ -132,22 +117,6 @@ func followLinks(path string) string {
 		path = next
 	}
 	return path
-}
-
-// keepAttributes gives a file the mode and the owner of the one that it replaces.
-func keepAttributes(f *os.File, old fs.FileInfo) error {
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	was, isUnix := old.Sys().(*syscall.Stat_t)
-	is, _ := info.Sys().(*syscall.Stat_t)
-	if isUnix && (was.Uid != is.Uid || was.Gid != is.Gid) {
-		if err := f.Chown(int(was.Uid), int(was.Gid)); err != nil {
-			return err
-		}
-	}
-	return f.Chmod(old.Mode().Perm())
 }
 
 // pour copies a complete file into an existing one, which may be a device or a pipe.
@@ -190,12 +159,4 @@ func openWaiting(ctx context.Context, path string) (*os.File, error) {
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%s has no reader: %w", path, ctx.Err())
 	}
-}
-
-func syncDirectory(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return nil // the file is already in place; an unreadable directory can't be synced
-	}
-	return errors.Join(d.Sync(), d.Close())
 }
