@@ -43,7 +43,7 @@ GOTEST := $(GO) test -vet=off -ldflags='-s -w'
 # could not reuse cached results.
 INMEM = dir=$(MEMDIR)/exonode-$(firstword $(shell ls -di .))-$@ && trap "rm -rf $$dir" EXIT && trap "exit 130" INT TERM HUP && mkdir -p $$dir && TMPDIR=$$dir
 
-.PHONY: all build platforms demo test e2e race lint audit properties generate generate-check wasm web web-test fuzz sim traps overlay sim-planted bench crash bridges e2e-long interop signin example compliance gaps verify-python planted chaos netns clean help
+.PHONY: all build platforms release package-test deploy-test demo test e2e race lint audit properties generate generate-check wasm web web-test fuzz sim traps overlay sim-planted bench crash bridges e2e-long interop signin example compliance gaps verify-python planted chaos netns clean help
 
 all: build
 
@@ -51,7 +51,7 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "%-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build bin/exonode, a single static binary
-	$(GO) build -ldflags '-X main.linkedVersion=$(VERSION) -X main.linkedCommit=$(COMMIT)' -o $(BIN) ./cmd/exonode
+	$(GO) build -ldflags '-X main.release=$(VERSION) -X main.revision=$(COMMIT)' -o $(BIN) ./cmd/exonode
 
 platforms: ## check that the program type-checks for Windows and macOS, which takes seconds instead of a build's minutes
 	$(GO) run ./scripts/platforms windows/amd64 darwin/arm64
@@ -59,6 +59,17 @@ platforms: ## check that the program type-checks for Windows and macOS, which ta
 .PHONY: next
 next: ## build bin/exonode-next, which supports one more rules version, for tests of rolling upgrades
 	$(GO) run ./test/next bin/exonode-next
+
+release: ## write archives, packages, images, SBOMs and checksums of this checkout (PLATFORMS="linux/amd64 darwin/arm64" DIST=dist)
+	$(GO) run -C scripts/release . -root $(CURDIR) -out $(DIST) -version $(or $(VERSION),$(DEVELOPMENT)) \
+		-commit $(or $(COMMIT),$(error make release needs a git checkout)) -time $$(git log -1 --format=%ct) $(PLATFORMS)
+
+package-test: ## check that the release in DIST is reproducible, and install its packages in clean roots (needs root, mmdebstrap and rpm)
+	test/deploy/packages.sh $(abspath $(DIST))
+
+deploy-test: ## run the release in DIST with deploy/compose.yaml through failures and upgrades; without Docker, in network namespaces (ARGS=-hosts=netns)
+	$(GO) build -trimpath -ldflags '-s -w -X main.release=$(DEVELOPMENT).next' -o bin/exonode-next ./cmd/exonode
+	$(GOTEST) -tags deploy -count=1 -v ./test/deploy -args -dist=$(abspath $(DIST)) -next=$(CURDIR)/bin/exonode-next $(ARGS)
 
 demo: build ## run three nodes with a git history, and kill the leader (REPO=path, ARGS=--exit)
 	@$(GO) run ./scripts/demo --binary $(BIN) --repo $(REPO) $(ARGS)

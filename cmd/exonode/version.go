@@ -19,18 +19,18 @@ const development = "0.2.0-dev"
 const archived = "$Format:%H %D$"
 
 // The Makefile has the linker set the version and the commit.
-var linkedVersion, linkedCommit string
+var release, revision string
 
 // provenance says which source a binary was built from. Unknown fields are empty.
 type provenance struct{ version, commit string }
 
 func version() string {
-	return cmp.Or(linkedVersion, fromArchive(archived).version, fromModule(debug.ReadBuildInfo()).version, development)
+	return cmp.Or(release, fromArchive(archived).version, fromModule(debug.ReadBuildInfo()).version, development)
 }
 
 // build names the commit that the binary was built from.
 func build() string {
-	return cmp.Or(linkedCommit, fromArchive(archived).commit, fromModule(debug.ReadBuildInfo()).commit, "unknown")
+	return cmp.Or(revision, fromArchive(archived).commit, fromModule(debug.ReadBuildInfo()).commit, "unknown")
 }
 
 // fromArchive reads a text such as "604c80c8 HEAD -> main, tag: v0.2.0".

@@ -62,7 +62,7 @@ var foreign = map[string][]string{
 	"github.com/robfig/cron":              {"cmd"},
 	"github.com/coreos/go-oidc":           {"internal"},
 	"golang.org/x/oauth2":                 {"internal"},
-	"golang.org/x/tools":                  {"audit"},
+	"golang.org/x/tools":                  {"audit", "scripts"},
 }
 
 // pure packages are functions of their arguments: no clock, no randomness, no

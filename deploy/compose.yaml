@@ -1,0 +1,71 @@
+# Three nodes on one machine, for trying Exonode out. The cluster has no principals and no TLS, so
+# its ports are published on loopback only.
+#
+#   docker compose run --rm init         # once: create the cluster file
+#   docker compose up -d                 # --profile five adds two nodes
+#   docker compose exec node1 exonode status
+
+x-container: &container
+  image: ${EXONODE_IMAGE:-exonode:0.2.0-dev}
+  read_only: true
+  tmpfs: [/tmp]
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+
+x-node: &node
+  <<: *container
+  command: [serve, --data=/var/lib/exonode, --seeds=peers, --bootstrap-expect=3, "--api-listen=0.0.0.0:7482", --api-insecure]
+  restart: unless-stopped
+  stop_grace_period: 30s
+  networks:
+    default:
+      aliases: [peers] # resolves to all running nodes
+  healthcheck:
+    test: [CMD, exonode, head, --timeout=3s]
+    interval: 10s
+
+x-joining-node: &joining-node
+  <<: *node
+  command: [serve, --data=/var/lib/exonode, --seeds=peers, "--api-listen=0.0.0.0:7482", --api-insecure]
+  profiles: [five]
+
+services:
+  init:
+    <<: *container
+    command: [init, --environment=development]
+    profiles: [init]
+    network_mode: none
+    volumes: ["config:/etc/exonode"]
+  node1:
+    <<: *node
+    hostname: node1
+    ports: ["127.0.0.1:${PORT1:-7482}:7482"]
+    volumes: ["config:/etc/exonode:ro", "data1:/var/lib/exonode"]
+  node2:
+    <<: *node
+    hostname: node2
+    ports: ["127.0.0.1:${PORT2:-7492}:7482"]
+    volumes: ["config:/etc/exonode:ro", "data2:/var/lib/exonode"]
+  node3:
+    <<: *node
+    hostname: node3
+    ports: ["127.0.0.1:${PORT3:-7502}:7482"]
+    volumes: ["config:/etc/exonode:ro", "data3:/var/lib/exonode"]
+  node4:
+    <<: *joining-node
+    hostname: node4
+    ports: ["127.0.0.1:${PORT4:-7512}:7482"]
+    volumes: ["config:/etc/exonode:ro", "data4:/var/lib/exonode"]
+  node5:
+    <<: *joining-node
+    hostname: node5
+    ports: ["127.0.0.1:${PORT5:-7522}:7482"]
+    volumes: ["config:/etc/exonode:ro", "data5:/var/lib/exonode"]
+
+volumes:
+  config:
+  data1:
+  data2:
+  data3:
+  data4:
+  data5:

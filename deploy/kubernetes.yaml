@@ -1,0 +1,122 @@
+# Three nodes. Push the release's image to your registry, set `image` below, and run:
+#
+#   exonode init --principals
+#   kubectl create secret generic exonode-cluster --from-file=cluster.json
+#   kubectl create secret tls exonode-tls --cert=tls.crt --key=tls.key   # for the name of Service exonode
+#   kubectl apply -f kubernetes.yaml
+
+# Nodes find each other through this name. It includes pods that aren't ready, since none is ready
+# before the cluster has formed.
+apiVersion: v1
+kind: Service
+metadata:
+  name: exonode-peers
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: exonode}
+  ports:
+    - {name: peer, port: 7480}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: exonode
+spec:
+  selector: {app.kubernetes.io/name: exonode}
+  ports:
+    - {name: api, port: 7482}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: exonode
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: exonode}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: exonode
+spec:
+  replicas: 3
+  serviceName: exonode-peers
+  podManagementPolicy: Parallel # the first pod can't become ready alone
+  minReadySeconds: 10
+  selector:
+    matchLabels: {app.kubernetes.io/name: exonode}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: exonode}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false # they would set variables named EXONODE_*
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        # By default, every mount would open the node's private key to the group, and the node would refuse it.
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app.kubernetes.io/name: exonode}
+      containers:
+        - name: exonode
+          image: exonode:0.2.0-dev
+          args:
+            - serve
+            - --cluster=/etc/exonode/cluster/cluster.json
+            - --data=/var/lib/exonode/data
+            - --seeds=exonode-peers
+            - --bootstrap-expect=3
+            - --api-listen=0.0.0.0:7482
+            - --tls-cert=/etc/exonode/tls/tls.crt
+            - --tls-key=/etc/exonode/tls/tls.key
+            - --log-format=json
+          ports:
+            - {name: peer, containerPort: 7480}
+            - {name: gossip, containerPort: 7481}
+            - {name: gossip-udp, containerPort: 7481, protocol: UDP}
+            - {name: api, containerPort: 7482}
+          startupProbe: # the first start after an upgrade may read the whole chain
+            httpGet: {path: /livez, port: api, scheme: HTTPS}
+            periodSeconds: 5
+            failureThreshold: 720
+          livenessProbe:
+            httpGet: {path: /livez, port: api, scheme: HTTPS}
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: {path: /readyz, port: api, scheme: HTTPS}
+            periodSeconds: 2
+          resources:
+            requests: {cpu: 500m, memory: 1Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/exonode}
+            - {name: cluster, mountPath: /etc/exonode/cluster, readOnly: true}
+            - {name: tls, mountPath: /etc/exonode/tls, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - name: cluster
+          secret: {secretName: exonode-cluster, defaultMode: 0440}
+        - name: tls
+          secret: {secretName: exonode-tls, defaultMode: 0440}
+        - name: tmp
+          emptyDir: {}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 20Gi}

@@ -1,0 +1,11 @@
+# Settings of exonode.service, named like the flags in exonode-serve(1).
+cluster: /etc/exonode/cluster.json
+
+# The other nodes, and on the first three hosts the size of the new cluster:
+# seeds: [host1, host2, host3]
+# bootstrap-expect: 3
+
+# To serve clients on other hosts:
+# api-listen: 0.0.0.0:7482
+# tls-cert: /etc/exonode/tls.crt
+# tls-key: /etc/exonode/tls.key

@@ -1,0 +1,7 @@
+#!/bin/sh
+# Doesn't start or restart the node: a cluster must be upgraded one node at a time.
+set -e
+getent passwd exonode >/dev/null ||
+	useradd --system --user-group --home-dir /var/lib/exonode --no-create-home --shell /usr/sbin/nologin exonode
+[ -d /var/lib/exonode ] || install -d -o exonode -g exonode -m 700 /var/lib/exonode
+[ ! -d /run/systemd/system ] || systemctl daemon-reload

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"strings"
+)
+
+// imageUser is the user and group that the image runs as. deploy/kubernetes.yaml has the same number.
+const imageUser = 65532
+
+// image returns a container image for `docker load`. It has no base image: its only layer holds the
+// binary and empty directories. New volumes take their owner from these.
+func (r release) image(arch string, program file) ([]byte, error) {
+	const dir = fs.ModeDir | 0o755
+	layer, err := r.tar([]file{
+		{name: "etc", mode: dir},
+		{name: "etc/exonode", mode: dir, owner: imageUser},
+		{name: "usr", mode: dir},
+		{name: "usr/bin", mode: dir},
+		{name: "usr/bin/exonode", mode: program.mode, data: program.data},
+		{name: "var", mode: dir},
+		{name: "var/lib", mode: dir},
+		{name: "var/lib/exonode", mode: fs.ModeDir | 0o700, owner: imageUser},
+	})
+	if err != nil {
+		return nil, err
+	}
+	type object = map[string]any
+	config, err := json.Marshal(object{
+		"os": "linux", "architecture": arch, "created": r.time,
+		"rootfs": object{"type": "layers", "diff_ids": []string{fmt.Sprintf("sha256:%x", sha256.Sum256(layer))}},
+		"config": object{
+			"User":         fmt.Sprintf("%d:%d", imageUser, imageUser),
+			"Entrypoint":   []string{"/usr/bin/exonode"},
+			"Env":          []string{"PATH=/usr/bin"},
+			"WorkingDir":   "/etc/exonode",
+			"ExposedPorts": map[string]struct{}{"7480/tcp": {}, "7481/tcp": {}, "7481/udp": {}, "7482/tcp": {}},
+			"Labels":       object{"org.opencontainers.image.version": r.version, "org.opencontainers.image.revision": r.commit},
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	configName := fmt.Sprintf("%x.json", sha256.Sum256(config))
+	tag := "exonode:" + strings.ReplaceAll(r.version, "+", "_")
+	manifest, err := json.Marshal([]object{{"Config": configName, "Layers": []string{"layer.tar"}, "RepoTags": []string{tag}}})
+	if err != nil {
+		return nil, err
+	}
+	return r.tarGzip([]file{
+		{name: "manifest.json", mode: 0o644, data: manifest},
+		{name: configName, mode: 0o644, data: config},
+		{name: "layer.tar", mode: 0o644, data: layer},
+	})
+}

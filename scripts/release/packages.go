@@ -1,0 +1,58 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/goreleaser/nfpm/v2"
+	_ "github.com/goreleaser/nfpm/v2/deb"
+	"github.com/goreleaser/nfpm/v2/files"
+	_ "github.com/goreleaser/nfpm/v2/rpm"
+)
+
+// pack returns a deb or rpm package: deploy/package/nfpm.yaml, with the binary and the documents.
+func (r release) pack(format, arch string, program file, docs []file) ([]byte, error) {
+	values := map[string]string{"VERSION": r.version, "ARCH": arch}
+	config, err := nfpm.ParseFileWithEnvMapping("deploy/package/nfpm.yaml", func(name string) string { return values[name] })
+	if err != nil {
+		return nil, err
+	}
+	info, err := config.Get(format)
+	if err != nil {
+		return nil, err
+	}
+	info.MTime = r.time
+
+	dir, err := os.MkdirTemp("", "exonode-package-") // nfpm reads contents only from files
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	for _, f := range append([]file{program}, docs...) {
+		to := "/usr/share/doc/exonode/" + f.name
+		switch {
+		case f.name == program.name:
+			to = "/usr/bin/exonode"
+		case strings.HasPrefix(f.name, "man1/"):
+			to = "/usr/share/man/" + f.name + ".gz"
+			if f.data, err = compress(f.data); err != nil {
+				return nil, err
+			}
+		}
+		from := filepath.Join(dir, filepath.Base(to))
+		if err := os.WriteFile(from, f.data, 0o600); err != nil {
+			return nil, err
+		}
+		info.Contents = append(info.Contents, &files.Content{Source: from, Destination: to, FileInfo: &files.ContentFileInfo{Mode: f.mode, MTime: r.time}})
+	}
+
+	packager, err := nfpm.Get(format)
+	if err != nil {
+		return nil, err
+	}
+	var b bytes.Buffer
+	err = packager.Package(nfpm.WithDefaults(info), &b)
+	return b.Bytes(), err
+}

@@ -1,0 +1,4 @@
+// Package deploy tests a release as an operator would run it: from its image, with the compose file
+// in deploy/. Without a Docker engine, network namespaces run the same scenario. Run it with
+// `make deploy-test`.
+package deploy

@@ -1,0 +1,84 @@
+//go:build linux && deploy
+
+package deploy
+
+import (
+	"bytes"
+	"context"
+	"flag"
+	"fmt"
+	"net"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"testing"
+	"time"
+)
+
+var (
+	dist     = flag.String("dist", "../../dist", "`directory` with the release under test")
+	next     = flag.String("next", "", "static `binary` of another build to upgrade to")
+	engine   = flag.String("hosts", "", "docker or netns (default: docker, if it has an engine)")
+	maxPause = flag.Duration("pause", time.Second, "writes must never wait this long during an upgrade")
+)
+
+// hosts runs up to five nodes, numbered from 1, with one cluster file. Nodes 1 to 3 may form a
+// cluster. Its methods fail the test on errors. Only dial may be called concurrently.
+type hosts interface {
+	// start starts nodes on their disks, and doesn't wait until they are ready.
+	start(b build, nodes ...int)
+	// stop sends SIGTERM, and waits until the nodes have ended.
+	stop(nodes ...int)
+	// lose kills nodes and erases their disks.
+	lose(nodes ...int)
+	// plug connects a node to the network, or cuts it off.
+	plug(node int, in bool)
+	// address returns a node's API address, for dial.
+	address(node int) string
+	dial(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// build is one of the two builds of the scenario.
+type build int
+
+const (
+	released build = iota // from -dist
+	upgraded              // from -next
+)
+
+func newHosts(t *testing.T) hosts {
+	compose := composeCommand()
+	if *engine == "docker" || *engine == "" && compose != nil {
+		if compose == nil {
+			t.Fatal("there is no Docker engine with Compose")
+		}
+		t.Log("hosts: Docker containers, from deploy/compose.yaml")
+		return newContainers(t, compose)
+	}
+	t.Log("hosts: network namespaces")
+	return newNamespaces(t)
+}
+
+// artifact returns the path of the release's file for this machine that ends in suffix.
+func artifact(t *testing.T, suffix string) string {
+	t.Helper()
+	found, _ := filepath.Glob(filepath.Join(*dist, "exonode_*_linux_"+runtime.GOARCH+suffix))
+	if len(found) != 1 {
+		t.Fatalf("%s has %d files *%s, want one: empty it, and run make release", *dist, len(found), suffix)
+	}
+	return found[0]
+}
+
+// output runs a command and returns its standard output.
+func output(t *testing.T, cmd *exec.Cmd) []byte {
+	t.Helper()
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s%s", cmd, err, out[:min(len(out), 2000)], &stderr)
+	}
+	return out
+}
+
+func name(node int) string { return fmt.Sprint("node", node) }

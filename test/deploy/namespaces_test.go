@@ -1,0 +1,128 @@
+//go:build linux && deploy
+
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/exonode/exonode/test/netns"
+)
+
+// namespaces are hosts in network namespaces, which run the binary from the release's archive.
+type namespaces struct {
+	t        *testing.T
+	dir      string // holds the cluster file, the disks and the logs
+	net      *netns.Net
+	caller   *netns.Host
+	programs map[build]string
+	running  map[int]*exec.Cmd
+}
+
+func newNamespaces(t *testing.T) *namespaces {
+	n := &namespaces{t: t, dir: t.TempDir(), running: map[int]*exec.Cmd{}}
+	output(t, exec.Command("tar", "-xf", artifact(t, ".tar.gz"), "--strip-components=1", "-C", n.dir))
+	n.programs = map[build]string{released: filepath.Join(n.dir, "exonode"), upgraded: *next}
+	var err error
+	n.net, err = netns.New(t.Context())
+	n.check(err)
+	t.Cleanup(func() {
+		for node := range n.running {
+			n.end(node, syscall.SIGKILL)
+		}
+		if t.Failed() {
+			logs, _ := filepath.Glob(filepath.Join(n.dir, "*.log"))
+			tails, _ := exec.Command("tail", append([]string{"-n60"}, logs...)...).Output()
+			t.Logf("%s", tails)
+		}
+		n.check(n.net.Close())
+	})
+	for node := 1; node <= 5; node++ {
+		_, err := n.net.Host(t.Context(), name(node), ip(node))
+		n.check(err)
+	}
+	n.caller, err = n.net.Host(t.Context(), "caller", ip(100))
+	n.check(err)
+	output(t, n.exonode(released, 1, "init", "--environment=development"))
+	return n
+}
+
+func ip(node int) string { return fmt.Sprint("10.77.0.", node) }
+
+func (n *namespaces) check(err error) {
+	n.t.Helper()
+	if err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+func (n *namespaces) exonode(b build, node int, args ...string) *exec.Cmd {
+	cmd, err := n.net.Exec(context.Background(), name(node), append([]string{n.programs[b]}, args...)...)
+	n.check(err)
+	cmd.Dir = n.dir
+	return cmd
+}
+
+func (n *namespaces) disk(node int) string { return filepath.Join(n.dir, name(node)) }
+
+func (n *namespaces) start(b build, nodes ...int) {
+	for _, node := range nodes {
+		cmd := n.exonode(b, node, "serve", "--name", name(node), "--data", n.disk(node), "--exit-with-stdin",
+			"--seeds", strings.Join([]string{ip(1), ip(2), ip(3), ip(4), ip(5)}, ","), "--api-listen=0.0.0.0:7482", "--api-insecure")
+		if node <= 3 {
+			cmd.Args = append(cmd.Args, "--bootstrap-expect=3")
+		}
+		log, err := os.OpenFile(n.disk(node)+".log", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+		n.check(err)
+		cmd.Stderr = log
+		_, err = cmd.StdinPipe() // closes if the test dies
+		n.check(err)
+		n.check(cmd.Start())
+		n.check(log.Close())
+		n.running[node] = cmd
+	}
+}
+
+func (n *namespaces) end(node int, s syscall.Signal) {
+	if cmd := n.running[node]; cmd != nil {
+		delete(n.running, node)
+		n.check(cmd.Process.Signal(s))
+		if err := cmd.Wait(); s == syscall.SIGTERM {
+			n.check(err)
+		}
+	}
+}
+
+func (n *namespaces) stop(nodes ...int) {
+	for _, node := range nodes {
+		n.end(node, syscall.SIGTERM)
+	}
+}
+
+func (n *namespaces) lose(nodes ...int) {
+	for _, node := range nodes {
+		n.end(node, syscall.SIGKILL)
+		n.check(os.RemoveAll(n.disk(node)))
+	}
+}
+
+func (n *namespaces) plug(node int, in bool) {
+	if in {
+		n.check(n.net.Heal(n.t.Context()))
+	} else {
+		n.check(n.net.Isolate(n.t.Context(), name(node)))
+	}
+}
+
+func (n *namespaces) address(node int) string { return ip(node) + ":7482" }
+
+func (n *namespaces) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return n.caller.DialContext(ctx, network, address)
+}

@@ -1,0 +1,42 @@
+#!/usr/bin/env bash
+# Checks the release for this machine in the directory $1: it must be reproducible from the last
+# commit, and its packages must install. Needs root, mmdebstrap and rpm.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+dist=$1
+arch=$(go env GOARCH)
+tmp=$(mktemp -d)
+trap 'rm -rf --one-file-system "$tmp"' EXIT
+
+echo '--- another checkout, umask and time zone give the same files'
+(cd "$dist" && sha256sum --check --quiet SHA256SUMS)
+(
+	umask 077
+	git clone --quiet . "$tmp/source"
+	TZ=Asia/Tokyo make -s -C "$tmp/source" release PLATFORMS="linux/$arch" DIST="$tmp/again" >/dev/null
+)
+(cd "$dist" && sha256sum --check "$tmp/again/SHA256SUMS")
+
+echo '--- the deb package installs in a clean root'
+root=$tmp/root
+mmdebstrap --quiet --variant=essential --include=systemd,passwd,procps bookworm "$root" </dev/null
+cp "$dist"/exonode_*_linux_"$arch".deb "$root/exonode.deb"
+chroot "$root" dpkg --install /exonode.deb
+chroot --userspec=exonode "$root" exonode version | grep -F "$(git rev-parse HEAD)"
+[ "$(chroot "$root" stat -c '%U %a' /var/lib/exonode)" = 'exonode 700' ]
+[ -s "$root/usr/share/man/man1/exonode-serve.1.gz" ]
+
+echo '--- its unit is valid and hardened'
+warnings=$(chroot "$root" systemd-analyze verify --man=no exonode.service 2>&1) && [ -z "$warnings" ] || { echo "$warnings"; exit 1; }
+chroot "$root" systemd-analyze security --offline=yes --threshold=15 exonode.service | tail -n 1
+
+echo '--- removing it keeps the data'
+touch "$root/var/lib/exonode/data"
+chroot "$root" dpkg --purge exonode
+[ ! -e "$root/usr/bin/exonode" ]
+[ -e "$root/var/lib/exonode/data" ]
+
+echo '--- the rpm package installs, too'
+chroot "$root" userdel exonode
+rpm --root "$root" --install --nodeps "$dist"/exonode_*_linux_"$arch".rpm # rpm doesn't know Debian's packages
+chroot --userspec=exonode "$root" exonode version

@@ -1,0 +1,63 @@
+//go:build linux && deploy
+
+package deploy
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+// TestScenario takes one cluster through the events of its life. After each, every node must have
+// every acknowledged event.
+func TestScenario(t *testing.T) {
+	began := time.Now()
+	c := &cluster{hosts: newHosts(t), t: t}
+	nodes := []int{1, 2, 3}
+	without := func(node int) []int { return slices.Delete(slices.Clone(nodes), node-1, node) }
+	passed := func(step string) (leader int) {
+		t.Helper()
+		leader, _ = c.await(nodes...)
+		c.submit(nodes...)
+		c.hasAll(nodes...)
+		t.Logf("%3.0fs: %s; %d nodes have all %d events", time.Since(began).Seconds(), step, len(nodes), len(c.acks))
+		return leader
+	}
+
+	c.start(released, nodes...)
+	leader := passed("formed a cluster")
+
+	c.plug(leader, false)
+	c.submit(without(leader)...)
+	c.plug(leader, true)
+	leader = passed("cut the leader off, and reconnected it")
+
+	c.lose(leader)
+	c.start(released, leader)
+	c.submit(without(leader)...)
+	c.awaitReplacement(leader)
+	passed("lost the leader with its disk, and replaced it immediately")
+
+	c.roll(upgraded, nodes)
+	passed("upgraded node by node")
+	c.roll(released, nodes)
+	passed("downgraded node by node")
+}
+
+// roll changes the build of one node after the other, under load.
+func (c *cluster) roll(to build, nodes []int) {
+	_, before := c.await(nodes...)
+	pause := c.underLoad(func() {
+		for _, node := range nodes {
+			c.stop(node)
+			c.start(to, node)
+			if _, now := c.await(nodes...); now[node] == before[node] {
+				c.t.Fatalf("node %d still runs version %s", node, now[node])
+			}
+		}
+	})
+	c.t.Logf("the longest write took %v", pause.Round(time.Millisecond))
+	if pause >= *maxPause {
+		c.t.Errorf("want less than %v", *maxPause)
+	}
+}
