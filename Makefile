@@ -43,7 +43,7 @@ GOTEST := $(GO) test -vet=off -ldflags='-s -w'
 # could not reuse cached results.
 INMEM = dir=$(MEMDIR)/exonode-$(firstword $(shell ls -di .))-$@ && trap "rm -rf $$dir" EXIT && trap "exit 130" INT TERM HUP && mkdir -p $$dir && TMPDIR=$$dir
 
-.PHONY: all build platforms release package-test deploy-test demo test e2e race lint audit properties generate generate-check wasm web web-test fuzz sim traps overlay sim-planted bench crash bridges e2e-long interop signin example compliance gaps verify-python planted chaos netns clean help
+.PHONY: all build platforms release package-test deploy-test demo test e2e race lint audit properties generate generate-check wasm web web-test fuzz sim traps overlay sim-planted bench crash bridges e2e-long sizing interop signin example compliance gaps verify-python planted chaos netns clean help
 
 all: build
 
@@ -143,6 +143,9 @@ crash: ## simulate power failures below raft's stores, with CRASHES=20 seeds (ne
 
 e2e-long: ## run the long process tests, with a million entries
 	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 20m -v -run Million ./test/e2e
+
+sizing: build ## measure the disk, memory and network of three nodes for a million events (Linux)
+	scripts/sizing.sh $(BIN)
 
 planted: ## check that the chaos lab finds bugs planted in the binary (PLANTED=watch_gap,watch_twice)
 	$(GOTEST) -count=1 -timeout 30m -parallel 5 -v ./test/planted -args -bugs=$(PLANTED)
