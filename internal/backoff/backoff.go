@@ -15,10 +15,13 @@ type Delays struct {
 	last time.Duration
 }
 
-// Wait sleeps for 75% to 125% of the next delay.
-func (d *Delays) Wait(ctx context.Context) error {
+// Wait sleeps for the result of Next.
+func (d *Delays) Wait(ctx context.Context) error { return Sleep(ctx, d.Next()) }
+
+// Next returns 75% to 125% of the next delay.
+func (d *Delays) Next() time.Duration {
 	d.last = min(max(2*d.last, d.First), d.Max)
-	return Sleep(ctx, d.last*3/4+time.Duration(d.Rand()*float64(d.last)/2))
+	return d.last*3/4 + time.Duration(d.Rand()*float64(d.last)/2)
 }
 
 // Reset starts the series again.

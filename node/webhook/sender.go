@@ -8,11 +8,9 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"time"
 
-	"github.com/exonode/exonode/internal/backoff"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/shared"
 )
@@ -62,16 +60,25 @@ func (s *Sender) Lead(ctx context.Context) {
 	if epoch, size, pending := s.docket.Pending(); s.Get().Next == 0 || s.Get().Epoch < epoch {
 		s.Add(Progress{Epoch: epoch, Next: size}.with(found, pending...))
 	}
-	delays := backoff.Delays{First: firstRetry, Max: lastRetry, Rand: rand.Float64}
+	delays, failed := newDelays(), make(retries)
 	for searched := uint64(0); wait.For(ctx, searchEvery); {
 		_, size, pending := s.docket.Pending()
 		if err := s.search(ctx, searched, size); err != nil {
-			s.pause(ctx, &delays, err)
+			s.warn(ctx, err)
+			wait.For(ctx, delays.Next())
 			continue
 		}
+		delays.Reset()
 		searched = size
-		if s.deliverAll(ctx, pending, &delays) {
-			wait.On(ctx, s.docket.Grown(size))
+		s.deliverDue(ctx, s.unsent(pending), failed)
+		var again <-chan time.Time
+		if _, r := failed.first(); r != nil {
+			again = time.After(time.Until(r.at))
+		}
+		select {
+		case <-ctx.Done():
+		case <-again:
+		case <-s.docket.Grown(size):
 		}
 	}
 }
@@ -90,25 +97,36 @@ func (s *Sender) search(ctx context.Context, from, to uint64) error {
 	return nil
 }
 
-// deliverAll makes one attempt per message that is due, and reports whether all succeeded. It continues
-// after a failure, so that a message which the receiver always refuses doesn't block the others.
-func (s *Sender) deliverAll(ctx context.Context, pending []uint64, delays *backoff.Delays) bool {
-	ok, stages := true, s.Get().Requests
+// unsent returns the messages that the receiver has not accepted yet, oldest request first.
+func (s *Sender) unsent(pending []uint64) (all []topic) {
+	stages := s.Get().Requests
 	for _, request := range slices.Sorted(maps.Keys(stages)) {
-		if _, waits := slices.BinarySearch(pending, request); waits && stages[request] == announced {
-			continue
+		if _, waits := slices.BinarySearch(pending, request); !waits || stages[request] != announced {
+			all = append(all, topic{request, !waits})
 		}
-		if ctx.Err() != nil {
-			return false
-		}
-		if err := s.deliver(ctx, request); err != nil {
-			ok = false
-			s.pause(ctx, delays, fmt.Errorf("request %d: %w", request, err))
-			continue
-		}
-		delays.Reset()
 	}
-	return ok
+	return all
+}
+
+// deliverDue tries all new messages, and then repeats at most one that failed. So messages that the
+// receiver refuses delay a new one by one attempt at most.
+func (s *Sender) deliverDue(ctx context.Context, unsent []topic, failed retries) {
+	failed.retain(unsent)
+	due := slices.DeleteFunc(unsent, func(t topic) bool { return failed[t] != nil })
+	if t, r := failed.first(); r != nil && time.Until(r.at) <= 0 {
+		due = append(due, t)
+	}
+	for _, t := range due {
+		if ctx.Err() != nil {
+			return
+		}
+		if err := s.deliver(ctx, t.request); err != nil {
+			s.warn(ctx, fmt.Errorf("request %d: %w", t.request, err))
+			failed.postpone(t)
+		} else {
+			delete(failed, t)
+		}
+	}
 }
 
 // deliver sends the message about a request's current state. So a request that has already ended calls no
@@ -137,10 +155,9 @@ func (s *Sender) deliver(ctx context.Context, request uint64) error {
 	return nil
 }
 
-// pause logs a failure, and waits before the next attempt.
-func (s *Sender) pause(ctx context.Context, delays *backoff.Delays, err error) {
+// warn logs a failure, unless the node has stopped leading.
+func (s *Sender) warn(ctx context.Context, err error) {
 	if ctx.Err() == nil {
 		s.log.Warn("failed to call the webhook; will retry", "host", s.to.url.Host, "error", err)
-		_ = delays.Wait(ctx) // the callers check ctx
 	}
 }

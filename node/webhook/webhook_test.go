@@ -274,7 +274,7 @@ func TestOutage(t *testing.T) {
 				w.want(2*lastRetry, "ended4", "opened1")
 				stop()
 				log := w.log.String()
-				if n := strings.Count(log, "will retry"); n < 1000 || n > 2000 || strings.Count(log, "giving up") != 1 || strings.Contains(log, "private") {
+				if n := strings.Count(log, "will retry"); n < 2000 || n > 4000 || strings.Count(log, "giving up") != 1 || strings.Contains(log, "private") {
 					t.Errorf("%d retries in 26 hours; the log begins with %.300s", n, log)
 				}
 			})
@@ -285,14 +285,19 @@ func TestOutage(t *testing.T) {
 func TestRefusedMessageBlocksNothing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.responds(func(_ *http.Request, m *message) (*http.Response, error) {
-			if m.Data.Sequence == 1 {
-				return answer(http.StatusInternalServerError)
+			if m.Data.Sequence <= 5 && m.Type == "request.opened" {
+				return answer(http.StatusBadRequest)
 			}
 			return nil, nil
 		})
 		w.lead(nil)
+		for range 6 {
+			w.open()
+		}
+		w.want(time.Second, "opened6")
+		w.want(time.Hour)
 		w.open()
-		w.open()
-		w.want(time.Hour, "opened2")
+		w.end(1)
+		w.want(time.Second, "ended1", "opened7")
 	})
 }
