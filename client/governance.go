@@ -60,6 +60,9 @@ type TeamNeed struct {
 	Missing int      `json:"missing"`
 	// Who lists the principals who could give the approvals.
 	Who []string `json:"who"`
+	// SignsIn is set if the first of Who signs in, and has no token file. If Who is empty, it is set if
+	// people can join by signing in.
+	SignsIn bool `json:"signs_in,omitempty"`
 }
 
 // Approval is one principal's approval of a request.
@@ -86,7 +89,7 @@ func requestFrom(p *exonodev1.Request) Request {
 		Missing: int(p.GetMissing()), MissingBranches: p.GetMissingBranches(), Roles: p.GetRoles(), Facts: p.GetFacts(),
 	}
 	for _, t := range p.GetTeams() {
-		r.Teams = append(r.Teams, TeamNeed{Teams: t.GetTeams(), Missing: int(t.GetMissing()), Who: t.GetWho()})
+		r.Teams = append(r.Teams, TeamNeed{Teams: t.GetTeams(), Missing: int(t.GetMissing()), Who: t.GetWho(), SignsIn: t.GetSignsIn()})
 	}
 	for _, a := range p.GetApprovals() {
 		by := a.GetPrincipal()

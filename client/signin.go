@@ -2,8 +2,11 @@ package client
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
+	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 )
 
@@ -35,16 +38,28 @@ type SignedIn struct {
 	Expires time.Time
 	// Sequence is that of the entry that records the sign-in.
 	Sequence uint64
-	// Warning says why teams were withheld, or is empty.
+	// Warning says why the session has no teams, or is empty.
 	Warning string
 }
 
 // SignIn exchanges an OpenID Connect ID token for a short-lived token of the principal that the
 // policy maps it to. It needs no token, and doesn't change the one that c uses. If the policy
-// doesn't accept the ID token, the error is an [*api.Error] with the code api.Unauthorized.
+// doesn't accept the ID token, the error is an [*api.Error] with the code api.Unauthorized. If the
+// provider stays unavailable despite retries, the code is api.NotReady.
 func (c *Client) SignIn(ctx context.Context, idToken string) (SignedIn, error) {
 	// A retry may leave an unused token behind. Its secret is lost, and it expires.
-	res, err := invoke(ctx, c.Reader, repeatable, (*endpoint).SignIn, &exonodev1.SignInRequest{IdToken: idToken})
+	var notReady error
+	res, err := try(ctx, c.Reader, repeatable, func(ctx context.Context, ep *endpoint) (*exonodev1.SignInResponse, error) {
+		res, err := ep.SignIn(ctx, &exonodev1.SignInRequest{IdToken: idToken})
+		if err != nil && api.CodeOf(fromConnect(err)) == api.NotReady {
+			notReady = fromConnect(err)
+		}
+		return res, err
+	})
+	if notReady != nil && errors.Is(err, context.DeadlineExceeded) {
+		// A slow provider also makes the last attempt time out, which says less about the cause.
+		err = fmt.Errorf("%w; last failure: %w", context.DeadlineExceeded, notReady)
+	}
 	if err != nil {
 		return SignedIn{}, err
 	}

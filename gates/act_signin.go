@@ -133,6 +133,17 @@ func (p people) IssuedToken(principal string) (Token, bool) {
 	return p.tokens[i], true
 }
 
+// OnlySignsIn reports whether a principal signs in, and has no tokens besides those of its sessions.
+func (s State) OnlySignsIn(principal string) bool {
+	sessions := 0
+	for _, x := range s.sessions {
+		if t, _ := s.Token(x.token); t.Principal == principal {
+			sessions++
+		}
+	}
+	return (sessions > 0 || s.policy.SignsIn(principal)) && sessions == count(s.people.tokens, func(t *Token) bool { return t.Principal == principal })
+}
+
 // bySignIn reports whether a grant comes from a session. Its By is then the issuer's URL.
 func (g Grant) bySignIn() bool { return strings.Contains(g.By, "://") }
 

@@ -142,9 +142,36 @@ func TestSignedOutTeamKeepsItsSay(t *testing.T) {
 	}
 }
 
+func TestKeylessMemberSignsIn(t *testing.T) {
+	s := after(t, signInTown(t), issue("olga", "kimtoken", "kim", 0))
+	lists := func(name string, items ...gates.SignIn) (gates.State, error) {
+		p := *s.Policy()
+		p.SignIn, p.Teams, p.Protect = items, []gates.Team{{Name: "sre", Members: []string{name}}}, []gates.Protection{{What: "shell.exec", Approvals: 1, By: []string{"sre"}}}
+		return enact(s, &p).on(t, s)
+	}
+	for name, item := range map[string]gates.SignIn{"kim": staffItem, "judge2": staffItem, "ann": jobItem} {
+		if _, err := lists(name, item); !errors.Is(err, gates.ErrKeyless) {
+			t.Errorf("%s: error %v, want %v", name, err, gates.ErrKeyless)
+		}
+	}
+	listed, err := lists("ann", staffItem)
+	if err != nil {
+		t.Fatal(err)
+	}
+	token := gates.Event{Workspace: "system", Kind: catalog.KindAuthTokenIssue, Subject: gates.TokenSubject("ann"), Principal: "olga"}
+	if n := listed.NeedsOf(catalog.GateAuthGrant, token); len(n.Teams) != 1 {
+		t.Errorf("a token for the member needs %v, want the team's approval", n.Teams)
+	}
+	if listed = after(t, listed, signsIn(staffItem, "ann", "session1", 60)); !listed.OnlySignsIn("ann") || listed.OnlySignsIn("kim") {
+		t.Error("want that ann only signs in, unlike kim")
+	}
+}
+
 func TestIdentify(t *testing.T) {
 	byEmail := gates.SignIn{Issuer: staffItem.Issuer, Audience: "guests", Match: []gates.Pair{{Key: "email", Value: "zoe@example.org"}}, Principal: "zoe"}
-	p := gates.Policy{SignIn: []gates.SignIn{staffItem, jobItem, byEmail}}
+	byRole := staffItem
+	byRole.Audience, byRole.GroupsClaim = "entra", "roles"
+	p := gates.Policy{SignIn: []gates.SignIn{staffItem, jobItem, byEmail, byRole}}
 	type claims = map[string][]string
 	for _, c := range []struct {
 		changes claims
@@ -162,6 +189,13 @@ func TestIdentify(t *testing.T) {
 		{claims{"email": {"ann@example.com@example.org"}}, "another domain"},
 		{claims{"email": {"ann@sub.example.com"}}, "another domain"},
 		{claims{"email": {"\u212aim@example.com"}}, "not valid"},
+		{claims{"aud": {"entra"}}, "is ann []"},
+		{claims{"aud": {"entra"}, "groups": nil, "roles": {"oncall"}, "email_verified": nil, "xms_edov": {"true"}}, "is ann [sre]"},
+		{claims{"email_verified": nil, "xms_edov": {"false"}}, "no verified"},
+		{claims{"email_verified": {"false"}, "xms_edov": {"true"}}, "no verified"},
+		{claims{"email": {"judge2@example.com"}}, "reserved"},
+		{claims{"email": {"approver13@example.com"}}, "reserved"},
+		{claims{"email": {"ann2@example.com"}}, "is ann2"},
 		{claims{"email": {"ci@example.com"}}, "reserved"},
 		{claims{"email": {"operator@example.com"}}, "reserved"},
 	} {

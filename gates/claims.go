@@ -37,7 +37,7 @@ func (p *Policy) Identify(issuer string, claims map[string][]string) (Identity, 
 		}
 		principal, err := p.principalOf(in, claims)
 		if err == nil {
-			return Identity{in, claims["sub"][0], principal, in.teamsOf(claims["groups"])}, nil
+			return Identity{in, claims["sub"][0], principal, in.teamsOf(claims[in.GroupsIn()])}, nil
 		}
 		if !slices.Contains(reasons, err.Error()) {
 			reasons = append(reasons, err.Error())
@@ -56,7 +56,7 @@ func (p *Policy) principalOf(in *SignIn, claims map[string][]string) (string, er
 		}
 	}
 	byEmail := in.Domain != "" || slices.ContainsFunc(in.Match, func(m Pair) bool { return m.Key == "email" })
-	if byEmail && (len(claims["email"]) != 1 || !slices.Equal(claims["email_verified"], []string{"true"})) {
+	if byEmail && (len(claims["email"]) != 1 || !emailVerified(claims)) {
 		return "", errors.New("it has no verified e-mail address")
 	}
 	if in.Domain == "" {
@@ -73,6 +73,21 @@ func (p *Policy) principalOf(in *SignIn, claims map[string][]string) (string, er
 	return name, nil
 }
 
+// emailVerified reports whether the provider vouches for the claim "email". Microsoft Entra sends xms_edov
+// instead of the standard claim.
+func emailVerified(claims map[string][]string) bool {
+	if verified := claims["email_verified"]; len(verified) > 0 {
+		return slices.Equal(verified, []string{"true"})
+	}
+	return slices.Equal(claims["xms_edov"], []string{"true"}) || slices.Equal(claims["xms_edov"], []string{"1"})
+}
+
+// SignsIn reports whether a principal can sign in with an e-mail address.
+func (p *Policy) SignsIn(principal string) bool {
+	return slices.ContainsFunc(p.SignIn, func(in SignIn) bool { return in.Domain != "" }) &&
+		!strings.Contains(principal, "@") && !p.reserves(principal)
+}
+
 // lowerASCII leaves other letters alone. Unicode would map the Kelvin sign to k, and so two addresses
 // to one principal.
 func lowerASCII(c rune) rune {
@@ -83,9 +98,11 @@ func lowerASCII(c rune) rune {
 }
 
 // reserves reports whether a name is kept from e-mail addresses. A mailbox such as ci@ or operator@
-// must not become another item's principal, or one that `exonode init` names after its role.
+// must not become another item's principal, or one that `exonode init` names after its role, with
+// or without a number.
 func (p *Policy) reserves(name string) bool {
-	return name == "responder" || slices.Contains(Roles(), Role(name)) ||
+	role := strings.TrimRight(name, "0123456789")
+	return role == "responder" || slices.Contains(Roles(), Role(role)) ||
 		slices.ContainsFunc(p.SignIn, func(in SignIn) bool { return in.Principal == name })
 }
 

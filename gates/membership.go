@@ -86,7 +86,7 @@ func (s *State) vouchable(principal string) error {
 }
 
 // ErrKeyless: whoever has a copy of a principal's token can register its first key. So a principal
-// must have a key before it joins a team.
+// must have a key before it joins a team, unless it signs in and nobody has issued it a token.
 var ErrKeyless = errors.New("members of a team need a registered key first")
 
 // staffs returns an error if too few people could approve the events that a policy protects.
@@ -109,7 +109,7 @@ func (s State) staffs(p *Policy) error {
 }
 
 // retainTeams adapts the people to the teams of a new policy. It ends grants of teams that are gone,
-// and returns an error if a new member has no key.
+// and returns an error if a new member has no key, unless it awaits one.
 func (s *State) retainTeams(before *State) error {
 	s.people.grants = slices.DeleteFunc(slices.Clone(s.people.grants), func(g Grant) bool {
 		_, exists := s.policy.Team(g.Role.Team())
@@ -119,7 +119,7 @@ func (s *State) retainTeams(before *State) error {
 	signs := s.signers()
 	for _, t := range s.policy.Teams {
 		for _, name := range t.Members {
-			if !signs(name) && !before.Member(name, t.Name) && !slices.Contains(keyless, name) {
+			if !signs(name) && !s.awaitsKey(name) && !before.Member(name, t.Name) && !slices.Contains(keyless, name) {
 				keyless = append(keyless, name)
 			}
 		}
@@ -128,4 +128,11 @@ func (s *State) retainTeams(before *State) error {
 		return fmt.Errorf("%w: %.500s", ErrKeyless, strings.Join(keyless, ", "))
 	}
 	return nil
+}
+
+// awaitsKey reports whether only a principal itself could register its first key, after it signs in. Once it
+// is a member, a token for it needs the team's approvals.
+func (s *State) awaitsKey(principal string) bool {
+	_, issued := s.IssuedToken(principal)
+	return !issued && s.policy.SignsIn(principal)
 }

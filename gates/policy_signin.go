@@ -28,9 +28,14 @@ type SignIn struct {
 	Domain, Principal string
 	// Teams maps the provider's groups to teams, sorted by group.
 	Teams []Pair
+	// GroupsClaim names the claim that has the groups, or is "" for the default.
+	GroupsClaim string
 	// TTL is how long a session lasts, in whole seconds.
 	TTL time.Duration
 }
+
+// GroupsIn returns the name of the claim that has the groups.
+func (in *SignIn) GroupsIn() string { return cmp.Or(in.GroupsClaim, "groups") }
 
 // Pair is an element of a sorted mapping.
 type Pair struct{ Key, Value string }
@@ -55,7 +60,9 @@ func validClaim(s string) bool {
 
 // Check returns an error if in can't be part of a policy.
 func (in *SignIn) Check() error {
-	identifies := func(p Pair) bool { return p.Key != "iss" && p.Key != "aud" && p.Key != "email_verified" }
+	identifies := func(p Pair) bool {
+		return !slices.Contains([]string{"iss", "aud", "email_verified", "xms_edov"}, p.Key)
+	}
 	switch {
 	case !validClaim(in.Issuer) || !issuerForm.MatchString(in.Issuer):
 		return fmt.Errorf("issuer is %.80q: want an https URL without a query; http is only for localhost", in.Issuer)
@@ -69,6 +76,8 @@ func (in *SignIn) Check() error {
 		return fmt.Errorf("bad principal %.80q", in.Principal)
 	case in.Principal != "" && !slices.ContainsFunc(in.Match, identifies):
 		return fmt.Errorf("every user of the provider could sign in as %s: add match with a claim that identifies the caller, such as sub", in.Principal)
+	case in.GroupsClaim != "" && (!validClaim(in.GroupsClaim) || len(in.Teams) == 0):
+		return fmt.Errorf("groups_claim is %.80q: want the name of a claim, and teams that map its values", in.GroupsClaim)
 	case in.TTL < time.Second || in.TTL > MaxSessionTTL || in.TTL%time.Second != 0:
 		return fmt.Errorf("ttl is %v, want whole seconds from 1 s to 7 days", in.TTL)
 	}
@@ -134,7 +143,7 @@ func (in *SignIn) Hash() [32]byte {
 // texts are escaped like conditions:
 //
 //	{"issuer":URL,"audience":TEXT,["match":{CLAIM:TEXT...},] "domain":NAME|"principal":NAME,
-//	 ["teams":{GROUP:TEAM...},] "ttl":SECONDS}
+//	 ["teams":{GROUP:TEAM...},] ["groups_claim":TEXT,] "ttl":SECONDS}
 func writeSignIns(w *policyWriter, list []SignIn) {
 	if len(list) > 0 {
 		writeObjects(w, "sign_in", list, (*SignIn).write)
@@ -148,6 +157,7 @@ func (in *SignIn) write(w *policyWriter) {
 	w.text("domain", in.Domain)
 	w.text("principal", in.Principal)
 	writePairs(w, "teams", in.Teams)
+	w.text("groups_claim", escapeCondition.Replace(in.GroupsClaim))
 	w.integer("ttl", int64(in.TTL/time.Second))
 }
 
@@ -165,7 +175,7 @@ func writePairs(w *policyWriter, name string, pairs []Pair) {
 func readSignIn(r *fields.Reader) SignIn {
 	return SignIn{
 		Issuer: r.Text("issuer"), Audience: r.Text("audience"), Domain: r.Text("domain"), Principal: r.Text("principal"),
-		Match: fields.Value(r, "match", readPairs), Teams: fields.Value(r, "teams", readPairs),
+		Match: fields.Value(r, "match", readPairs), Teams: fields.Value(r, "teams", readPairs), GroupsClaim: r.Text("groups_claim"),
 		TTL: time.Duration(r.Integer("ttl", int64(MaxSessionTTL/time.Second))) * time.Second,
 	}
 }

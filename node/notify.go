@@ -77,7 +77,7 @@ func describeNeeds(r *webhook.Request, state gates.State, pending *gates.Request
 		return
 	}
 	for _, t := range p.GetTeams() {
-		r.Teams = append(r.Teams, wording.Team{Teams: t.GetTeams(), Missing: int(t.GetMissing()), Who: t.GetWho()})
+		r.Teams = append(r.Teams, wording.Team{Teams: t.GetTeams(), Missing: int(t.GetMissing()), Who: t.GetWho(), SignsIn: t.GetSignsIn()})
 	}
 	r.Lacks = wording.Needs{Missing: int(p.GetMissing()), Roles: p.GetRoles(), Branches: p.GetMissingBranches(), Teams: r.Teams}.String()
 	r.Approvers = approvers(state, pending)
@@ -86,6 +86,9 @@ func describeNeeds(r *webhook.Request, state gates.State, pending *gates.Request
 		first = r.Approvers[0]
 	}
 	r.Command = wording.Approve(r.Sequence, first)
+	if first != "" && state.OnlySignsIn(first) || first == "" && slices.ContainsFunc(r.Teams, func(t wording.Team) bool { return t.SignsIn }) {
+		r.Command = wording.ApproveSignedIn(r.Sequence, first)
+	}
 }
 
 // approvers returns the principals, other than the requester, whose approval a request can still use.

@@ -123,7 +123,11 @@ func RequestToProto(state gates.State, r *gates.Request) *exonodev1.Request {
 		State: "open", Missing: uint32(missing.Approvals), MissingBranches: texts(missing.Branches), Roles: texts(missing.Roles),
 	}
 	for _, t := range missing.Teams {
-		out.Teams = append(out.Teams, &exonodev1.TeamNeed{Teams: t.Teams, Missing: uint32(t.Count), Who: t.Who})
+		signsIn := state.Policy().Fills(&t.TeamNeed)
+		if len(t.Who) > 0 {
+			signsIn = state.OnlySignsIn(t.Who[0])
+		}
+		out.Teams = append(out.Teams, &exonodev1.TeamNeed{Teams: t.Teams, Missing: uint32(t.Count), Who: t.Who, SignsIn: signsIn})
 	}
 	if r.Facts != "" {
 		out.Facts = maps.Collect(r.Facts.All())

@@ -141,6 +141,9 @@ func (l *Lab) prepare(ctx context.Context) error {
 	if l.cfg.Principals && !l.cfg.PolicyPrincipals {
 		args = append(args, "--principals")
 	}
+	if l.cfg.PolicyPrincipals {
+		args = append(args, "--member-files")
+	}
 	if l.cfg.Policy != nil {
 		args = append(args, "--policy", "-")
 	}

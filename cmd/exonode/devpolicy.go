@@ -55,7 +55,7 @@ func (a *app) labPolicy(ctx context.Context, l *lab.Lab, wanted *gates.Policy) (
 
 // labFounders returns the principals whose files a lab has. Members who joined later have theirs elsewhere.
 func labFounders(l *lab.Lab, policy *gates.Policy) []founder {
-	return slices.DeleteFunc(foundersFor(policy, false, nil), func(f founder) bool {
+	return slices.DeleteFunc(withMemberFiles(foundersFor(policy, false, nil)), func(f founder) bool {
 		return !exists(filepath.Join(l.Credentials(), f.name+".token"))
 	})
 }

@@ -26,7 +26,7 @@ import (
 // initFlags are the flags of init.
 type initFlags struct {
 	name, environment, policy, out, dir string
-	principals                          bool
+	principals, memberFiles             bool
 	named                               []string
 }
 
@@ -43,7 +43,8 @@ policy.yaml. Any flag for the policy or principals skips the questions.
 
 With principals, the cluster authenticates callers. Their tokens and signing keys go to
 --credentials. A policy with "protect" or "teams" adds its members, who may submit and
-read, and principals for the missing roles except emergency.
+read, and principals for the missing roles except emergency. Members who can sign in get no
+files. Neither does the principal of a sign_in item, which may submit.
 
 Without principals, the cluster is open permanently: anyone who reaches its API may do
 everything. Its nodes serve only this machine, unless they are started with --api-open.`,
@@ -67,6 +68,7 @@ everything. Its nodes serve only this machine, unless they are started with --ap
 	flags.BoolVar(&f.principals, "principals", false, "create a principal for every role")
 	flags.StringArrayVar(&f.named, "principal", nil, "create this principal: `NAME=role,role`; repeatable")
 	flags.StringVar(&f.dir, "credentials", "credentials", "new `directory` for tokens and signing keys")
+	flags.BoolVar(&f.memberFiles, "member-files", false, "create tokens and keys even for members who can sign in")
 	settings(flags)
 	return cmd
 }
@@ -80,7 +82,11 @@ func (a *app) initByFlags(f *initFlags) error {
 	if err != nil {
 		return err
 	}
-	return a.createCluster(f, policy, foundersFor(policy, f.principals, named))
+	founders := foundersFor(policy, f.principals, named)
+	if f.memberFiles {
+		founders = withMemberFiles(founders)
+	}
+	return a.createCluster(f, policy, founders)
 }
 
 // initByInterview asks for the people and the policy. It writes nothing before the last answer.
@@ -189,7 +195,11 @@ func printFounders(p *page, dir string, all []credentials) {
 	var operators []string
 	rows := [][]string{{"PRINCIPAL", "TOKEN", "KEY", "ROLES"}}
 	for _, c := range all {
-		rows = append(rows, []string{c.name, filepath.Join(dir, c.name+".token"), filepath.Join(dir, c.name+".key"), rolesOf(c.founder)})
+		token, key := filepath.Join(dir, c.name+".token"), filepath.Join(dir, c.name+".key")
+		if c.signsIn {
+			token, key = "exonode login", "-"
+		}
+		rows = append(rows, []string{c.name, token, key, rolesOf(c.founder)})
 		if c.has(gates.Operator) {
 			operators = append(operators, c.name)
 		}

@@ -25,9 +25,9 @@ var codeSignIn = newCode("sign_in", "No ID token could be obtained from the Open
 const loginFor = 10 * time.Minute
 
 type loginFlags struct {
-	idTokenFile, issuer, audience, out string
-	device                             bool
-	port                               uint16
+	idTokenFile, secretFile, issuer, audience, out string
+	device                                         bool
+	port                                           uint16
 }
 
 func (a *app) loginCommand() *cobra.Command {
@@ -45,13 +45,18 @@ unless they are given another token or a certificate. The policy says who may si
 
 The first item that accepts a token applies. With domain, the verified address
 ann@example.com is principal ann, with all of ann's roles. match requires exact claims.
-teams maps the claim "groups" to teams, unless the principal has an issued token.
+teams maps the claim "groups", or the one that groups_claim names, to teams, unless the
+principal has an issued token. For Microsoft Entra, enable the claims email and xms_edov.
 Sessions last for ttl (8h with domain, otherwise 1h), or until their item changes.
 Give each cluster its own audience.
 
 People sign in with a browser. At the provider, register a public client with the audience
-as its ID, and the redirect URI http://127.0.0.1/callback. Jobs pass their ID token in
---id-token-file or EXONODE_ID_TOKEN. GitHub Actions jobs only need "id-token: write".`,
+as its ID, and the redirect URI http://127.0.0.1/callback. If the provider requires a
+client secret, as Google does, use --client-secret-file or EXONODE_CLIENT_SECRET.
+
+Jobs pass their ID token in --id-token-file or EXONODE_ID_TOKEN. GitHub Actions jobs only
+need "id-token: write". init makes an item's principal a submitter. For an item that you
+add later, run "exonode grant add ci submitter".`,
 		Example: `  exonode login
   exonode login --id-token-file /var/run/secrets/tokens/exonode --out job.token`,
 		Args: noArgs,
@@ -59,12 +64,13 @@ as its ID, and the redirect URI http://127.0.0.1/callback. Jobs pass their ID to
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.idTokenFile, "id-token-file", "", "`file` with an ID token, or - for standard input")
+	flags.StringVar(&f.secretFile, "client-secret-file", "", "`file` with the client secret, which only the provider receives")
 	flags.BoolVar(&f.device, "device", false, "sign in with a code, in a browser on another machine")
 	flags.StringVar(&f.issuer, "issuer", "", "`URL` of the provider (default: the policy's first one for people)")
 	flags.StringVar(&f.audience, "audience", "", "audience to request (default: the policy's for people, exonode in GitHub Actions)")
 	flags.Uint16Var(&f.port, "port", 0, "port of the redirect URI (default: any free one)")
 	flags.StringVar(&f.out, "out", "", "write the token to this new `file`, for --token-file, instead of saving it")
-	settings(flags, "issuer", "audience")
+	settings(flags, "issuer", "audience", "client-secret-file")
 	exclusive(cmd, "id-token-file", "device", "port")
 	return cmd
 }
@@ -128,15 +134,31 @@ func (a *app) idToken(ctx context.Context, c *client.Client, f *loginFlags) (tok
 	if err != nil {
 		return "", err
 	}
+	secret, err := clientSecret(f.secretFile)
+	if err != nil {
+		return "", err
+	}
 	ctx, cancel := context.WithTimeout(ctx, loginFor)
 	defer cancel()
-	login := idtoken.Login{Issuer: p.Issuer, ClientID: p.Audience, Groups: p.Groups, Visit: a.visit}
+	login := idtoken.Login{Issuer: p.Issuer, ClientID: p.Audience, ClientSecret: secret, Groups: p.Groups, Visit: a.visit}
 	if f.device {
 		token, err = login.Device(ctx)
 	} else {
 		token, err = login.Browser(ctx, f.port)
 	}
 	return token, providerFailed(err)
+}
+
+// clientSecret returns the secret in a file, or else the one in the environment, or "".
+func clientSecret(path string) (string, error) {
+	if path == "" {
+		return strings.TrimSpace(os.Getenv("EXONODE_CLIENT_SECRET")), nil
+	}
+	b, err := smallfile.Text(path, smallfile.Secret)
+	if err != nil {
+		return "", misuse(codeFile, "", fmt.Errorf("read --client-secret-file: %w", err))
+	}
+	return strings.TrimSpace(string(b)), nil
 }
 
 func providerFailed(err error) error {

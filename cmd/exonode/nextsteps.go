@@ -16,7 +16,7 @@ func printNextSteps(p *page, policy *gates.Policy, dir string, founders []founde
 	file := func(name, extension string) string { return filepath.Join(dir, name+extension) }
 	i := slices.IndexFunc(founders, func(f founder) bool { return f.name == "submitter" && f.has(gates.Submitter) })
 	if i < 0 {
-		i = slices.IndexFunc(founders, func(f founder) bool { return f.has(gates.Submitter) })
+		i = slices.IndexFunc(founders, func(f founder) bool { return f.has(gates.Submitter) && !f.signsIn })
 	}
 	if i < 0 || len(policy.Protect) == 0 {
 		return
@@ -28,9 +28,15 @@ func printNextSteps(p *page, policy *gates.Policy, dir string, founders []founde
 	p.printf("\nApprove it, with the request's number in place of REQUEST:\n\n")
 	missing := item.Approvals
 	for _, f := range slices.Concat(founders[i+1:], founders[:i]) {
-		if missing > 0 && f.approves(item) {
+		if missing == 0 || !f.approves(item) {
+			continue
+		}
+		missing--
+		if f.signsIn {
+			p.printf("  exonode login && exonode key new %s.key && exonode key register %[1]s.key\n", f.name)
+			p.printf("  exonode request approve REQUEST --key-file %s.key\n", f.name)
+		} else {
 			p.printf("  exonode request approve REQUEST %s\n", quoted([]string{"--token-file", file(f.name, ".token"), "--key-file", file(f.name, ".key")}))
-			missing--
 		}
 	}
 }

@@ -19,6 +19,12 @@ type founder struct {
 	name string
 	// roles include a gates.TeamRole for each team that the policy lists the founder in.
 	roles []gates.Role
+	// signsIn is set if the founder gets no token and no key, because it signs in with OpenID Connect.
+	signsIn bool
+}
+
+func (f founder) member() bool {
+	return slices.ContainsFunc(f.roles, func(r gates.Role) bool { return r.Team() != "" })
 }
 
 func (f founder) has(role gates.Role) bool { return slices.Contains(f.roles, role) }
@@ -34,19 +40,20 @@ func (f founder) approves(item gates.Protection) bool {
 func needsPeople(policy *gates.Policy) bool { return len(policy.Protect)+len(policy.Teams) > 0 }
 
 // foundersFor returns a cluster's first principals: the named ones, one per role if everyRole is set, and
-// those that a policy with teams or a protect list needs besides.
+// those that a policy with teams or a protect list needs besides. Principals that only a team or a sign-in item
+// names get no files if they can sign in.
 func foundersFor(policy *gates.Policy, everyRole bool, named []founder) []founder {
 	all := slices.Clone(named)
 	if everyRole {
 		all = append(defaultFounders(policy.Separation), named...)
 	}
 	if !needsPeople(policy) {
-		return all
+		return withJobs(policy, all)
 	}
 	add := func(name string, roles ...gates.Role) {
 		i := slices.IndexFunc(all, func(f founder) bool { return f.name == name })
 		if i < 0 {
-			all = append(all, founder{name, roles})
+			all = append(all, founder{name: name, roles: roles})
 		} else if roles[0].Team() != "" { // a named principal gets no further roles
 			all[i].roles = slices.Concat(all[i].roles, roles)
 		}
@@ -57,11 +64,15 @@ func foundersFor(policy *gates.Policy, everyRole bool, named []founder) []founde
 			add(f.name, f.roles...)
 		}
 	}
+	withFiles := len(all)
 	for _, t := range policy.Teams {
 		for _, name := range t.Members {
 			add(name, gates.Submitter, gates.Reader)
 			add(name, gates.TeamRole(t.Name))
 		}
+	}
+	for i := withFiles; i < len(all); i++ {
+		all[i].signsIn = policy.SignsIn(all[i].name) || slices.ContainsFunc(policy.SignIn, func(in gates.SignIn) bool { return in.Principal == all[i].name })
 	}
 	for _, item := range policy.Protect {
 		// An operator who is also an approver doesn't count: in `exonode dev`, it is the usual requester.
@@ -72,6 +83,24 @@ func foundersFor(policy *gates.Policy, everyRole bool, named []founder) []founde
 			add("approver"+strconv.Itoa(n), gates.Approver, gates.Reader)
 		}
 	}
+	return withJobs(policy, all)
+}
+
+// withJobs adds the principals of sign-in items as submitters. An open cluster stays open.
+func withJobs(policy *gates.Policy, all []founder) []founder {
+	for _, in := range policy.SignIn {
+		if in.Principal != "" && len(all) > 0 && !slices.ContainsFunc(all, func(f founder) bool { return f.name == in.Principal }) {
+			all = append(all, founder{name: in.Principal, roles: []gates.Role{gates.Submitter}, signsIn: true})
+		}
+	}
+	return all
+}
+
+// withMemberFiles gives all members of teams a token and a key.
+func withMemberFiles(all []founder) []founder {
+	for i, f := range all {
+		all[i].signsIn = f.signsIn && !f.member()
+	}
 	return all
 }
 
@@ -80,21 +109,21 @@ func foundersFor(policy *gates.Policy, everyRole bool, named []founder) []founde
 // skip approval, so that daily work needs no such right. If the branches are not kept apart, the operator
 // has every role: `exonode dev` takes requests without a token for the operator's.
 func defaultFounders(separation gates.Separation) []founder {
-	operator := founder{"operator", []gates.Role{gates.Operator, gates.Approver, gates.Submitter, gates.Reader, gates.Auditor}}
+	operator := founder{name: "operator", roles: []gates.Role{gates.Operator, gates.Approver, gates.Submitter, gates.Reader, gates.Auditor}}
 	if separation == gates.NoSeparation {
 		operator.roles = gates.Roles()
 	}
 	return []founder{
 		operator,
-		{"approver", []gates.Role{gates.Approver, gates.Reader}},
-		{"legislator", []gates.Role{gates.Legislator, gates.Reader}},
-		{"legislator2", []gates.Role{gates.Legislator, gates.Reader}},
-		{"judge", []gates.Role{gates.Judge, gates.Reader}},
-		{"judge2", []gates.Role{gates.Judge, gates.Reader}},
-		{"responder", []gates.Role{gates.Responder, gates.Submitter, gates.Reader}},
-		{"auditor", []gates.Role{gates.Auditor}},
-		{"submitter", []gates.Role{gates.Submitter, gates.Reader}},
-		{"reader", []gates.Role{gates.Reader}},
+		{name: "approver", roles: []gates.Role{gates.Approver, gates.Reader}},
+		{name: "legislator", roles: []gates.Role{gates.Legislator, gates.Reader}},
+		{name: "legislator2", roles: []gates.Role{gates.Legislator, gates.Reader}},
+		{name: "judge", roles: []gates.Role{gates.Judge, gates.Reader}},
+		{name: "judge2", roles: []gates.Role{gates.Judge, gates.Reader}},
+		{name: "responder", roles: []gates.Role{gates.Responder, gates.Submitter, gates.Reader}},
+		{name: "auditor", roles: []gates.Role{gates.Auditor}},
+		{name: "submitter", roles: []gates.Role{gates.Submitter, gates.Reader}},
+		{name: "reader", roles: []gates.Role{gates.Reader}},
 	}
 }
 
@@ -129,7 +158,7 @@ type credentials struct {
 	key   ed25519.PrivateKey
 }
 
-// found puts principals into a genesis document, each with a token and a key.
+// found puts principals into a genesis document, each with a token and a key unless it signs in.
 func found(g *fsm.Genesis, founders []founder) ([]credentials, error) {
 	var all []credentials
 	add := func(list *[]json.RawMessage, v any) {
@@ -137,16 +166,20 @@ func found(g *fsm.Genesis, founders []founder) ([]credentials, error) {
 		*list = append(*list, b)
 	}
 	for _, f := range founders {
-		_, key, err := ed25519.GenerateKey(nil)
-		if err != nil {
-			return nil, err
-		}
-		c := credentials{founder: f, token: newToken(), key: key}
 		for _, r := range f.roles {
 			if r.Team() == "" { // the policy lists the members
 				add(&g.Grants, gates.FirstGrant{Principal: f.name, Role: r})
 			}
 		}
+		if f.signsIn {
+			all = append(all, credentials{founder: f})
+			continue
+		}
+		_, key, err := ed25519.GenerateKey(nil)
+		if err != nil {
+			return nil, err
+		}
+		c := credentials{founder: f, token: newToken(), key: key}
 		add(&g.Keys, gates.FirstKey{Principal: f.name, PublicKey: publicHex(publicOf(key))})
 		add(&g.Tokens, gates.FirstToken{ID: c.token.id, Principal: f.name, Name: "init", Hash: publicHex(c.token.hash())})
 		all = append(all, c)
@@ -164,6 +197,9 @@ func writeCredentials(dir string, all []credentials) error {
 		return misuse(codeFile, "", err)
 	}
 	for _, c := range all {
+		if c.signsIn {
+			continue
+		}
 		if err := writeSecret(filepath.Join(dir, c.name+".token"), []byte(c.token.text()+"\n")); err != nil {
 			return err
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -33,7 +32,8 @@ func (a *app) listRequestsCommand() *cobra.Command {
 				return err
 			}
 			return showTable(a, all, []string{"REQUEST", "KIND", "SUBJECT", "BY", "EXPIRES", "STATE"}, func(r client.Request) []string {
-				return []string{fmt.Sprint(r.Sequence), r.Kind, orDash(subjectOf(&r)), r.Actor, r.Expires.Format(time.RFC3339), standing(&r)}
+				_, kind, subject := operationOf(&r)
+				return []string{fmt.Sprint(r.Sequence), kind, orDash(subject), r.Actor, r.Expires.Format(time.RFC3339), standing(&r)}
 			})
 		}),
 	}
@@ -70,7 +70,12 @@ func (a *app) tellWaiting(r client.Request) {
 // that `exonode init` gives to the principal for a role.
 func approval(r *client.Request) string {
 	for _, t := range r.Teams {
-		if len(t.Who) > 0 && r.Actor != "local" {
+		switch {
+		case t.SignsIn && len(t.Who) == 0:
+			return wording.ApproveSignedIn(r.Sequence, "")
+		case t.SignsIn:
+			return wording.ApproveSignedIn(r.Sequence, t.Who[0])
+		case len(t.Who) > 0 && r.Actor != "local":
 			return wording.Approve(r.Sequence, t.Who[0])
 		}
 	}
@@ -197,8 +202,7 @@ func (a *app) decide(cmd *cobra.Command, request, keyFile string, yes bool, d cl
 		if result.State != "" {
 			rest = "; it " + result.State
 		}
-		what := strings.TrimSpace(v.Kind + " " + subjectOf(&v.Request))
-		return a.say(result, "%s request %d, %s, by entry %d%s\n", word, seq, what, done.Sequence, rest)
+		return a.say(result, "%s request %d, %s, by entry %d%s\n", word, seq, operationText(&v.Request, " "), done.Sequence, rest)
 	})
 }
 

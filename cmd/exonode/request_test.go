@@ -122,3 +122,26 @@ held       the policy requires approval of this kind; rule ops.night; risk is ab
 		})
 	}
 }
+
+// TestRequestShowsSignedFields checks that approvers see the fields that their signature covers.
+func TestRequestShowsSignedFields(t *testing.T) {
+	v := requestView{Event: newEventView(chain.ID{0xab}, 77, &chain.Event{
+		ContentType: "text/csv", DataSchema: "urn:payment", Priority: 1, ClientTime: 1500, ClientKeyID: "key7",
+		Extensions: []chain.Extension{{Name: "payee", Value: "ACME"}},
+	})}
+	data, err := json.Marshal(v)
+	for _, out := range []string{render(v.print), string(data)} {
+		for _, want := range []string{"text/csv", "urn:payment", "priority", "1970-01-01T00:00:00.0000015Z", "key7", "payee", `"ACME"`, chain.ID{0xab}.String(), "77"} {
+			if err != nil || !strings.Contains(out, want) {
+				t.Errorf("want %s, got error %v and\n%s", want, err, out)
+			}
+		}
+	}
+}
+
+func TestApprovalBySignIn(t *testing.T) {
+	r := client.Request{Sequence: 7, Teams: []client.TeamNeed{{Who: []string{"lee"}, SignsIn: true}}}
+	if got := approval(&r); got != "exonode request approve 7 --key-file lee.key" {
+		t.Error(got)
+	}
+}

@@ -56,6 +56,8 @@ func (v *requestView) print(p *page) {
 		p.field("reports", reports)
 		p.field("effect", v.Event.Effect)
 		p.field("causes", strings.Trim(fmt.Sprint(v.Event.Causes), "[]"))
+		p.field("signed by", v.Event.KeyID)
+		p.field("chain", fmt.Sprintf("%s, epoch %d", v.Event.Chain, v.Event.Epoch))
 	}
 	p.field("digest", v.Digest)
 }
@@ -90,6 +92,23 @@ func (v *requestView) printEvent(p *page) {
 	} else if v.Event.Data != "" {
 		p.field("data", v.Event.ContentType)
 		p.fields(v.Event.Data)
+	} else if v.Event.ContentType != "" {
+		p.field("data", v.Event.ContentType+", empty")
+	}
+	v.Event.printAttributes(p)
+}
+
+// printAttributes prints what the submitter may set besides the data. Consumers may act on it too.
+func (v *eventView) printAttributes(p *page) {
+	p.field("schema", v.DataSchema)
+	if !v.Time.IsZero() {
+		p.field("time", v.Time.Format(time.RFC3339Nano))
+	}
+	if v.Priority != 0 {
+		p.field("priority", "elevated")
+	}
+	for _, name := range slices.Sorted(maps.Keys(v.Extensions)) {
+		p.field("extension", fmt.Sprintf("%s = %#v", name, v.Extensions[name]))
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
+	"unicode/utf8"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
@@ -39,11 +41,41 @@ func (v *requestView) hide(code api.Code, why string) *requestView {
 	return v
 }
 
+// eventView has the fields of the event's digest that the request lacks, except the salt.
 type eventView struct {
-	ContentType string   `json:"content_type"`
-	Data        string   `json:"data"`
-	Causes      []uint64 `json:"causes,omitempty"`
-	Effect      string   `json:"declared_effect,omitempty"`
+	ContentType string `json:"content_type"`
+	Data        string `json:"data"`
+	// Binary repeats Data if that isn't UTF-8, which a JSON string can't hold.
+	Binary     []byte         `json:"data_base64,omitempty"`
+	DataSchema string         `json:"data_schema,omitempty"`
+	Causes     []uint64       `json:"causes,omitempty"`
+	Effect     string         `json:"declared_effect,omitempty"`
+	Priority   uint64         `json:"priority,omitempty"`
+	Time       time.Time      `json:"time,omitzero"`
+	Extensions map[string]any `json:"extensions,omitempty"`
+	KeyID      string         `json:"client_key_id,omitempty"`
+	Chain      string         `json:"chain"`
+	Epoch      uint64         `json:"epoch"`
+}
+
+func newEventView(id chain.ID, epoch uint64, e *chain.Event) *eventView {
+	v := &eventView{
+		ContentType: e.ContentType, Data: string(e.Payload), DataSchema: e.DataSchema, Causes: e.Causes, Priority: e.Priority,
+		Extensions: make(map[string]any), KeyID: e.ClientKeyID, Chain: id.String(), Epoch: epoch,
+	}
+	if !utf8.Valid(e.Payload) {
+		v.Binary = e.Payload
+	}
+	if e.DeclaredEffect != nil {
+		v.Effect = api.FormatEffect(*e.DeclaredEffect)
+	}
+	if e.ClientTime != 0 {
+		v.Time = time.Unix(0, e.ClientTime).UTC()
+	}
+	for _, x := range e.Extensions {
+		v.Extensions[x.Name] = x.Value
+	}
+	return v
 }
 
 // waitingRequest returns a request with its event, whose digest is the one that an
@@ -72,13 +104,10 @@ func waitingRequest(ctx context.Context, c *client.Client, seq uint64) (*request
 	if err != nil {
 		return nil, fmt.Errorf("request %d: %w", seq, err)
 	}
-	if digest.String() != r.Digest || p.Workspace != r.Workspace || p.Kind != r.Kind || p.Subject != r.Subject || p.Principal != r.Actor {
+	if digest.String() != r.Digest || p.Workspace != r.Workspace || p.Source != r.Source || p.ID != r.ID || p.Kind != r.Kind || p.Subject != r.Subject || p.Principal != r.Actor {
 		return nil, failf(codeNotVerified, "check that node with `exonode verify`", "request %d does not match the event in its entry", seq)
 	}
-	v.Event = &eventView{ContentType: p.ContentType, Data: string(p.Payload), Causes: p.Causes}
-	if p.DeclaredEffect != nil {
-		v.Event.Effect = api.FormatEffect(*p.DeclaredEffect)
-	}
+	v.Event = newEventView(e.Header.ChainID, e.Header.Epoch, &p.Event)
 	v.Held = heldBy(&p, e.Header.Verdict)
 	if p.Workspace == catalog.SystemWorkspace {
 		if p.Kind == catalog.KindGovernanceAmend || p.Kind == catalog.KindGovernanceSupersede {
@@ -148,11 +177,25 @@ func (v *requestView) allows() (runs, reports string) {
 	return quoted(p.Command), p.Data
 }
 
+// operationOf returns what a request is about. For a permit, that is the operation to allow.
+func operationOf(r *client.Request) (workspace, kind, subject string) {
+	if !gates.IsPermit(r.Workspace, r.Kind) {
+		return r.Workspace, r.Kind, r.Subject
+	}
+	workspace, kind, _, subject = gates.ParsePermitSubject(r.Subject)
+	return workspace, kind, subject
+}
+
+// operationText returns the kind and subject of a request's operation, with sep between them.
+func operationText(r *client.Request, sep string) string {
+	_, kind, subject := operationOf(r)
+	return visible(strings.TrimSuffix(kind+sep+subject, sep))
+}
+
 // subjectOf returns the subject of a request. For a permit, that is the operation to allow.
 func subjectOf(r *client.Request) string {
-	if r.Kind != catalog.KindGovernancePermit {
-		return visible(r.Subject)
+	if gates.IsPermit(r.Workspace, r.Kind) {
+		return operationText(r, ", ")
 	}
-	_, kind, _, subject := gates.ParsePermitSubject(r.Subject)
-	return visible(strings.TrimSuffix(kind+", "+subject, ", "))
+	return visible(r.Subject)
 }

@@ -8,13 +8,13 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/wait"
 )
 
@@ -24,6 +24,8 @@ const (
 	watchEvery = time.Second
 	// notifyFor limits one run of --exec, and notifyAgain is the delay after a failed one.
 	notifyFor, notifyAgain = time.Minute, time.Minute
+	// refusedAgain is the delay after the cluster refused the token. It limits refused calls per address.
+	refusedAgain = 15 * time.Second
 )
 
 func (a *app) watchRequestsCommand() *cobra.Command {
@@ -32,7 +34,8 @@ func (a *app) watchRequestsCommand() *cobra.Command {
 		Use:   "watch",
 		Short: "Print each pending request, or run a command for it",
 		Long: `Print the pending requests that you may see, then each new one, until interrupted. The
-command outlasts restarts of the cluster. With -o json, it prints one request per line.
+command outlasts restarts of the cluster, and picks up a renewed login or token file.
+With -o json, it prints one request per line.
 
 With --exec, the shell runs COMMAND per request, with that JSON on standard input, and
 with EXONODE_REQUEST (the number) and EXONODE_REQUEST_KIND, _SUBJECT, _WORKSPACE, _ACTOR,
@@ -41,6 +44,9 @@ If COMMAND fails or takes over a minute, it runs again a minute later.`,
 		Example: `  exonode request watch --exec 'notify-send "$EXONODE_REQUEST_TEXT"'`,
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := a.followToken(); err != nil {
+				return err
+			}
 			c, err := a.connect(cmd.Context())
 			if err != nil {
 				return err
@@ -57,16 +63,20 @@ If COMMAND fails or takes over a minute, it runs again a minute later.`,
 	return cmd
 }
 
-// notice is the output of watch for a request.
+// notice is the output of watch for a request. For a permit, it has the workspace, kind and subject of the
+// operation, like the webhook's message.
 type notice struct {
 	client.Request
+	Permit  bool   `json:"permit,omitempty"`
 	Text    string `json:"text"`
 	Command string `json:"command"`
 }
 
 func newNotice(r client.Request) *notice {
-	what := strings.TrimSpace(r.Kind + " " + subjectOf(&r))
-	return &notice{r, visible(fmt.Sprintf("request %d by %s: %s; it %s", r.Sequence, r.Actor, what, standing(&r))), approval(&r)}
+	text := fmt.Sprintf("request %d by %s: %s; it %s", r.Sequence, r.Actor, operationText(&r, " "), standing(&r))
+	n := &notice{r, gates.IsPermit(r.Workspace, r.Kind), visible(text), approval(&r)}
+	n.Workspace, n.Kind, n.Subject = operationOf(&r)
+	return n
 }
 
 // watchRequests prints each request once, and calls notify for it until that succeeds. It returns nil when
@@ -77,6 +87,7 @@ func (a *app) watchRequests(ctx context.Context, list func(context.Context) ([]c
 		digest   string // a recovery can reuse sequences
 	}
 	retry := make(map[key]time.Time) // has all printed requests; zero once notify has succeeded
+	renewable, accepted := a.storedToken() != "", false
 	for away := false; ; wait.For(ctx, watchEvery) {
 		soon, cancel := context.WithTimeout(ctx, a.timeout)
 		pending, err := list(soon)
@@ -84,6 +95,11 @@ func (a *app) watchRequests(ctx context.Context, list func(context.Context) ([]c
 		switch {
 		case ctx.Err() != nil:
 			return nil
+		case api.CodeOf(err) == api.Unauthorized && renewable && accepted:
+			if !away {
+				a.note("can't list requests; will retry until the login or token file is renewed: %s", reason(err))
+			}
+			wait.For(ctx, refusedAgain)
 		case api.CodeOf(err) == api.Unauthorized, err != nil && exitStatus(err) == exitUsage:
 			return err
 		case err != nil && !away:
@@ -94,6 +110,7 @@ func (a *app) watchRequests(ctx context.Context, list func(context.Context) ([]c
 		if away = err != nil; away {
 			continue
 		}
+		accepted = true
 		still := make(map[key]time.Time)
 		for _, r := range pending {
 			k, n := key{r.Sequence, r.Digest}, newNotice(r)
@@ -143,7 +160,7 @@ func (a *app) runFor(ctx context.Context, command string, n *notice) error {
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(append(input, '\n')), a.stderr, a.stderr, time.Second
 	cmd.Env = os.Environ()
 	for name, value := range map[string]string{
-		"": fmt.Sprint(n.Sequence), "_KIND": n.Kind, "_SUBJECT": subjectOf(&n.Request), "_WORKSPACE": n.Workspace,
+		"": fmt.Sprint(n.Sequence), "_KIND": n.Kind, "_SUBJECT": visible(n.Subject), "_WORKSPACE": n.Workspace,
 		"_ACTOR": n.Actor, "_TEXT": n.Text, "_COMMAND": n.Command,
 	} {
 		cmd.Env = append(cmd.Env, envName("request")+name+"="+value)

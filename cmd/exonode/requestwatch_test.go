@@ -4,6 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +15,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/gates"
 )
 
 // TestWatchRequests checks that each request is printed once, despite an outage and a failing command.
@@ -71,4 +75,51 @@ func TestWatchExec(t *testing.T) {
 	if err := errors.Join(err, json.Unmarshal([]byte(input), &got)); err != nil || line != "7 "+subject+`\x00` || got.Subject != subject+"\x00" {
 		t.Errorf("%s: %v", &out, err)
 	}
+}
+
+func TestWatchNamesOperation(t *testing.T) {
+	var out strings.Builder
+	n := newNotice(client.Request{Workspace: "system", Kind: "governance.permit", Subject: gates.PermitSubject("prod", "app.deploy", "ci", "web")})
+	err := (&app{stderr: &out}).runFor(t.Context(), `echo "$EXONODE_REQUEST_WORKSPACE/$EXONODE_REQUEST_KIND/$EXONODE_REQUEST_SUBJECT"`, n)
+	if err != nil || out.String() != "prod/app.deploy/web\n" || !n.Permit || !strings.Contains(n.Text, ": app.deploy web;") {
+		t.Errorf("%s%+v: %v", &out, n, err)
+	}
+}
+
+func TestWatchRenewsToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := &app{stdout: io.Discard, stderr: io.Discard, timeout: time.Second, tokenFile: filepath.Join(t.TempDir(), "token")}
+		store := func(token string) {
+			if err := os.WriteFile(a.tokenFile, []byte(token), 0o600); err != nil {
+				t.Error(err)
+			}
+		}
+		store("exo_old")
+		if err := a.followToken(); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		calls, notified := 0, false
+		list := func(ctx context.Context) ([]client.Request, error) {
+			calls++
+			switch token, _ := a.caller.token(ctx); {
+			case token == "exo_new":
+				return []client.Request{{Sequence: 1}}, nil
+			case calls == 1:
+				return nil, nil
+			case calls == 3:
+				store("exo_new")
+			}
+			return nil, &api.Error{Code: api.Unauthorized}
+		}
+		err := a.watchRequests(ctx, list, func(context.Context, *notice) error {
+			notified = true
+			cancel()
+			return nil
+		})
+		if err != nil || !notified {
+			t.Errorf("notified: %t, error %v", notified, err)
+		}
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/internal/smallfile"
 )
 
@@ -102,4 +103,34 @@ func (a *app) useToken(token string) error {
 		}
 	})
 	return a.caller.err
+}
+
+// storedToken returns the token that --token-file or the saved login has now. It returns "" if the command uses
+// neither, or if the file can't be read again, like a pipe.
+func (a *app) storedToken() string {
+	if !a.hasCredential() {
+		saved, _ := a.savedLogin()
+		return saved.Token
+	}
+	if info, err := os.Stat(a.tokenFile); err != nil || !info.Mode().IsRegular() {
+		return ""
+	}
+	text, _ := smallfile.Text(a.tokenFile, smallfile.Secret) // it may be in the middle of a renewal
+	token, _ := findToken(string(text))
+	return token
+}
+
+// followToken makes later clients read the stored token for every call, so that they use a renewed one.
+func (a *app) followToken() error {
+	if err := a.authenticate(new(client.Config)); err != nil || a.caller.token == nil {
+		return err
+	}
+	first := a.caller.token
+	a.caller.token = func(ctx context.Context) (string, error) {
+		if token := a.storedToken(); token != "" {
+			return token, nil
+		}
+		return first(ctx)
+	}
+	return nil
 }

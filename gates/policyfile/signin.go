@@ -14,7 +14,7 @@ import (
 
 // This file reads, writes, compares and describes the list sign_in.
 
-var signInFields = []string{"issuer", "audience", "match", "domain", "principal", "teams", "ttl"}
+var signInFields = []string{"issuer", "audience", "match", "domain", "principal", "teams", "groups_claim", "ttl"}
 
 // The default lengths of sessions: a working day for an item with a domain, and an hour for others.
 const (
@@ -66,6 +66,7 @@ func (r *reader) signIn(n *yaml.Node, path string) gates.SignIn {
 	optional(m, "domain", &in.Domain, r.text)
 	optional(m, "principal", &in.Principal, r.text)
 	optional(m, "teams", &in.Teams, r.pairs)
+	optional(m, "groups_claim", &in.GroupsClaim, r.claim)
 	if in.Domain != "" {
 		in.TTL = personTTL
 	}
@@ -108,6 +109,7 @@ func writeSignIns(root *mapping, list []gates.SignIn) {
 		m.name("domain", in.Domain)
 		m.name("principal", in.Principal)
 		m.pairs("teams", in.Teams)
+		m.name("groups_claim", in.GroupsClaim)
 		m.name("ttl", FormatDuration(in.TTL))
 	}))
 }
@@ -139,6 +141,7 @@ func (v *values) signIns(list []gates.SignIn) {
 		for _, p := range in.Teams {
 			v.add(path+"teams."+p.Key, p.Value)
 		}
+		v.add(path+"groups_claim", in.GroupsClaim)
 		v.add(path+"ttl", FormatDuration(in.TTL))
 	}
 }
@@ -149,13 +152,14 @@ func signInSchema() object {
 		return object{"description": text, "type": "object", "additionalProperties": object{"type": []string{"string", "number", "boolean"}}}
 	}
 	s := described("Accepts ID tokens of an OpenID Connect provider.", signInFields, object{
-		"issuer":    of("The provider's URL, exactly as in its tokens.", "string"),
-		"audience":  of("The audience of the tokens. For people, this is the client ID.", "string", "number", "boolean"),
-		"match":     mapped("Claims, and the exact values that they must have."),
-		"domain":    of("The verified e-mail address NAME@domain signs in as principal NAME.", "string"),
-		"principal": of("The principal of all matching tokens.", "string"),
-		"teams":     mapped("Maps the provider's groups to teams."),
-		"ttl":       of("How long a session lasts. The default is 8h with domain, and 1h with principal.", "string", "integer"),
+		"issuer":       of("The provider's URL, exactly as in its tokens.", "string"),
+		"audience":     of("The audience of the tokens. For people, this is the client ID.", "string", "number", "boolean"),
+		"match":        mapped("Claims, and the exact values that they must have."),
+		"domain":       of("The verified e-mail address NAME@domain signs in as principal NAME.", "string"),
+		"principal":    of("The principal of all matching tokens.", "string"),
+		"teams":        mapped("Maps the provider's groups to teams."),
+		"groups_claim": of("The claim that has the groups, such as roles. The default is groups.", "string", "number", "boolean"),
+		"ttl":          of("How long a session lasts. The default is 8h with domain, and 1h with principal.", "string", "integer"),
 	})
 	s["required"] = []string{"issuer", "audience"}
 	s["oneOf"] = []object{{"required": []string{"domain"}}, {"required": []string{"principal", "match"}}}

@@ -4,6 +4,7 @@ import (
 	"crypto/ed25519"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -76,6 +77,22 @@ func TestWithdrawnKey(t *testing.T) {
 	current.Add(1)
 	if _, err := v.Verify(t.Context(), old, issuer, now.Add(keepFor)); err == nil {
 		t.Error("the withdrawn key is still accepted")
+	}
+}
+
+func TestUnavailableProvider(t *testing.T) {
+	for _, broken := range []string{"/keys", "/.well-known/openid-configuration"} {
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == broken {
+				w.WriteHeader(http.StatusBadGateway)
+			}
+			fmt.Fprintf(w, `{"issuer":"http://%s","jwks_uri":"http://%[1]s/keys","id_token_signing_alg_values_supported":["EdDSA"]}`, r.Host)
+		}))
+		_, err := new(Verifier).Verify(t.Context(), sign(0, s.URL, now.Add(time.Hour)), s.URL, now)
+		if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), s.URL) {
+			t.Errorf("without %s: error %v", broken, err)
+		}
+		s.Close()
 	}
 }
 

@@ -15,9 +15,11 @@ import (
 	"golang.org/x/oauth2"
 )
 
-// Login obtains a person's ID token from a provider, as a public client.
+// Login obtains a person's ID token from a provider.
 type Login struct {
 	Issuer, ClientID string
+	// ClientSecret is for providers that require one even with PKCE, such as Google. It may be empty.
+	ClientSecret string
 	// Groups asks for the person's groups, if the provider has a scope for them.
 	Groups bool
 	// Visit tells the person to open a page. If code isn't empty, the page asks for it or shows it.
@@ -30,7 +32,7 @@ func (l Login) config(ctx context.Context) (context.Context, *oauth2.Config, err
 	if err != nil {
 		return nil, nil, err
 	}
-	cfg := &oauth2.Config{ClientID: l.ClientID, Endpoint: p.Endpoint(), Scopes: []string{oidc.ScopeOpenID, "email", "profile"}}
+	cfg := &oauth2.Config{ClientID: l.ClientID, ClientSecret: l.ClientSecret, Endpoint: p.Endpoint(), Scopes: []string{oidc.ScopeOpenID, "email", "profile"}}
 	cfg.Endpoint.AuthStyle = oauth2.AuthStyleInParams
 	var offers struct {
 		Scopes []string `json:"scopes_supported"`

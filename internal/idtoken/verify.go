@@ -24,6 +24,9 @@ const keepFor = 5 * time.Minute
 // Claims are a token's claims as text. A list has one value per element. Nested objects have none.
 type Claims map[string][]string
 
+// ErrUnavailable means that the provider's configuration or keys could not be read. The token may be valid: retry.
+var ErrUnavailable = errors.New("the OpenID Connect provider is unavailable")
+
 // errMalformed doesn't quote the text, which may be another secret.
 var errMalformed = errors.New("this is not an ID token: want a signed JWT with an issuer")
 
@@ -59,11 +62,14 @@ type cached struct {
 func (v *Verifier) Verify(ctx context.Context, token, issuer string, now time.Time) (Claims, error) {
 	p, err := v.provider(ctx, issuer, now)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
 	verified, err := p.Verifier(&oidc.Config{SkipClientIDCheck: true, Now: func() time.Time { return now }}).Verify(ctx, token)
 	if expired, ok := errors.AsType[*oidc.TokenExpiredError](err); ok {
 		return nil, fmt.Errorf("the ID token expired at %s", expired.Expiry.UTC().Format(time.RFC3339))
+	}
+	if err != nil && strings.HasPrefix(err.Error(), "failed to verify signature: fetching keys") { // the library has no type for it
+		return nil, fmt.Errorf("%w: read the keys of %s: %.300s", ErrUnavailable, issuer, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the ID token is not valid: %.300s", err)

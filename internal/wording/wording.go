@@ -25,6 +25,8 @@ type Team struct {
 	Teams   []string `json:"teams,omitempty"`
 	Missing int      `json:"missing"`
 	Who     []string `json:"who"`
+	// SignsIn is set if the first of Who signs in, or if Who is empty and people can join by signing in.
+	SignsIn bool `json:"signs_in,omitempty"`
 }
 
 // String returns a phrase such as "2 approvals by finance (eve, joe, kim)".
@@ -35,7 +37,11 @@ func (n Needs) String() string {
 		if len(t.Teams) > 0 {
 			text += " by " + strings.Join(t.Teams, " or ")
 		}
-		parts = append(parts, text+" ("+cmp.Or(Names(t.Who), "nobody is eligible")+")")
+		nobody := "nobody is eligible"
+		if t.SignsIn {
+			nobody = "members must sign in first"
+		}
+		parts = append(parts, text+" ("+cmp.Or(Names(t.Who), nobody)+")")
 	}
 	if len(parts) == 0 {
 		return n.byRole()
@@ -82,6 +88,12 @@ func Approve(request uint64, principal string) string {
 		return command
 	}
 	return fmt.Sprintf("%s --token-file %s.token --key-file %[2]s.key", command, principal)
+}
+
+// ApproveSignedIn is Approve for someone who signs in, and so has no token file. The principal is "" if
+// nobody has signed in yet.
+func ApproveSignedIn(request uint64, principal string) string {
+	return fmt.Sprintf("exonode request approve %d --key-file %s.key", request, cmp.Or(principal, "NAME"))
 }
 
 // Visible escapes characters that are invisible or would affect the text around them.

@@ -12,6 +12,7 @@ func TestNeeds(t *testing.T) {
 		"an approval of branch judicial":                                {Branches: []string{"judicial"}},
 		"2 approvals by judge, of branch judicial":                      {Missing: 2, Roles: []string{"judge"}, Branches: []string{"judicial"}},
 		"2 approvals by finance (eve, joe, kim)":                        {Missing: 2, Teams: []Team{finance}},
+		"1 approval by a (members must sign in first)":                  {Missing: 1, Teams: []Team{{Teams: []string{"a"}, Missing: 1, SignsIn: true}}},
 		"1 approval by a or b (nobody is eligible)":                     {Missing: 1, Teams: []Team{{Teams: []string{"a", "b"}, Missing: 1}}},
 		"1 approval (a, b, c, d, e, f, g, h, i, j and 2 more)":          {Missing: 1, Teams: []Team{{Missing: 1, Who: strings.Split("abcdefghijkl", "")}}},
 		"2 approvals by finance (eve, joe, kim), and approval by judge": {Missing: 2, Roles: []string{"judge"}, Teams: []Team{finance}},

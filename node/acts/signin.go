@@ -3,6 +3,7 @@ package acts
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -14,6 +15,10 @@ import (
 	"github.com/exonode/exonode/internal/idtoken"
 	"github.com/exonode/exonode/server"
 )
+
+// providerTimeout limits the wait for a provider. Clients give up on an attempt after five seconds, and would
+// then blame the cluster.
+const providerTimeout = 3 * time.Second
 
 // signIn asks the leader for a session. The secret of the new token stays on the caller's node.
 type signIn struct {
@@ -59,6 +64,9 @@ func (a *Acts) startSession(ctx context.Context, _ server.Caller, q signIn) (ser
 			"this session does not add you to team %s, because %s issued token %s to %s and may have a copy: run `exonode token revoke %[3]s`, and sign in again",
 			strings.Join(who.Teams, ", "), t.By, t.ID, t.Principal)
 	}
+	if len(who.Item.Teams) > 0 && len(who.Teams) == 0 {
+		in.Warning = fmt.Sprintf("this session adds you to no team: the ID token's claim %q has no group that the policy maps to one", who.Item.GroupsIn())
+	}
 	ack, err := a.SealHere(ctx, server.Caller{Principal: fsm.NodePrincipal(a.cfg.NodeID)}, server.Act{Payload: catalog.GovernanceSignIn{
 		Issuer: who.Item.Issuer, Subject: who.Subject, Item: fmt.Sprintf("%x", who.Item.Hash()), Principal: who.Principal,
 		Teams: append([]string{}, in.Teams...), TokenID: q.TokenID, TokenHash: fmt.Sprintf("%x", q.TokenHash), TTLSecs: int64(who.Item.TTL / time.Second),
@@ -76,6 +84,8 @@ func (a *Acts) identify(ctx context.Context, policy *gates.Policy, token string)
 	if !policy.Trusts(issuer) {
 		return gates.Identity{}, fmt.Errorf("the policy does not accept ID tokens of issuer %.200q", issuer)
 	}
+	ctx, cancel := context.WithTimeout(ctx, providerTimeout)
+	defer cancel()
 	claims, err := a.verifier.Verify(ctx, token, issuer, a.cfg.Clock())
 	if err != nil {
 		return gates.Identity{}, err
@@ -84,6 +94,9 @@ func (a *Acts) identify(ctx context.Context, policy *gates.Policy, token string)
 }
 
 func notSignedIn(err error) error {
+	if errors.Is(err, idtoken.ErrUnavailable) {
+		return &api.Error{Code: api.NotReady, Message: err.Error(), Hint: "retry later, and check that the nodes can reach the provider"}
+	}
 	return &api.Error{
 		Code: api.Unauthorized, Message: err.Error(),
 		Hint: "use a current ID token that an item of the policy's sign_in accepts; `exonode login --help` explains the items",

@@ -21,7 +21,7 @@ import (
 
 const policy = `environment: staging
 protect: [{what: app.deploy, approvals: 2, by: sre}]
-teams: {sre: []}
+teams: {sre: [], dba: [joe]}
 approvals: [{gate: governance.amend, roles: [legislator], ttl: 1h}]
 sign_in:
   - {issuer: "%[1]s", audience: exonode, domain: example.com, teams: {oncall: sre}}
@@ -57,7 +57,7 @@ func start(t *testing.T) *world {
 	w.addrs = l.Addrs()
 	w.write(t, "policy.yaml", fmt.Sprintf(policy+jobItem, w.provider.url))
 	w.user(t, "founder").ok("init --policy policy.yaml --out cluster.json --principal olga=operator,auditor --principal abel=approver "+
-		"--principal lena=legislator --principal luis=legislator --principal jane=judge --principal joel=judge --principal ci=submitter", "")
+		"--principal lena=legislator --principal luis=legislator --principal jane=judge --principal joel=judge", "")
 	check(t, os.Rename(filepath.Join(w.dir, "cluster.json"), l.ClusterFile()))
 	check(t, l.StartAll(t.Context()))
 	return w
@@ -172,13 +172,17 @@ func (w *world) approve(t *testing.T) {
 	job.ok("login", "signed in as ci until")
 	request := job.fails(deploy+"1", `request (\d+)`)
 
-	joe.login("login", "signed in as joe until")
-	joe.fails("request show "+request, "joe lacks a role")
+	joe.login("login", "(?s)adds you to no team.*signed in as joe until")
+	joe.ok("key new joe.key", "")
+	joe.ok("key register joe.key", "") // init lists joe, but leaves the first key to him
+	joe.fails("request approve "+request+" --key-file joe.key", "")
 	joe.ok("logout", "revoked token")
 	w.user(t, "eve").login("login", "no verified e-mail address")
 	w.user(t, "ci").login("login", "is reserved")
 
+	w.founder(t, "olga").ok("request list", `by sre \(members must sign in first\)`)
 	ann.login("login", `signed in as ann \(team sre\)`)
+	w.founder(t, "olga").ok("request show "+request+" -o json", `"signs_in": true`)
 	bob.login("login --device", `signed in as bob \(team sre\)`)
 	for _, u := range []*user{ann, bob} {
 		u.ok("key new "+u.name+".key", "")

@@ -251,7 +251,10 @@ type TeamNeed struct {
 	// How many approvals are missing.
 	Missing uint32 `protobuf:"varint,2,opt,name=missing,proto3" json:"missing,omitempty"`
 	// The principals who could give them.
-	Who           []string `protobuf:"bytes,3,rep,name=who,proto3" json:"who,omitempty"`
+	Who []string `protobuf:"bytes,3,rep,name=who,proto3" json:"who,omitempty"`
+	// Set if the first of them signs in, and has no token file. If there are none, it is set if people can
+	// join by signing in.
+	SignsIn       bool `protobuf:"varint,4,opt,name=signs_in,json=signsIn,proto3" json:"signs_in,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -305,6 +308,13 @@ func (x *TeamNeed) GetWho() []string {
 		return x.Who
 	}
 	return nil
+}
+
+func (x *TeamNeed) GetSignsIn() bool {
+	if x != nil {
+		return x.SignsIn
+	}
+	return false
 }
 
 // Approval is one principal's word for a request.
@@ -1943,11 +1953,12 @@ const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\n" +
 	"FactsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"L\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"g\n" +
 	"\bTeamNeed\x12\x14\n" +
 	"\x05teams\x18\x01 \x03(\tR\x05teams\x12\x18\n" +
 	"\amissing\x18\x02 \x01(\rR\amissing\x12\x10\n" +
-	"\x03who\x18\x03 \x03(\tR\x03who\"\x9f\x01\n" +
+	"\x03who\x18\x03 \x03(\tR\x03who\x12\x19\n" +
+	"\bsigns_in\x18\x04 \x01(\bR\asignsIn\"\x9f\x01\n" +
 	"\bApproval\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x16\n" +
