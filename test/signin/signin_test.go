@@ -214,7 +214,8 @@ func (w *world) operator(t *testing.T) {
 	kim.ok("token revoke "+id, "")
 	kim.login("login", `signed in as kim \(team sre\)`)
 	copied.fails("request approve "+request+" --key-file copy.key", "unknown or revoked")
-	olga.ok("token issue kim --out again.token", "once request")
+	olga.ok("token issue kim --out again.token", "wrote token") // which ends the membership
+	copied.fails("request approve "+request+" --key-file copy.key --token-file again.token", "no role that can decide")
 }
 
 func (w *world) jobs(t *testing.T) {
