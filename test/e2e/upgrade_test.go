@@ -50,6 +50,7 @@ func startMixed(t *testing.T, setups map[string]setup) *mixed {
 	must(t, err)
 	m := &mixed{next: next, setups: setups}
 	m.cluster = startCluster(t, lab.Config{
+		Args: shortLogs, // nodes that were down catch up by manifests, also those of the other build
 		NodeBinary: func(n lab.Node) string {
 			if m.setups[n.Name].next {
 				return next
@@ -133,6 +134,8 @@ func TestRollingUpgrade(t *testing.T) {
 	m.restart(l, "n2", setup{next: true})
 	m.expectRules(oldRules, waits+"n3 runs an older build")
 	m.stop("n3")
+	missed := filepath.Join(t.TempDir(), "n3")
+	must(t, exec.Command("cp", "-a", m.DataDir("n3"), missed).Run())
 	m.expectRules(oldRules, waits+"n3 does not respond")
 	m.restart(l, "n3", setup{next: true, hold: true})
 	m.expectRules(oldRules, waits+"n3 runs with --hold-rules")
@@ -165,9 +168,18 @@ func TestRollingUpgrade(t *testing.T) {
 	m.checkIdentical()
 	m.setups[joiner.Name] = setup{next: true}
 	m.start(joiner.Name)
+	if len(installed(t, tail(m.LogFile(joiner.Name), 1000))) == 0 {
+		t.Errorf("%s installed no manifest", joiner.Name)
+	}
 	if n := m.raises(); n != 1 {
 		t.Errorf("%d entries raise the rules version, want 1", n)
 	}
+
+	// A member that missed the raise learns of it from its peers.
+	m.stop("n3")
+	must(t, os.RemoveAll(m.DataDir("n3")))
+	must(t, os.Rename(missed, m.DataDir("n3")))
+	m.expectRefusal("n3", "this build of Exonode is too old")
 
 	m.stop(joiner.Name)
 	if out, err := exec.CommandContext(m.ctx, m.next, "verify", "--data", m.DataDir(joiner.Name)).CombinedOutput(); err != nil {
