@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 	"syscall"
@@ -43,14 +42,6 @@ func New(cfg Config) (*Set, error) {
 		cfg.Die = die
 	}
 	return &Set{cfg: cfg, plan: new(Plan), changed: make(chan struct{})}, nil
-}
-
-// die does not return.
-func die() {
-	if self, err := os.FindProcess(os.Getpid()); err == nil {
-		_ = self.Kill()
-	}
-	select {}
 }
 
 // Apply replaces the current plan.
