@@ -6,8 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// leaderLog logs and counts changes of leader. Only leadership.run uses it.
-type leaderLog struct {
+// leaderChanges logs and counts changes of leader. Only leadership.run uses it.
+type leaderChanges struct {
 	log     *slog.Logger
 	name    func(nodeID string) string
 	changes prometheus.Counter
@@ -16,7 +16,7 @@ type leaderLog struct {
 }
 
 // see notes the leader that raft names. Neither the first leader nor a re-elected one counts as a change.
-func (l *leaderLog) see(leader string, term uint64) {
+func (l *leaderChanges) see(leader string, term uint64) {
 	if leader == l.current {
 		return
 	}

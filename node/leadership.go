@@ -30,7 +30,7 @@ type leadership struct {
 	checkpoints *checkpoints.Service
 	planner     *planner
 	webhook     *webhook.Sender
-	leaders     leaderLog
+	leaders     leaderChanges
 }
 
 const (

@@ -179,7 +179,7 @@ func (n *Node) connect() (err error) {
 	n.operator.left, n.operator.end = context.WithCancel(context.Background())
 	registry := prometheus.NewRegistry()
 	host.metrics = n.newMetrics(registry)
-	n.leadership.leaders = leaderLog{log: n.log, name: n.net.nameOf, changes: host.metrics.leaderChanges}
+	n.leadership.leaders = leaderChanges{log: n.log, name: n.net.nameOf, changes: host.metrics.leaderChanges}
 	n.server, err = server.New(server.Config{
 		Node: n, Access: n.access, PublicLog: n.cfg.API.PublicLog, Listener: n.net.apiListener, Connections: share.Clients,
 		TLS: n.cfg.API.TLS, Log: n.log, Registry: registry,

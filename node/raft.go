@@ -127,7 +127,7 @@ func (h *raftHost) startLocked() error {
 	if err != nil {
 		return fmt.Errorf("attach raft to the transport: %w", err)
 	}
-	var log raft.LogStore = h.stores.Log
+	log := h.stores.Log
 	if h.metrics != nil {
 		log = timedLog{log, h.metrics.syncs}
 	}
