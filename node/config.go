@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"go.opentelemetry.io/otel/trace"
 
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/discovery"
@@ -125,6 +126,8 @@ type API struct {
 	Anonymous string
 	// PublicLog serves checkpoints and tiles without a token.
 	PublicLog bool
+	// Tracer records spans of requests and events. It may be nil.
+	Tracer trace.Tracer `json:"-"`
 }
 
 // Storage configures raft's log and snapshots.

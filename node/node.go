@@ -182,7 +182,7 @@ func (n *Node) connect() (err error) {
 	n.leadership.leaders = leaderChanges{log: n.log, name: n.net.nameOf, changes: host.metrics.leaderChanges}
 	n.server, err = server.New(server.Config{
 		Node: n, Access: n.access, PublicLog: n.cfg.API.PublicLog, Listener: n.net.apiListener, Connections: share.Clients,
-		TLS: n.cfg.API.TLS, Log: n.log, Registry: registry,
+		TLS: n.cfg.API.TLS, Log: n.log, Registry: registry, Tracer: n.cfg.API.Tracer,
 		Maintenance: newMaintenance(n.operator, registry),
 	})
 	return err

@@ -6,6 +6,8 @@ import (
 	"iter"
 	"slices"
 
+	"go.opentelemetry.io/otel/trace"
+
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
@@ -16,6 +18,7 @@ import (
 type guarded struct {
 	Node
 	access Access
+	tracer trace.Tracer // may be nil
 }
 
 // everything reports whether a caller may read all entries of a workspace. "" stands for all workspaces.
@@ -130,6 +133,9 @@ func (g *guarded) tell(ctx context.Context, who string, r *chain.Record) {
 func (g *guarded) Submit(ctx context.Context, caller Caller, events []chain.Event) (Pending, error) {
 	if err := g.recheck(caller); err != nil {
 		return nil, err
+	}
+	if g.tracer != nil {
+		return tracedSubmit(ctx, g.tracer, g.Node, caller, events)
 	}
 	return g.Node.Submit(ctx, caller, events)
 }

@@ -23,8 +23,12 @@ import (
 func (s *Server) routes() http.Handler {
 	refused := new(refusals)
 	received := newBodies()
+	interceptors := []connect.Interceptor{&interceptor{s, refused}}
+	if s.cfg.Tracer != nil {
+		interceptors = append(interceptors, tracedRPCs(s.cfg.Tracer))
+	}
 	options := []connect.HandlerOption{
-		connect.WithInterceptors(&interceptor{s, refused}),
+		connect.WithInterceptors(interceptors...),
 		// The codecs enforce MaxRequest with an error of the API. Connect doesn't read much larger messages.
 		connect.WithReadMaxBytes(2 * s.cfg.MaxRequest),
 		// Compressing smaller messages costs more than it saves.
@@ -34,7 +38,7 @@ func (s *Server) routes() http.Handler {
 		connect.WithCodec(codec{"json", refused, s.cfg.MaxRequest}),
 		connect.WithCodec(codec{"json; charset=utf-8", refused, s.cfg.MaxRequest}),
 	}
-	rpc := &service{Server: s, node: &guarded{Node: s.cfg.Node, access: s.cfg.Access}, watchers: newWatchers(s.cfg.Node, &s.readers)}
+	rpc := &service{Server: s, node: &guarded{Node: s.cfg.Node, access: s.cfg.Access, tracer: s.cfg.Tracer}, watchers: newWatchers(s.cfg.Node, &s.readers)}
 
 	private := &muxer{ServeMux: http.NewServeMux()}
 	private.Handle(exonodev1connect.NewLedgerServiceHandler(rpc, options...))
@@ -55,7 +59,7 @@ func (s *Server) routes() http.Handler {
 	private.Handle(grpcreflect.NewHandlerV1(reflector))
 	private.Handle(grpcreflect.NewHandlerV1Alpha(reflector))
 	for pattern, route := range rpc.webRoutes() {
-		private.Handle(pattern, s.metrics.route(pattern, rpc.plain(route)))
+		private.Handle(pattern, s.metrics.route(pattern, tracedRoute(s.cfg.Tracer, pattern, rpc.plain(route))))
 	}
 
 	public := &muxer{ServeMux: http.NewServeMux()}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/otel/trace"
 
 	"github.com/exonode/exonode/api"
 )
@@ -64,6 +65,8 @@ type Config struct {
 	PublicLog bool
 	// Registry receives the server's metrics, and /metrics serves it. If it is nil, the server creates one.
 	Registry *prometheus.Registry
+	// Tracer, if not nil, records spans of requests and events.
+	Tracer trace.Tracer
 	// Wrap, if not nil, returns a handler that sees each request before the API does.
 	Wrap func(http.Handler) http.Handler
 	// Log can be nil.

@@ -43,7 +43,7 @@ func (longChain) Scan(ctx context.Context, _ chain.Filter, from, to uint64, reve
 func TestListInSteps(t *testing.T) {
 	for _, reverse := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			l := &service{node: &guarded{longChain{}, open{}}}
+			l := &service{node: &guarded{Node: longChain{}, access: open{}}}
 			req := &exonodev1.ListRequest{Reverse: reverse}
 			pages := 1
 			for ; ; pages++ {

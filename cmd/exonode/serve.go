@@ -102,6 +102,12 @@ each other by --seeds or --mdns. See docs/OPERATIONS.md.`,
 			cfg.Sources = sources(cmd, a.configFile)
 			cfg.Settings, cfg.LogTail = shownSettings(cmd), tail
 			cfg.Chaos = f.chaos != ""
+			tracer, stopTracing, err := startTracing(ctx, logger)
+			if err != nil {
+				return err
+			}
+			defer stopTracing()
+			cfg.API.Tracer = tracer
 			n, err := boot(ctx, cfg)
 			if err != nil {
 				return stored(err)

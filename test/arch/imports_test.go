@@ -57,6 +57,7 @@ var foreign = map[string][]string{
 	"github.com/hashicorp/raft-wal":       {"node", "bench"},
 	"github.com/hashicorp/raft-boltdb":    {"node"},
 	"github.com/prometheus/client_golang": {"server", "node"},
+	"go.opentelemetry.io":                 {"server", "node", "cmd"},
 	"github.com/anishathalye/porcupine":   {"chaos"},
 	"github.com/google/pprof":             {"bench"},
 	"github.com/robfig/cron":              {"cmd"},
