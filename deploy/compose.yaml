@@ -15,6 +15,8 @@ x-container: &container
 x-node: &node
   <<: *container
   command: [serve, --data=/var/lib/exonode, --seeds=peers, --bootstrap-expect=3, "--api-listen=0.0.0.0:7482", --api-insecure]
+  environment:
+    EXONODE_HOLD_RULES: ${EXONODE_HOLD_RULES:-false} # true keeps an upgrade reversible
   restart: unless-stopped
   stop_grace_period: 30s
   networks:

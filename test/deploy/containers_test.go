@@ -97,7 +97,7 @@ func (c *containers) docker(args ...string) []byte {
 
 func (c *containers) compose(b build, args ...string) *exec.Cmd {
 	cmd := exec.Command(c.program[0], slices.Concat(c.program[1:], args)...)
-	cmd.Env = slices.Concat(os.Environ(), c.env, []string{"EXONODE_IMAGE=" + c.image(b)})
+	cmd.Env = slices.Concat(os.Environ(), c.env, []string{"EXONODE_IMAGE=" + c.image(b), fmt.Sprint("EXONODE_HOLD_RULES=", b == upgraded)})
 	return cmd
 }
 

@@ -43,7 +43,7 @@ type build int
 
 const (
 	released build = iota // from -dist
-	upgraded              // from -next
+	upgraded              // from -next; it runs with --hold-rules, so that it can be downgraded
 )
 
 func newHosts(t *testing.T) hosts {
