@@ -475,6 +475,7 @@ var kinds = [...]Kind{
 		{Name: "ahead_from", Type: TypeInteger, Optional: true},
 		{Name: "ahead_by", Type: TypeInteger, Optional: true},
 		{Name: "grants", Type: TypeArray, Elem: TypeObject, Optional: true},
+		{Name: "founder", Type: TypeString, Optional: true},
 	}},
 	{Name: KindChainRedact, Subsystem: "chain", Gate: GateWorkspaceDelete, SchemaVersion: 1, Fields: []Field{
 		{Name: "target_seq", Type: TypeInteger},

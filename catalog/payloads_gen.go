@@ -396,6 +396,7 @@ type ChainRecover struct {
 	AheadFrom int64        `json:"ahead_from,omitempty"`
 	AheadBy   int64        `json:"ahead_by,omitempty"`
 	Grants    List[Object] `json:"grants,omitempty"`
+	Founder   string       `json:"founder,omitempty"`
 }
 
 // ChainRedact is the payload of kind chain.redact.

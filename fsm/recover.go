@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/exonode/exonode/catalog"
@@ -25,6 +26,9 @@ type Recovery struct {
 	// Survivor is the only remaining server, a voter. No earlier configuration may contain its ID:
 	// otherwise a server of the old epoch could mistake it for one that it knows.
 	Survivor Server
+	// Restore is set if the chain comes from a backup. Survivor is then a new node, LogKey is required,
+	// and Epoch is any later multiple of EpochsPerLedger.
+	Restore bool
 	// Reason is the operator's reason, for the record.
 	Reason string
 	// Now is the clock of the machine that runs the recovery, in Unix nanoseconds. If the chain's
@@ -126,7 +130,7 @@ func (s *state) checkRecovery(r *Recovery) ([]string, error) {
 	switch {
 	case s.genesis == nil:
 		return nil, fmt.Errorf("%w: the chain is empty", ErrNotRecoverable)
-	case !s.config.has(id):
+	case !s.config.has(id) && !r.Restore:
 		return nil, fmt.Errorf("%w: node %s is not in the newest configuration", ErrNotRecoverable, id)
 	case !r.Survivor.Voter || r.Survivor.Address != id:
 		return nil, fmt.Errorf("fsm: recover with unsuitable server %+v", r.Survivor)
@@ -137,7 +141,11 @@ func (s *state) checkRecovery(r *Recovery) ([]string, error) {
 	case len(r.Grants) > 0 && len(r.Tail) > 0:
 		return nil, errors.New("fsm: recover with both grants and commands")
 	}
-	if err := s.checkEpoch(r.Epoch); err != nil {
+	err := s.checkEpoch(r.Epoch)
+	if r.Restore {
+		err = s.checkRestore(id, r.Epoch, &r.LogKey)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("fsm: %w", err)
 	}
 	return s.config.Others(id), nil
@@ -199,10 +207,9 @@ func (a *applier) ahead(now int64) (gates.Ahead, error) {
 
 // recover seals the chain.recover entry and the forced configuration.
 func (a *applier) recover(r *Recovery, lost []string, ahead gates.Ahead) error {
-	a.state.epoch = r.Epoch
-	payload := recoverPayload(a.state.epoch, a.head, lost, r, ahead)
-	e := a.systemEvent(gates.SourceCluster, recoverID(a.state.epoch), catalog.KindChainRecover, payload, nil, r.Index)
-	if err := a.seal(&chain.SealInput{Stamp: a.head.Time + 1 - ahead.By, Event: e, Principal: gates.ClusterPrincipal, RaftIndex: r.Index}, nil); err != nil {
+	payload := recoverPayload(r.Epoch, a.head, lost, r, ahead)
+	e := a.systemEvent(gates.SourceCluster, recoverID(r.Epoch), catalog.KindChainRecover, payload, nil, r.Index)
+	if err := a.seal(&chain.SealInput{Epoch: r.Epoch, Stamp: a.head.Time + 1 - ahead.By, Event: e, Principal: gates.ClusterPrincipal, RaftIndex: r.Index}, nil); err != nil {
 		return err
 	}
 	return a.sealConfiguration(&Configuration{RaftIndex: r.Index, Servers: []Server{r.Survivor}})
@@ -309,6 +316,9 @@ func recoverPayload(epoch uint64, kept chain.Head, lost []string, r *Recovery, a
 	if r.LogKey != [ed25519.PublicKeySize]byte{} {
 		j.text("log_key", hex.EncodeToString(r.LogKey[:]))
 	}
+	if r.Restore {
+		j.text("founder", NodeID(r.Survivor.ID))
+	}
 	if ahead.By != 0 {
 		j.uint("ahead_from", ahead.From)
 		j.uint("ahead_by", uint64(ahead.By))
@@ -362,10 +372,15 @@ func (s *state) foldRecover(f fact) error {
 		g.LogKey = *key
 		s.genesis = &g
 	}
+	nodes := s.config.nodes()
+	if r.Founder != "" {
+		s.restored = append(slices.Clone(s.restored), s.epoch)
+		nodes = put(nodes, r.Founder, r.Founder, strings.Compare)
+	}
 	s.epoch = f.header.Epoch
 	s.explanations, s.trusted, s.rotated = nil, nil, false
 	for _, kind := range []string{catalog.KindClusterPeerAdd, catalog.KindClusterPeerRemove} {
-		for _, id := range s.config.nodes() {
+		for _, id := range nodes {
 			s.explanations = append(s.explanations, explanation{change{kind, id}, f.header.Sequence})
 		}
 	}
@@ -382,6 +397,8 @@ type Recovered struct {
 	Lost []string
 	// LogKey is the log's new key, or nil.
 	LogKey *[ed25519.PublicKeySize]byte
+	// Founder is the ID of the new node that continues from a backup, or "" if a node survived.
+	Founder string
 	// Ahead says which entries were stamped by a clock that was ahead.
 	Ahead  gates.Ahead
 	Grants []gates.Regrant
@@ -396,6 +413,9 @@ func ReadRecovered(h *chain.Header, payload []byte) (r Recovered, err error) {
 	if m.Has("log_key") {
 		key := readLogKey(m, "log_key")
 		r.LogKey = &key
+	}
+	if m.Has("founder") {
+		r.Founder = m.Text("founder")
 	}
 	if m.Has("ahead_by") {
 		r.Ahead = gates.Ahead{From: m.Number("ahead_from"), By: int64(min(m.Number("ahead_by"), math.MaxInt64))}

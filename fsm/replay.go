@@ -498,7 +498,8 @@ type recovery struct {
 	survivor string
 }
 
-// checkRecover checks that a recovery may start its epoch, and that it gives up all nodes but one.
+// checkRecover checks that a recovery may start its epoch, and that it gives up all nodes but one, or
+// all of them for a restore.
 func (r *Replay) checkRecover(h *chain.Header, payload []byte) error {
 	recovered, err := ReadRecovered(h, payload)
 	if err != nil {
@@ -507,13 +508,17 @@ func (r *Replay) checkRecover(h *chain.Header, payload []byte) error {
 	if err := r.checkUnsubmitted(h, recovered.Ahead.By); err != nil {
 		return err
 	}
-	if err := r.state.checkEpoch(h.Epoch); err != nil {
+	survivors := r.state.config.nodes()
+	if err = r.state.checkEpoch(h.Epoch); recovered.Founder != "" {
+		survivors, err = []string{recovered.Founder}, r.state.checkRestore(recovered.Founder, h.Epoch, recovered.LogKey)
+	}
+	if err != nil {
 		return replayError("entry %d: %w", h.Sequence, err)
 	}
 	if h.ID != recoverID(h.Epoch) {
 		return replayError("entry %d: a recovery that starts epoch %d has the wrong id %s", h.Sequence, h.Epoch, h.ID)
 	}
-	for _, id := range r.state.config.nodes() {
+	for _, id := range survivors {
 		if slices.Equal(recovered.Lost, r.state.config.Others(id)) {
 			r.recovery = &recovery{h.RaftIndex, id}
 			return nil

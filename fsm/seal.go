@@ -59,7 +59,7 @@ func (b *Batch) input(p *Proposal, e *chain.Event) *chain.SealInput {
 // seal appends an entry. It adds the chain's current position to in, folds the entry and adds it to
 // the update. If it returns an error, a is unchanged.
 func (a *applier) seal(in *chain.SealInput, beside []byte) error {
-	in.ChainID, in.Epoch, in.Prev = a.f.cfg.ChainID, a.state.epoch, a.head
+	in.ChainID, in.Epoch, in.Prev = a.f.cfg.ChainID, max(in.Epoch, a.state.epoch), a.head // a recovery names its epoch
 	sealed, err := chain.Seal(in)
 	if err != nil {
 		return err

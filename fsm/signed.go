@@ -72,12 +72,12 @@ func (s *state) checkSignature(p *Proposal, waited bool) error {
 // the chain's epoch. ok is false if the request is about another event.
 func (s *state) askedIn(request uint64, e *chain.Event) (epoch uint64, ok bool) {
 	q, waited := s.gates.Request(request)
-	for epoch = s.epoch; waited; epoch-- {
+	for epoch = s.epoch; waited; {
 		digest, err := chain.EventDigest(s.genesisID(), epoch, e)
 		if err == nil && digest.String() == q.Digest {
 			return epoch, true
 		}
-		if err != nil || epoch%EpochsPerLedger == 0 { // the ledger's first epoch
+		if epoch, ok = s.epochBefore(epoch); err != nil || !ok {
 			return s.epoch, false
 		}
 	}

@@ -34,7 +34,9 @@ type state struct {
 	trusted []string
 	// rotated is set if the log's key changed after the newest chain.checkpoint.
 	rotated bool
-	gates   gates.State
+	// restored has the epoch that each restored backup was in, ascending.
+	restored []uint64
+	gates    gates.State
 }
 
 func newState() state { return state{gates: gates.NewState(policyHash)} }

@@ -94,6 +94,9 @@ func (s *state) code(c *codec.Coder, version *uint64, governance *[]byte) {
 	if c.Optional(10, s.rotated) {
 		c.Bool(&s.rotated)
 	}
+	if c.Optional(12, len(s.restored) > 0) {
+		codec.Sorted(c, &s.restored, codec.Unlimited, cmp.Compare[uint64], func(epoch *uint64, c *codec.Coder) { c.Uint(epoch) })
+	}
 }
 
 func (g *GenesisFacts) code(c *codec.Coder) {

@@ -45,6 +45,7 @@ var (
 //	FORMAT         format and genesis hash
 //	LOCK           locked while a process runs
 //	recovery.json  the decisions of a recovery after quorum loss, while it is in progress
+//	restoring      marks a restore from a backup in progress; renamed to restored at its end
 //	purged.json    the newest redaction whose bytes have been removed from this disk
 //	tokens.json    when tokens were last used
 //	webhook.json   which of the webhook's messages were delivered

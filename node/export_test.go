@@ -43,3 +43,9 @@ func (n *Node) RaftStats() transport.ClassStats { return n.net.trans.Stats().Cla
 
 // PeerAddr is where peers reach the node.
 func (n *Node) PeerAddr() string { return n.net.handler.Self().PeerAddr }
+
+// Reaching returns the configuration with a function that is called after each step.
+func (cfg RestoreConfig) Reaching(reached func(step string) error) RestoreConfig {
+	cfg.reached = reached
+	return cfg
+}

@@ -54,7 +54,7 @@ func (n *network) expelled(ctx context.Context, leaderless int) error {
 		}
 		if err == nil && leaderless >= outlivedAfter && n.outlived(&hello) {
 			if hello.Epoch/fsm.EpochsPerLedger != n.store.epoch()/fsm.EpochsPerLedger {
-				return fmt.Errorf("%w: the other nodes lost their disks and started an empty ledger in epoch %d; this data directory may hold the only copy of the ledger of epoch %d, so keep it; to continue from it, stop the other nodes and run `exonode cluster recover` here",
+				return fmt.Errorf("%w: the other nodes lost their disks and started an empty ledger in epoch %d, or restored a backup; this data directory may hold the only copy of the ledger of epoch %d, so keep it; to continue from it, stop the other nodes and run `exonode cluster recover` here",
 					ErrOlderEpoch, hello.Epoch, n.store.epoch())
 			}
 			return fmt.Errorf("%w: its chain is in epoch %d, the chain of %s in epoch %d; to reuse the machine, move its data directory away and join as a new node",

@@ -32,8 +32,8 @@ func (n *network) enterCluster(ctx context.Context) error {
 	outcome := membership.FormationDecision{Step: membership.StepJoin}
 	// A node that crashed right after it first heard from its leader has raft state, so it must
 	// not form a cluster. But no member may contact it before it has asked who the members are.
-	// So it joins.
-	if n.cfg.Discovery.Expect > 0 && !state.Exists() {
+	// So it joins. A node that was prepared from a backup joins too.
+	if n.cfg.Discovery.Expect > 0 && !state.Exists() && !n.store.dir.has(restoredFile) {
 		n.waiting.Store("for " + plural.Of(n.cfg.Discovery.Expect, "node") + " to form the cluster")
 		outcome, err = membership.Form(ctx, membership.FormConfig{
 			Handler: n.handler, Candidates: n.candidates, Call: n.callJoin,

@@ -156,7 +156,7 @@ func openSurvivor(cfg RecoverConfig) (_ *survivor, err error) {
 	if s.dir, err = openStopped(cfg.DataDir); err != nil {
 		return nil, err
 	}
-	for _, step := range []func() error{s.openStores, s.readDecision, s.openState, s.applyCommitted, s.decide} {
+	for _, step := range []func() error{s.dir.checkRestored, s.openStores, s.readDecision, s.openState, s.applyCommitted, s.decide} {
 		if err := step(); err != nil {
 			return nil, err
 		}

@@ -61,7 +61,7 @@ func (s *storage) openDir() (err error) {
 	if s.dir, err = openDataDir(s.cfg.DataDir, s.cfg.Cluster.Hash.String()); err != nil {
 		return err
 	}
-	if err := s.dir.checkRecovered(); err != nil {
+	if err := errors.Join(s.dir.checkRestored(), s.dir.checkRecovered()); err != nil {
 		return err
 	}
 	if s.identity, err = loadOrCreate(s.dir.sub("identity"), transport.LoadIdentity, transport.CreateIdentity); err != nil {

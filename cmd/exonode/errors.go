@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain/backup"
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
@@ -71,6 +72,7 @@ func newCode(name code, meaning string) code {
 var (
 	codeAddressInUse   = newCode("address_in_use", "Another process is listening on one of the node's addresses.")
 	codeAnchor         = newCode("anchor_fails", "A log is not consistent with one of its anchored checkpoints.")
+	codeBackup         = newCode("backup_damaged", "The backup is damaged or incomplete, or the file is not a backup.")
 	codeBadReceipt     = newCode("receipt_false", "The receipt is forged or was altered.")
 	codeClusterFile    = newCode("cluster_file", "The cluster file is missing or invalid.")
 	codeConfiguration  = newCode("configuration", "The node's configuration is invalid.")
@@ -109,6 +111,8 @@ var (
 	codeReceipt        = newCode("receipt_format", "The file is not a receipt.")
 	codeRecovering     = newCode("recovery_interrupted", "A recovery of this data directory was started but not completed.")
 	codeRemoved        = newCode("removed", "The node was removed from the cluster.")
+	codeRestoring      = newCode("restore_interrupted", "A restore of this data directory was started but not completed.")
+	codeSeries         = newCode("backup_series", "A part of a backup is missing, or does not continue the previous one.")
 	codeSource         = newCode("source_code", "The Go code cannot be analysed.")
 	codeStale          = newCode("checkpoint_stale", "The log served an older checkpoint than before.")
 	codeTLS            = newCode("tls_files", "A certificate or key cannot be loaded.")
@@ -148,6 +152,9 @@ var known = []struct {
 	{membership.ErrRemoved, codeRemoved, "a removed node cannot rejoin; to reuse the machine, empty its data directory and join as a new node"},
 	{membership.ErrHasState, codeHasState, ""},
 	{node.ErrRecovering, codeRecovering, ""},
+	{node.ErrRestoring, codeRestoring, ""},
+	{backup.ErrDamaged, codeBackup, "use another copy of this file; the parts before it can be restored without it"},
+	{backup.ErrSeries, codeSeries, "pass all parts of one series, in order"},
 	{node.ErrOlderEpoch, codeOlderEpoch, ""},
 	{node.ErrEpoch, codeUsage, ""},
 	{node.ErrGrant, codeUsage, ""},

@@ -52,7 +52,7 @@ there. Flags override the environment, which overrides the file.
 
 Exit status: 0 success; 1 failure, or a failed check; 2 invalid command line or
 configuration; 3 a node's store failed; 4 partial success: some nodes are missing
-or not done (redact, status, debug), or there are warnings (check).`,
+or not done (backup, redact, status, debug), or there are warnings (check).`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
@@ -113,7 +113,7 @@ or not done (redact, status, debug), or there are warnings (check).`,
 			a.loginCommand(), a.logoutCommand(),
 		}},
 		{"audit", "Audit:", []*cobra.Command{a.verifyCommand(), a.exportCommand(), a.checkpointCommand(), a.receiptCommand(), a.trustCommand(), a.monitorCommand(), a.evidenceCommand(), a.anchorCommand(), a.auditCommand(), a.benchCommand()}},
-		{"cluster", "Cluster:", []*cobra.Command{a.statusCommand(), a.debugCommand(), a.clusterCommand()}},
+		{"cluster", "Cluster:", []*cobra.Command{a.statusCommand(), a.debugCommand(), a.clusterCommand(), a.backupCommand(), a.restoreBackupCommand()}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.id, Title: g.title})
 		for _, c := range g.commands {

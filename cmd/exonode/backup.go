@@ -1,0 +1,278 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/backup"
+	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/lockfile"
+)
+
+func (a *app) backupCommand() *cobra.Command {
+	var node, out, after, series string
+	cmd := &cobra.Command{
+		Use:   "backup",
+		Short: "Back up a running cluster",
+		Long: `Back up a running cluster from any of its nodes. The backup contains all entries that
+were acknowledged before it began, the events of pending requests, and a final
+checkpoint. It contains no private keys, and not the cluster file. It isn't encrypted.
+
+With --series, the first run writes a full backup into the directory, and each later run
+adds a file with the new entries. With --out and --after, you name these parts yourself.
+The command verifies what it reads. A file appears when it is complete.
+
+If no checkpoint becomes final within --timeout, as without a quorum, the command backs
+up the entries that the node has, and exits with status 4.
+
+The caller needs the auditor role, without a scope.`,
+		Example: `  exonode backup --out full.backup
+  exonode backup --series /backup/exonode
+  exonode backup --after full.backup --out - | gzip > monday.backup.gz`,
+		Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case (out == "") == (series == ""):
+				return usagef("set either --out to a file or -, or --series to a directory")
+			case series != "" && after != "":
+				return usagef("--after is for --out: a series continues its newest file")
+			case out == "-" && terminal(a.stdout):
+				return usagef("--out is -, but standard output is a terminal: redirect it")
+			case sameFile(out, after):
+				return usagef("--out would replace --after: name a new file")
+			}
+			if series != "" {
+				unlock, err := lockSeries(series)
+				if err != nil {
+					return err
+				}
+				defer unlock()
+				if after, err = newestPart(series); err != nil {
+					return err
+				}
+			}
+			b := &backingUp{app: a}
+			if err := b.open(cmd.Context(), node, after); err != nil {
+				return fmt.Errorf("nothing was backed up: %w", err)
+			}
+			defer b.close()
+			if series != "" {
+				out = filepath.Join(series, fmt.Sprintf("%012d%s", b.start.Head.Size, partSuffix))
+			}
+			return b.run(cmd.Context(), out, series != "")
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&node, "node", "", "`node` to read from, by ID, start of an ID, name or address (default: the first that responds)")
+	flags.StringVar(&out, "out", "", "output `file`, or - for standard output")
+	flags.StringVar(&after, "after", "", "write only the entries after this earlier backup `file`")
+	flags.StringVar(&series, "series", "", "`directory` of an incremental series, created if missing")
+	cmd.AddCommand(a.backupVerifyCommand())
+	return cmd
+}
+
+func sameFile(a, b string) bool {
+	x, errX := os.Stat(a)
+	y, errY := os.Stat(b)
+	return errX == nil && errY == nil && os.SameFile(x, y)
+}
+
+// lockSeries creates a series' directory, and keeps other backups out of it.
+func lockSeries(dir string) (unlock func() error, err error) {
+	if err = os.MkdirAll(dir, 0o700); err == nil {
+		unlock, err = lockfile.Lock(filepath.Join(dir, "LOCK"))
+	}
+	if errors.Is(err, lockfile.ErrLocked) {
+		return nil, failf(codeDataInUse, "wait until it has ended", "another backup is writing to %s", dir)
+	} else if err != nil {
+		return nil, failf(codeFile, "", "open --series: %w", err)
+	}
+	return unlock, nil
+}
+
+// newestPart returns the last file of a series, or "" if there is none.
+func newestPart(dir string) (string, error) {
+	parts, err := partsIn(dir)
+	if len(parts) == 0 {
+		return "", err
+	}
+	return parts[len(parts)-1], nil
+}
+
+// backingUp is a backup in progress. It is also the source that is verified, up to its end.
+type backingUp struct {
+	nodeSource
+	app   *app
+	name  string
+	close func()
+	start chain.Start
+	// end is the last entry to write, and root the root up to there. note is its checkpoint. If there
+	// is none, unsigned says why.
+	end      chain.Head
+	root     chain.Hash
+	note     *checkpoint.Note
+	unsigned error
+	out      *backup.Writer
+}
+
+// open connects to the node, and finds the range to back up.
+func (b *backingUp) open(ctx context.Context, node, after string) error {
+	if after != "" {
+		previous, done, err := b.app.openBackup(ctx, []string{after})
+		if err != nil {
+			return err
+		}
+		done()
+		b.start = previous.End
+	}
+	t, err := b.app.openNode(ctx, node)
+	if err != nil {
+		return err
+	}
+	b.nodeSource, b.name, b.close = t.source.(nodeSource), t.name, t.close
+	if err = b.findEnd(ctx); err == nil {
+		err = b.findStart(ctx, after)
+	}
+	if err != nil {
+		t.close()
+	}
+	return err
+}
+
+// findEnd sets the end to a final checkpoint that covers every acknowledged entry. Without one, it
+// takes the node's own head.
+func (b *backingUp) findEnd(ctx context.Context) error {
+	final, cancel := context.WithTimeout(ctx, b.app.timeout)
+	defer cancel()
+	h, err := b.reader.At(client.Linearizable).Head(final)
+	if err == nil {
+		b.note, err = b.reader.Checkpoint(final, h.Size)
+	}
+	if b.unsigned = err; err != nil {
+		b.note = nil
+		if b.end, b.root, err = b.nodeSource.Grow(ctx); err == nil && b.end.Size == 0 {
+			return errNoGenesis
+		}
+		return err
+	}
+	last, err := b.header(ctx, b.note.Checkpoint.Size-1)
+	b.end, b.root = chain.Head{Size: b.note.Checkpoint.Size, Hash: last.Hash, Time: last.Header.Time}, b.note.Checkpoint.Root
+	return err
+}
+
+// findStart checks that the node's chain continues the previous part, if there is one.
+func (b *backingUp) findStart(ctx context.Context, after string) error {
+	const hint = "after a restore, or for another cluster, begin a new series"
+	if b.end.Size < b.start.Head.Size {
+		return failf(codeSeries, hint, "%s has %d entries, but %s ends after %d", b.name, b.end.Size, after, b.start.Head.Size)
+	}
+	e, err := b.header(ctx, max(b.start.Head.Size, 1)-1)
+	if err == nil && after != "" && e.Hash != b.start.Head.Hash {
+		return failf(codeSeries, hint, "the chain of %s does not continue %s", b.name, after)
+	}
+	b.start.ChainID = e.Header.ChainID
+	return err
+}
+
+// header returns an entry's header and hash. It waits until the node has the entry.
+func (b *backingUp) header(ctx context.Context, sequence uint64) (chain.Entry, error) {
+	for r, err := range b.Records(ctx, sequence, sequence+1) {
+		if err != nil {
+			return chain.Entry{}, err
+		}
+		return r.Decode()
+	}
+	return chain.Entry{}, errors.Join(ctx.Err(), fmt.Errorf("%s did not send entry %d", b.name, sequence))
+}
+
+// Size implements chain.Source.
+func (b *backingUp) Size() uint64 { return b.end.Size }
+
+// Grow implements chain.Growing. A payload was redacted while the backup ran, so the backup needs
+// another section, with the entry that records this.
+func (b *backingUp) Grow(ctx context.Context) (chain.Head, chain.Hash, error) {
+	if err := b.findEnd(ctx); err != nil {
+		return b.end, b.root, err
+	}
+	return b.end, b.root, b.out.Section(b.end.Size, b.note)
+}
+
+// write verifies the entries and writes them.
+func (b *backingUp) write(ctx context.Context, w io.Writer) (err error) {
+	if b.out, err = backup.NewWriter(w, b.start); err != nil {
+		return err
+	}
+	if err := b.out.Section(b.end.Size, b.note); err != nil {
+		return err
+	}
+	bar := b.app.progress("backing up "+b.name, int64(b.end.Size-b.start.Head.Size), false)
+	defer bar.done()
+	end, root := b.end, b.root
+	var failed error // a full disk says nothing about the entry
+	_, err = chain.Verify(ctx, b, chain.VerifyOptions{
+		Start: &b.start, Head: &end, Root: &root, Progress: func(p chain.Progress) { bar.set(p.Done) },
+		Check: func(e *chain.Entry) error {
+			failed = b.out.Write(e)
+			return failed
+		},
+	})
+	if failed != nil {
+		return failed
+	} else if err != nil {
+		return err
+	}
+	return b.out.Close()
+}
+
+// backupView is the output for a backup.
+type backupView struct {
+	File string     `json:"file,omitempty"`
+	From uint64     `json:"from"`
+	To   uint64     `json:"to"`
+	Hash chain.Hash `json:"hash"`
+	Root chain.Hash `json:"root"`
+	// Final is set if a final checkpoint covers all entries.
+	Final bool `json:"final"`
+}
+
+// run writes the backup, and reports it. A series gets no empty parts.
+func (b *backingUp) run(ctx context.Context, out string, series bool) (err error) {
+	report := *b.app
+	switch {
+	case series && b.end.Size == b.start.Head.Size:
+		out = ""
+	case out == "-":
+		err, report.stdout = b.write(ctx, b.app.stdout), b.app.stderr
+	default:
+		err = writeFile(ctx, out, 0o600, func(f *os.File) error { return b.write(ctx, f) })
+	}
+	if is[*os.PathError](err) {
+		return failf(codeFile, "", "the backup failed: %w", err)
+	} else if err != nil {
+		return fmt.Errorf("the backup failed: %w", err)
+	}
+	v := backupView{out, b.start.Head.Size, b.end.Size, b.end.Hash, b.root, b.note != nil}
+	err = report.show(v, func(p *page) {
+		if v.From == v.To {
+			p.printf("no entries are new since the previous backup\n")
+			return
+		}
+		if out == "-" {
+			out = "standard output"
+		}
+		p.printf("wrote %s: entries %d to %d, verified\n  head  %s\n  root  %s\n", out, v.From, v.To-1, v.Hash, v.Root)
+	})
+	if err != nil || v.Final {
+		return err
+	}
+	return &statusError{exitPending, failf("", "the backup can be restored; `exonode status` shows what is wrong with the cluster",
+		"the backup has no final checkpoint, and may lack the newest entries: %s", plainly(b.unsigned))}
+}

@@ -1,0 +1,140 @@
+package main
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/raftstore"
+)
+
+func (a *app) restoreBackupCommand() *cobra.Command {
+	cfg := node.RestoreConfig{Now: time.Now}
+	var dirs []string
+	var policy, backend string
+	cmd := &cobra.Command{
+		Use:   "restore BACKUP...",
+		Short: "Build data directories from a backup",
+		Long: `Verify a backup, and build the data directories of a new cluster from it. Pass a series'
+directory, its files in order, or - for standard input, which is copied to a temporary
+file. Use this only if no node has its disk: "exonode cluster recover" keeps more.
+
+The first --data directory founds the cluster. It gives up all earlier nodes, and begins
+a new epoch with a new key for the log. The epoch's number follows from this machine's
+clock, so it has never been used, even if the backup was restored before.
+
+Further directories, and all directories with --join, get the entries and join the
+founder. This only saves time: nodes with empty directories can join too. Start all nodes
+with the cluster file of the lost cluster, and with --seeds or --mdns.
+
+Never copy a restored directory to several nodes. If the command is interrupted, run it
+again: it continues where it stopped, and no node starts on the directory until then.`,
+		Example: `  exonode restore /backup/exonode --data /var/lib/exonode
+  exonode restore /backup/exonode --data /var/lib/exonode --join
+  exonode restore full.backup --data n1 --data n2 --data n3 --policy policy.txt`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			cfg.LogBackend = raftstore.Backend(backend)
+			if err := checkRestoreFlags(&cfg, dirs); err != nil {
+				return err
+			}
+			s, done, err := a.openBackup(cmd.Context(), args)
+			if err != nil {
+				return err
+			}
+			defer done()
+			if _, err := a.verifyBackup(cmd.Context(), s, args, policy); err != nil {
+				return err
+			}
+			cfg.Source, cfg.Head = s, s.End.Head
+			v := restoreView{Chain: s.End.ChainID, Entries: cfg.Head.Size, Hash: cfg.Head.Hash, Time: view.Time(cfg.Head.Time)}
+			if v.Nodes, err = a.restore(cmd.Context(), cfg, dirs); err != nil {
+				return err
+			}
+			return a.show(v, v.print)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringArrayVar(&dirs, "data", nil, "empty data `directory` of a new node; repeatable")
+	flags.BoolVar(&cfg.Join, "join", false, "prepare only nodes that join: the founder is restored elsewhere")
+	flags.StringVar(&cfg.Reason, "reason", "restored from a backup", "what happened, for the record")
+	flags.StringVar(&backend, "raft-log", string(raftstore.WAL), "store of Raft's log: wal or boltdb")
+	policyFlag(cmd, &policy)
+	return cmd
+}
+
+func checkRestoreFlags(cfg *node.RestoreConfig, dirs []string) error {
+	switch {
+	case len(dirs) == 0 || slices.Contains(dirs, ""):
+		return usagef("--data is missing: set it to the new node's data directory")
+	case len(cfg.Reason) > maxReason || !utf8.ValidString(cfg.Reason):
+		return usagef("--reason: want text of at most %d bytes", maxReason)
+	case cfg.LogBackend != raftstore.WAL && cfg.LogBackend != raftstore.BoltDB:
+		return usagef("--raft-log is %q: choose wal or boltdb", cfg.LogBackend)
+	}
+	for i, dir := range dirs {
+		if slices.ContainsFunc(dirs[:i], func(d string) bool { return filepath.Clean(d) == filepath.Clean(dir) || sameFile(d, dir) }) {
+			return usagef("--data names %s twice: each node needs its own directory", dir)
+		}
+	}
+	return nil
+}
+
+// restore checks all directories, and then restores them. The founder comes last: a completed one is
+// refused, so the command could not be repeated after an interruption.
+func (a *app) restore(ctx context.Context, cfg node.RestoreConfig, dirs []string) (_ []node.Restored, err error) {
+	configs := make([]node.RestoreConfig, len(dirs))
+	for i, dir := range dirs {
+		configs[i] = cfg
+		configs[i].DataDir, configs[i].Join = dir, cfg.Join || i > 0
+		if err := node.CheckRestore(ctx, configs[i]); err != nil {
+			return nil, err
+		}
+	}
+	nodes := make([]node.Restored, len(dirs))
+	for i, cfg := range slices.Backward(configs) {
+		bar := a.progress("restoring "+cfg.DataDir, int64(cfg.Head.Size), false)
+		cfg.Progress = bar.set
+		nodes[i], err = node.Restore(ctx, cfg)
+		bar.done()
+		if err != nil {
+			return nil, err
+		}
+	}
+	return nodes, nil
+}
+
+// restoreView is the output for a restore.
+type restoreView struct {
+	Chain   chain.ID        `json:"chain"`
+	Entries uint64          `json:"entries"`
+	Hash    chain.Hash      `json:"hash"`
+	Time    string          `json:"time"`
+	Nodes   []node.Restored `json:"nodes"`
+}
+
+func (v restoreView) print(p *page) {
+	p.printf("restored  %d entries of chain %s, up to %s\n", v.Entries, v.Chain, v.Time)
+	for _, n := range v.Nodes {
+		if n.Epoch != 0 {
+			p.printf("founder   %s, node %s, begins epoch %d", n.DataDir, n.NodeID, n.Epoch)
+		} else {
+			p.printf("joins     %s, node %s", n.DataDir, n.NodeID)
+		}
+		if n.Resumed > 0 {
+			p.printf(" (resumed after %d entries)", n.Resumed)
+		}
+		p.printf("\n")
+	}
+	p.printf("\nStart the founder as usual, and the other nodes with --seeds or --mdns.\n")
+	if v.Nodes[0].Epoch != 0 {
+		p.printf("The log has a new key, so verifiers need a new policy (exonode trust export).\nRepeat the redactions, legal holds and revocations that were made after the backup.\n")
+	}
+}
