@@ -1,9 +1,12 @@
 package node
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 )
 
@@ -20,5 +23,16 @@ func TestFirstEpoch(t *testing.T) {
 	}
 	if early := firstEpoch(made, made.Add(-time.Hour)); early != 0 {
 		t.Errorf("epoch %d by a clock that is behind", early)
+	}
+}
+
+// TestBeginningWarns checks that an empty ledger is a warning if the cluster file was probably used before.
+func TestBeginningWarns(t *testing.T) {
+	for age, level := range map[time.Duration]string{time.Minute: "INFO", 24 * time.Hour: "WARN"} {
+		var log strings.Builder
+		logBeginning(slog.New(slog.NewTextHandler(&log, nil)), chain.ID{1}, 0, age)
+		if !strings.Contains(log.String(), "level="+level+` msg="starting a new, empty ledger"`) {
+			t.Errorf("after %v, want level %s: %s", age, level, &log)
+		}
 	}
 }
