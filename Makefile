@@ -67,7 +67,7 @@ release: ## write archives, packages, images, SBOMs and checksums of this checko
 package-test: ## check that the release in DIST is reproducible, and install its packages in clean roots (needs root, mmdebstrap and rpm)
 	test/deploy/packages.sh $(abspath $(DIST))
 
-deploy-test: next ## run the release in DIST with deploy/compose.yaml through failures and upgrades; without Docker, in network namespaces (ARGS=-hosts=netns)
+deploy-test: next ## run the release in DIST with deploy/compose.yaml through failures, upgrades and a restore; without Docker, in network namespaces (ARGS=-hosts=netns)
 	$(GOTEST) -tags deploy -count=1 -v ./test/deploy -args -dist=$(abspath $(DIST)) -next=$(CURDIR)/bin/exonode-next $(ARGS)
 
 demo: build ## run three nodes with a git history, and kill the leader (REPO=path, ARGS=--exit)

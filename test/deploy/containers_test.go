@@ -129,7 +129,13 @@ func (c *containers) plug(node int, in bool) {
 	}
 }
 
-func (c *containers) address(node int) string { return c.addresses[node] }
+func (c *containers) command(node int, args ...string) *exec.Cmd {
+	return c.compose(released, append([]string{"run", "--rm", "-T", name(node)}, args...)...)
+}
+
+func (c *containers) disk(int) string          { return "/var/lib/exonode" }
+func (c *containers) internal(node int) string { return name(node) + ":7482" }
+func (c *containers) address(node int) string  { return c.addresses[node] }
 
 func (c *containers) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, network, address)

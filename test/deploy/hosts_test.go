@@ -33,6 +33,11 @@ type hosts interface {
 	lose(nodes ...int)
 	// plug connects a node to the network, or cuts it off.
 	plug(node int, in bool)
+	// command prepares a command of the released build on a node's host. It can use that node's disk.
+	command(node int, args ...string) *exec.Cmd
+	// disk returns a node's data directory, and internal its API address, both for commands.
+	disk(node int) string
+	internal(node int) string
 	// address returns a node's API address, for dial.
 	address(node int) string
 	dial(ctx context.Context, network, address string) (net.Conn, error)

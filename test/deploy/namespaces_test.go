@@ -121,7 +121,12 @@ func (n *namespaces) plug(node int, in bool) {
 	}
 }
 
-func (n *namespaces) address(node int) string { return ip(node) + ":7482" }
+func (n *namespaces) command(node int, args ...string) *exec.Cmd {
+	return n.exonode(released, node, args...)
+}
+
+func (n *namespaces) internal(node int) string { return n.address(node) }
+func (n *namespaces) address(node int) string  { return ip(node) + ":7482" }
 
 func (n *namespaces) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return n.caller.DialContext(ctx, network, address)

@@ -3,6 +3,8 @@
 package deploy
 
 import (
+	"bytes"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -42,6 +44,17 @@ func TestScenario(t *testing.T) {
 	passed("upgraded node by node")
 	c.roll(released, nodes)
 	passed("downgraded node by node")
+
+	backup := output(t, c.command(4, "backup", "--addr", c.internal(2), "--out", "-"))
+	c.lose(nodes...)
+	nodes = []int{1, 2, 3, 4, 5}
+	for _, node := range nodes {
+		restore := c.command(node, "restore", "-", "--data", c.disk(node), fmt.Sprint("--join=", node > 1))
+		restore.Stdin = bytes.NewReader(backup)
+		output(t, restore)
+	}
+	c.start(released, nodes...)
+	passed("lost all nodes, and restored a backup into five")
 }
 
 // roll changes the build of one node after the other, under load.
