@@ -20,3 +20,15 @@ type LogLevelRequest struct {
 	// Level is debug, info, warn or error.
 	Level string `json:"level"`
 }
+
+// SecretRequest is the body of POST /v1/secret. Both fields are secrets, as in a cluster file.
+type SecretRequest struct {
+	Current string `json:"current"`
+	Next    string `json:"next"`
+}
+
+// SecretResponse is the response to a SecretRequest.
+type SecretResponse struct {
+	// Missing has the node IDs of the members that get the new secret when they return.
+	Missing []string `json:"missing,omitempty"`
+}

@@ -25,6 +25,13 @@ func (c *Client) SetLogLevel(ctx context.Context, nodeID, level string) error {
 	return err
 }
 
+// RotateSecret replaces the cluster's secret; both are texts as in a cluster file. It returns the IDs of the members
+// that get the new one when they return. It requires the operator role and a quorum, and may be repeated.
+func (c *Client) RotateSecret(ctx context.Context, current, next string) (missing []string, err error) {
+	res, err := post[api.SecretResponse](ctx, c, "/v1/secret", api.SecretRequest{Current: current, Next: next})
+	return res.Missing, err
+}
+
 // maxMaintenance is the maximum size of a response to post, in bytes.
 const maxMaintenance = 64 << 20
 

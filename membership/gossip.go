@@ -104,6 +104,8 @@ type Gossip struct {
 	life sync.Mutex
 	shut bool
 	lost bool // the last Move failed, and current is shut down
+	// keys has the one key in use. It outlives a Move.
+	keys *memberlist.Keyring
 	// current is replaced by Move.
 	current atomic.Pointer[listening]
 
@@ -137,8 +139,13 @@ func NewGossip(cfg GossipConfig) (*Gossip, error) {
 	if err != nil {
 		return nil, err
 	}
+	keys, err := memberlist.NewKeyring(nil, cfg.Key)
+	if err != nil {
+		return nil, fmt.Errorf("membership: gossip key: %w", err)
+	}
 	g := &Gossip{
 		cfg:     cfg,
+		keys:    keys,
 		meta:    meta,
 		members: make(map[string]GossipMember),
 		wake:    make(chan struct{}, 1),
@@ -205,6 +212,16 @@ func (g *Gossip) Move(to netip.Addr, meta Meta) error {
 	return err
 }
 
+// SetKey replaces the key with a different one. Nodes that still have the old key soon count as dead. Calls
+// must not overlap.
+func (g *Gossip) SetKey(key []byte) error {
+	old := g.keys.GetPrimaryKey()
+	if err := errors.Join(g.keys.AddKey(key), g.keys.UseKey(key), g.keys.RemoveKey(old)); err != nil {
+		return fmt.Errorf("membership: replace the gossip key: %w", err)
+	}
+	return nil
+}
+
 func (g *Gossip) memberlistConfig() (*memberlist.Config, error) {
 	var c *memberlist.Config
 	switch g.cfg.Profile {
@@ -219,7 +236,7 @@ func (g *Gossip) memberlistConfig() (*memberlist.Config, error) {
 	}
 	c.Name = g.cfg.NodeID
 	c.Label = g.cfg.Genesis.String()
-	c.SecretKey = g.cfg.Key
+	c.Keyring = g.keys
 	c.Transport = g.cfg.Transport
 	c.Logger = log.New(&gossipLog{log: g.cfg.Log}, "", 0)
 	c.LogOutput = nil

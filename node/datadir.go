@@ -47,6 +47,7 @@ var (
 //	recovery.json  the decisions of a recovery after quorum loss, while it is in progress
 //	restoring      marks a restore from a backup in progress; renamed to restored at its end
 //	purged.json    the newest redaction whose bytes have been removed from this disk
+//	secret.json    the cluster's secret, once it has been rotated
 //	tokens.json    when tokens were last used
 //	webhook.json   which of the webhook's messages were delivered
 //	identity/      the node's TLS key

@@ -33,7 +33,7 @@ func (n *network) openGossip() (self membership.Member, err error) {
 		return self, fmt.Errorf("%w: --gossip-listen: %w", ErrConfig, err)
 	}
 	config := membership.GossipConfig{
-		NodeID: n.id, Genesis: n.cfg.Cluster.Hash, Key: n.cfg.Cluster.Secret.GossipKey(), Bind: bind,
+		NodeID: n.id, Genesis: n.cfg.Cluster.Hash, Key: n.secret.inForce.GossipKey(), Bind: bind,
 		Allowed: n.members.allowed, OnEvent: n.gossiped, Links: n.gossipLinks(), Log: n.log,
 		Connections: conns.Share(conns.FileLimit()).Gossip,
 	}
@@ -216,6 +216,7 @@ func (n *network) describe(m *server.Member) {
 func (n *network) refusedPeer(nodeID string, class transport.Class, reason error) {
 	n.log.Debug("peer refused", "peer", nodeID, "class", class, "error", reason)
 	wait.Wake(n.refresh, struct{}{})
+	n.secret.noticed(reason)
 }
 
 // runPins updates the pinned members after an unknown node has called. It trusts only answers

@@ -139,6 +139,7 @@ func (n *network) callJoin(ctx context.Context, addr, method string, payload []b
 	if err == nil {
 		n.members.reached(peer.NodeID, addr)
 	}
+	n.secret.noticed(err)
 	return reply, peer.NodeID, err
 }
 

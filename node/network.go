@@ -41,6 +41,7 @@ type network struct {
 
 	peerListener, apiListener net.Listener
 	trans                     *transport.Transport
+	secret                    *secretKeeper
 	catchup                   *fsm.Catchup
 	handler                   *membership.Handler
 	gossip                    *membership.Gossip
@@ -72,10 +73,13 @@ func (n *network) listen(share conns.Shares) (err error) {
 	n.peerListener = conns.NewPool(share.Peers, peerPatience, func() {
 		n.log.Warn("too many connections from other nodes; closing those that do not identify themselves", "connections", share.Peers)
 	}).Listen(n.peerListener)
+	if n.secret, err = openSecret(n); err != nil {
+		return err
+	}
 	trans := transport.Config{
 		Identity: n.store.identity, Incarnation: n.store.incarn, Listener: n.peerListener,
 		Members: n.members, Resolve: n.members.resolve, Missed: n.members.missed,
-		Secret: n.cfg.Cluster.Secret, Genesis: n.cfg.Cluster.Hash,
+		Secret: n.secret.inForce, Genesis: n.cfg.Cluster.Hash,
 		InstallGuard: n.host.guardInstall, Refused: n.refusedPeer, Dial: n.cfg.Platform.Dial, Logger: n.log,
 		Rules: n.store.rules, Outdated: n.store.outdated, Limits: transport.Limits{Pending: share.Peers},
 	}
@@ -86,7 +90,8 @@ func (n *network) listen(share conns.Shares) (err error) {
 	n.host.attach = func() (raftSession, error) { return n.trans.AttachRaft() }
 	n.stats = serve(n.trans, n.id, methodStats, n.localStats)
 	n.trans.Handle(transport.ClassJoin, methodAbout, n.about)
-	serveRanges(n.trans, n.store.ledger)
+	n.secret.exchange = serve(n.trans, n.id, methodSecret, n.secret.merge)
+	n.trans.Handle(transport.ClassFetch, methodRange, n.secret.guard(ranges(n.store.ledger)))
 	n.catchup, err = fsm.NewCatchup(n.store.fsm, &fetcher{trans: n.trans, peers: n.members.fetchPeers})
 	return err
 }
@@ -116,9 +121,13 @@ func (n *network) openMembership() error {
 		membership.MethodHello, membership.MethodPromise, membership.MethodWithdraw,
 		membership.MethodJoinBegin, membership.MethodJoinCommit,
 	} {
-		n.trans.Handle(transport.ClassJoin, m, func(ctx context.Context, from transport.Peer, request []byte) ([]byte, error) {
+		handle := func(ctx context.Context, from transport.Peer, request []byte) ([]byte, error) {
 			return n.handler.Handle(ctx, from.NodeID, m, request), nil
-		})
+		}
+		if m == membership.MethodJoinCommit {
+			handle = n.secret.guard(handle)
+		}
+		n.trans.Handle(transport.ClassJoin, m, handle)
 	}
 	config := discovery.Config{Seeds: n.cfg.Discovery.Seeds, DefaultPort: DefaultPeerPort, Log: n.log}
 	if n.cfg.Discovery.MDNS {

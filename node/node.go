@@ -244,6 +244,7 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	}
 	run("membership", n.net.runMembership)
 	run("pins", n.net.runPins)
+	run("secret", n.net.secret.run)
 	run("reconfigured", func(ctx context.Context) error { return n.store.runReconfigured(ctx, n.net.trans.Recheck) })
 	run("expulsion", n.operator.runExpulsion)
 	run("restarts", n.host.runRestarts)

@@ -73,9 +73,9 @@ func servePipeline(t *transport.Transport, p *pipeline.Pipeline) {
 	})
 }
 
-// serveRanges registers methodRange.
-func serveRanges(t *transport.Transport, store *ledger.Store) {
-	t.Handle(transport.ClassFetch, methodRange, func(_ context.Context, _ transport.Peer, request []byte) ([]byte, error) {
+// ranges returns the handler of methodRange.
+func ranges(store *ledger.Store) transport.Handler {
+	return func(_ context.Context, _ transport.Peer, request []byte) ([]byte, error) {
 		if len(request) != 16 {
 			return nil, fmt.Errorf("range request has %d bytes, want 16", len(request))
 		}
@@ -92,7 +92,7 @@ func serveRanges(t *transport.Transport, store *ledger.Store) {
 			reply = appendRecord(reply, &r)
 		}
 		return reply, nil
-	})
+	}
 }
 
 // A record is sent as three parts: header, envelope and beside. Each part is a u32 length

@@ -26,11 +26,14 @@ type DataState struct {
 	// Used is set if a node has applied entries there. Applied is when it last did, by the file system's clock.
 	Used    bool
 	Applied time.Time
+	// Secret is the secret in force: the cluster file's, or a newer one from the directory.
+	Secret transport.Secret
 }
 
 // CheckData returns an error if New would refuse the data directory. It opens no store, and so finds no
 // damage within one. It changes nothing.
 func (c Config) CheckData() (state DataState, err error) {
+	state.Secret = c.Cluster.Secret
 	if _, err := os.Stat(c.DataDir); errors.Is(err, fs.ErrNotExist) {
 		return state, nil
 	}
@@ -39,8 +42,13 @@ func (c Config) CheckData() (state DataState, err error) {
 		return state, err
 	}
 	if info, err := os.Stat(d.sub("raft/applied")); err == nil && info.Size() > 0 {
-		state = DataState{Used: true, Applied: info.ModTime()}
+		state.Used, state.Applied = true, info.ModTime()
 	}
+	_, secret, err := d.readSecret(c.Cluster.Secret)
+	if err != nil {
+		return state, err
+	}
+	state.Secret = secret
 	if err := d.checkUnlocked(); err != nil {
 		return state, err
 	}

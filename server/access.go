@@ -182,6 +182,7 @@ var needs = map[string]need{
 	"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo": anybody,
 
 	"POST /v1/debug":     operates,
+	"POST /v1/secret":    operates,
 	"POST /v1/log-level": operates,
 
 	"POST /v1/events":            submits,

@@ -32,6 +32,7 @@ const everyRole = "reader submitter auditor emergency approver operator legislat
 // requires no identification.
 var matrix = map[string]string{
 	"POST /v1/debug":     "operator",
+	"POST /v1/secret":    "operator",
 	"POST /v1/log-level": "operator",
 
 	"/exonode.v1.LedgerService/Append":               "submitter",
@@ -109,7 +110,7 @@ var matrix = map[string]string{
 
 // unrestricted lists the calls that require an unrestricted role. For the others, a role in one
 // workspace is enough to pass authorization, and each entry or change is checked.
-var unrestricted = []string{"/debug", "/log-level", "Remove", "Leave", "RotateLogKey", "Transfer", "RegisterKind", "RetireKind", "/tile/", "Redact", "AddHold", "ReleaseHold"}
+var unrestricted = []string{"/debug", "/log-level", "/secret", "Remove", "Leave", "RotateLogKey", "Transfer", "RegisterKind", "RetireKind", "/tile/", "Redact", "AddHold", "ReleaseHold"}
 
 // acting lists the calls that a principal may make while it is suspended from everything. They
 // change something, and the node decides which changes are still allowed, or they tell the

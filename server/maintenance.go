@@ -18,6 +18,9 @@ type Maintenance interface {
 	Debug(ctx context.Context, caller Caller, nodeID string, cpu time.Duration) (map[string][]byte, error)
 	// SetLogLevel changes a node's log level until it restarts.
 	SetLogLevel(ctx context.Context, caller Caller, nodeID string, level slog.Level) error
+	// RotateSecret replaces the cluster's secret, which needs a quorum. It returns the IDs of the members that
+	// don't have the new one yet.
+	RotateSecret(ctx context.Context, caller Caller, current, next Secret) (missing []string, err error)
 }
 
 // maxMaintenance is the maximum size of a maintenance request, in bytes.
@@ -54,4 +57,9 @@ func postLogLevel(ctx context.Context, m Maintenance, q api.LogLevelRequest) (an
 		return nil, &api.Error{Code: api.BadField, Field: "level", Message: "unknown log level", Hint: "choose debug, info, warn or error"}
 	}
 	return struct{}{}, m.SetLogLevel(ctx, callerOf(ctx), q.NodeID, level)
+}
+
+func postSecret(ctx context.Context, m Maintenance, q api.SecretRequest) (any, error) {
+	missing, err := m.RotateSecret(ctx, callerOf(ctx), Secret(q.Current), Secret(q.Next))
+	return api.SecretResponse{Missing: missing}, err
 }

@@ -114,6 +114,7 @@ func (s *service) webRoutes() map[string]webRoute {
 		"GET /tile/":                 s.getTile,
 
 		"POST /v1/debug":     maintain(s, postDebug),
+		"POST /v1/secret":    maintain(s, postSecret),
 		"POST /v1/log-level": maintain(s, postLogLevel),
 
 		"POST /witness/" + tlogwitness.Path: s.postAddCheckpoint,

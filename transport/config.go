@@ -198,6 +198,9 @@ type Peer struct {
 	Class     Class
 	// Addr is the connection's remote address, "host:port".
 	Addr string
+
+	// joinKey is the transport's key as of the handshake. It is nil for a peer that has yet to be dialled.
+	joinKey *[]byte
 }
 
 // PeerRef identifies a peer to call.

@@ -96,7 +96,7 @@ func (t *Transport) secure(ctx context.Context, raw net.Conn, inbound bool, clas
 	if t.cfg.Conn != nil {
 		wrapped = t.cfg.Conn(class, t.NodeID(), nodeID, tc)
 	}
-	peer := Peer{NodeID: nodeID, PublicKey: key, Class: class, Addr: raw.RemoteAddr().String()}
+	peer := Peer{NodeID: nodeID, PublicKey: key, Class: class, Addr: raw.RemoteAddr().String(), joinKey: t.joinKey.Load()}
 	c := newConn(wrapped, raw, peer, inbound, &t.cfg.Limits, t.counters.class(class))
 	// Beneath the wrapper's eyes the deadline still stands; it needs its
 	// own, since it may hold back what passes it.
@@ -109,7 +109,7 @@ func (t *Transport) introduce(c *conn, s *session, target raft.ServerID) error {
 	h := hello{rules: t.rules(), server: t.ServerID(), target: target}
 	if s.class.proven() {
 		h.target = "" // nodes find each other here before ids are settled
-		h.tag, h.proof = s.tag(), s.proof(t.joinKey, roleDialer)
+		h.tag, h.proof = s.tag(), s.proof(*c.peer.joinKey, roleDialer)
 	} else {
 		c.peer.ServerID = target
 	}
@@ -128,7 +128,7 @@ func (t *Transport) introduce(c *conn, s *session, target raft.ServerID) error {
 		return fmt.Errorf("%w: welcome: %w", ErrProtocol, err)
 	}
 	err = w.status.err()
-	proven := !s.class.proven() || hmac.Equal(w.proof, s.proof(t.joinKey, roleAcceptor))
+	proven := !s.class.proven() || hmac.Equal(w.proof, s.proof(*c.peer.joinKey, roleAcceptor))
 	switch {
 	case !proven && (err == nil || errors.Is(err, ErrRemoved)):
 		// It took our proof and has none: it does not have the secret. That
@@ -165,7 +165,7 @@ func (t *Transport) receive(c *conn, s *session) error {
 		w.rules = t.rules()
 	}
 	if s.class.proven() && (known || errors.Is(err, ErrRemoved)) {
-		w.proof = s.proof(t.joinKey, roleAcceptor) // to one that has proven it
+		w.proof = s.proof(*c.peer.joinKey, roleAcceptor) // to one that has proven it
 	}
 	if err != nil {
 		_ = t.welcome(c, w) // the refusal is the error to report
@@ -190,7 +190,7 @@ func (t *Transport) admit(c *conn, s *session, h hello) error {
 		if !hmac.Equal(h.tag, s.tag()) {
 			return ErrForeignCluster
 		}
-		if !hmac.Equal(h.proof, s.proof(t.joinKey, roleDialer)) {
+		if !hmac.Equal(h.proof, s.proof(*c.peer.joinKey, roleDialer)) {
 			return ErrWrongSecret
 		}
 	} else {
@@ -215,6 +215,9 @@ func (t *Transport) admit(c *conn, s *session, h hello) error {
 // one place that asks Members who is who.
 func (t *Transport) allowed(p Peer) error {
 	if p.Class.proven() {
+		if p.joinKey != nil && p.joinKey != t.joinKey.Load() {
+			return ErrWrongSecret
+		}
 		if t.cfg.Members.Removed(p.NodeID) {
 			return ErrRemoved
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -18,7 +19,7 @@ import (
 type Transport struct {
 	cfg      Config
 	cert     tls.Certificate
-	joinKey  []byte
+	joinKey  atomic.Pointer[[]byte] // replaced by SetSecret
 	counters counters
 
 	// ctx ends when the transport closes.
@@ -56,10 +57,10 @@ func New(cfg Config) (*Transport, error) {
 	t := &Transport{
 		cfg:     cfg,
 		cert:    cert,
-		joinKey: cfg.Secret.derive(contextJoin),
 		pending: make(chan struct{}, cfg.Limits.Pending),
 		conns:   make(map[*conn]struct{}),
 	}
+	t.SetSecret(cfg.Secret)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.handlers.m = make(map[handlerKey]Handler)
 	t.callers.m = make(map[callerKey]*caller)

@@ -109,6 +109,10 @@ func (f *serveFlags) preflight(ctx context.Context, a *app, exposed []string) (f
 	}
 	data, err := cfg.CheckData()
 	found = append(found, judgeData(f.data, data, err))
+	if !data.Secret.Equal(cfg.Cluster.Secret) {
+		cfg.Cluster.Secret = data.Secret
+		found = append(found, risky("secrets", "replace it with the file that `exonode cluster rotate-secret` wrote", "%s has a retired secret", f.cluster))
+	}
 	seeds := askSeeds(ctx, cfg.Cluster, f.seeds)
 	found = append(found, judgeSeeds(seeds, cfg.Discovery, data.Used)...)
 	found = append(found, judgeVersions(seeds, cfg.Version))

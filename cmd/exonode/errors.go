@@ -147,7 +147,7 @@ var known = []struct {
 	{node.ErrDataAccess, codeDataAccess, "correct its permissions or owner, free disk space, or use another directory with --data"},
 	{node.ErrDataMissing, codeDataMissing, ""},
 	{node.ErrClusterFile, codeClusterFile, ""},
-	{membership.ErrWrongSecret, codeWrongSecret, "copy the file again from a node of this cluster: its secret is wrong"},
+	{membership.ErrWrongSecret, codeWrongSecret, "copy the file again from a node of this cluster: its secret is wrong, or was rotated"},
 	{membership.ErrForeignCluster, codeOtherCluster, "correct --seeds, or use the other cluster's file: the seeds belong to it"},
 	{membership.ErrRemoved, codeRemoved, "a removed node cannot rejoin; to reuse the machine, empty its data directory and join as a new node"},
 	{membership.ErrHasState, codeHasState, ""},

@@ -4,7 +4,6 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
-	"context"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/pem"
@@ -172,9 +171,7 @@ func TestDebugArchive(t *testing.T) {
 	if files := check("n1"); strings.Count(text, "missing: ") != 2 || bytes.Count(files["nodes.json"], []byte(`"problem"`)) != 2 {
 		t.Errorf("two nodes are down, but the output is:\n%s\n%s", text, files["nodes.json"])
 	}
-	c.await("a line at the new level", func(context.Context) (bool, error) {
-		return bytes.Contains(contents(t, c.LogFile("n1")), []byte("level=DEBUG")), nil
-	})
+	c.logged("n1", "level=DEBUG")
 	c.cli(4, "n1", "cluster", "log-level", "info")
 	c.cli(0, "n1", "cluster", "log-level", "info", "n1")
 	c.cli(2, "n1", "cluster", "log-level", "loud")

@@ -112,7 +112,7 @@ type outsider struct {
 }
 
 // join starts a node that joins the running cluster.
-func (c *cluster) join(name string) *outsider {
+func (c *cluster) join(name string, args ...string) *outsider {
 	c.t.Helper()
 	o := &outsider{c: c, name: name, data: c.DataDir(name), api: freeAddr(c.t)}
 	var seeds []string
@@ -123,7 +123,7 @@ func (c *cluster) join(name string) *outsider {
 		"serve", "--cluster", c.ClusterFile(), "--data", o.data, "--name", name, "--seeds", strings.Join(seeds, ","),
 		"--peer-listen", freeAddr(c.t), "--gossip-listen", freeAddr(c.t), "--api-listen", o.api,
 		"--timing", "loopback", "--exit-with-stdin",
-	}, shortLogs...)
+	}, slices.Concat(shortLogs, args)...)
 	o.start()
 	return o
 }

@@ -1,0 +1,74 @@
+// Package rotation decides which cluster secret is in force. Members merge their states, so they agree
+// in whatever order they learn of rotations. It does no I/O: package node stores and exchanges the states.
+package rotation
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/exonode/exonode/transport"
+)
+
+// State is what a node knows about rotations. The zero value means none. It contains the secret, so it must
+// never be logged, or enter the chain.
+type State struct {
+	// Generation counts the rotations, and Secret is the text of the newest secret.
+	Generation uint64 `json:"generation,omitempty"`
+	Secret     string `json:"secret,omitempty"`
+	// Retired has the fingerprints of all earlier secrets, sorted.
+	Retired []string `json:"retired,omitempty"`
+}
+
+// Errors of Rotate. Nothing has changed.
+var (
+	// ErrNotCurrent means that the caller must present the secret in force.
+	ErrNotCurrent = errors.New("the cluster file does not have the cluster's current secret")
+	// ErrUsed means that the caller must choose another new secret.
+	ErrUsed = errors.New("the new secret has been used before")
+)
+
+// InForce returns the secret of a node that was started with the secret file. A file that the state doesn't
+// know is newer than the state: the node missed a rotation, and was then given the new file.
+func (s State) InForce(file transport.Secret) (transport.Secret, error) {
+	if !slices.Contains(s.Retired, file.Fingerprint()) {
+		return file, nil
+	}
+	return transport.ParseSecret(s.Secret)
+}
+
+// Rotate returns the state in which next replaces current, on a node that was started with the secret file.
+// Repeating a rotation changes nothing.
+func (s State) Rotate(file, current, next transport.Secret) (State, error) {
+	inForce, err := s.InForce(file)
+	switch {
+	case err != nil:
+		return s, err
+	case next.Equal(current), slices.Contains(s.Retired, next.Fingerprint()):
+		return s, ErrUsed
+	case next.Equal(inForce) && slices.Contains(s.Retired, current.Fingerprint()):
+		return s, nil
+	case !current.Equal(inForce):
+		return s, ErrNotCurrent
+	}
+	return Merge(s, State{Generation: s.Generation + 1, Secret: next.Reveal(), Retired: []string{current.Fingerprint()}})
+}
+
+// Merge combines two states. It is commutative, associative and idempotent. Of two concurrent rotations, one
+// wins everywhere, and the other's secret is retired.
+func Merge(a, b State) (State, error) {
+	if cmp.Or(cmp.Compare(a.Generation, b.Generation), cmp.Compare(a.Secret, b.Secret)) < 0 {
+		a, b = b, a
+	}
+	a.Retired = slices.Concat(a.Retired, b.Retired)
+	if b.Secret != "" && b.Secret != a.Secret {
+		loser, err := transport.ParseSecret(b.Secret)
+		if err != nil {
+			return State{}, err
+		}
+		a.Retired = append(a.Retired, loser.Fingerprint())
+	}
+	slices.Sort(a.Retired)
+	a.Retired = slices.Compact(a.Retired)
+	return a, nil
+}

@@ -1,0 +1,215 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/node/rotation"
+	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/transport"
+)
+
+const (
+	// methodSecret exchanges rotation.State. Members prove their keys for it, not the secret, so it also
+	// reaches those that missed a rotation.
+	methodSecret = "secret"
+	secretFile   = "secret.json"
+	// exchangeFor limits how long a member may take to store a rotation.
+	exchangeFor = 5 * time.Second
+)
+
+// secretKeeper owns the cluster secret in force. A rotation counts once a quorum of the voters has stored it, and
+// a node asks a quorum before it trusts a stranger. See docs/decisions/0012-secret.md.
+type secretKeeper struct {
+	net      *network
+	exchange memberCall[rotation.State, rotation.State]
+	// doubt signals that a peer has another secret.
+	doubt chan struct{}
+
+	mu      sync.Mutex // guards the fields below, and the file
+	state   rotation.State
+	inForce transport.Secret
+}
+
+// readSecret returns the directory's state of rotations, and the secret in force with a cluster file's.
+func (d *dataDir) readSecret(file transport.Secret) (state rotation.State, inForce transport.Secret, err error) {
+	b, err := os.ReadFile(d.sub(secretFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return state, file, nil
+	}
+	if err != nil {
+		return state, inForce, accessError(d.path, err)
+	}
+	if json.Unmarshal(b, &state) == nil {
+		if _, err := transport.ParseSecret(state.Secret); err == nil {
+			inForce, err = state.InForce(file)
+			return state, inForce, err
+		}
+	}
+	return state, inForce, fmt.Errorf("%w: %s is damaged: delete it, and start the node with the newest cluster file", ErrDataMissing, d.sub(secretFile))
+}
+
+func openSecret(n *network) (k *secretKeeper, err error) {
+	k = &secretKeeper{net: n, doubt: make(chan struct{}, 1)}
+	if k.state, k.inForce, err = n.store.dir.readSecret(n.cfg.Cluster.Secret); err != nil {
+		return nil, err
+	}
+	if !k.inForce.Equal(n.cfg.Cluster.Secret) {
+		n.log.Warn("the cluster file has a retired secret; using the current one from the data directory", "hint", replaceClusterFile)
+	}
+	return k, nil
+}
+
+const replaceClusterFile = "replace the cluster file with the one that `exonode cluster rotate-secret` wrote"
+
+// update changes the state, and returns the result. It stores the state before the node uses or reports it.
+func (k *secretKeeper) update(change func(rotation.State) (rotation.State, error)) (rotation.State, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	next, err := change(k.state)
+	if err != nil || reflect.DeepEqual(next, k.state) {
+		return k.state, err
+	}
+	inForce, err := next.InForce(k.net.cfg.Cluster.Secret)
+	if err != nil {
+		return k.state, err
+	}
+	b, err := json.Marshal(next)
+	if err == nil {
+		err = writeFileSynced(k.net.store.dir.sub(secretFile), b)
+	}
+	if err != nil {
+		return k.state, fmt.Errorf("store the cluster's secret: %w", err)
+	}
+	k.state = next
+	if inForce.Equal(k.inForce) {
+		return next, nil
+	}
+	k.inForce = inForce
+	k.net.trans.SetSecret(inForce)
+	k.net.log.Warn("the cluster's secret was rotated", "generation", next.Generation, "hint", replaceClusterFile)
+	return next, k.net.gossip.SetKey(inForce.GossipKey())
+}
+
+// merge adds another member's state to this node's, and returns the result.
+func (k *secretKeeper) merge(_ context.Context, theirs rotation.State) (rotation.State, error) {
+	return k.update(func(mine rotation.State) (rotation.State, error) { return rotation.Merge(mine, theirs) })
+}
+
+// sync exchanges states with the other members. It returns those that didn't respond, and whether the rest includes
+// a quorum of the voters. If hurry is set, it waits only for that quorum.
+func (k *secretKeeper) sync(ctx context.Context, hurry bool) (missing []string, quorum bool) {
+	ctx, cancel := context.WithTimeout(ctx, exchangeFor)
+	defer cancel()
+	k.mu.Lock()
+	mine := k.state
+	k.mu.Unlock()
+	voters, votes := k.net.members.otherVoters()
+	needed := len(voters)/2 + 1 // among the other voters
+	if votes {
+		needed = (len(voters) + 1) / 2
+	}
+	if hurry && needed == 0 {
+		return nil, true
+	}
+	var mu sync.Mutex // guards missing and needed
+	var wg sync.WaitGroup
+	for _, id := range k.net.members.others() {
+		wg.Go(func() {
+			theirs, err := k.exchange(ctx, id, mine)
+			if err == nil {
+				_, err = k.merge(ctx, theirs)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				missing = append(missing, id)
+			} else if slices.Contains(voters, id) {
+				needed--
+			}
+			if hurry && needed <= 0 {
+				cancel()
+			}
+		})
+	}
+	wg.Wait()
+	slices.Sort(missing)
+	return missing, needed <= 0
+}
+
+// run learns of missed rotations: at the start, and whenever a peer has another secret.
+func (k *secretKeeper) run(ctx context.Context) error {
+	for {
+		_, quorum := k.sync(ctx, false)
+		if !wait.For(ctx, time.Second) || quorum && !wait.On(ctx, k.doubt) {
+			return nil
+		}
+	}
+}
+
+// noticed takes the outcome of a connection. If the secrets differed, one of the two nodes may have missed a rotation.
+func (k *secretKeeper) noticed(err error) {
+	if errors.Is(err, transport.ErrWrongSecret) {
+		wait.Wake(k.doubt, struct{}{})
+	}
+}
+
+// guard protects a method for strangers, who have only proven the secret that this node knows. It may have
+// missed a rotation, so it asks a quorum first.
+func (k *secretKeeper) guard(h transport.Handler) transport.Handler {
+	return func(ctx context.Context, from transport.Peer, request []byte) ([]byte, error) {
+		if _, member := k.net.members.Member(from.NodeID); !member {
+			if _, quorum := k.sync(ctx, true); !quorum {
+				return nil, &transport.RemoteError{Code: "unavailable", Message: "the node can't reach a quorum of the voters"}
+			}
+			if err := k.net.trans.Allowed(from); err != nil {
+				return nil, &transport.RemoteError{Code: transport.CodeRefused, Message: err.Error()}
+			}
+		}
+		return h(ctx, from, request)
+	}
+}
+
+// RotateSecret implements server.Maintenance. It requires the current secret, since the new one admits nodes:
+// the operator's role alone must not give access to the whole chain.
+func (m *maintenance) RotateSecret(ctx context.Context, caller server.Caller, current, next server.Secret) (missing []string, err error) {
+	from, errCurrent := transport.ParseSecret(string(current))
+	to, errNext := transport.ParseSecret(string(next))
+	if errCurrent != nil || errNext != nil {
+		return nil, &api.Error{Code: api.BadField, Message: "current and next must be secrets, as in a cluster file"}
+	}
+	const retry = "start enough nodes for a quorum, and repeat the request with the same secrets"
+	k := m.net.secret
+	if _, quorum := k.sync(ctx, true); !quorum {
+		return nil, &api.Error{Code: api.Precondition, Message: "the secret was not rotated: this node can't reach a quorum of the voters", Hint: retry}
+	}
+	state, err := k.update(func(s rotation.State) (rotation.State, error) { return s.Rotate(m.cfg.Cluster.Secret, from, to) })
+	if errors.Is(err, rotation.ErrNotCurrent) || errors.Is(err, rotation.ErrUsed) {
+		return nil, &api.Error{Code: api.BadField, Message: err.Error(), Hint: "pass the newest cluster file with --cluster, and a new name with --out"}
+	}
+	if err != nil {
+		return nil, err
+	}
+	m.access.did(caller, "rotate-secret", fmt.Sprint("generation ", state.Generation))
+	missing, quorum := k.sync(ctx, false)
+	if !quorum {
+		wait.Wake(k.doubt, struct{}{})
+		return nil, &api.Error{Code: api.Precondition, Message: "the rotation has begun, but no quorum of the voters has stored it yet", Hint: retry}
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if !k.inForce.Equal(to) {
+		return nil, &api.Error{Code: api.Precondition, Message: "another rotation took place at the same time, and replaced this one", Hint: "use the cluster file of that rotation"}
+	}
+	return missing, nil
+}
