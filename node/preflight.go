@@ -87,6 +87,8 @@ const methodAbout = "about"
 type About struct {
 	Name    string `json:"name"`
 	Version string `json:"version"`
+	// Rules is the rules version in force.
+	Rules uint64 `json:"rules"`
 	// Clock is the time on the node's clock.
 	Clock time.Time `json:"clock"`
 
@@ -95,7 +97,7 @@ type About struct {
 }
 
 func (n *network) about(context.Context, transport.Peer, []byte) ([]byte, error) {
-	return json.Marshal(About{Name: n.cfg.Name, Version: n.cfg.Version, Clock: n.faults.Now()})
+	return json.Marshal(About{Name: n.cfg.Name, Version: n.cfg.Version, Rules: n.store.view().Rules(), Clock: n.faults.Now()})
 }
 
 // AskSeed is CheckSeed, and also returns the node's version and clock.

@@ -51,6 +51,7 @@ func TestFindings(t *testing.T) {
 		{judgeClock(nil, now, now.Add(day), time.Time{}), resultWarning, "cluster file"},
 		{judgeClock(nil, now, now, now.Add(day)), resultWarning, "data directory"},
 		{judgeVersions([]seedAnswer{{About: node.About{Version: "1"}}, {err: errors.New("down")}}, "1"), resultOK, ""},
+		{judgeVersions([]seedAnswer{{About: node.About{Version: "1", Rules: 1000}}}, "1"), resultFailed, "can't work with"},
 		{judgeVersions([]seedAnswer{{err: transport.ErrVersion}}, "1"), resultFailed, "can't work with"},
 	} {
 		if c.got.Result != c.result || !strings.Contains(c.got.Message, c.text) || (c.got.Remedy == "") != (c.result == resultOK) {

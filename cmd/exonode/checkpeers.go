@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/discovery"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/transport"
@@ -96,7 +97,7 @@ func judgeVersions(seeds []seedAnswer, own string) finding {
 	const check, remedy = "versions", `run the same version on all nodes; see "Upgrade" in docs/OPERATIONS.md`
 	var others []string
 	for _, s := range seeds {
-		if errors.Is(s.err, transport.ErrVersion) {
+		if errors.Is(s.err, transport.ErrVersion) || s.Rules > gates.NewestRules {
 			return broken(check, remedy, "%s runs a version that can't work with %s", s.addr, own)
 		}
 		if s.err == nil && s.Version != own {
