@@ -245,7 +245,7 @@ type backupView struct {
 
 // run writes the backup, and reports it. A series gets no empty parts.
 func (b *backingUp) run(ctx context.Context, out string, series bool) (err error) {
-	report := *b.app
+	report := &app{stdout: b.app.stdout, stderr: b.app.stderr, output: b.app.output}
 	switch {
 	case series && b.end.Size == b.start.Head.Size:
 		out = ""
