@@ -170,12 +170,12 @@ func TestStranger(t *testing.T) {
 		claim := targets[(i+1)%len(targets)]
 		for _, class := range []transport.Class{transport.ClassRaft, transport.ClassCall, transport.ClassFetch, transport.ClassJoin} {
 			answer, err := knock(ctx, t, host, class, target, claim, true)
-			// A welcome of two bytes and no proof, whose status is not 0.
-			if err != nil || len(answer) != 7 || answer[5] == 0 {
+			// A welcome without a proof and rules versions, whose status is not 0.
+			if err != nil || len(answer) != 9 || answer[5] == 0 {
 				t.Errorf("%s at %s: answered %x (%v), want a refusal and the end", class, target.PeerAddr, answer, err)
 			}
 			answer, err = knock(ctx, t, host, class, target, claim, false)
-			if err != nil || len(answer) > 7 || len(answer) == 7 && answer[5] == 0 {
+			if err != nil || len(answer) > 9 || len(answer) == 9 && answer[5] == 0 {
 				t.Errorf("%s at %s without a hello: answered %x (%v)", class, target.PeerAddr, answer, err)
 			}
 		}
