@@ -191,10 +191,10 @@ func knock(ctx context.Context, t *testing.T, on *netns.Host, class transport.Cl
 	return answer, nil // however it hung up
 }
 
-// hello is the first message of a connection: version, both server ids, and a
-// tag and proof of the right sizes.
+// hello is the first message of a connection: the protocol's version, no rules versions, both server
+// IDs, and a tag and proof of the right sizes.
 func hello(server, target string) []byte {
-	b := []byte{1}
+	b := []byte{transport.Version, 0, 0}
 	for _, field := range []string{server, target, strings.Repeat("t", 16), strings.Repeat("p", 32)} {
 		b = append(binary.AppendUvarint(b, uint64(len(field))), field...)
 	}
