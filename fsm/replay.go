@@ -428,7 +428,7 @@ func eventOf(h *chain.Header, about subject) gates.Event {
 }
 
 // evaluatedPayload returns the payload that an entry's verdict took its facts from, if the chain has
-// it. It doesn't after a redaction or denial, or for a permit that nobody had to approve.
+// it. It doesn't after a redaction or denial, or for a permit that needed no approval.
 func evaluatedPayload(e *chain.Entry, about subject) (payload []byte, ok bool) {
 	switch {
 	case about.state == Pending && e.Beside != nil:

@@ -85,8 +85,8 @@ func (s *State) vouchable(principal string) error {
 	return nil
 }
 
-// ErrKeyless: whoever has a copy of a principal's token can register its first key. So a principal
-// must have a key before it joins a team, unless it signs in and nobody has issued it a token.
+// ErrKeyless: anyone with a copy of a principal's token can register its first key. So a principal
+// must have a key before it joins a team, unless it signs in and has no token from an operator.
 var ErrKeyless = errors.New("members of a team need a registered key first")
 
 // staffs returns an error if too few people could approve the events that a policy protects.

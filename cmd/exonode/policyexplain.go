@@ -56,7 +56,7 @@ its answer ignores registered kinds and granted roles. Rules see no earlier even
 			if err != nil {
 				return err
 			}
-			return explain(gates.Sketch(p, catalog.Set{}, somebody))
+			return explain(gates.Sketch(p, catalog.Set{}, placeholder))
 		}
 		return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
 			s, err := sketch(ctx, c)
@@ -107,8 +107,8 @@ func completeEvent(e *gates.Event, what, effect string) error {
 	return nil
 }
 
-// somebody stands for principals that aren't known. Without any, a state would be open.
-var somebody = []gates.Grant{{Principal: gates.ClusterPrincipal, Role: gates.Reader}}
+// placeholder keeps a state from being open if its principals aren't known.
+var placeholder = []gates.Grant{{Principal: gates.ClusterPrincipal, Role: gates.Reader}}
 
 // sketch returns the cluster's policy and kinds, and its grants if the caller may list them.
 func sketch(ctx context.Context, c *client.Client) (s gates.State, err error) {
@@ -138,7 +138,7 @@ func sketch(ctx context.Context, c *client.Client) (s gates.State, err error) {
 	if err != nil || me.Open {
 		return gates.Sketch(policy, set, nil), err
 	}
-	grants := slices.Clone(somebody)
+	grants := slices.Clone(placeholder)
 	var people []client.Principal
 	if slices.ContainsFunc(me.Grants, func(g client.Grant) bool { return slices.Contains(gates.SystemReaders(), gates.Role(g.Role)) }) {
 		people, err = c.Principals(ctx, nil)
