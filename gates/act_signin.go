@@ -113,7 +113,7 @@ func (s *State) enrol(in *SignIn, t *Token, team string) error {
 	role := TeamRole(team)
 	for i, old := range s.docket.requests {
 		k := slices.IndexFunc(old.Approvals, func(a Given) bool { return a.Principal == t.Principal })
-		if k >= 0 && slices.ContainsFunc(s.needs(old).Teams, func(n TeamNeed) bool { return n.admits(role) }) {
+		if k >= 0 && slices.ContainsFunc(s.needs(old).Teams, func(n TeamNeed) bool { return n.Admits(role) }) {
 			r := *old
 			r.Approvals = slices.Clone(r.Approvals)
 			r.Approvals[k].Policy = [32]byte{}
@@ -203,7 +203,7 @@ func (p *Policy) signInsByHash() map[[32]byte]*SignIn {
 // everyone who could approve.
 func (p *Policy) Fills(n *TeamNeed) bool {
 	return slices.ContainsFunc(p.SignIn, func(in SignIn) bool {
-		return slices.ContainsFunc(in.Teams, func(t Pair) bool { return n.admits(TeamRole(t.Value)) })
+		return slices.ContainsFunc(in.Teams, func(t Pair) bool { return n.Admits(TeamRole(t.Value)) })
 	})
 }
 

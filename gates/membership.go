@@ -28,7 +28,7 @@ func (s *State) rolesOf(principal string) (roles []Role) {
 func (s *State) decidedBy(principal string, roles []Role) (needs []TeamNeed) {
 	for _, g := range s.guards.items {
 		n := TeamNeed{Count: g.Approvals, Teams: g.By, Except: principal}
-		if slices.Contains(roles, Responder) || slices.ContainsFunc(roles, n.admits) {
+		if slices.Contains(roles, Responder) || slices.ContainsFunc(roles, n.Admits) {
 			needs = withNeed(needs, n)
 		}
 	}
@@ -98,7 +98,7 @@ func (s State) staffs(p *Policy) error {
 		n := TeamNeed{Teams: x.By}
 		workspace, kinds := x.Selects()
 		where := Scope{Workspace: workspace, Kind: strings.TrimRight(kinds, ".*")}
-		can := s.holders(func(g Grant) bool { return n.admits(g.Role) && g.Scope.meets(where) })
+		can := s.holders(func(g Grant) bool { return n.Admits(g.Role) && g.Scope.meets(where) })
 		can = append(can, s.Eligible(&n, Event{})...)
 		slices.Sort(can)
 		if can = slices.Compact(can); len(can) < x.Approvals && !p.Fills(&n) {

@@ -115,8 +115,8 @@ func (n TeamNeed) String() string {
 	return fmt.Sprintf("from=%s:%d", cmp.Or(strings.Join(n.Teams, "|"), "*"), n.Count)
 }
 
-// admits reports whether a role gives a say in the need.
-func (n *TeamNeed) admits(r Role) bool {
+// Admits reports whether a role gives a say in the need.
+func (n *TeamNeed) Admits(r Role) bool {
 	if len(n.Teams) == 0 {
 		return r == Approver || r.Team() != ""
 	}
@@ -125,13 +125,13 @@ func (n *TeamNeed) admits(r Role) bool {
 
 // admitsFor reports whether a grant gives a say in the need of an event.
 func (n *TeamNeed) admitsFor(g Grant, e *Event) bool {
-	return n.admits(g.Role) && g.Scope.Covers(Scope{Workspace: e.Workspace, Kind: e.Kind, Source: e.Source})
+	return n.Admits(g.Role) && g.Scope.Covers(Scope{Workspace: e.Workspace, Kind: e.Kind, Source: e.Source})
 }
 
 // eligible reports whether a principal's approval of an event counts towards a need.
 func (s *State) eligible(n *TeamNeed, e *Event, principal string) bool {
 	return principal != e.Principal && principal != n.Except &&
-		(slices.ContainsFunc(s.TeamsOf(principal), func(team string) bool { return n.admits(TeamRole(team)) }) ||
+		(slices.ContainsFunc(s.TeamsOf(principal), func(team string) bool { return n.Admits(TeamRole(team)) }) ||
 			slices.ContainsFunc(s.grantsOf(principal), func(g Grant) bool { return n.admitsFor(g, e) }))
 }
 
@@ -141,7 +141,7 @@ func (s State) Eligible(n *TeamNeed, e Event) []string {
 	about := e.About()
 	names := s.holders(func(g Grant) bool { return n.admitsFor(g, &about) })
 	for _, t := range s.policy.Teams {
-		if n.admits(TeamRole(t.Name)) {
+		if n.Admits(TeamRole(t.Name)) {
 			names = append(names, t.Members...)
 		}
 	}

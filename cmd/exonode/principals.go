@@ -31,9 +31,8 @@ func (f founder) has(role gates.Role) bool { return slices.Contains(f.roles, rol
 
 // approves reports whether the founder's approval counts for an item of the protect list.
 func (f founder) approves(item gates.Protection) bool {
-	return slices.ContainsFunc(f.roles, func(r gates.Role) bool {
-		return slices.Contains(item.By, r.Team()) || item.By == nil && (r == gates.Approver || r.Team() != "")
-	})
+	need := gates.TeamNeed{Teams: item.By}
+	return slices.ContainsFunc(f.roles, need.Admits)
 }
 
 // needsPeople reports whether a policy can't run in an open cluster, because it has teams or a protect list.
