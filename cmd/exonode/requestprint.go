@@ -50,7 +50,9 @@ func (v *requestView) print(p *page) {
 	p.printf("\n")
 	p.field("source", source)
 	p.field("id", v.ID)
-	p.field("gate", v.Gate)
+	if v.Gate != gates.GateEventSubmit { // which stands for the policy itself
+		p.field("gate", v.Gate)
+	}
 	if v.Event != nil {
 		_, reports := v.allows()
 		p.field("reports", reports)
