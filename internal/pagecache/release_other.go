@@ -1,0 +1,5 @@
+//go:build !linux
+
+package pagecache
+
+func release(uintptr, int64, int64) {}
