@@ -1,0 +1,101 @@
+// The messages of api/exonode/v1 that Inbox and People read, in protobuf's JSON form. Only tsc reads this file.
+
+type Child = import("./ui/dom.js").Child;
+
+declare namespace v1 {
+	interface Event {
+		workspace: string;
+		source: string;
+		id: string;
+		kind: string;
+		salt: string;
+		subject?: string;
+		data?: string;
+		contentType?: string;
+		dataSchema?: string;
+		effect?: Record<string, number>;
+		causes?: string[];
+		priority?: number;
+		clientTimeUnixNano?: string;
+		extensions?: Record<string, { text?: string; integer?: number; boolean?: boolean }>;
+		clientKeyId?: string;
+	}
+
+	interface Request {
+		sequence: string;
+		title: string;
+		workspace: string;
+		kind: string;
+		actor: string;
+		openedUnixNano: string;
+		expiresUnixNano: string;
+		commitsUnixNano?: string;
+		subject?: string;
+		digest?: string;
+		state?: "open" | "waiting" | "stayed" | "ready" | "over";
+		lacks?: string;
+		awaitsCaller?: boolean;
+		facts?: Record<string, string>;
+		approvals?: { sequence: string; principal: string; reason?: string; void?: boolean }[];
+	}
+
+	/** DescribeRequestResponse. */
+	interface Description {
+		request: Request;
+		event?: Event;
+		epoch?: string;
+		ending?: string;
+		unseen?: string;
+		held?: string;
+		details?: Detail[];
+		target?: Detail[];
+		policy?: string;
+		deciders?: string[];
+		mayReject?: boolean;
+		refusal?: string;
+		waitSeconds?: string;
+	}
+
+	interface Detail {
+		name: string;
+		value: string;
+	}
+
+	interface Review {
+		sequence: string;
+		reviewId: string;
+		principal: string;
+		operation: string;
+		deadlineUnixNano: string;
+		overdue?: boolean;
+	}
+
+	interface Permit {
+		sequence: string;
+		principal: string;
+		workspace: string;
+		kind: string;
+		subject?: string;
+		expiresUnixNano: string;
+		dangling?: boolean;
+		emergency?: boolean;
+	}
+
+	interface Principal {
+		name: string;
+		grants?: { role: string; scope?: string; grantedBy?: string; expiresUnixNano?: string }[];
+		teams?: string[];
+		tokens?: Token[];
+		keys?: { id: string; revoked?: boolean; sequence?: string }[];
+		suspensions?: { scope?: string; rule?: string; untilUnixNano?: string }[];
+	}
+
+	interface Token {
+		id: string;
+		name?: string;
+		issuedBy?: string;
+		expiresUnixNano?: string;
+		lastUsedUnixNano?: string;
+		useUnknownBeforeUnixNano?: string;
+	}
+}

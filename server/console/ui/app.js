@@ -1,0 +1,118 @@
+// Starts the console, and shows the view that the address names: #VIEW/ITEM?QUERY.
+//
+// A view is the module views/VIEW.js. It exports show(root, route, signal), which fills root, an empty section
+// with the class "view". signal ends when the reader leaves the view. show may return a function, which then gets
+// the view's later routes; otherwise the view is shown anew for each. A view starts only once session.me is known.
+// While no node answers, controls with the attribute data-writes are disabled.
+
+import { get } from "./api.js";
+import { h } from "./dom.js";
+import { drawFrame, signInForm, tokenIn } from "./frame.js";
+import { changes, connect, session, signIn } from "./session.js";
+import { failure, loading, state } from "./states.js";
+
+/**
+ * @typedef {{view: string, item: string, query: URLSearchParams}} Route
+ * @typedef {(root: HTMLElement, route: Route, signal: AbortSignal) => ((route: Route) => void) | void} Show
+ */
+
+const main = /** @type {HTMLElement} */ (document.querySelector("main"));
+const links = [...document.querySelectorAll(".top nav a")].map((a) => /** @type {HTMLAnchorElement} */ (a));
+
+/**
+ * The view on screen.
+ * @type {{name: string, root: HTMLElement, end: AbortController, update?: ((route: Route) => void) | void} | undefined}
+ */
+let shown;
+/** The caller and roles for which it was built. */
+let shownFor = "";
+/** @type {HTMLElement | undefined} */
+let form;
+
+/** @returns {Route} */
+function route() {
+	const [, view, item = "", query = ""] = /^#?([^/?]*)(?:\/([^?]*))?(?:\?(.*))?$/s.exec(location.hash) ?? [];
+	// Unlike decodeURIComponent, this accepts a stray percent sign.
+	const decoded = new URLSearchParams(`i=${item.replace(/[+&]/g, encodeURIComponent)}`).get("i") ?? "";
+	return { view: view || "overview", item: decoded, query: new URLSearchParams(query) };
+}
+
+/** Moves a token from the address (#token=TOKEN&to=VIEW) to the session. */
+function takeToken() {
+	const given = new URLSearchParams(location.hash.slice(1));
+	if (!location.hash.startsWith("#token=")) return;
+	history.replaceState(null, "", `#${given.get("to") ?? "overview"}`);
+	signIn(tokenIn(given.get("token") ?? ""));
+}
+
+/** @type {Promise<unknown> | undefined} */
+let styles;
+
+/** Loads the styles of the views other than the Overview, which doesn't wait for them. */
+function loadStyles() {
+	return (styles ??= Promise.all(["events", "inbox", "policy", "people", "lab"].map((view) => new Promise((resolve) => {
+		document.head.append(h("link", { rel: "stylesheet", href: `views/${view}.css`, onload: resolve, onerror: resolve }));
+	}))));
+}
+
+async function navigate() {
+	takeToken();
+	const to = route();
+	const link = links.find((a) => a.hash === `#${to.view}`);
+	for (const a of links) a.ariaCurrent = a === link ? "page" : null;
+	document.title = link ? `${link.firstChild?.textContent} · Exonode` : "Exonode";
+	const module = link && Promise.all([import(`./views/${to.view}.js`), to.view !== "overview" && loadStyles()]);
+	module?.catch(() => {}); // shown below
+	if (!session.me) return;
+	if (shown?.name === to.view && shown.update) return shown.update(to);
+	shown?.end.abort();
+	shown?.root.remove();
+	const view = (shown = { name: to.view, root: h("section", { class: "view", hidden: Boolean(form) }, module && loading()), end: new AbortController(), update: undefined });
+	main.append(view.root);
+	if (!module) return view.root.append(state("There is no such view", h("a", { href: "#overview" }, "Go to the overview")));
+	try {
+		const [{ show }] = await module;
+		view.root.replaceChildren();
+		if (view === shown) view.update = show(view.root, to, view.end.signal);
+	} catch (error) {
+		view.root.replaceChildren(failure(error, "This view didn't load. Reload the page.") ?? "");
+	}
+}
+
+/** Loads all views while the node that serves them runs, so that they work after a failover. */
+function prepare() {
+	loadStyles();
+	for (const a of links) import(`./views/${a.hash.slice(1)}.js`).catch(() => {});
+	if (session.status) get("/v1/lab").then(() => links.forEach((a) => (a.hidden = false)), () => {});
+}
+
+function refresh() {
+	drawFrame();
+	const out = session.state === "signed-out";
+	if (out !== Boolean(form)) {
+		form?.remove();
+		form = out ? main.appendChild(signInForm()) : undefined;
+		(form?.querySelector("input") ?? main).focus();
+		if (shown) shown.root.hidden = out;
+	}
+	if (session.state !== "connecting") waiting.remove();
+	for (const control of main.querySelectorAll("[data-writes]")) {
+		if (session.state === "lost" || control.hasAttribute("data-lost")) {
+			for (const name of ["disabled", "data-lost"]) control.toggleAttribute(name, session.state === "lost");
+		}
+	}
+	const { name, grants, teams } = session.me?.principal ?? {};
+	const caller = JSON.stringify([name, grants, teams, !session.status]);
+	if (session.state === "connected" && caller !== shownFor) {
+		shownFor = caller;
+		if (shown) shown.update = undefined;
+		navigate().then(() => setTimeout(prepare, 200));
+	}
+}
+
+const waiting = main.appendChild(h("section", { class: "view" }, loading("Connecting")));
+document.querySelector(".skip")?.addEventListener("click", () => main.focus());
+addEventListener("hashchange", navigate);
+changes.addEventListener("change", refresh);
+navigate();
+connect();

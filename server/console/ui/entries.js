@@ -1,0 +1,89 @@
+// Reads entries, and writes them as CSV.
+
+import { getText } from "./api.js";
+import { elements, members } from "./json.js";
+
+/**
+ * @typedef {object} Entry  As GET /v1/entries/SEQUENCE returns it.
+ * @property {number} sequence
+ * @property {string} hash
+ * @property {string} time
+ * @property {string} workspace
+ * @property {string} source
+ * @property {string} id
+ * @property {string} kind
+ * @property {string} [subject]
+ * @property {string} principal
+ * @property {{data?: any, data_base64?: string, content_type?: string, data_schema?: string, size: number, redacted?: boolean}} payload
+ * @property {{data?: any, data_base64?: string}} [beside]
+ * @property {{decision: string, request?: number, permit?: number, emergency?: number}} [verdict]
+ * @property {number[]} [causes]
+ * @property {{client_time?: string, credential?: string, on_behalf_of?: string, client_key_id?: string,
+ *   traceparent?: string, extensions?: Record<string, unknown>}} extra
+ *
+ * @typedef {import("./api.js").Query} Query
+ */
+
+/** The roles that may read entries. */
+export const readers = ["reader", "auditor", "approver", "operator", "legislator", "judge"];
+
+/**
+ * Yields the pages of a listing, with each entry's JSON text. They show what the node has, so they need no leader.
+ * @param {Query} query @param {AbortSignal} signal
+ * @returns {AsyncGenerator<{texts: string[], size: number, scanned: number, total: number, last: boolean}>}
+ */
+export async function* pages(query, signal) {
+	for (let token = ""; ;) {
+		const page = members(await getText("/v1/entries", { ...query, consistency: "stale", page_token: token }, signal));
+		const [size, scanned, total] = ["chain_size", "scanned", "total"].map((name) => Number(page.get(name)));
+		token = JSON.parse(page.get("next_page_token") ?? '""');
+		yield { texts: elements(page.get("entries") ?? "[]"), size, scanned, total, last: !token };
+		if (!token) return;
+	}
+}
+
+/**
+ * Returns a payload as it was recorded: the text of its JSON, its text, or base64.
+ * @param {string} entry  An entry's JSON. @param {"payload" | "beside"} part
+ * @returns {{text: string, form: "json" | "text" | "base64"}}
+ */
+export function content(entry, part = "payload") {
+	const fields = members(members(entry).get(part) ?? "{}");
+	const [data, base64] = [fields.get("data") ?? '""', fields.get("data_base64")];
+	if (base64) return { text: JSON.parse(base64), form: "base64" };
+	return data.startsWith('"') && !/json/i.test(fields.get("content_type") ?? "") ? { text: JSON.parse(data), form: "text" } : { text: data, form: "json" };
+}
+
+/**
+ * Returns an entry's subject for people. Records of verdicts put the event's workspace, kind and source before its
+ * subject, and decisions have the number of their request.
+ * @param {Entry} e
+ */
+export function about({ workspace, kind, subject = "", payload }) {
+	if (workspace !== "system" || !kind.startsWith("governance.")) return subject;
+	return subject === String(payload.data?.request_seq) ? `request ${subject}` : subject.replace(/^\S+ (\S+) "(?:[^"\\]|\\.)*"/, "$1");
+}
+
+/**
+ * Quotes a cell, on one line. Spreadsheets run cells that look like formulas, so these get a leading apostrophe.
+ * @param {string} text
+ */
+function cell(text) {
+	const safe = text.replace(/[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu, " ").replace(/^\s*[=+\-@＝＋－＠]/, "'$&");
+	return /[",;]/.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe;
+}
+
+/** The first line of a CSV file, with the columns of `exonode list -o csv`. Its byte order mark makes Excel read UTF-8. */
+export const csvHeader = "\ufeffsequence,time,occurred,workspace,kind,verdict,subject,source,principal,id,causes,hash,redacted,payload,payload_base64\r\n";
+
+/**
+ * Returns an entry as a line of CSV.
+ * @param {string} text  Its JSON.
+ */
+export function csvLine(text) {
+	/** @type {Entry} */
+	const e = JSON.parse(text);
+	const cells = [e.sequence, e.time, e.extra.client_time || e.time, e.workspace, e.kind, e.verdict?.decision, e.subject, e.source, e.principal, e.id,
+		e.causes?.join(" "), e.hash, Boolean(e.payload.redacted), members(members(text).get("payload") ?? "{}").get("data"), e.payload.data_base64];
+	return cells.map((value) => cell(String(value ?? ""))).join(",") + "\r\n";
+}

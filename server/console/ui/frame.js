@@ -1,0 +1,89 @@
+// Draws what surrounds the views: the caller's name, the state of the connection, and the sign-in form.
+
+import { ApiError } from "./api.js";
+import { h, patch, prose, visible } from "./dom.js";
+import { ago, list, number, plural, sentence, short, time } from "./format.js";
+import { askForToken, check, nodeName, roles, session, signIn, signOut } from "./session.js";
+import { failure } from "./states.js";
+
+/** @param {string} selector */
+const part = (selector) => /** @type {HTMLElement} */ (document.querySelector(selector));
+
+/**
+ * Shows a number beside a view's name, unless it is 0.
+ * @param {string} view @param {number} n @param {string} meaning
+ */
+export function setCount(view, n, meaning) {
+	const link = part(`.top nav a[href="#${view}"]`);
+	patch(link, link.firstChild, n > 0 && h("span", { class: "count" }, n, h("span", { class: "unseen" }, ` ${meaning}`)));
+}
+
+/** Draws the frame for the current state of the session. */
+export function drawFrame() {
+	const { state, me, status, token } = session;
+	const node = nodeName(status?.nodeId) || new URL(session.base).host;
+	patch(part(".who"), state !== "signed-out" && me && !me.open && [
+		h("span", { title: list(roles()) }, visible(me.principal.name)),
+		h("button", { class: "plain", type: "button", onclick: token ? leave : askForToken }, token ? "Sign out" : "Sign in"),
+	]);
+	const final = status?.checkpoint;
+	const words = { connecting: "Connecting", connected: `Connected to ${node}`, lost: "Disconnected", "signed-out": "Signed out" };
+	patch(part(".foot"), h("span", { class: "live", role: "status" }, words[state]), state !== "signed-out" && status && [
+		h("span", { class: "far" }, plural(status.head?.size, "entry")),
+		h("span", null, final?.finalAt ? `final up to ${number(Number(final.finalSize) - 1)}, ${ago(final.finalAt)}` : "nothing is final yet"),
+		h("span", { class: "far chain", title: status.head?.chainId }, `chain ${short(status.head?.chainId ?? "")}`),
+	]);
+	patch(part(".banner"), state === "lost" && banner(node));
+}
+
+/** @param {string} node */
+function banner(node) {
+	const { me, error, answered } = session;
+	if (error?.code === "other_cluster") {
+		return [h("b", null, error.message), h("span", null, "This page still shows the previous one."), h("button", { type: "button", onclick: () => location.reload() }, "Reload")];
+	}
+	const silent = error?.code === "unreachable";
+	return [
+		h("b", null, silent ? "No node answers" : `${node} can't serve the console`),
+		h("span", null,
+			error && !silent && [prose(`${sentence(error.message, false)} ${sentence(error.hint)}`), " "],
+			me && ["This page shows the cluster as of ", time(answered), ". "], "It reconnects automatically."),
+		h("button", { type: "button", onclick: check }, "Try now"),
+	];
+}
+
+/** Signs out, and reloads the page so that nothing of the caller's data remains in it. */
+function leave() {
+	signOut();
+	location.reload();
+}
+
+/**
+ * Returns the token in pasted text, which may have a header's name or quotes around it.
+ * @param {string} text
+ */
+export const tokenIn = (text) => text.match(/exo_[\w.~-]+/)?.[0] ?? "";
+
+/** Returns the sign-in form. */
+export function signInForm() {
+	const input = h("input", { type: "password", autocomplete: "off", required: true });
+	const result = h("div");
+	/** @param {Event} event */
+	const onsubmit = async (event) => {
+		event.preventDefault();
+		const token = tokenIn(input.value);
+		if (token) await signIn(token);
+		const error = token ? session.error : new ApiError("unauthorized", "A token begins with exo_");
+		patch(result, error && failure(error, "You are not signed in"));
+	};
+	const { me, error } = session;
+	const expired = error?.message.includes("expired");
+	return h("section", { class: "view page" }, h("form", { class: "sign-in", onsubmit },
+		h("header", { class: "lead" },
+			h("h1", null, !error ? "Sign in" : expired ? "Your token has expired" : "Your token is not valid"),
+			h("p", null, error && !expired && prose(`${sentence(error.message)} `), me && error ? "Sign in again to continue. What you typed is still there." : "Paste your token. It stays in this tab.")),
+		h("label", null, "Token", input),
+		h("div", { class: "buttons" }, h("button", { class: "main" }, "Sign in"), me && !error && h("button", { type: "button", onclick: check }, "Cancel")),
+		h("p", null, prose("`exonode ui` opens this page with the token that the command line uses, also after `exonode login`.")),
+		h("p", null, result)));
+}

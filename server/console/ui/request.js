@@ -1,0 +1,74 @@
+// Sends one HTTP request to one node.
+
+/** An error of the API. The code "unreachable" means that no response arrived. */
+export class ApiError extends Error {
+	/** The HTTP status, or 0. */
+	status = 0;
+	/** The request's field that is wrong. */
+	field = "";
+	/**
+	 * The entry that the error is about, such as the request of an "escalated" call.
+	 * @type {number | undefined}
+	 */
+	sequence;
+
+	/** @param {string} code @param {string} message @param {string} hint */
+	constructor(code, message, hint = "") {
+		super(message);
+		this.code = code;
+		this.hint = hint;
+	}
+}
+
+/**
+ * @template T
+ * @typedef {object} Options
+ * @property {(response: Response) => Promise<T>} read  Reads a successful response.
+ * @property {object} [body]  Is posted as JSON, unless it is a Blob.
+ * @property {Record<string, string>} [headers]
+ * @property {string} [token]
+ * @property {AbortSignal} [signal]  Cancels the request with the signal's reason.
+ * @property {AbortSignal} [failover]  Cancels it as unreachable, like timeout.
+ * @property {number} [timeout]  In milliseconds.
+ */
+
+/** @template T @param {string} base @param {string} path @param {Options<T>} options @returns {Promise<T>} */
+export async function request(base, path, { read, body, headers, token, signal, failover, timeout }) {
+	signal?.throwIfAborted();
+	const done = new AbortController();
+	const cancel = () => done.abort();
+	for (const s of [signal, failover]) s?.addEventListener("abort", cancel, { signal: done.signal });
+	const timer = timeout && setTimeout(cancel, timeout);
+	try {
+		const response = await fetch(base + path, {
+			method: body ? "POST" : "GET", body: body instanceof Blob ? body : body && JSON.stringify(body), signal: done.signal, cache: "no-store", redirect: "error",
+			headers: { "X-Exonode-Console": "1", ...(body && { "Content-Type": "application/json" }), ...(token && { Authorization: `Bearer ${token}` }), ...headers },
+		});
+		if (!response.ok) throw refusal(response, await response.text());
+		return await read(response);
+	} catch (error) {
+		signal?.throwIfAborted();
+		if (error instanceof ApiError) throw error;
+		throw new ApiError("unreachable", `${new URL(base).host} does not answer`);
+	} finally {
+		clearTimeout(timer);
+		cancel(); // removes the listeners
+	}
+}
+
+/**
+ * Reads the error of a plain route or an RPC.
+ * @param {Response} response @param {string} text
+ */
+function refusal(response, text) {
+	let detail;
+	try {
+		const body = JSON.parse(text);
+		detail = body.details?.[0]?.debug ?? body;
+	} catch {
+		// A proxy answered. From 502 on, it didn't reach a node.
+		detail = { code: response.status >= 502 ? "unreachable" : "internal" };
+	}
+	const error = new ApiError(detail.code, detail.message ?? `The server answered with status ${response.status}`, detail.hint);
+	return Object.assign(error, { status: response.status, field: detail.field ?? "", sequence: detail.sequence && Number(detail.sequence) });
+}

@@ -1,0 +1,193 @@
+// Knows who is signed in, and keeps a connection: it asks a node for its status every second, and fails over to
+// another member if that node stops answering or has no leader.
+
+import { ApiError, request } from "./request.js";
+
+/**
+ * @typedef {object} Member  As in exonode.v1.Member.
+ * @property {string} nodeId
+ * @property {string} [name]
+ * @property {string} [apiAddr]
+ * @property {string} [suffrage]
+ * @property {string} [state]
+ * @property {string} [entries]
+ *
+ * @typedef {object} Status  As in exonode.v1.StatusResponse.
+ * @property {string} nodeId
+ * @property {string} [leader]
+ * @property {string} [state]
+ * @property {string} [term]
+ * @property {boolean} [ready]
+ * @property {{size?: string, chainId?: string}} [head]
+ * @property {Member[]} [members]
+ * @property {{finalSize?: string, finalAt?: string, cosigned?: number, witnessedSize?: string}} [checkpoint]
+ *
+ * @typedef {object} Me  As in exonode.v1.WhoAmIResponse.
+ * @property {{name: string, grants?: {role: string, scope?: string}[], teams?: string[], keys?: {id: string, publicKey: string, revoked?: boolean}[]}} principal
+ * @property {boolean} [open]  The cluster has no principals.
+ * @property {string} chainId
+ */
+
+/** The state of the connection. Only this file changes it, and it then dispatches "change" on changes. */
+export const session = {
+	/** @type {"connecting" | "connected" | "lost" | "signed-out"} */
+	state: "connecting",
+	/** The origin of the node that gets the calls. */
+	base: location.origin,
+	token: sessionStorage.getItem("token") ?? "",
+	/** @type {Me | null} */
+	me: null,
+	/**
+	 * The node's last answer. It is null for callers without a role.
+	 * @type {Status | null}
+	 */
+	status: null,
+	/** When a node last answered. */
+	answered: new Date(),
+	/**
+	 * Why the token was refused, or why the node doesn't serve.
+	 * @type {ApiError | null}
+	 */
+	error: null,
+	/** Aborts when the calls to a node are given up. */
+	failover: new AbortController(),
+};
+
+export const changes = new EventTarget();
+
+/** How long a node may take to answer, in milliseconds. The current one gets more if no other can replace it. */
+const [patience, lastPatience] = [2500, 6000];
+
+/** Returns the caller's roles. */
+export const roles = () => [...new Set(session.me?.principal.grants?.map((g) => g.role))];
+
+/**
+ * Reports whether the caller has one of some roles, in any scope.
+ * @param {string[]} wanted
+ */
+export const hasRole = (...wanted) => Boolean(session.me?.open) || roles().some((role) => wanted.includes(role));
+
+/**
+ * Returns a member's name, or the start of its ID.
+ * @param {string | undefined} id
+ */
+export const nodeName = (id) => session.status?.members?.find((m) => m.nodeId === id)?.name ?? id?.slice(0, 8) ?? "";
+
+/** Returns the origins of the nodes that this page may call, starting with the current one. */
+export function origins() {
+	const local = (/** @type {string} */ host) => /^(localhost|127\.|\[::1\])/.test(host);
+	// Another machine's loopback address belongs to some other program here, which must not get the token.
+	const others = (session.status?.members ?? []).filter((m) => m.apiAddr && m.suffrage !== "SUFFRAGE_NONE" && m.nodeId !== session.status?.nodeId && local(m.apiAddr) === local(location.host));
+	return [...new Set([session.base, ...others.map((m) => `${location.protocol}//${m.apiAddr}`), location.origin])];
+}
+
+/**
+ * Calls an RPC on a given node, without retries.
+ * @param {string} base @param {string} name @param {object} body @param {AbortSignal} [signal] @returns {Promise<any>}
+ */
+export function ask(base, name, body = {}, signal = undefined, timeout = patience) {
+	return request(base, `/exonode.v1.${name}`, { body, signal, token: session.token, timeout, read: (r) => r.json() });
+}
+
+/** @param {string} base @returns {Promise<{base: string, me: Me, status: Status | null}>} */
+async function probe(base, timeout = patience) {
+	const me = await ask(base, "AccessService/WhoAmI", {}, undefined, timeout);
+	if (session.me && me.chainId !== session.me.chainId) throw new ApiError("other_cluster", `${new URL(base).host} now belongs to another cluster`);
+	const { grants, teams, suspensions } = me.principal;
+	// The node would refuse the status, and record each refusal.
+	const barred = !me.open && ((!grants && !teams) || suspensions?.some((/** @type {{scope?: string}} */ s) => !s.scope));
+	return { base, me, status: barred ? null : await ask(base, "ClusterService/Status", {}, undefined, timeout) };
+}
+
+/** Finds a node that answers, preferably one that has a leader. */
+async function choose() {
+	const [current, ...others] = origins();
+	const first = probe(current, lastPatience);
+	/** @type {Promise<undefined>} */
+	const overdue = new Promise((resolve) => setTimeout(resolve, patience));
+	const found = await Promise.race([first, overdue]).catch((error) => {
+		if (error.status === 401) throw error;
+	});
+	if (found && (found.status?.leader || !found.status)) return found;
+	const probes = others.map((base) => probe(base));
+	const led = probes.map(async (p) => ((await p).status?.leader ? p : Promise.reject()));
+	return Promise.any(led).catch(() => found ?? Promise.any(probes)).catch(() => first);
+}
+
+/** @param {Partial<typeof session>} fields */
+function change(fields) {
+	if ((fields.base ?? session.base) !== session.base || fields.state !== "connected") {
+		session.failover.abort();
+		session.failover = new AbortController();
+	}
+	Object.assign(session, fields);
+	document.body.classList.toggle("lost", session.state === "lost");
+	changes.dispatchEvent(new Event("change"));
+}
+
+/**
+ * The check in progress.
+ * @type {Promise<void> | null}
+ */
+let checking = null;
+
+/** Checks the connection now. */
+export function check() {
+	const token = session.token;
+	return (checking ??= choose().then(
+		(found) => token === session.token && change({ ...found, state: "connected", answered: new Date(), error: null }),
+		(error) => token === session.token && (error.status === 401 ? signOut(error) : change({ state: "lost", error })),
+	).then(() => void (checking = null)));
+}
+
+/** Checks the connection after a call got no response. It takes a moment, so that retries don't spin. */
+export async function suspect() {
+	await Promise.all([session.state === "signed-out" || check(), new Promise((resolve) => setTimeout(resolve, 250))]);
+}
+
+/**
+ * Waits until a node answers.
+ * @param {AbortSignal} [signal]
+ */
+export async function connected(signal) {
+	while (session.state !== "connected") {
+		signal?.throwIfAborted();
+		await new Promise((resolve) => changes.addEventListener("change", resolve, { once: true }));
+	}
+}
+
+/**
+ * Uses a token from now on. It stays in this tab's session storage.
+ * @param {string} token
+ */
+export async function signIn(token) {
+	sessionStorage.setItem("token", token);
+	session.token = token;
+	await checking;
+	await check();
+	if (session.error?.code === "other_cluster") location.reload(); // as after a restart of `exonode dev`
+}
+
+/**
+ * Forgets the token.
+ * @param {ApiError | null} error  The node's refusal, if that is the reason.
+ */
+export function signOut(error = null) {
+	if (session.state === "signed-out" && !session.token) return;
+	sessionStorage.removeItem("token");
+	change({ state: "signed-out", token: "", error: session.token ? error : null });
+}
+
+/** Shows the sign-in form to a caller whom the node serves without a token. */
+export async function askForToken() {
+	await checking;
+	signOut();
+}
+
+/** Starts the checks. A tab without a valid token makes none, since the chain records each refusal. */
+export function connect() {
+	const tick = () => session.state !== "signed-out" && !document.hidden && check();
+	setInterval(tick, 1000);
+	document.addEventListener("visibilitychange", tick);
+	check();
+}

@@ -1,0 +1,47 @@
+// The states of a view that has nothing to show. Each says what is the matter, and what to do.
+
+import { ApiError, aborted } from "./api.js";
+import { h, prose, visible } from "./dom.js";
+import { list, sentence } from "./format.js";
+import { roles, session } from "./session.js";
+
+/** @typedef {import("./dom.js").Child} Child */
+
+/**
+ * Returns a heading with details, as for an empty list.
+ * @param {string} title @param {Child[]} details
+ */
+export function state(title, ...details) {
+	return h("div", { class: "state" }, h("h3", null, title), details.map((d) => (typeof d === "string" ? h("p", null, d) : d)).flat(2));
+}
+
+/**
+ * Returns words that appear after 300 ms, with a bar if total is known.
+ * @param {string} words
+ */
+export function loading(words = "Loading", done = 0, total = 0) {
+	return h("div", { class: "state loading", "aria-busy": "true" },
+		h("p", null, words), total > 0 && h("progress", { max: total, value: done, "aria-label": words }));
+}
+
+/**
+ * Says that the caller needs one of some roles. Check with hasRole before a call: the chain records refused ones.
+ * @param {string} what  Such as "see people". @param {string[]} needed
+ */
+export function notAllowed(what, needed) {
+	const own = roles();
+	const has = own.length ? `with the ${own.length > 1 ? "roles" : "role"} ${list(own)}` : "without a role";
+	return state(`To ${what}, you need the role ${list(needed, "or")}`, visible(`You are ${session.me?.principal.name}, ${has}. An operator can grant you another role.`));
+}
+
+/**
+ * Returns an error to show beside what failed, or nothing if the call was cancelled.
+ * @param {unknown} error @param {string} title
+ */
+export function failure(error, title = "That didn't work") {
+	if (aborted(error)) return null;
+	if (!(error instanceof ApiError)) console.error(error);
+	const { message, hint } = /** @type {ApiError} */ (error);
+	return h("div", { class: "state", role: "alert" },
+		h("h3", { class: "alarm" }, title), h("p", null, prose(sentence(message, false)), hint && [" ", prose(sentence(hint))]));
+}

@@ -1,0 +1,84 @@
+// One entry of the Events view: its proof, verdict, history, payload and details.
+
+import { getText } from "../api.js";
+import { copyButton, download, h, icon, patch, visible } from "../dom.js";
+import { about, content, csvHeader, csvLine } from "../entries.js";
+import { number, plural, short, time } from "../format.js";
+import { indent } from "../json.js";
+import { failure, loading, state } from "../states.js";
+import { verdict } from "../verdict.js";
+import { history } from "./events-history.js";
+import { proof } from "./events-proof.js";
+
+/** @typedef {import("../entries.js").Entry} Entry */
+
+/**
+ * Fills a panel with an entry.
+ * @param {HTMLElement} panel @param {string} item  Its sequence. @param {string} back  The list's address. @param {AbortSignal} signal
+ */
+export async function showEntry(panel, item, back, signal) {
+	const close = h("a", { class: "close", href: back, "aria-label": "Close" }, icon("cross"));
+	panel.append(h("header", null, loading(), close));
+	let text = "";
+	try {
+		const path = `/v1/entries/${encodeURIComponent(item)}`;
+		// A new entry may not have reached this node yet.
+		text = (await getText(path, { consistency: "stale" }, signal).catch((error) => (error.code === "not_found" ? getText(path, {}, signal) : Promise.reject(error)))).trim();
+	} catch (error) {
+		if (!signal.aborted) panel.replaceChildren(h("header", null, failure(error, `Entry ${visible(item)} can't be shown`), close));
+		return;
+	}
+	/** @type {Entry} */
+	const e = JSON.parse(text);
+	const body = h("div", null,
+		e.verdict && verdict(e.sequence, signal),
+		history(e, signal),
+		h("section", null, h("h3", null, "Payload ", h("small", null, [plural(e.payload.size, "byte"), e.payload.content_type].filter(Boolean).join(", "))),
+			e.payload.redacted ? state("The payload was deleted", "Its hash is still in the chain.") : e.payload.size ? code(content(text)) : h("p", null, "The entry has none.")),
+		e.beside && h("section", null, h("h3", null, "Payload of the event that waits ", h("small", null, "not covered by the receipt")), code(content(text, "beside"))),
+		details(e),
+		h("p", { class: "buttons" },
+			h("button", { type: "button", onclick: () => download(`entry-${e.sequence}.json`, `${text}\n`) }, "Download JSON"),
+			h("button", { type: "button", onclick: () => download(`entry-${e.sequence}.csv`, csvHeader, csvLine(text)) }, "Download CSV")));
+	const shown = h("div", null, body);
+	/** @param {boolean} refuted */
+	const onresult = (refuted) => patch(shown, refuted ? h("details", null, h("summary", null, "Show the unverified content"), body) : body);
+	panel.replaceChildren(
+		h("header", null, h("h2", null, visible(about(e) || e.kind)), close,
+			h("p", null, h("code", null, e.kind), " by ", search("principal", e.principal), " at ", time(e.time), `, entry ${number(e.sequence)}`)),
+		proof(Number(item), text, signal, onresult), shown);
+}
+
+/** @param {ReturnType<typeof content>} payload */
+function code({ text, form }) {
+	return [form === "base64" && h("p", null, "It isn't text, so this is base64."), h("pre", { class: "code" }, visible(form === "json" ? indent(text) : text.replaceAll("\r\n", "\n")))];
+}
+
+/**
+ * Returns a link to all entries with a value in a field.
+ * @param {string} field @param {string} value
+ */
+const search = (field, value) => h("a", { href: `#events?${new URLSearchParams({ [field]: value })}` }, visible(value));
+
+/** @param {Entry} e */
+function details(e) {
+	const { client_time, credential, on_behalf_of, client_key_id, traceparent, extensions } = e.extra;
+	/** @type {[string, import("../dom.js").Child][]} */
+	const rows = [
+		["Subject", e.subject && search("subject", e.subject)],
+		["Workspace", search("workspace", e.workspace)],
+		["Source", search("source", e.source)],
+		["ID", visible(e.id)],
+		// A time that the header couldn't hold is any text that the client sent.
+		["Happened", client_time && (/^\d{4}-\d\d-\d\dT[\d:.]+Z$/.test(client_time) && Date.parse(client_time) ? time(client_time) : visible(client_time))],
+		["Credential", credential && visible(credential)],
+		["On behalf of", on_behalf_of && visible(on_behalf_of)],
+		["Signed by key", client_key_id && visible(client_key_id)],
+		["Schema", e.payload.data_schema && visible(e.payload.data_schema)],
+		["Trace", traceparent && visible(traceparent)],
+		["Extensions", extensions && h("code", null, visible(JSON.stringify(extensions)))],
+		["Hash", [h("code", { title: e.hash }, short(e.hash)), " ", copyButton(e.hash)]],
+	];
+	return h("section", null, h("h3", null, "Details"),
+		h("dl", { class: "facts" }, rows.filter(([, value]) => value).map(([name, value]) => [h("dt", null, name), h("dd", null, value)])));
+}

@@ -1,0 +1,121 @@
+// The Events view: a search, a live list, and the chosen entry. Its address is #events/SEQUENCE?FILTER.
+
+import { download, h, patch } from "../dom.js";
+import { csvHeader, csvLine, pages, readers } from "../entries.js";
+import { number } from "../format.js";
+import { hasRole } from "../session.js";
+import { failure, loading, notAllowed, state } from "../states.js";
+import { showEntry } from "./events-entry.js";
+import { filterForm } from "./events-filter.js";
+import { entryList } from "./events-list.js";
+
+/** The limits of a download, which the browser builds in memory. */
+const maxEntries = 100_000;
+const maxBytes = 200e6;
+
+/** @type {import("../app.js").Show} */
+export function show(root, route, signal) {
+	if (!hasRole(...readers)) return void root.append(notAllowed("see events", ["reader", "auditor"]));
+	root.classList.add("events");
+	let [listEnd, entryEnd, saveEnd] = [new AbortController(), new AbortController(), new AbortController()];
+	signal.addEventListener("abort", () => [listEnd, entryEnd, saveEnd].forEach((end) => end.abort()));
+	/** @type {ReturnType<typeof entryList>} */
+	let list;
+	/** @type {URLSearchParams | undefined} */
+	let filter;
+	let item = "";
+
+	/** @type {HTMLButtonElement} */
+	const pause = h("button", { type: "button", onclick: () => setPaused(pause.textContent === "Pause") });
+	const saving = h("div", { class: "saving" });
+	const save = (/** @type {"csv" | "jsonl"} */ format) => () => {
+		saveEnd.abort();
+		saveEnd = new AbortController();
+		saveAll(saving, filter, format, saveEnd);
+	};
+	const buttons = [pause, h("button", { class: "save", type: "button", "aria-label": "Download all as CSV", onclick: save("csv") }, "CSV"),
+		h("button", { class: "save", type: "button", "aria-label": "Download all as JSON", onclick: save("jsonl") }, "JSON")];
+	const fields = filterForm((changed) => (location.hash = address("", changed)), buttons);
+	const [scroller, panel] = [h("div", { class: "list" }), h("article", { class: "entry", tabindex: -1, "aria-label": "Entry" })];
+	root.append(h("h1", { class: "unseen" }, "Events"), h("div", { class: "search" }, fields.form, saving), scroller, panel);
+
+	/**
+	 * Resuming starts again at the newest entry.
+	 * @param {boolean} paused
+	 */
+	function setPaused(paused) {
+		pause.textContent = paused ? "Resume" : "Pause";
+		pause.classList.toggle("main", paused);
+		if (paused) return list.pause();
+		listEnd.abort();
+		listEnd = new AbortController();
+		list = entryList(scroller, filter ?? new URLSearchParams(), listEnd.signal, setPaused);
+		list.select(parseInt(item));
+	}
+
+	/** @param {import("../app.js").Route} to */
+	function update(to) {
+		if (String(to.query) !== filter?.toString()) {
+			fields.set((filter = to.query));
+			setPaused(false);
+		}
+		const closed = item && !to.item;
+		item = to.item;
+		root.classList.toggle("has-item", item !== "");
+		list.select(parseInt(item || (closed ? String(scroller.querySelector("[aria-current]")?.getAttribute("data-sequence")) : "")));
+		entryEnd.abort();
+		entryEnd = new AbortController();
+		panel.replaceChildren();
+		if (item) showEntry(panel, item, address("", to.query), entryEnd.signal);
+		if (item && !scroller.checkVisibility?.()) panel.focus();
+		if (closed && !fields.form.contains(document.activeElement)) focus(scroller.querySelector("[aria-current]"));
+	}
+
+	/** @param {KeyboardEvent} event */
+	function onkeydown(event) {
+		const target = /** @type {Element} */ (event.target);
+		if (event.ctrlKey || event.metaKey || event.altKey || target.matches("input, select, textarea")) return;
+		const row = target.closest(".entries tr");
+		if (event.key === "/") fields.form.querySelector("input")?.focus();
+		else if (event.key === "Escape" && item) location.hash = address("", filter);
+		else if (event.key === "ArrowDown" && row) focus(row.nextElementSibling);
+		else if (event.key === "ArrowUp" && row) focus(row.previousElementSibling);
+		else return;
+		event.preventDefault();
+	}
+
+	document.addEventListener("keydown", onkeydown, { signal });
+	update(route);
+	return update;
+}
+
+/** @param {Element | null} row */
+const focus = (row) => row?.querySelector("a")?.focus();
+
+/** @param {string} item @param {URLSearchParams | undefined} filter */
+const address = (item, filter) => `#events${item && `/${item}`}${filter?.toString() ? `?${filter}` : ""}`;
+
+/**
+ * Downloads all entries that match a filter, oldest first. It saves nothing unless the file is complete.
+ * @param {HTMLElement} progress @param {URLSearchParams | undefined} filter @param {"csv" | "jsonl"} format @param {AbortController} end
+ */
+async function saveAll(progress, filter, format, end) {
+	const close = (/** @type {string} */ label) => h("button", { type: "button", onclick: () => (end.abort(), patch(progress)) }, label);
+	const parts = format === "csv" ? [csvHeader] : [];
+	let [entries, bytes] = [0, 0];
+	try {
+		for await (const { texts, scanned, total } of pages({ ...Object.fromEntries(filter ?? []), limit: 1000 }, end.signal)) {
+			const part = texts.map(format === "csv" ? csvLine : (text) => `${text}\n`).join("");
+			parts.push(part);
+			[entries, bytes] = [entries + texts.length, bytes + part.length];
+			if (entries > maxEntries || bytes > maxBytes) {
+				return patch(progress, state("Too many entries match", `A download has at most ${number(maxEntries)} entries and ${maxBytes / 1e6} MB. Narrow the search, or use exonode list.`), close("Close"));
+			}
+			patch(progress, loading(`Collecting entries: ${number(entries)} so far`, scanned, total), close("Stop"));
+		}
+		download(`entries.${format}`, ...parts);
+		patch(progress);
+	} catch (error) {
+		if (!end.signal.aborted) patch(progress, failure(error, "The download didn't work"), close("Close"));
+	}
+}

@@ -1,0 +1,62 @@
+// The form that approves, rejects, vetoes or withdraws a request.
+
+import { ApiError, rpc } from "../api.js";
+import { h, patch } from "../dom.js";
+import { sentence } from "../format.js";
+import { loadKey, sign } from "../keys.js";
+import { hasRole, session } from "../session.js";
+import { isMe } from "./inbox-docket.js";
+import { reasonForm } from "./inbox-form.js";
+import { keyLine } from "./inbox-key.js";
+
+/** @param {string} sequence @param {AbortSignal} signal */
+export function decisionForm(sequence, signal) {
+	const key = keyLine(signal, () => draw());
+	const note = h("p");
+	const form = reasonForm(sequence, note, key.element);
+	let draw = () => {};
+
+	/** @param {v1.Description} d @param {string} digest  That of the event on screen, or "" if there is none. */
+	function update(d, digest) {
+		const r = d.request;
+		const mine = isMe(r.actor);
+		const signs = !d.ending && Boolean(r.awaitsCaller || (d.mayReject && !mine));
+		draw = () => form.offer(d.ending ? [] : [
+			r.awaitsCaller && { verb: "Approve", main: true, disabled: !digest || !key.ready(), run: (reason) => decide(r, digest, "approve", reason) },
+			signs && { verb: "Reject", needsReason: true, disabled: !key.ready(), run: (reason) => decide(r, digest || r.digest, "reject", reason) },
+			hasRole("judge") && r.kind !== "governance.veto" && r.state !== "stayed" && { verb: "Veto", needsReason: true, run: (reason) => veto(sequence, reason) },
+			mine && { verb: "Withdraw", run: (reason) => rpc("GovernanceService/Withdraw", { sequence, reason }).then(() => "You withdrew the request.") },
+		]);
+		patch(note, r.state === "open" && d.refusal && `You can't approve: ${sentence(d.refusal, false)}`);
+		key.element.hidden = !signs;
+		draw();
+	}
+	return { element: form.element, update };
+}
+
+/**
+ * Signs a decision, if the node's text names this cluster, this decision, and the request and event on screen.
+ * @param {v1.Request} request @param {string | undefined} digest @param {"approve" | "reject"} word @param {string} reason
+ */
+async function decide({ sequence, expiresUnixNano }, digest, word, reason) {
+	if (word === "approve" && document.querySelector(".pane .amendment > .state")) {
+		throw new ApiError("unseen", "The changes to the policy are not on screen, so nothing was signed", "wait for them, or reload the page");
+	}
+	const told = await rpc("GovernanceService/GetRequest", { sequence });
+	const message = told[`${word}Message`];
+	const [, ...named] = /^exonode\/decision\/v1\nchain (\w+)\nepoch \d+\nrequest (\d+) \w+\nevent (\w+)\npolicy \w+\ndecision (\w+)\nexpires (\d+)\n(?:after \d+\n)?$/.exec(message) ?? [];
+	const other = Object.entries({ cluster: session.me?.chainId, request: sequence, event: digest, decision: word, deadline: expiresUnixNano }).find(([, shown], i) => !shown || shown !== named[i]);
+	if (other) throw new ApiError("not_verified", `The node's text names another ${other[0]} than this page, so nothing was signed`, "check the node with `exonode verify`");
+	const key = session.me?.open ? undefined : await loadKey();
+	await rpc("GovernanceService/Decide", {
+		sequence, reason, message, approve: word === "approve", branch: told.branch, keyId: key?.id, signature: key && (await sign(key, message)),
+	});
+	return word === "approve" ? "You approved the request." : "You rejected the request.";
+}
+
+/** @param {string} sequence @param {string} reason */
+async function veto(sequence, reason) {
+	const done = await rpc("GovernanceService/Veto", { sequence, reason });
+	if (done.confirmed) return "You vetoed the request.";
+	return ["Your veto blocks the request until another judge confirms it in ", h("a", { href: `#inbox/${done.sequence}` }, `request ${done.sequence}`), "."];
+}

@@ -1,0 +1,56 @@
+// Keeps the lists of what waits up to date, whichever view is open, and shows their count in the navigation.
+
+import { poll, rpc } from "../api.js";
+import { setCount } from "../frame.js";
+import { hasRole, session } from "../session.js";
+
+/** Reads what the node has. It includes the caller's own changes, and costs the cluster nothing. */
+export const local = { consistency: { level: "CONSISTENCY_LEVEL_STALE" } };
+
+/** The roles that may read workspace system. */
+export const governing = ["auditor", "approver", "operator", "legislator", "judge"];
+
+export const docket = {
+	loaded: false,
+	/** @type {v1.Request[]} */
+	requests: [],
+	/** @type {v1.Review[]} */
+	reviews: [],
+	/** @type {v1.Permit[]} */
+	permits: [],
+	/**
+	 * Why the last refresh failed.
+	 * @type {unknown}
+	 */
+	error: null,
+};
+
+/** Dispatches "change" after each refresh. */
+export const updates = new EventTarget();
+
+/**
+ * Reports whether the caller is a principal.
+ * @param {string} name
+ */
+export const isMe = (name) => name === session.me?.principal.name;
+
+/** @param {v1.Review} review */
+export const mayClose = (review) => hasRole("judge") && (Boolean(session.me?.open) || !isMe(review.principal));
+
+let started = 0;
+
+export async function refresh() {
+	if (!session.status) return; // the node would refuse the calls, and record that
+	const turn = ++started;
+	try {
+		const lists = await Promise.all(["Requests", "Reviews", "Permits"].map((name) => rpc(`GovernanceService/List${name}`, local)));
+		if (turn !== started) return; // a newer answer follows
+		Object.assign(docket, { loaded: true, requests: [], reviews: [], permits: [], error: null }, ...lists);
+	} catch (error) {
+		docket.error = error;
+	}
+	setCount("inbox", docket.requests.filter((r) => r.awaitsCaller).length + docket.reviews.filter(mayClose).length, "waiting for you");
+	updates.dispatchEvent(new Event("change"));
+}
+
+poll(2000, new AbortController().signal, refresh, console.error);

@@ -1,0 +1,158 @@
+// Shows one request. Commands, payloads and policies come from the event whose digest the page has computed. The
+// node's description only explains them.
+
+import { rpc } from "../api.js";
+import { amendment } from "../amendment.js";
+import { h, patch, prose } from "../dom.js";
+import { duration, entryLink, list, sentence, time } from "../format.js";
+import { session } from "../session.js";
+import { failure, loading, state } from "../states.js";
+import { decisionForm } from "./inbox-decide.js";
+import { digest } from "./inbox-digest.js";
+import { docket, isMe, local } from "./inbox-docket.js";
+import { block, commandLine, exact, facts, heading, payload, section, textOf } from "./inbox-parts.js";
+
+/**
+ * Returns the function that updates the pane.
+ * @param {HTMLElement} pane @param {string} sequence @param {AbortSignal} signal
+ */
+export function showRequest(pane, sequence, signal) {
+	const form = decisionForm(sequence, signal);
+	/**
+	 * The request as it was listed when it was last described.
+	 * @type {string | undefined}
+	 */
+	let described;
+	/**
+	 * The sections about the event. They are built once while the request is pending.
+	 * @type {HTMLElement[] | undefined}
+	 */
+	let sections;
+
+	/** @param {v1.Description} d */
+	function draw(d) {
+		const { request: r, event, ending } = d;
+		const computed = event && !ending && digest(session.me?.chainId ?? "", d.epoch ?? "0", event);
+		const genuine = event && (ending || (computed === r.digest && (!d.policy || proposes(event, d.policy))));
+		if (genuine && (!sections || ending)) sections = eventSections(d, event, signal);
+		patch(pane, heading(exact(r.title), lead({ ...d, event: genuine ? event : undefined })),
+			genuine ? sections : section("The event is not shown", h("p", { class: event && "alarm" },
+				prose(sentence(d.unseen ?? "the event that this node sent does not match the request. Check the node with `exonode verify`")))),
+			!ending && standing(d), genuine && signedFields(d, event), form.element);
+		form.update(d, (genuine && computed) || "");
+	}
+
+	patch(pane, loading());
+	// Describing reads the event, which may be large, and which the policy may record. So it waits for a change.
+	return async () => {
+		const listed = JSON.stringify(docket.requests.find((r) => r.sequence === sequence) ?? null);
+		if (!docket.loaded || listed === described) return;
+		described = listed;
+		try {
+			const d = await rpc("GovernanceService/DescribeRequest", { sequence, ...local }, signal);
+			if (listed === described) draw(d);
+		} catch (error) {
+			if (signal.aborted) return;
+			const missing = Object(error).code === "not_found";
+			if (!missing) described = undefined;
+			patch(pane, missing ? state(`There is no request ${sequence} that you may see`, "Only its requester, its approvers and readers of its workspace see a request.") : failure(error, "The request didn't load"));
+		}
+	};
+}
+
+/**
+ * Returns the payload of an act, or an empty object for other events.
+ * @param {v1.Event} event
+ */
+const actOf = (event) => (event.workspace === "system" ? JSON.parse(textOf(event.data) || "{}") : {});
+
+/**
+ * Reports whether an amendment contains a policy.
+ * @param {v1.Event} event @param {string} policy
+ */
+const proposes = (event, policy) => JSON.stringify(actOf(event).policy) === JSON.stringify(JSON.parse(textOf(policy) ?? "null"));
+
+/** @param {v1.Description} d @returns {Child} */
+function lead({ request: r, event, ending }) {
+	const who = isMe(r.actor) ? "You" : r.actor;
+	if (ending) {
+		const [, before, entry] = /^(was approved: its event is entry )(\d+)$/.exec(ending) ?? [];
+		return [`${who} asked. `, h("strong", null, `Request ${r.sequence} `, entry ? [before, entryLink(entry), "."] : exact(sentence(ending, false)))];
+	}
+	const reason = event && actOf(event).reason;
+	if (reason) return [`${who} asked: “`, exact(reason), "”"];
+	return r.kind === "governance.permit" ? `${who} asked for a permit to run this operation.` : `${who} asked. Nothing takes effect without approval.`;
+}
+
+/** @param {v1.Detail[]} details */
+const detailList = (details) => facts(...details.map(({ name, value }) => [name === "id" ? "ID" : sentence(name).slice(0, -1), name === "data" ? block(value) : value]));
+
+/** @param {v1.Description} d @param {v1.Event} event @param {AbortSignal} signal */
+function eventSections(d, event, signal) {
+	const act = actOf(event);
+	const details = d.details ?? [];
+	if (d.policy) {
+		// After the request has ended, a comparison with the policy in force would mislead.
+		return [d.ending ? section("The proposed policy", block(textOf(d.policy) ?? "")) : h("section", { "data-key": "amendment" }, amendment(d.policy, signal))];
+	}
+	if (event.kind === "governance.permit") {
+		return [section(d.ending ? "The operation" : "What would run",
+			act.command ? commandLine(act.command) : detailList(details.filter((x) => x.name === "runs")), act.data && block(act.data),
+			facts(["Kind", act.kind], ["Subject", act.subject], ["Workspace", act.workspace], ["Source", act.source], ["Start by", time(new Date(act.expires_at / 1e6))], ...attributes(event)))];
+	}
+	if (event.workspace === "system") {
+		const lines = [...details, ...(d.target ?? [])];
+		return [section(d.ending ? "The change" : "What would change", lines.length > 0 && [detailList(lines), h("p", null, h("small", null, "The chain records it as"))], payload(event.data),
+			event.kind === "governance.veto" && h("p", null, h("a", { href: `#inbox/${act.target}` }, `Show request ${act.target}`)))];
+	}
+	return [section(d.ending ? "The event" : "What would be recorded", event.data && payload(event.data),
+		facts(["Kind", event.kind], ["Subject", event.subject], ["Workspace", event.workspace], ["Source", event.source], ["Payload", event.data ? event.contentType : "none"], ...attributes(event)))];
+}
+
+/**
+ * Returns what else the submitter set. Consumers may act on it too.
+ * @param {v1.Event} e @returns {[string, Child][]}
+ */
+function attributes(e) {
+	const extensions = Object.entries(e.extensions ?? {}).map(([name, value]) => h("div", null, exact(`${name} = ${JSON.stringify(Object.values(value)[0])}`)));
+	return [
+		["Schema", e.dataSchema], ["Time", e.clientTimeUnixNano && time(e.clientTimeUnixNano)], ["Priority", e.priority && "elevated"],
+		["Extensions", e.extensions && extensions], ["Causes", e.causes?.map((c) => [entryLink(c), " "])],
+	];
+}
+
+/**
+ * Says why the request waits, and for whom.
+ * @param {v1.Description} d
+ */
+function standing({ request: r, held, deciders = [], waitSeconds }) {
+	const others = deciders.filter((name) => !isMe(name));
+	const can = [...(r.awaitsCaller ? ["you"] : []), ...others.slice(0, 10), ...(others.length > 10 ? [`${others.length - 10} others`] : [])];
+	const blocker = docket.requests.find((o) => o.workspace === "system" && o.subject === r.sequence);
+	const states = {
+		open: blocker && [h("a", { href: `#inbox/${blocker.sequence}` }, `Request ${blocker.sequence}`), " would veto this one or delete its event."],
+		ready: "Approved. It commits now.", over: "It can no longer take effect: it expired, or circumstances changed.",
+		waiting: ["Approved. It commits after ", time(r.commitsUnixNano ?? "0"), ", unless it is rejected or vetoed."],
+		stayed: ["Blocked until ", h("a", { href: `#inbox/${blocker?.sequence ?? ""}` }, "another request"), " is decided, which would veto it or delete its event."],
+	};
+	const open = r.state === "open";
+	const read = Object.entries(r.facts ?? {}).map(([name, value]) => h("div", null, h("code", null, exact(value ? `${name} = ${value}` : `${name} is unknown`))));
+	const approvals = r.approvals?.map((a) => h("div", null, a.principal, a.reason && [": “", exact(a.reason), "”"], a.void && " (no longer counts)", h("small", null, "entry ", entryLink(a.sequence))));
+	return section("Who decides", facts(
+		["Held because", held], ["Fields read", r.facts && read], ["State", states[r.state ?? "open"]], ["Approved by", approvals], ["Still needs", r.lacks],
+		["Can approve", open && deciders.length > 0 && list(can, "or")],
+		["Then", open && waitSeconds && `it waits ${duration(Number(waitSeconds) * 1000)}, during which a judge can veto it`],
+		["Expires", (open || r.state === "stayed") && time(r.expiresUnixNano)]));
+}
+
+/**
+ * Returns the remaining fields that a signature covers.
+ * @param {v1.Description} d @param {v1.Event} e
+ */
+function signedFields(d, e) {
+	const effect = Object.entries(e.effect ?? {}).map(([name, n]) => `${name} ${n / 10000}`).join(", ");
+	return h("details", { "data-key": "signed" }, h("summary", null, "Technical details"),
+		facts(["Request", entryLink(d.request.sequence)], ["Kind", e.kind], ["Subject", e.subject], ["Source", e.source], ["ID", e.id], ["Declared effect", effect],
+			["Signed by key", e.clientKeyId], ["Digest", d.request.digest && h("code", null, d.request.digest)]),
+		(d.policy || e.kind === "governance.permit") && payload(e.data));
+}

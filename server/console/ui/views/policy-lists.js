@@ -1,0 +1,78 @@
+// Shows the lists of a policy: what it protects, overrides, approvals and rules.
+
+import { h, visible } from "../dom.js";
+import { list, plural } from "../format.js";
+import { decimal } from "../scales.js";
+import { code, severities } from "../verdict.js";
+
+/**
+ * @typedef {{gate?: string, workspace?: string, kind?: string}} Selector
+ * @typedef {Record<string, number>} Effect
+ * @typedef {{environment: string, unknown_kinds: string,
+ *   protect?: {what: string, if?: string, approvals: number, by?: string[], ttl?: number}[],
+ *   teams?: Record<string, string[]>,
+ *   overrides: (Selector & {elevate?: Effect, norm?: number, reject?: Effect, at_least?: string, signed?: boolean})[],
+ *   approvals?: (Selector & {count: number, roles: string[], branches: string[], ttl: number, wait: number})[],
+ *   rules?: {id: string, severity: string, when: string, shadow?: boolean}[]}} Policy  The canonical form (docs/FORMAT.md). Durations are in seconds.
+ *
+ * @typedef {import("../dom.js").Child} Child
+ */
+
+/**
+ * Returns a duration in the largest unit that is exact.
+ * @param {number} seconds
+ */
+function period(seconds) {
+	const [unit, size] = Object.entries({ day: 86400, hour: 3600, minute: 60 }).find(([, n]) => seconds % n === 0) ?? ["second", 1];
+	return plural(seconds / size, unit);
+}
+
+/** @param {string[]} columns @param {Child[][]} rows */
+function table(columns, rows) {
+	return h("table", { class: "items" }, h("thead", null, h("tr", null, columns.map((name) => h("th", null, name)))),
+		h("tbody", null, rows.map((cells) => h("tr", null, cells.map((cell) => h("td", null, cell))))));
+}
+
+/** @param {Selector} s */
+const selected = (s) => (s.gate ? ["gate ", code(s.gate)] : s.kind ? [code(s.kind), s.workspace && ` in ${s.workspace}`] : "any request");
+
+/** @param {Policy} p */
+export function protection(p) {
+	const team = (/** @type {string} */ name) => `${name} (${visible(p.teams?.[name]?.join(", ") || "no listed members")})`;
+	return h("section", null, h("h2", null, "Protected events"),
+		!p.protect ? h("p", null, "None. To require approval, add a line such as ", code("protect: [{what: app.deploy}]"), ".") : table(["What", "When", "Needs"], p.protect.map((item) => [
+			code(item.what), item.if ? ["if ", code(item.if)] : "always",
+			[`${plural(item.approvals, "approval")} by ${item.by ? list(item.by.map(team), "or") : "any approver or team member"}`, item.ttl ? `, within ${period(item.ttl)}` : ""],
+		])));
+}
+
+/** @param {Policy} p */
+export function overrides(p) {
+	const limits = (/** @type {Effect} */ e) => (new Set(Object.values(e)).size === 1 ? decimal(e.risk) : list(Object.entries(e).map(([name, n]) => `${name} ${decimal(n)}`), "or"));
+	/** @type {Record<string, string>} */
+	const least = { warn: "always warned", escalate: "always needs approval", deny: "always denied" };
+	return p.overrides.length > 0 && h("section", null, h("h2", null, "Overrides"),
+		table(["For", "Change"], p.overrides.map((o) => [selected(o), [
+			o.at_least && least[o.at_least], o.elevate && `needs approval above ${limits(o.elevate)}`, o.norm !== undefined && `needs approval above norm ${decimal(o.norm)}`,
+			o.reject && `denied above ${limits(o.reject)}`, o.signed && "must be signed",
+		].filter(Boolean).join("; ")])));
+}
+
+/** @param {Policy} p */
+export function approvals(p) {
+	return p.approvals && h("section", null, h("h2", null, "Approvals by role"),
+		h("p", null, "The most specific row applies."),
+		table(["For", "Needs", "Takes effect"], p.approvals.map((a) => [
+			selected(a),
+			[`${plural(a.count, "approval")} by ${list(a.roles, "or")}, within ${period(a.ttl)}`, a.branches.length > 0 && h("small", null, `Each of these branches must approve: ${a.branches.join(", ")}`)],
+			a.wait ? `${period(a.wait)} later` : "at once",
+		])));
+}
+
+/** @param {Policy} p */
+export function rules(p) {
+	const order = ["critical", "blocking", "warning", "shadow", "advisory"];
+	const all = (p.rules ?? []).map((r) => ({ ...r, severity: r.shadow ? "shadow" : r.severity })).sort((a, b) => order.indexOf(a.severity) - order.indexOf(b.severity));
+	return h("section", null, h("h2", null, "Rules"),
+		all.length ? table(["Rule", "When", "What it does"], all.map((r) => [code(r.id), code(r.when), severities[r.severity]])) : h("p", null, "None."));
+}

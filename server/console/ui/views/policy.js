@@ -1,0 +1,108 @@
+// The Policy view: #policy shows the policy in force, #policy/GATE selects a gate, and #policy/change tries another
+// policy. With ?at=SEQUENCE, it shows the policy that was in force after that entry.
+
+import { get, poll, rpc } from "../api.js";
+import { copyButton, download, h, patch, visible } from "../dom.js";
+import { entryLink, list, number, plural, time } from "../format.js";
+import { session } from "../session.js";
+import { failure, loading, state } from "../states.js";
+import { local } from "./inbox-docket.js";
+import { editor } from "./policy-editor.js";
+import { gatePanel, gateTable, waits } from "./policy-gates.js";
+import { approvals, overrides, protection, rules } from "./policy-lists.js";
+
+/**
+ * @typedef {{revision: number, sequence: number, time: string, document: string,
+ *   policy: import("./policy-lists.js").Policy, gates: import("./policy-gates.js").Gate[]}} Described  As GET /v1/policy returns it.
+ *
+ * @typedef {{sequence: string, actor: string, workspace: string, gate: string, state: string}} Request
+ */
+
+/** @type {import("../app.js").Show} */
+export function show(root, route, signal) {
+	if (!session.status) return root.append(state("To see the policy, you need a role or a team", "An operator can grant you one."));
+	const body = root.appendChild(h("div", { class: "policy" }, loading()));
+	/** @type {Described | undefined} */
+	let shown;
+	/** The revision in force, and the key of what shown describes. */
+	let [revision, loaded] = [0, ""];
+	/** @type {Request[]} */
+	let proposals = [];
+	/** @type {{element: HTMLElement, end: AbortController} | undefined} */
+	let editing;
+	signal.addEventListener("abort", () => editing?.end.abort());
+
+	const draw = () => {
+		if (!shown) return;
+		const waiting = proposals.map((r) => h("p", { class: "proposed" }, `${visible(r.actor)} has proposed a change, which waits as `,
+			h("a", { href: `#inbox/${r.sequence}` }, `request ${number(r.sequence)}`), route.item === "change" ? ". Only one change of this policy can take effect." : "."));
+		if (route.item === "change") {
+			const end = editing?.end ?? new AbortController();
+			editing ??= { element: editor(shown, end.signal), end };
+			body.className = "policy editing";
+			return patch(body, h("header", { class: "lead" }, h("a", { href: "#policy" }, "Back to the policy"), h("h1", null, "Try a change"),
+				h("p", null, "Edit the policy in force, or paste another. The cluster stays as it is until you propose it."), waiting), editing.element);
+		}
+		editing?.end.abort();
+		editing = undefined;
+		const query = shown.revision < revision ? `?at=${shown.sequence}` : "";
+		body.className = route.item ? "policy has-item" : "policy";
+		patch(body,
+			h("div", { class: "sections" }, lead(shown, revision, waiting), protection(shown.policy), gateTable(shown.gates, route.item, query),
+				overrides(shown.policy), approvals(shown.policy), rules(shown.policy)),
+			h("aside", { "data-key": route.item }, route.item ? gatePanel(shown.gates, route.item, query) : file(shown)));
+	};
+
+	const load = async () => {
+		const wanted = () => `${revision} ${route.query.get("at") ?? ""}`;
+		const key = wanted();
+		if (key !== loaded) {
+			const described = await get("/v1/policy", { at: route.query.get("at") ?? "", consistency: "stale" }, signal);
+			if (key !== wanted()) return;
+			[shown, loaded] = [described, key];
+		}
+		draw();
+	};
+	// An error must not discard what the reader has typed.
+	const failed = (/** @type {unknown} */ error) => editing || patch(body, failure(error, "The policy didn't load"));
+
+	poll(3000, signal, async () => {
+		const [policy, docket] = await Promise.all([rpc("PolicyService/GetPolicy", local, signal), rpc("GovernanceService/ListRequests", local, signal)]);
+		revision = Number(policy.revision);
+		proposals = (docket.requests ?? []).filter((/** @type {Request} */ r) => r.workspace === "system" && r.gate === "governance.amend" && r.state !== "over");
+		await load();
+	}, failed);
+
+	return (next) => {
+		route = next;
+		if (revision) load().catch(failed);
+	};
+}
+
+/** @param {Described} p @param {number} revision  The one in force. @param {HTMLElement[]} waiting */
+function lead(p, revision, waiting) {
+	const past = p.revision < revision;
+	const protectedKinds = [...new Set(p.policy.protect?.map((item) => item.what))];
+	const held = p.gates.flatMap((g) => g.kinds).filter(waits).length;
+	let title = `${past ? "required" : "requires"} approval for ${plural(held, "kind")} of event`;
+	if (protectedKinds.length) {
+		const names = protectedKinds.map((what) => (what === "*" ? "all events" : what));
+		title = `${past ? "protected" : "protects"} ${list(names.length > 3 ? [...names.slice(0, 2), `${names.length - 2} more`] : names)}`;
+	}
+	return h("header", { class: "lead" },
+		h("h1", null, `Policy ${p.revision} ${title}.`),
+		past ? h("a", { href: "#policy" }, `Show policy ${revision}`) : h("button", { type: "button", class: "main", onclick: () => (location.hash = "#policy/change") }, "Try a change"),
+		h("p", null, `This ${p.policy.environment} policy took effect at `, time(p.time), ", in entry ", entryLink(p.sequence),
+			p.revision > 1 && [", and replaced ", h("a", { href: `#policy?at=${p.sequence - 1}` }, `policy ${p.revision - 1}`)], ". ",
+			past ? h("b", null, "It is no longer in force.") : `It ${p.policy.unknown_kinds}s events of unknown kinds.`),
+		!past && waiting);
+}
+
+/** @param {Described} p */
+function file(p) {
+	return [
+		h("header", null, h("h2", null, "As a file"), h("div", { class: "buttons" }, copyButton(p.document),
+			h("button", { type: "button", onclick: () => download("policy.yaml", p.document) }, "Download"))),
+		h("pre", { class: "code" }, p.document.split(/^/m).map((line) => line[0] !== "#" && h("span", null, visible(line)))),
+	];
+}
