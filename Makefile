@@ -6,6 +6,8 @@ BIN := bin/exonode
 REPO ?= .
 ARGS ?=
 BENCH ?= .
+AGAINST ?= 51b0d3d
+EVENTS ?= 1000000
 FUZZTIME ?= 3s
 FUZZ ?= .
 SEEDS ?= 1-100
@@ -36,6 +38,11 @@ DEVELOPMENT = $(shell sed -n 's/^const development = "\(.*\)"/\1/p' cmd/exonode/
 
 export CGO_ENABLED ?= 0
 
+# With cmd/exonode/default.pgo, every package is compiled a second time, which takes two minutes on two
+# cores. Only binaries that people run or measure are worth that; the demo and the tests do without.
+PGO ?= $(if $(filter all build bench bench-peers sizing,$(or $(MAKECMDGOALS),all)),auto,off)
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -pgo=off
+
 # "make lint" runs vet, and nobody debugs test binaries from here. This halves the time for linking.
 GOTEST := $(GO) test -vet=off -ldflags='-s -w'
 # INMEM goes before a command, and gives it a directory in memory that is removed at the end. The
@@ -43,7 +50,7 @@ GOTEST := $(GO) test -vet=off -ldflags='-s -w'
 # could not reuse cached results.
 INMEM = dir=$(MEMDIR)/exonode-$(firstword $(shell ls -di .))-$@ && trap "rm -rf $$dir" EXIT && trap "exit 130" INT TERM HUP && mkdir -p $$dir && TMPDIR=$$dir
 
-.PHONY: all build platforms release package-test deploy-test demo test e2e race lint audit properties generate generate-check wasm web web-test fuzz sim traps overlay sim-planted bench crash bridges e2e-long sizing interop signin example compliance gaps verify-python planted chaos netns clean help
+.PHONY: all build platforms release package-test deploy-test demo test e2e race lint audit properties generate generate-check wasm web web-test console-types console-test fuzz sim traps overlay sim-planted bench crash bridges integrations e2e-long sizing interop signin chaostest example compliance gaps verify-python planted chaos netns clean help
 
 all: build
 
@@ -51,7 +58,7 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "%-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build bin/exonode, a single static binary
-	$(GO) build -ldflags '-X main.release=$(VERSION) -X main.revision=$(COMMIT)' -o $(BIN) ./cmd/exonode
+	$(GO) build -pgo=$(PGO) -ldflags '-X main.release=$(VERSION) -X main.revision=$(COMMIT)' -o $(BIN) ./cmd/exonode
 
 platforms: ## check that the program type-checks for Windows and macOS, which takes seconds instead of a build's minutes
 	$(GO) run ./scripts/platforms windows/amd64 darwin/arm64
@@ -73,10 +80,11 @@ deploy-test: next ## run the release in DIST with deploy/compose.yaml through fa
 demo: build ## run three nodes with a git history, and kill the leader (REPO=path, ARGS=--exit)
 	@$(GO) run ./scripts/demo --binary $(BIN) --repo $(REPO) $(ARGS)
 
-test: ## run the tests, except those of clusters of processes (make e2e), JavaScript (make web-test) and the code analysis (make audit)
-	$(INMEM) $(GOTEST) -p 4 ./cmd/exonode ./test/sim ./node $$($(GO) list ./... | grep -vE '/test/(e2e|web|bridges)$$|/audit/source$$|/test/gaps$$') # the longest first; four at a time, since some mostly wait
+test: ## run the tests, except clusters of processes and long scripts (make e2e), traps of dependencies (make traps), JavaScript (make web-test) and the code analysis (make audit)
+	$(INMEM) $(GOTEST) -p 4 -parallel 4 -skip '^(TestScriptsE2E|TestTrap)$$' ./cmd/exonode ./test/sim ./node $$($(GO) list ./... | grep -vE '/test/(e2e|web|bridges)$$|/audit/source$$|/test/gaps$$') # the longest first; four at a time, since some mostly wait
 
-e2e: ## test clusters of processes on loopback that are killed, paused and damaged; results depend on the speed of the machine
+e2e: ## run the long scripts, and test clusters of processes that are killed, paused and damaged; results depend on the speed of the machine
+	$(INMEM) $(GOTEST) -count=1 -run TestScriptsE2E ./cmd/exonode
 	$(INMEM) $(GOTEST) -count=1 -timeout 20m ./test/e2e
 
 properties: ## run property tests with random inputs (CHECKS=1000 SEED=0, which picks one); make test has fixed ones
@@ -85,7 +93,7 @@ properties: ## run property tests with random inputs (CHECKS=1000 SEED=0, which 
 	RAPID_SEED=$$seed RAPID_CHECKS=$(CHECKS) $(GOTEST) -count=1 -timeout 60m -run "^($$tests)$$" $$(git grep -l 'property[.]Check(' -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's|^|./|')
 
 race: ## run the race detector on all packages that start goroutines; it does not cover the processes of cmd/ and test/e2e
-	$(INMEM) CGO_ENABLED=1 $(GOTEST) -race -short $$(git grep -lE 'go func|[.]Go\(|[.]Parallel\(|RunParallel|^[[:space:]]+go [a-z]' -- '*.go' ':!*/testdata/*' | xargs -n1 dirname | sort -u | sed 's|^|./|' | grep -v -E '^./(cmd|scripts|examples|test/(e2e|python|interop|netns|planted|web|crash|bridges|kills|sqlbox|gaps))(/|$$)')
+	$(INMEM) CGO_ENABLED=1 $(GOTEST) -race -short $$(git grep -lE 'go func|[.]Go\(|[.]Parallel\(|RunParallel|^[[:space:]]+go [a-z]' -- '*.go' ':!*/testdata/*' | xargs -n1 dirname | sort -u | sed 's|^|./|' | grep -v -E '^./(bench/peers|cmd|scripts|examples|test/(console|e2e|python|interop|netns|planted|web|crash|bridges|integrations|kills|sqlbox|gaps))(/|$$)')
 
 lint: ## run gofmt, vet and staticcheck
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { echo "gofmt would change:"; echo "$$unformatted"; exit 1; }
@@ -99,14 +107,16 @@ audit: build ## list changes of state in Exonode that can succeed without a reco
 	EXONODE_FOREIGN=1 $(GOTEST) ./audit/source ./test/gaps
 	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 20m -run TestAuditRun ./cmd/exonode
 
-generate: ## generate code: catalog and protobuf
+generate: ## generate code: catalog, protobuf and the console's verifier
 	$(GO) generate ./...
+	$(GO) run ./scripts/verifier
 	scripts/generate.sh
 
 generate-check: ## fail if generated code is out of date
 	scripts/generate.sh --check
 	$(GO) generate ./...
 	git diff --exit-code -- '*_gen.go'
+	$(GO) run ./scripts/verifier -check
 
 wasm: ## check that the verification packages compile to WebAssembly
 	GOOS=js GOARCH=wasm $(GO) build -o /dev/null ./chain/... ./gates/... ./catalog/...
@@ -123,6 +133,27 @@ bench: build ## measure throughput and latency of three node processes, verifica
 	$(BIN) bench $(ARGS)
 	$(GO) test -run '^$$' -bench Verify ./chain
 
+.PHONY: bench-peers pgo
+bench-peers: build bin/peers/$(AGAINST) bin/peers/etcd bin/peers/nats-server ## measure Exonode, an older commit, etcd, NATS and raft alone in turns, and print Markdown (AGAINST=51b0d3d ARGS="-rounds 4")
+	$(GO) build -C bench/peers -o $(CURDIR)/bin/peers/peers .
+	@bin/peers/peers -exonode $(BIN) -against bin/peers/$(AGAINST) -etcd bin/peers/etcd -nats bin/peers/nats-server $(ARGS)
+
+bin/peers/$(AGAINST):
+	dir=$$(mktemp -d) && trap "rm -rf $$dir" EXIT && set -o pipefail && git archive $(AGAINST) | tar -xC $$dir && \
+		$(GO) build -C $$dir -pgo=auto -o $(CURDIR)/$@ ./cmd/exonode
+
+bin/peers/etcd: bench/peers/servers/go.mod
+	$(GO) build -C $(<D) -o $(CURDIR)/$@ go.etcd.io/etcd/server/v3
+
+bin/peers/nats-server: bench/peers/servers/go.mod
+	$(GO) build -C $(<D) -o $(CURDIR)/$@ github.com/nats-io/nats-server/v2
+
+pgo: build ## write cmd/exonode/default.pgo from the benchmark, for which builds are optimised
+	rm -rf bin/profiles
+	$(BIN) bench --only to=leader/gate=yes --profile bin/profiles $(ARGS)
+	$(GO) run ./bench/pgo bin/profiles/*_leader-*.cpu bin/profiles/*_follower-*.cpu bin/profiles/client-go*_clients.cpu >bin/default.pgo
+	mv bin/default.pgo cmd/exonode
+
 sim: ## simulate clusters with seeded faults (SEEDS=1-100 LENGTH=2m PACE=2s THINK=500ms FAULTS=pause,crash ARGS=-trace)
 	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 0 -run 'TestSim$$' -args -seeds=$(SEEDS) -length=$(LENGTH) -pace=$(PACE) -think=$(THINK) -faults=$(FAULTS) $(ARGS)
 
@@ -137,14 +168,15 @@ sim-planted: overlay ## check that the simulation finds bugs planted in the bina
 		EXONODE_PLANTED=$$bug TMPDIR=$(MEMDIR) $(MEMDIR)/exonode-sim-planted -test.run 'TestPlanted$$' -test.v | grep 'is found by' || { echo "$$bug is not found"; exit 1; }; done; \
 		rm $(MEMDIR)/exonode-sim-planted
 
-crash: ## simulate power failures below raft's stores, with CRASHES=20 seeds (needs strace)
+crash: ## simulate power failures below raft's stores, with CRASHES=20 seeds (needs strace), and in the migration of a long ledger
 	$(GOTEST) -count=1 -timeout 60m ./test/crash -args -must -seeds=$(CRASHES)
+	EXONODE_LONG=1 $(GOTEST) -count=1 -run TestMigrationResumes ./ledger
 
 e2e-long: ## run the long process tests, with a million entries
 	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 20m -v -run Million ./test/e2e
 
-sizing: build ## measure the disk, memory and network of three nodes for a million events (Linux)
-	scripts/sizing.sh $(BIN)
+sizing: build ## measure throughput, memory, disk, snapshots, restarts and catch-up while a chain grows (EVENTS=10000000; Linux)
+	$(BIN) bench --grow $(EVENTS) $(ARGS)
 
 planted: ## check that the chaos lab finds bugs planted in the binary (PLANTED=watch_gap,watch_twice)
 	$(GOTEST) -count=1 -timeout 30m -parallel 5 -v ./test/planted -args -bugs=$(PLANTED)
@@ -156,8 +188,17 @@ web-test: ## test the JavaScript verifier in Node.js, and in a browser with MUST
 	$(GOTEST) -count=1 ./test/web -args -must=$(MUST)
 	$(GOTEST) -count=1 -run TestJavaScript ./test/e2e -args -must
 
+console-types: ## check the types of the web console's JavaScript (needs tsc, from Debian's node-typescript)
+	tsc -p server/console
+
+console-test: build ## drive the web console in Chromium against real clusters (ARGS="-shots=DIR" saves screenshots)
+	cd test/console && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 20m . -args -binary=$(CURDIR)/$(BIN) $(ARGS)
+
 interop: ## test with other tools for transparency logs: x/mod, formats, tessera, torchwood, transparency-dev/witness
 	cd test/interop && $(GO) vet . && $(GOTEST) -count=1 .
+
+chaostest: ## test the lab's package for go test from a module of its own
+	cd test/chaostest && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 .
 
 signin: ## test exonode login with three nodes and ZITADEL's OpenID provider
 	cd test/signin && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 .
@@ -165,6 +206,10 @@ signin: ## test exonode login with three nodes and ZITADEL's OpenID provider
 bridges: ## kill each bridge KILLS=100 times, and the leader as well; test sqlbox with SQLite and PostgreSQL (Debian's package postgresql)
 	$(INMEM) $(GOTEST) -count=1 -timeout 60m -v ./test/bridges -args -kills=$(KILLS)
 	cd test/sqlbox && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 60m -v . -args -kills=$(KILLS)
+
+integrations: ## run the recipes of docs/INTEGRATIONS.md with real programs, and kill the importer and the forwarder KILLS=100 times (installs rsyslog on Debian)
+	test/integrations/install.sh
+	cd test/integrations && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 60m -v . -args -kills=$(KILLS)
 
 example: ## test examples/kernel: its scripted day on three nodes, with killed leaders
 	cd examples/kernel && $(GO) vet . && $(GOTEST) -count=1 .

@@ -16,5 +16,5 @@ exempt:
   reason: files that a command's user names, and copies of what is in the chain
 - in: ./chaos/... ./bench/... ./scripts/... ./test/... ./catalog/internal/... ./internal/auditrun ./cmd/exonode.app.chaosUp ./cmd/exonode.auditedRun ./cmd/exonode.app.testBinaryCommand
   reason: tools for development, which change only what they created
-- in: ./cmd/exonode.app.visit
-  reason: opens the user's browser; governance.sign_in records the result
+- in: ./cmd/exonode.browse
+  reason: opens the user's browser; the chain records what they do there

@@ -211,7 +211,8 @@ func TestVerdictBothWays(t *testing.T) {
 }
 
 func TestFilterBothWays(t *testing.T) {
-	for _, want := range []chain.Filter{{}, {Workspace: "w", Kind: "k*", Source: "s", Principal: "p", TimeFrom: 5, TimeTo: 1 << 62}, {TimeFrom: -3}} {
+	for _, want := range []chain.Filter{{}, {Workspace: "w", Kind: "k*", Source: "s", Principal: "p", TimeFrom: 5, TimeTo: 1 << 62}, {TimeFrom: -3},
+		{Subject: "s", Verdict: chain.Deny, IDPrefix: "i", EventTimeFrom: 1, EventTimeTo: 2, HasCause: true, Text: "t", Where: "w"}} {
 		got, err := api.FilterFromProto(api.FilterToProto(want))
 		if err != nil || got != want {
 			t.Errorf("%+v became %+v, %v", want, got, err)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -261,40 +260,6 @@ func HashFromProto(field string, b []byte) (chain.Hash, error) {
 	default:
 		return chain.Hash{}, &Error{Code: Malformed, Field: field, Message: fmt.Sprintf("%s has %d bytes, want %d", field, len(b), len(chain.Hash{}))}
 	}
-}
-
-// FilterFromProto returns p as a Filter. A nil p selects all entries.
-func FilterFromProto(p *exonodev1.Filter) (chain.Filter, error) {
-	f := chain.Filter{
-		Workspace: p.GetWorkspace(),
-		Kind:      p.GetKind(),
-		Source:    p.GetSource(),
-		Principal: p.GetPrincipal(),
-	}
-	if i := strings.IndexByte(f.Kind, '*'); i >= 0 && i != len(f.Kind)-1 {
-		return f, &Error{Code: BadField, Field: "kind", Message: fmt.Sprintf("kind is %q, but a * may only stand at the end", f.Kind)}
-	}
-	var err error
-	if f.TimeFrom, err = nanos("filter.time_from", p.GetTimeFrom()); err != nil {
-		return f, err
-	}
-	f.TimeTo, err = nanos("filter.time_to", p.GetTimeTo())
-	return f, err
-}
-
-// FilterToProto is the inverse of FilterFromProto.
-func FilterToProto(f chain.Filter) *exonodev1.Filter {
-	if f == (chain.Filter{}) {
-		return nil
-	}
-	p := &exonodev1.Filter{Workspace: f.Workspace, Kind: f.Kind, Source: f.Source, Principal: f.Principal}
-	if f.TimeFrom != 0 {
-		p.TimeFrom = timestamppb.New(time.Unix(0, f.TimeFrom))
-	}
-	if f.TimeTo != 0 {
-		p.TimeTo = timestamppb.New(time.Unix(0, f.TimeTo))
-	}
-	return p
 }
 
 // nanos returns t in Unix nanoseconds, or 0 for nil. An int64 holds the years 1678 to 2262; other times

@@ -21,6 +21,12 @@ type LogLevelRequest struct {
 	Level string `json:"level"`
 }
 
+// NodeKeyRequest is the body of POST /v1/node-key.
+type NodeKeyRequest struct {
+	// NodeID names a member. "" is the node that receives the request.
+	NodeID string `json:"node_id"`
+}
+
 // SecretRequest is the body of POST /v1/secret. Both fields are secrets, as in a cluster file.
 type SecretRequest struct {
 	Current string `json:"current"`

@@ -49,6 +49,9 @@ type Config struct {
 	Row func(Row)
 }
 
+// stuckAfter limits how long a run waits for nodes without progress.
+const stuckAfter = 2 * time.Minute
+
 // The smallest valid payload for the kinds used here.
 const minPayload = 96
 
@@ -86,14 +89,19 @@ func (cfg *Config) wanted(name string) bool {
 	return len(cfg.Only) == 0 || slices.ContainsFunc(cfg.Only, func(part string) bool { return strings.Contains(name, part) })
 }
 
-// Report is the result of a run.
-type Report struct {
+// Setting describes the conditions of a run. Every kind of report begins with it.
+type Setting struct {
 	Machine Machine `json:"machine"`
 	Config  struct {
 		Nodes    int     `json:"nodes"`
 		Payload  int     `json:"payload_bytes"`
 		Duration float64 `json:"seconds_per_cell"`
 	} `json:"config"`
+}
+
+// Report is the result of a run.
+type Report struct {
+	Setting
 	Limits      []Limit       `json:"limits,omitempty"`
 	Rows        []Row         `json:"cells"`
 	Comparisons []Comparison  `json:"comparisons,omitempty"`
@@ -117,18 +125,43 @@ type Machine struct {
 // Run runs the benchmark. After an error, it returns the part of the report that is complete. A
 // [*LostError] means that the cluster lost acknowledged events.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
-	if err := cfg.setDefaults(); err != nil {
+	b, err := newBench(cfg)
+	if err != nil {
 		return nil, err
 	}
 	started := time.Now()
-	r := &Report{Machine: Machine{CPUs: runtime.NumCPU(), Go: runtime.Version(), OS: runtime.GOOS + "/" + runtime.GOARCH}}
-	r.Machine.LoadBefore = loadAverage()
+	err = errors.Join(b.run(ctx), b.close())
+	b.report.Took = time.Since(started)
+	return b.report, err
+}
+
+// newBench begins a run. The caller must close it.
+func newBench(cfg Config) (*bench, error) {
+	if err := cfg.setDefaults(); err != nil {
+		return nil, err
+	}
+	r := new(Report)
+	r.Machine = Machine{CPUs: runtime.NumCPU(), Go: runtime.Version(), OS: runtime.GOOS + "/" + runtime.GOARCH, LoadBefore: loadAverage()}
 	r.Config.Nodes, r.Config.Payload, r.Config.Duration = cfg.Nodes, cfg.Payload, cfg.Duration.Seconds()
-	b := &bench{cfg: cfg, report: r, ports: new(lab.Ports)}
-	err := errors.Join(b.run(ctx), b.ports.Close())
-	r.Machine.LoadAfter = loadAverage()
-	r.Took = time.Since(started)
-	return r, err
+	return &bench{cfg: cfg, report: r, ports: new(lab.Ports)}, nil
+}
+
+// makeDir creates the run's directory, which close removes.
+func (b *bench) makeDir() (err error) {
+	if b.dir, err = os.MkdirTemp(b.cfg.Dir, "exonode-bench-"); err != nil {
+		return fmt.Errorf("create a directory for the cluster: %w", err)
+	}
+	b.report.Machine.FileSystem = fileSystem(b.dir)
+	if b.report.Machine.FileSystem == "tmpfs" {
+		b.warn("%s is in memory, so nothing is synced to a disk; use another directory with --dir", b.dir)
+	}
+	return nil
+}
+
+// close ends a run. Its clusters must have stopped.
+func (b *bench) close() error {
+	b.report.Machine.LoadAfter = loadAverage()
+	return errors.Join(b.ports.Close(), os.RemoveAll(b.dir))
 }
 
 // bench is the state of a run.
@@ -158,49 +191,63 @@ func (b *bench) run(ctx context.Context) (err error) {
 		b.addrs = b.cfg.Addresses
 		return b.measure(ctx, cells, comparisons)
 	}
-	dir, err := os.MkdirTemp(b.cfg.Dir, "exonode-bench-")
-	if err != nil {
-		return fmt.Errorf("create a directory for the cluster: %w", err)
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	b.report.Machine.FileSystem = fileSystem(dir)
-	if b.report.Machine.FileSystem == "tmpfs" {
-		b.warn("%s is in memory, so nothing is synced to a disk; use another directory with --dir", dir)
-	}
-	if err := b.measureLimits(ctx, dir, limits); err != nil || inCluster == 0 {
+	if err := b.makeDir(); err != nil {
 		return err
 	}
-	if err := b.start(ctx, dir, "production"); err != nil {
+	if err := b.measureLimits(ctx, b.dir, limits); err != nil || inCluster == 0 {
+		return err
+	}
+	if err := b.start(ctx, lab.Config{Dir: b.dir, Environment: "production"}); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, b.lab.Close()) }()
 	return b.measure(ctx, cells, comparisons)
 }
 
-// start starts a cluster with a built-in policy. args are additional arguments for its nodes.
-func (b *bench) start(ctx context.Context, dir, environment string, args ...string) (err error) {
-	b.dir = dir
-	cfg := lab.Config{Binary: b.cfg.Binary, Nodes: b.cfg.Nodes, Dir: dir, Environment: environment, Args: args}
+// start starts a cluster of the run's binary and size. The caller must close b.lab.
+func (b *bench) start(ctx context.Context, cfg lab.Config) (err error) {
+	b.dir, cfg.Binary, cfg.Nodes = cfg.Dir, b.cfg.Binary, b.cfg.Nodes
 	if b.cfg.ProfileDir != "" {
 		b.pprof, cfg.NodeArgs = make(map[string]string), b.pprofArgs
 	}
 	if b.lab, err = lab.New(ctx, cfg); err != nil {
 		return err
 	}
-	if err := b.lab.StartAll(ctx); err != nil {
+	if err := b.startNodes(ctx); err != nil {
 		return errors.Join(err, b.lab.Close())
 	}
-	b.addrs = b.lab.Addrs()
-	for _, n := range b.lab.Nodes() {
+	return nil
+}
+
+// startNodes starts the nodes that form the cluster, and waits until they serve.
+func (b *bench) startNodes(ctx context.Context) error {
+	nodes := b.lab.Nodes()[:b.cfg.Nodes]
+	var names []string
+	for _, n := range nodes {
+		if err := b.lab.Start(n.Name); err != nil {
+			return err
+		}
+		names = append(names, n.Name)
+	}
+	ctx, cancel := context.WithTimeout(ctx, stuckAfter)
+	defer cancel()
+	if err := b.lab.WaitReady(ctx, names...); err != nil {
+		return err
+	}
+	b.addrs, b.procs = b.lab.Addrs()[:len(nodes)], nil
+	for _, n := range nodes {
 		pid, err := b.lab.PID(n.Name)
 		if err != nil {
-			return errors.Join(err, b.lab.Close())
+			return err
 		}
 		b.procs = append(b.procs, newProcess(n.Name, n.API, pid))
 	}
 	b.procs = append(b.procs, newProcess("bench", "", os.Getpid()))
 	return nil
 }
+
+// nodes returns the processes of the nodes, without this process.
+func (b *bench) nodes() []*process { return b.procs[:len(b.procs)-1] }
 
 func (b *bench) warn(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(b.report.Warnings, text) {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"flag"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -162,9 +163,8 @@ func TestRefusedConfig(t *testing.T) {
 
 // TestPrint holds the three forms of a report against golden files.
 func TestPrint(t *testing.T) {
-	ms := func(v float64) bench.Millis { return bench.Millis(v * float64(time.Millisecond)) }
 	r := &bench.Report{
-		Machine: bench.Machine{CPUs: 2, Go: "go1.26.0", OS: "linux/amd64", FileSystem: "ext4", LoadBefore: "0.10 0.20 0.30"},
+		Setting: setting(),
 		Limits: []bench.Limit{
 			{Name: "limit=fdatasync/block=4KiB", PerSecond: 4725.4, Bytes: 4096, P50: ms(.19), P99: ms(.51), Max: ms(3)},
 			{Name: "limit=raft/group-commit=true/writers=1024", PerSecond: 119_123, Bytes: 256, P50: ms(8.6), P99: ms(14), Max: ms(20)},
@@ -184,14 +184,33 @@ func TestPrint(t *testing.T) {
 		Warnings:  []string{"the leader changed"},
 		Took:      12 * time.Second,
 	}
-	r.Config.Nodes, r.Config.Payload, r.Config.Duration = 3, 256, 5
-	var text, lines, object bytes.Buffer
-	e := json.NewEncoder(&object)
-	e.SetIndent("", "  ")
-	if err := errors.Join(r.Text(&text), r.Benchstat(&lines), e.Encode(r)); err != nil {
-		t.Fatal(err)
+	golden(t, map[string]func(io.Writer) error{"report.txt": r.Text, "report.bench": r.Benchstat, "report.json": asJSON(r)})
+}
+
+func ms(v float64) bench.Millis { return bench.Millis(v * float64(time.Millisecond)) }
+
+func setting() (s bench.Setting) {
+	s.Machine = bench.Machine{CPUs: 2, Go: "go1.26.0", OS: "linux/amd64", FileSystem: "ext4", LoadBefore: "0.10 0.20 0.30"}
+	s.Config.Nodes, s.Config.Payload, s.Config.Duration = 3, 256, 5
+	return s
+}
+
+func asJSON(v any) func(io.Writer) error {
+	return func(w io.Writer) error {
+		e := json.NewEncoder(w)
+		e.SetIndent("", "  ")
+		return e.Encode(v)
 	}
-	for name, got := range map[string]*bytes.Buffer{"report.txt": &text, "report.bench": &lines, "report.json": &object} {
+}
+
+// golden compares what each function writes with the file of that name in testdata.
+func golden(t *testing.T, files map[string]func(io.Writer) error) {
+	t.Helper()
+	for name, write := range files {
+		var got bytes.Buffer
+		if err := write(&got); err != nil {
+			t.Fatal(err)
+		}
 		path := filepath.Join("testdata", name)
 		if *update {
 			if err := os.WriteFile(path, got.Bytes(), 0o644); err != nil {

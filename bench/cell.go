@@ -2,15 +2,13 @@ package bench
 
 import (
 	"cmp"
-
-	"github.com/HdrHistogram/hdrhistogram-go"
-
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/oklog/ulid/v2"
 
 	"github.com/exonode/exonode/client"
@@ -102,7 +100,9 @@ func (b *bench) measure(ctx context.Context, cells []Cell, comparisons []Compari
 	for _, p := range b.procs {
 		b.report.Processes = append(b.report.Processes, p.use(b.addrs[0]))
 	}
-	return errors.Join(b.heapProfiles(ctx), b.check(ctx, admin))
+	heaps := b.heapProfiles(ctx)
+	b.report.Check, err = b.check(ctx, admin)
+	return errors.Join(heaps, err)
 }
 
 // leaderEvery is the interval for asking the nodes for the leader while there is none.
@@ -138,18 +138,22 @@ func (b *bench) leaderFirst(ctx context.Context, admin *client.Client) error {
 	}
 }
 
-// cell measures one cell.
-func (b *bench) cell(ctx context.Context, c Cell, prefix string) (row Row, err error) {
-	l := &load{
-		cell: c, prefix: prefix, took: hdrhistogram.New(1, time.Minute.Microseconds(), 3), acked: b.acked, some: make(chan struct{}),
-		ev: event{source: b.acked.source, kind: c.kind(), payload: payload(c.Gated, b.cfg.Payload)},
+// cell measures one cell. prefix makes the ids of its events unique.
+func (b *bench) cell(ctx context.Context, c Cell, prefix string) (Row, error) {
+	d, err := b.connect(c)
+	if err != nil {
+		return Row{}, err
 	}
+	return b.drive(ctx, d, c, prefix)
+}
+
+// drive measures one cell with a driver, and closes the driver.
+func (b *bench) drive(ctx context.Context, d *driver, c Cell, prefix string) (row Row, err error) {
+	defer func() { err = errors.Join(err, d.close()) }()
+	l := &load{prefix: prefix, took: hdrhistogram.New(1, time.Minute.Microseconds(), 3), acked: b.acked, some: make(chan struct{})}
 	ctx, l.fail = context.WithCancel(ctx)
 	defer l.fail()
-	stop, err := b.startLoad(ctx, l)
-	if err != nil {
-		return row, err
-	}
+	stop := l.start(ctx, c, d)
 	// The error of a writer says more than the end of ctx that it caused.
 	defer func() { err = cmp.Or(stop(), err) }()
 	if !wait.For(ctx, min(b.cfg.Duration/4, time.Second)) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 )
 
@@ -52,30 +53,29 @@ func (e *LostError) Error() string {
 func lost(format string, args ...any) error { return &LostError{fmt.Sprintf(format, args...)} }
 
 // check compares the contents of the cluster with the acknowledgements.
-func (b *bench) check(ctx context.Context, admin *client.Client) error {
+func (b *bench) check(ctx context.Context, admin *client.Client) (*Check, error) {
 	started := time.Now()
 	c := &Check{Acknowledged: b.acked.count}
-	b.report.Check = c
 	head, err := b.sameHeads(ctx, admin, c)
 	if err != nil {
-		return err
+		return c, err
 	}
 	if err := b.readBack(ctx, admin, c); err != nil {
-		return err
+		return c, err
 	}
 	if c.InChain, err = b.count(ctx, admin, head); err != nil {
-		return err
+		return c, err
 	}
 	if c.InChain != c.Acknowledged {
-		return lost("%d events were acknowledged, but the chain contains %d", c.Acknowledged, c.InChain)
+		return c, lost("%d events were acknowledged, but the chain contains %d", c.Acknowledged, c.InChain)
 	}
 	if b.lab != nil {
 		if c.Verified, err = b.verify(ctx); err != nil {
-			return err
+			return c, err
 		}
 	}
 	c.Seconds = time.Since(started).Seconds()
-	return nil
+	return c, nil
 }
 
 // sameHeads waits until every node has caught up with the leader. Then it compares the hash of the
@@ -164,7 +164,7 @@ func (b *bench) verify(ctx context.Context) (string, error) {
 	}
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, b.cfg.Binary, "verify", "--data", b.lab.DataDir(name), "--output", "json")
-	cmd.Stderr = &stderr
+	cmd.Env, cmd.Stderr = lab.Environment(), &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		return "", lost("verify the chain of %s: %v\n%s%s", name, err, out, stderr.Bytes())

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 )
 
@@ -82,7 +83,7 @@ func (b *bench) compare(ctx context.Context, admin *client.Client, c Comparison)
 			environment, args = "production", []string{"--no-checkpoints"}
 		}
 		beside := &bench{cfg: b.cfg, report: b.report, ports: b.ports}
-		if err := beside.start(ctx, filepath.Join(b.dir, "beside"), environment, args...); err != nil {
+		if err := beside.start(ctx, lab.Config{Dir: filepath.Join(b.dir, "beside"), Environment: environment, Args: args}); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, beside.lab.Close(), os.RemoveAll(beside.dir)) }()
@@ -140,7 +141,7 @@ func medians(rows []Row) Side {
 	}
 }
 
-func median(rows []Row, of func(Row) float64) float64 {
+func median[T any](rows []T, of func(T) float64) float64 {
 	var values []float64
 	for _, r := range rows {
 		values = append(values, of(r))

@@ -2,7 +2,6 @@ package bench
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 	"sync"
@@ -10,15 +9,10 @@ import (
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
-
-	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/client"
 )
 
 // load is the state that the writers of a cell share.
 type load struct {
-	cell   Cell
-	ev     event
 	prefix string // of the ids
 
 	// measuring is set while completed events count. stop ends the writers.
@@ -101,61 +95,47 @@ func (l *load) write(ctx context.Context, submit submitter, w int) error {
 	return nil
 }
 
-// streamWindow is the number of unanswered events on a stream, the default of Pump.
-const streamWindow = 4096
+// StreamWindow is the number of unanswered events on a stream, the default of Pump.
+const StreamWindow = 4096
 
 // pump submits events on one stream until stop is set. Latency is measured from when the stream
 // takes an event.
-func (l *load) pump(ctx context.Context, c *client.Client, w int) error {
+func (l *load) pump(ctx context.Context, stream streamer, w int) error {
 	mine := tally{load: l, latencies: make([]int64, 0, tallySize)}
 	defer mine.flush(true)
-	// The stream can have taken streamWindow events without an answer, and a few more that are on
-	// their way through Pump.
-	var taken [2 * streamWindow]atomic.Int64
+	// The stream can have taken StreamWindow events without an answer, and a few more that are on
+	// their way through the client.
+	var taken [2 * StreamWindow]atomic.Int64
 	id := append([]byte(l.prefix), strconv.Itoa(w)...)
 	id = append(id, '-')
-	events := func(yield func(chain.Event, error) bool) {
+	ids := func(yield func(string) bool) {
 		for n := 0; !l.stop.Load(); n++ {
 			taken[n%len(taken)].Store(time.Now().UnixNano())
-			if !yield(chain.Event{ID: string(strconv.AppendInt(id, int64(n), 10)), Kind: l.ev.kind, Payload: l.ev.payload}, nil) {
+			if !yield(string(strconv.AppendInt(id, int64(n), 10))) {
 				return
 			}
 		}
 	}
-	_, err := c.Pump(ctx, events, client.PumpOptions{Window: streamWindow, Acked: func(index uint64, ack client.Ack, err error) error {
-		if err != nil {
-			return fmt.Errorf("stream %d, event %d: %w", w, index, err)
-		}
-		mine.count(receipt{ack.Key.ID, ack.Sequence, ack.Hash}, true, time.Duration(time.Now().UnixNano()-taken[index%uint64(len(taken))].Load()))
-		return nil
-	}})
-	return err
+	err := stream(ctx, w, ids, func(r receipt) {
+		mine.count(r, true, time.Duration(time.Now().UnixNano()-taken[mine.n%uint64(len(taken))].Load()))
+	})
+	if err != nil {
+		return fmt.Errorf("stream %d, event %d: %w", w, mine.n, err)
+	}
+	return nil
 }
 
-// startLoad starts the writers of a cell. The first one that fails ends the cell. stop ends them, and
-// closes their connections; it may be called twice.
-func (b *bench) startLoad(ctx context.Context, l *load) (stop func() error, err error) {
-	var conns connections
-	var write func(w int) error
-	if l.cell.Client == GoStream {
-		clients := make([]*client.Client, l.cell.Writers)
-		for w := range clients {
-			if clients[w], err = conns.client(b.addrs[w%len(b.addrs):][:1], b.cfg.TLS, l.ev, false); err != nil {
-				return nil, errors.Join(err, conns.close())
-			}
-		}
-		write = func(w int) error { return l.pump(ctx, clients[w], w) }
-	} else {
-		submit, err := b.submitter(&conns, l.cell, l.ev)
-		if err != nil {
-			return nil, err
-		}
-		write = func(w int) error { return l.write(ctx, submit, w) }
+// start starts the writers of a cell. The first one that fails ends the cell. stop ends them; it may
+// be called twice.
+func (l *load) start(ctx context.Context, c Cell, d *driver) (stop func() error) {
+	write := func(w int) error { return l.write(ctx, d.submit, w) }
+	if c.Client == GoStream {
+		write = func(w int) error { return l.pump(ctx, d.stream, w) }
 	}
 	var writers sync.WaitGroup
 	var first sync.Once
 	var failure error
-	for w := range l.cell.Writers {
+	for w := range c.Writers {
 		writers.Go(func() {
 			if err := write(w); err != nil {
 				first.Do(func() { failure = err })
@@ -166,6 +146,6 @@ func (b *bench) startLoad(ctx context.Context, l *load) (stop func() error, err 
 	return sync.OnceValue(func() error {
 		l.stop.Store(true)
 		writers.Wait()
-		return errors.Join(failure, conns.close())
-	}), nil
+		return failure
+	})
 }

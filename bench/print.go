@@ -15,11 +15,8 @@ import (
 
 // Text writes the report as tables.
 func (r *Report) Text(w io.Writer) error {
-	var text bytes.Buffer
-	p := printer{tabwriter.NewWriter(&text, 0, 0, 2, ' ', tabwriter.AlignRight)}
-	p.line("%d nodes, payloads of %d bytes, %g s per cell; %d CPUs, %s, %s, file system %s; load before %s, after %s",
-		r.Config.Nodes, r.Config.Payload, r.Config.Duration, r.Machine.CPUs, r.Machine.OS, r.Machine.Go,
-		orDash(r.Machine.FileSystem), orDash(r.Machine.LoadBefore), orDash(r.Machine.LoadAfter))
+	p := newPrinter()
+	p.line("%s", r.summary(fmt.Sprintf("%g s per cell", r.Config.Duration)))
 	if len(r.Limits) > 0 {
 		p.line("\nThe machine's limits, measured in this run:\n")
 		p.row("limit", "per second", "MB/s", "p50 ms", "p99 ms", "")
@@ -53,23 +50,49 @@ func (r *Report) Text(w io.Writer) error {
 			p.row(u.Name, role, fmt.Sprintf("%.1f", u.CPUSeconds), megabytes(u.Resident), megabytes(u.Peak), megabytes(u.Written), "")
 		}
 	}
-	if c := r.Check; c != nil {
-		p.line("\nChecked: %d events acknowledged, %d in the chain; %d read back by id; %d nodes with the same head of %d entries.",
-			c.Acknowledged, c.InChain, c.ReadBack, c.Heads, c.Size)
-		if c.Verified != "" {
-			p.line("Verified: %s", c.Verified)
-		}
-	}
-	for _, text := range r.Warnings {
-		p.line("Warning: %s", text)
-	}
-	_ = p.Flush()
-	_, err := text.WriteTo(w)
-	return err
+	p.check("", r.Check)
+	return p.finish(w, r.Warnings)
+}
+
+// summary returns the setting as one line, with a phrase about the method.
+func (s *Setting) summary(method string) string {
+	m := &s.Machine
+	return fmt.Sprintf("%d nodes, payloads of %d bytes, %s; %d CPUs, %s, %s, file system %s; load before %s, after %s",
+		s.Config.Nodes, s.Config.Payload, method, m.CPUs, m.OS, m.Go, orDash(m.FileSystem), orDash(m.LoadBefore), orDash(m.LoadAfter))
 }
 
 // printer writes lines and rows to memory, which never fails.
-type printer struct{ *tabwriter.Writer }
+type printer struct {
+	*tabwriter.Writer
+	text *bytes.Buffer
+}
+
+func newPrinter() printer {
+	text := new(bytes.Buffer)
+	return printer{tabwriter.NewWriter(text, 0, 0, 2, ' ', tabwriter.AlignRight), text}
+}
+
+// check describes a check, unless it is nil. of names its cluster if there are several.
+func (p printer) check(of string, c *Check) {
+	if c == nil {
+		return
+	}
+	p.line("\nChecked%s: %d events acknowledged, %d in the chain; %d read back by id; %d nodes with the same head of %d entries.",
+		of, c.Acknowledged, c.InChain, c.ReadBack, c.Heads, c.Size)
+	if c.Verified != "" {
+		p.line("Verified: %s", c.Verified)
+	}
+}
+
+// finish adds the warnings, and writes everything to w.
+func (p printer) finish(w io.Writer, warnings []string) error {
+	for _, text := range warnings {
+		p.line("Warning: %s", text)
+	}
+	_ = p.Flush()
+	_, err := p.text.WriteTo(w)
+	return err
+}
 
 func (p printer) line(format string, args ...any) {
 	_ = p.Flush() // a line ends the table above it
@@ -78,12 +101,16 @@ func (p printer) line(format string, args ...any) {
 
 func (p printer) row(columns ...string) { fmt.Fprintln(p, strings.Join(columns, "\t")) }
 
-func (row Row) cells() []string {
+func (c Cell) columns() []string {
 	gate := "no"
-	if row.Gated {
+	if c.Gated {
 		gate = "yes"
 	}
-	out := []string{string(row.Client), string(row.Target), gate, fmt.Sprint(row.Writers), number(row.PerSecond), row.P50.text(), row.P99.text(), row.Max.text()}
+	return []string{string(c.Client), string(c.Target), gate, fmt.Sprint(c.Writers)}
+}
+
+func (row Row) cells() []string {
+	out := append(row.columns(), number(row.PerSecond), row.P50.text(), row.P99.text(), row.Max.text())
 	if row.CPU == nil {
 		return append(out, "-", "-", "-", "")
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"net/http"
 	"strings"
 
@@ -48,6 +49,17 @@ func (c Cell) kind() string {
 // the writer. It is safe for concurrent use.
 type submitter func(ctx context.Context, w int, id string) (receipt, error)
 
+// streamer submits the payload once per id, with up to StreamWindow unanswered events. It calls acked
+// for each event, in order. w is the number of the stream.
+type streamer func(ctx context.Context, w int, ids iter.Seq[string], acked func(receipt)) error
+
+// driver connects the writers of a cell to a cluster. Cells of GoStream use stream, and others submit.
+type driver struct {
+	submit submitter
+	stream streamer
+	close  func() error
+}
+
 // receipt is the content of an acknowledgement.
 type receipt struct {
 	id       string
@@ -87,6 +99,51 @@ func (c *connections) close() (err error) {
 	for _, cl := range c.clients {
 		err = errors.Join(err, cl.Close())
 	}
+	return err
+}
+
+// connect returns the driver for a cell. The caller must close it.
+func (b *bench) connect(c Cell) (d *driver, err error) {
+	conns := new(connections)
+	ev := event{source: b.acked.source, kind: c.kind(), payload: payload(c.Gated, b.cfg.Payload)}
+	d = &driver{close: conns.close}
+	if c.Client == GoStream {
+		d.stream, err = b.streamer(conns, c, ev)
+	} else {
+		d.submit, err = b.submitter(conns, c, ev)
+	}
+	if err != nil {
+		return nil, errors.Join(err, conns.close())
+	}
+	return d, nil
+}
+
+func (b *bench) streamer(conns *connections, c Cell, ev event) (_ streamer, err error) {
+	clients := make([]*client.Client, c.Writers)
+	for w := range clients {
+		if clients[w], err = conns.client(b.addrs[w%len(b.addrs):][:1], b.cfg.TLS, ev, false); err != nil {
+			return nil, err
+		}
+	}
+	return func(ctx context.Context, w int, ids iter.Seq[string], acked func(receipt)) error {
+		return pump(ctx, clients[w], acked, func(yield func(chain.Event, error) bool) {
+			for id := range ids {
+				if !yield(chain.Event{ID: id, Kind: ev.kind, Payload: ev.payload}, nil) {
+					return
+				}
+			}
+		})
+	}, nil
+}
+
+// pump submits events on one stream, and stops at the first failure.
+func pump(ctx context.Context, c *client.Client, acked func(receipt), events iter.Seq2[chain.Event, error]) error {
+	_, err := c.Pump(ctx, events, client.PumpOptions{Window: StreamWindow, Acked: func(_ uint64, ack client.Ack, err error) error {
+		if err == nil {
+			acked(receipt{ack.Key.ID, ack.Sequence, ack.Hash})
+		}
+		return err
+	}})
 	return err
 }
 

@@ -2,11 +2,16 @@ package bench
 
 import (
 	"bytes"
+	"context"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/exonode/exonode/internal/wait"
 )
 
 // ProcessUse is the resource usage of a process until the end of the cells. A node's usage counts
@@ -62,6 +67,41 @@ func (p *process) cpu() time.Duration {
 	return time.Duration(user+system) * time.Second / ticksPerSecond
 }
 
+// cpuOf returns the processor time that the processes have used together.
+func cpuOf(procs []*process) (sum time.Duration) {
+	for _, p := range procs {
+		sum += p.cpu()
+	}
+	return sum
+}
+
+// A cluster is idle if it uses at most idleCPU within idleEvery.
+const (
+	idleEvery    = 250 * time.Millisecond
+	idleCPU      = 20 * time.Millisecond
+	idlePatience = time.Minute
+)
+
+// awaitIdle waits until a cluster has finished its background work, such as indexing and compaction.
+func (b *bench) awaitIdle(ctx context.Context, name string, nodes []*process) error {
+	for range idlePatience / idleEvery {
+		before := cpuOf(nodes)
+		if !wait.For(ctx, idleEvery) {
+			return ctx.Err()
+		}
+		if cpuOf(nodes)-before <= idleCPU {
+			return nil
+		}
+	}
+	b.warn("%s was still busy %v after its last event", name, idlePatience)
+	return nil
+}
+
+// microsPer returns a time per event, in microseconds.
+func microsPer(d time.Duration, events uint64) float64 {
+	return float64(d.Microseconds()) / float64(events)
+}
+
 func (p *process) use(leader string) ProcessUse {
 	status, io := procFile(p.pid, "status"), procFile(p.pid, "io")
 	return ProcessUse{
@@ -81,7 +121,7 @@ func procFile(pid int, name string) map[string]uint64 {
 		key, rest, _ := strings.Cut(line, ":")
 		if value := strings.Fields(rest); len(value) > 0 {
 			if n, err := strconv.ParseUint(value[0], 10, 64); err == nil {
-				out[key] = n
+				out[strings.TrimSpace(key)] = n
 			}
 		}
 	}
@@ -117,4 +157,18 @@ func fileSystem(dir string) string {
 		}
 	}
 	return kind
+}
+
+// loopbackBytes returns how many bytes all programs have sent over loopback, or 0 if that is unknown.
+func loopbackBytes() uint64 { return procFile(os.Getpid(), "net/dev")["lo"] }
+
+// fileBytes returns the total size of the files below a directory. It skips files that disappear meanwhile.
+func fileBytes(dir string) (sum uint64) {
+	_ = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil && info.Mode().IsRegular() {
+			sum += uint64(info.Size())
+		}
+		return nil
+	})
+	return sum
 }

@@ -530,7 +530,7 @@ var kinds = [...]Kind{
 		{Name: "cosign_key", Type: TypeString, Optional: true},
 		{Name: "mldsa_key", Type: TypeString, Optional: true},
 	}},
-	{Name: KindClusterPeerKeys, Subsystem: "cluster", Item: "H-9", SchemaVersion: 2, Fields: []Field{
+	{Name: KindClusterPeerKeys, Subsystem: "cluster", Item: "H-9", SchemaVersion: 3, Fields: []Field{
 		{Name: "node_id", Type: TypeString},
 		{Name: "cosign_key", Type: TypeString},
 		{Name: "cosign_proof", Type: TypeString},
@@ -538,6 +538,7 @@ var kinds = [...]Kind{
 		{Name: "mldsa_proof", Type: TypeString, Optional: true},
 		{Name: "tls_key", Type: TypeString, Optional: true},
 		{Name: "tls_proof", Type: TypeString, Optional: true},
+		{Name: "tls_succession", Type: TypeString, Optional: true},
 	}},
 	{Name: KindClusterPeerRemove, Subsystem: "cluster", Item: "H-9", Gate: GateMeshDisconnect, SchemaVersion: 1, Fields: []Field{
 		{Name: "node_id", Type: TypeString},

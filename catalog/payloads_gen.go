@@ -472,13 +472,14 @@ type ClusterPeerAdd struct {
 
 // ClusterPeerKeys is the payload of kind cluster.peer.keys.
 type ClusterPeerKeys struct {
-	NodeID      string `json:"node_id"`
-	CosignKey   string `json:"cosign_key"`
-	CosignProof string `json:"cosign_proof"`
-	MLDSAKey    string `json:"mldsa_key,omitempty"`
-	MLDSAProof  string `json:"mldsa_proof,omitempty"`
-	TLSKey      string `json:"tls_key,omitempty"`
-	TLSProof    string `json:"tls_proof,omitempty"`
+	NodeID        string `json:"node_id"`
+	CosignKey     string `json:"cosign_key"`
+	CosignProof   string `json:"cosign_proof"`
+	MLDSAKey      string `json:"mldsa_key,omitempty"`
+	MLDSAProof    string `json:"mldsa_proof,omitempty"`
+	TLSKey        string `json:"tls_key,omitempty"`
+	TLSProof      string `json:"tls_proof,omitempty"`
+	TLSSuccession string `json:"tls_succession,omitempty"`
 }
 
 // ClusterPeerRemove is the payload of kind cluster.peer.remove.

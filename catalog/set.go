@@ -45,11 +45,12 @@ var (
 
 // Addition is a kind that a chain registered.
 type Addition struct {
+	// Kind is a kind's name, or a pattern such as "order.*". See Covering.
 	Kind string
 	// Gate is the gate that the kind passes, or passed until it was retired. "" means none.
 	Gate string
-	// Version is the schema's version. It starts at 1 and increases each time the
-	// kind is registered.
+	// Version is the schema's version. It starts at 1, or after that of the pattern that covered
+	// the kind, and increases each time the kind is registered.
 	Version uint64
 	// Retired kinds are unknown until they are registered again.
 	Retired bool
@@ -110,11 +111,10 @@ func (s Set) Register(kind, gate string, schema []byte) (Set, error) {
 	if err := checkAddition(kind, gate, schema); err != nil {
 		return s, err
 	}
-	a := &addition{Addition: Addition{Kind: kind, Gate: gate, Version: 1, Schema: schema}}
+	a := &addition{Addition: Addition{Kind: kind, Gate: gate, Version: s.Version(kind) + 1, Schema: schema}}
 	i, found := s.find(kind)
 	list := slices.Clone(s.additions)
 	if found {
-		a.Version = list[i].Version + 1
 		list[i] = a
 	} else {
 		list = slices.Insert(list, i, a)
@@ -145,9 +145,8 @@ func (s Set) Retire(kind string) (Set, error) {
 
 // Lookup returns a kind by its name. It returns false if the kind is unknown or retired.
 func (s Set) Lookup(kind string) (Kind, bool) {
-	if i, found := s.find(kind); found {
-		a := s.additions[i]
-		return a.asKind(), !a.Retired
+	if a := s.resolve(kind); a != nil {
+		return a.asKind(kind), !a.Retired
 	}
 	return Lookup(kind)
 }
@@ -155,20 +154,29 @@ func (s Set) Lookup(kind string) (Kind, bool) {
 // GateOf returns the gate that events of a kind pass, or passed until it was
 // retired. "" means none.
 func (s Set) GateOf(kind string) string {
-	if i, found := s.find(kind); found {
-		return s.additions[i].Gate
+	if a := s.resolve(kind); a != nil {
+		return a.Gate
 	}
 	k, _ := Lookup(kind)
 	return k.Gate
 }
 
-// Retired reports whether a kind was registered and then retired.
-func (s Set) Retired(kind string) bool {
-	i, found := s.find(kind)
-	return found && s.additions[i].Retired
+// Version returns the version of the registration that covers a kind, even if it is retired, or 0.
+// The next registration has a higher one, so a kind and a version always name one schema.
+func (s Set) Version(kind string) uint64 {
+	if a := s.resolve(kind); a != nil {
+		return a.Version
+	}
+	return 0
 }
 
-// Kinds returns every kind that events can have, sorted by name.
+// Retired reports whether a kind was registered and then retired.
+func (s Set) Retired(kind string) bool {
+	a := s.resolve(kind)
+	return a != nil && a.Retired
+}
+
+// Kinds returns every kind that events can have, and the registered patterns, sorted by name.
 func (s Set) Kinds() []Kind {
 	var list []Kind
 	for _, k := range kinds {
@@ -178,7 +186,7 @@ func (s Set) Kinds() []Kind {
 	}
 	for _, a := range s.additions {
 		if !a.Retired {
-			list = append(list, a.asKind())
+			list = append(list, a.asKind(a.Kind))
 		}
 	}
 	slices.SortFunc(list, func(a, b Kind) int { return strings.Compare(a.Name, b.Name) })
@@ -188,17 +196,31 @@ func (s Set) Kinds() []Kind {
 // Validate checks an event's payload. The error is a *FieldError, or wraps
 // ErrUnknownKind or ErrRetiredKind.
 func (s Set) Validate(kind, contentType string, payload []byte) error {
-	if i, found := s.find(kind); found {
-		if s.additions[i].Retired {
+	if a := s.resolve(kind); a != nil {
+		if a.Retired {
 			return fmt.Errorf("catalog: %w: %q", ErrRetiredKind, kind)
 		}
-		return s.additions[i].validate(contentType, payload)
+		return a.validate(contentType, payload)
 	}
 	i, ok := findKind(kind)
 	if !ok {
 		return fmt.Errorf("catalog: %w: %q", ErrUnknownKind, kind)
 	}
 	return kinds[i].Validate(contentType, payload)
+}
+
+// resolve returns the most specific addition that covers a kind or a pattern, or nil. A retired one
+// counts too, so that retiring a kind doesn't move it to the gate of a wider pattern.
+func (s Set) resolve(kind string) *addition {
+	if len(s.additions) == 0 {
+		return nil
+	}
+	for name := range Covering(kind) {
+		if i, found := s.find(name); found {
+			return s.additions[i]
+		}
+	}
+	return nil
 }
 
 func (s Set) find(kind string) (int, bool) {
@@ -221,18 +243,18 @@ func (s Set) checkSize() error {
 	return nil
 }
 
-func (a *addition) asKind() Kind {
+func (a *addition) asKind(name string) Kind {
 	if a.Retired {
 		return Kind{}
 	}
-	return Kind{Name: a.Kind, Gate: a.Gate, SchemaVersion: a.Version, Schema: a.Schema}
+	return Kind{Name: name, Gate: a.Gate, SchemaVersion: a.Version, Schema: a.Schema}
 }
 
 // checkAddition checks the form of an addition. Apart from the total size, replicas
 // check nothing else.
 func checkAddition(kind, gate string, schema []byte) error {
 	switch {
-	case !ValidName(kind):
+	case !ValidName(kind) && !ValidPattern(kind):
 		return fmt.Errorf("catalog: kind %q: %w", kind, ErrBadName)
 	case Reserved(kind):
 		return fmt.Errorf("catalog: kind %q: %w", kind, ErrReservedKind)
@@ -254,12 +276,14 @@ func (s Set) CheckRegister(kind, gate string, schema []byte) error {
 	_, registered := s.find(kind)
 	_, builtIn := Lookup(kind)
 	switch {
-	case !ValidName(kind):
+	case !ValidName(kind) && !ValidPattern(kind):
 		return wrong("kind", "lower-case dotted words, at most 128 bytes", "another form")
 	case Reserved(kind):
 		return wrong("kind", "a name outside chain.* and governance.*", "a reserved one")
 	case builtIn && !registered:
 		return wrong("kind", "a name that is free", "a built-in kind")
+	case BuiltInUnder(kind) != "" && !registered:
+		return wrong("kind", "a pattern without built-in kinds", "one that includes "+BuiltInUnder(kind))
 	}
 	if _, ok := LookupGate(gate); gate != "" && !ok {
 		return wrong("gate", "a gate of the catalog, or the empty string", "an unknown one")

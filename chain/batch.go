@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/exonode/exonode/internal/lanes"
 )
 
 // batchBytes limits the size of a batch, unless a single entry is larger. entryBytes is the space
@@ -182,10 +184,16 @@ func (p *pipeline) work() {
 func (b *batch) check() {
 	b.leaves = b.leaves[:0]
 	text := b.text()
+	var hashes entryHashes
 	for i := range b.entries[:b.n] {
+		lane := i % lanes.Width
+		if lane == 0 {
+			hashes.compute(b.entries[i:min(i+lanes.Width, b.n)])
+		}
 		e := &b.entries[i]
 		size := len(e.Record.Header)
-		b.bad[i] = b.checkEntry(e, i, text[:size])
+		e.Hash = hashes.headers[lane]
+		b.bad[i] = b.checkEntry(e, i, text[:size], hashes.envelopes[lane])
 		text = text[size:]
 		leaf := LeafHash(e.Record.Header)
 		b.leaves = append(b.leaves, leaf[:]...)
@@ -193,6 +201,18 @@ func (b *batch) check() {
 	if b.n == TileWidth {
 		b.perfect, b.root = true, perfectRoot(b.leaves)
 	}
+}
+
+// entryHashes are the hashes of entries that are hashed together.
+type entryHashes struct{ headers, envelopes [lanes.Width][32]byte }
+
+func (h *entryHashes) compute(entries []Entry) {
+	var headers, envelopes [lanes.Width][]byte
+	for i := range entries {
+		headers[i], envelopes[i] = entries[i].Record.Header, entries[i].Record.Envelope
+	}
+	headerHasher.SumAll(h.headers[:], headers[:len(entries)])
+	envelopeHasher.SumAll(h.envelopes[:], envelopes[:len(entries)])
 }
 
 // text returns a copy of all headers in one string. The decoded texts are parts of it, which saves
@@ -211,19 +231,18 @@ func (b *batch) text() string {
 }
 
 // checkEntry decodes an entry and checks its envelopes against the header. text is a copy of the
-// header.
-func (b *batch) checkEntry(e *Entry, i int, text string) *BadEntryError {
+// header, and envelope the hash of the record's envelope.
+func (b *batch) checkEntry(e *Entry, i int, text string, envelope Hash) *BadEntryError {
 	bad := func(part Part, err error) *BadEntryError {
 		return &BadEntryError{Sequence: e.Record.Sequence, Part: part, Err: err}
 	}
 	e.Envelope, e.Beside = nil, nil
-	e.Hash = HeaderHash(e.Record.Header)
 	if err := e.Header.decode(e.Record.Header, text); err != nil {
 		return bad(PartHeader, err)
 	}
 	h := &e.Header
 	if e.Record.Envelope != nil {
-		if EnvelopeHash(e.Record.Envelope) != h.Envelope.Hash {
+		if envelope != h.Envelope.Hash {
 			return bad(PartEnvelope, errors.New("does not match the hash in the header"))
 		}
 		e.Envelope = &b.envelopes[i]

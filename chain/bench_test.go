@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/lanes"
 )
 
 func BenchmarkHeaderEncode(b *testing.B) {
@@ -107,13 +108,17 @@ func BenchmarkVerify(b *testing.B) {
 // without: two BLAKE3 and two SHA-256 hashes for each entry.
 func BenchmarkVerifyLimit(b *testing.B) {
 	src := newTestChain(b, benchEntries)
+	var inputs [][]byte
+	for _, r := range src.records {
+		inputs = append(inputs, r.Header, r.Envelope)
+	}
+	hasher, sums := lanes.DeriveKey(chain.ContextHeader), make([][32]byte, len(inputs))
 	b.ResetTimer()
 	start := cpuTime()
 	var node chain.Hash
 	for b.Loop() {
+		hasher.SumAll(sums, inputs)
 		for i := range src.records {
-			chain.HeaderHash(src.records[i].Header)
-			chain.EnvelopeHash(src.records[i].Envelope)
 			node = chain.NodeHash(node, chain.LeafHash(src.records[i].Header))
 		}
 	}

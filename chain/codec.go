@@ -148,5 +148,5 @@ func (k Key) Hash() Hash {
 	b = cbor.AppendText(b, k.Workspace)
 	b = cbor.AppendText(b, k.Source)
 	b = cbor.AppendText(b, k.ID)
-	return keyHasher.sum(b)
+	return keyHasher.Sum(b)
 }

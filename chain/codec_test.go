@@ -339,9 +339,24 @@ func TestSealProperties(t *testing.T) {
 		if rapid.Bool().Draw(t, "salted") {
 			e.Salt = &[32]byte{2}
 		}
+		if rapid.Bool().Draw(t, "gated") {
+			in.Verdict, in.Credential = typicalHeader().Verdict, "token:1"
+			in.Verdict.Declared = e.DeclaredEffect
+		}
+		if rapid.Bool().Draw(t, "ordinary") {
+			e.Causes, e.ClientKeyID, e.ClientSignature = nil, "", nil
+		}
 		s, err := chain.Seal(&in)
 		if err != nil {
 			t.Fatal(err)
+		}
+		parsed, ordinary := chain.OutlineHeader(s.Header)
+		if o, ok := s.Layout.Outline(s.Header); ok != ordinary || !cmp.Equal(o, parsed) {
+			t.Fatalf("the layout gives %+v (%t), the header %+v (%t)", o, ok, parsed, ordinary)
+		}
+		var filled, read chain.Marks
+		if err := errors.Join(filled.Fill(s.Header, &s.Layout), read.Read(s.Header)); err != nil || !cmp.Equal(filled, read) {
+			t.Fatalf("the layout gives the marks %+v, the header %+v (%v)", filled, read, err)
 		}
 		h, err := chain.DecodeHeader(s.Header)
 		if err != nil {
@@ -372,6 +387,41 @@ func TestSealProperties(t *testing.T) {
 			t.Fatal(diff)
 		}
 	})
+}
+
+// TestWrap checks that Wrap changes nothing about an entry or an error, even if Seal gets the envelope
+// of another event.
+func TestWrap(t *testing.T) {
+	var events []*chain.Event
+	for i := range 70 {
+		e := &chain.Event{Workspace: "w", Source: "s", ID: "1", Kind: "a.b", Payload: bytes.Repeat([]byte{byte(i)}, i*17), Salt: &[32]byte{byte(i)}}
+		switch i % 9 {
+		case 1:
+			e.Salt = nil
+		case 2:
+			e.ClientKeyID, e.ClientSignature = "key", make([]byte, chain.SignatureSize)
+		case 3:
+			e.ClientSignature = []byte("too short")
+		case 4:
+			e = nil
+		}
+		events = append(events, e)
+	}
+	wrapped := make([]chain.Wrapped, len(events))
+	chain.Wrap(wrapped, events)
+	for i, e := range events {
+		if e == nil {
+			continue
+		}
+		in := chain.SealInput{ChainID: testID, Stamp: 1, Event: e, Principal: "p", Salt: [32]byte{0xff}}
+		want, wantErr := chain.Seal(&in)
+		for _, in.Wrapped = range []*chain.Wrapped{&wrapped[i], &wrapped[(i+1)%len(events)]} {
+			got, err := chain.Seal(&in)
+			if !cmp.Equal(got.Record, want.Record) || got.Head != want.Head || (err == nil) != (wantErr == nil) {
+				t.Errorf("event %d: %+v (%v), want %+v (%v)", i, got, err, want, wantErr)
+			}
+		}
+	}
 }
 
 func TestDecodeAllocations(t *testing.T) {

@@ -21,7 +21,7 @@ func EventDigest(id ID, epoch uint64, e *Event) (Hash, error) {
 	if e.Salt == nil {
 		return Hash{}, ErrNoSalt
 	}
-	return digestHasher.sum(digestInput(id, epoch, e)), nil
+	return digestHasher.Sum(digestInput(id, epoch, e)), nil
 }
 
 // digestInput returns the map that EventDigest hashes.

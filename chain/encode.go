@@ -1,6 +1,7 @@
 package chain
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -9,12 +10,15 @@ import (
 
 // AppendBinary appends the encoded header to b. If a field is invalid, it returns b unchanged and a
 // [*FieldError].
-func (h *Header) AppendBinary(b []byte) ([]byte, error) {
+func (h *Header) AppendBinary(b []byte) ([]byte, error) { return h.encode(b, new(Layout)) }
+
+// encode is like AppendBinary. If b is empty, it sets l to the header's layout.
+func (h *Header) encode(b []byte, l *Layout) ([]byte, error) {
 	if err := h.Validate(); err != nil {
 		return b, fmt.Errorf("chain: encode header: %w", err)
 	}
 	start := len(b)
-	out := h.append(b)
+	out := h.append(b, l)
 	if n := len(out) - start; n > MaxHeaderSize {
 		// This is unreachable as long as the limits of all fields add up to less.
 		err := &FieldError{Field: "header", Reason: TooLong, Got: uint64(n), Limit: MaxHeaderSize}
@@ -26,7 +30,8 @@ func (h *Header) AppendBinary(b []byte) ([]byte, error) {
 // MarshalBinary implements encoding.BinaryMarshaler.
 func (h *Header) MarshalBinary() ([]byte, error) { return h.AppendBinary(nil) }
 
-func (h *Header) append(b []byte) []byte {
+func (h *Header) append(b []byte, l *Layout) []byte {
+	*l = Layout{time: h.Time, eventTime: cmp.Or(h.ClientTime, h.Time), known: len(h.Causes) == 0 && h.ClientKeyID == "" && h.RaftIndex == 0}
 	b = cbor.AppendMap(b, h.pairs())
 	b = cbor.AppendUint(append(b, 0), h.Version)
 	b = cbor.AppendBytes(append(b, 1), h.ChainID[:])
@@ -35,17 +40,27 @@ func (h *Header) append(b []byte) []byte {
 	b = cbor.AppendBytes(append(b, 4), h.Previous[:])
 	b = cbor.AppendUint(append(b, 5), uint64(h.Time))
 	b = cbor.AppendText(append(b, 6), h.Workspace)
+	l.workspace = last(b, len(h.Workspace))
 	b = cbor.AppendText(append(b, 7), h.Source)
+	l.source = last(b, len(h.Source))
 	b = cbor.AppendText(append(b, 8), h.ID)
+	l.id = last(b, len(h.ID))
 	b = cbor.AppendText(append(b, 9), h.Kind)
+	l.kind = last(b, len(h.Kind))
 	b = appendOptionalUint(b, 10, h.SchemaVersion)
 	b = appendOptionalText(b, 11, h.Subject)
+	l.subject = last(b, len(h.Subject))
 	b = cbor.AppendText(append(b, 12), h.Principal)
+	l.principal = last(b, len(h.Principal))
 	b = appendOptionalText(b, 13, h.Credential)
+	l.credential = last(b, len(h.Credential))
 	b = appendOptionalText(b, 14, h.OnBehalfOf)
+	l.onBehalfOf = last(b, len(h.OnBehalfOf))
 	b = h.Envelope.append(append(b, 15))
 	if h.Verdict != nil {
+		at := len(b) + 1
 		b = h.Verdict.append(append(b, 16))
+		l.verdict, l.decision, l.declared = last(b, len(b)-at), h.Verdict.Decision, h.Verdict.Declared != nil
 	}
 	if len(h.Causes) > 0 {
 		b = appendUints(append(b, 17), h.Causes)
@@ -159,8 +174,11 @@ func (e *Envelope) AppendBinary(b []byte) ([]byte, error) {
 
 // MarshalBinary implements encoding.BinaryMarshaler.
 func (e *Envelope) MarshalBinary() ([]byte, error) {
-	return e.AppendBinary(make([]byte, 0, len(e.Payload)+len(e.ClientSignature)+64))
+	return e.AppendBinary(make([]byte, 0, len(e.Payload)+len(e.ClientSignature)+envelopeOverhead))
 }
+
+// envelopeOverhead is the most that an encoded envelope has besides its payload and signature.
+const envelopeOverhead = 1 + (1 + 9) + (1 + 2 + SaltSize) + (1 + 2)
 
 // appendExtensions appends valid extensions as a CBOR map. CBOR sorts shorter keys first, whereas
 // exts is sorted by name.

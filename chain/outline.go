@@ -40,8 +40,9 @@ func OutlineHeader(header []byte) (o Outline, ok bool) {
 			o.OnBehalfOf = r.TextBytes()
 		case 16:
 			at := r.Offset()
-			o.Declared = declared(&r)
+			r.Skip()
 			o.Verdict = header[at:r.Offset():r.Offset()]
+			o.Declared = declared(o.Verdict)
 		case 17, 22, 25:
 			return Outline{}, false
 		default:
@@ -51,9 +52,10 @@ func OutlineHeader(header []byte) (o Outline, ok bool) {
 	return o, r.Done() == nil && len(o.Kind) > 0
 }
 
-// declared skips a verdict, and returns its declared effect.
-func declared(r *cbor.Reader) (e *Effect) {
-	for m := openMap(r, 0); m.next(); {
+// declared returns the declared effect in an encoded verdict, or nil.
+func declared(verdict []byte) (e *Effect) {
+	r := cbor.NewReader(verdict)
+	for m := openMap(&r, 0); m.next() && m.Key() <= 4; {
 		if m.Key() == 4 {
 			e = new(Effect)
 			m.effect(e)
@@ -62,4 +64,47 @@ func declared(r *cbor.Reader) (e *Effect) {
 		}
 	}
 	return e
+}
+
+// Layout says where the fields of an outline and the marks are in an encoded header. Seal records it, so that the
+// new header needn't be parsed. It has no pointers, and keeps no event in memory. The zero Layout
+// says nothing.
+type Layout struct {
+	time, eventTime                   int64
+	workspace, source, kind, subject  place
+	principal, credential, onBehalfOf place
+	id, verdict                       place
+	decision                          Decision
+	// known is set if the header has an outline, and declared if its verdict has a declared effect.
+	known, declared bool
+}
+
+// place is a part of a header. MaxHeaderSize fits in 16 bits.
+type place struct{ from, to uint16 }
+
+// last returns the place of the last n bytes of a header's encoding so far.
+func last(header []byte, n int) place { return place{uint16(len(header) - n), uint16(len(header))} }
+
+func (p place) in(header []byte) []byte {
+	if p.from == p.to {
+		return nil
+	}
+	return header[p.from:p.to:p.to]
+}
+
+// Outline returns the same as OutlineHeader. Unless l is zero, header must be the one that it was
+// recorded for.
+func (l *Layout) Outline(header []byte) (o Outline, ok bool) {
+	if !l.known {
+		return OutlineHeader(header)
+	}
+	o = Outline{
+		Time: l.time, Workspace: l.workspace.in(header), Source: l.source.in(header), Kind: l.kind.in(header),
+		Subject: l.subject.in(header), Principal: l.principal.in(header), Credential: l.credential.in(header),
+		OnBehalfOf: l.onBehalfOf.in(header), Verdict: l.verdict.in(header),
+	}
+	if l.declared {
+		o.Declared = declared(o.Verdict)
+	}
+	return o, true
 }

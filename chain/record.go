@@ -38,8 +38,8 @@ func (r *Record) Decode() (Entry, error) {
 // entry by itself. The error is a [*BadEntryError]. The Entry refers to the record's bytes.
 func (r *Record) Check() (Entry, error) {
 	b := newBatch(1)
-	b.entries[0].Record = *r
-	if bad := b.checkEntry(&b.entries[0], 0, string(r.Header)); bad != nil {
+	b.entries[0].Record, b.entries[0].Hash = *r, HeaderHash(r.Header)
+	if bad := b.checkEntry(&b.entries[0], 0, string(r.Header), EnvelopeHash(r.Envelope)); bad != nil {
 		return b.entries[0], bad
 	}
 	return b.entries[0], nil
@@ -76,15 +76,3 @@ type Head struct {
 
 // Key is the permanent identity of an event.
 type Key struct{ Workspace, Source, ID string }
-
-// Filter selects entries. A zero field matches everything.
-type Filter struct {
-	Workspace string
-	// Kind is a kind, or a prefix with a trailing "*", such as "agent.*".
-	Kind      string
-	Source    string
-	Principal string
-	// TimeFrom (inclusive) and TimeTo (exclusive) limit the entry's time in Unix nanoseconds.
-	// TimeTo 0 means no limit.
-	TimeFrom, TimeTo int64
-}

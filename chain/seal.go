@@ -15,6 +15,8 @@ type SealInput struct {
 
 	// Event must be valid (see Event.Validate). Seal doesn't keep it.
 	Event *Event
+	// Wrapped may be what Wrap returned for Event. Seal ignores that of another event.
+	Wrapped *Wrapped
 	// Salt is the envelope's salt if the event has none.
 	Salt [SaltSize]byte
 	// Principal is the principal that acted. It is required. Credential and Attestation describe
@@ -35,6 +37,8 @@ type Sealed struct {
 	Record
 	// Head is the chain's new head.
 	Head Head
+	// Layout is that of the header.
+	Layout Layout
 }
 
 // Seal creates the entry that appends an event to the chain. It is a pure function. It only fails
@@ -42,11 +46,7 @@ type Sealed struct {
 // and verdict are valid.
 func Seal(in *SealInput) (Sealed, error) {
 	e := in.Event
-	env := Envelope{Payload: e.Payload, Salt: in.Salt, ClientSignature: e.ClientSignature}
-	if e.Salt != nil {
-		env.Salt = *e.Salt
-	}
-	envelope, err := env.MarshalBinary()
+	envelope, envelopeHash, err := in.envelope()
 	if err != nil {
 		return Sealed{}, fmt.Errorf("chain: seal %d: %w", in.Prev.Size, err)
 	}
@@ -72,7 +72,7 @@ func Seal(in *SealInput) (Sealed, error) {
 		Credential:    in.Credential,
 		OnBehalfOf:    in.OnBehalfOf,
 		Envelope: EnvelopeRef{
-			Hash:        EnvelopeHash(envelope),
+			Hash:        envelopeHash,
 			Size:        uint64(len(e.Payload)),
 			ContentType: e.ContentType,
 			DataSchema:  e.DataSchema,
@@ -88,13 +88,15 @@ func Seal(in *SealInput) (Sealed, error) {
 		Attestation: in.Attestation,
 		RaftIndex:   in.RaftIndex,
 	}
-	header, err := h.AppendBinary(make([]byte, 0, h.sizeHint()))
+	var layout Layout
+	header, err := h.encode(make([]byte, 0, h.sizeHint()), &layout)
 	if err != nil {
 		return Sealed{}, fmt.Errorf("chain: seal %d: %w", in.Prev.Size, err)
 	}
 	return Sealed{
 		Record: Record{Sequence: h.Sequence, Header: header, Envelope: envelope},
 		Head:   Head{Size: h.Sequence + 1, Hash: HeaderHash(header), Time: h.Time},
+		Layout: layout,
 	}, nil
 }
 

@@ -77,6 +77,8 @@ type Sealing struct {
 	Kind string
 	// Principal is the acting principal's name.
 	Principal string
+	// Layout is that of the header, or zero.
+	Layout Layout
 }
 
 // BeginsEpoch reports whether the entry begins an epoch of the chain. Such an entry may have an

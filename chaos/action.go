@@ -36,6 +36,10 @@ type Action struct {
 	// first time.
 	Point faults.Point
 	After int
+	// For is the time after which the fault heals by itself. With 0, it lasts until it is healed.
+	For time.Duration
+	// Fault is the ID of the only fault that heal undoes. With 0, it undoes all.
+	Fault int
 }
 
 // Selectors other than node names. They are resolved when the action runs.
@@ -47,6 +51,10 @@ const (
 	Minority = "minority" // a group that is no quorum
 	Majority = "majority" // the nodes outside the last minority; if there was none, more than half
 )
+
+// App stands for the application in actions on links: all clients of the API, except the web console
+// and the lab itself. Actions that don't name it leave its links alone.
+const App = "app"
 
 // selectors lists all selectors, for messages.
 var selectors = []string{Leader, Follower, Any, Minority, Majority, All}
@@ -112,6 +120,13 @@ var verbs = map[string]verb{
 		}
 		return err
 	}},
+	"reset": {"reset app NODES", func(a *Action, w []string) error {
+		if len(w) == 0 || w[0] != App {
+			return errors.New("only the application's connections can be reset")
+		}
+		a.Groups = [][]string{{App}}
+		return cmp.Or(oneGroup(a, w[1:]), overlap(a.Groups, true))
+	}},
 	"kill":  {"kill NODES", oneGroup},
 	"pause": {"pause NODES", oneGroup},
 	"disk": {"disk NODES slow DELAY|hang|eio|enospc|emfile [raft-log|raft-vote|ledger]", func(a *Action, w []string) (err error) {
@@ -176,7 +191,15 @@ var verbs = map[string]verb{
 	"replace": {"replace NODE", oneGroup},
 	loseDisk:  {"lose-disk NODE", oneGroup},
 	"start":   {"start NODES", oneGroup},
-	"heal":    {"heal", noWords},
+	"heal": {"heal [ID]", func(a *Action, w []string) (err error) {
+		if len(w) == 0 {
+			return nil
+		}
+		if a.Fault, err = strconv.Atoi(w[0]); err != nil || a.Fault < 1 {
+			return fmt.Errorf("%q is not the ID of a fault; status lists them", w[0])
+		}
+		return noWords(a, w[1:])
+	}},
 }
 
 var (
@@ -201,7 +224,7 @@ func overlap(groups [][]string, selectors bool) error {
 				return fmt.Errorf("%s is in two groups, but it can't be cut from itself", name)
 			}
 			seen[name] = i
-			if selectors && name == All && len(groups) > 1 {
+			if selectors && name == All && len(without(slices.Concat(slices.Delete(slices.Clone(groups), i, i+1)...), []string{App})) > 0 {
 				return errNoOthers
 			}
 		}
@@ -268,7 +291,30 @@ func (a *Action) take(w []string) ([]string, error) {
 	return w[1:], nil
 }
 
-// ParseAction parses an action. The error wraps ErrAction and shows the syntax.
+// takeFor parses `for DURATION` at the end of the words, and returns the others.
+func (a *Action) takeFor(w []string) (_ []string, err error) {
+	i := slices.Index(w, "for")
+	switch {
+	case i < 0:
+		return w, nil
+	case !Lasts(a.Verb):
+		return nil, fmt.Errorf("%s leaves nothing to heal, so it takes no duration", a.Verb)
+	case i != len(w)-2:
+		return nil, errors.New("give one duration at the end, such as `for 5s`")
+	}
+	if a.For, err = time.ParseDuration(w[i+1]); err != nil || a.For <= 0 {
+		return nil, fmt.Errorf("%q is not a duration above 0, such as 5s", w[i+1])
+	}
+	return w[:i], nil
+}
+
+// Lasts reports whether a verb is a fault that lasts until it is healed.
+func Lasts(verb string) bool {
+	return !changesMembers(verb) && !slices.Contains([]string{"heal", "start", "transfer"}, verb)
+}
+
+// ParseAction parses an action. A fault that lasts may end with `for DURATION`. The error wraps
+// ErrAction and shows the syntax.
 func ParseAction(words ...string) (Action, error) {
 	words = strings.Fields(strings.Join(words, " "))
 	if len(words) == 0 {
@@ -279,7 +325,13 @@ func ParseAction(words ...string) (Action, error) {
 		return Action{}, fmt.Errorf("%w: %q is unknown; use one of %s", ErrAction, words[0], strings.Join(Verbs(), ", "))
 	}
 	a := Action{Verb: words[0]}
-	err := v.parse(&a, words[1:])
+	rest, err := a.takeFor(words[1:])
+	if err == nil {
+		err = v.parse(&a, rest)
+	}
+	if err == nil && a.namesApp() && (a.link() == faults.Link{} || a.Verb == "reorder") {
+		err = errors.New("app is no node: its links can be cut, slowed, throttled or reset, or lose packets")
+	}
 	if err == nil { // also reject parameters that package faults would reject later
 		plan := faults.Plan{Links: map[string]faults.Link{"n": a.link()}, Disk: a.disk(), Crash: faults.Crash{Point: a.Point, After: a.After}}
 		err = plan.Validate()
@@ -289,6 +341,9 @@ func ParseAction(words ...string) (Action, error) {
 	}
 	return a, nil
 }
+
+// namesApp reports whether the action concerns the application's links.
+func (a *Action) namesApp() bool { return slices.Contains(slices.Concat(a.Groups...), App) }
 
 // Verbs returns all verbs, sorted.
 func Verbs() []string { return slices.Sorted(maps.Keys(verbs)) }
@@ -302,7 +357,7 @@ func (a *Action) fits(n int) error {
 	least, why := 1, ""
 	for _, selector := range slices.Concat(a.Groups...) {
 		need := map[string]int{Follower: 2, Minority: 3}[selector]
-		if need == 0 && !slices.Contains(selectors, selector) {
+		if need == 0 && selector != App && !slices.Contains(selectors, selector) {
 			digits, named := strings.CutPrefix(selector, "n")
 			number, err := strconv.Atoi(digits)
 			if !named || err != nil || number < 1 || strconv.Itoa(number) != digits {
@@ -314,7 +369,7 @@ func (a *Action) fits(n int) error {
 			least, why = need, "there is no "+selector
 		}
 	}
-	if a.link() != (faults.Link{}) || a.Verb == "transfer" {
+	if a.link() != (faults.Link{}) && !a.namesApp() || a.Verb == "transfer" {
 		if least < 2 {
 			least, why = 2, a.Verb+" needs two nodes"
 		}
@@ -341,6 +396,8 @@ func (a *Action) link() faults.Link {
 		return faults.Link{Reorder: a.Part}
 	case "throttle":
 		return faults.Link{Rate: a.Rate}
+	case "reset":
+		return faults.Link{Reset: true}
 	}
 	return faults.Link{}
 }
@@ -396,6 +453,13 @@ func (a Action) String() string {
 		if a.After > 0 {
 			words = append(words, strconv.Itoa(a.After))
 		}
+	case "heal":
+		if a.Fault > 0 {
+			words = append(words, strconv.Itoa(a.Fault))
+		}
+	}
+	if a.For > 0 {
+		words = append(words, "for", a.For.String())
 	}
 	return strings.Join(words, " ")
 }

@@ -15,6 +15,8 @@ func TestActionsReadAndWritten(t *testing.T) {
 		"disk n2 eio ledger", "disk n2 enospc", "disk n1 emfile", "clock n1 1h0m0s", "clock n1 -5s", "crash n1 before-append", "crash leader after-vote 3",
 		"partition any any", "partition follower follower", "oneway all all", "oneway any any", "slow n1 0s 20ms",
 		"transfer follower", "transfer n2", "join", "remove n3", "leave n3", "replace any", "lose-disk leader", "start n1", "heal",
+		"partition app all", "partition app,n1 n2", "oneway n1 app", "isolate app", "slow app n1 200ms", "reset app n1,n2 for 1s",
+		"heal 3", "partition n1 n2,n3 for 5s", "disk n1 slow 5ms for 1m0s",
 	} {
 		a, err := chaos.ParseAction(text)
 		if err != nil {
@@ -34,6 +36,8 @@ func TestNoActions(t *testing.T) {
 		"throttle n1 0", "partition n1,n2 n2,n3", "partition leader n1 leader", "partition all n1", "partition minority minority",
 		"oneway n1 n1", "oneway leader leader", "isolate all", "isolate n1,all", "slow n1 0s", "clock n1 0s", "slow n1 0s 0s", "disk n1 slow 0s", "disk n1 slow -1s",
 		"clock n1", "clock n1 noon", "crash n1", "crash n1 nowhere", "crash n1 after-vote -1", "join n4", "heal n1",
+		"reset n1", "reset n1 n2", "reset app", "reset app app", "kill app", "start app", "reorder app 5%", "partition app,n1 all", "slow app app 1s",
+		"heal 0", "heal 1 2", "heal for 5s", "join for 5s", "kill n1 for", "kill n1 for 0s", "kill n1 for 5", "kill for 5s n1", "kill n1 for 5s for 5s",
 	} {
 		if a, err := chaos.ParseAction(text); !errors.Is(err, chaos.ErrAction) {
 			t.Errorf("%q is %+v, %v", text, a, err)

@@ -35,6 +35,15 @@ func Reachable(dir string) error {
 	return nil
 }
 
+// socket returns the path of a lab's socket. Only an announced lab can have one in a directory with
+// a long path.
+func socket(dir string) string {
+	if Reachable(dir) != nil {
+		dir = lab.Link(dir)
+	}
+	return filepath.Join(dir, socketName)
+}
+
 // LabStatus is the state of a lab as reported by its supervisor.
 type LabStatus struct {
 	Dir    string         `json:"dir"`
@@ -42,22 +51,56 @@ type LabStatus struct {
 	Sample history.Sample `json:"sample"`
 	// Active lists the current faults in the order in which they were injected.
 	Active []string `json:"active"`
+	// Faults are the same faults in detail.
+	Faults []LabFault `json:"faults"`
 	// Ailing lists the nodes that don't answer although no fault explains it.
 	Ailing []string `json:"ailing,omitempty"`
 	// Gone lists the nodes that were permanently removed from the cluster.
 	Gone []string `json:"gone,omitempty"`
+	lab.Access
+}
+
+// Members returns the nodes that weren't removed from the cluster.
+func (s *LabStatus) Members() []lab.Node {
+	return slices.DeleteFunc(slices.Clone(s.Nodes), func(n lab.Node) bool { return slices.Contains(s.Gone, n.Name) })
+}
+
+// LabFault is a current fault of a lab.
+type LabFault struct {
+	// ID names the fault in `heal ID`.
+	ID int `json:"id"`
+	// Action is the fault in the syntax of ParseAction, and Text describes it for people.
+	Action string   `json:"action"`
+	Text   string   `json:"text"`
+	Nodes  []string `json:"nodes"`
+	// Until is when the fault heals by itself, if it does.
+	Until time.Time `json:"until,omitzero"`
 }
 
 // ErrNoLab means that no lab runs in a directory. Start one first.
 var ErrNoLab = errors.New("no chaos lab is running here")
 
+// Hooks tell the owner of a supervisor what happens. They are called one at a time.
+type Hooks struct {
+	// Ready is called once all nodes serve. If it returns an error, the lab stops.
+	Ready func() error
+	// Ended is called when a node has ended by itself, unless a fault explains it. It may be nil.
+	Ended func(lab.Ended)
+	// Deaf is called if the supervisor can't accept actions, and the nodes run anyway. If it is nil,
+	// the lab stops instead.
+	Deaf func(error)
+	// Command returns the start of the shell commands for the lab in a directory, which the console
+	// shows. It may be nil, and may be called at any time.
+	Command func(dir string) string
+}
+
 // Supervise runs a lab until ctx ends or it gets a request to stop, and then closes it. It carries
-// out the actions that arrive on the socket, and restarts nodes that end by themselves. It calls
-// ready once all nodes serve. The socket is removed last: once it is gone, all nodes have stopped.
-func Supervise(ctx context.Context, l *lab.Lab, ready func()) error {
+// out the actions that arrive on the socket, heals faults when their time is over, and restarts
+// nodes that end by themselves. The socket is removed last: once it is gone, all nodes have stopped.
+func Supervise(ctx context.Context, l *lab.Lab, hooks Hooks) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if err := l.StartAll(ctx); err != nil {
+	if err := startMembers(ctx, l); err != nil {
 		return errors.Join(err, l.Close())
 	}
 	defer l.Close() // in case of an error below
@@ -66,46 +109,128 @@ func Supervise(ctx context.Context, l *lab.Lab, ready func()) error {
 		return err
 	}
 	defer func() { _ = c.Close() }() // the process is about to end
-	path := filepath.Join(l.Dir(), socketName)
-	_ = os.Remove(path) // left by a supervisor that was killed
-	listener, err := net.Listen("unix", path)
+	_ = c.identify(ctx)              // each action tries again
+	for _, name := range c.Names() {
+		if l.Removed(name) {
+			c.gone[name] = true // nothing else uses c yet
+		}
+	}
+	s := newSession(c, hooks.Command)
+	defer s.start(ctx)()
+	stop, err := accept(socket(l.Dir()), controlHandler(l, c, s, cancel))
 	if err != nil {
-		return fmt.Errorf("listen for actions: %w", err)
+		if hooks.Deaf == nil {
+			return err
+		}
+		hooks.Deaf(err)
+		stop = func() error { return nil }
 	}
-	s := &http.Server{Handler: controlHandler(l, c, cancel), ReadHeaderTimeout: 10 * time.Second}
-	served := make(chan error, 1)
-	go func() { served <- s.Serve(listener) }() // joined below
-	ready()
-	for wait.For(ctx, time.Second) {
-		_, _ = c.Revive(ctx) // the next attempt is in a second
+	if err = hooks.Ready(); err == nil {
+		c.tend(ctx, hooks.Ended)
 	}
-	cerr := l.Close()
-	stop, cancelStop := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-	defer cancelStop()
-	err = errors.Join(cerr, s.Shutdown(stop))
-	if serr := <-served; !errors.Is(serr, http.ErrServerClosed) {
-		err = errors.Join(err, serr)
+	c.killHung()
+	return errors.Join(err, l.Close(), stop())
+}
+
+// killHung kills the nodes whose disks hang. They can't stop in order, and would take ten seconds to give up.
+func (c *Controller) killHung() {
+	for _, a := range c.Active() {
+		if a.disk().Hang {
+			for _, name := range a.Nodes {
+				_ = c.lab.Kill(name) // it may have ended already
+			}
+		}
+	}
+}
+
+// startMembers starts all nodes, and waits until they serve. In a lab that continues, the nodes that
+// were removed from the cluster end again, and don't count.
+func startMembers(ctx context.Context, l *lab.Lab) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	var members []string
+	for _, n := range l.Nodes() {
+		members = append(members, n.Name)
+	}
+	err := l.StartAll(ctx)
+	for err != nil && slices.ContainsFunc(members, l.Removed) {
+		if members = slices.DeleteFunc(members, l.Removed); len(members) > 0 {
+			err = l.WaitReady(ctx, members...)
+		}
 	}
 	return err
 }
 
-func controlHandler(l *lab.Lab, c *Controller, stop func()) http.Handler {
-	mux := http.NewServeMux()
-	mux.HandleFunc("POST /do", func(w http.ResponseWriter, r *http.Request) {
-		text, err := c.obey(r.Context(), r.Body)
-		switch {
-		case errors.Is(err, ErrAction):
-			http.Error(w, err.Error(), http.StatusBadRequest)
-		case err != nil:
-			http.Error(w, err.Error(), http.StatusConflict)
-		default:
-			fmt.Fprintln(w, text)
+// accept serves a handler on a socket until stop is called.
+func accept(path string, handler http.Handler) (stop func() error, err error) {
+	_ = os.Remove(path) // left by a supervisor that was killed
+	listener, err := net.Listen("unix", path)
+	if err != nil {
+		return nil, fmt.Errorf("listen for actions: %w", err)
+	}
+	s := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second}
+	served := make(chan error, 1)
+	go func() { served <- s.Serve(listener) }() // joined by stop
+	return func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		if s.Shutdown(ctx) != nil {
+			_ = s.Close() // an action still waits for nodes that have stopped
 		}
+		if err := <-served; !errors.Is(err, http.ErrServerClosed) {
+			return err
+		}
+		return nil
+	}, nil
+}
+
+// The supervisor's intervals for healing faults and for restarting nodes.
+const (
+	expireEvery = 50 * time.Millisecond
+	reviveEvery = time.Second
+)
+
+// tend heals faults when their time is over and restarts nodes, until ctx ends. ended may be nil.
+func (c *Controller) tend(ctx context.Context, ended func(lab.Ended)) {
+	expire, revive := time.NewTicker(expireEvery), time.NewTicker(reviveEvery)
+	defer expire.Stop()
+	defer revive.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case e := <-c.lab.Ended():
+			if ended != nil && !c.explains(e.Name) {
+				ended(e)
+			}
+		case now := <-expire.C:
+			_, _ = c.Expire(ctx, now) // a node that doesn't answer shows in the status
+		case <-revive.C:
+			_, _ = c.Revive(ctx) // the next attempt is in a second
+		}
+	}
+}
+
+// explains reports whether an action is the reason why a node has ended.
+func (c *Controller) explains(name string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.notice()
+	return c.held(name) || c.gone[name]
+}
+
+func controlHandler(l *lab.Lab, c *Controller, session *session, stop func()) http.Handler {
+	mux := http.NewServeMux()
+	session.serve(mux)
+	mux.HandleFunc("POST /do", func(w http.ResponseWriter, r *http.Request) {
+		text, err := session.obey(r.Context(), r.Body)
+		reply(w, []byte(text+"\n"), err)
 	})
 	mux.HandleFunc("GET /status", func(w http.ResponseWriter, r *http.Request) {
-		s := LabStatus{Dir: l.Dir(), Nodes: l.Nodes(), Sample: c.Sample(r.Context()), Active: []string{}, Gone: c.Gone()}
+		s := LabStatus{Dir: l.Dir(), Nodes: l.Nodes(), Sample: c.Sample(r.Context()), Active: []string{}, Faults: []LabFault{}, Gone: c.Gone(), Access: l.Access()}
 		for _, a := range c.Active() {
 			s.Active = append(s.Active, a.Text)
+			s.Faults = append(s.Faults, LabFault{ID: a.ID, Action: a.String(), Text: a.Text, Nodes: a.Nodes, Until: a.Until})
 		}
 		s.Ailing = c.ailing(&s.Sample)
 		w.Header().Set("Content-Type", "application/json")
@@ -131,6 +256,9 @@ func (c *Controller) obey(ctx context.Context, request io.Reader) (string, error
 	_, text, err := c.Do(ctx, a)
 	if err == nil && !a.breaks() {
 		err = c.awaitWell(ctx)
+	}
+	if a.For > 0 {
+		text += fmt.Sprintf(" (for %v)", a.For)
 	}
 	return text, err
 }
@@ -181,11 +309,20 @@ func Attach(dir string) *Remote {
 	var d net.Dialer
 	return &Remote{dir: dir, http: &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return d.DialContext(ctx, "unix", filepath.Join(dir, socketName))
+			return d.DialContext(ctx, "unix", socket(dir))
 		},
 		DisableKeepAlives: true,
 	}}}
 }
+
+// Running reports whether the lab's supervisor accepts connections.
+func (r *Remote) Running() bool {
+	conn, err := net.DialTimeout("unix", socket(r.dir), time.Second)
+	return err == nil && conn.Close() == nil
+}
+
+// Dir returns the lab's directory.
+func (r *Remote) Dir() string { return r.dir }
 
 // Do carries out an action and returns a description of what it did. If the supervisor considers
 // the action invalid, the error wraps ErrAction.

@@ -46,7 +46,7 @@ func TestRefusedBySupervisor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &http.Server{Handler: controlHandler(l, c, func() {})}
+	s := &http.Server{Handler: controlHandler(l, c, newSession(c, nil), func() {})}
 	served := make(chan struct{})
 	go func() { // joined below
 		defer close(served)

@@ -34,7 +34,7 @@ type Controller struct {
 	// active are the actions that were carried out and not undone, in order. The elements are only
 	// replaced, never changed.
 	active []*Active
-	// last is the ID of the newest action.
+	// last is the ID of the newest fault.
 	last int
 	// crashed are the nodes that have reached the crash point of an action, by the action's ID.
 	crashed map[int][]string
@@ -56,12 +56,14 @@ type Controller struct {
 // Active is an action that was carried out.
 type Active struct {
 	Action
-	// ID identifies the action.
+	// ID identifies a fault that lasts. It is 0 for other actions.
 	ID int
 	// Text describes the action for people, with the names of the selected nodes.
 	Text string
 	// Nodes are the affected nodes.
 	Nodes []string
+	// Until is when Expire heals the fault. It is zero if the action has no duration.
+	Until time.Time
 
 	groups [][]string // the resolved groups of the action
 	since  time.Time
@@ -79,7 +81,7 @@ func NewController(l *lab.Lab, seed uint64) (*Controller, error) {
 
 // connect creates a client for all nodes of the lab.
 func (c *Controller) connect() error {
-	admin, err := client.New(client.Config{Addresses: c.lab.Addrs(), Stall: time.Second, RetryFor: 10 * time.Second})
+	admin, err := client.New(c.config())
 	if err != nil {
 		return err
 	}
@@ -88,6 +90,13 @@ func (c *Controller) connect() error {
 	}
 	c.admin = admin
 	return nil
+}
+
+// config returns the configuration of the controller's clients.
+func (c *Controller) config() client.Config {
+	cfg := c.lab.OwnConfig()
+	cfg.Stall, cfg.RetryFor = time.Second, 10*time.Second
+	return cfg
 }
 
 // client returns the current client for all nodes.
@@ -230,13 +239,13 @@ func (c *Controller) begin(a *Action, leader string) (act *Active, started []str
 	if stops := a.Verb == "kill" || a.Verb == "pause"; stops && !slices.ContainsFunc(nodesOf(groups), c.lab.Running) {
 		return nil, nil, fmt.Errorf("%w: %s", errDown, strings.Join(nodesOf(groups), ", "))
 	}
-	c.last++
-	act = &Active{Action: *a, ID: c.last, groups: groups, Nodes: nodesOf(groups), since: time.Now()}
+	act = &Active{Action: *a, groups: groups, Nodes: nodesOf(groups), since: time.Now()}
 	act.Text = act.say(c.members())
 	switch a.Verb {
 	case "heal":
-		c.notice()
-		c.active = nil
+		if err := c.heal(act); err != nil {
+			return nil, nil, err
+		}
 		started, err = c.arrange()
 		return act, started, err
 	case "start":
@@ -245,6 +254,10 @@ func (c *Controller) begin(a *Action, leader string) (act *Active, started []str
 		return act, started, err
 	case "transfer":
 		return act, nil, nil
+	}
+	c.last++
+	if act.ID = c.last; a.For > 0 {
+		act.Until = act.since.Add(a.For)
 	}
 	c.active = append(c.active, act)
 	c.timeless = c.timeless || a.Verb == "clock" && 2*len(c.wrongClocks()) > len(c.members())
@@ -257,6 +270,32 @@ func (c *Controller) begin(a *Action, leader string) (act *Active, started []str
 		}
 	}
 	return act, nil, errors.Join(err, c.write())
+}
+
+// heal removes the faults that a heal action names. The caller holds c.mu.
+func (c *Controller) heal(act *Active) error {
+	c.notice()
+	if act.Fault == 0 {
+		c.active = nil
+		return nil
+	}
+	i := slices.IndexFunc(c.active, func(a *Active) bool { return a.ID == act.Fault })
+	if i < 0 {
+		return fmt.Errorf("%w: there is no fault %d, or it has been healed; status lists the current ones", ErrAction, act.Fault)
+	}
+	act.Text, act.Nodes = "healed: "+c.active[i].Text, c.active[i].Nodes
+	c.active = slices.Delete(c.active, i, i+1)
+	return nil
+}
+
+// Expire heals the faults whose duration is over at a time, and returns them.
+func (c *Controller) Expire(ctx context.Context, now time.Time) (healed []Active, err error) {
+	for _, act := range c.Active() {
+		if !act.Until.IsZero() && !now.Before(act.Until) {
+			healed, err = append(healed, act), errors.Join(err, c.Undo(ctx, &act))
+		}
+	}
+	return healed, err
 }
 
 // errOneEach means that a node can only have one disk fault, one clock fault and one crash point at
@@ -317,8 +356,9 @@ func (c *Controller) transfer(ctx context.Context, leader, to string) error {
 	if err != nil {
 		return err
 	}
-	addrs := append([]string{first.API}, without(c.lab.Addrs(), []string{first.API})...)
-	asker, err := client.New(client.Config{Addresses: addrs, RetryFor: 5 * time.Second})
+	cfg := c.lab.OwnConfig()
+	cfg.Addresses, cfg.RetryFor = append([]string{first.API}, without(cfg.Addresses, []string{first.API})...), 5*time.Second
+	asker, err := client.New(cfg)
 	if err != nil {
 		return err
 	}
@@ -407,12 +447,13 @@ func (c *Controller) startAgain(names []string) {
 }
 
 // Revive starts the nodes that have ended without an action that keeps them down. They crashed at a
-// point, or gave up because of their disk. It returns their names.
+// point, or gave up because of their disk. A node with damaged data waits until its directory is
+// moved away. Revive returns the names of the started nodes.
 func (c *Controller) Revive(ctx context.Context) ([]string, error) {
 	c.mu.Lock()
 	c.notice()
 	ended := slices.DeleteFunc(c.Names(), func(name string) bool {
-		return c.lab.Running(name) || c.held(name) || c.removed(name)
+		return c.lab.Running(name) || c.held(name) || c.removed(name) || c.lab.Damaged(name) && !c.lab.Blank(name)
 	})
 	if len(ended) == 0 {
 		c.mu.Unlock()
@@ -442,6 +483,10 @@ func (c *Controller) arrange() (started []string, err error) {
 		switch {
 		case !c.lab.Running(name):
 			if !c.held(name) && !c.removed(name) {
+				if c.lab.Blank(name) { // it starts as a new node
+					delete(c.ids, name)
+					delete(c.gone, name)
+				}
 				errs = append(errs, c.lab.Start(name))
 				started = append(started, name)
 			}
@@ -453,8 +498,10 @@ func (c *Controller) arrange() (started []string, err error) {
 }
 
 // removed reports whether a node must not be started again: it was removed from the cluster, or its
-// log says so and it would end again.
-func (c *Controller) removed(name string) bool { return c.gone[name] || c.lab.Removed(name) }
+// log says so and it would end again. Without its data, it can join as a new node.
+func (c *Controller) removed(name string) bool {
+	return (c.gone[name] || c.lab.Removed(name)) && !c.lab.Blank(name)
+}
 
 // identify gets the ids of the nodes that answer.
 func (c *Controller) identify(ctx context.Context) error {
@@ -501,12 +548,15 @@ func (c *Controller) sample(ctx context.Context) history.Sample {
 		if out.Up {
 			addrs[i] = n.API
 		}
-		for _, other := range nodes {
-			switch l := c.linkOf(n.Name, other.Name); {
-			case l.Cut:
-				s.Cut[n.Name] = append(s.Cut[n.Name], other.Name)
+	}
+	ends := append(c.Names(), App)
+	for _, from := range ends {
+		for _, to := range ends {
+			switch l := c.linkOf(from, to); {
+			case l.Cut || l.Reset:
+				s.Cut[from] = append(s.Cut[from], to)
 			case l != faults.Link{}:
-				s.Bad[n.Name] = append(s.Bad[n.Name], other.Name)
+				s.Bad[from] = append(s.Bad[from], to)
 			}
 		}
 	}

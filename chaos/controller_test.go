@@ -282,3 +282,64 @@ func TestTimeless(t *testing.T) {
 		}
 	}
 }
+
+// TestHealOne checks that healing a fault by its ID, or at the end of its time, leaves the others.
+func TestHealOne(t *testing.T) {
+	l, c := running(t, 3)
+	cut, killed := mustDo(t, c, "partition n1 n2"), mustDo(t, c, "kill n3 for 1h")
+	mustDo(t, c, "slow n1 5ms")
+	heal := Action{Verb: "heal", Fault: cut.ID}
+	if _, text, err := c.Do(t.Context(), heal); err != nil || text != "healed: "+cut.Text || c.linkOf("n1", "n2").Cut {
+		t.Errorf("%q, %v, %+v", text, err, c.linkOf("n1", "n2"))
+	}
+	if _, _, err := c.Do(t.Context(), heal); !errors.Is(err, ErrAction) {
+		t.Errorf("healed twice: %v", err)
+	}
+	if healed, err := c.Expire(t.Context(), killed.since.Add(time.Hour-1)); len(healed) > 0 || err != nil || l.Running("n3") {
+		t.Errorf("healed early: %v, %v", healed, err)
+	}
+	if healed, err := c.Expire(t.Context(), killed.since.Add(time.Hour)); len(healed) != 1 || err != nil || !l.Running("n3") {
+		t.Errorf("not healed in time: %v, %v", healed, err)
+	}
+	if got := texts(c); !slices.Equal(got, []string{"links of n1 are 5ms slower"}) {
+		t.Errorf("left: %q", got)
+	}
+}
+
+// TestAppLinks checks that only actions that name the application affect its links.
+func TestAppLinks(t *testing.T) {
+	_, c := running(t, 3)
+	cut := faults.Link{Cut: true, Deaf: true}
+	for text, want := range map[string][2]faults.Link{ // at n1 and n2
+		"isolate n1":            {},
+		"slow all 5ms":          {},
+		"partition n1 n2,n3":    {},
+		"partition app n1":      {cut},
+		"partition app,n1 n2":   {{}, cut},
+		"partition app all":     {cut, cut},
+		"isolate app":           {cut, cut},
+		"oneway app n1":         {{Deaf: true}},
+		"oneway n1 app":         {{Cut: true}},
+		"slow app n1 200ms":     {{Delay: faults.Duration(400 * time.Millisecond)}},
+		"reset app n2":          {{}, {Reset: true}},
+		"throttle app all 1000": {{Rate: 1000}, {Rate: 1000}},
+	} {
+		mustDo(t, c, text)
+		if got := [2]faults.Link{c.planOf("n1").Links[faults.App], c.planOf("n2").Links[faults.App]}; got != want {
+			t.Errorf("%s: %+v", text, got)
+		}
+		if between := c.linkOf("n2", "n3"); strings.Contains(text, App) && between != (faults.Link{}) {
+			t.Errorf("%s: n2 to n3 has %+v", text, between)
+		}
+		mustDo(t, c, "heal")
+	}
+}
+
+func TestKillHung(t *testing.T) {
+	l, c := running(t, 3)
+	mustDo(t, c, "disk n1 hang")
+	mustDo(t, c, "disk n2 slow 1s")
+	if c.killHung(); l.Running("n1") || !l.Running("n2") {
+		t.Errorf("n1 runs: %t, n2 runs: %t; want only n2", l.Running("n1"), l.Running("n2"))
+	}
+}

@@ -35,6 +35,11 @@ func fake(t *testing.T, nodes int) (*lab.Lab, *Controller) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = l.Close() }) // it may have been closed
+	for _, n := range l.Nodes() {
+		if err := os.Mkdir(l.DataDir(n.Name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
 	c, err := NewController(l, 1)
 	if err != nil {
 		t.Fatal(err)

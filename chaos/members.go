@@ -178,7 +178,7 @@ func (c *Controller) takeOut(ctx context.Context, name string, leave bool) error
 	}
 	c.mu.Lock()
 	id := c.ids[name]
-	admin := &connection{cfg: client.Config{Addresses: c.lab.Addrs(), Stall: time.Second, RetryFor: 10 * time.Second}}
+	admin := &connection{cfg: c.config()}
 	admin.Client, err = client.New(admin.cfg)
 	// From now on the node may be removed at any time, so don't start it again.
 	c.gone[name] = true

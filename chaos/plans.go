@@ -71,8 +71,11 @@ func (c *Controller) paused(name string) bool {
 // planOf returns all faults of a node: the sum of all actions.
 func (c *Controller) planOf(name string) faults.Plan {
 	p := faults.Plan{Links: make(map[string]faults.Link)}
-	for _, other := range c.Names() {
+	for _, other := range append(c.Names(), App) {
 		l, id := c.linkOf(name, other), c.ids[other]
+		if other == App { // the node delays its answers by the time of both directions
+			id, l.Delay, l.Jitter = faults.App, 2*l.Delay, 2*l.Jitter
+		}
 		l.Deaf = c.linkOf(other, name).Cut
 		if id != "" && l != (faults.Link{}) {
 			p.Links[id] = l
@@ -107,6 +110,9 @@ func (c *Controller) linkOf(from, to string) (l faults.Link) {
 // concerns reports whether an action affects what one node sends to another.
 func (a *Active) concerns(from, to string) bool {
 	in := func(i int, name string) bool { return slices.Contains(a.groups[i], name) }
+	if (from == App || to == App) && !slices.Contains(a.Nodes, App) {
+		return false
+	}
 	switch a.Verb {
 	case "partition":
 		// A node outside all groups isn't cut from any other.
@@ -116,7 +122,7 @@ func (a *Active) concerns(from, to string) bool {
 		return at(from) >= 0 && at(to) >= 0 && at(from) != at(to)
 	case "oneway":
 		return in(0, from) && in(1, to)
-	case "isolate", "slow", "drop", "reorder", "throttle":
+	case "isolate", "slow", "drop", "reorder", "throttle", "reset":
 		if len(a.groups) == 2 {
 			return in(0, from) && in(1, to) || in(1, from) && in(0, to)
 		}
@@ -127,7 +133,7 @@ func (a *Active) concerns(from, to string) bool {
 
 // worse combines the faults of two links.
 func worse(a, b faults.Link) faults.Link {
-	a.Cut = a.Cut || b.Cut
+	a.Cut, a.Reset = a.Cut || b.Cut, a.Reset || b.Reset
 	a.Delay, a.Jitter = max(a.Delay, b.Delay), max(a.Jitter, b.Jitter)
 	a.Drop, a.Reorder = max(a.Drop, b.Drop), max(a.Reorder, b.Reorder)
 	if b.Rate > 0 && (a.Rate == 0 || b.Rate < a.Rate) {

@@ -3,6 +3,7 @@ package chaos
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/exonode/exonode/internal/plural"
@@ -11,7 +12,7 @@ import (
 // say describes an action for people.
 func (a *Active) say(all []string) string {
 	list := func(names []string) string {
-		if len(names) == len(all) && len(all) > 1 {
+		if len(names) == len(all) && len(all) > 1 && !slices.Contains(names, App) {
 			return "all nodes"
 		}
 		if len(names) < 2 {
@@ -49,6 +50,8 @@ func (a *Active) say(all []string) string {
 		return fmt.Sprintf("%s reorder %.3g%% of gossip", links, 100*a.Part)
 	case "throttle":
 		return fmt.Sprintf("%s carry %d bytes/s", links, a.Rate)
+	case "reset":
+		return fmt.Sprintf("connections of app to %s are reset", list(a.groups[1]))
 	case "kill":
 		return nodes + " killed"
 	case "pause":
@@ -57,7 +60,7 @@ func (a *Active) say(all []string) string {
 		if a.Disk == "emfile" {
 			return fmt.Sprintf("%s can open no more files and connections (EMFILE)", nodes)
 		}
-		what := map[string]string{"slow": fmt.Sprintf("%v slower", a.Delay), "hang": "hangs", "eio": "fails (EIO)", "enospc": "is full (ENOSPC)"}[a.Disk]
+		what := map[string]string{"slow": fmt.Sprintf("is %v slower", a.Delay), "hang": "hangs", "eio": "fails (EIO)", "enospc": "is full (ENOSPC)"}[a.Disk]
 		return fmt.Sprintf("the %s of %s %s", cmp.Or(string(a.Store), "disk"), nodes, what)
 	case "clock":
 		return fmt.Sprintf("the clock of %s is off by %v", nodes, a.Offset)

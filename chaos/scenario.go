@@ -237,6 +237,12 @@ func (s *Scenario) validateStep(st *Step) error {
 	if err != nil {
 		return fmt.Errorf(".do: %w", err)
 	}
+	if a.Fault > 0 {
+		return errors.New(".do: faults have no IDs in a scenario; to heal one, give its step a `for`")
+	}
+	if a.For > 0 && st.For > 0 {
+		return errors.New(": both do and for have a duration; remove one")
+	}
 	// A repeated step may become possible after other nodes have joined.
 	last := st.At
 	if st.Every > 0 {
@@ -330,6 +336,7 @@ func (s *Scenario) Schedule(seed uint64) ([]Planned, error) {
 		if err != nil {
 			return nil, err
 		}
+		st.For, a.For = cmp.Or(st.For, a.For), 0 // the run heals it
 		for at := st.At; at < s.Length; at += st.Every {
 			plan = append(plan, Planned{At: at, For: st.For, Action: a})
 			if st.Every == 0 {

@@ -97,6 +97,8 @@ func (c *Controller) pick(selector, leader string, taken []string) ([]string, er
 		return one(free)
 	case All:
 		return all, nil
+	case App:
+		return []string{App}, nil
 	case Minority:
 		return c.minority, nil
 	case Majority:

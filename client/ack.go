@@ -113,6 +113,20 @@ type Status struct {
 	ClockAhead *time.Duration
 	Warning    string // a problem that needs an operator; "" if there is none
 	Rules      uint64 // the rules version in force; 0 from nodes of version 0.1
+	// Destinations receive entries while the node leads.
+	Destinations []Destination
+}
+
+// Destination is a receiver to which the cluster forwards entries.
+type Destination struct {
+	Name, Target string
+	// Sending is set on the leader. The fields below are only meaningful then.
+	Sending bool
+	// All matching entries before Next were delivered. Behind is the number of later entries, whether or
+	// not they match, and Lag is the age of the oldest.
+	Next, Behind uint64
+	Lag          time.Duration
+	Problem      string // why the last attempt failed; "" if it succeeded
 }
 
 // CheckpointStatus is a node's view of the log's checkpoints.

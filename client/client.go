@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -52,6 +53,8 @@ type endpoint struct {
 	address string // host:port, or unix:PATH
 	base    string // its URL without a trailing slash
 	stream  *connect.Client[rawRequest, exonodev1.AppendStreamResponse]
+	// silent is when the address last left an upgrade unanswered, or nil.
+	silent atomic.Pointer[time.Time]
 	exonodev1connect.LedgerServiceClient
 	exonodev1connect.ClusterServiceClient
 	exonodev1connect.CatalogServiceClient

@@ -61,7 +61,8 @@ type Config struct {
 	MaxInFlight int
 
 	// Transport carries the HTTP/2 requests. If it is nil, the client creates one from TLS. It must
-	// support HTTP/2 in clear text if any address uses http://.
+	// support HTTP/2 in clear text if any address uses http://. With a Transport, appends use gRPC
+	// instead of the cheaper framed protocol.
 	Transport http.RoundTripper
 	// Logger gets failovers (Info) and retries (Debug). If it is nil, they are discarded. Payloads
 	// are never logged.

@@ -62,6 +62,12 @@ func fromStatus(m *exonodev1.StatusResponse, address string) Status {
 		Members: convert(m.GetMembers(), fromMember),
 		Ready:   m.GetReady(), NotReady: m.GetNotReady(), Rules: m.GetRules(),
 	}
+	for _, d := range m.GetDestinations() {
+		s.Destinations = append(s.Destinations, Destination{
+			Name: d.GetName(), Target: d.GetTarget(), Sending: d.GetSending(),
+			Next: d.GetNextSequence(), Behind: d.GetBehind(), Lag: d.GetLag().AsDuration(), Problem: d.GetProblem(),
+		})
+	}
 	if h, err := fromHead(m.GetHead()); err == nil {
 		s.Head = h
 	}

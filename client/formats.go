@@ -9,7 +9,7 @@ import (
 type FormatError struct {
 	// Problem describes the input, such as "is CSV, not JSON".
 	Problem string
-	// Command is a shell command that converts the input and submits it, or "". It calls the input FILE, and
+	// Command is a shell command that submits the input, or "". It calls the input FILE, and
 	// the kind of the events KIND.
 	Command string
 }
@@ -19,7 +19,7 @@ func (e *FormatError) Error() string {
 	if e.Command == "" {
 		return "the input " + e.Problem
 	}
-	return "the input " + e.Problem + ": to convert and submit it, use `" + e.Command + "`"
+	return "the input " + e.Problem + ": to submit it, use `" + e.Command + "`"
 }
 
 // maxStrays is the maximum number of lines at the start of an input that aren't JSON. A log may
@@ -34,19 +34,16 @@ var formats = []struct {
 	{regexp.MustCompile(`^<\d+>|^[A-Z][a-z][a-z] [ \d]\d \d\d:\d\d|^\d{4}[-/]\d\d[-/]\d\d[ T]`), "is a text log, not JSON", submitText},
 	{regexp.MustCompile(`^<`), "is XML, not JSON: convert it to JSON lines first", ""},
 	{regexp.MustCompile(`^(---|- |[a-z]\w*:( |$))`), "is YAML, not JSON: convert it to JSON lines first", ""},
-	{regexp.MustCompile(`^("[^"]*"|[\w.-]+)(,("[^"]*"|[\w.-]*))+$`), "is CSV, not JSON", submitCSV(",")},
-	{regexp.MustCompile(`^("[^"]*"|[\w.-]+)(;("[^"]*"|[\w.-]*))+$`), "is CSV, not JSON", submitCSV(";")},
-	{regexp.MustCompile(`^("[^"]*"|[\w.-]+)(\t("[^"]*"|[\w.-]*))+$`), "is CSV, not JSON", submitCSV(`\t`)},
+	{regexp.MustCompile(`^("[^"]*"|[\w.-]+)(,("[^"]*"|[\w.-]*))+$`), "is CSV, not JSON", submitCSV},
+	{regexp.MustCompile(`^("[^"]*"|[\w.-]+)(;("[^"]*"|[\w.-]*))+$`), "is CSV, not JSON", submitCSV},
+	{regexp.MustCompile(`^("[^"]*"|[\w.-]+)(\t("[^"]*"|[\w.-]*))+$`), "is CSV, not JSON", submitCSV},
 	{regexp.MustCompile(`^`), "has no JSON objects", submitText},
 }
 
-const submitText = `jq -Rc '{data: .}' FILE | exonode submit --file - --kind KIND`
-
-// submitCSV needs only Python's standard library.
-func submitCSV(separator string) string {
-	return `python3 -c 'import csv, json, sys; [print(json.dumps(row)) for row in csv.DictReader(open(sys.argv[1], encoding="utf-8-sig", newline=""), delimiter="` +
-		separator + `")]' FILE | exonode submit --data-lines --kind KIND`
-}
+const (
+	submitText = "exonode submit --raw --format text --file FILE --kind KIND"
+	submitCSV  = "exonode submit --raw --format csv --file FILE --kind KIND"
+)
 
 // otherFormat describes an input without JSON objects, judging by its first line.
 func otherFormat(line []byte) error {

@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
@@ -40,8 +38,6 @@ type call struct {
 	sent    bool // sent on an earlier stream, where a node may have read it
 }
 
-type appendStream = connect.BidiStreamForClient[rawRequest, exonodev1.AppendStreamResponse]
-
 // lane is a pipelined AppendStream that is reopened after failures. Calls are sent in order, and
 // answered in that order by the node that the lane is connected to. The goroutine run sends. While
 // a stream is open, a second goroutine receives. Between two streams nothing is in flight.
@@ -53,6 +49,8 @@ type lane struct {
 	load atomic.Int64
 	// wake holds a token if the sender has something to do.
 	wake chan struct{}
+	// packed is the number of events in the last message. The sender owns it.
+	packed int
 
 	mu sync.Mutex // guards the fields below
 	// queue holds the calls to send, inflight those that were sent, in order. again holds the calls

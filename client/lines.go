@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"unicode/utf8"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
@@ -24,6 +25,11 @@ type LineOptions struct {
 	Kind string
 	// Payloads makes each object the payload of an event of kind Kind, whatever its members are.
 	Payloads bool
+	// Format is the format of the text. "" means JSONLines.
+	Format LineFormat
+	// Growing means that the writer may not be done. A last line or row without a line feed is then
+	// Unfinished. JSON needs no such option, since its brackets show where an object ends.
+	Growing bool
 	// Stream names the input. EventLines derives the ids of events that have none from Stream, the
 	// line number and the text. So reading the same input again gives the same ids. If Stream is
 	// "", these ids stay empty.
@@ -46,6 +52,8 @@ const defaultMaxLine = 2 << 20
 // events. It expects one object per line, and also reads objects that span lines or share one, and arrays
 // of objects. The text may be in UTF-8, or in UTF-16 with a byte order mark, and compressed with gzip.
 //
+// LineOptions.Format selects CSV or plain text instead.
+//
 // EventLines yields a *LineError in place of an event that it can't read, and goes on with the next one. A
 // *FormatError or an error of r ends the sequence.
 //
@@ -59,9 +67,14 @@ func EventLines(r io.Reader, opt LineOptions) iter.Seq2[chain.Event, error] {
 	}
 	return func(yield func(chain.Event, error) bool) {
 		in := newObjects(plaintext.Reader(r), opt.From, opt.MaxLine)
+		next, isJSON := in.next, opt.From.Offset > 0
+		if opt.Format == TextLines || opt.Format == CSVLines {
+			table := &rows{objects: in, table: opt.Format == CSVLines, growing: opt.Growing}
+			next, isJSON, opt.Payloads = table.next, true, true
+		}
 		var strays []piece // the lines before the first object
-		for isJSON := opt.From.Offset > 0; ; {
-			p, err := in.next()
+		for {
+			p, err := next()
 			atEnd := errors.Is(err, io.EOF)
 			if err != nil && !atEnd {
 				yield(chain.Event{}, fmt.Errorf("read line %d: %w", p.at.Line, err))
@@ -119,7 +132,11 @@ func (p *piece) event(opt *LineOptions) (chain.Event, error) {
 	if p.problem != nil {
 		return chain.Event{}, p.problem
 	}
-	ev, err := DecodeLine(p.text, *opt)
+	decode := DecodeLine
+	if opt.Format == TextLines {
+		decode = textEvent
+	}
+	ev, err := decode(p.text, *opt)
 	if err != nil {
 		return ev, p.locate(err)
 	}
@@ -127,6 +144,14 @@ func (p *piece) event(opt *LineOptions) (chain.Event, error) {
 		ev.ID = lineID(opt.Stream, p)
 	}
 	return ev, nil
+}
+
+// textEvent returns the event whose payload is a line of text.
+func textEvent(line []byte, opt LineOptions) (chain.Event, error) {
+	if !utf8.Valid(line) {
+		return chain.Event{}, errNotUTF8()
+	}
+	return chain.Event{Workspace: opt.Workspace, Source: opt.Source, Kind: opt.Kind, Payload: line, ContentType: "text/plain; charset=utf-8"}, nil
 }
 
 // locate adds the line number of a syntax error in an object that spans several lines.

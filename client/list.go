@@ -24,6 +24,10 @@ type ListQuery struct {
 	Reverse bool
 	// PageSize is the number of entries per request. If it is 0, the node chooses.
 	PageSize int
+	// Progress is called after the entries of each page, with the number of entries that the listing
+	// has covered and the number in its range. A search through payloads has a page about every
+	// second, even without a match. It may be nil.
+	Progress func(scanned, total uint64)
 }
 
 // List yields the matching entries in order, page by page. It ends after the last entry or after an
@@ -38,10 +42,15 @@ func (r Reader) List(ctx context.Context, q ListQuery) iter.Seq2[Entry, error] {
 			Form:        exonodev1.EntryForm_ENTRY_FORM_RAW,
 		}
 		order := order{reverse: q.Reverse, from: q.From, to: q.To}
+		var scanned, total uint64
 		for {
 			entries, err := fetch(ctx, r, (*endpoint).List, req, func(res *exonodev1.ListResponse, address string) ([]Entry, error) {
 				r.c.observe(res.GetChainSize())
 				req.PageToken = res.GetNextPageToken() // an error of the check ends the listing
+				scanned, total = res.GetScanned(), res.GetTotal()
+				if total == 0 && len(res.GetEntries()) > 0 && api.Searches(&q.Filter) {
+					return nil, errNoSearch(address)
+				}
 				return order.check(res.GetEntries(), address)
 			})
 			if err != nil {
@@ -53,10 +62,21 @@ func (r Reader) List(ctx context.Context, q ListQuery) iter.Seq2[Entry, error] {
 					return
 				}
 			}
+			if q.Progress != nil {
+				q.Progress(scanned, total)
+			}
 			if req.PageToken == "" {
 				return
 			}
 		}
+	}
+}
+
+// errNoSearch is the error for a node that ignored a part of the filter.
+func errNoSearch(address string) error {
+	return &api.Error{
+		Code: api.Unimplemented, Message: "the node at " + address + " runs version 0.1, which filters only by workspace, kind, source, principal and time",
+		Hint: "upgrade the node, or use another one",
 	}
 }
 
@@ -223,6 +243,9 @@ func silenced(ctx context.Context, err error) error {
 
 // deliver verifies a message and yields its entries.
 func (w *watch) deliver(m *exonodev1.WatchResponse, ep *endpoint, yield func(Entry, error) bool) error {
+	if m.GetHead() != nil && !m.GetSearches() && api.Searches(&w.q.Filter) {
+		return errNoSearch(ep.address)
+	}
 	if m.GetPartial() && w.r.c.cfg.identifies() {
 		w.whole = false // an identified caller may not see every entry
 	}

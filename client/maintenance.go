@@ -25,6 +25,13 @@ func (c *Client) SetLogLevel(ctx context.Context, nodeID, level string) error {
 	return err
 }
 
+// RotateNodeKey replaces a node's identity and cosigning keys, and returns once the old ones are retired.
+// nodeID is as for Debug. It requires the operator role and a quorum.
+func (c *Client) RotateNodeKey(ctx context.Context, nodeID string) error {
+	_, err := post[struct{}](ctx, c, "/v1/node-key", api.NodeKeyRequest{NodeID: nodeID})
+	return err
+}
+
 // RotateSecret replaces the cluster's secret; both are texts as in a cluster file. It returns the IDs of the members
 // that get the new one when they return. It requires the operator role and a quorum, and may be repeated.
 func (c *Client) RotateSecret(ctx context.Context, current, next string) (missing []string, err error) {

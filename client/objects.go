@@ -17,6 +17,7 @@ type LinePosition struct {
 	Object uint64 `json:"object,omitempty"` // among the objects that begin on the line, starting at 0
 	Offset int64  `json:"offset"`           // in bytes of the decoded text
 	Arrays int    `json:"arrays,omitempty"` // number of open JSON arrays
+	Header string `json:"header,omitempty"` // the row that names the columns of a table
 }
 
 // objects splits a text into its top-level JSON objects. There may be one per line, several on one

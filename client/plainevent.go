@@ -23,7 +23,7 @@ import (
 // it. It uses the defaults and Payloads of opt. The event shares line's memory. Errors are *api.Error.
 func DecodeLine(line []byte, opt LineOptions) (chain.Event, error) {
 	if !utf8.Valid(line) {
-		return chain.Event{}, &api.Error{Code: api.Malformed, Message: "the text is not UTF-8: it looks like Latin-1 or Windows-1252", Hint: "save the input as UTF-8, for example with `iconv -f WINDOWS-1252 -t UTF-8`"}
+		return chain.Event{}, errNotUTF8()
 	}
 	if opt.Payloads {
 		if err := json.Unmarshal(line, new(json.RawMessage)); err != nil {
@@ -49,6 +49,10 @@ func DecodeLine(line []byte, opt LineOptions) (chain.Event, error) {
 		return chain.Event{}, &api.Error{Code: api.BadField, Field: "kind", Message: "kind is missing", Hint: `add "kind" to the event, or use --kind; a CloudEvent also needs "specversion"`}
 	}
 	return ev, nil
+}
+
+func errNotUTF8() error {
+	return &api.Error{Code: api.Malformed, Message: "the text is not UTF-8: it looks like Latin-1 or Windows-1252", Hint: "save the input as UTF-8, for example with `iconv -f WINDOWS-1252 -t UTF-8`"}
 }
 
 // member is one member of a JSON object, with its value's own bytes.

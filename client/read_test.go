@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -396,6 +397,21 @@ func TestWatchCatchesGapsAndRewinds(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestSearchAtOlderNode checks that a node which ignores a part of the filter can't pass for one that applies it.
+func TestSearchAtOlderNode(t *testing.T) {
+	bubble(t, 4, func(t *testing.T, cl *cluster, c *client.Client) {
+		cl.nodes[address(0)].onWatch = func(m *exonodev1.WatchResponse) { m.Head = new(exonodev1.ChainHead) } // as in a first message
+		f := chain.Filter{Subject: "order/4711"}
+		for _, entries := range []iter.Seq2[client.Entry, error]{c.List(t.Context(), client.ListQuery{Filter: f}), c.Watch(t.Context(), client.WatchQuery{Filter: f})} {
+			for e, err := range entries {
+				if err == nil || !strings.Contains(err.Error(), "runs version 0.1") {
+					t.Fatalf("got entry %d, %v", e.Sequence, err)
+				}
+			}
+		}
+	})
 }
 
 // TestWatchProgress checks that progress reported by a lagging node doesn't repeat entries, and

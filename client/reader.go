@@ -242,8 +242,7 @@ func (c *Client) Remove(ctx context.Context, nodeID string) error {
 	return err
 }
 
-// RotateLogKey rotates the log's signing key, and returns the new public key. Only the leader can
-// do this, so the client must have the leader's address alone.
+// RotateLogKey rotates the log's signing key, and returns the new public key.
 func (c *Client) RotateLogKey(ctx context.Context) (ed25519.PublicKey, error) {
 	res, err := invoke(ctx, c.Reader, once, (*endpoint).RotateLogKey, &exonodev1.RotateLogKeyRequest{})
 	return res.GetPublicKey(), err

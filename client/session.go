@@ -14,15 +14,24 @@ import (
 func (l *lane) session(ctx context.Context, ep *endpoint) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stream := ep.stream.CallBidiStream(ctx)
+	// The first message is in flight while the stream opens, so a silent node counts as stalled.
+	var first rawRequest
+	l.pack(&first, ep)
+	l.c.wg.Go(func() { l.watchStall(ctx, cancel) })
+	stream, err := l.c.openStream(ctx, ep)
+	if err != nil {
+		if errors.Is(context.Cause(ctx), errStalled) {
+			return errStalled
+		}
+		return fromConnect(err)
+	}
 	received := make(chan error, 1)
 	go func() {
 		received <- l.receive(stream, ep)
 		cancel(errReceiver)
 	}()
-	l.c.wg.Go(func() { l.watchStall(ctx, cancel) })
 
-	err := l.send(ctx, stream, ep)
+	err = l.send(ctx, stream, ep, &first)
 	if errors.Is(err, io.EOF) {
 		// The stream accepts no more data. The receiver gets the reason.
 		<-ctx.Done()
@@ -43,21 +52,29 @@ func (l *lane) session(ctx context.Context, ep *endpoint) error {
 // errReceiver reports that the receiver ended first, and has the reason.
 var errReceiver = errors.New("the receiver ended")
 
-// send is the sending half of session.
-func (l *lane) send(ctx context.Context, stream *appendStream, ep *endpoint) error {
-	var msg rawRequest
-	pace := backoff{rand: l.c.cfg.Rand}
-	for {
-		// Let other callers push first. This packs the events of many concurrent callers into one
-		// message without a timer.
+// pack fills msg with queued calls, which are then in flight. It leaves msg empty if there are none.
+func (l *lane) pack(msg *rawRequest, ep *endpoint) {
+	// Let other callers push first. This packs the events of many concurrent callers into one
+	// message without a timer. For a lone caller, it would only wake another thread.
+	if l.packed != 1 || l.load.Load() > 1 {
 		runtime.Gosched()
-		var n int
-		msg.bytes, n = l.take(msg.bytes[:0])
-		if n > 0 {
-			if f := l.c.cfg.Observer.Sent; f != nil {
-				f(ep.address, n, len(msg.bytes))
-			}
-			if err := stream.Send(&msg); err != nil {
+	}
+	var n int
+	if msg.bytes, n = l.take(msg.bytes[:0]); n == 0 {
+		return
+	}
+	l.packed = n
+	if f := l.c.cfg.Observer.Sent; f != nil {
+		f(ep.address, n, len(msg.bytes))
+	}
+}
+
+// send is the sending half of session. It begins with msg.
+func (l *lane) send(ctx context.Context, stream appendStream, ep *endpoint, msg *rawRequest) error {
+	pace := backoff{rand: l.c.cfg.Rand}
+	for ; ; l.pack(msg, ep) {
+		if len(msg.bytes) > 0 {
+			if err := stream.Send(msg); err != nil {
 				return err
 			}
 			continue
@@ -80,7 +97,7 @@ func (l *lane) send(ctx context.Context, stream *appendStream, ep *endpoint) err
 }
 
 // receive is the receiving half of session.
-func (l *lane) receive(stream *appendStream, ep *endpoint) error {
+func (l *lane) receive(stream appendStream, ep *endpoint) error {
 	var settled []*call
 	for {
 		res, err := stream.Receive()

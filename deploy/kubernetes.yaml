@@ -2,8 +2,16 @@
 #
 #   exonode init --principals
 #   kubectl create secret generic exonode-cluster --from-file=cluster.json
-#   kubectl create secret tls exonode-tls --cert=tls.crt --key=tls.key   # for the name of Service exonode
+#   kubectl create secret tls exonode-tls --cert=tls.crt --key=tls.key   # for Service exonode and localhost
 #   kubectl apply -f kubernetes.yaml
+#
+# The pods need three machines. Then:
+#
+# - To upgrade, change `image` and add --hold-rules. Remove the flag once you won't need `kubectl rollout undo`.
+# - After `exonode cluster rotate-secret`, put the new file in Secret exonode-cluster, under the key cluster.json.
+# - To reach one node, run `kubectl port-forward exonode-0 7482`. You need this without a quorum, when the Service has no
+#   ready pod, and for commands that address one node, such as `exonode cluster leave`.
+# - Before you lower `replicas`, remove the last pod's node (`exonode cluster remove`). Then delete its volume claim.
 
 # Nodes find each other through this name. It includes pods that aren't ready, since none is ready
 # before the cluster has formed.

@@ -52,7 +52,9 @@ const (
 )
 
 var (
-	nodeIDs        = regexp.MustCompile(`^[-._:A-Za-z0-9]{1,128}$`)
+	nodeIDs = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[-._:A-Za-z0-9]{1,128}$`)
+	})
 	errNoInterface = errors.New("no network interface supports multicast")
 )
 
@@ -78,7 +80,7 @@ type heard struct {
 
 func newMulticast(cfg MDNS, rand func() float64, logger *slog.Logger) (*multicast, error) {
 	switch {
-	case !nodeIDs.MatchString(cfg.NodeID):
+	case !nodeIDs().MatchString(cfg.NodeID):
 		return nil, fmt.Errorf("mdns: node id %q: want 1 to 128 of letters, digits, dash, dot, underscore and colon", cfg.NodeID)
 	case cfg.Port == 0:
 		return nil, errors.New("mdns: no port to announce")
@@ -266,7 +268,7 @@ func (m *multicast) accept(e *mdns.ServiceEntry) (nodeID string, ok bool) {
 		return "", false
 	}
 	id, ok := strings.CutPrefix(e.InfoFields[2], "id=")
-	return id, ok && id != m.cfg.NodeID && nodeIDs.MatchString(id)
+	return id, ok && id != m.cfg.NodeID && nodeIDs().MatchString(id)
 }
 
 // addresses returns the usable addresses in an answer.

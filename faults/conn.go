@@ -72,7 +72,9 @@ func Name(c net.Conn, nodeID string) {
 }
 
 // Wrap returns a connection that is subject to the faults of the link to a node.
-func (s *Set) Wrap(c net.Conn, nodeID string) net.Conn {
+func (s *Set) Wrap(c net.Conn, nodeID string) net.Conn { return s.wrap(c, nodeID) }
+
+func (s *Set) wrap(c net.Conn, nodeID string) *conn {
 	return &conn{Conn: c, set: s, peer: nodeID, closed: make(chan struct{}), moved: make(chan struct{})}
 }
 

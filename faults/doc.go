@@ -1,5 +1,5 @@
-// Package faults injects faults into a node for tests: cut, slow or lossy links to other nodes,
-// slow, hanging or failing disks, a wrong clock, and a crash at a given point.
+// Package faults injects faults into a node for tests: cut, slow or lossy links to other nodes and
+// to clients, slow, hanging or failing disks, a wrong clock, and a crash at a given point.
 //
 // Only a node that was started for chaos tests has a [Set]. It passes the Set to its transport,
 // gossip, stores and clock. The current faults are one [Plan], which Apply or a PUT to the Set's

@@ -9,7 +9,7 @@ import (
 
 // Plan describes all faults of a node. The zero value has none.
 type Plan struct {
-	// Links are the faults of links to other nodes, by node id.
+	// Links are the faults of links to other nodes, by node id, and of the link to App.
 	Links map[string]Link `json:"links,omitempty"`
 	Disk  Disk            `json:"disk,omitzero"`
 	Clock Clock           `json:"clock,omitzero"`
@@ -35,6 +35,8 @@ type Link struct {
 	Rate int64 `json:"rate,omitempty"`
 	// Reorder is the share of gossip packets that others overtake, from 0 to 1.
 	Reorder float64 `json:"reorder,omitempty"`
+	// Reset resets open connections, and new ones at their first request. Only link App supports it.
+	Reset bool `json:"reset,omitempty"`
 }
 
 // Disk describes the faults of what this node writes.

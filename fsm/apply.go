@@ -44,6 +44,8 @@ type applier struct {
 	update  Update
 	// overlay holds the slots that the update changes. The store doesn't have them yet.
 	overlay map[chain.Key]Slot
+	// wrapped is the envelope of the current proposal, or nil.
+	wrapped *chain.Wrapped
 }
 
 // newApplier returns an applier that starts from the current state. The caller holds f.mu, and
@@ -78,16 +80,21 @@ func (f *FSM) applyBatch(logs []*raft.Log, responses []any) error {
 	defer f.mu.Unlock()
 	view := f.view.Load()
 	a := f.newApplier()
-	defer clear(f.overlay)
-	for i, l := range logs {
-		// After a restart, raft replays the log from the snapshot's index, but the store is ahead
-		// of the snapshot. Gaps between indexes are normal: raft doesn't pass on no-ops and
-		// barriers.
-		if l.Index <= a.meta.Applied {
-			responses[i] = &Skipped{Applied: view.meta.Applied}
-			continue
-		}
-		response, err := a.apply(l)
+	a.update.Entries = f.spare.entries
+	defer func() {
+		clear(f.overlay)
+		clear(a.update.Entries)
+		f.spare.entries = a.update.Entries[:0]
+	}()
+	// After a restart, raft replays the log from the snapshot's index, but the store is ahead of the
+	// snapshot. Gaps between indexes are normal: raft doesn't pass on no-ops and barriers.
+	for len(logs) > 0 && logs[0].Index <= a.meta.Applied {
+		responses[0] = &Skipped{Applied: view.meta.Applied}
+		logs, responses = logs[1:], responses[1:]
+	}
+	for i, p := range f.prepare(logs) {
+		l := p.log
+		response, err := a.apply(p)
 		if err != nil {
 			return fmt.Errorf("fsm: apply log entry %d of term %d: %w", l.Index, l.Term, err)
 		}
@@ -100,17 +107,17 @@ func (f *FSM) applyBatch(logs []*raft.Log, responses []any) error {
 	return a.commit()
 }
 
-func (a *applier) apply(l *raft.Log) (any, error) {
+func (a *applier) apply(p *prepared) (any, error) {
+	l := p.log
 	switch l.Type {
 	case raft.LogCommand:
-		var c Command
-		if err := c.UnmarshalBinary(l.Data); err != nil {
-			return nil, err
+		if p.err != nil {
+			return nil, p.err
 		}
-		if c.Genesis != nil {
-			return a.genesis(c.Genesis)
+		if p.command.Genesis != nil {
+			return a.genesis(p.command.Genesis)
 		}
-		return a.batch(c.Batch)
+		return a.wrappedBatch(p.command.Batch, p.wrapped)
 	case raft.LogConfiguration:
 		c, err := DecodeConfiguration(l.Index, l.Data)
 		if err != nil {
@@ -148,15 +155,19 @@ func (a *applier) commit() error {
 }
 
 func (a *applier) batch(b *Batch) (*BatchResult, error) {
-	if len(a.update.Entries) == 0 {
-		a.update.Entries = make([]Sealing, 0, len(b.Events))
-	}
+	return a.wrappedBatch(b, wrap(nil, b.Events))
+}
+
+// wrappedBatch applies a batch, given the envelopes of its events.
+func (a *applier) wrappedBatch(b *Batch, wrapped []chain.Wrapped) (*BatchResult, error) {
+	a.update.Entries = slices.Grow(a.update.Entries, len(b.Events))
 	r := &BatchResult{Results: make([]Result, len(b.Events))}
 	stored, err := a.findAll(b.Events)
 	if err != nil {
 		return nil, err
 	}
 	for i := range b.Events {
+		a.wrapped = &wrapped[i]
 		if err := a.event(b, &b.Events[i], stored[i], &r.Results[i]); err != nil {
 			return nil, err
 		}
@@ -222,8 +233,7 @@ func (a *applier) event(b *Batch, p *Proposal, stored Slot, r *Result) error {
 		err = a.sealEvent(b, p)
 		r.Status = Appended
 	}
-	var fatal *fatalError
-	if errors.As(err, &fatal) {
+	if fatal, ok := errors.AsType[*fatalError](err); ok {
 		return fatal.err
 	}
 	if errors.Is(err, gates.ErrNewerRules) {
@@ -278,16 +288,16 @@ func (a *applier) check(revision uint64, p *Proposal, granted bool) error {
 // findAll returns the slots of the events' keys in the store, with a single query. Slots that this
 // update changes are in the overlay. The slice is valid until the next call.
 func (a *applier) findAll(events []Proposal) ([]Slot, error) {
-	f := a.f
-	f.keys, f.slots = slices.Grow(f.keys[:0], len(events)), slices.Grow(f.slots[:0], len(events))[:len(events)]
+	s := &a.f.spare
+	s.keys, s.slots = slices.Grow(s.keys[:0], len(events)), slices.Grow(s.slots[:0], len(events))[:len(events)]
 	for i := range events {
-		f.keys = append(f.keys, events[i].Key())
+		s.keys = append(s.keys, events[i].Key())
 	}
-	defer clear(f.keys) // they keep the command's memory alive
-	if err := f.cfg.Store.FindAll(f.keys, f.slots); err != nil {
+	defer clear(s.keys)
+	if err := a.f.cfg.Store.FindAll(s.keys, s.slots); err != nil {
 		return nil, fmt.Errorf("find keys: %w", err)
 	}
-	return f.slots, nil
+	return s.slots, nil
 }
 
 // record returns an entry of this update or of the store, without the envelopes that this update

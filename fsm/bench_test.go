@@ -121,19 +121,19 @@ func checkRecords(b *testing.B, r *replica, h *history, gated int) {
 	for _, l := range benchLogs(b, h, r.View(), gated, 128) {
 		r.results(l)
 	}
-	var records []chain.Record
+	var records []chain.Sealing
 	for seq := range r.store.Meta().Head.Size {
 		rec, err := r.store.Record(seq)
 		if err != nil {
 			b.Fatal(err)
 		}
-		records = append(records, rec)
+		records = append(records, chain.Sealing{Record: rec, Layout: r.layouts[seq]})
 	}
 	b.ReportAllocs()
 	for b.Loop() {
 		replay := fsm.NewReplay()
 		for i := range records {
-			if err := replay.CheckRecord(&records[i]); err != nil {
+			if err := replay.CheckSealed(&records[i].Record, &records[i].Layout); err != nil {
 				b.Fatal(err)
 			}
 		}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/cbor"
@@ -244,10 +245,14 @@ func appendProposal(b []byte, p *Proposal) ([]byte, error) {
 
 // UnmarshalBinary decodes a command. It implements encoding.BinaryUnmarshaler. It accepts only what
 // AppendBinary writes, in this build or an older one. Byte strings in the result are slices of
-// data, which must not change. Strings share one copy of data.
-func (c *Command) UnmarshalBinary(data []byte) error {
-	r := cbor.NewSharedReader(data)
-	decoded := readCommand(&r)
+// data, which must not change. Consecutive proposals share equal strings and verdicts.
+func (c *Command) UnmarshalBinary(data []byte) error { return c.decode(data, nil) }
+
+// decode is like UnmarshalBinary, but uses the capacity of spare for the proposals. Its elements must
+// be zero.
+func (c *Command) decode(data []byte, spare []Proposal) error {
+	r := cbor.NewReader(data)
+	decoded := readCommand(&r, spare)
 	if err := r.Done(); err != nil {
 		return fmt.Errorf("%w: %w", ErrCommand, err)
 	}
@@ -264,7 +269,7 @@ func next(r *cbor.Reader, m *cbor.Fields, key uint64) {
 	}
 }
 
-func readCommand(r *cbor.Reader) Command {
+func readCommand(r *cbor.Reader, spare []Proposal) Command {
 	start := r.Offset()
 	m := r.Map()
 	next(r, &m, keyVersion)
@@ -295,10 +300,11 @@ func readCommand(r *cbor.Reader) Command {
 		if n := r.Array(); n > MaxCommandEvents {
 			r.Fail(at, fmt.Sprintf("%d events, at most %d", n, MaxCommandEvents))
 		} else if n > 0 {
-			batch.Events = make([]Proposal, n)
+			batch.Events = slices.Grow(spare[:0], n)[:n]
 			salts := make([][chain.SaltSize]byte, n)
+			var verdicts verdictReader
 			for i := 0; i < n && r.Err() == nil; i++ {
-				readProposal(r, &batch.Events[i], &salts[i])
+				readProposal(r, &batch.Events[i], &batch.Events[max(i-1, 0)], &salts[i], &verdicts)
 			}
 		}
 		return Command{Batch: batch}
@@ -341,6 +347,21 @@ func (r *fieldReader) text() string {
 	return v
 }
 
+// like reads a text. It saves the allocation if the text is the same as previous.
+func (r *fieldReader) like(previous string) string {
+	if v := r.TextBytes(); string(v) != previous {
+		return string(v)
+	}
+	return previous
+}
+
+// textLike is like for a text that must not be empty.
+func (r *fieldReader) textLike(previous string) string {
+	v := r.like(previous)
+	r.notEmpty(v == "")
+	return v
+}
+
 func (r *fieldReader) bytes() []byte {
 	v := r.Bytes()
 	r.notEmpty(len(v) == 0)
@@ -353,37 +374,37 @@ func (r *fieldReader) uint() uint64 {
 	return v
 }
 
-func readProposal(cr *cbor.Reader, p *Proposal, salt *[chain.SaltSize]byte) {
+func readProposal(cr *cbor.Reader, p, previous *Proposal, salt *[chain.SaltSize]byte, verdicts *verdictReader) {
 	r := fieldReader{Reader: cr, m: cr.Map()}
 	start := r.Offset()
 	required := 0
 	for r.m.Next() {
 		switch r.m.Key() {
 		case keyWorkspace:
-			p.Workspace = r.Text()
+			p.Workspace = r.like(previous.Workspace)
 			required++
 		case keySource:
-			p.Source = r.Text()
+			p.Source = r.like(previous.Source)
 			required++
 		case keyID:
 			p.ID = r.Text()
 			required++
 		case keyKind:
-			p.Kind = r.Text()
+			p.Kind = r.like(previous.Kind)
 			required++
 		case keySchemaVersion:
 			p.SchemaVersion = r.uint()
 		case keySubject:
-			p.Subject = r.text()
+			p.Subject = r.textLike(previous.Subject)
 		case keyPrincipal:
-			p.Principal = r.Text()
+			p.Principal = r.like(previous.Principal)
 			required++
 		case keyCredential:
-			p.Credential = r.text()
+			p.Credential = r.textLike(previous.Credential)
 		case keyOnBehalfOf:
 			p.OnBehalfOf = r.text()
 		case keyVerdict:
-			p.Verdict = readVerdict(cr)
+			p.Verdict = verdicts.read(cr)
 		case keyCauses:
 			p.Causes = readCauses(cr)
 			r.notEmpty(len(p.Causes) == 0)
@@ -398,15 +419,15 @@ func readProposal(cr *cbor.Reader, p *Proposal, salt *[chain.SaltSize]byte) {
 			p.Extensions = readExtensions(cr)
 			r.notEmpty(len(p.Extensions) == 0)
 		case keyClientKeyID:
-			p.ClientKeyID = r.text()
+			p.ClientKeyID = r.textLike(previous.ClientKeyID)
 		case keyAttestation:
 			p.Attestation = r.bytes()
 		case keyPayload:
 			p.Payload = r.bytes()
 		case keyContentType:
-			p.ContentType = r.text()
+			p.ContentType = r.textLike(previous.ContentType)
 		case keyDataSchema:
-			p.DataSchema = r.text()
+			p.DataSchema = r.textLike(previous.DataSchema)
 		case keySalt:
 			p.Salt = salt
 			r.Fixed(p.Salt[:])

@@ -12,46 +12,6 @@ import (
 // This file encodes the nested parts of a proposal. Only the encoding is checked here: sealing
 // checks the chain's limits.
 
-// verdictSize returns how many bytes an encoded verdict takes, at most.
-func verdictSize(v *chain.Verdict) int {
-	n := 120 + len(v.Gate) + len(v.Profile)
-	for i := range v.Rules {
-		n += 16 + len(v.Rules[i].ID) + len(v.Rules[i].Severity)
-	}
-	for i := range v.Counts {
-		n += 20 + len(v.Counts[i].Name)
-	}
-	for _, r := range v.Reasons {
-		n += 5 + len(r)
-	}
-	return n
-}
-
-// appendVerdict appends a verdict, encoded as it stands in a header, as a byte
-// string.
-func appendVerdict(b []byte, v *chain.Verdict) ([]byte, error) {
-	var scratch [512]byte
-	encoded, err := v.AppendBinary(scratch[:0])
-	if err != nil {
-		return b, err
-	}
-	return cbor.AppendBytes(b, encoded), nil
-}
-
-func readVerdict(r *cbor.Reader) *chain.Verdict {
-	at := r.Offset()
-	v := new(chain.Verdict)
-	nested := r.Nested()
-	if r.Err() != nil {
-		return nil
-	}
-	if err := v.Decode(nested); err != nil {
-		r.Fail(at, err.Error())
-		return nil
-	}
-	return v
-}
-
 // appendEffect appends an array of the five elements.
 func appendEffect(b []byte, e *chain.Effect) []byte {
 	b = cbor.AppendArray(b, len(e))

@@ -1,6 +1,11 @@
 package fsm
 
-import "context"
+import (
+	"context"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/cbor"
+)
 
 // Attempt runs one attempt of catch-up, as Run does.
 func (c *Catchup) Attempt(ctx context.Context) error { return c.attempt(ctx) }
@@ -24,4 +29,18 @@ func RecodeProgress(data []byte) ([]byte, error) {
 		return nil, err
 	}
 	return p.encode()
+}
+
+// ReadVerdicts decodes verdicts as those of one command. It stops at the first error.
+func ReadVerdicts(encoded ...[]byte) (verdicts []*chain.Verdict, err error) {
+	var reader verdictReader
+	for _, b := range encoded {
+		r := cbor.NewReader(cbor.AppendBytes(nil, b))
+		v := reader.read(&r)
+		if err := r.Done(); err != nil {
+			return verdicts, err
+		}
+		verdicts = append(verdicts, v)
+	}
+	return verdicts, nil
 }

@@ -53,9 +53,16 @@ type FSM struct {
 	target *target
 	// overlay is empty between calls to ApplyBatch. It is kept to reuse its memory.
 	overlay map[chain.Key]Slot
-	// keys and slots belong to findAll. They are kept to reuse their memory.
-	keys  []chain.Key
-	slots []Slot
+	// spare is kept for the same reason.
+	spare spare
+}
+
+// spare holds memory that each command reuses. Between commands, it refers to none of them.
+type spare struct {
+	prepared [2]prepared
+	entries  []Sealing
+	keys     []chain.Key
+	slots    []Slot
 }
 
 var _ raft.BatchingFSM = (*FSM)(nil)

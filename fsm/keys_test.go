@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/chain/succession"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 )
@@ -108,4 +109,44 @@ func TestKeysOfNodes(t *testing.T) {
 			t.Errorf("unsigned keys as number %d: %v", at+1, err)
 		}
 	}
+}
+
+// TestRotatedNodeKey checks that the recorded key of a node only moves forward along its succession.
+func TestRotatedNodeKey(t *testing.T) {
+	r, h := begun(t, gates.Development)
+	id, node := r.View().Genesis().ChainID, chain.NodeID(seeded(1).Public().(ed25519.PublicKey))
+	for i, c := range []struct {
+		what   string
+		seeds  []byte // of the succession
+		signer byte
+		ok     bool
+	}{
+		{"the first key", []byte{1}, 1, true},
+		{"another node's succession", []byte{2, 3}, 3, false},
+		{"a succession that ends with another key", []byte{1, 2}, 3, false},
+		{"two rotations", []byte{1, 2, 3}, 3, true},
+		{"the same key", []byte{1, 2, 3}, 3, true},
+		{"the first key again", []byte{1}, 1, false},
+		{"the previous key", []byte{1, 2}, 2, false},
+		{"a successor of a retired key", []byte{1, 2, 4, 5}, 5, false},
+		{"the next key", []byte{1, 2, 3, 4}, 4, true},
+	} {
+		keys := named(t, id, node, byte(100+i), seeded(c.signer))
+		earlier := succession.First(seeded(c.seeds[0]).Public().(ed25519.PublicKey))
+		for j, seed := range c.seeds[1:] {
+			var err error
+			if earlier, err = earlier.Extend(seeded(c.seeds[j]), seeded(seed).Public().(ed25519.PublicKey)); err != nil {
+				t.Fatal(err)
+			}
+			keys.TLSSuccession = hex.EncodeToString(earlier.Bytes())
+		}
+		b, _ := json.Marshal(keys)
+		p := h.system(r.View(), c.what, catalog.KindClusterPeerKeys, string(b))
+		p.Principal = fsm.NodePrincipal(node)
+		got := r.results(h.batch(r.View().Revision(), p))[0]
+		if n, _ := r.View().Node(node); (got.Status == fsm.Appended) != c.ok || (n.CosignKey == keys.CosignKey && n.TLSKey == keys.TLSKey) != c.ok {
+			t.Errorf("%s: %+v", c.what, got)
+		}
+	}
+	r.verify()
 }

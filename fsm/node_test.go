@@ -33,20 +33,34 @@ type tb interface {
 
 // replica is a state machine over an in-memory store.
 type replica struct {
-	t     tb
-	store *ledgertest.Memory
+	layouts map[uint64]chain.Layout
+	t       tb
+	store   *ledgertest.Memory
 	*fsm.FSM
 	catchup *fsm.Catchup
 	fetcher *peerFetcher
 	fatal   error
 }
 
+// layoutKeeper keeps the layouts of committed entries, as a node does for its replay.
+type layoutKeeper struct {
+	fsm.Store
+	layouts map[uint64]chain.Layout
+}
+
+func (k layoutKeeper) Commit(u *chain.Update) error {
+	for i := range u.Entries {
+		k.layouts[u.Entries[i].Sequence] = u.Entries[i].Layout
+	}
+	return k.Store.Commit(u)
+}
+
 func newReplica(t tb, store *ledgertest.Memory) *replica {
 	t.Helper()
-	r := &replica{t: t, store: store, fetcher: &peerFetcher{}}
+	r := &replica{t: t, store: store, fetcher: &peerFetcher{}, layouts: map[uint64]chain.Layout{}}
 	var err error
 	r.FSM, err = fsm.New(fsm.Config{
-		Store: store, Staging: store, ChainID: testID, NodeID: "n1",
+		Store: layoutKeeper{store, r.layouts}, Staging: store, ChainID: testID, NodeID: "n1",
 		Fatal:  func(err error) { r.fatal = err },
 		Logger: slog.New(slog.DiscardHandler),
 	})
@@ -472,7 +486,9 @@ func (r *replica) sameByRecords(want *fsm.Replay, stopped bool) {
 	replay := fsm.NewReplay()
 	for seq := range r.store.Meta().Head.Size {
 		rec, err := r.store.Record(seq)
-		if err == nil {
+		if layout := r.layouts[seq]; err == nil && !stopped {
+			err = replay.CheckSealed(&rec, &layout)
+		} else if err == nil {
 			err = replay.CheckRecord(&rec)
 		}
 		if err == nil && stopped && seq%5 == 0 {

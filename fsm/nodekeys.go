@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"encoding/hex"
 	"fmt"
@@ -8,19 +9,20 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/chain/succession"
 	"github.com/exonode/exonode/gates/fields"
 )
 
 // CosignerName returns the name of a node's cosigning keys.
 func CosignerName(nodeID string) string { return "exonode/node/" + nodeID }
 
-// foldKeys records the cosigning keys of a node. The node itself must submit them and prove that it
-// has them. The newest entry counts.
+// foldKeys records the keys of a node. The node itself must submit them and prove that it has them.
+// The newest entry counts.
 func (s *state) foldKeys(f fact) error {
 	m := fields.Read(f.payload)
 	id, cosign, mldsa := m.Text("node_id"), m.Text("cosign_key"), m.Text("mldsa_key")
 	proofs := []string{m.Text("cosign_proof"), m.Text("mldsa_proof")}
-	tls, proof := m.Text("tls_key"), m.Text("tls_proof")
+	tls, proof, earlier := m.Text("tls_key"), m.Text("tls_proof"), m.Text("tls_succession")
 	if m.Err != nil {
 		return m.Err
 	}
@@ -31,7 +33,8 @@ func (s *state) foldKeys(f fact) error {
 	if err != nil {
 		return err
 	}
-	if err := checkSignedBy(checkpoint.Possession(f.header.ChainID, id, keys...), id, tls, proof); err != nil {
+	identity, err := checkSignedBy(checkpoint.Possession(f.header.ChainID, id, keys...), id, tls, earlier, proof)
+	if err != nil {
 		return err
 	}
 	at, known := slices.BinarySearchFunc(s.nodes, id, compareNode)
@@ -43,6 +46,9 @@ func (s *state) foldKeys(f fact) error {
 		return nil
 	}
 	n := s.nodes[at]
+	if n.TLSKey != "" && !identity.Contains(n.Key()) {
+		return fmt.Errorf("tls_key %s is neither node %s's recorded key nor a successor of it", tls, id)
+	}
 	n.TLSKey, n.CosignKey, n.MLDSAKey = tls, cosign, mldsa
 	s.nodes = put(s.nodes, n, id, compareNode)
 	return nil
@@ -75,15 +81,23 @@ func checkKeys(chainID chain.ID, node string, vkeys, proofs []string) ([]checkpo
 	return keys, nil
 }
 
-// checkSignedBy checks that a node signed a message with its TLS key. The node's ID is the hash of that
-// key.
-func checkSignedBy(message []byte, node, key, proof string) error {
-	public, err := hex.DecodeString(key)
-	if err != nil || len(public) != ed25519.PublicKeySize || chain.NodeID(public) != node {
-		return fmt.Errorf("tls_key %q is not the key of node %s, which must sign its cosigning keys", key, node)
+// checkSignedBy checks that a node signed a message with a TLS key, and returns the keys that lead to it
+// from the node's ID. Without a succession, the ID is the hash of that key.
+func checkSignedBy(message []byte, node, key, earlier, proof string) (none succession.Keys, err error) {
+	public, errKey := hex.DecodeString(key)
+	encoded, errEarlier := hex.DecodeString(cmp.Or(earlier, key))
+	keys, err := succession.Parse(encoded)
+	if cmp.Or(errKey, errEarlier, err) != nil || keys.NodeID() != node || !keys.Current().Equal(ed25519.PublicKey(public)) {
+		return none, fmt.Errorf("tls_key %q is not the key of node %s, which must sign its cosigning keys", key, node)
 	}
 	if signature, err := hex.DecodeString(proof); err != nil || !ed25519.Verify(public, message, signature) {
-		return fmt.Errorf("tls_proof is not node %s's signature of the keys", node)
+		return none, fmt.Errorf("tls_proof is not node %s's signature of the keys", node)
 	}
-	return nil
+	return keys, nil
+}
+
+// Key returns TLSKey in binary. It is empty if the node has not registered its keys.
+func (n Node) Key() ed25519.PublicKey {
+	key, _ := hex.DecodeString(n.TLSKey) // foldKeys has checked it
+	return key
 }

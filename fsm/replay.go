@@ -55,6 +55,9 @@ type Replay struct {
 	// previous event, whose strings most events share.
 	entry chain.Entry
 	last  gates.Event
+	// memo and again belong to evaluatedAgain.
+	memo  gates.Memo
+	again chain.Verdict
 }
 
 // ReplayReport counts what a Replay has checked.
@@ -144,8 +147,12 @@ const (
 // CheckRecord is like Check, for a record whose bytes were already verified, as in a node's own
 // ledger. Most events have the same verdict as others of their kind. Once such a verdict was found
 // to be correct, CheckRecord doesn't evaluate it again until the state changes.
-func (r *Replay) CheckRecord(rec *chain.Record) error {
-	o, ordinary := chain.OutlineHeader(rec.Header)
+func (r *Replay) CheckRecord(rec *chain.Record) error { return r.CheckSealed(rec, new(chain.Layout)) }
+
+// CheckSealed is like CheckRecord, but doesn't parse the header if the layout from its sealing says
+// where the fields are.
+func (r *Replay) CheckSealed(rec *chain.Record, layout *chain.Layout) error {
+	o, ordinary := layout.Outline(rec.Header)
 	// Check handles the first entries, and all that a recovery, a suspension, Lookup or Wrong
 	// requires.
 	ordinary = ordinary && string(o.Workspace) != catalog.SystemWorkspace && r.report.Entries > 2 && r.recovery == nil && r.suspension == nil && r.Lookup == nil && r.Wrong == nil
@@ -233,12 +240,12 @@ func (r *Replay) evaluatedAgain(o *chain.Outline) bool {
 		}
 	}
 	e.Declared, e.Time = o.Declared, o.Time
-	again, gated, err := r.state.gates.Verdict(*e, nil)
-	if err != nil || !gated || again.Decision > chain.Warn || facts.Of(&again) != "" || r.state.gates.MustSign(*e) ||
-		slices.ContainsFunc(again.Rules, func(o chain.RuleOutcome) bool { return o.Severity == string(gates.Critical) }) {
+	v := &r.again
+	gated, err := r.memo.Verdict(&r.state.gates, e, v)
+	if err != nil || !gated || v.Decision > chain.Warn || facts.Of(v) != "" || r.state.gates.MustSign(*e) ||
+		slices.ContainsFunc(v.Rules, func(o chain.RuleOutcome) bool { return o.Severity == string(gates.Critical) }) {
 		return false
 	}
-	v := &again
 	if r.key, err = v.AppendBinary(r.key[:0]); err != nil || !bytes.Equal(r.key, o.Verdict) {
 		return false
 	}

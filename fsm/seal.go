@@ -39,7 +39,9 @@ func deriveSalt(previous chain.Hash, n uint64) (salt [chain.SaltSize]byte) {
 
 // sealEvent seals an event as its own entry.
 func (a *applier) sealEvent(b *Batch, p *Proposal) error {
-	return a.seal(b.input(p, &p.Event), nil)
+	in := b.input(p, &p.Event)
+	in.Wrapped = a.wrapped
+	return a.seal(in, nil)
 }
 
 // input returns the input for sealing e. e is the proposal's event, or the event sealed in its
@@ -83,7 +85,7 @@ func (a *applier) seal(in *chain.SealInput, beside []byte) error {
 	letIn(&a.update, key, gates.BasisOf(in.Verdict))
 	a.update.Entries = append(a.update.Entries, Sealing{
 		Record: sealed.Record, Hash: sealed.Head.Hash, Time: sealed.Head.Time,
-		Key: key, Kind: e.Kind, Principal: in.Principal,
+		Key: key, Kind: e.Kind, Principal: in.Principal, Layout: sealed.Layout,
 	})
 	a.overlay[key] = Slot{State: Sealed, Sequence: sealed.Sequence}
 	for _, c := range folded.slots {

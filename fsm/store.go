@@ -20,7 +20,8 @@ type Store interface {
 	// Record returns an entry below Meta().Head.Size.
 	Record(seq uint64) (chain.Record, error)
 	// Commit applies one Update atomically. If the Update has entries, Commit also drops everything
-	// that is staged, because it no longer links to the head.
+	// that is staged, because it no longer links to the head. The caller reuses the slice Entries
+	// afterwards, but not the bytes of its records.
 	Commit(*Update) error
 	// Flush returns once all previous commits are durable. It may run concurrently with Commit.
 	Flush() error

@@ -11,7 +11,7 @@ func (s *state) count(owner *gates.Owner, principal string, v *chain.Verdict, ti
 	if v == nil || v.Request != 0 || v.Permit != 0 || !s.gates.Counts() {
 		return false
 	}
-	s.gates = s.gates.CountFor(owner, principal, v.Gate, time)
+	s.gates.CountFor(owner, principal, v.Gate, time)
 	return true
 }
 

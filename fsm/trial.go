@@ -20,8 +20,7 @@ type Trial struct {
 	own    bool // try the chain's own policy, with its shadow rules enforced
 	replay *Replay
 	state  gates.State
-	report TrialReport
-	groups map[TrialGroup]int // index in report.Changes
+	found  findings
 }
 
 // TrialReport is the result of a Trial.
@@ -43,6 +42,21 @@ type TrialGroup struct {
 	// Rules lists the IDs of the shadow rules that would have changed the decision, separated by
 	// commas. It is "" if another policy is tried.
 	Rules string
+	// Needed and Needs say who must approve under the policy in force and under the other one. Only a
+	// Preview sets them.
+	Needed, Needs string
+}
+
+// Words returns the names of Was and Would, with "none" and "refuse" for 0.
+func (g *TrialGroup) Words() (was, would string) {
+	was, would = "none", "refuse"
+	if g.Was != 0 {
+		was = g.Was.String()
+	}
+	if g.Would != 0 {
+		would = g.Would.String()
+	}
+	return was, would
 }
 
 // TrialChange is a group of verdicts that would differ.
@@ -60,27 +74,22 @@ const trialExamples = 3
 
 // NewTrial returns a Trial of a policy over entries [from, to). The policy must have passed Check.
 func NewTrial(p *gates.Policy, from, to uint64) *Trial {
-	return &Trial{From: from, To: to, replay: NewReplay(), state: gates.NewState(policyHash).Under(p), groups: make(map[TrialGroup]int)}
+	return &Trial{From: from, To: to, replay: NewReplay(), state: gates.NewState(policyHash).Under(p)}
 }
 
 // NewShadowTrial returns a Trial of the policy in force before entry to. It shows what this policy
 // would have decided if its shadow rules had been enforced, from entry from on or since the policy
 // came into force.
 func NewShadowTrial(from, to uint64) *Trial {
-	return &Trial{From: from, To: to, own: true, replay: NewReplay(), groups: make(map[TrialGroup]int)}
+	return &Trial{From: from, To: to, own: true, replay: NewReplay()}
 }
 
 // Report returns what was found so far.
-func (t *Trial) Report() TrialReport {
-	r := t.report
-	r.Changes = slices.Clone(r.Changes)
-	slices.SortStableFunc(r.Changes, func(a, b TrialChange) int { return cmp.Compare(b.Count, a.Count) })
-	return r
-}
+func (t *Trial) Report() TrialReport { return t.found.sorted() }
 
 // Check compares the next entry's verdict, and checks the entry as Replay does.
 func (t *Trial) Check(e *chain.Entry) error {
-	if v := e.Header.Verdict; v == nil || v.Request == 0 && v.Permit == 0 {
+	if decidedAlone(e.Header.Verdict) {
 		if err := t.compare(e); err != nil {
 			return err
 		}
@@ -90,83 +99,107 @@ func (t *Trial) Check(e *chain.Entry) error {
 		return err
 	}
 	if t.own && policy != t.replay.state.gates.PolicyRevision() {
-		t.From, t.report = max(t.From, e.Header.Sequence+1), TrialReport{}
-		clear(t.groups)
+		t.From, t.found = max(t.From, e.Header.Sequence+1), findings{}
 	}
 	return nil
 }
 
 func (t *Trial) compare(e *chain.Entry) error {
-	h, v := &e.Header, e.Header.Verdict
-	payload := payloadIn(e)
-	about, err := subjectOf(h, payload)
-	if err != nil {
-		return replayError("entry %d: %w", h.Sequence, err)
-	}
-	event := eventOf(h, about)
+	h := &e.Header
 	if t.own {
 		t.state = t.replay.state.gates.Awake(t.state)
 	} else {
 		t.state = t.replay.state.gates.Supposing(t.state)
-		if why := t.state.Refuses(event); why != "" {
-			t.refuse(h, event.Action(), why)
-			return nil
-		}
 	}
-	if v == nil {
-		v = &chain.Verdict{Decision: chain.Permit}
+	r, ok, err := retry(&t.state, e, !t.own)
+	if !ok || h.Sequence < t.From || h.Sequence >= t.To {
+		return err
 	}
-	event.Declared = v.Declared
-	if payload, ok := evaluatedPayload(e, about); ok {
-		event.Facts = t.state.FactsOf(&event, payload)
-	}
-	again, gated, err := t.state.Verdict(event, nil)
-	if err != nil || !gated && v.Gate != gates.GateEventSubmit {
-		return err // if the event should have a gate, Replay reports it
-	}
-	if !gated {
-		again.Decision = chain.Permit
-	}
-	t.state = t.state.Count(h.Principal, cmp.Or(v.Gate, again.Gate), h.Time)
-	if h.Sequence < t.From || h.Sequence >= t.To {
+	t.found.report.Verdicts++
+	if !r.differs() {
 		return nil
 	}
-	t.report.Verdicts++
-	would, was := again.Decision, v.Decision
-	if would == was || would == chain.Escalate && was == chain.Emergency {
-		return nil // an emergency lets in what the policy would hold for approval
-	}
-	group := TrialGroup{Gate: v.Gate, Kind: event.Action(), Was: was, Would: would}
 	if t.own {
-		again.Reasons = slices.DeleteFunc(again.Reasons, func(r string) bool { return slices.Contains(v.Reasons, r) })
-		group.Rules = strings.Join(again.Reasons, ", ")
+		r.reasons = slices.DeleteFunc(r.reasons, func(reason string) bool { return h.Verdict != nil && slices.Contains(h.Verdict.Reasons, reason) })
+		r.Rules = strings.Join(r.reasons, ", ")
 	}
-	t.add(group, h.Sequence, again.Reasons)
+	t.found.add(r.TrialGroup, h.Sequence, r.reasons)
 	return nil
 }
 
-// refuse records that the other policy would refuse an event before its gate.
-func (t *Trial) refuse(h *chain.Header, kind, why string) {
-	if h.Sequence < t.From || h.Sequence >= t.To {
-		return
-	}
-	t.report.Verdicts++
-	group := TrialGroup{Kind: kind}
-	if v := h.Verdict; v != nil {
-		group.Gate, group.Was = v.Gate, v.Decision
-	}
-	t.add(group, h.Sequence, []string{why})
+// decidedAlone reports whether the policy alone decided about an event: no request or permit let it through.
+func decidedAlone(v *chain.Verdict) bool { return v == nil || v.Request == 0 && v.Permit == 0 }
+
+// retried is the result of evaluating an entry's event again.
+type retried struct {
+	TrialGroup
+	event gates.Event
+	// gate is the gate that the event would pass, and reasons explain Would.
+	gate    string
+	reasons []string
 }
 
-func (t *Trial) add(g TrialGroup, seq uint64, reasons []string) {
-	i, ok := t.groups[g]
-	if !ok {
-		i = len(t.report.Changes)
-		t.groups[g] = i
-		t.report.Changes = append(t.report.Changes, TrialChange{TrialGroup: g, Reasons: reasons})
+// differs reports whether the decision would be another. An emergency lets in what the policy holds for approval.
+func (r *retried) differs() bool {
+	return r.Would == 0 || r.Would != r.Was && (r.Would != chain.Escalate || r.Was != chain.Emergency)
+}
+
+// retry evaluates an entry's event in s, and counts it there. If admit is set, it first checks whether the event would
+// reach its gate. ok is false if there is no verdict to compare.
+func retry(s *gates.State, e *chain.Entry, admit bool) (r retried, ok bool, err error) {
+	h, v := &e.Header, e.Header.Verdict
+	about, err := subjectOf(h, payloadIn(e))
+	if err != nil {
+		return r, false, replayError("entry %d: %w", h.Sequence, err)
 	}
-	c := &t.report.Changes[i]
+	r.event = eventOf(h, about)
+	r.Kind = r.event.Action()
+	if v != nil {
+		r.Gate, r.Was, r.event.Declared = v.Gate, v.Decision, v.Declared
+	}
+	if admit {
+		if why := s.Refuses(r.event); why != "" {
+			r.reasons = []string{why}
+			return r, true, nil
+		}
+	}
+	if payload, ok := evaluatedPayload(e, about); ok {
+		r.event.Facts = s.FactsOf(&r.event, payload)
+	}
+	again, gated, err := s.Verdict(r.event, nil)
+	if err != nil || !gated && r.Gate != gates.GateEventSubmit {
+		return r, false, err // if the event should have a gate, Replay reports it
+	}
+	*s = s.Count(h.Principal, cmp.Or(r.Gate, again.Gate), h.Time)
+	r.Was, r.Would = cmp.Or(r.Was, chain.Permit), cmp.Or(again.Decision, chain.Permit)
+	r.gate, r.reasons = again.Gate, again.Reasons
+	return r, true, nil
+}
+
+// findings collects a TrialReport.
+type findings struct {
+	report TrialReport
+	groups map[TrialGroup]int // index in report.Changes
+}
+
+func (f *findings) add(g TrialGroup, seq uint64, reasons []string) {
+	i, ok := f.groups[g]
+	if !ok {
+		if i = len(f.report.Changes); i == 0 {
+			f.groups = make(map[TrialGroup]int)
+		}
+		f.groups[g] = i
+		f.report.Changes = append(f.report.Changes, TrialChange{TrialGroup: g, Reasons: reasons})
+	}
+	c := &f.report.Changes[i]
 	if c.Count++; len(c.Examples) < trialExamples {
 		c.Examples = append(c.Examples, seq)
 	}
+}
+
+func (f *findings) sorted() TrialReport {
+	r := f.report
+	r.Changes = slices.Clone(r.Changes)
+	slices.SortStableFunc(r.Changes, func(a, b TrialChange) int { return cmp.Compare(b.Count, a.Count) })
+	return r
 }

@@ -69,6 +69,20 @@ func (v *View) Evaluate(p *Proposal, now int64) *chain.Verdict {
 	return &verdict
 }
 
+// EvaluateWith is like Evaluate, but faster for a caller that evaluates many events with one memo.
+func (v *View) EvaluateWith(memo *gates.Memo, p *Proposal, now int64) *chain.Verdict {
+	if len(p.Causes) > 0 { // one of them may be a permit
+		return v.Evaluate(p, now)
+	}
+	e := gateEvent(p, now)
+	e.Facts = v.state.gates.FactsOf(&e, p.Payload)
+	var verdict chain.Verdict
+	if gated, err := memo.Verdict(&v.state.gates, &e, &verdict); err != nil || !gated {
+		return nil
+	}
+	return new(verdict) // a copy, so that events without a gate allocate nothing
+}
+
 // Withhold replaces the payload and salt of a denied proposal with the event's digest. The denial's
 // entry has no payload, so no redaction could remove it from raft's log.
 func (v *View) Withhold(p *Proposal) (err error) {

@@ -23,7 +23,7 @@ func init() {
 
 // RegisterSubject returns the subject of a catalog.register event. If the kind leaves a gate,
 // the subject names the old gate and the new one. So legislators must approve the change, and
-// approvers see it. "" means no gate.
+// approvers see it. A kind also leaves the gate of a pattern that covered it. "" means no gate.
 func RegisterSubject(kind, from, to string) string {
 	if from == "" || from == to {
 		return kind
@@ -102,8 +102,10 @@ func admitCatalog(s State, workspace, kind string, payload []byte) error {
 	_, known := s.catalog.Lookup(f.Text("kind"))
 	if err := foldRetire(&s, &f); err != nil {
 		got := err.Error()
-		if known {
+		if _, builtIn := catalog.Lookup(f.Text("kind")); builtIn {
 			got = "a built-in one"
+		} else if known {
+			got = "one that only a pattern covers: register it by name first, or retire the pattern"
 		}
 		return &catalog.FieldError{Kind: kind, Field: "kind", Want: "a registered kind", Got: got}
 	}

@@ -154,7 +154,7 @@ func foldApprove(s *State, f *Fact) error {
 		return err
 	}
 	q := *s.docket.requests[i]
-	if q.Actor == g.Principal && !s.Open() && (s.policy.Separation != NoSeparation || s.needs(&q).Teams != nil) {
+	if s.approvesOwn(&q, g.Principal) {
 		return ErrOwnRequest
 	}
 	// An approval that no longer counts may be repeated.

@@ -21,6 +21,8 @@ func (s State) Admit(workspace, kind, contentType string, payload []byte) error 
 	}
 	err := s.catalog.Validate(kind, contentType, payload)
 	switch {
+	case catalog.ValidPattern(kind):
+		return fmt.Errorf("gates: kind %q: %w", kind, catalog.ErrBadName)
 	case err == nil:
 		return admitCatalog(s, workspace, kind, payload)
 	case !errors.Is(err, catalog.ErrUnknownKind):

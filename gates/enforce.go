@@ -41,7 +41,7 @@ type enforced struct {
 	// condition names.
 	at map[string][]int
 	// names holds the names of the rates that conditions read.
-	names map[window]string
+	names []rateNamed
 	// idle holds finished evaluations, so that the next ones can reuse their memory.
 	idle sync.Pool
 }
@@ -50,6 +50,11 @@ type enforced struct {
 type window struct {
 	all     bool
 	minutes int
+}
+
+type rateNamed struct {
+	of   window
+	name string
 }
 
 // evaluation is what the rules see of one event.
@@ -80,10 +85,9 @@ func (e *enforced) compile() []compiled {
 			}
 			e.conditions = append(e.conditions, c)
 		}
-		e.names = make(map[window]string)
 		for _, name := range counts {
 			if of, ok := parseRate(name); ok {
-				e.names[of] = name
+				e.names = append(e.names, rateNamed{of, name})
 			}
 		}
 		e.index()
@@ -163,7 +167,7 @@ func beyondRules(gate string) bool {
 	return gate == catalog.GateGovernanceAmend || gate == catalog.GateGovernanceVeto
 }
 
-// enforce adds the outcome of the rules in force to a verdict.
+// enforce adds the outcome of the rules in force to a verdict, whose Rules and Counts are empty.
 func (s *State) enforce(v *chain.Verdict, e *Event) {
 	if s.enforced == nil {
 		return
@@ -174,7 +178,7 @@ func (s *State) enforce(v *chain.Verdict, e *Event) {
 	if now == nil {
 		now = new(evaluation)
 	}
-	now.counts = counted{tally: s.tally, names: s.enforced.names, principal: e.Principal, gate: v.Gate, minute: minuteOf(e.Time)}
+	now.counts = counted{tally: s.tally, names: s.enforced.names, principal: e.Principal, gate: v.Gate, minute: minuteOf(e.Time), used: v.Counts}
 	now.facts = rules.Facts{
 		Workspace: e.Workspace, Source: e.Source, Kind: e.Kind, Subject: e.Subject,
 		Principal: e.Principal, Credential: e.Credential, Gate: v.Gate,
@@ -197,9 +201,7 @@ func (s *State) enforce(v *chain.Verdict, e *Event) {
 		fired = fired[:maxOutcomes]
 		slices.SortFunc(fired, func(a, b outcome) int { return strings.Compare(a.ID, b.ID) })
 	}
-	if len(fired) > 0 {
-		v.Rules = make([]chain.RuleOutcome, 0, len(fired))
-	}
+	v.Rules = slices.Grow(v.Rules, len(fired))
 	for _, o := range fired {
 		v.Rules = append(v.Rules, o.RuleOutcome)
 		if o.decision > chain.Permit {
@@ -238,7 +240,7 @@ func outcomeOf(r *Rule, gate string, failed bool) outcome {
 // counted answers rules from a tally, and records what they read.
 type counted struct {
 	tally           tally // a copy: with a pointer, each evaluation would allocate a State
-	names           map[window]string
+	names           []rateNamed
 	principal, gate string
 	minute          int64
 	used            []chain.Count
@@ -249,7 +251,8 @@ func (c *counted) Rate(minutes int) uint64 { return c.rate(window{false, minutes
 func (c *counted) RateAll(minutes int) uint64 { return c.rate(window{true, minutes}) }
 
 func (c *counted) rate(of window) uint64 {
-	name := c.names[of]
+	// A rate that a condition reads is in the list, which is too short for a map to pay.
+	name := c.names[slices.IndexFunc(c.names, func(r rateNamed) bool { return r.of == of })].name
 	if v, known := c.known(name); known {
 		return v
 	}
@@ -331,7 +334,7 @@ func parseRate(name string) (of window, known bool) {
 // Stands reports whether a count in a verdict is still correct for an event of a principal that
 // comes to a gate now. It accepts counts that this version doesn't know: they are checked when
 // the chain is replayed.
-func (s State) Stands(c chain.Count, principal, gate string, time int64) bool {
+func (s *State) Stands(c chain.Count, principal, gate string, time int64) bool {
 	v, known := s.tally.value(c.Name, principal, gate, minuteOf(time))
 	return !known || v == c.Value
 }

@@ -49,7 +49,7 @@ func Evaluate(in Input) chain.Verdict {
 		v.Declared = &declared
 		v.Effective = v.Effective.Max(declared)
 	}
-	t, atLeast := in.Policy.at(in.Gate.Name, in.Workspace, in.Kind)
+	t, atLeast := in.Policy.At(in.Gate.Name, in.Workspace, in.Kind)
 	for i, value := range v.Effective {
 		if value > t.Elevate[i] {
 			raise(&v, chain.Escalate, Dimensions()[i]+">elevate")
@@ -80,28 +80,56 @@ func raise(v *chain.Verdict, d chain.Decision, reason string) {
 // Evaluate evaluates the gate of an event's kind. If there is no gate, gated is false and the
 // verdict is empty. The only error is ErrNoPolicy.
 func (s State) Evaluate(e Event) (v chain.Verdict, gated bool, err error) {
+	w, err := s.weigh(&e)
+	if v = w.verdict; err == nil && w.gated {
+		s.complete(&v, &e, &w)
+	}
+	return v, w.gated, err
+}
+
+// weighed is the part of an evaluation that reads only the rulebook, the revision, and the event's
+// workspace, kind and declared effect. Memo relies on that.
+type weighed struct {
+	// verdict is that of thresholds and overrides.
+	verdict chain.Verdict
+	gated   bool
+	// unknown is set if a later version registered the kind with a gate that this version doesn't
+	// have, and so can't evaluate.
+	unknown bool
+	// guarded is set if the policy describes the kind, or the protect list selects it.
+	guarded bool
+}
+
+func (s *State) weigh(e *Event) (weighed, error) {
 	name := s.GateIn(e.Workspace, e.Kind)
 	if name == "" {
-		return chain.Verdict{}, false, nil
+		return weighed{}, nil
 	}
 	if s.policy == nil {
-		return chain.Verdict{}, true, fmt.Errorf("gates: evaluate %s: %w", e.Kind, ErrNoPolicy)
+		return weighed{gated: true}, fmt.Errorf("gates: evaluate %s: %w", e.Kind, ErrNoPolicy)
 	}
 	gate, known := lookupGate(name)
 	gate.Name = name
 	if k, ok := s.policy.Kind(e.Kind); ok && e.Workspace != catalog.SystemWorkspace {
 		gate.Effect[0] = max(gate.Effect[0], k.Risk.Score())
 	}
-	v = Evaluate(Input{
-		Policy: s.policy, PolicyHash: s.policyHash, Revision: s.revision,
-		Gate: gate, Workspace: e.Workspace, Kind: e.Kind, Declared: e.Declared,
-	})
-	s.enforce(&v, &e)
-	s.protect(&v, e)
-	if !known {
-		// A later version registered a kind with a gate that this version doesn't have, so it
-		// can't evaluate it.
-		raise(&v, chain.Deny, ReasonGateUnknown)
+	return weighed{
+		verdict: Evaluate(Input{
+			Policy: s.policy, PolicyHash: s.policyHash, Revision: s.revision,
+			Gate: gate, Workspace: e.Workspace, Kind: e.Kind, Declared: e.Declared,
+		}),
+		gated: true, unknown: !known,
+		guarded: e.Workspace == catalog.SystemWorkspace || s.policy.covers(e.Workspace, e.Kind),
+	}, nil
+}
+
+// complete adds the outcome of the rules and the protect list to the verdict of w.
+func (s *State) complete(v *chain.Verdict, e *Event, w *weighed) {
+	s.enforce(v, e)
+	if w.guarded {
+		s.protect(v, *e)
 	}
-	return v, true, nil
+	if w.unknown {
+		raise(v, chain.Deny, ReasonGateUnknown)
+	}
 }

@@ -38,6 +38,12 @@ func Explain(reasons []string) string {
 			reason = "the role's branch decides about it"
 		case reason == ReasonGateUnknown:
 			reason = "the policy does not contain this gate"
+		case reason == ReasonKindUnknown:
+			reason = "the kind is unknown or retired"
+		case reason == ReasonUnsigned:
+			reason = "the submitter must sign the event"
+		case reason == ReasonNoGate:
+			reason = "an override needs a gate, and the kind has none"
 		case strings.Contains(reason, "."):
 			reason = "rule " + reason
 		}

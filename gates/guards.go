@@ -46,8 +46,15 @@ func newGuards(p *Policy) guards {
 }
 
 func (all *guards) declares(kind string) bool {
-	_, ok := slices.BinarySearch(all.declared, kind)
-	return ok
+	if len(all.declared) == 0 {
+		return false
+	}
+	for name := range catalog.Covering(kind) {
+		if _, ok := slices.BinarySearch(all.declared, name); ok {
+			return true
+		}
+	}
+	return false
 }
 
 func (all *guards) empty() bool { return len(all.items)+len(all.declared) == 0 }

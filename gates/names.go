@@ -12,6 +12,12 @@ import (
 // approval. It isn't in the catalog, so no kind can be registered with it.
 const GateEventSubmit = "event.submit"
 
+// Gates returns the gates of the catalog, and GateEventSubmit.
+func Gates() []catalog.Gate {
+	submit, _ := lookupGate(GateEventSubmit)
+	return append(catalog.Gates(), submit)
+}
+
 // lookupGate returns a gate of the catalog, or GateEventSubmit.
 func lookupGate(name string) (catalog.Gate, bool) {
 	if name == GateEventSubmit {
@@ -63,6 +69,9 @@ func checkKnown(s *State, f *Fact) error {
 // checkKinds returns an error if a scope's prefix covers no kind that events can have.
 func (book rulebook) checkKinds(prefix string) error {
 	if prefix == "" || book.policy == nil || book.policy.UnknownKinds == AcceptUnknown {
+		return nil
+	}
+	if _, covered := book.Kind(prefix + ".*"); covered {
 		return nil
 	}
 	var all []string

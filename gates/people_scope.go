@@ -40,6 +40,8 @@ func (s Scope) Check() error {
 	switch {
 	case s.Workspace != "" && !ValidWorkspace(s.Workspace):
 		return fmt.Errorf("bad workspace name %.80q", s.Workspace)
+	case catalog.ValidPattern(s.Kind):
+		return fmt.Errorf("bad kind prefix %q: write kind=%s, which includes %[1]s", s.Kind, strings.TrimSuffix(s.Kind, ".*"))
 	case s.Kind != "" && !catalog.ValidName(s.Kind+".x"):
 		return fmt.Errorf("bad kind prefix %.140q", s.Kind)
 	case len(s.Source) > maxSource || !utf8.ValidString(s.Source) || strings.ContainsFunc(s.Source, func(c rune) bool { return c <= ' ' || c == 0x7f }):

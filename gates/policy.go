@@ -278,8 +278,8 @@ func selectors(gate, workspace, kind string) [3]Override {
 	return [...]Override{{Gate: gate}, {Kind: kind}, {Workspace: workspace, Kind: kind}}
 }
 
-// at returns the thresholds for a gate, workspace and kind, and the mildest possible verdict.
-func (p *Policy) at(gate, workspace, kind string) (Thresholds, chain.Decision) {
+// At returns the thresholds for a gate, workspace and kind, and the mildest possible verdict.
+func (p *Policy) At(gate, workspace, kind string) (Thresholds, chain.Decision) {
 	t, atLeast := p.Thresholds, chain.Permit
 	for _, selector := range selectors(gate, workspace, kind) {
 		i, ok := slices.BinarySearchFunc(p.Overrides, selector, CompareOverrides)

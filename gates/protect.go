@@ -31,6 +31,7 @@ type Protection struct {
 
 // DeclaredKind is a kind that a policy describes. It needs no registration.
 type DeclaredKind struct {
+	// Name may be a pattern, such as "order.*".
 	Name string
 	// Risk may be "".
 	Risk Risk
@@ -87,13 +88,12 @@ func protectable(kind string) bool {
 // CheckWhat returns an error if a text can't be the What of a Protection.
 func CheckWhat(what string) error {
 	workspace, kinds := (&Protection{What: what}).Selects()
-	prefix, family := strings.CutSuffix(kinds, ".*")
 	switch {
 	case strings.HasPrefix(what, "*/"):
 		return fmt.Errorf("for all workspaces, write %.140q", kinds)
 	case strings.Contains(what, "/") && !ValidWorkspace(workspace):
 		return fmt.Errorf("bad workspace name %.80q", workspace)
-	case kinds != "*" && !catalog.ValidName(kinds) && !(family && catalog.ValidName(prefix+".x")):
+	case kinds != "*" && !catalog.ValidName(kinds) && !catalog.ValidPattern(kinds):
 		return fmt.Errorf(`%.140q selects nothing: want a kind in lower case (app.deploy), a family ("payment.*") or a workspace ("prod/*")`, what)
 	}
 	return nil
@@ -123,7 +123,7 @@ func CompareProtections(a, b Protection) int {
 // Check returns an error if k can't be part of a policy.
 func (k *DeclaredKind) Check() error {
 	switch {
-	case !catalog.ValidName(k.Name):
+	case !catalog.ValidName(k.Name) && !catalog.ValidPattern(k.Name):
 		return fmt.Errorf("bad kind name %.140q", k.Name)
 	case catalog.Reserved(k.Name):
 		return errors.New("kinds under chain.* and governance.* belong to the cluster")
@@ -166,12 +166,27 @@ func checkSorted[T any](name string, list []T, limit int, compare func(a, b T) i
 	return nil
 }
 
-// Kind returns what the policy says about a kind under Kinds.
-func (p *Policy) Kind(name string) (DeclaredKind, bool) {
-	return find(p.Kinds, name, func(k DeclaredKind, name string) int { return strings.Compare(k.Name, name) })
+// Kind returns what the policy says about a kind under Kinds. The most specific item applies. If it
+// leaves out its risk or its facts, it has those of a wider pattern.
+func (p *Policy) Kind(name string) (kind DeclaredKind, found bool) {
+	if len(p.Kinds) == 0 {
+		return kind, false
+	}
+	for name := range catalog.Covering(name) {
+		k, ok := find(p.Kinds, name, func(k DeclaredKind, name string) int { return strings.Compare(k.Name, name) })
+		if ok && !found {
+			kind, found = k, true
+		} else if ok {
+			kind.Risk = cmp.Or(kind.Risk, k.Risk)
+			if len(kind.Facts) == 0 {
+				kind.Facts = k.Facts
+			}
+		}
+	}
+	return kind, found
 }
 
-// Declared returns the kinds that the policy names in full, under Kinds or Protect, sorted.
+// Declared returns the kinds and patterns under Kinds, and the kinds that Protect names in full, sorted.
 func (p *Policy) Declared() []string {
 	var names []string
 	for _, k := range p.Kinds {

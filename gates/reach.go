@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
@@ -88,6 +89,8 @@ func (p *Policy) checkSelector(workspace, kind string) error {
 	switch {
 	case kind == "":
 		return nil
+	case strings.HasSuffix(kind, "*"):
+		return fmt.Errorf("no event has the kind %.140q: write kind.startsWith(%.140q)", kind, strings.TrimSuffix(kind, "*"))
 	case (reserved || system) && known && k.Gate == "":
 		return errUngated(kind)
 	case reserved && !ActOf(catalog.SystemWorkspace, kind).Proposed():

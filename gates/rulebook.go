@@ -59,16 +59,16 @@ func (book rulebook) Kind(kind string) (catalog.Kind, bool) {
 	return k, ok
 }
 
-// Kinds returns all kinds that events can have, sorted by name.
+// Kinds returns all kinds that events can have, and their patterns, sorted by name.
 func (book rulebook) Kinds() []catalog.Kind {
 	all := book.catalog.Kinds()
 	for _, name := range book.guards.declared {
-		if k, ok := book.Kind(name); ok && k.SchemaVersion == 0 {
+		if k, ok := book.Kind(name); ok {
 			all = append(all, k)
 		}
 	}
 	slices.SortFunc(all, func(a, b catalog.Kind) int { return strings.Compare(a.Name, b.Name) })
-	return all
+	return slices.CompactFunc(all, func(a, b catalog.Kind) bool { return a.Name == b.Name })
 }
 
 // Gate returns the name of the gate that a kind passes, or "" if there is none.

@@ -80,15 +80,15 @@ func (s State) Counts() bool { return s.tally.keep != rules.Needs{} }
 
 // Count returns the state after a principal's event has reached a gate. time must not go back.
 func (s State) Count(principal, gate string, time int64) State {
-	return s.CountFor(nil, principal, gate, time)
+	s.CountFor(nil, principal, gate, time)
+	return s
 }
 
-// CountFor is Count for an Owner, which may be nil.
-func (s State) CountFor(owner *Owner, principal, gate string, time int64) State {
+// CountFor is like Count, but changes s. owner may be nil.
+func (s *State) CountFor(owner *Owner, principal, gate string, time int64) {
 	if s.Counts() {
 		s.tally.count(owner, principal, gate, minuteOf(time))
 	}
-	return s
 }
 
 // needs returns what the policy's rules need from the tally.
@@ -136,7 +136,8 @@ func (t *tally) add(owner *Owner, s *shard, principal, gate string) *shard {
 			s.counters = t.room(s.counters)
 			i, _ = findCounter(s.counters, principal, gate)
 		}
-		s.counters = slices.Insert(s.counters, i, &counter{owner: owner, principal: principal, gate: gate, minute: t.now})
+		// The strings may be parts of a large request.
+		s.counters = slices.Insert(s.counters, i, &counter{owner: owner, principal: strings.Clone(principal), gate: strings.Clone(gate), minute: t.now})
 	}
 	c := s.counters[i]
 	if owner == nil || c.owner != owner {
@@ -296,6 +297,9 @@ func shardOf(principal, gate string) int {
 }
 
 func findCounter(list []*counter, principal, gate string) (int, bool) {
+	if len(list) == 1 && list[0].principal == principal && list[0].gate == gate { // the usual shard
+		return 0, true
+	}
 	return slices.BinarySearchFunc(list, gate, func(c *counter, gate string) int {
 		return cmp.Or(strings.Compare(c.principal, principal), strings.Compare(c.gate, gate))
 	})

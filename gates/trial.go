@@ -35,7 +35,7 @@ func (book rulebook) Refuses(e Event) string {
 	switch {
 	case about.Workspace == catalog.SystemWorkspace:
 		return ""
-	case !known && book.policy.UnknownKinds != AcceptUnknown:
+	case !known && (book.policy.UnknownKinds != AcceptUnknown || book.catalog.Retired(about.Kind)):
 		return ReasonKindUnknown
 	case book.CheckGate(about.Workspace, about.Kind) != nil:
 		return ReasonNoGate

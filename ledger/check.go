@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -18,16 +19,16 @@ const checkedTail = 16
 // load reads the state that the store keeps in memory. Unless the store is read-only, it also
 // checks that the parts agree. It reads a bounded amount: the right edge of the tree and the last
 // entries.
-func (s *Store) load() error {
+func (s *Store) load(version int) error {
 	key, ok, err := s.get([]byte{byte(tableFormat)})
 	if err != nil {
 		return err
 	}
-	if want := len(keyCheck) + len(s.keys.key); !ok || len(key) != want || string(key[:len(keyCheck)]) != keyCheck {
+	if want := len(keyCheck) + keySize; !ok || len(key) != want || string(key[:len(keyCheck)]) != keyCheck {
 		return corrupt("database", nil, "row F is missing or malformed")
 	}
-	copy(s.keys.key[:], key[len(keyCheck):])
-	v, err := s.loadView()
+	s.keys = newKeyHasher([keySize]byte(key[len(keyCheck):]))
+	v, err := s.loadView(version)
 	if err != nil {
 		return err
 	}
@@ -40,6 +41,9 @@ func (s *Store) load() error {
 	}
 	v.tiles = s.tree.Reader(storedTiles{s})
 	s.view.Store(v)
+	if s.unwritten.newer, err = s.loadUnwritten(v); err != nil {
+		return err
+	}
 	if s.readOnly {
 		return nil
 	}
@@ -49,14 +53,52 @@ func (s *Store) load() error {
 	if err := s.loadStaging(v); err != nil {
 		return err
 	}
+	if err := s.loadIndexed(v); err != nil {
+		return err
+	}
+	if v.inRows {
+		return nil // the rest follows the migration
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.guard("finish interrupted work", func() error { return s.finish(*v) }); err != nil {
+		return err
+	}
+	s.startBackground()
+	return nil
+}
+
+// finish writes the slots that waited at a crash. It also completes a migration or a redaction that was
+// interrupted after its commit point.
+func (s *Store) finish(v view) error {
+	if err := s.writeSlots(); err != nil {
+		return err
+	}
+	if _, err := s.fs.Stat(s.path(migrationFile)); !errors.Is(err, os.ErrNotExist) {
+		return s.deleteRows(v.moving)
+	}
+	if len(v.hidden) == 0 {
+		return nil
+	}
+	if err := s.erase(v.hidden); err != nil {
+		return err
+	}
+	v.hidden = nil
+	s.view.Store(&v)
+	return nil
+}
+
+// startBackground starts the work that an open store does by itself. Callers hold mu.
+func (s *Store) startBackground() {
+	v := s.view.Load()
 	if v.moving {
 		s.startMove()
 	}
 	s.growFilter(newFilter(filterCapacity(v.meta.Head.Size, minFilterKeys)))
-	return nil
+	s.startIndexer()
 }
 
-func (s *Store) loadView() (*view, error) {
+func (s *Store) loadView(version int) (*view, error) {
 	b, ok, err := s.get([]byte{byte(tableMeta)})
 	if err != nil {
 		return nil, err
@@ -66,28 +108,31 @@ func (s *Store) loadView() (*view, error) {
 		return nil, corrupt("meta", nil, "row M is missing or malformed (%d bytes)", len(b))
 	}
 	s.hasState = row.hasState
-	v := &view{meta: row.Meta}
-	if b, v.moving, err = s.get([]byte{byte(tablePromoted)}); err != nil || !v.moving {
-		return v, err
+	v := &view{meta: row.Meta, inRows: version == rowsFormat}
+	if b, v.moving, err = s.get([]byte{byte(tablePromoted)}); err != nil {
+		return nil, err
 	}
-	if v.promoted, valid = decodeSpan(b); !valid || v.promoted.to > v.meta.Head.Size {
-		return nil, corrupt("meta", nil, "row P is malformed, or beyond the head")
+	if v.moving {
+		if v.promoted, valid = decodeSpan(b); !valid || v.promoted.to > v.meta.Head.Size {
+			return nil, corrupt("meta", nil, "row P is malformed, or beyond the head")
+		}
 	}
-	v.hidden, err = s.loadHidden()
+	// Format 1 left the redactions of a promoted range in staging.
+	v.hidden, err = s.loadRedacted(space(v.inRows && v.moving), v.meta.Head.Size)
 	return v, err
 }
 
-func (s *Store) loadHidden() (hidden map[chain.Redaction]struct{}, err error) {
-	hidden = make(map[chain.Redaction]struct{})
-	err = s.each(stagingSpace, tableRedacted, func(key, _ []byte) error {
-		r, ok := splitRedactedKey(key)
-		if !ok {
-			return corrupt("staging", nil, "a redaction has malformed key %q", key)
+// loadRedacted returns the envelopes in table r, which must be below size.
+func (s *Store) loadRedacted(sp space, size uint64) (places, error) {
+	redacted := places{}
+	return redacted, s.each(sp, tableRedacted, func(key, _ []byte) error {
+		p, ok := splitRedactedKey(key, sp)
+		if !ok || p.Sequence >= size {
+			return corrupt("database", nil, "row %q is malformed, or beyond the head", key)
 		}
-		hidden[r] = struct{}{}
+		redacted[p] = struct{}{}
 		return nil
 	})
-	return hidden, err
 }
 
 // each calls f for every row of a table.
@@ -119,9 +164,6 @@ func (s *Store) check(v *view) error {
 	if err := s.checkHead(v, v.meta.Head); err != nil {
 		return err
 	}
-	if err := s.checkBeyond(v.meta.Head.Size); err != nil {
-		return err
-	}
 	if err := s.checkTiles(v); err != nil {
 		return err
 	}
@@ -134,36 +176,17 @@ func (s *Store) check(v *view) error {
 	return s.checkIndexes(v)
 }
 
-// checkTail checks the last entries' envelopes against their headers. An envelope may be missing if
-// a later entry redacts it, which is then among the last entries too. An entry that arrived without
-// an envelope has an empty row. The second envelope of an escalation may always be missing.
+// checkTail checks the last entries' envelopes against their headers.
 func (s *Store) checkTail(v *view) error {
 	size := v.meta.Head.Size
-	var missing []uint64
 	for seq := size - min(size, checkedTail); seq < size; seq++ {
 		rec, err := s.record(v, seq)
 		if err != nil {
 			return err
 		}
-		e, err := rec.Check()
-		if err != nil {
+		if _, err := rec.Check(); err != nil {
 			return corruptAt("envelope", seq, err, "it does not match its header")
 		}
-		if rec.Envelope == nil {
-			there, err := s.hasEnvelopeRow(v, seq)
-			if err != nil {
-				return err
-			}
-			if !there {
-				missing = append(missing, seq)
-			}
-		}
-		if target, ok := e.Redacts(); ok {
-			missing = slices.DeleteFunc(missing, func(seq uint64) bool { return seq == target })
-		}
-	}
-	if len(missing) > 0 {
-		return corruptAt("envelope", missing[0], nil, "it is missing, and no entry redacts it")
 	}
 	return nil
 }
@@ -190,41 +213,6 @@ func (s *Store) checkHead(v *view, head chain.Head) error {
 	}
 	if h.Time != head.Time {
 		return corruptAt("header", seq, nil, "its time is %d, want the head's time %d", h.Time, head.Time)
-	}
-	return nil
-}
-
-// checkBeyond returns an error if the main tables have rows beyond the head.
-func (s *Store) checkBeyond(size uint64) error {
-	for _, t := range [...]struct {
-		table table
-		part  string
-	}{{tableHeader, "header"}, {tableEnvelope, "envelope"}, {tableBeside, "envelope"}} {
-		key, err := s.lastKey(appendTable(nil, mainSpace, t.table), tableEnd(mainSpace, t.table))
-		if err != nil {
-			return err
-		}
-		if key != nil && len(key) != 1+8 {
-			return corrupt("database", nil, "row %q is malformed", key)
-		}
-		if key != nil && seqOf(key) >= size {
-			return corruptAt(t.part, seqOf(key), nil, "is beyond the head, the chain has %d entries", size)
-		}
-	}
-	for level := range chain.TileLevels {
-		key, err := s.lastKey(appendTileKey(nil, mainSpace, uint8(level), 0), appendTileKey(nil, mainSpace, uint8(level+1), 0))
-		if err != nil {
-			return err
-		}
-		if key == nil {
-			break
-		}
-		if len(key) != 2+8 {
-			return corrupt("database", nil, "row %q is malformed", key)
-		}
-		if under := tileSpan(level, seqOf(key)); under.to > size {
-			return corruptAt("tile", under.from, nil, "a tile of level %d is beyond the head, the chain has %d entries", level, size)
-		}
 	}
 	return nil
 }
@@ -359,8 +347,8 @@ func (s *Store) loadStaging(main *view) error {
 	case from != main.meta.Head.Size:
 		return corrupt("staging", nil, "it starts at %d, but the chain has %d entries", from, main.meta.Head.Size)
 	}
-	// This is the view that a promotion would produce.
-	v := &view{meta: chain.Meta{Head: head}, moving: true, promoted: span{from, head.Size}}
+	st := &staging{from: from, head: head}
+	v := st.view(main)
 	if err := s.checkHead(v, head); err != nil {
 		return err
 	}
@@ -377,11 +365,10 @@ func (s *Store) loadStaging(main *view) error {
 			return corruptAt("staging", from, nil, "it links to %s, the head is %s", h.Previous, main.meta.Head.Hash)
 		}
 	}
-	st := &staging{from: from, head: head}
 	if st.tree, err = chain.OpenTree(head.Size, edgeTiles{s, v}); err != nil {
 		return err
 	}
-	if st.hidden, err = s.loadHidden(); err != nil {
+	if st.redacted, err = s.loadRedacted(stagingSpace, head.Size); err != nil {
 		return err
 	}
 	s.staging = st

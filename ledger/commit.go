@@ -9,74 +9,76 @@ import (
 	"github.com/exonode/exonode/chain"
 )
 
-// Commit applies one Update atomically. If the Update has entries, the same batch discards the
-// staged ones, since staged entries must link to the head.
+// Commit applies one Update atomically. If the Update has entries, it first discards the staged
+// ones, since staged entries must link to the head. Redacted envelopes are gone from the disk when
+// it returns.
 //
-// Commit point: when Apply returns, the batch is in Pebble's log buffer and memtable. A crash
-// before the next sync loses this batch and all later ones. Raft then applies them again.
+// Commit point: the batch. It stays in memory for a while, and so do the entries. A crash before
+// the next sync loses this batch and all later ones. Raft then applies them again.
 func (s *Store) Commit(u *chain.Update) error {
-	if err := s.enterWrite(); err != nil {
-		return err
-	}
-	defer s.leave()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	v := s.view.Load()
-	if err := checkLinks(v.meta.Head, u); err != nil {
-		return s.fail(err)
-	}
-	return s.guard("commit", func() error { return s.commit(v, u) })
+	return s.write("commit", func() error { return s.commit(s.view.Load(), u) })
 }
 
 func (s *Store) commit(v *view, u *chain.Update) error {
-	s.roomInFilter()
-	b := s.db.NewBatchWithSize(batchSize(u))
-	next := *v
-	next.meta = advance(v.meta, u)
-	dropped := s.staging != nil && len(u.Entries) > 0
-	if dropped {
-		if err := dropStagingRows(b); err != nil {
+	if err := checkLinks(v.meta.Head, u); err != nil {
+		return err
+	}
+	if len(u.Entries) > 0 {
+		if err := s.dropStaging(); err != nil {
 			return err
 		}
 	}
-	w := writer{batch: b, space: mainSpace, keys: &s.keys, known: s.filterKey, buf: s.scratch, alsoStaged: v.moving}
-	w.entries(u, s.tree)
-	w.slots(u)
-	w.redactions(u, nil)
-	s.scratch = w.buf
-	next.meta.Root = s.tree.Root()
-	next.tiles = s.tree.Reader(storedTiles{s})
-	hasState := s.hasState || u.State != nil
-	if u.State != nil {
-		w.set([]byte{byte(tableState)}, u.State)
-	}
-	row := metaRow{next.meta, hasState}
-	w.set([]byte{byte(tableMeta)}, row.encode())
-	if w.err != nil {
-		return w.err
-	}
-	if err := s.apply(b, pebble.NoSync, len(u.Redact) > 0, &next); err != nil {
+	if err := s.appendEntries(u.Entries, s.tree); err != nil {
 		return err
 	}
-	s.hasState = hasState
-	if dropped {
-		s.staging = nil
+	s.gather(u.Entries)
+	s.roomInFilter()
+	next := *v
+	next.meta = advance(v.meta, u)
+	next.meta.Root = s.tree.Root()
+	next.tiles = s.tree.Reader(storedTiles{s})
+	w := writer{batch: s.db.NewBatchWithSize(batchSize(u)), space: mainSpace, keys: s.keys, known: s.filterKey, buf: s.scratch, alsoStaged: v.moving}
+	if err := s.commitSlots(&w, u); err != nil {
+		return err
 	}
-	return nil
+	w.postings(u.Entries)
+	s.scratch = w.buf
+	var redacted places
+	for _, r := range u.Redact {
+		redacted = redacted.with(r)
+	}
+	return s.publish(&w, u.State, redacted, pebble.NoSync, &next)
 }
 
-// apply applies a batch and publishes its view. Set rewrites if the batch deletes or moves rows
-// that readers may be reading.
-func (s *Store) apply(b *pebble.Batch, opts *pebble.WriteOptions, rewrites bool, next *view) error {
-	if rewrites {
+// publish completes a batch with the folded state, the redactions and the view's meta. It applies
+// the batch, erases the envelopes, and lets readers see the view.
+func (s *Store) publish(w *writer, state []byte, redacted places, opts *pebble.WriteOptions, next *view) error {
+	if state != nil {
+		w.set([]byte{byte(tableState)}, state)
+	}
+	row := metaRow{next.meta, s.hasState || state != nil}
+	w.set([]byte{byte(tableMeta)}, row.encode())
+	for p := range redacted {
+		w.set(appendRedactedKey(nil, mainSpace, p), nil)
+		opts = pebble.Sync
+	}
+	if opts.Sync {
 		s.rewrites.Add(1)
 		defer s.rewrites.Add(1)
 	}
-	if err := s.db.Apply(b, opts); err != nil {
+	if err := w.apply(s.db, opts); err != nil {
 		return err
 	}
+	if len(redacted) > 0 {
+		if err := s.erase(redacted); err != nil {
+			return err
+		}
+	}
+	s.hasState = row.hasState
 	s.view.Store(next)
-	return b.Close()
+	s.startIndexer()
+	s.startSync()
+	return nil
 }
 
 // advance returns the meta after an Update, except for the root.
@@ -125,24 +127,18 @@ func checkLinks(h chain.Head, u *chain.Update) error {
 
 // batchSize estimates the size of an Update's batch, so that it is allocated only once.
 func batchSize(u *chain.Update) int {
-	n := 512 + len(u.State) + 64*len(u.Slots) + 32*len(u.Redact)
-	for i := range u.Entries {
-		e := &u.Entries[i]
-		n += len(e.Header) + len(e.Envelope) + len(e.Beside) + 128
-	}
-	return n
+	return 1024 + len(u.State) + 64*len(u.Entries) + 64*len(u.Slots) + 16*len(u.Redact)
 }
 
-// writer adds an Update's rows to a batch. It writes the rows of each table together and in order,
-// so that the memtable finds each row's place next to the previous one.
+// writer adds rows to a batch, and keeps the first error.
 type writer struct {
 	batch *pebble.Batch
 	space space
-	keys  *keyHasher
+	keys  keyHasher
 	// known is called with each key before its row is written.
-	known func(*keyDigest)
-	// alsoStaged is set while rows of promoted entries are still in staging. Deletions and
-	// replacements must then reach them there too.
+	known func(keyDigest)
+	// alsoStaged is set while rows of promoted entries are still in staging. A new slot must
+	// then replace the staged one.
 	alsoStaged bool
 	buf        []byte // scratch
 	err        error
@@ -160,49 +156,35 @@ func (w *writer) delete(key []byte) {
 	}
 }
 
-func (w *writer) setSeq(t table, seq uint64, value []byte) {
-	w.buf = appendSeqKey(w.buf[:0], w.space, t, seq)
-	w.set(w.buf, value)
-}
-
-// entries writes the rows of u.Entries and appends their headers to the tree.
-func (w *writer) entries(u *chain.Update, tree *chain.Tree) {
-	full := func(level int, index uint64, tile []byte) { writeTile(w.batch, w.space, level, index, tile) }
-	for i := range u.Entries {
-		e := &u.Entries[i]
-		w.setSeq(tableHeader, e.Sequence, e.Header)
-	}
-	for i := range u.Entries {
-		// An entry that arrives without an envelope gets an empty row. If an envelope is lost
-		// later, there is no row.
-		e := &u.Entries[i]
-		w.setSeq(tableEnvelope, e.Sequence, e.Envelope)
-	}
-	for i := range u.Entries {
-		if e := &u.Entries[i]; e.Beside != nil {
-			w.setSeq(tableBeside, e.Sequence, e.Beside)
-		}
-	}
-	for i := range u.Entries {
-		e := &u.Entries[i]
-		w.slot(e.Key, chain.Slot{State: chain.SlotSealed, Sequence: e.Sequence})
-	}
-	w.postings(u.Entries)
-	for i := range u.Entries {
-		tree.Append(u.Entries[i].Header, full)
+func (w *writer) deleteRange(from, to []byte) {
+	if w.err == nil {
+		w.err = w.batch.DeleteRange(from, to, nil)
 	}
 }
 
-// slots writes the slot changes. It must run after entries, so that the changes win.
+// apply applies and closes the batch.
+func (w *writer) apply(db *pebble.DB, opts *pebble.WriteOptions) error {
+	if w.err != nil {
+		return w.err
+	}
+	if err := db.Apply(w.batch, opts); err != nil {
+		return err
+	}
+	return w.batch.Close()
+}
+
+// slots writes an Update's slots. Its slot changes come last, so that they win.
 func (w *writer) slots(u *chain.Update) {
+	for i, d := range w.keys.digests(len(u.Entries), func(i int) chain.Key { return u.Entries[i].Key }) {
+		w.slot(d, chain.Slot{State: chain.SlotSealed, Sequence: u.Entries[i].Sequence})
+	}
 	for _, c := range u.Slots {
-		w.slot(c.Key, c.Slot)
+		w.slot(w.keys.digest(c.Key), c.Slot)
 	}
 }
 
-func (w *writer) slot(key chain.Key, slot chain.Slot) {
-	d := w.keys.digest(key)
-	w.known(&d)
+func (w *writer) slot(d keyDigest, slot chain.Slot) {
+	w.known(d)
 	w.buf = appendIDKey(w.buf[:0], w.space, &d)
 	n := len(w.buf)
 	w.buf = appendSlot(w.buf, slot, &d)
@@ -211,31 +193,6 @@ func (w *writer) slot(key chain.Key, slot chain.Slot) {
 		w.buf = appendIDKey(w.buf[:0], stagingSpace, &d)
 		w.delete(w.buf)
 	}
-}
-
-// redactions deletes the envelopes in u.Redact. It must run after entries, since an Update may
-// redact its own entries. If elsewhere isn't nil, it handles redactions that belong to the other
-// keyspace, and returns true for them.
-func (w *writer) redactions(u *chain.Update, elsewhere func(chain.Redaction) bool) {
-	for _, r := range u.Redact {
-		if elsewhere != nil && elsewhere(r) {
-			continue
-		}
-		w.buf = appendSeqKey(w.buf[:0], w.space, envelopeTable(r), r.Sequence)
-		w.delete(w.buf)
-		if w.alsoStaged {
-			w.buf = appendSeqKey(w.buf[:0], stagingSpace, envelopeTable(r), r.Sequence)
-			w.delete(w.buf)
-		}
-	}
-}
-
-// envelopeTable returns the table of the envelope that r identifies.
-func envelopeTable(r chain.Redaction) table {
-	if r.Beside {
-		return tableBeside
-	}
-	return tableEnvelope
 }
 
 // indexes lists the secondary indexes: each one's table, and the value that it has for an entry.

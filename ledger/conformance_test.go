@@ -39,6 +39,7 @@ func (c *crashable) Crash(t *testing.T, s ledgertest.Store, rng *rand.Rand) ledg
 
 func (c *crashable) keep(t *testing.T, s *ledger.Store, disk *vfs.MemFS) *ledger.Store {
 	c.disks[s] = disk
+	s.TinyGenerations()
 	t.Cleanup(func() { closeStore(t, s) })
 	return s
 }

@@ -1,9 +1,9 @@
 package ledger
 
 import (
+	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"math/rand/v2"
 	"slices"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/ledger/ledgertest"
+	"github.com/exonode/exonode/ledger/segments"
 )
 
 // stopped returns the disk of a stopped store of 1,500 entries, of which some
@@ -80,10 +81,13 @@ func TestOpenFindsDisagreement(t *testing.T) {
 			_ = b.Set([]byte{byte(tableMeta)}, row.encode(), nil)
 		}
 	}
-	header := func(s *Store, seq uint64) []byte {
-		b, err := s.Header(seq)
-		ok(t, err)
-		return b
+	tamper := func(seq uint64, p segments.Part, value string) func(*Store, *pebble.Batch) {
+		return func(s *Store, _ *pebble.Batch) {
+			ok(t, ledgertest.Tamper(s.fs, "ledger", seq, func(e *segments.Entry) { e[p] = []byte(value) }))
+		}
+	}
+	remove := func(name string) func(*Store, *pebble.Batch) {
+		return func(s *Store, _ *pebble.Batch) { ok(t, s.fs.Remove("ledger/entries/0000000000000000."+name)) }
 	}
 	for _, test := range []struct {
 		name   string
@@ -95,28 +99,18 @@ func TestOpenFindsDisagreement(t *testing.T) {
 		{"no meta", del([]byte{byte(tableMeta)}), "meta", -1},
 		{"cut meta", set([]byte{byte(tableMeta)}, "\x01abc"), "meta", -1},
 		{"no state", del([]byte{byte(tableState)}), "state", -1},
-		{"no last header", del(appendSeqKey(nil, mainSpace, tableHeader, size-1)), "header", size - 1},
-		{"no last envelope", del(appendSeqKey(nil, mainSpace, tableEnvelope, size-1)), "envelope", size - 1},
-		{"no envelope in the tail", del(appendSeqKey(nil, mainSpace, tableEnvelope, size-checkedTail)), "envelope", size - checkedTail},
-		{"another last envelope", set(appendSeqKey(nil, mainSpace, tableEnvelope, size-1), "x"), "envelope", size - 1},
-		{"a second envelope", set(appendSeqKey(nil, mainSpace, tableBeside, size-2), "x"), "envelope", size - 2},
+		{"no index file", remove("index"), "header", 5 * 256},
+		{"no data file", remove("data"), "header", 5 * 256},
+		{"another last header", tamper(size-1, segments.Header, "x"), "header", size - 1},
+		{"another envelope in the tail", tamper(size-checkedTail, segments.Envelope, "x"), "envelope", size - checkedTail},
+		{"a second envelope", tamper(size-2, segments.Beside, "x"), "envelope", size - 2},
+		{"no last tile", tamper(5*256-1, segments.Tiles, ""), "tile", 4 * 256},
+		{"short tile", tamper(5*256-1, segments.Tiles, "short"), "tile", 4 * 256},
+		{"a header under the last tile changed", tamper(4*256+9, segments.Header, "x"), "tile", 4*256 + 9},
+		{"redaction beyond the head", set(appendRedactedKey(nil, mainSpace, segments.Place{Sequence: size, Part: segments.Envelope}), ""), "database", -1},
 		{"posting beyond the head", func(s *Store, b *pebble.Batch) {
 			_ = b.Set(appendPostingKey(nil, mainSpace, tableKind, last(s).Kind, size-1), []byte{7}, nil)
 		}, "index", size + 6},
-		{"malformed key", set([]byte("hx"), ""), "database", -1},
-		{"another last header", func(s *Store, b *pebble.Batch) {
-			_ = b.Set(appendSeqKey(nil, mainSpace, tableHeader, size-1), header(s, 7), nil)
-		}, "header", size - 1},
-		{"a header of the right edge is gone", del(appendSeqKey(nil, mainSpace, tableHeader, size-50)), "header", size - 50},
-		{"header beyond the head", set(appendSeqKey(nil, mainSpace, tableHeader, size+3), "x"), "header", size + 3},
-		{"envelope beyond the head", set(appendSeqKey(nil, mainSpace, tableEnvelope, size), "x"), "envelope", size},
-		{"second envelope beyond the head", set(appendSeqKey(nil, mainSpace, tableBeside, size), "x"), "envelope", size},
-		{"tile beyond the head", set(appendTileKey(nil, mainSpace, 0, 5), strings.Repeat("x", chain.TileSize)), "tile", 5 * 256},
-		{"no last tile", del(appendTileKey(nil, mainSpace, 0, 4)), "tile", 4 * 256},
-		{"short tile", set(appendTileKey(nil, mainSpace, 0, 4), "short"), "tile", 4 * 256},
-		{"a header under the last tile changed", func(s *Store, b *pebble.Batch) {
-			_ = b.Set(appendSeqKey(nil, mainSpace, tableHeader, 4*256+9), header(s, 3), nil)
-		}, "tile", 4*256 + 9},
 		{"another time", editMeta(func(m *metaRow) { m.Head.Time++ }), "header", size - 1},
 		{"another root", editMeta(func(m *metaRow) { m.Root[0]++ }), "tile", -1},
 		{"a longer chain", editMeta(func(m *metaRow) { m.Head.Size++ }), "header", size},
@@ -144,7 +138,6 @@ func TestOpenFindsDisagreement(t *testing.T) {
 		}, "index", -2},
 		{"workspaces cut", posting(tableWorkspace, func(h chain.Header) string { return h.Workspace }), "index", -2},
 		{"promoted range beyond the head", set([]byte{byte(tablePromoted)}, string(span{size - 1, size + 1}.encode())), "meta", -1},
-		{"promoted range without its rows", set([]byte{byte(tablePromoted)}, string(span{size - 1, size}.encode())), "header", size - 1},
 		{"staging of another head", set(appendTable(nil, stagingSpace, tableMeta), string(encodeStagedMeta(3, chain.Head{Size: 9}))), "staging", -1},
 		{"staging without its rows", set(appendTable(nil, stagingSpace, tableMeta), string(encodeStagedMeta(size, chain.Head{Size: size + 9}))), "header", size + 8},
 	} {
@@ -244,7 +237,6 @@ func TestVerifyChecksIndexes(t *testing.T) {
 		{"row of no table behind all", set([]byte("z\xff"), ""), -1},
 		{"second meta", set([]byte("Mx"), ""), -1},
 		{"row of no table in staging", set([]byte("sx"), ""), -1},
-		{"tile beyond the head", set(appendTileKey(nil, mainSpace, 0, 5), "x"), 5 * 256},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			disk, _ := stopped(t, false)
@@ -292,99 +284,42 @@ func TestVerifyWhileMoving(t *testing.T) {
 	}
 }
 
-// TestVerifyFindsFlippedBytes flips bytes in the files that hold headers,
-// envelopes and tiles of a stopped store: verification names a sequence that the
-// file holds.
+// TestVerifyFindsFlippedBytes flips bytes in the segments of a stopped store. Verification names an entry.
 func TestVerifyFindsFlippedBytes(t *testing.T) {
 	long(t)
 	disk, meta := stopped(t, false)
 	rng := rand.New(rand.NewPCG(1, 1))
-	seen := map[table]int{}
-	for _, file := range tables(t, disk) {
-		switch file.table {
-		case tableHeader, tableEnvelope, tableTile:
-		default:
-			continue
-		}
-		name := fmt.Sprintf("ledger/db/%06d.sst", file.number)
+	for _, name := range []string{"ledger/entries/0000000000000000.index", "ledger/entries/0000000000000000.data"} {
 		size := fileSize(t, disk, name)
-		for range 6 {
-			// Rows come first in a file; what follows them (index,
-			// filter, properties) is not the chain's.
-			offset := rng.Int64N(size * 2 / 3)
-			damaged := disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rng})
+		for range 10 {
+			offset, damaged := rng.Int64N(size), disk.CrashClone(vfs.CrashCloneCfg{})
 			flipByte(t, damaged, name, offset)
 			err := verify(t, damaged)
-			var bad *chain.BadEntryError
-			if !errors.As(err, &bad) {
-				t.Fatalf("byte %d of %s (table %c) flipped: %v, want a BadEntryError", offset, name, file.table, err)
+			about := meta.Head.Size * uint64(offset) / uint64(size) // a tile is named by its first entry
+			if bad, ok := errors.AsType[*chain.BadEntryError](err); !ok || bad.Sequence > about+20 || bad.Sequence+280 < about {
+				t.Errorf("byte %d of %s flipped: %v, want about entry %d", offset, name, err, about)
 			}
-			if bad.Sequence < file.first || bad.Sequence > file.last {
-				t.Errorf("byte %d of %s flipped: %v, but the file holds %d to %d", offset, name, err, file.first, file.last)
-			}
-			seen[file.table]++
 		}
 	}
-	if len(seen) != 3 {
-		t.Errorf("flipped %v, want headers, envelopes and tiles", seen)
-	}
-	if err := verify(t, disk); err != nil {
-		t.Errorf("undamaged, %d entries: %v", meta.Head.Size, err)
-	}
+	ok(t, verify(t, disk))
 }
 
-// TestDamagedUpperTile damages the one tile of level 1 that 65,536 entries have: in
-// its row, and in the file that holds it.
+// TestDamagedUpperTile changes the one tile of level 1 that 65,536 entries have.
 func TestDamagedUpperTile(t *testing.T) {
 	long(t)
-	disk := vfs.NewCrashableMem()
+	disk := vfs.NewMem()
 	s, err := Create("ledger", Options{FS: disk})
 	ok(t, err)
-	b := ledgertest.NewBuilder(1)
-	for range 16 {
-		ok(t, s.Commit(b.NextN(4096, 0)))
-	}
-	ok(t, s.Commit(b.NextN(1, 0)))
-	tile, err := s.ReadTile(1, 0, chain.TileWidth)
-	ok(t, err, s.Close())
-	clone := func() *vfs.MemFS {
-		return disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
-	}
-
-	flipped := 0
-	for _, file := range tables(t, disk) {
-		name := fmt.Sprintf("ledger/db/%06d.sst", file.number)
-		at := strings.Index(readAll(t, disk, name), string(tile[:64]))
-		if file.table != tableTile || at < 0 {
-			continue
-		}
-		damaged := clone()
-		flipByte(t, damaged, name, int64(at+40))
-		err := verify(t, damaged)
-		var bad *chain.BadEntryError
-		// The block of the file may hold the tile before it, too.
-		if !errors.As(err, &bad) || bad.Part != chain.PartTile || bad.Sequence != 0 && bad.Sequence != 255*256 {
-			t.Errorf("flipped in %s: %v", name, err)
-		}
-		flipped++
-	}
-	if flipped == 0 {
-		t.Error("the tile is in no file")
-	}
-
-	damaged := clone()
-	s, err = Open("ledger", Options{FS: damaged})
-	ok(t, err)
-	tile[7*32] ^= 1
-	ok(t, s.db.Set(appendTileKey(nil, mainSpace, 1, 0), tile, pebble.Sync), s.Close())
-	err = verify(t, damaged)
+	ok(t, s.Commit(ledgertest.NewBuilder(1).NextN(1<<16+1, 0)), s.Close())
+	ok(t, ledgertest.Tamper(disk, "ledger", 1<<16-1, func(e *segments.Entry) { e[segments.Tiles][chain.TileSize+7*32] ^= 1 }))
+	err = verify(t, disk)
 	var wrong *chain.TileError
 	if !errors.As(err, &wrong) || wrong.Level != 1 || wrong.From != 7*256 || wrong.To != 8*256 {
-		t.Errorf("another hash in the row: %v", err)
+		t.Errorf("verification says %v", err)
 	}
 	var c *CorruptError
-	if _, err := Open("ledger", Options{FS: damaged}); !errors.As(err, &c) || c.Part != "tile" || c.Sequence != 7*256 {
-		t.Errorf("another hash in the row: open says %v", err)
+	if _, err := Open("ledger", Options{FS: disk}); !errors.As(err, &c) || c.Part != "tile" || c.Sequence != 7*256 {
+		t.Errorf("Open says %v", err)
 	}
 }
 
@@ -441,39 +376,6 @@ func verify(t *testing.T, disk vfs.FS) error {
 	return err
 }
 
-// tableFile is one of Pebble's files, which holds rows of one table.
-type tableFile struct {
-	number      uint64
-	table       table
-	first, last uint64 // sequences, of tables named by them
-}
-
-func tables(t *testing.T, disk vfs.FS) []tableFile {
-	t.Helper()
-	s, err := OpenReadOnly("ledger", small(disk))
-	ok(t, err)
-	defer s.Close()
-	levels, err := s.db.SSTables()
-	ok(t, err)
-	var files []tableFile
-	for _, level := range levels {
-		for _, info := range level {
-			f := tableFile{number: uint64(info.FileNum), table: table(info.Smallest.UserKey[0])}
-			if got := table(info.Largest.UserKey[0]); got != f.table && f.table > 'a' {
-				t.Errorf("file %d holds rows of tables %c to %c", f.number, f.table, got)
-			}
-			switch f.table {
-			case tableHeader, tableEnvelope:
-				f.first, f.last = seqOf(info.Smallest.UserKey), seqOf(info.Largest.UserKey)
-			case tableTile:
-				f.first, f.last = 0, tileSpan(0, seqOf(info.Largest.UserKey)).to-1
-			}
-			files = append(files, f)
-		}
-	}
-	return files
-}
-
 func fileSize(t *testing.T, disk vfs.FS, name string) int64 {
 	t.Helper()
 	info, err := disk.Stat(name)
@@ -506,7 +408,9 @@ func TestVerifyFindsDamagedLog(t *testing.T) {
 	s, err = Open("ledger", small(disk))
 	ok(t, err)
 	for i := range 40 {
-		ok(t, s.Commit(b.NextN(5, 100)))
+		u := b.NextN(5, 100)
+		u.State = bytes.Repeat([]byte("state"), 800) // so that the log has several blocks
+		ok(t, s.Commit(u))
 		if i == 20 {
 			ok(t, s.Flush())
 		}
@@ -555,7 +459,7 @@ func TestVerifyFindsDamagedLog(t *testing.T) {
 			t.Errorf("byte %d flipped: open says %v", offset, err)
 			continue
 		}
-		// Five entries have about five kilobytes of log.
+		// The log grows evenly with the entries.
 		if at := uint64(100 + 200*offset/used); c != nil && !c.HasSequence {
 			continue
 		} else if sequence < 100 || sequence > 300 || sequence > at+15 || sequence+15 < at {

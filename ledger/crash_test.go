@@ -88,6 +88,7 @@ func TestCrashAtWrites(t *testing.T) {
 		}))
 		s, err := ledger.Create("ledger", options(wrapped))
 		must(t, err)
+		s.TinyGenerations()
 		b := ledgertest.NewBuilder(1)
 		metas := map[uint64]chain.Meta{0: s.Meta()} // by raft index
 		note := func() { metas[s.Meta().Applied] = s.Meta() }
@@ -121,6 +122,7 @@ func TestCrashAtWrites(t *testing.T) {
 			}
 			_, err = chain.Verify(context.Background(), s.Source(), chain.VerifyOptions{Tiles: s.Source(), Head: &meta.Head, Root: &meta.Root})
 			must(t, err)
+			checkKeys(t, s, meta.Head.Size)
 			// It goes on where it is.
 			again := ledgertest.NewBuilder(1)
 			again.Head, again.Index = s.Staged(), meta.Applied
@@ -134,18 +136,18 @@ func TestCrashAtWrites(t *testing.T) {
 	}
 }
 
-// TestFaults injects one error into the writing of Pebble's log or tables: the
+// TestFaults injects one error into the writing of segments, or Pebble's log or tables: the
 // store fails, says so to every later call, and what a crash leaves is a prefix.
 // (Where a log fails while Pebble changes to the next one, it ends the process.)
 func TestFaults(t *testing.T) {
 	boom := errors.New("disk on fire")
-	for _, suffix := range []string{".log", ".sst"} {
+	for _, suffix := range []string{".log", ".sst", ".data", ".index"} {
 		for _, kinds := range [][]errorfs.OpKind{
 			{errorfs.OpCreate},
-			{errorfs.OpFileWrite},
+			{errorfs.OpFileWrite, errorfs.OpFileWriteAt},
 			{errorfs.OpFileSync, errorfs.OpFileSyncData, errorfs.OpFileSyncTo},
 		} {
-			if suffix == ".log" && kinds[0] == errorfs.OpCreate {
+			if suffix != ".sst" && kinds[0] == errorfs.OpCreate {
 				continue
 			}
 			for _, nth := range []int64{1, 5} {

@@ -28,3 +28,17 @@ func (s *Store) MayHold(key chain.Key) bool {
 	d := s.keys.digest(key)
 	return s.mayHold(&d)
 }
+
+// TinyGenerations makes slots wait in generations of ten.
+func (s *Store) TinyGenerations() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unwritten.generation = 10
+}
+
+// Waiting returns the number of slots that have no row yet.
+func (s *Store) Waiting() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.unwritten.newer) + len(s.unwritten.rows)
+}

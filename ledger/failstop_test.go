@@ -1,6 +1,7 @@
 package ledger_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -21,6 +22,7 @@ func TestFullDiskIsToldOnce(t *testing.T) {
 	for file, kinds := range map[string][]errorfs.OpKind{
 		".log":     {errorfs.OpCreate, errorfs.OpFileWrite, errorfs.OpFileSyncData},
 		".sst":     {errorfs.OpCreate, errorfs.OpFileWrite, errorfs.OpFileSyncData},
+		".data":    {errorfs.OpFileWriteAt, errorfs.OpFileSyncData},
 		"MANIFEST": {errorfs.OpFileWrite, errorfs.OpFileSync},
 	} {
 		for _, kind := range kinds {
@@ -68,4 +70,35 @@ func TestFullDiskIsToldOnce(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestHarmlessReadErrors: a read that can't open a file for the moment, or that is cancelled, fails alone.
+func TestHarmlessReadErrors(t *testing.T) {
+	var full atomic.Bool
+	disk := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if full.Load() && op.Kind == errorfs.OpOpen && strings.Contains(op.Path, "entries") {
+			return syscall.EMFILE
+		}
+		return nil
+	}))
+	s, err := ledger.Create("ledger", options(disk))
+	must(t, err)
+	defer closeStore(t, s)
+	must(t, s.Commit(ledgertest.NewBuilder(1).NextN(10, 10)), s.Flush())
+	full.Store(true)
+	_, recordErr := s.Record(3)
+	_, _, findErr := s.Find(keyOf(3))
+	if !errors.Is(recordErr, syscall.EMFILE) || !errors.Is(findErr, syscall.EMFILE) {
+		t.Errorf("got %v and %v, want EMFILE", recordErr, findErr)
+	}
+	full.Store(false)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, err := range s.Source().Records(ctx, 0, 10) {
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("got %v from a cancelled read", err)
+		}
+	}
+	must(t, s.Err())
+	found(t, s, 3)
 }

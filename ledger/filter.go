@@ -28,7 +28,7 @@ const (
 	// filterProbes is the number of bits that a key has in its block.
 	filterProbes = 6
 	// filterBitsPerKey is the number of bits per key in a full filter. One absent key in a hundred
-	// is then reported as present, and a filter of twice the size replaces it.
+	// is then reported as present, and a filter with half as much room again replaces it.
 	filterBitsPerKey = 12
 	// minFilterKeys and maxFilterKeys limit the number of keys that filters are sized for, and so
 	// their size to 1.5 MiB and 96 MiB. Above the maximum, more absent keys are reported as
@@ -53,7 +53,7 @@ func newFilter(capacity uint64) *filter {
 
 // filterCapacity returns a capacity that n keys don't fill soon, between least and maxFilterKeys.
 func filterCapacity(n, least uint64) uint64 {
-	return min(max(least, 1<<bits.Len64(2*min(n, maxFilterKeys))), maxFilterKeys)
+	return min(max(least, n+n/2), maxFilterKeys)
 }
 
 // place returns the block of a digest, and the bits that select its probes there. The digest is a
@@ -95,7 +95,7 @@ func (s *Store) mayHold(d *keyDigest) bool {
 }
 
 // filterKey adds a key whose row is about to be written. Callers hold mu.
-func (s *Store) filterKey(d *keyDigest) {
+func (s *Store) filterKey(d keyDigest) {
 	s.filter.Load().add(d[:idSize])
 	s.filtered++
 	if s.nextFilter != nil {
@@ -108,7 +108,7 @@ func (s *Store) filterKey(d *keyDigest) {
 func (s *Store) roomInFilter() {
 	f := s.filter.Load()
 	if s.nextFilter == nil && s.filtered > f.capacity && f.complete.Load() && f.capacity < maxFilterKeys {
-		s.growFilter(newFilter(filterCapacity(s.filtered, 2*f.capacity)))
+		s.growFilter(newFilter(filterCapacity(s.filtered, f.capacity)))
 	}
 }
 
@@ -116,6 +116,13 @@ func (s *Store) roomInFilter() {
 // if any. Callers hold mu, or have exclusive access to the store.
 func (s *Store) growFilter(next *filter) {
 	s.nextFilter = next
+	for id := range s.unwritten.newer {
+		next.add(id[:])
+	}
+	for _, r := range s.unwritten.rows {
+		next.add(r.id[:])
+	}
+	waiting := uint64(len(s.unwritten.newer) + len(s.unwritten.rows))
 	if s.filter.Load() == nil {
 		s.filter.Store(next) // incomplete: every key may exist
 	}
@@ -130,7 +137,7 @@ func (s *Store) growFilter(next *filter) {
 			s.filtered = 0
 			return
 		}
-		s.filtered = max(s.filtered, n)
+		s.filtered = max(s.filtered, n+waiting)
 		next.complete.Store(true)
 		s.filter.Store(next)
 	})

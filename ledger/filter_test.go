@@ -21,6 +21,7 @@ func TestFilterKnowsAllKeys(t *testing.T) {
 	s, err := ledger.Create("ledger", options(disk))
 	must(t, err)
 	s.TinyFilter()
+	s.TinyGenerations()
 	builder := ledgertest.NewBuilder(1)
 	var written atomic.Uint64
 	done := make(chan struct{})

@@ -21,7 +21,7 @@ func FuzzRows(f *testing.F) {
 		{1, 0x80, 1, 127}, {1, 0x80, 0},
 		appendPostingKey(nil, mainSpace, tableKind, "a\x00b\xff", 300),
 		appendPostingKey(nil, stagingSpace, tableSource, "", 1<<63),
-		appendRedactedKey(nil, chain.Redaction{Sequence: 300, Beside: true}),
+		appendRedactedKey(nil, stagingSpace, placeOf(chain.Redaction{Sequence: 300, Beside: true})),
 	} {
 		f.Add(seed)
 	}
@@ -53,8 +53,8 @@ func FuzzRows(f *testing.F) {
 			}
 			same("posting list", again)
 		}
-		if r, ok := splitRedactedKey(data); ok && bytes.HasPrefix(data, []byte("sr")) {
-			same("redaction's key", appendRedactedKey(nil, r))
+		if r, ok := splitRedactedKey(data, stagingSpace); ok && bytes.HasPrefix(data, []byte("sr")) {
+			same("redaction's key", appendRedactedKey(nil, stagingSpace, r))
 		}
 		for _, sp := range [...]space{mainSpace, stagingSpace} {
 			value, first, ok := splitPostingKey(data, sp)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/ledger/segments"
 )
 
 // table is the first byte of a row's key (see the package comment).
@@ -14,6 +15,7 @@ const (
 	tableMeta      table = 'M'
 	tablePromoted  table = 'P'
 	tableState     table = 'S'
+	tableUnwritten table = 'U'
 	tableBeside    table = 'b'
 	tableEnvelope  table = 'e'
 	tableHeader    table = 'h'
@@ -21,7 +23,7 @@ const (
 	tableKind      table = 'k'
 	tableSource    table = 'o'
 	tablePrincipal table = 'p'
-	tableRedacted  table = 'r' // in staging only
+	tableRedacted  table = 'r'
 	tableTile      table = 't'
 	tableWorkspace table = 'w'
 
@@ -30,6 +32,9 @@ const (
 	stagingPrefix byte = 's'
 	stagingEnd    byte = 's' + 1
 )
+
+// partTables has the table that format 1 used for each part of an entry.
+var partTables = [...]table{segments.Header: tableHeader, segments.Envelope: tableEnvelope, segments.Beside: tableBeside, segments.Tiles: tableTile}
 
 // space is a keyspace: the main one, or staging.
 type space bool
@@ -45,15 +50,6 @@ func appendTable(dst []byte, sp space, t table) []byte {
 		dst = append(dst, stagingPrefix)
 	}
 	return append(dst, byte(t))
-}
-
-// appendSeqKey appends the key of a row that is named by its sequence alone.
-func appendSeqKey(dst []byte, sp space, t table, seq uint64) []byte {
-	return binary.BigEndian.AppendUint64(appendTable(dst, sp, t), seq)
-}
-
-func appendTileKey(dst []byte, sp space, level uint8, index uint64) []byte {
-	return binary.BigEndian.AppendUint64(append(appendTable(dst, sp, tableTile), level), index)
 }
 
 func appendIDKey(dst []byte, sp space, d *keyDigest) []byte {
@@ -80,19 +76,19 @@ func appendPostingKey(dst []byte, sp space, t table, value string, first uint64)
 	return binary.BigEndian.AppendUint64(append(appendValue(dst, sp, t, value), 0, 1), first)
 }
 
-// appendRedactedKey appends the key of a staged redaction of an entry below the
-// staged range: it names the table and the sequence of the row that goes.
-func appendRedactedKey(dst []byte, r chain.Redaction) []byte {
-	dst = append(appendTable(dst, stagingSpace, tableRedacted), byte(envelopeTable(r)))
-	return binary.BigEndian.AppendUint64(dst, r.Sequence)
+// appendRedactedKey appends the key of an envelope that is redacted, but not erased yet.
+func appendRedactedKey(dst []byte, sp space, p segments.Place) []byte {
+	dst = append(appendTable(dst, sp, tableRedacted), byte(partTables[p.Part]))
+	return binary.BigEndian.AppendUint64(dst, p.Sequence)
 }
 
-func splitRedactedKey(key []byte) (r chain.Redaction, ok bool) {
-	if len(key) != 3+8 {
-		return chain.Redaction{}, false
+func splitRedactedKey(key []byte, sp space) (p segments.Place, ok bool) {
+	n := len(appendTable(nil, sp, tableRedacted))
+	if len(key) != n+1+8 {
+		return p, false
 	}
-	r = chain.Redaction{Sequence: seqOf(key), Beside: table(key[2]) == tableBeside}
-	return r, table(key[2]) == envelopeTable(r)
+	p = placeOf(chain.Redaction{Sequence: seqOf(key), Beside: table(key[n]) == tableBeside})
+	return p, table(key[n]) == partTables[p.Part]
 }
 
 // splitPostingKey returns value and first sequence of a posting list's key.

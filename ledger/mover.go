@@ -24,7 +24,7 @@ func (s *Store) startMove() {
 // ends the promoted range. Every step may be repeated: a crash or Close leaves
 // the work to the next Open, which starts at the front. That can't bring back
 // what has changed meanwhile, since a Commit during the move deletes the staged
-// row of what it redacts or replaces in the same batch.
+// row of a slot that it replaces, in the same batch.
 func (s *Store) move() {
 	cursor := []byte{stagingPrefix}
 	for {
@@ -85,19 +85,10 @@ func (s *Store) copyStaged(b *pebble.Batch, after []byte) (last []byte, err erro
 		if err != nil {
 			return nil, err
 		}
-		switch t := table(key[1]); t {
-		case tableMeta, tableState:
+		if t := table(key[1]); t == tableMeta || t == tableState || t == tableRedacted {
 			return nil, corrupt("staging", nil, "row %q is staged beside a promoted range", key)
-		case tableRedacted:
-			r, ok := splitRedactedKey(key)
-			if !ok {
-				return nil, corrupt("staging", nil, "a redaction has malformed key %q", key)
-			}
-			w.buf = appendSeqKey(w.buf[:0], mainSpace, envelopeTable(r), r.Sequence)
-			w.delete(w.buf)
-		default:
-			w.set(key[1:], value)
 		}
+		w.set(key[1:], value)
 	}
 	if err := iter.Error(); err != nil {
 		return nil, fmt.Errorf("read staged rows: %w", err)
@@ -108,15 +99,17 @@ func (s *Store) copyStaged(b *pebble.Batch, after []byte) (last []byte, err erro
 // endMove clears the staging keyspace and ends the promoted range, in one
 // batch.
 func (s *Store) endMove() error {
-	b := s.db.NewBatch()
-	if err := errors.Join(dropStagingRows(b), b.Delete([]byte{byte(tablePromoted)}, nil)); err != nil {
-		return err
-	}
+	w := writer{batch: s.db.NewBatch()}
+	w.clearStaging()
+	w.delete([]byte{byte(tablePromoted)})
 	next := *s.view.Load()
-	next.moving, next.promoted, next.hidden = false, span{}, nil
-	if err := s.apply(b, pebble.NoSync, true, &next); err != nil {
+	next.moving, next.promoted = false, span{}
+	s.rewrites.Add(1)
+	defer s.rewrites.Add(1)
+	if err := w.apply(s.db, pebble.NoSync); err != nil {
 		return err
 	}
+	s.view.Store(&next)
 	close(s.moved)
 	return nil
 }

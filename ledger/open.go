@@ -16,17 +16,19 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/ledger/segments"
 )
 
 // FormatVersion is the version of the directory layout that this package writes, and the newest
 // that it reads.
-const FormatVersion = 1
+const FormatVersion = 2
 
 const (
 	formatFile  = "LEDGER"
 	formatMagic = "exonode ledger"
 	creating    = "creating"
 	dbDir       = "db"
+	entriesDir  = "entries"
 	// keyCheck precedes the ID index's key in row F.
 	keyCheck = "\x01"
 )
@@ -69,11 +71,10 @@ func create(dir string, o Options) (*Store, error) {
 	if err := writeFormat(fs, dir, creating); err != nil {
 		return nil, err
 	}
-	db := fs.PathJoin(dir, dbDir)
-	if err := fs.RemoveAll(db); err != nil {
+	if err := errors.Join(fs.RemoveAll(fs.PathJoin(dir, dbDir)), mkdirSynced(fs, fs.PathJoin(dir, entriesDir))); err != nil {
 		return nil, err
 	}
-	s, err := openDB(db, o, false)
+	s, err := openDB(dir, o, false)
 	if err != nil {
 		return nil, err
 	}
@@ -89,42 +90,40 @@ func create(dir string, o Options) (*Store, error) {
 
 // initialise writes the rows that every ledger has.
 func (s *Store) initialise() error {
-	if _, err := rand.Read(s.keys.key[:]); err != nil {
+	var key [keySize]byte
+	if _, err := rand.Read(key[:]); err != nil {
 		return err
 	}
+	s.keys = newKeyHasher(key)
 	s.tree = &chain.Tree{}
 	v := &view{tiles: s.tree.Reader(storedTiles{s})}
 	v.meta.Root = s.tree.Root()
 	s.view.Store(v)
 	s.growFilter(newFilter(minFilterKeys))
 	return s.guard("create", func() error {
-		b := s.db.NewBatch()
-		w := writer{batch: b}
-		w.set([]byte{byte(tableFormat)}, append([]byte(keyCheck), s.keys.key[:]...))
-		row := metaRow{Meta: v.meta}
-		w.set([]byte{byte(tableMeta)}, row.encode())
-		if w.err != nil {
-			return w.err
-		}
-		return s.apply(b, pebble.Sync, false, v)
+		w := writer{batch: s.db.NewBatch()}
+		w.set([]byte{byte(tableFormat)}, append([]byte(keyCheck), key[:]...))
+		return s.publish(&w, nil, nil, pebble.Sync, v)
 	})
 }
 
 func reopen(dir string, o Options, readOnly bool) (*Store, error) {
 	fail := func(err error) (*Store, error) { return nil, &OpenError{dir, err} }
 	fs := o.fs()
-	if _, err := readFormat(fs, dir); err != nil {
-		return fail(err)
-	}
-	s, err := openDB(fs.PathJoin(dir, dbDir), o, readOnly)
+	version, err := readFormat(fs, dir)
 	if err != nil {
 		return fail(err)
 	}
-	err = s.guardOpen(s.load)
+	s, err := openDB(dir, o, readOnly)
+	if err != nil {
+		return fail(err)
+	}
+	err = s.guardOpen(func() error { return s.load(version) })
 	if err == nil && readOnly {
 		err = s.findLogDamage(fs, fs.PathJoin(dir, dbDir))
 	}
 	if err != nil {
+		s.unwritten.newer = nil // Close would write them into a ledger that was refused
 		return fail(errors.Join(err, s.Close()))
 	}
 	return s, nil
@@ -187,9 +186,10 @@ func (s *Store) openPebble(dir string, opts *pebble.Options) (*pebble.DB, error)
 // errAbandoned marks an attempt to open the database that is still running.
 var errAbandoned = errors.New("the database cannot be restored to its previous state")
 
-// openDB locks and opens the database, but reads nothing from it yet.
-func openDB(dir string, o Options, readOnly bool) (_ *Store, err error) {
+// openDB locks and opens the database of the ledger in root, but reads nothing from it yet.
+func openDB(root string, o Options, readOnly bool) (_ *Store, err error) {
 	fs := o.fs()
+	dir := fs.PathJoin(root, dbDir)
 	if !readOnly {
 		if err := mkdirSynced(fs, dir); err != nil {
 			return nil, err
@@ -205,12 +205,16 @@ func openDB(dir string, o Options, readOnly bool) (_ *Store, err error) {
 	s := &Store{
 		lock:     lock,
 		readOnly: readOnly,
+		log:      o.logger(),
 		moved:    make(chan struct{}),
 		stop:     make(chan struct{}),
 		failed:   make(chan struct{}),
-		list:     func() ([]string, error) { return fs.List(dir) },
+		fs:       fs,
+		dir:      root,
+		files:    segments.Open(fs, fs.PathJoin(root, entriesDir)),
 	}
 	close(s.moved)
+	s.unwritten.generation = o.generation()
 	s.view.Store(&view{})
 	// A read-only store doesn't fail, so a goroutine that blocks would never be noticed. It panics
 	// instead, and the caller gets the error.
@@ -219,6 +223,7 @@ func openDB(dir string, o Options, readOnly bool) (_ *Store, err error) {
 	defer opening.Store(false)
 	failed := o.failure(s, opening)
 	opts := o.pebble(readOnly, failed, opening)
+	opts.FS = logFS{fs, s.files.Sync}
 	if o.Fatal != nil && !readOnly {
 		opts.FS = failStop{opts.FS, failed, opening}
 	}
@@ -309,16 +314,21 @@ func readFormat(fs vfs.FS, dir string) (version int, err error) {
 
 // writeFormat durably replaces the format file.
 func writeFormat(fs vfs.FS, dir, state string) error {
-	name := fs.PathJoin(dir, formatFile)
 	text := fmt.Sprintf("%s %d", formatMagic, FormatVersion)
 	if state != "" {
 		text += " " + state
 	}
+	return replaceFile(fs, dir, formatFile, []byte(text+"\n"))
+}
+
+// replaceFile durably replaces a file in dir.
+func replaceFile(fs vfs.FS, dir, name string, content []byte) error {
+	name = fs.PathJoin(dir, name)
 	f, err := fs.Create(name+".tmp", vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(f, strings.NewReader(text+"\n"))
+	_, err = f.Write(bytes.Clone(content)) // a vfs.File may change its argument
 	if err == nil {
 		err = f.Sync()
 	}

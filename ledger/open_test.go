@@ -65,7 +65,7 @@ func TestOpenRefuses(t *testing.T) {
 		{"something else", write("notes.txt", "hello"), ledger.ErrForeign, ledger.ErrForeign},
 		{"unknown content", write("LEDGER", "hello\n"), ledger.ErrForeign, ledger.ErrForeign},
 		{"cut format file", write("LEDGER", "exonode ledger 1"), ledger.ErrForeign, ledger.ErrForeign},
-		{"newer version", write("LEDGER", "exonode ledger 2\n"), ledger.ErrNewer, ledger.ErrNewer},
+		{"newer version", write("LEDGER", "exonode ledger 3\n"), ledger.ErrNewer, ledger.ErrNewer},
 		{"interrupted creation", write("LEDGER", "exonode ledger 1 creating\n"), ledger.ErrNotExist, nil},
 		{"a ledger", existing, nil, ledger.ErrExist},
 		{"a ledger in use", inUse, ledger.ErrLocked, ledger.ErrExist},

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,22 +28,24 @@ type Options struct {
 	// learns of it. It should end the process: if it returns, Pebble may panic on one of its own
 	// goroutines. OpenReadOnly doesn't use it.
 	Fatal func(error)
-	// Logger receives Pebble's reports about its background work. Nil discards them.
+	// Logger receives reports about background work. Nil discards them.
 	Logger *slog.Logger
-	// CacheBytes is the minimum size of the block cache. 0 means 32 MiB. The cache also uses the
+	// CacheBytes is the minimum size of the block cache. 0 means 16 MiB. The cache also uses the
 	// memory that memtables leave free.
 	CacheBytes int64
-	// MemTableBytes is the size of one memtable. 0 means 32 MiB. Up to three exist at a time, and
+	// MemTableBytes is the size of one memtable. 0 means 8 MiB. Up to three exist at a time, and
 	// Open may have to replay that much of the log.
 	MemTableBytes int
 }
 
 const (
-	defaultCacheBytes    = 32 << 20
-	defaultMemTableBytes = 32 << 20
+	defaultCacheBytes    = 16 << 20
+	defaultMemTableBytes = 8 << 20
 	// maxMemTables is the number of memtables that may exist at a time.
 	maxMemTables = 3
 )
+
+func (o Options) logger() *slog.Logger { return cmp.Or(o.Logger, slog.New(slog.DiscardHandler)) }
 
 // pebble returns the database's options. fatal is called with errors from which the database can't
 // recover.
@@ -53,11 +56,8 @@ func (o Options) pebble(readOnly bool, fatal func(error), opening *atomic.Bool) 
 	if o.MemTableBytes == 0 {
 		o.MemTableBytes = defaultMemTableBytes
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = o.logger()
 	p := &pebble.Options{
-		FS:       freshLogs{o.fs()},
 		ReadOnly: readOnly,
 		// Pebble takes memtables out of the cache's size. Without extra room for them, nothing
 		// would be cached, not even the filters, which every event needs.
@@ -66,7 +66,7 @@ func (o Options) pebble(readOnly bool, fatal func(error), opening *atomic.Bool) 
 		FormatMajorVersion:          pebble.FormatTableFormatV6,
 		MemTableSize:                uint64(o.MemTableBytes),
 		MemTableStopWritesThreshold: maxMemTables,
-		L0CompactionThreshold:       4,
+		L0CompactionThreshold:       8,
 		L0StopWritesThreshold:       24,
 		LBaseMaxBytes:               64 << 20,
 		// Nodes share two cores with raft and their peers. Run one compaction at a time, and a
@@ -81,7 +81,6 @@ func (o Options) pebble(readOnly bool, fatal func(error), opening *atomic.Bool) 
 	}
 	p.Experimental.FileCacheShards = 1
 	p.Experimental.SpanPolicyFunc = splitTables
-	p.TargetFileSizes = targetFileSizes()
 	for i := range p.Levels {
 		p.Levels[i].BlockSize = 16 << 10
 		p.Levels[i].IndexBlockSize = 64 << 10
@@ -93,10 +92,8 @@ func (o Options) pebble(readOnly bool, fatal func(error), opening *atomic.Bool) 
 	return p
 }
 
-// splitTables makes Pebble end its files where one of our tables ends. Files with rows that are
-// keyed by sequence then don't overlap older files. They stay where the flush put them, or move
-// down unchanged. Only the ID index and posting lists are ever merged, which are a tenth of the
-// bytes.
+// splitTables makes Pebble end its files where one of our tables ends. Merging the ID index, whose
+// keys are random, then doesn't rewrite the other indexes.
 func splitTables(startKey []byte) (pebble.SpanPolicy, []byte, error) {
 	n := 1
 	if len(startKey) > 1 && startKey[0] == stagingPrefix {
@@ -107,15 +104,6 @@ func splitTables(startKey []byte) (pebble.SpanPolicy, []byte, error) {
 		end[len(end)-1]++
 	}
 	return pebble.SpanPolicy{}, end, nil
-}
-
-// targetFileSizes returns the sizes of Pebble's files: first for a flush, then for each level from
-// the first below L0 down. A flush doesn't split a table. Pebble adds neighbouring files from L0 to
-// a compaction as long as they total less than 25 times the second size. This limit is less than
-// two flushed files of headers, so that Pebble moves them one by one instead of rewriting them
-// together.
-func targetFileSizes() [7]int64 {
-	return [...]int64{64 << 20, 384 << 10, 1 << 20, 2 << 20, 4 << 20, 8 << 20, 16 << 20}
 }
 
 // listener makes the store fail on a background error. Pebble would otherwise retry forever while

@@ -29,6 +29,18 @@ func (c *cursor) exhausted() bool {
 	return c.pos >= c.end
 }
 
+// skipTo drops the sequences that a scan at pos has passed.
+func (c *cursor) skipTo(pos uint64) {
+	for len(c.seqs) > 0 && c.reverse == (c.seqs[0] >= pos) {
+		c.seqs = c.seqs[1:]
+	}
+	if c.reverse {
+		c.pos = min(c.pos, pos)
+	} else {
+		c.pos = max(c.pos, pos)
+	}
+}
+
 // fill reads the next sequences of c if it has none left, and reports whether it has any. Callers
 // run it in Store.consistent, or have exclusive access to the store.
 func (s *Store) fill(c *cursor, v *view) (bool, error) {

@@ -7,23 +7,20 @@ import (
 )
 
 // This file contains the checks that verification of a stopped store makes besides those of the
-// entries. They take one pass over the indexes, which are a tenth of the store's bytes.
+// entries. They take one pass over the indexes.
 
 // singleTables have one row each, whose key is only the letter. stagingTables follow the staging
 // prefix.
 const (
-	singleTables  = "FMPS"
-	mainTables    = "behikoptw"
+	singleTables  = "FMPSU"
+	mainTables    = "behikoprtw"
 	stagingTables = "MSbehikoprtw"
 )
 
-// checkRows returns an error if there are rows of unknown tables, rows or postings of entries that
+// checkRows returns an error if there are rows of unknown tables, slots or postings of entries that
 // don't exist, or missing postings.
 func (s *Store) checkRows(ctx context.Context, v *view) error {
 	if err := s.checkTables(); err != nil {
-		return err
-	}
-	if err := s.checkBeyond(v.meta.Head.Size); err != nil {
 		return err
 	}
 	spaces := []space{mainSpace}
@@ -40,7 +37,7 @@ func (s *Store) checkRows(ctx context.Context, v *view) error {
 			return err
 		}
 	}
-	return nil
+	return s.checkSearchIndex(ctx, v)
 }
 
 // checkTables checks the first row of each table, and returns an error if a table is unknown.

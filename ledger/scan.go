@@ -2,15 +2,13 @@ package ledger
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"math"
 	"strings"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/ledger/segments"
 )
 
 const (
@@ -18,6 +16,8 @@ const (
 	// no resources of the database.
 	scanEntries = 128
 	scanBytes   = 1 << 20
+	// headerScanBytes is smaller, so that a read of headers skips large payloads.
+	headerScanBytes = 32 << 10
 	// scanLooks is the number of entries that a scan examines between checks of its context.
 	scanLooks = 1024
 	// maxIndexed is the maximum number of index values that a scan follows at once.
@@ -43,7 +43,8 @@ func (e *Interrupted) Unwrap() error { return e.Err }
 
 // Scan yields the matching entries of [from, to) in order or, if reverse, from to-1 down to from.
 // It ignores entries that commit after its first step. Redactions during the scan affect entries
-// that it hasn't read yet. It uses an index if one fits the filter. An error ends the scan.
+// that it hasn't read yet. It uses the indexes that fit the filter, and ignores its conditions on
+// payloads. An error ends the scan.
 func (s *Store) Scan(f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
 	return s.ScanContext(context.Background(), f, from, to, reverse)
 }
@@ -85,6 +86,8 @@ type scan struct {
 	// left.
 	indexed bool
 	cursors []*cursor
+	// sieve skips entries by the search index, if it has probes.
+	sieve sieve
 	// match checks the conditions that the index doesn't cover. Nil matches all entries.
 	match func(*chain.Header) bool
 }
@@ -95,10 +98,11 @@ func (s *Store) newScan(f chain.Filter, from, to uint64, reverse bool) (*scan, e
 	}
 	defer s.leave()
 	sc, err := s.planScan(f, from, to, reverse)
-	return sc, s.failUnlessNotFound(err)
+	return sc, s.failRead(err)
 }
 
 func (s *Store) planScan(f chain.Filter, from, to uint64, reverse bool) (*scan, error) {
+	f.Text, f.Where = "", ""
 	to = min(to, s.Meta().Head.Size)
 	from, to, sorted, err := s.within(&f, from, to)
 	if err != nil {
@@ -119,7 +123,7 @@ func (s *Store) planScan(f chain.Filter, from, to uint64, reverse bool) (*scan, 
 	if sorted {
 		rest.TimeFrom, rest.TimeTo = 0, 0
 	}
-	sc.match = matcher(rest)
+	sc.match, sc.sieve.probes = matcher(rest), probesOf(&f)
 	return sc, nil
 }
 
@@ -231,7 +235,7 @@ func (sc *scan) next() (batch []chain.Record, more bool, err error) {
 	} else {
 		batch, more, err = sc.readOn()
 	}
-	return batch, more, s.failUnlessNotFound(err)
+	return batch, more, s.failRead(err)
 }
 
 // readOn reads one batch of a scan in which every entry matches.
@@ -262,6 +266,15 @@ func (sc *scan) look() (batch []chain.Record, more bool, err error) {
 		if err != nil || !ok {
 			return batch, false, err
 		}
+		if sc.sieve.probes != nil {
+			// A step ends with its section, since the next one may take milliseconds to load.
+			if ok, err = sc.sift(seq); err != nil || sc.sieve.spent(sc.pos, sc.reverse) && !ok {
+				return batch, err == nil, err
+			}
+			if !ok {
+				continue
+			}
+		}
 		rec, ok, err := sc.read(seq)
 		if err != nil {
 			return nil, false, err
@@ -278,8 +291,8 @@ func (sc *scan) look() (batch []chain.Record, more bool, err error) {
 	return batch, true, nil
 }
 
-// take returns the next sequence to examine. With an index, that is the smallest sequence of all
-// cursors or, if reverse, the largest.
+// take returns the next sequence to examine, until pos has passed it. With an index, that is the
+// smallest sequence of all cursors or, if reverse, the largest.
 func (sc *scan) take() (seq uint64, ok bool, err error) {
 	if !sc.indexed {
 		if sc.pos == sc.end {
@@ -293,7 +306,7 @@ func (sc *scan) take() (seq uint64, ok bool, err error) {
 	var best *cursor
 	live := sc.cursors[:0]
 	for _, c := range sc.cursors {
-		if len(c.seqs) == 0 {
+		if c.skipTo(sc.pos); len(c.seqs) == 0 {
 			if err := sc.fill(c); err != nil {
 				return 0, false, err
 			}
@@ -310,8 +323,7 @@ func (sc *scan) take() (seq uint64, ok bool, err error) {
 	if best == nil {
 		return 0, false, nil
 	}
-	seq, best.seqs = best.seqs[0], best.seqs[1:]
-	return seq, true, nil
+	return best.seqs[0], true, nil
 }
 
 // read returns an entry if it matches the remaining conditions of the filter.
@@ -334,149 +346,16 @@ func (sc *scan) read(seq uint64) (rec chain.Record, ok bool, err error) {
 	return rec, err == nil, err
 }
 
-// readRange reads the next entries of a scan without an index, in one pass over each table.
+// readRange reads the next entries of a scan without an index.
 func (sc *scan) readRange(v *view) ([]chain.Record, error) {
-	from, to := sc.pos, sc.end
+	entries := span{sc.pos, sc.end}
 	if sc.reverse {
-		from, to = sc.end, sc.pos
+		entries = span{sc.end, sc.pos}
 	}
-	if from >= to {
+	if entries.from >= entries.to {
 		return nil, nil
 	}
-	sp := v.space(from)
-	if sc.reverse {
-		sp = v.space(to - 1)
-		from = max(from, to-min(to, scanEntries))
-		from, _ = pieceOf(v, sp, from, to, true)
-	} else {
-		to = min(to, from+scanEntries)
-		_, to = pieceOf(v, sp, from, to, false)
-	}
-	return sc.store.readPiece(v, sp, from, to, sc.reverse)
-}
-
-// pieceOf cuts [from, to) at the first border of the promoted range or, if reverse, at the last.
-// The result lies in one keyspace.
-func pieceOf(v *view, sp space, from, to uint64, reverse bool) (uint64, uint64) {
-	if !v.moving {
-		return from, to
-	}
-	for _, border := range [...]uint64{v.promoted.from, v.promoted.to} {
-		if from < border && border < to {
-			if reverse {
-				from = border
-			} else {
-				to = border
-			}
-		}
-	}
-	return from, to
-}
-
-// readPiece reads the entries of [from, to), which must lie in one keyspace. It stops after
-// scanBytes.
-func (s *Store) readPiece(v *view, sp space, from, to uint64, reverse bool) ([]chain.Record, error) {
-	out := make([]chain.Record, 0, to-from)
-	size := 0
-	err := s.eachSeq(sp, tableHeader, from, to, reverse, func(seq uint64, value []byte) bool {
-		out = append(out, chain.Record{Sequence: seq, Header: clone(value)})
-		size += len(value)
-		return size < scanBytes
-	})
-	if err != nil {
-		return nil, s.nameDamage(v, from, to, err)
-	}
-	want := from
-	if reverse {
-		want = to - 1
-	}
-	for i := range out {
-		if out[i].Sequence != want {
-			return nil, corruptAt("header", want, nil, "is missing")
-		}
-		if reverse {
-			want--
-		} else {
-			want++
-		}
-	}
-	if len(out) == 0 {
-		return nil, corruptAt("header", want, nil, "is missing")
-	}
-	for _, beside := range [...]bool{false, true} {
-		i := 0
-		first, last := out[0].Sequence, out[len(out)-1].Sequence
-		lo, hi := min(first, last), max(first, last)+1
-		read := 0
-		t := envelopeTable(chain.Redaction{Beside: beside})
-		err := s.eachSeq(sp, t, lo, hi, reverse, func(seq uint64, value []byte) bool {
-			for out[i].Sequence != seq {
-				i++
-			}
-			read += len(value)
-			if _, hidden := v.hidden[chain.Redaction{Sequence: seq, Beside: beside}]; hidden {
-				return true
-			}
-			switch {
-			case len(value) == 0: // the entry arrived without it
-			case beside:
-				out[i].Beside = clone(value)
-			default:
-				out[i].Envelope = clone(value)
-			}
-			return read < scanBytes
-		})
-		if err != nil {
-			return nil, s.nameDamage(v, lo, hi, err)
-		}
-		if read >= scanBytes {
-			// Large payloads: the records are complete up to here.
-			out = out[:i+1]
-		}
-	}
-	return out, nil
-}
-
-func clone(b []byte) []byte { return append(make([]byte, 0, len(b)), b...) }
-
-// eachSeq calls f for the rows of [from, to), in order or in reverse, until f returns false.
-func (s *Store) eachSeq(sp space, t table, from, to uint64, reverse bool, f func(seq uint64, value []byte) bool) (err error) {
-	iter, err := s.db.NewIter(&pebble.IterOptions{
-		LowerBound: appendSeqKey(nil, sp, t, from),
-		UpperBound: appendSeqKey(nil, sp, t, to),
-	})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, iter.Close()) }()
-	start, step := iter.First, iter.Next
-	if reverse {
-		start, step = iter.Last, iter.Prev
-	}
-	for ok := start(); ok; ok = step() {
-		value, err := iter.ValueAndErr()
-		if err != nil {
-			return err
-		}
-		if !f(seqOf(iter.Key()), value) {
-			break
-		}
-	}
-	return iter.Error()
-}
-
-// nameDamage returns the error of the first entry in [from, to) that can't be read. It tries them
-// one by one, since an iterator doesn't say where it met a damaged block.
-func (s *Store) nameDamage(v *view, from, to uint64, err error) error {
-	if !pebble.IsCorruptionError(err) {
-		return err
-	}
-	for seq := from; seq < to; seq++ {
-		if _, err := s.record(v, seq); err != nil {
-			return err
-		}
-	}
-	return corruptAt("header", from, err, "bytes on disk do not match their checksum")
+	return sc.store.records(v, entries, sc.reverse, segments.Beside)
 }
 
 func recordSize(r *chain.Record) int { return len(r.Header) + len(r.Envelope) + len(r.Beside) }

@@ -2,11 +2,11 @@ package ledger
 
 import (
 	"encoding/binary"
-	"sync"
-
-	"github.com/zeebo/blake3"
+	"iter"
+	"slices"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/lanes"
 )
 
 // idSize is how much of a key's digest names its row.
@@ -17,36 +17,51 @@ type keyDigest [32]byte
 
 // keyHasher computes digests of event keys under a directory's secret key. It
 // is safe for concurrent use.
-type keyHasher struct {
-	key  [32]byte
-	pool sync.Pool // of *keyState, reset
+type keyHasher struct{ *lanes.Hasher }
+
+// keySize is the size of a directory's secret key.
+const keySize = 32
+
+func newKeyHasher(key [keySize]byte) keyHasher { return keyHasher{lanes.Keyed(key)} }
+
+func (k keyHasher) digest(key chain.Key) keyDigest {
+	return k.Sum(appendKey(make([]byte, 0, sizeOfKey(key)), key))
 }
 
-type keyState struct {
-	h   *blake3.Hasher
-	buf []byte
-}
-
-func (k *keyHasher) digest(key chain.Key) (d keyDigest) {
-	s, ok := k.pool.Get().(*keyState)
-	if !ok {
-		h, err := blake3.NewKeyed(k.key[:])
-		if err != nil { // only where the key is not 32 bytes long
-			panic(err)
+// digests yields the index and digest of n keys. It is several times faster than digest.
+func (k keyHasher) digests(n int, key func(i int) chain.Key) iter.Seq2[int, keyDigest] {
+	return func(yield func(int, keyDigest) bool) {
+		var inputs [lanes.Width][]byte
+		var sums [lanes.Width][32]byte
+		var buf []byte
+		for first := 0; first < n; first += lanes.Width {
+			group := inputs[:min(lanes.Width, n-first)]
+			buf = slices.Grow(buf[:0], len(group)*sizeOfKey(key(first)))
+			for i := range group {
+				at := len(buf)
+				buf = appendKey(buf, key(first+i))
+				group[i] = buf[at:] // stays valid if buf moves
+			}
+			k.SumAll(sums[:], group)
+			for i := range group {
+				if !yield(first+i, sums[i]) {
+					return
+				}
+			}
 		}
-		s = &keyState{h: h}
 	}
-	s.buf = s.buf[:0]
-	for _, f := range [...]string{key.Workspace, key.Source, key.ID} {
-		s.buf = binary.AppendUvarint(s.buf, uint64(len(f)))
-		s.buf = append(s.buf, f...)
-	}
-	s.h.Write(s.buf)
-	s.h.Sum(d[:0])
-	s.h.Reset()
-	k.pool.Put(s)
-	return d
 }
+
+// appendKey appends what is hashed of a key.
+func appendKey(dst []byte, key chain.Key) []byte {
+	for _, f := range [...]string{key.Workspace, key.Source, key.ID} {
+		dst = append(binary.AppendUvarint(dst, uint64(len(f))), f...)
+	}
+	return dst
+}
+
+// sizeOfKey returns the most that appendKey appends for a valid key.
+func sizeOfKey(key chain.Key) int { return len(key.Workspace) + len(key.Source) + len(key.ID) + 3*2 }
 
 // appendSlot encodes a slot. A sealed one is held against the header that it
 // points at; the others, whose entry is not the key's own, carry the other half

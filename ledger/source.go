@@ -3,6 +3,7 @@ package ledger
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 
 	"github.com/exonode/exonode/chain"
@@ -51,7 +52,7 @@ func (src Source) Records(ctx context.Context, from, to uint64) iter.Seq2[chain.
 				}
 			}
 			if err != nil {
-				yield(chain.Record{}, badEntry(s.failUnlessNotFound(err)))
+				yield(chain.Record{}, badEntry(s.failRead(err)))
 				return
 			}
 			from += uint64(len(batch))
@@ -81,22 +82,6 @@ func (src Source) read(ctx context.Context, from, to uint64) (batch []chain.Reco
 		batch, err = (&scan{store: s, pos: from, end: to}).readRange(v)
 		return err
 	})
-	if err == nil {
-		return batch, nil
-	}
-	// An iterator that fails does not say at which row: go one by one.
-	batch = nil
-	for seq := from; seq < min(to, from+scanEntries); seq++ {
-		var rec chain.Record
-		one := s.consistent(func(v *view) (err error) {
-			rec, err = s.record(v, seq)
-			return err
-		})
-		if one != nil {
-			return batch, one
-		}
-		batch = append(batch, rec)
-	}
 	return batch, err
 }
 
@@ -109,9 +94,25 @@ func (src Source) ReadTile(level int, index uint64, width int) ([]byte, error) {
 	defer s.leave()
 	tile, err := storedTiles{s}.ReadTile(level, index, width)
 	if err != nil {
-		return nil, badEntry(s.fail(err))
+		return nil, badEntry(s.failRead(err))
 	}
 	return tile, nil
+}
+
+// Slot returns what the index has for a key. Unlike Store.Find, it doesn't read the entry that the slot
+// points to: the verifier has the entry already, and must compare them itself.
+func (src Source) Slot(key chain.Key) (chain.Slot, bool, error) {
+	s := src.store
+	if err := s.enter(); err != nil {
+		return chain.Slot{}, false, err
+	}
+	defer s.leave()
+	d := s.keys.digest(key)
+	slot, ok, err := s.slot(s.view.Load(), key, &d)
+	if err != nil {
+		err = s.failRead(fmt.Errorf("find key: %w", err))
+	}
+	return slot, ok, err
 }
 
 // CheckIndexes passes once over the rows of a read-only store's indexes, and looks

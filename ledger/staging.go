@@ -3,23 +3,21 @@ package ledger
 import (
 	"encoding/binary"
 	"fmt"
-	"maps"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
 )
 
-// staging is what is staged beyond the head.
+// staging describes the entries beyond the head. They are in the same segments as the chain's, but
+// their rows are in the staging keyspace.
 type staging struct {
-	// from is the first staged sequence: the size of the chain when staging
-	// began, and still.
+	// from is the first staged sequence, and so the size of the chain.
 	from uint64
 	head chain.Head
 	tree *chain.Tree
-	// hidden are redactions of entries below from. They become visible with
-	// Promote, and the mover carries them out.
-	hidden map[chain.Redaction]struct{}
+	// redacted has the envelopes that Promote erases.
+	redacted places
 }
 
 // Staged returns the head of the last staged entry; Meta().Head where nothing
@@ -43,17 +41,21 @@ func (s *Store) StagedHeader(seq uint64) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	header, err := s.header(s.stagedView(), seq)
-	return header, s.failUnlessNotFound(err)
+	return header, s.failRead(err)
 }
 
-// stagedView is what readers would see if what is staged were promoted. Callers
+// stagedView returns a view that includes the staged entries, but not their redactions. Callers
 // hold mu.
 func (s *Store) stagedView() *view {
 	v := s.view.Load()
 	if st := s.staging; st != nil {
-		v = &view{meta: chain.Meta{Head: st.head}, moving: true, promoted: span{st.from, st.head.Size}, hidden: st.hidden}
+		v = st.view(v)
 	}
 	return v
+}
+
+func (st *staging) view(main *view) *view {
+	return &view{meta: chain.Meta{Head: st.head}, moving: true, promoted: span{st.from, st.head.Size}, inRows: main.inRows}
 }
 
 // StagedRoot returns the root over all headers up to Staged().
@@ -83,35 +85,23 @@ func (s *Store) StagedState() ([]byte, error) {
 	}
 	state, _, err := s.get(appendTable(nil, stagingSpace, tableState))
 	if err != nil {
-		return nil, s.fail(fmt.Errorf("read staged state: %w", err))
+		return nil, s.failRead(fmt.Errorf("read staged state: %w", err))
 	}
 	return state, nil
 }
 
-// Stage appends entries, and the slot changes and redactions that they cause,
-// to staging. It blocks while an earlier promotion is being moved into the main
-// tables, since that still occupies the staging keyspace.
+// Stage appends entries to staging, with their slot changes and redactions. It blocks while the rows
+// of an earlier promotion are being moved, since they still occupy the staging keyspace.
 //
-// Commit point: as Commit's; FlushStaging makes it durable.
+// Commit point: as for Commit. FlushStaging makes it durable.
 func (s *Store) Stage(u *chain.Update) error {
+	if err := s.Migrate(); err != nil { // the mover only runs afterwards
+		return err
+	}
 	if err := s.waitMoved(); err != nil {
 		return err
 	}
-	if err := s.enterWrite(); err != nil {
-		return err
-	}
-	defer s.leave()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	st := s.staging
-	if st == nil {
-		head := s.view.Load().meta.Head
-		st = &staging{from: head.Size, head: head, tree: s.tree.Clone(), hidden: map[chain.Redaction]struct{}{}}
-	}
-	if err := checkLinks(st.head, u); err != nil {
-		return s.fail(fmt.Errorf("stage: %w", err))
-	}
-	return s.guard("stage", func() error { return s.stage(st, u) })
+	return s.write("stage", func() error { return s.stage(u) })
 }
 
 // waitMoved returns once no promoted range waits to be moved.
@@ -129,122 +119,93 @@ func (s *Store) waitMoved() error {
 	}
 }
 
-func (s *Store) stage(st *staging, u *chain.Update) error {
+func (s *Store) stage(u *chain.Update) error {
+	st := s.staging
+	if st == nil {
+		head := s.view.Load().meta.Head
+		st = &staging{from: head.Size, head: head, tree: s.tree.Clone()}
+	}
+	if err := checkLinks(st.head, u); err != nil {
+		return err
+	}
+	if err := s.writeSlots(); err != nil {
+		return err
+	}
+	if err := s.appendEntries(u.Entries, st.tree); err != nil {
+		return err
+	}
 	s.roomInFilter()
-	b := s.db.NewBatchWithSize(batchSize(u))
-	w := writer{batch: b, space: stagingSpace, keys: &s.keys, known: s.filterKey, buf: s.scratch}
-	w.entries(u, st.tree)
+	w := writer{batch: s.db.NewBatchWithSize(batchSize(u)), space: stagingSpace, keys: s.keys, known: s.filterKey, buf: s.scratch}
 	w.slots(u)
-	var hidden []chain.Redaction
-	w.redactions(u, func(r chain.Redaction) bool {
-		if r.Sequence >= st.from {
-			return false
-		}
-		hidden = append(hidden, r)
-		w.buf = appendRedactedKey(w.buf[:0], r)
-		w.set(w.buf, nil)
-		return true
-	})
+	w.postings(u.Entries)
+	s.scratch = w.buf
+	for _, r := range u.Redact {
+		w.set(appendRedactedKey(nil, stagingSpace, placeOf(r)), nil)
+		st.redacted = st.redacted.with(r)
+	}
 	if u.State != nil {
 		w.set(appendTable(nil, stagingSpace, tableState), u.State)
 	}
-	head := headAfter(st.head, u)
-	w.set(appendTable(nil, stagingSpace, tableMeta), encodeStagedMeta(st.from, head))
-	s.scratch = w.buf
-	if w.err != nil {
-		return w.err
-	}
-	if err := s.db.Apply(b, pebble.NoSync); err != nil {
-		return err
-	}
-	st.head = head
-	for _, r := range hidden {
-		st.hidden[r] = struct{}{}
-	}
-	s.staging = st
-	return b.Close()
+	st.head, s.staging = headAfter(st.head, u), st
+	w.set(appendTable(nil, stagingSpace, tableMeta), encodeStagedMeta(st.from, st.head))
+	return w.apply(s.db, pebble.NoSync)
 }
 
-// Promote atomically makes the staged entries the chain's, with the given
-// folded state (nil leaves the chain's as it is) and applied index. Its cost
-// does not depend on how many entries are staged: it flips meta and records
-// that their rows still live in staging, where reads find them; a goroutine
-// then moves them.
+// Promote atomically adds the staged entries to the chain, and sets the applied index and, unless
+// it is nil, the folded state. Its cost depends only on the number of staged redactions. The rows
+// stay in staging, where reads find them, until a goroutine has moved them.
 //
-// Commit point: the synced batch. A crash before leaves all of it staged, a
-// crash after leaves the move to be started again by Open.
+// Commit point: the synced batch. An earlier crash leaves everything staged. After a later one, Open
+// starts the move again.
 func (s *Store) Promote(state []byte, applied, appliedTerm, raftEpoch uint64) error {
-	if err := s.enterWrite(); err != nil {
-		return err
-	}
-	defer s.leave()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.guard("promote", func() error { return s.promote(state, applied, appliedTerm, raftEpoch) })
+	return s.write("promote", func() error { return s.promote(state, applied, appliedTerm, raftEpoch) })
 }
 
 func (s *Store) promote(state []byte, applied, appliedTerm, raftEpoch uint64) error {
 	next := *s.view.Load()
 	next.meta.Applied, next.meta.AppliedTerm, next.meta.RaftEpoch = applied, appliedTerm, raftEpoch
-	b := s.db.NewBatch()
-	w := writer{batch: b, space: mainSpace}
-	tree := s.tree
-	if st := s.staging; st != nil {
-		tree = st.tree
-		next.meta.Head, next.meta.Root, next.tiles = st.head, tree.Root(), tree.Reader(storedTiles{s})
-		next.moving, next.promoted = true, span{st.from, st.head.Size}
-		next.hidden = maps.Clone(st.hidden)
-		w.set([]byte{byte(tablePromoted)}, next.promoted.encode())
-		w.delete(appendTable(nil, stagingSpace, tableMeta))
-		w.delete(appendTable(nil, stagingSpace, tableState))
+	w, st := writer{batch: s.db.NewBatch()}, s.staging
+	if st == nil {
+		return s.publish(&w, state, nil, pebble.Sync, &next)
 	}
-	if state != nil {
-		w.set([]byte{byte(tableState)}, state)
+	next.meta.Head, next.meta.Root, next.tiles = st.head, st.tree.Root(), st.tree.Reader(storedTiles{s})
+	next.moving, next.promoted = true, span{st.from, st.head.Size}
+	w.set([]byte{byte(tablePromoted)}, next.promoted.encode())
+	w.delete(appendTable(nil, stagingSpace, tableMeta))
+	w.delete(appendTable(nil, stagingSpace, tableState))
+	for p := range st.redacted {
+		w.delete(appendRedactedKey(nil, stagingSpace, p))
 	}
-	row := metaRow{next.meta, s.hasState || state != nil}
-	w.set([]byte{byte(tableMeta)}, row.encode())
-	if w.err != nil {
-		return w.err
-	}
-	if err := s.apply(b, pebble.Sync, true, &next); err != nil {
+	if err := s.publish(&w, state, st.redacted, pebble.Sync, &next); err != nil {
 		return err
 	}
-	s.tree, s.hasState = tree, row.hasState
-	if s.staging != nil {
-		s.staging = nil
-		s.startMove()
-	}
+	s.tree, s.staging = st.tree, nil
+	s.startMove()
 	return nil
 }
 
-// DropStaging discards what is staged; nothing where a promoted range is being
-// moved, since nothing is staged then.
-func (s *Store) DropStaging() error {
-	if err := s.enterWrite(); err != nil {
-		return err
-	}
-	defer s.leave()
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// DropStaging discards the staged entries, if there are any. It doesn't migrate the ledger.
+func (s *Store) DropStaging() error { return s.locked("drop staging", s.dropStaging) }
+
+func (s *Store) dropStaging() error {
 	if s.staging == nil {
 		return nil
 	}
-	return s.guard("drop staging", func() error {
-		b := s.db.NewBatch()
-		if err := dropStagingRows(b); err != nil {
-			return err
-		}
-		if err := s.db.Apply(b, pebble.NoSync); err != nil {
-			return err
-		}
-		s.staging = nil
-		return b.Close()
-	})
+	w := writer{batch: s.db.NewBatch()}
+	w.clearStaging()
+	// Sync, since the rows must not outlive their entries.
+	if err := w.apply(s.db, pebble.Sync); err != nil {
+		return err
+	}
+	from := s.staging.from
+	s.staging = nil
+	if s.view.Load().inRows {
+		return nil
+	}
+	return s.cutAt(from)
 }
 
-func dropStagingRows(b *pebble.Batch) error {
-	return b.DeleteRange([]byte{stagingPrefix}, []byte{stagingEnd}, nil)
-}
+func (w *writer) clearStaging() { w.deleteRange([]byte{stagingPrefix}, []byte{stagingEnd}) }
 
 const stagedMetaSize = 8 + 8 + 32 + 8
 

@@ -1,37 +1,46 @@
 package ledger
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/ledger/segments"
 )
 
 // Store is a chain on disk. Only one goroutine at a time may call Commit, Stage, Promote and
 // DropStaging. All other methods are safe for concurrent use, also while one of these runs.
 //
-// An error other than chain.ErrNotFound, ErrClosed and ErrReadOnly means that the store has failed.
-// Every later call returns this error, Failed is closed, and the node must stop.
+// Any error means that the store has failed, except chain.ErrNotFound, ErrClosed, ErrReadOnly, and a
+// read that was cancelled or ran out of file descriptors or memory. Every later call then returns this
+// error, Failed is closed, and the node must stop.
 type Store struct {
+	fs       vfs.FS
+	dir      string
+	files    *segments.Files
 	db       *pebble.DB
 	lock     *pebble.Lock
 	keys     keyHasher
 	readOnly bool
+	log      *slog.Logger
 	// created is set if this process created the directory.
 	created bool
 	// lost describes damage to the log beyond the head. Only a read-only store sets it.
 	lost *CorruptError
-	// list returns the names of the database's files.
-	list func() ([]string, error)
 
 	// view is what reads see. The writer publishes it after applying its batch. It is never nil.
 	view atomic.Pointer[view]
-	// rewrites is odd while a batch that deletes or moves rows is being applied. A read of several
-	// rows starts again if rewrites changes in the meantime.
+	// rewrites is odd while rows are being moved or envelopes erased. A read starts again if
+	// rewrites changes in the meantime.
 	rewrites atomic.Uint64
 
 	// mu is held to apply a batch and publish its view: by the writer, and by the mover for one
@@ -41,7 +50,14 @@ type Store struct {
 	tree     *chain.Tree
 	hasState bool
 	staging  *staging // nil if nothing is staged; guarded by mu
-	scratch  []byte   // belongs to the writer; guarded by mu
+	// cut is set once the segments end at the last staged or committed entry; guarded by mu.
+	cut     bool
+	scratch []byte // belongs to the writer; guarded by mu
+
+	// unwritten has the slots that have no row yet.
+	unwritten unwritten
+	// syncing is set while a goroutine syncs the segments.
+	syncing atomic.Bool
 
 	// filter answers most lookups of absent keys. It is nil in a read-only store. nextFilter, if
 	// not nil, replaces it once complete. filtered is roughly the number of keys in the filter. mu
@@ -50,10 +66,19 @@ type Store struct {
 	nextFilter *filter
 	filtered   uint64
 
+	// indexed is the number of sections in the search index. indexing is set while a goroutine adds
+	// more; guarded by mu.
+	indexed  atomic.Uint64
+	indexing bool
+	// gathering is the section that commits are filling; guarded by mu. gathered passes it to the
+	// indexer, and spare passes its memory back.
+	gathering       *gathering
+	gathered, spare atomic.Pointer[gathering]
+
 	// moved is closed while no promoted range waits to be moved; guarded by mu.
 	moved chan struct{}
 	stop  chan struct{} // closed by Close to end background work
-	// background counts the goroutines that move rows and fill filters.
+	// background counts the goroutines that move rows, fill filters, sync and extend the search index.
 	background sync.WaitGroup
 
 	failure  atomic.Pointer[error]
@@ -79,13 +104,11 @@ type view struct {
 	// range. It is empty if only slots were promoted.
 	moving   bool
 	promoted span
-	// hidden contains envelopes below promoted.from that a staged Update redacted, but that the
-	// mover hasn't deleted yet.
-	hidden map[chain.Redaction]struct{}
+	// hidden contains envelopes that are redacted but not erased. Only a crash leaves some.
+	hidden places
+	// inRows is set while the ledger has format 1 (see migrate.go).
+	inRows bool
 }
-
-// space returns the keyspace that contains an entry's rows.
-func (v *view) space(seq uint64) space { return space(v.promoted.contains(seq)) }
 
 // Meta returns the metadata as of the last committed Update.
 func (s *Store) Meta() chain.Meta { return s.view.Load().meta }
@@ -98,89 +121,9 @@ func (s *Store) State() ([]byte, error) {
 	defer s.leave()
 	state, _, err := s.get([]byte{byte(tableState)})
 	if err != nil {
-		return nil, s.fail(fmt.Errorf("read state: %w", err))
+		return nil, s.failRead(fmt.Errorf("read state: %w", err))
 	}
 	return state, nil
-}
-
-// Find returns the slot of a key, as of the time of the call or later. It verifies the slot first.
-func (s *Store) Find(key chain.Key) (chain.Slot, bool, error) {
-	if err := s.enter(); err != nil {
-		return chain.Slot{}, false, err
-	}
-	defer s.leave()
-	d := s.keys.digest(key)
-	if !s.mayHold(&d) {
-		return chain.Slot{}, false, nil
-	}
-	slot, ok, err := s.find(key, &d)
-	if err != nil {
-		return chain.Slot{}, false, s.fail(fmt.Errorf("find key: %w", err))
-	}
-	return slot, ok, nil
-}
-
-func (s *Store) find(key chain.Key, d *keyDigest) (slot chain.Slot, ok bool, err error) {
-	var buf [2 + idSize]byte
-	v := s.view.Load()
-	spaces := [...]space{stagingSpace, mainSpace}
-	from := spaces[1:]
-	if v.moving {
-		// Commits after the promotion write to the main table and delete the staged row. So if
-		// there is a staged row, it is the newest.
-		from = spaces[:]
-	}
-	for _, sp := range from {
-		row, closer, err := s.db.Get(appendIDKey(buf[:0], sp, d))
-		if errors.Is(err, pebble.ErrNotFound) {
-			continue
-		}
-		if err != nil {
-			return chain.Slot{}, false, err
-		}
-		slot, check, valid := decodeSlot(row)
-		valid = valid && (slot.State == chain.SlotSealed || string(check) == string(d[idSize:]))
-		if err := closer.Close(); err != nil {
-			return chain.Slot{}, false, err
-		}
-		if !valid {
-			return chain.Slot{}, false, corrupt("index", nil, "the slot of key %q does not belong to it", key)
-		}
-		if slot.Sequence >= v.meta.Head.Size {
-			// The row is newer than the view: its batch has been applied, but its view isn't
-			// published yet. Wait for it.
-			s.mu.Lock()
-			v = s.view.Load()
-			s.mu.Unlock()
-		}
-		if err := s.verifySlot(key, slot, v); err != nil {
-			return chain.Slot{}, false, err
-		}
-		return slot, true, nil
-	}
-	return chain.Slot{}, false, nil
-}
-
-// verifySlot checks a slot against the header that it points to.
-func (s *Store) verifySlot(key chain.Key, slot chain.Slot, v *view) error {
-	if slot.Sequence >= v.meta.Head.Size {
-		return corruptAt("index", slot.Sequence, nil, "the slot of key %q points beyond the head", key)
-	}
-	if slot.State != chain.SlotSealed {
-		return nil
-	}
-	header, err := s.currentHeader(slot.Sequence)
-	if err != nil {
-		return err
-	}
-	h, err := decodeHeader(slot.Sequence, header)
-	if err != nil {
-		return err
-	}
-	if got := h.Key(); got != key {
-		return corruptAt("index", slot.Sequence, nil, "the slot of key %q points at the entry of key %q", key, got)
-	}
-	return nil
 }
 
 // Header returns the encoded header of an entry below Meta().Head.Size, and chain.ErrNotFound for
@@ -191,7 +134,7 @@ func (s *Store) Header(seq uint64) ([]byte, error) {
 	}
 	defer s.leave()
 	header, err := s.currentHeader(seq)
-	return header, s.failUnlessNotFound(err)
+	return header, s.failRead(err)
 }
 
 func (s *Store) currentHeader(seq uint64) (header []byte, err error) {
@@ -213,87 +156,7 @@ func (s *Store) Record(seq uint64) (chain.Record, error) {
 		rec, err = s.record(v, seq)
 		return err
 	})
-	return rec, s.failUnlessNotFound(err)
-}
-
-func (s *Store) header(v *view, seq uint64) ([]byte, error) {
-	if seq >= v.meta.Head.Size {
-		return nil, errBeyond(seq, v.meta.Head.Size)
-	}
-	var buf [10]byte
-	header, ok, err := s.get(appendSeqKey(buf[:0], v.space(seq), tableHeader, seq))
-	switch {
-	case err != nil:
-		return nil, readError("header", seq, err)
-	case !ok:
-		return nil, corruptAt("header", seq, nil, "is missing, the chain has %d entries", v.meta.Head.Size)
-	}
-	return header, nil
-}
-
-func (s *Store) record(v *view, seq uint64) (chain.Record, error) {
-	header, err := s.header(v, seq)
-	if err != nil {
-		return chain.Record{}, err
-	}
-	rec := chain.Record{Sequence: seq, Header: header}
-	if rec.Envelope, err = s.envelope(v, chain.Redaction{Sequence: seq}); err == nil {
-		rec.Beside, err = s.envelope(v, chain.Redaction{Sequence: seq, Beside: true})
-	}
-	if err != nil {
-		return chain.Record{}, err
-	}
-	return rec, nil
-}
-
-// envelope returns the envelope with the given identity, or nil if it doesn't exist.
-func (s *Store) envelope(v *view, which chain.Redaction) ([]byte, error) {
-	if _, hidden := v.hidden[which]; hidden {
-		return nil, nil
-	}
-	var buf [10]byte
-	envelope, _, err := s.get(appendSeqKey(buf[:0], v.space(which.Sequence), envelopeTable(which), which.Sequence))
-	if err != nil {
-		return nil, readError("envelope", which.Sequence, err)
-	}
-	if len(envelope) == 0 {
-		return nil, nil // the entry arrived without it
-	}
-	return envelope, nil
-}
-
-// hasEnvelopeRow reports whether an entry has a row for its envelope, even an empty one.
-func (s *Store) hasEnvelopeRow(v *view, seq uint64) (bool, error) {
-	var buf [10]byte
-	_, there, err := s.get(appendSeqKey(buf[:0], v.space(seq), tableEnvelope, seq))
-	if err != nil {
-		return false, readError("envelope", seq, err)
-	}
-	return there, nil
-}
-
-func errBeyond(seq, size uint64) error {
-	return fmt.Errorf("%w: sequence %d, the chain has %d entries", chain.ErrNotFound, seq, size)
-}
-
-// decodeHeader decodes a stored header.
-func decodeHeader(seq uint64, b []byte) (chain.Header, error) {
-	h, err := chain.DecodeHeader(b)
-	if err != nil {
-		return chain.Header{}, corruptAt("header", seq, err, "cannot be decoded")
-	}
-	if h.Sequence != seq {
-		return chain.Header{}, corruptAt("header", seq, nil, "says that its sequence is %d", h.Sequence)
-	}
-	return h, nil
-}
-
-// readError adds the sequence to the error of a row that couldn't be read.
-func readError(part string, seq uint64, err error) error {
-	if pebble.IsCorruptionError(err) {
-		return corruptAt(part, seq, err, "bytes on disk do not match their checksum")
-	}
-	return fmt.Errorf("read %s %d: %w", part, seq, err)
+	return rec, s.failRead(err)
 }
 
 // get returns a copy of a row.
@@ -309,9 +172,8 @@ func (s *Store) get(key []byte) ([]byte, bool, error) {
 	return out, true, closer.Close()
 }
 
-// consistent runs a read of several rows. The read sees either all or nothing of a batch that
-// deletes or moves rows. Rows that are only added need no such care, since reads don't look beyond
-// their view's head.
+// consistent runs a read that sees either all or nothing of a write that moves rows or erases
+// envelopes. Additions need no such care, since reads don't look beyond their view's head.
 func (s *Store) consistent(read func(*view) error) error {
 	for range 3 {
 		n := s.rewrites.Load()
@@ -328,9 +190,9 @@ func (s *Store) consistent(read func(*view) error) error {
 	return read(s.view.Load())
 }
 
-// Flush returns once all commits so far are durable. It only syncs Pebble's log. That is enough:
-// the log contains every batch in order, earlier logs were synced when they were closed, and tables
-// are synced before their log is deleted. Flushing memtables would only cost time.
+// Flush returns once all commits so far are durable. It only syncs Pebble's log, which syncs the
+// segments first. That is enough: the log contains every batch in order, earlier logs were synced
+// when they were closed, and tables are synced before their log is deleted.
 func (s *Store) Flush() error {
 	if err := s.enterWrite(); err != nil {
 		return err
@@ -354,7 +216,7 @@ func (s *Store) Err() error {
 }
 
 // Close ends background work, flushes memtables and releases the directory. The directory of a
-// stopped node then consists of checksummed tables only. Close may be called twice. After an
+// stopped node then consists of checksummed segments and tables only. Close may be called twice. After an
 // unrecoverable error in Pebble, the store keeps its lock and goroutines until the process ends,
 // since Pebble may still hold its own locks.
 func (s *Store) Close() error {
@@ -382,17 +244,24 @@ func (s *Store) closeDB() error {
 		errs = append(errs, s.flush())
 	}
 	if !s.poisoned.Load() {
-		errs = append(errs, s.guard("close", s.db.Close), s.lock.Close())
+		errs = append(errs, s.guard("close", s.db.Close), s.files.Close(), s.lock.Close())
 	}
 	return errors.Join(errs...)
 }
 
-// flush writes the memtables to tables. If the disk is full, Pebble retries forever and reports
+// flush writes the slots that wait, and then the memtables to tables. If the disk is full, Pebble retries forever and reports
 // that only in the background. In that case, flush stops waiting and leaves the database open,
 // since closing it would hang too.
 func (s *Store) flush() error {
 	done := make(chan error, 1)
-	go func() { done <- s.guard("flush", s.db.Flush) }() // may outlive flush
+	go func() { // may outlive flush
+		done <- s.guard("flush", func() error {
+			if err := s.writeSlots(); err != nil {
+				return err
+			}
+			return s.db.Flush()
+		})
+	}()
 	select {
 	case err := <-done:
 		return err
@@ -426,6 +295,37 @@ func (s *Store) enterWrite() error {
 	return s.enter()
 }
 
+// locked runs a change with mu held. Any error fails the store.
+func (s *Store) locked(op string, change func() error) error {
+	if err := s.enterWrite(); err != nil {
+		return err
+	}
+	defer s.leave()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.guard(op, change)
+}
+
+// write is like locked, for changes that use the segments.
+//
+// The first one also migrates the ledger, or cuts what a crash left beyond the last entry. Open does
+// neither, so that a node can still refuse the directory without having changed its entries.
+func (s *Store) write(op string, change func() error) error {
+	return s.locked(op, func() (err error) {
+		if s.view.Load().inRows {
+			err = s.migrate()
+		} else if !s.cut {
+			err = s.cutAt(s.stagedView().meta.Head.Size)
+		}
+		if err != nil {
+			return err
+		}
+		return change()
+	})
+}
+
+func (s *Store) path(name string) string { return s.fs.PathJoin(s.dir, name) }
+
 // fail makes err the store's failure, unless it has failed already, and returns the first failure.
 // A read-only store doesn't fail, so that verification can go on to find all damage.
 func (s *Store) fail(err error) error {
@@ -439,8 +339,12 @@ func (s *Store) fail(err error) error {
 	return s.Err()
 }
 
-func (s *Store) failUnlessNotFound(err error) error {
-	if err == nil || errors.Is(err, chain.ErrNotFound) {
+// harmless are the errors of a read that say nothing about the ledger.
+var harmless = []error{chain.ErrNotFound, ErrClosed, context.Canceled, context.DeadlineExceeded, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM}
+
+// failRead is like fail for the error of a read, which may be nil or harmless.
+func (s *Store) failRead(err error) error {
+	if err == nil || slices.ContainsFunc(harmless, func(target error) bool { return errors.Is(err, target) }) {
 		return err
 	}
 	return s.fail(err)

@@ -3,9 +3,8 @@ package ledger
 import (
 	"fmt"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/ledger/segments"
 )
 
 // tileSpan returns the sequences under a full tile.
@@ -14,28 +13,18 @@ func tileSpan(level int, index uint64) span {
 	return span{index << shift, (index + 1) << shift}
 }
 
-// writeTile puts a full tile into a batch.
-func writeTile(b *pebble.Batch, sp space, level int, index uint64, tile []byte) {
-	var buf [11]byte
-	key := appendTileKey(buf[:0], sp, uint8(level), index)
-	op := b.SetDeferred(len(key), len(tile))
-	copy(op.Key, key)
-	copy(op.Value, tile)
-	_ = op.Finish() // fails for indexed batches alone
-}
-
-// fullTile reads a full tile.
+// fullTile reads a full tile. It is stored with the entry that completed it.
 func (s *Store) fullTile(v *view, level int, index uint64) ([]byte, error) {
 	under := tileSpan(level, index)
-	var buf [11]byte
-	tile, ok, err := s.get(appendTileKey(buf[:0], v.space(under.to-1), uint8(level), index))
+	tiles, err := s.part(v, under.to-1, segments.Tiles)
 	if err != nil {
-		return nil, readError("tile", under.from, err)
+		return nil, err
 	}
-	if !ok || len(tile) != chain.TileSize {
-		return nil, corruptAt("tile", under.from, nil, "tile %d of level %d is missing or malformed (%d bytes)", index, level, len(tile))
+	from, to := level*chain.TileSize, (level+1)*chain.TileSize
+	if len(tiles) < to {
+		return nil, corruptAt("tile", under.from, nil, "tile %d of level %d is missing", index, level)
 	}
-	return tile, nil
+	return tiles[from:to:to], nil
 }
 
 // storedTiles reads full tiles below the head. It is safe for concurrent use;
@@ -139,7 +128,7 @@ func (s *Store) withTree(size uint64, read func(chain.TileReader) error) error {
 	if err == nil || s.readOnly {
 		return err
 	}
-	return s.fail(fmt.Errorf("read tree: %w", err))
+	return s.failRead(fmt.Errorf("read tree: %w", err))
 }
 
 func (s *Store) withTiles(read func(chain.TileReader) error) error {

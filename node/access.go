@@ -179,19 +179,28 @@ func (a *access) Refused(caller server.Caller, remote string, err error) error {
 	}
 }
 
+// Rejected implements server.Access. The first count is written at once, and later ones are added up and
+// written every minute. Codes are few, so senders can't flood the chain.
+func (a *access) Rejected(caller server.Caller, protocol string, code api.Code, count int) {
+	a.noteMany(attempt{kind: catalog.KindAuthDecision, principal: caller.Principal, method: protocol, resource: "records", reason: string(code)}, count)
+}
+
 // note records an attempt. The first one is written at once. Repetitions are counted, and
 // written every minute.
-func (a *access) note(t attempt) {
+func (a *access) note(t attempt) { a.noteMany(t, 0) }
+
+// noteMany is like note, for count attempts. A count of 0 is a single attempt, as for write.
+func (a *access) noteMany(t attempt, count int) {
 	a.mu.Lock()
 	t = a.fold(t)
 	waiting, seen := a.attempts[t]
 	if seen {
-		waiting++
+		waiting += max(count, 1)
 	}
 	a.attempts[t] = waiting
 	a.mu.Unlock()
 	if !seen {
-		a.write(t, 0)
+		a.write(t, count)
 	}
 }
 

@@ -128,6 +128,31 @@ func TestIdentify(t *testing.T) {
 	}
 }
 
+// TestRejectedRecordsAreCounted checks that the counts in the chain add up to the rejected records.
+func TestRejectedRecordsAreCounted(t *testing.T) {
+	w := newWatched(t, nil)
+	expect := func(want ...string) {
+		t.Helper()
+		for i, rest := range want {
+			want[i] = `auth.decision {"principal":"olga","method":"otlp","resource":"records","allowed":false,` + rest + "}"
+		}
+		if !slices.Equal(w.records, want) {
+			t.Errorf("recorded %s, want %s", w.records, want)
+		}
+		w.records = nil
+	}
+	olga := server.Caller{Principal: "olga"}
+	w.Rejected(olga, "otlp", api.BadField, 5)
+	w.Rejected(olga, "otlp", api.UnknownKind, 1)
+	w.Rejected(olga, "otlp", api.BadField, 3)
+	w.Rejected(olga, "otlp", api.BadField, 1)
+	expect(`"reason":"bad_field","count":5`, `"reason":"unknown_kind","count":1`)
+	w.flush()
+	expect(`"reason":"bad_field","count":4`)
+	w.flush()
+	expect()
+}
+
 // certified returns a certificate for a key that is valid for one hour from the given time.
 func certified(t *testing.T, key ed25519.PrivateKey, from time.Time) server.Secret {
 	t.Helper()

@@ -14,10 +14,15 @@ import (
 // with the same chain ID.
 //
 // The new ledger must have a later epoch than the lost one. So the epoch counts the tenths of a
-// second since the cluster file was created, with room for each ledger's recoveries. If the
-// clock is before that time, the epoch is 0.
+// second since the cluster file was created, rounded up, with room for each ledger's recoveries.
+// If the clock is before that time, the epoch is 0.
 func firstEpoch(made, now time.Time) uint64 {
-	return uint64(max(now.Sub(made)/(100*time.Millisecond), 0)) * fsm.EpochsPerLedger
+	const step = 100 * time.Millisecond
+	age := now.Sub(made)
+	if age <= 0 {
+		return 0
+	}
+	return uint64((age-1)/step+1) * fsm.EpochsPerLedger
 }
 
 // freshFile is the maximum age of a cluster file that is probably being used for the first

@@ -39,6 +39,8 @@ type notary struct {
 	// rotating allows one rotation of the log's key at a time: each one starts from the key
 	// that the previous one introduced.
 	rotating sync.Mutex
+	// rotateAtLeader is rotateAndConfirm, on whichever node leads.
+	rotateAtLeader acts.Operation[struct{}, []byte]
 }
 
 // open opens the service that signs and cosigns checkpoints, and serves its calls from other members.
@@ -46,15 +48,20 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 	ledger := n.store.ledger
 	n.checkpoints, err = checkpoints.Open(checkpoints.Config{
 		Identity: n.store.identity, Chain: n.cfg.Cluster.Genesis.ChainID,
+		Adopt: func(next *transport.Identity) error {
+			if err := next.Save(n.store.dir.sub("identity")); err != nil {
+				return err
+			}
+			return trans.SetIdentity(next)
+		},
 		Keys: n.store.dir.sub("keys"), Signed: n.store.dir.sub("signed"), FS: n.cfg.Platform.Signing,
 		MLDSA: n.cfg.Checkpoints.MLDSA, Interval: n.cfg.Checkpoints.Interval,
 		Ledger: checkpoints.Ledger{
 			View: n.store.view, Tree: ledgerTree{ledger}, Grown: n.store.growth.beyond, Consistency: ledger.ConsistencyProof,
 			Records: func(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
-				return n.store.recent.records(from, to, func(from, to uint64) iter.Seq2[chain.Record, error] {
-					return ledger.ScanContext(ctx, chain.Filter{}, from, to, false)
-				})
+				return ledger.ScanContext(ctx, chain.Filter{}, from, to, false)
 			},
+			Recent: n.store.recent.since,
 			Recorded: func() iter.Seq2[chain.Record, error] {
 				return ledger.Scan(chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindChainCheckpoint}, 0, ledger.Meta().Head.Size, true)
 			},
@@ -68,6 +75,7 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 	if err != nil {
 		return err
 	}
+	n.rotateAtLeader = acts.AtLeader(n.acts, "rotate-log-key", n.rotateAndConfirm)
 	for method, serve := range n.checkpoints.Handlers() {
 		trans.Handle(transport.ClassCall, method, func(ctx context.Context, from transport.Peer, request []byte) ([]byte, error) {
 			b, err := serve(ctx, from.NodeID, request)
@@ -232,9 +240,14 @@ func (n *notary) TrustPolicy(context.Context) (string, error) {
 	return p.String(), nil
 }
 
-// RotateLogKey implements server.Operator. It returns once a checkpoint in the chain confirms
-// the new key, so that readers can follow, or when the wait takes too long.
+// RotateLogKey implements server.Operator. The caller may not reach the leader, as behind a load balancer.
 func (n *notary) RotateLogKey(ctx context.Context, caller server.Caller) ([]byte, error) {
+	return n.rotateAtLeader(ctx, caller, struct{}{})
+}
+
+// rotateAndConfirm returns once a checkpoint in the chain confirms the new key, so that readers can follow, or
+// when the wait takes too long.
+func (n *notary) rotateAndConfirm(ctx context.Context, caller server.Caller, _ struct{}) ([]byte, error) {
 	key, err := n.rotate(ctx, caller)
 	if err != nil {
 		return nil, err
@@ -254,7 +267,7 @@ func (n *notary) rotate(ctx context.Context, caller server.Caller) ([]byte, erro
 	defer n.rotating.Unlock()
 	entry, err := n.checkpoints.Rotate(ctx)
 	if err != nil {
-		return nil, &api.Error{Code: api.Precondition, Message: err.Error(), Hint: "retry on the leader while a quorum of the voters is running"}
+		return nil, &api.Error{Code: api.Precondition, Message: err.Error(), Hint: "retry while a quorum of the voters is running"}
 	}
 	if _, err := n.acts.SealHere(ctx, caller, server.Act{ID: "rotate/" + entry.NewKey, Payload: entry}); err != nil {
 		return nil, err

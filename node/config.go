@@ -20,6 +20,7 @@ import (
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/internal/logtail"
 	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/raftstore"
 	"github.com/exonode/exonode/node/webhook"
@@ -47,9 +48,8 @@ type Config struct {
 	Limits pipeline.Limits
 	// Checkpoints configures how often a leader makes a checkpoint, and how this node cosigns.
 	Checkpoints Checkpoints
-	// Webhook is notified of requests while this node leads. It may be nil.
-	Webhook *webhook.Endpoint
-	Logger  *slog.Logger
+	Receivers
+	Logger *slog.Logger
 	// Fatal must end the process at once. It is called if a store has failed. The disk's
 	// contents are unknown then, so an orderly shutdown would be wrong. Required.
 	Fatal func(error)
@@ -60,6 +60,14 @@ type Config struct {
 	// Platform replaces parts of the operating system. Nil fields keep the real ones.
 	Platform Platform
 	Diagnostics
+}
+
+// Receivers are the outside systems that a node sends to while it leads.
+type Receivers struct {
+	// Webhook is notified of requests. It may be nil.
+	Webhook *webhook.Endpoint
+	// Forward lists the destinations of entries.
+	Forward []*forward.Destination
 }
 
 // Diagnostics is what a node reports about how it was started. It doesn't affect how the node behaves.
@@ -126,8 +134,12 @@ type API struct {
 	Anonymous string
 	// PublicLog serves checkpoints and tiles without a token.
 	PublicLog bool
+	// Hooks are the webhooks that the node receives, by name.
+	Hooks map[string]server.Hook `json:"-"`
 	// Tracer records spans of requests and events. It may be nil.
 	Tracer trace.Tracer `json:"-"`
+	// Lab is the supervisor of the chaos lab that started the node. It may be nil.
+	Lab server.Lab `json:"-"`
 }
 
 // Storage configures raft's log and snapshots.
@@ -212,6 +224,9 @@ func (c *Config) validate() error {
 			return fmt.Errorf("%w: %s %q: want host:port", ErrConfig, a.flag, a.addr)
 		}
 	}
+	if host := c.Listen.Advertise; host != "" && !isHost(host) {
+		return fmt.Errorf("%w: --advertise %q: want the host name or IP address that other nodes reach, without a port", ErrConfig, host)
+	}
 	if c.API.Anonymous != "" && server.CheckListen(c.API.Listen, false, false) != nil {
 		return fmt.Errorf("%w: --without-token %s: the API would listen on %s, beyond loopback, where anyone could call it as %s", ErrConfig, c.API.Anonymous, c.API.Listen, c.API.Anonymous)
 	}
@@ -219,6 +234,12 @@ func (c *Config) validate() error {
 		return fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	return c.checkExposure()
+}
+
+// isHost reports whether a text is a host name, or an IP address that others can reach.
+func isHost(text string) bool {
+	_, err := discovery.ParseSeed(net.JoinHostPort(text, "1"), 0)
+	return err == nil
 }
 
 // hash returns a hash of every setting that affects how the node behaves, without secrets.
@@ -234,9 +255,10 @@ func (c *Config) hash() (string, error) {
 		Limits      pipeline.Limits
 		Checkpoints Checkpoints
 		Chaos       bool
-		Webhook     bool `json:",omitempty"`
-		HoldRules   bool `json:",omitempty"`
-	}{c.Cluster.Hash.String(), c.Listen, c.Discovery, c.API, c.API.TLS != nil, c.Storage, c.Timing, c.Limits, c.Checkpoints, c.Chaos, c.Webhook != nil, c.HoldRules})
+		Webhook     bool                   `json:",omitempty"`
+		HoldRules   bool                   `json:",omitempty"`
+		Forward     []*forward.Destination `json:",omitempty"`
+	}{c.Cluster.Hash.String(), c.Listen, c.Discovery, c.API, c.API.TLS != nil, c.Storage, c.Timing, c.Limits, c.Checkpoints, c.Chaos, c.Webhook != nil, c.HoldRules, c.Forward})
 	if err != nil {
 		return "", err
 	}

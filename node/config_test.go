@@ -2,10 +2,29 @@ package node
 
 import (
 	"crypto/tls"
+	"log/slog"
+	"strings"
 	"testing"
 
 	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/fsm"
 )
+
+// TestAdvertise checks that a node refuses to announce an address that nobody can dial.
+func TestAdvertise(t *testing.T) {
+	for host, valid := range map[string]bool{
+		"10.0.0.1": true, "fd00::1": true, "node_1.example.org.": true,
+		"10.0.0.1:7480": false, "node1:7480": false, "[fd00::1]": false, "https://node1": false, "0.0.0.0": false, "$(POD_IP)": false,
+	} {
+		c := Config{
+			DataDir: "data", Cluster: &ClusterFile{Genesis: new(fsm.Genesis)}, Logger: slog.New(slog.DiscardHandler), Fatal: func(error) {},
+			Listen: Listen{Peer: ":7480", Gossip: ":7481", Advertise: host}, API: API{Listen: "127.0.0.1:7482"},
+		}
+		if err := c.Check(); (err == nil) != valid || !valid && !strings.Contains(err.Error(), "--advertise") {
+			t.Errorf("%s: %v", host, err)
+		}
+	}
+}
 
 // TestConfigHash checks that the hash in boot.config shows changes that an auditor looks for.
 func TestConfigHash(t *testing.T) {

@@ -50,6 +50,7 @@ var (
 //	secret.json    the cluster's secret, once it has been rotated
 //	tokens.json    when tokens were last used
 //	webhook.json   which of the webhook's messages were delivered
+//	positions.json how far entries were forwarded to each destination
 //	identity/      the node's TLS key
 //	keys/          the keys that sign checkpoints: the node's own, and the log's if it has it
 //	signed/        what was last signed with them, how far the chain was verified for that, and

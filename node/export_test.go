@@ -1,10 +1,17 @@
 package node
 
 import (
+	"context"
+
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
 )
+
+// RotateSecret is server.Maintenance's.
+func (n *Node) RotateSecret(ctx context.Context, caller server.Caller, current, next server.Secret) ([]string, error) {
+	return (&maintenance{operator: n.operator}).RotateSecret(ctx, caller, current, next)
+}
 
 // Fetched is how many entries the node fetched from others to catch up.
 func (n *Node) Fetched() uint64 { return n.net.catchup.Fetched() }

@@ -25,7 +25,7 @@ var ErrOlderEpoch = errors.New("the cluster was recovered after quorum loss with
 
 // expelled returns an error if this node no longer belongs to the cluster. Usually, its own
 // chain records the removal, and raft's configuration no longer contains the node. If it missed
-// that, a known member may refuse it as removed, or be in a later epoch without it.
+// that, a known member may refuse it or its key, or be in a later epoch without it.
 //
 // The node asks the other members only if it has no leader. leaderless is the number of
 // consecutive checks without one.
@@ -51,6 +51,9 @@ func (n *network) expelled(ctx context.Context, leaderless int) error {
 		}, addr)
 		if errors.Is(err, transport.ErrRemoved) {
 			return removed
+		}
+		if errors.Is(err, transport.ErrRetiredKey) {
+			return fmt.Errorf("%w: this data directory is an old copy; to reuse the machine, move it away and join as a new node", ErrRetiredKey)
 		}
 		if err == nil && leaderless >= outlivedAfter && n.outlived(&hello) {
 			if hello.Epoch/fsm.EpochsPerLedger != n.store.epoch()/fsm.EpochsPerLedger {

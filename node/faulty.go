@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/raftstore"
+	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -34,6 +35,14 @@ func (p *process) faultyTransport(c *transport.Config) {
 		faults.Name(conn.(*tls.Conn).NetConn(), remote)
 		return conn
 	}
+}
+
+// faultyAPI adds the faults of links to clients to the server's configuration.
+func (p *process) faultyAPI(c server.Config) server.Config {
+	if p.faults != nil && p.cfg.Platform.Listen == nil { // a simulated network has its own faults
+		c.Listener, c.Wrap = p.faults.Clients(c.Listener)
+	}
+	return c
 }
 
 // gossipLinks returns gossip's link faults, or nil.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/netip"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/conns"
+	"github.com/exonode/exonode/internal/repeats"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/server"
@@ -81,7 +83,7 @@ func (n *network) runMembership(ctx context.Context) error {
 	var told []string // addresses learned from other nodes
 	for {
 		pace := regossip
-		// A recovered node also looks for other survivors that were recovered separately.
+		// A recovered node also looks for other clusters that continue the chain.
 		if missing := n.unheard(); len(missing) > 0 || n.lineage != "" {
 			told = n.look(ctx, missing, told)
 			if n.members.Leader() == "" {
@@ -101,6 +103,29 @@ func (n *network) unheard() []string {
 		alive[g.NodeID] = g.State == membership.GossipAlive
 	}
 	return slices.DeleteFunc(n.members.others(), func(id string) bool { return alive[id] })
+}
+
+// runUnheard warns about members that respond to calls, but that gossip hasn't heard for two rounds. The
+// cluster works meanwhile, so nothing else would name the cause.
+func (n *network) runUnheard(ctx context.Context) error {
+	var log repeats.Filter
+	var before []string
+	for wait.For(ctx, 2*regossip) {
+		now := slices.DeleteFunc(n.unheard(), func(id string) bool {
+			ctx, cancel := context.WithTimeout(ctx, askFor)
+			defer cancel()
+			_, err := n.stats(ctx, id, struct{}{})
+			return err != nil
+		})
+		for _, id := range now {
+			if slices.Contains(before, id) {
+				log.Log(n.log, id, slog.LevelWarn, "a member runs, but gossip does not reach it", slog.String("member", n.nameOf(id)),
+					slog.String("hint", "open the port of --gossip-listen for TCP and UDP, and give both nodes the current cluster file"))
+			}
+		}
+		before = now
+	}
+	return nil
 }
 
 const (

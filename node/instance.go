@@ -2,7 +2,9 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -29,6 +31,10 @@ type instance struct {
 	// ended is closed once all of raft's goroutines have ended.
 	ended chan struct{}
 	once  sync.Once
+	// pause holds back work that the next leader would repeat. It may be nil.
+	pause func() (resume func())
+	// verified is when stillLeads last asked a quorum with success.
+	verified atomic.Pointer[time.Time]
 }
 
 // shutdown stops raft and waits for it. It may be called twice.
@@ -91,11 +97,62 @@ func (i *instance) RemoveServer(id raft.ServerID, prevIndex uint64, timeout time
 }
 
 func (i *instance) LeadershipTransfer() raft.Future {
-	return future{i.Raft.LeadershipTransfer(), i.ended}
+	return i.paused(i.Raft.LeadershipTransfer)
 }
 
 func (i *instance) LeadershipTransferToServer(id raft.ServerID, address raft.ServerAddress) raft.Future {
-	return future{i.Raft.LeadershipTransferToServer(id, address), i.ended}
+	return i.paused(func() raft.Future { return i.Raft.LeadershipTransferToServer(id, address) })
+}
+
+// paused runs a transfer of leadership during a pause. The pause ends with the future's Error.
+func (i *instance) paused(transfer func() raft.Future) raft.Future {
+	resume := func() {}
+	if i.pause != nil {
+		resume = i.pause()
+	}
+	f := future{transfer(), i.ended}
+	return outcome(sync.OnceValue(func() error {
+		defer resume()
+		return f.Error()
+	}))
+}
+
+// outcome is a function as a raft.Future.
+type outcome func() error
+
+func (o outcome) Error() error { return o() }
+
+// verifiedFor is how long stillLeads relies on a quorum's answer. An election takes several times as long.
+const verifiedFor = 100 * time.Millisecond
+
+// stillLeads reports whether a quorum has just confirmed that this node leads.
+func (i *instance) stillLeads() bool {
+	if at := i.verified.Load(); at != nil && time.Since(*at) < verifiedFor {
+		return i.leads()
+	}
+	now := time.Now()
+	if (future{i.VerifyLeader(), i.ended}).Error() != nil {
+		return false
+	}
+	i.verified.Store(&now)
+	return true
+}
+
+// electIfAlone starts the election at once if this node is the cluster's only member, since no
+// leader's heartbeat can arrive. Raft has no call for that, but its timer fires whenever the
+// heartbeat timeout is lowered. Raft still decides whether the node may stand.
+func (i *instance) electIfAlone() error {
+	if len(i.GetConfiguration().Configuration().Servers) != 1 {
+		return nil
+	}
+	usual := i.ReloadableConfig()
+	longer := usual
+	longer.HeartbeatTimeout++
+	longer.ElectionTimeout++
+	if err := errors.Join(i.ReloadConfig(longer), i.ReloadConfig(usual)); err != nil {
+		return fmt.Errorf("start the election: %w", err)
+	}
+	return nil
 }
 
 func (i *instance) leads() bool { return i != nil && i.State() == raft.Leader }

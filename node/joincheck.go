@@ -36,7 +36,7 @@ func (nobody) Removed(string) bool                 { return false }
 // nothing. Errors wrap membership.ErrWrongSecret or ErrForeignCluster, or say that no node
 // answered.
 func CheckSeed(ctx context.Context, cluster *ClusterFile, seed string) error {
-	return visitSeed(cluster, seed, func(t *transport.Transport, addr string) error {
+	return visitSeed(cluster, nil, seed, func(t *transport.Transport, addr string) error {
 		hello, err := json.Marshal(membership.Hello{
 			Genesis: cluster.Hash, Self: membership.Member{NodeID: t.NodeID(), ServerID: string(t.ServerID())}, State: membership.Forming,
 		})
@@ -49,14 +49,17 @@ func CheckSeed(ctx context.Context, cluster *ClusterFile, seed string) error {
 	})
 }
 
-// visitSeed calls visit with a seed's address, and a transport that has a temporary key.
-func visitSeed(cluster *ClusterFile, seed string, visit func(t *transport.Transport, addr string) error) (err error) {
+// visitSeed calls visit with a seed's address, and a transport. If self is nil, the transport has a temporary key.
+func visitSeed(cluster *ClusterFile, self *transport.Identity, seed string, visit func(t *transport.Transport, addr string) error) (err error) {
 	where, err := discovery.ParseSeed(seed, DefaultPeerPort)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	var key [ed25519.SeedSize]byte
-	rand.Read(key[:])
+	if self == nil {
+		var key [ed25519.SeedSize]byte
+		rand.Read(key[:])
+		self = transport.NewIdentity(key)
+	}
 	incarnation, err := transport.NewIncarnation()
 	if err != nil {
 		return err
@@ -67,7 +70,7 @@ func visitSeed(cluster *ClusterFile, seed string, visit func(t *transport.Transp
 		return err
 	}
 	t, err := transport.New(transport.Config{
-		Identity: transport.NewIdentity(key), Incarnation: incarnation, Listener: listener,
+		Identity: self, Incarnation: incarnation, Listener: listener,
 		Members: nobody{}, Resolve: func(string) (string, bool) { return "", false },
 		Secret: cluster.Secret, Genesis: cluster.Hash, Logger: slog.New(slog.DiscardHandler),
 		Rules: func() transport.Rules { return transport.Rules{Newest: gates.NewestRules} },

@@ -14,12 +14,13 @@ import (
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/clocks"
+	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/webhook"
 )
 
 // leadership follows who leads, and tells the pipeline. While this node leads, it runs the planner, the
-// docket and the webhook.
+// docket, the webhook and the forwarder.
 type leadership struct {
 	*process
 	store       *storage
@@ -30,6 +31,7 @@ type leadership struct {
 	checkpoints *checkpoints.Service
 	planner     *planner
 	webhook     *webhook.Sender
+	forwarder   *forward.Forwarder
 	leaders     leaderChanges
 }
 
@@ -160,6 +162,7 @@ func (l *leadership) lead(ctx context.Context, r *instance, term uint64) error {
 	defer spawn(ctx, l.runDocket)()
 	defer spawn(ctx, l.runRules)()
 	defer spawn(ctx, l.webhook.Lead)()
+	defer spawn(ctx, func(ctx context.Context) { l.forwarder.Lead(ctx, r.stillLeads) })()
 	l.planner.runPlans(ctx, r)
 	return context.Cause(ctx)
 }

@@ -39,6 +39,7 @@ func TestRequestsEndWithWhoWaits(t *testing.T) {
 // TestOnlyTheLeaderAnswersForIt: a node that does not lead, or does not run raft
 // yet, and is asked by a peer that believes it does.
 func TestOnlyTheLeaderAnswersForIt(t *testing.T) {
+	t.Parallel()
 	f := openFollower(t, t.TempDir(), raftstore.WAL, ledgertest.NewMemory())
 	p := (&planner{process: f.process, store: f.storage, host: f.host, members: newMembers("n1", f.host.get, f.fsm.View)}).init()
 	ask := func(when string) {

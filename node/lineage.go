@@ -5,33 +5,42 @@ import (
 	"strings"
 	"time"
 
+	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/membership"
 )
 
-// checkLineage detects a split recovery: after a quorum loss, two survivors were recovered
-// independently. Neither can know which one the operators want to keep, so both continue and
-// report the split.
+// checkLineage detects that another cluster continues the chain: two survivors were recovered
+// independently, or a backup was restored twice, or while its cluster still runs. No node can know which
+// chain the operators want to keep, so both continue, and recovered nodes report the split.
 func (n *network) checkLineage(h *membership.Hello) {
-	mine, _, recovered := strings.Cut(n.lineage, "/")
-	theirs, _, there := strings.Cut(h.Lineage, "/")
-	if !recovered || !there || h.Lineage == n.lineage {
-		return
-	}
 	// The chains are the same if either node is a member of the other's cluster: one is about
 	// to follow the other, or was recovered and has readmitted it.
 	_, member := n.members.server(h.Self.NodeID)
-	if member || h.Includes(string(n.host.id)) {
+	if n.lineage == "" || h.Lineage == n.lineage || member || h.Includes(string(n.host.id)) {
 		return
 	}
-	what := "two chains of epoch " + mine
-	if mine != theirs {
-		what = fmt.Sprintf("two chains of epochs %s and %s", mine, theirs)
+	mine, _, _ := strings.Cut(n.lineage, "/")
+	theirs, _, recovered := strings.Cut(h.Lineage, "/")
+	var text string
+	switch {
+	case recovered:
+		what := "two chains of epoch " + mine
+		if mine != theirs {
+			what = fmt.Sprintf("two chains of epochs %s and %s", mine, theirs)
+		}
+		text = fmt.Sprintf("the cluster was recovered or restored twice, which created %s: node %s at %s continues the other one; stop one of the two nodes, move its data directory away, and let it join the other as a new node",
+			what, h.Self.NodeID, h.Self.PeerAddr)
+	case len(h.Members) > 0 && h.Epoch/fsm.EpochsPerLedger != n.store.epoch()/fsm.EpochsPerLedger:
+		// Unlike nodes that a recovery gave up, it knows no member of this cluster, so it won't stop by itself.
+		text = fmt.Sprintf("a second cluster runs with this cluster file: node %s at %s is in epoch %d, and this node in epoch %s; stop one of the clusters, and keep its data directories, which may have entries that the other lacks",
+			h.Self.NodeID, h.Self.PeerAddr, h.Epoch, mine)
+	default:
+		return
 	}
-	text := fmt.Sprintf("the cluster was recovered twice, which created %s: node %s at %s continues the other one; stop one of the two nodes, move its data directory away, and let it join the other as a new node",
-		what, h.Self.NodeID, h.Self.PeerAddr)
-	if old := n.split.Swap(&split{text, time.Now()}); old == nil || old.text != text {
+	if n.warning() == "" { // not once more for each node of the other cluster
 		n.log.Error(text)
 	}
+	n.split.Store(&split{text, time.Now()})
 }
 
 // split describes another recovered chain, and when it was last observed.

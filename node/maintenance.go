@@ -26,12 +26,14 @@ type maintenance struct {
 	metrics  prometheus.Gatherer
 	debug    memberCall[time.Duration, map[string][]byte]
 	logLevel memberCall[slog.Level, struct{}]
+	nodeKey  memberCall[int, keyProgress]
 }
 
 func newMaintenance(o *operator, metrics prometheus.Gatherer) *maintenance {
 	m := &maintenance{operator: o, metrics: metrics}
 	m.debug = serve(o.net.trans, o.id, methodDebug, m.diagnostics)
 	m.logLevel = serve(o.net.trans, o.id, methodLogLevel, m.setLogLevel)
+	m.nodeKey = serve(o.net.trans, o.id, methodNodeKey, m.rotateOwnKeys)
 	return m
 }
 
@@ -49,8 +51,8 @@ func (m *maintenance) SetLogLevel(ctx context.Context, caller server.Caller, nod
 // relay calls a member for an operator, and records that it did.
 func relay[Q, A any](ctx context.Context, m *maintenance, caller server.Caller, what, nodeID string, call memberCall[Q, A], request Q) (none A, err error) {
 	nodeID = cmp.Or(nodeID, m.id)
-	if _, member := m.members.Member(nodeID); !member && nodeID != m.id {
-		return none, &api.Error{Code: api.NotFound, Field: "node_id", Message: "no member has this node id", Hint: "`exonode cluster members` lists the nodes"}
+	if err := m.checkMember(nodeID); err != nil {
+		return none, err
 	}
 	answer, err := call(ctx, nodeID, request)
 	if err != nil {
@@ -58,6 +60,14 @@ func relay[Q, A any](ctx context.Context, m *maintenance, caller server.Caller, 
 	}
 	m.access.did(caller, what, nodeID)
 	return answer, nil
+}
+
+// checkMember returns an error unless an ID names this node or another member.
+func (m *maintenance) checkMember(nodeID string) error {
+	if _, member := m.members.Member(nodeID); !member && nodeID != m.id {
+		return &api.Error{Code: api.NotFound, Field: "node_id", Message: "no member has this node id", Hint: "`exonode cluster members` lists the nodes"}
+	}
+	return nil
 }
 
 func (m *maintenance) setLogLevel(ctx context.Context, level slog.Level) (struct{}, error) {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"crypto/ed25519"
 	"maps"
 	"slices"
 	"sync"
@@ -92,6 +93,12 @@ func (m *members) Removed(nodeID string) bool {
 func (m *members) allowed(nodeID string) bool { return !m.Removed(nodeID) }
 
 func (m *members) removed(nodeID string) bool { return m.view().Removed(nodeID) }
+
+// key implements transport.Config.Key.
+func (m *members) key(nodeID string) ed25519.PublicKey {
+	n, _ := m.view().Node(nodeID)
+	return n.Key()
+}
 
 // pin accepts a node as a member before raft's configuration has it, on the word of another
 // member.

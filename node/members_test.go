@@ -29,6 +29,7 @@ func (l *leaderLog) says(t *testing.T, kind, payload string) {
 // TestMembers checks how members combines raft's configuration, pins, the chain and announced
 // addresses.
 func TestMembers(t *testing.T) {
+	t.Parallel()
 	leader := newLeaderLog(t) // configures n1.a and n2.b
 	leader.says(t, catalog.KindClusterPeerAdd, `{"node_id":"n4","server_id":"n4.d","name":"four","peer_addr":"ten:4"}`)
 	leader.says(t, catalog.KindClusterPeerRemove, `{"node_id":"n3","name":"three"}`)

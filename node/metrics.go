@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/latency"
 )
 
 // metrics contains what the node measures itself. The server adds metrics from the node's
@@ -16,6 +17,7 @@ type metrics struct {
 	snapshotBytes  prometheus.Gauge
 	commits, syncs prometheus.Histogram
 	leaderChanges  prometheus.Counter
+	recentCommits  latency.Window
 }
 
 // newMetrics adds the node's metrics to a new registry. The pipeline and catch-up keep their own counters,
@@ -47,7 +49,7 @@ func (n *Node) newMetrics(registry *prometheus.Registry) *metrics {
 		}),
 	}
 	registry.MustRegister(
-		m.snapshots, m.snapshotBytes, m.commits, m.syncs, m.leaderChanges, vitals{n.process, n.host}, shadowRules{n.pipeline.Shadows},
+		m.snapshots, m.snapshotBytes, m.commits, m.syncs, m.leaderChanges, vitals{n.process, n.host}, shadowRules{n.pipeline.Shadows}, n.forwarder,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
 	stats := n.pipeline.Stats()

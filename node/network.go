@@ -78,7 +78,7 @@ func (n *network) listen(share conns.Shares) (err error) {
 	}
 	trans := transport.Config{
 		Identity: n.store.identity, Incarnation: n.store.incarn, Listener: n.peerListener,
-		Members: n.members, Resolve: n.members.resolve, Missed: n.members.missed,
+		Members: n.members, Key: n.members.key, Resolve: n.members.resolve, Missed: n.members.missed,
 		Secret: n.secret.inForce, Genesis: n.cfg.Cluster.Hash,
 		InstallGuard: n.host.guardInstall, Refused: n.refusedPeer, Dial: n.cfg.Platform.Dial, Logger: n.log,
 		Rules: n.store.rules, Outdated: n.store.outdated, Limits: transport.Limits{Pending: share.Peers},
@@ -90,7 +90,7 @@ func (n *network) listen(share conns.Shares) (err error) {
 	n.host.attach = func() (raftSession, error) { return n.trans.AttachRaft() }
 	n.stats = serve(n.trans, n.id, methodStats, n.localStats)
 	n.trans.Handle(transport.ClassJoin, methodAbout, n.about)
-	n.secret.exchange = serve(n.trans, n.id, methodSecret, n.secret.merge)
+	n.secret.exchange = serve(n.trans, n.id, methodSecret, n.secret.answer)
 	n.trans.Handle(transport.ClassFetch, methodRange, n.secret.guard(ranges(n.store.ledger)))
 	n.catchup, err = fsm.NewCatchup(n.store.fsm, &fetcher{trans: n.trans, peers: n.members.fetchPeers})
 	return err

@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/clocks"
+	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/tokenuse"
 	"github.com/exonode/exonode/node/webhook"
@@ -36,6 +37,7 @@ type Node struct {
 	leadership *leadership
 	purge      *purge
 	webhook    *webhook.Sender
+	forwarder  *forward.Forwarder
 	tokens     *tokenuse.Tracker
 	server     *server.Server
 
@@ -99,7 +101,7 @@ func (n *Node) configure() error {
 	if err != nil {
 		return fmt.Errorf("hash the configuration: %w", err)
 	}
-	return n.journal.record("config", "", catalog.BootConfig{NodeID: n.id, ConfigHash: hash, Sources: n.cfg.Sources})
+	return n.journal.record("config", "", catalog.BootConfig{NodeID: n.id, ConfigHash: hash, Sources: n.cfg.recordedSources()})
 }
 
 // openServices runs phase SERVICES.
@@ -142,7 +144,10 @@ func (n *Node) connect() (err error) {
 		NodeID: n.id, Log: host, Peer: peerCaller{trans}, Identify: n.access.Identify, Denied: n.access.denied,
 		View: store.view, Find: store.ledger.Find, Record: store.ledger.Record, Head: store.head,
 		Clock: n.clocks.Time, Steady: n.clocks.Steady, Limits: n.cfg.Limits, Logger: n.log,
-		Committed: func(took time.Duration) { host.metrics.commits.Observe(took.Seconds()) },
+		Committed: func(took time.Duration) {
+			host.metrics.commits.Observe(took.Seconds())
+			host.metrics.recentCommits.Observe(time.Now(), took)
+		},
 	})
 	servePipeline(trans, n.pipeline)
 	n.reader = &reader{
@@ -167,24 +172,27 @@ func (n *Node) connect() (err error) {
 	}
 	progress := sharing(n.net, "webhook", func(p webhook.Progress) webhook.Progress { return n.webhook.Add(p) })
 	n.webhook = webhook.Open(progress, webhookDocket{n.reader, n.Acts}, n.cfg.Webhook)
+	n.openForwarder()
 	n.leadership = &leadership{
 		process: p, store: store, host: host, members: members, pipeline: n.pipeline, clocks: n.clocks, checkpoints: checkpoints, planner: plans,
-		webhook: n.webhook,
+		webhook: n.webhook, forwarder: n.forwarder,
 	}
 	n.operator = &operator{
 		process: p, store: store, host: host, members: members, net: n.net, planner: plans, reader: n.reader,
-		pipeline: n.pipeline, access: n.access, tokens: n.tokens, clocks: n.clocks, checkpoints: checkpoints,
+		pipeline: n.pipeline, access: n.access, tokens: n.tokens, forwarder: n.forwarder, clocks: n.clocks, checkpoints: checkpoints,
 		remove: acts.AtLeader(n.Acts, methodRemove, plans.remove), purged: serve(trans, n.id, methodPurged, n.purge.state),
 	}
+	n.operator.transfer = acts.AtLeader(n.Acts, methodTransfer, n.operator.transferHere)
 	n.operator.left, n.operator.end = context.WithCancel(context.Background())
 	registry := prometheus.NewRegistry()
 	host.metrics = n.newMetrics(registry)
 	n.leadership.leaders = leaderChanges{log: n.log, name: n.net.nameOf, changes: host.metrics.leaderChanges}
-	n.server, err = server.New(server.Config{
+	n.server, err = server.New(n.faultyAPI(server.Config{
 		Node: n, Access: n.access, PublicLog: n.cfg.API.PublicLog, Listener: n.net.apiListener, Connections: share.Clients,
 		TLS: n.cfg.API.TLS, Log: n.log, Registry: registry, Tracer: n.cfg.API.Tracer,
-		Maintenance: newMaintenance(n.operator, registry),
-	})
+		Maintenance: newMaintenance(n.operator, registry), Lab: n.cfg.API.Lab, Hooks: n.cfg.API.Hooks,
+		Latency: clusterLatency(n.operator, &host.metrics.recentCommits),
+	}))
 	return err
 }
 
@@ -202,7 +210,7 @@ func (n *Node) Run(ctx context.Context) error {
 			switch err := f(groupCtx); {
 			case err == nil || errors.Is(err, groupCtx.Err()):
 				return nil
-			case errors.Is(err, membership.ErrRemoved) || errors.Is(err, ErrOlderEpoch):
+			case errors.Is(err, membership.ErrRemoved) || errors.Is(err, ErrOlderEpoch) || errors.Is(err, ErrRetiredKey):
 				return err // says everything
 			default:
 				return fmt.Errorf("%s: %w", name, err)
@@ -212,6 +220,7 @@ func (n *Node) Run(ctx context.Context) error {
 	n.enter(Network)
 	run("peer listener", n.net.trans.Run)
 	run("API", n.server.Run)
+	run("ledger", n.store.watchLedger)
 	run("catch-up", n.net.catchup.Run)
 	run("address", n.net.runAddress)
 	run("discovery", func(ctx context.Context) error { return n.net.discovery.Run(ctx, n.net.discovered) })
@@ -243,6 +252,7 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 		return err
 	}
 	run("membership", n.net.runMembership)
+	run("unheard", n.net.runUnheard)
 	run("pins", n.net.runPins)
 	run("secret", n.net.secret.run)
 	run("reconfigured", func(ctx context.Context) error { return n.store.runReconfigured(ctx, n.net.trans.Recheck) })
@@ -259,6 +269,9 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	}
 	if n.cfg.Webhook != nil {
 		run("webhook", n.webhook.Run)
+	}
+	if len(n.cfg.Forward) > 0 {
+		run("forwarding", n.forwarder.Run)
 	}
 	if !n.cfg.Checkpoints.Off {
 		run("checkpoints", n.notary.checkpoints.Run)

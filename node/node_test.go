@@ -22,6 +22,7 @@ import (
 // and restarts. The chain must contain every event once, in the order in which its writer sent
 // them. Every linearizable read must see what was acknowledged before it began.
 func TestLeadersChange(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	nodes := startCluster(t, gates.Development, 3, nil)
@@ -141,6 +142,7 @@ func TestLeadersChange(t *testing.T) {
 // TestCatchUp restarts nodes after the others have dropped the log entries that they need. It
 // uses boltdb, since the other backend only drops whole segments.
 func TestCatchUp(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	nodes := startCluster(t, gates.Development, 3, func(c *node.Config) {

@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/clocks"
+	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/tokenuse"
 	"github.com/exonode/exonode/server"
@@ -36,9 +37,11 @@ type operator struct {
 	pipeline    *pipeline.Pipeline
 	access      *access
 	tokens      *tokenuse.Tracker
+	forwarder   *forward.Forwarder
 	clocks      *clocks.Clocks
 	checkpoints *checkpoints.Service
 	remove      acts.Operation[string, struct{}]
+	transfer    acts.Operation[string, struct{}]
 	purged      memberCall[uint64, purgeState]
 
 	// left ends once the node has left the cluster, which stops it. end ends left.
@@ -63,21 +66,30 @@ func apiError(err error) error {
 	return err
 }
 
-// Transfer implements server.Operator.
-func (o *operator) Transfer(_ context.Context, caller server.Caller, nodeID string) error {
+// methodTransfer is the call by which a node asks the leader to transfer leadership.
+const methodTransfer = "transfer"
+
+// Transfer implements server.Operator. The caller may not reach the leader, as behind a load balancer.
+func (o *operator) Transfer(ctx context.Context, caller server.Caller, nodeID string) error {
+	_, err := o.transfer(ctx, caller, nodeID)
+	return err
+}
+
+// transferHere serves methodTransfer.
+func (o *operator) transferHere(_ context.Context, caller server.Caller, nodeID string) (none struct{}, err error) {
 	r := o.host.get()
 	if !r.leads() {
-		return &api.Error{Code: api.Precondition, Message: "this node is not the leader", Hint: "retry on the leader: " + o.members.Leader()}
+		return none, &api.Error{Code: api.Precondition, Message: "the leader has just changed", Hint: "retry"}
 	}
 	to, member := o.members.server(nodeID)
 	if nodeID != "" && !member {
-		return &api.Error{Code: api.NotFound, Field: "node_id", Message: "no member has the node id " + nodeID}
+		return none, &api.Error{Code: api.NotFound, Field: "node_id", Message: "no member has the node id " + nodeID}
 	}
 	if err := r.transfer(to); err != nil {
-		return &api.Error{Code: api.Precondition, Message: fmt.Sprintf("leadership was not transferred: %v", err), Hint: "retry"}
+		return none, &api.Error{Code: api.Precondition, Message: fmt.Sprintf("leadership was not transferred: %v", err), Hint: "retry"}
 	}
 	o.access.did(caller, catalog.KindClusterTransfer, nodeID)
-	return nil
+	return none, nil
 }
 
 // Status implements server.Operator.
@@ -112,6 +124,7 @@ func (o *operator) Status(context.Context) (server.Status, error) {
 			`; see "When something fails" in docs/OPERATIONS.md, or "When a clock was ahead"`
 	}
 	s.Rules = o.store.view().Rules()
+	s.Destinations = o.forwarder.Status()
 	s.Joined = o.net.joined.Load()
 	s.SnapshotProblem, s.Open = o.host.failed.problem(), o.cfg.Exposed()
 	return s, nil

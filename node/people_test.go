@@ -17,6 +17,7 @@ import (
 // TestTokensEndByTheChain: a node whose clock is wrong takes no token that is over, and refuses
 // none that is good.
 func TestTokensEndByTheChain(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	open := newCluster(t, gates.Development)

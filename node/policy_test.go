@@ -19,6 +19,7 @@ import (
 // the policy permits it, and otherwise after approval. A request that another amendment made
 // obsolete lapses, and changes nothing.
 func TestAmend(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	nodes := startCluster(t, gates.Development, 3, nil)
 	lead := leader(t, ctx, nodes)
@@ -120,6 +121,7 @@ func TestAmend(t *testing.T) {
 // requirements for the request. Otherwise, the docket must show which approvals no longer
 // count.
 func TestAmendWhileOthersWait(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	n := leader(t, ctx, startCluster(t, gates.Development, 1, nil))
 	caller := server.Caller{Principal: "local"}

@@ -28,6 +28,8 @@ type DataState struct {
 	Applied time.Time
 	// Secret is the secret in force: the cluster file's, or a newer one from the directory.
 	Secret transport.Secret
+	// Identity is the node's key. It is nil if the directory has none, or a node runs on it.
+	Identity *transport.Identity
 }
 
 // CheckData returns an error if New would refuse the data directory. It opens no store, and so finds no
@@ -52,10 +54,10 @@ func (c Config) CheckData() (state DataState, err error) {
 	if err := d.checkUnlocked(); err != nil {
 		return state, err
 	}
-	if err := d.checkRecovered(); err != nil {
+	if err := errors.Join(d.checkRestored(), d.checkRecovered()); err != nil {
 		return state, err
 	}
-	if _, err := transport.LoadIdentity(d.sub("identity")); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if state.Identity, err = transport.LoadIdentity(d.sub("identity")); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return state, accessError(d.path, err)
 	}
 	backend, err := raftBackend(d.sub("raft"))
@@ -100,9 +102,10 @@ func (n *network) about(context.Context, transport.Peer, []byte) ([]byte, error)
 	return json.Marshal(About{Name: n.cfg.Name, Version: n.cfg.Version, Rules: n.store.view().Rules(), Clock: n.faults.Now()})
 }
 
-// AskSeed is CheckSeed, and also returns the node's version and clock.
-func AskSeed(ctx context.Context, cluster *ClusterFile, seed string) (about About, err error) {
-	err = visitSeed(cluster, seed, func(t *transport.Transport, addr string) error {
+// AskSeed is CheckSeed, and also returns the node's version and clock. If self is not nil, it proves that key, so
+// the error may wrap membership.ErrRemoved or transport.ErrRetiredKey.
+func AskSeed(ctx context.Context, cluster *ClusterFile, self *transport.Identity, seed string) (about About, err error) {
+	err = visitSeed(cluster, self, seed, func(t *transport.Transport, addr string) error {
 		about.Sent = time.Now()
 		reply, _, err := callAt(ctx, t, addr, methodAbout, nil)
 		if about.Received = time.Now(); err != nil {

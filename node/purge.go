@@ -17,8 +17,8 @@ import (
 )
 
 // purge removes the bytes of redacted envelopes from this node's disk, in the background.
-// Readers lose access when the redaction is applied, but the bytes are then still in files of
-// the ledger and of raft's log. The outbox isn't affected: it only contains events for
+// The ledger erases them when the redaction is applied, but they are then still in raft's log.
+// The outbox isn't affected: it only contains events for
 // workspace system, which can't be redacted.
 //
 // A file in the data directory records what is done. After a crash before that file is written,
@@ -134,7 +134,7 @@ func (p *purge) purgeNew(ctx context.Context) error {
 	from, last := p.size, p.last
 	p.mu.Unlock()
 	meta := p.store.ledger.Meta()
-	var targets []uint64
+	targets := 0
 	for r, err := range p.store.ledger.Scan(chain.Filter{Workspace: pipeline.SystemWorkspace, Kind: catalog.KindOf(catalog.ChainRedact{})}, from, meta.Head.Size, false) {
 		if err != nil {
 			return fmt.Errorf("look for redactions: %w", err)
@@ -143,16 +143,13 @@ func (p *purge) purgeNew(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("look for redactions: %w", err)
 		}
-		if target, ok := e.Redacts(); ok {
-			targets = append(targets, target)
+		if _, ok := e.Redacts(); ok {
+			targets++
 			last.Sequence, last.Hash = r.Sequence, chain.HeaderHash(r.Header)
 		}
 	}
-	if len(targets) > 0 {
+	if targets > 0 {
 		began := time.Now()
-		if err := p.store.ledger.Purge(ctx, targets...); err != nil {
-			return err
-		}
 		// Raft's log contains the events as they were submitted. Each is in an earlier command
 		// than its redaction.
 		if err := p.host.forget(ctx, meta.Applied); err != nil {
@@ -166,7 +163,7 @@ func (p *purge) purgeNew(ctx context.Context) error {
 		if err := writeFileSynced(p.path, b); err != nil {
 			return accessError(p.path, err)
 		}
-		p.log.Info("purged redacted payloads from disk", "entries", len(targets), "took", time.Since(began).Round(time.Millisecond))
+		p.log.Info("purged redacted payloads from disk", "entries", targets, "took", time.Since(began).Round(time.Millisecond))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

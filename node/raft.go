@@ -66,8 +66,9 @@ type raftHost struct {
 	// attach starts a session of the transport.
 	attach func() (raftSession, error)
 	logger *slog.Logger
-	// metrics is set before start.
+	// metrics and pause are set before start.
 	metrics *metrics
+	pause   func() (resume func())
 	// observed gets raft's observations about leaders and heartbeats. restarts requests a restart, and says why.
 	observed chan raft.Observation
 	restarts chan string
@@ -89,6 +90,7 @@ func newRaftHost(s *storage, restored func()) *raftHost {
 		stores: s.stores, logger: s.log, observed: make(chan raft.Observation, 256), restarts: make(chan string, 1),
 	}
 	h.fsm = &raftFSM{FSM: s.fsm, holds: h.holds, stalled: s.cfg.Fatal, faults: s.faults, limit: s.cfg.Storage.ApplyTimeout}
+	h.fsm.slow = h.probeDisk
 	h.fsm.restored = func(index uint64) {
 		restored()
 		h.installed(index)
@@ -136,7 +138,7 @@ func (h *raftHost) startLocked() error {
 		return errors.Join(fmt.Errorf("start raft: %w", err), session.Close())
 	}
 	session.Watch(r)
-	i := &instance{Raft: r, session: session, ended: make(chan struct{})}
+	i := &instance{Raft: r, session: session, ended: make(chan struct{}), pause: h.pause}
 	r.RegisterObserver(raft.NewObserver(h.observed, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
 		case raft.LeaderObservation, raft.RaftState, raft.FailedHeartbeatObservation, raft.ResumedHeartbeatObservation:
@@ -145,7 +147,7 @@ func (h *raftHost) startLocked() error {
 		return false
 	}))
 	h.current.Store(i)
-	return nil
+	return i.electIfAlone()
 }
 
 // get returns the current instance, or nil before start.
@@ -188,6 +190,14 @@ func (h *raftHost) Apply(command []byte, timeout time.Duration) pipeline.Future 
 // Barrier implements pipeline.Log.
 func (h *raftHost) Barrier(timeout time.Duration) error { return h.get().Barrier(timeout).Error() }
 
+// probeDisk makes a leader write to raft's log, which has a shorter time limit than the state
+// machine. While all commands in flight wait for a disk that hangs, nothing else would write there.
+func (h *raftHost) probeDisk() {
+	if r := h.get(); r.leads() {
+		r.Barrier(h.storage.WriteTimeout) // only the write matters
+	}
+}
+
 // holds reports whether this node has every log entry up to the one with this index and term.
 // Either they are applied, or the log contains that entry.
 func (h *raftHost) holds(index, term uint64) bool {
@@ -213,19 +223,32 @@ type raftFSM struct {
 	// should stop the process.
 	stalled func(error)
 	limit   time.Duration
-	faults  *faults.Set // may be nil
+	// slow, if not nil, is called from its own goroutine if such a call takes longer than slowCall.
+	slow   func()
+	faults *faults.Set // may be nil
 	// sinceBytes and sinceLogs count what was applied since the last snapshot.
 	sinceBytes, sinceLogs atomic.Uint64
 	recent                recentLogs
 }
 
+// slowCall is how long a call to the state machine may take before the disk is under suspicion.
+const slowCall = 500 * time.Millisecond
+
 // watch calls stalled if a call to the state machine takes too long. A leader whose ledger
 // hangs while its raft still works would keep its followers from electing another leader, and
 // answer no client.
 func (f *raftFSM) watch(what string) (done func()) {
-	return raftstore.Watch(f.limit, func() {
+	ended := raftstore.Watch(f.limit, func() {
 		f.stalled(fmt.Errorf("node: %s took longer than %v", what, f.limit))
 	})
+	if f.slow == nil {
+		return ended
+	}
+	slow := time.AfterFunc(slowCall, f.slow)
+	return func() {
+		slow.Stop()
+		ended()
+	}
 }
 
 // ApplyBatch implements raft.BatchingFSM.

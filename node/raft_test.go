@@ -2,6 +2,7 @@ package node
 
 import (
 	"log/slog"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/ledger/ledgertest"
+	"github.com/exonode/exonode/node/raftstore"
 )
 
 func TestTrailing(t *testing.T) {
@@ -80,6 +82,70 @@ func TestStalledApply(t *testing.T) {
 		apply(2, 2*limit)
 		if len(stalled) != 1 {
 			t.Errorf("called stalled %d times, want once", len(stalled))
+		}
+	})
+}
+
+// hangingLog is a log whose writes wait for thaw while hangs is set.
+type hangingLog struct {
+	raft.LogStore
+	hangs *atomic.Bool
+	thaw  <-chan struct{}
+}
+
+func (l hangingLog) StoreLogs(logs []*raft.Log) error {
+	if l.hangs.Load() {
+		<-l.thaw
+	}
+	return l.LogStore.StoreLogs(logs)
+}
+
+// TestDiskHangsDuringApply: the disk of a leader hangs after its last command is in raft's log. The
+// node ends after the time limit of the log, not after the much longer one of the state machine.
+func TestDiskHangsDuringApply(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		var hangs atomic.Bool
+		thaw, ended, logger := make(chan struct{}), make(chan error, 2), slog.New(slog.DiscardHandler)
+		cfg := Config{Timing: Loopback(), Fatal: func(err error) { ended <- err }}
+		cfg.setDefaults()
+		stores, err := raftstore.Open(raftstore.Config{
+			Dir: dir, WriteTimeout: cfg.Storage.WriteTimeout, Fatal: cfg.Fatal,
+			Wrap: func(log raft.LogStore, stable raft.StableStore) (raft.LogStore, raft.StableStore) {
+				return hangingLog{log, &hangs, thaw}, stable
+			},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer stores.Close()
+		if err := stores.Bootstrap(raft.Configuration{Servers: []raft.Server{{ID: "n1.a", Address: "n1"}}}); err != nil {
+			t.Fatal(err)
+		}
+		store := ledgertest.NewMemory()
+		f, err := fsm.New(fsm.Config{
+			Store: store, Staging: store, ChainID: chainOfTest, NodeID: "n1", Logger: logger, Fatal: cfg.Fatal,
+			Applied: func(*fsm.View) {
+				hangs.Store(true)
+				<-thaw
+			},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		host := newRaftHost(&storage{process: &process{cfg: cfg, id: "n1", log: logger}, incarn: "a", stores: stores, fsm: f}, func() {})
+		host.attach = func() (raftSession, error) { return newFakeSession(), nil }
+		began := time.Now()
+		if err := host.start(); err != nil {
+			t.Fatal(err)
+		}
+		cause := <-ended
+		if took := time.Since(began); took > cfg.Storage.WriteTimeout+2*time.Second {
+			t.Errorf("the node ended after %v: %v", took, cause)
+		}
+		close(thaw)
+		if err := host.stop(); err != nil {
+			t.Error(err)
 		}
 	})
 }

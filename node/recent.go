@@ -1,13 +1,13 @@
 package node
 
 import (
-	"iter"
 	"sort"
 	"sync"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/node/checkpoints"
 )
 
 // maxRecent limits the bytes that recent keeps.
@@ -21,7 +21,7 @@ type recent struct {
 
 	mu sync.Mutex // guards the fields below
 	// updates are those of the last commits, oldest first, without a gap in between.
-	updates [][]chain.Record
+	updates [][]checkpoints.Recent
 	bytes   int
 }
 
@@ -30,10 +30,10 @@ func (r *recent) Commit(u *chain.Update) error {
 	if err := r.Store.Commit(u); err != nil || len(u.Entries) == 0 {
 		return err
 	}
-	kept := make([]chain.Record, len(u.Entries))
+	kept := make([]checkpoints.Recent, len(u.Entries))
 	for i := range u.Entries {
 		e := &u.Entries[i]
-		kept[i] = chain.Record{Sequence: e.Sequence, Header: e.Header}
+		kept[i] = checkpoints.Recent{Record: chain.Record{Sequence: e.Sequence, Header: e.Header}, Layout: e.Layout}
 		if e.Key.Workspace == catalog.SystemWorkspace {
 			kept[i].Envelope, kept[i].Beside = e.Envelope, e.Beside
 		}
@@ -52,9 +52,9 @@ func (r *recent) Commit(u *chain.Update) error {
 }
 
 // end is the sequence after an update's.
-func end(update []chain.Record) uint64 { return update[len(update)-1].Sequence + 1 }
+func end(update []checkpoints.Recent) uint64 { return update[len(update)-1].Sequence + 1 }
 
-func size(update []chain.Record) int {
+func size(update []checkpoints.Recent) int {
 	n := 0
 	for i := range update {
 		n += len(update[i].Header) + len(update[i].Envelope) + len(update[i].Beside)
@@ -63,7 +63,7 @@ func size(update []chain.Record) int {
 }
 
 // since returns the entries from seq to the end of their commit, or nil if they aren't kept.
-func (r *recent) since(seq uint64) []chain.Record {
+func (r *recent) since(seq uint64) []checkpoints.Recent {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	i := sort.Search(len(r.updates), func(i int) bool { return end(r.updates[i]) > seq })
@@ -71,24 +71,4 @@ func (r *recent) since(seq uint64) []chain.Record {
 		return nil
 	}
 	return r.updates[i][seq-r.updates[i][0].Sequence:]
-}
-
-// records yields the entries of [from, to), from memory if they are kept there, and otherwise
-// from the store.
-func (r *recent) records(from, to uint64, stored func(from, to uint64) iter.Seq2[chain.Record, error]) iter.Seq2[chain.Record, error] {
-	return func(yield func(chain.Record, error) bool) {
-		for from < to {
-			update := r.since(from)
-			if update == nil {
-				stored(from, to)(yield)
-				return
-			}
-			for _, rec := range update[:min(to-from, uint64(len(update)))] {
-				if !yield(rec, nil) {
-					return
-				}
-				from++
-			}
-		}
-	}
 }

@@ -3,7 +3,6 @@ package node
 import (
 	"errors"
 	"fmt"
-	"iter"
 	"math/rand/v2"
 	"testing"
 
@@ -27,16 +26,6 @@ func TestRecent(t *testing.T) {
 	r := &recent{Store: store}
 	var all []chain.Record
 	fromStore := 0
-	stored := func(from, to uint64) iter.Seq2[chain.Record, error] {
-		return func(yield func(chain.Record, error) bool) {
-			fromStore++
-			for _, rec := range all[from:to] {
-				if !yield(rec, nil) {
-					return
-				}
-			}
-		}
-	}
 	for round := range 400 {
 		if round%97 == 96 { // an install, which no commit tells of
 			for range 5 {
@@ -65,16 +54,18 @@ func TestRecent(t *testing.T) {
 		if round%2 == 0 {
 			from = max(0, len(all)-3)
 		}
-		to := from + rng.IntN(len(all)-from+1)
-		next := from
-		for rec, err := range r.records(uint64(from), uint64(to), stored) {
-			if err != nil || rec.Sequence != uint64(next) || string(rec.Header) != string(all[next].Header) {
-				t.Fatalf("entry %d instead of %d: %v", rec.Sequence, next, err)
+		for next := from; next < len(all); {
+			kept := r.since(uint64(next))
+			if kept == nil {
+				fromStore++
+				break
 			}
-			next++
-		}
-		if next != to {
-			t.Fatalf("[%d, %d) ends at %d", from, to, next)
+			for _, rec := range kept {
+				if rec.Sequence != uint64(next) || string(rec.Header) != string(all[next].Header) {
+					t.Fatalf("entry %d instead of %d", rec.Sequence, next)
+				}
+				next++
+			}
 		}
 	}
 	if fromStore == 0 || fromStore > 200 {

@@ -222,7 +222,7 @@ func (s *survivor) openState() error {
 	if err != nil {
 		return err
 	}
-	return s.repair(func() error { return s.fsm.Renew(s.forgetOlder) })
+	return s.repair(func() error { return s.renew(s.ledger.Migrate) })
 }
 
 // repair runs a step that may change raft's stores, and reads their state again. Once the new

@@ -59,7 +59,7 @@ func (o *operator) Leave(ctx context.Context, caller server.Caller) error {
 
 // runExpulsion stops the node once the cluster has removed it, or was recovered without it.
 // Otherwise it would serve an outdated chain and wait for a leader forever. Its error wraps
-// membership.ErrRemoved or ErrOlderEpoch. It returns nil if the node was asked to leave.
+// membership.ErrRemoved, ErrRetiredKey or ErrOlderEpoch. It returns nil if the node was asked to leave.
 func (o *operator) runExpulsion(ctx context.Context) error {
 	tick := time.NewTicker(expulsionEvery)
 	defer tick.Stop()

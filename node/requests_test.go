@@ -17,6 +17,7 @@ import (
 // TestEmergencyDeclaredAgain: as after a lost answer, there is one emergency for an event, and one
 // review; and the event that is in the chain is a duplicate.
 func TestEmergencyDeclaredAgain(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	n := startCluster(t, gates.Production, 1, nil)[0]
 	caller := server.Caller{Principal: "local"}
@@ -90,6 +91,7 @@ func TestEmergencyDeclaredAgain(t *testing.T) {
 // TestPermitsLastAsAsked: a permit and a review have their time also where the node that is asked
 // has a wrong clock.
 func TestPermitsLastAsAsked(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	nodes := startCluster(t, gates.Production, 2, func(c *node.Config) { c.Chaos = true })
 	leader(t, ctx, nodes)
@@ -139,9 +141,14 @@ func TestPermitsLastAsAsked(t *testing.T) {
 // TestPermitOfOneCall: whoever asks again for what another call has, or waits for, is told so;
 // the call itself gets its permit again, at any node.
 func TestPermitOfOneCall(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	nodes := startCluster(t, gates.Production, 3, nil)
 	caller := server.Caller{Principal: "local"}
+	pattern := server.Authorization{Workspace: "app", Source: "test", Kind: "order.*", TTL: time.Hour}
+	if _, _, err := nodes[0].Authorize(ctx, caller, pattern); !strings.Contains(fmt.Sprint(err), "is not a valid kind") {
+		t.Errorf("a permit for a pattern: %v", err)
+	}
 	for id, effect := range map[string]*chain.Effect{"granted": nil, "waiting": {6000}} {
 		ask := func(n *testNode, change func(*server.Authorization)) (uint64, error) {
 			a := server.Authorization{ID: id, Workspace: "app", Source: "test", Kind: "agent.kill", Subject: "a", Call: "first", Effect: effect, TTL: time.Hour}

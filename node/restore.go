@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/raftstore"
 	"github.com/exonode/exonode/node/signing"
@@ -34,8 +35,9 @@ const (
 
 // RestoreConfig configures the restore of one data directory.
 type RestoreConfig struct {
-	// DataDir must be empty, or be left from an interrupted restore.
-	DataDir    string
+	// DataDir must be empty, or be left from the same restore.
+	DataDir string
+	// LogBackend may be "" for the default, or for that of an earlier attempt.
 	LogBackend raftstore.Backend
 	// Source is a verified chain from entry 0 up to Head.
 	Source chain.Source
@@ -80,12 +82,13 @@ func CheckRestore(ctx context.Context, cfg RestoreConfig) error {
 // Restore builds the data directory of a new node from a backup.
 //
 // The founder gives up all earlier nodes, and begins a new epoch with a new key for the log. Like the
-// first epoch of a ledger, its number follows from the clock. So it is later than every epoch of the
-// lost cluster, and of earlier restores. Nodes that join only stage the entries, as if they had
-// fetched them.
+// first epoch of a ledger, its number follows from the clock. So, if clocks are right, it is later than
+// every epoch of the lost cluster, and of earlier restores. Nodes that join only stage the entries, as
+// if they had fetched them.
 //
 // After a crash at any point, nodes refuse the directory with ErrRestoring, and another call continues
-// the work. The commit point is the renaming of restoringFile.
+// the work. The commit point is the renaming of restoringFile. Until a node has started on the
+// directory, the call can still be repeated: the caller may not have seen the result.
 func Restore(ctx context.Context, cfg RestoreConfig) (_ Restored, err error) {
 	genesis, hash, err := checkRestore(ctx, &cfg)
 	if err != nil {
@@ -142,13 +145,26 @@ func checkRestore(ctx context.Context, cfg *RestoreConfig) (genesis *fsm.Genesis
 	d := &dataDir{path: cfg.DataDir}
 	switch begun, err := os.ReadFile(d.sub(restoringFile)); {
 	case errors.Is(err, fs.ErrNotExist):
-		return genesis, hash, CheckFresh(cfg.DataDir, hash)
+		return genesis, hash, d.checkUnused(hash, cfg.mark())
 	case err != nil:
 		return nil, "", accessError(d.path, err)
 	case string(begun) != cfg.mark():
 		return nil, "", fmt.Errorf("%w: %s was being restored from another backup, or in another role: repeat that command, or empty the directory", ErrRestoring, d.path)
 	}
 	return genesis, hash, nil
+}
+
+// checkUnused returns an error if a node has run on the directory, or if another restore made it a
+// founder. A node creates its outbox before it does anything else.
+func (d *dataDir) checkUnused(genesis, mark string) error {
+	err := CheckFresh(d.path, genesis)
+	switch {
+	case !errors.Is(err, membership.ErrHasState) || !d.has(restoredFile) || d.has("outbox"):
+		return err
+	case d.marked(restoredFile, mark):
+		return nil
+	}
+	return fmt.Errorf("%w: %s was restored from another backup, or in another role: start a node on it, or empty it", membership.ErrHasState, d.path)
 }
 
 // maxRestoreSkew is how far the newest entry may be ahead of the founder's clock.
@@ -180,7 +196,7 @@ func (r *restoring) begin(context.Context) (err error) {
 	if err := r.openLedger(); err != nil {
 		return err
 	}
-	if !r.marked(restoringFile) && !r.marked(restoredFile) {
+	if mark := r.cfg.mark(); !r.dir.marked(restoringFile, mark) && !r.dir.marked(restoredFile, mark) {
 		if err := errors.Join(r.ledger.DropStaging(), r.ledger.Flush()); err != nil {
 			return err
 		}
@@ -194,9 +210,9 @@ func (r *restoring) begin(context.Context) (err error) {
 }
 
 // marked reports whether a file shows that the same restore worked on the directory before.
-func (r *restoring) marked(name string) bool {
-	b, err := os.ReadFile(r.dir.sub(name))
-	return err == nil && string(b) == r.cfg.mark()
+func (d *dataDir) marked(name, mark string) bool {
+	b, err := os.ReadFile(d.sub(name))
+	return err == nil && string(b) == mark
 }
 
 func (r *restoring) load(ctx context.Context) error {
@@ -224,15 +240,22 @@ func (r *restoring) seal(ctx context.Context) error {
 		return err
 	}
 	id, now, meta := r.identity.NodeID(), r.cfg.Now(), r.ledger.Meta()
-	epoch := firstEpoch(r.genesis.Created, now)
-	if epoch <= r.epoch() {
-		return fmt.Errorf("%w: this machine's clock leads to epoch %d, but the backup is in epoch %d: set the clock", ErrEpoch, epoch, r.epoch())
-	}
+	epoch := restoreEpoch(r.epoch(), r.genesis.Created, time.Unix(0, r.cfg.Head.Time), now)
 	return r.fsm.Recover(fsm.Recovery{
 		Index: meta.Applied + 1, Term: meta.AppliedTerm, Epoch: epoch, Restore: true, Reason: r.cfg.Reason, Now: now.UnixNano(),
 		Survivor: fsm.Server{ID: string(transport.ServerID(id, r.incarn)), Address: id, Voter: true},
 		LogKey:   [ed25519.PublicKeySize]byte(key.Public().(ed25519.PublicKey)),
 	})
+}
+
+// restoreEpoch returns the epoch that follows a backup's, given the times of the cluster file and of the
+// newest entry. It is the first epoch of a new ledger, unless that isn't later: a clock was ahead when the
+// cluster was created. The count then starts at the backup's epoch, and still advances with the clock.
+func restoreEpoch(last uint64, created, newest, now time.Time) uint64 {
+	if epoch := firstEpoch(created, now); epoch > last {
+		return epoch
+	}
+	return (last/fsm.EpochsPerLedger+1)*fsm.EpochsPerLedger + max(firstEpoch(created, now), firstEpoch(newest, now))
 }
 
 func (r *restoring) writeManifest(context.Context) error {

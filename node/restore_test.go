@@ -3,13 +3,16 @@ package node_test
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
 )
@@ -42,13 +45,15 @@ func TestRestoreResumes(t *testing.T) {
 	lost.stop(t)
 	store, err := ledger.OpenReadOnly(filepath.Join(lost.cfg.DataDir, "ledger"), ledger.Options{})
 	must(err)
-	defer store.Close()
 	cfg := node.RestoreConfig{DataDir: t.TempDir(), Source: store.Source(), Head: store.Meta().Head, Now: time.Now, Progress: func(uint64) {}}
 	refused := func(when string) {
 		t.Helper()
 		n, err := node.New(config(t, cluster, cfg.DataDir, "early"))
 		if err == nil {
 			err = n.Run(ctx)
+		}
+		if _, err := config(t, cluster, cfg.DataDir, "early").CheckData(); !errors.Is(err, node.ErrRestoring) {
+			t.Errorf("after %s: check: %v", when, err)
 		}
 		_, recovery := node.PlanRecovery(node.RecoverConfig{DataDir: cfg.DataDir})
 		other := cfg
@@ -92,7 +97,35 @@ func TestRestoreResumes(t *testing.T) {
 	if must(err); done.Resumed != cfg.Head.Size || done.Epoch == 0 || done.Epoch%fsm.EpochsPerLedger != 0 {
 		t.Errorf("restored %+v, want %d resumed entries and the first epoch of a range", done, cfg.Head.Size)
 	}
-	n := start(t, config(t, cluster, cfg.DataDir, "restored"))
-	_, err = n.append(ctx, event("test:after", 0))
+	if again, err := node.Restore(ctx, cfg); err != nil || again != done {
+		t.Errorf("repeated after its end: %+v, %v; want %+v", again, err, done)
+	}
+
+	// The cluster wasn't lost after all. The founder must report it.
+	must(store.Close())
+	lost = lost.again()
+	_, err = lost.append(ctx, event("test:meanwhile", 0))
 	must(err)
+	warned, founder := logWatch{"a second cluster runs", make(chan struct{}, 1)}, config(t, cluster, cfg.DataDir, "restored")
+	founder.Discovery.Seeds, founder.Logger = []string{lost.PeerAddr()}, slog.New(slog.NewTextHandler(warned, nil))
+	_, err = start(t, founder).append(ctx, event("test:after", 0))
+	must(err)
+	select {
+	case <-warned.seen:
+	case <-time.After(time.Minute):
+		t.Error("the founder does not report the old cluster")
+	}
+}
+
+// logWatch is a log that signals each line with a text.
+type logWatch struct {
+	text string
+	seen chan struct{}
+}
+
+func (w logWatch) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), w.text) {
+		wait.Wake(w.seen, struct{}{})
+	}
+	return len(line), nil
 }

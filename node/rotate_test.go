@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"context"
+	"crypto/ed25519"
 	"sync"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 // Rotations of the log's key that are asked for at once come one after the other.
 func TestRotationsAtOnce(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	n := startCluster(t, gates.Development, 1, nil)[0]
@@ -27,4 +29,27 @@ func TestRotationsAtOnce(t *testing.T) {
 		})
 	}
 	asking.Wait()
+}
+
+// A follower passes a rotation and a transfer on to the leader, which the caller may not reach.
+func TestOperationsAtFollower(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	nodes := startCluster(t, gates.Development, 2, nil)
+	for _, n := range nodes { // at least one follows
+		if _, err := n.FinalCheckpoint(ctx, 1, false); err != nil {
+			t.Fatal(err)
+		}
+		if key, err := n.RotateLogKey(ctx, local); err != nil || len(key) != ed25519.PublicKeySize {
+			t.Errorf("key %x, %v", key, err)
+		}
+	}
+	follower := nodes[0]
+	if leader(t, ctx, nodes) == follower {
+		follower = nodes[1]
+	}
+	if err := follower.Transfer(ctx, local, follower.NodeID()); err != nil || leader(t, ctx, nodes) != follower {
+		t.Errorf("the follower doesn't lead: %v", err)
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/rotation"
 	"github.com/exonode/exonode/server"
@@ -102,8 +103,32 @@ func (k *secretKeeper) update(change func(rotation.State) (rotation.State, error
 }
 
 // merge adds another member's state to this node's, and returns the result.
-func (k *secretKeeper) merge(_ context.Context, theirs rotation.State) (rotation.State, error) {
+func (k *secretKeeper) merge(theirs rotation.State) (rotation.State, error) {
 	return k.update(func(mine rotation.State) (rotation.State, error) { return rotation.Merge(mine, theirs) })
+}
+
+// answer serves methodSecret.
+func (k *secretKeeper) answer(_ context.Context, theirs rotation.State) (rotation.State, error) {
+	mine, err := k.merge(theirs)
+	if err == nil && mine.Secret != theirs.Secret && !k.mayShare(mine) {
+		return rotation.State{}, errors.New("the node has a newer secret, but must catch up before it passes it on")
+	}
+	return mine, err
+}
+
+// mayShare reports whether this node knows of all removals and rotations of keys that preceded a state.
+func (k *secretKeeper) mayShare(s rotation.State) bool {
+	if k.end().Before(s.After) {
+		return false
+	}
+	k.net.trans.Recheck() // the node may have applied them a moment ago
+	return true
+}
+
+// end returns the end of this node's chain.
+func (k *secretKeeper) end() rotation.Position {
+	v := k.net.store.view()
+	return rotation.Position{Epoch: v.Epoch(), Size: v.Head().Size}
 }
 
 // sync exchanges states with the other members. It returns those that didn't respond, and whether the rest includes
@@ -114,6 +139,9 @@ func (k *secretKeeper) sync(ctx context.Context, hurry bool) (missing []string, 
 	k.mu.Lock()
 	mine := k.state
 	k.mu.Unlock()
+	if mine.Secret != "" && !k.mayShare(mine) {
+		mine = rotation.State{}
+	}
 	voters, votes := k.net.members.otherVoters()
 	needed := len(voters)/2 + 1 // among the other voters
 	if votes {
@@ -128,7 +156,7 @@ func (k *secretKeeper) sync(ctx context.Context, hurry bool) (missing []string, 
 		wg.Go(func() {
 			theirs, err := k.exchange(ctx, id, mine)
 			if err == nil {
-				_, err = k.merge(ctx, theirs)
+				_, err = k.merge(theirs)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -193,14 +221,23 @@ func (m *maintenance) RotateSecret(ctx context.Context, caller server.Caller, cu
 	if _, quorum := k.sync(ctx, true); !quorum {
 		return nil, &api.Error{Code: api.Precondition, Message: "the secret was not rotated: this node can't reach a quorum of the voters", Hint: retry}
 	}
-	state, err := k.update(func(s rotation.State) (rotation.State, error) { return s.Rotate(m.cfg.Cluster.Secret, from, to) })
+	// This node, too, may have missed a removal.
+	if _, err := m.reader.Await(ctx, server.Consistency{Level: server.Linearizable}); err != nil {
+		return nil, &api.Error{Code: api.Precondition, Message: "the secret was not rotated: this node has no leader, or is catching up", Hint: "retry"}
+	}
+	end := k.end()
+	state, err := k.update(func(s rotation.State) (rotation.State, error) { return s.Rotate(m.cfg.Cluster.Secret, from, to, end) })
 	if errors.Is(err, rotation.ErrNotCurrent) || errors.Is(err, rotation.ErrUsed) {
 		return nil, &api.Error{Code: api.BadField, Message: err.Error(), Hint: "pass the newest cluster file with --cluster, and a new name with --out"}
 	}
 	if err != nil {
 		return nil, err
 	}
-	m.access.did(caller, "rotate-secret", fmt.Sprint("generation ", state.Generation))
+	// Unlike with access.did, open chains record this too, and it is never counted among other attempts.
+	m.access.write(attempt{
+		kind: catalog.KindAuthDecision, principal: caller.Principal, method: "rotate-secret",
+		resource: fmt.Sprint("generation ", state.Generation), reason: "done", allowed: true,
+	}, 0)
 	missing, quorum := k.sync(ctx, false)
 	if !quorum {
 		wait.Wake(k.doubt, struct{}{})

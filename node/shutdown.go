@@ -19,6 +19,7 @@ const (
 // shutdown stops the node in this order:
 //
 //  1. The node reports that it isn't ready, so that load balancers stop sending requests.
+//     The forwarder finishes its batches.
 //  2. boot.shutdown is recorded, and delivered if there is a leader.
 //  3. Leadership is transferred, so that the other nodes need no election.
 //  4. The pipeline stops, and answers waiting events. Raft still runs, because commands in
@@ -30,6 +31,7 @@ const (
 // Every step runs, even if others fail.
 func (n *Node) shutdown(stopPipeline func(), pipelineDone <-chan struct{}, stopBackground func(), group *errgroup.Group) error {
 	n.enter(Stopping)
+	defer n.forwarder.Pause()()
 	var errs []error
 	ctx, cancel := context.WithTimeout(context.Background(), farewell)
 	defer cancel()

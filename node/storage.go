@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -25,7 +26,7 @@ import (
 type storage struct {
 	*process
 	dir      *dataDir
-	identity *transport.Identity
+	identity *transport.Identity // as of the start
 	incarn   string
 	outbox   *outbox.Queue
 	stores   *raftstore.Stores
@@ -109,7 +110,10 @@ func (s *storage) open() (err error) {
 	if err := s.checkBoot(); err != nil {
 		return err
 	}
-	if err := s.fsm.Renew(s.forgetOlder); err != nil {
+	if err := s.renew(s.ledger.Migrate); err != nil {
+		return err
+	}
+	if err := s.ledger.Migrate(); err != nil { // if the state needed no renewal
 		return err
 	}
 	return s.keepOlderOut(s.view())
@@ -265,6 +269,23 @@ func (s *storage) runReconfigured(ctx context.Context, recheck func()) error {
 		recheck()
 		if err := s.ledger.Flush(); err != nil {
 			return fmt.Errorf("sync the members' addresses: %w", err)
+		}
+	}
+	return nil
+}
+
+// lastAnswers is how long a node with a failed ledger goes on, so that the request that found the damage
+// gets its answer.
+const lastAnswers = time.Second
+
+// watchLedger ends the node if a read has made its ledger fail. A leader would otherwise keep its place,
+// and refuse every event before the state machine could notice the failure.
+func (s *storage) watchLedger(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+	case <-s.ledger.Failed():
+		if wait.For(ctx, lastAnswers) {
+			s.cfg.Fatal(s.ledger.Err())
 		}
 	}
 	return nil

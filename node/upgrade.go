@@ -7,6 +7,7 @@ import (
 
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node/raftstore"
 )
 
 // checkUnapplied returns an error if raft's log has an act about principals that an older build
@@ -32,6 +33,25 @@ func (s *storage) checkUnapplied(from, to uint64) error {
 	return nil
 }
 
+// renew completes the first start after an upgrade from version 0.1. That version can run on the
+// directory until migrate succeeds, so a refusal or a full disk leaves a way back.
+func (s *storage) renew(migrate func() error) error {
+	return s.fsm.Renew(func() error {
+		state, err := s.stores.State()
+		if err != nil {
+			return err
+		}
+		applied := max(s.view().Meta().Applied, state.SnapshotIndex)
+		if err := s.checkUnapplied(max(applied+1, state.FirstLog), state.LastLog); err != nil {
+			return err
+		}
+		if err := migrate(); err != nil {
+			return err
+		}
+		return s.forgetOlder(state)
+	})
+}
+
 // forgetOlder drops applied entries from raft's log, before raft runs. An older build applied
 // them, and this one might get a different result. Followers that lack these entries get a
 // manifest, and fetch the chain's entries. After a crash before the end, the next start repeats
@@ -41,18 +61,11 @@ func (s *storage) checkUnapplied(from, to uint64) error {
 // This build applies them by its own rules. No other node has applied them by the older rules
 // if all nodes were stopped while no events were submitted: each one then stops with every
 // committed entry applied (see awaitApplied).
-func (s *storage) forgetOlder() error {
-	state, err := s.stores.State()
-	if err != nil {
-		return err
-	}
+func (s *storage) forgetOlder(state raftstore.State) error {
 	v := s.fsm.View()
 	index, term, c := v.Meta().Applied, v.Meta().AppliedTerm, v.Configuration()
 	if state.SnapshotIndex > index { // by entries that the state machine never sees
 		index, term = state.SnapshotIndex, state.SnapshotTerm
-	}
-	if err := s.checkUnapplied(max(index+1, state.FirstLog), state.LastLog); err != nil {
-		return err
 	}
 	s.log.Info("dropping applied raft log entries written by an older build", "first_log", state.FirstLog, "last_log", state.LastLog, "applied", index)
 	if err := s.persist(index, term, c.Servers, c.RaftIndex); err != nil {

@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -46,7 +47,21 @@ func TestUpgrade(t *testing.T) {
 				}
 
 				f = openFollower(t, dir, backend, store)
-				if err := f.fsm.Renew(f.forgetOlder); err != nil {
+				// The older build must still be able to start if the ledger can't be migrated.
+				before, err := f.stores.State()
+				if err != nil {
+					t.Fatal(err)
+				}
+				if err := f.renew(func() error { return syscall.ENOSPC }); !errors.Is(err, syscall.ENOSPC) {
+					t.Fatalf("the upgrade on a full disk ends with %v", err)
+				}
+				if after, err := f.stores.State(); err != nil || after != before {
+					t.Errorf("raft's stores have changed from %+v to %+v, %v", before, after, err)
+				}
+				if m, err := f.stores.Manifests.List(); err != nil || uint64(len(m)) != min(test.snapshot, 1) {
+					t.Errorf("a failed upgrade left %d manifests, %v", len(m), err)
+				}
+				if err := f.renew(func() error { return nil }); err != nil {
 					t.Fatal(err)
 				}
 				state, err := f.stores.State()
@@ -102,7 +117,7 @@ func TestUpgradeAfterCrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	f = openFollower(t, dir, raftstore.WAL, store)
-	if err := f.fsm.Renew(f.forgetOlder); !errors.Is(err, ErrDataMissing) || !strings.Contains(err.Error(), "start that version once more") || !strings.Contains(err.Error(), "cluster recover") {
+	if err := f.renew(func() error { return errors.New("migrated too early") }); !errors.Is(err, ErrDataMissing) || !strings.Contains(err.Error(), "start that version once more") || !strings.Contains(err.Error(), "cluster recover") {
 		t.Errorf("the upgrade ends with %v", err)
 	}
 	if state, err := f.stores.State(); err != nil || state.FirstLog != 1 || state.SnapshotIndex != 0 {

@@ -17,6 +17,7 @@ import (
 // on their data. The chain must continue, and no node may send log entries that the older build
 // wrote.
 func TestUpgradeCluster(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	nodes := startCluster(t, gates.Development, 3, nil)
 	for i := range 20 {

@@ -21,6 +21,7 @@ import (
 
 // TestWebhook checks that a request is announced without its payload, and that the next leader reports its end.
 func TestWebhook(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	bodies := make(chan []byte, 16)

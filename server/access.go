@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/tlogwitness"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/server/otlp"
 )
 
 // Access identifies callers and records what they do. Package node implements it. Its methods are safe for
@@ -29,6 +30,8 @@ type Access interface {
 	// Refused records a request that authorization refused with err, and the address that it came from.
 	// It returns the error for the caller: err, or another one after too many refusals.
 	Refused(caller Caller, remote string, err error) error
+	// Rejected counts records that a sender won't send again, by protocol and error code.
+	Rejected(caller Caller, protocol string, code api.Code, count int)
 	// Shown is called with the header of each entry that a principal reads, since policy can require a
 	// record of that. about returns the workspace of the event that an entry is about.
 	Shown(principal string, header []byte, about func(*chain.Header) string)
@@ -57,6 +60,7 @@ type open struct{ Access }
 
 func (open) Open() bool                                       { return true }
 func (open) Identify(Secret) (Caller, error)                  { return Caller{Principal: "local"}, nil }
+func (open) Rejected(Caller, string, api.Code, int)           {}
 func (open) Shown(string, []byte, func(*chain.Header) string) {}
 
 // Secret is a caller's credential: the text of a token, or the client certificate (DER) of its TLS
@@ -157,6 +161,7 @@ var needs = map[string]need{
 	"/exonode.v1.GovernanceService/ListRequests":     anybody,
 	"/exonode.v1.GovernanceService/GetRequest":       anybody,
 	"/exonode.v1.GovernanceService/GetRequested":     anybody, // for its approvers, and readers of its entry
+	"/exonode.v1.GovernanceService/DescribeRequest":  anybody,
 	"/exonode.v1.GovernanceService/Decide":           changes,
 	"/exonode.v1.GovernanceService/Withdraw":         changes,
 	"/exonode.v1.GovernanceService/Veto":             {roles: []gates.Role{gates.Judge}, acts: true},
@@ -183,18 +188,38 @@ var needs = map[string]need{
 
 	"POST /v1/debug":     operates,
 	"POST /v1/secret":    operates,
+	"POST /v1/node-key":  operates,
 	"POST /v1/log-level": operates,
 
-	"POST /v1/events":            submits,
-	"OPTIONS /v1/events":         submits, // consent to deliveries, so only for senders that may deliver
-	"GET /v1/entries":            reads,
-	"GET /v1/entries/{sequence}": reads,
-	"GET /v1/lookup":             reads,
-	"GET /v1/head":               anybody,
-	"GET /v1/status":             anybody,
-	"/":                          {public: true}, // answers that there is no such route
-	"GET /checkpoint":            anybody,
-	"GET /tile/":                 audits, // entry bundles contain all headers
+	"GET /v1/policy":                     anybody,
+	"POST /v1/policy/check":              anybody,
+	"POST /v1/policy/try":                reads,
+	"GET /v1/entries/{sequence}/verdict": anybody, // for readers of the entry, and approvers of a pending request
+
+	"GET /v1/lab":          anybody,
+	"GET /v1/lab/scenario": anybody,
+	"POST /v1/lab/actions": operates,
+	"POST /v1/lab/probes":  operates,
+
+	framedRoute:                          {public: true}, // it checks the need of AppendStream after the upgrade
+	hookRoute:                            {public: true},
+	"POST " + otlp.Path:                  submits,
+	otlp.Procedure:                       submits,
+	"POST /v1/events":                    submits,
+	"OPTIONS /v1/events":                 submits, // consent to deliveries, so only for senders that may deliver
+	"GET /v1/entries":                    reads,
+	"GET /v1/entries/{sequence}":         reads,
+	watchRoute:                           reads,
+	"GET /v1/lookup":                     reads,
+	"GET /v1/entries/{sequence}/receipt": reads,
+	"GET /v1/health":                     anybody,
+	"POST /v1/health":                    anybody,
+	"GET /v1/activity":                   anybody,
+	"GET /v1/head":                       anybody,
+	"GET /v1/status":                     anybody,
+	"/":                                  {public: true}, // answers that there is no such route
+	"GET /checkpoint":                    anybody,
+	"GET /tile/":                         audits, // entry bundles contain all headers
 	// The request has the signature of a log that this node knows.
 	"POST /witness/" + tlogwitness.Path: {public: true},
 }
@@ -212,29 +237,48 @@ func (s *Server) needOf(mux *http.ServeMux, r *http.Request) (need, bool) {
 
 // authorize passes a request to mux if its caller is allowed to make it, with the Caller in its context.
 func (s *Server) authorize(mux *http.ServeMux) http.Handler {
-	access := s.cfg.Access
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		need, known := s.needOf(mux, r)
-		if access.Open() || need.public {
+		if s.cfg.Access.Open() {
 			mux.ServeHTTP(w, r)
 			return
 		}
-		caller, err := identify(access, r)
-		unknown := err != nil
-		if !unknown {
-			err = permitted(access.Rights(), caller.Principal, need, known)
-		}
-		if err == nil {
-			mux.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, caller)))
+		need, known := s.needOf(mux, r)
+		ctx, err := s.authorized(r, need, known)
+		if err != nil {
+			Refuse(w, r, err)
 			return
 		}
+		mux.ServeHTTP(w, r.WithContext(ctx))
+	})
+}
+
+// authorized returns the context of a request with its Caller, or an error if the caller lacks what it needs.
+func (s *Server) authorized(r *http.Request, n need, known bool) (context.Context, error) {
+	if s.cfg.Access.Open() || n.public {
+		return r.Context(), nil
+	}
+	caller, err := identify(s.cfg.Access, r)
+	if err := s.admit(r, caller, err, n, known); err != nil {
+		return nil, err
+	}
+	return context.WithValue(r.Context(), callerKey{}, caller), nil
+}
+
+// admit returns nil if a caller has what a request needs, and otherwise records the refusal. err is the
+// result of identifying the caller.
+func (s *Server) admit(r *http.Request, caller Caller, err error, n need, known bool) error {
+	access, unknown := s.cfg.Access, err != nil
+	if !unknown && !access.Open() {
+		err = permitted(access.Rights(), caller.Principal, n, known)
+	}
+	if err != nil && !access.Open() {
 		host, _, _ := net.SplitHostPort(r.RemoteAddr)
 		err = access.Refused(caller, host, err)
-		if e, ok := errors.AsType[*api.Error](err); ok && unknown && e.Code == api.Unauthorized {
-			err = &statusError{err: e, status: http.StatusUnauthorized, header: map[string]string{"WWW-Authenticate": challenge(r)}}
-		}
-		Refuse(w, r, err)
-	})
+	}
+	if e, ok := errors.AsType[*api.Error](err); ok && unknown && e.Code == api.Unauthorized {
+		err = &statusError{err: e, status: http.StatusUnauthorized, header: map[string]string{"WWW-Authenticate": challenge(r)}}
+	}
+	return err
 }
 
 // challenge returns the value of WWW-Authenticate (RFC 6750).

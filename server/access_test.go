@@ -10,10 +10,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/exonode/exonode/api"
@@ -33,7 +35,18 @@ const everyRole = "reader submitter auditor emergency approver operator legislat
 var matrix = map[string]string{
 	"POST /v1/debug":     "operator",
 	"POST /v1/secret":    "operator",
+	"POST /v1/node-key":  "operator",
 	"POST /v1/log-level": "operator",
+
+	"GET /v1/policy":                     everyRole,
+	"POST /v1/policy/check":              everyRole,
+	"POST /v1/policy/try":                "reader auditor approver operator legislator judge",
+	"GET /v1/entries/{sequence}/verdict": everyRole,
+
+	"GET /v1/lab":          everyRole,
+	"GET /v1/lab/scenario": everyRole,
+	"POST /v1/lab/actions": "operator",
+	"POST /v1/lab/probes":  "operator",
 
 	"/exonode.v1.LedgerService/Append":               "submitter",
 	"/exonode.v1.LedgerService/AppendBatch":          "submitter",
@@ -71,6 +84,7 @@ var matrix = map[string]string{
 	"/exonode.v1.GovernanceService/ListRequests":     everyRole,
 	"/exonode.v1.GovernanceService/GetRequest":       everyRole,
 	"/exonode.v1.GovernanceService/GetRequested":     everyRole,
+	"/exonode.v1.GovernanceService/DescribeRequest":  everyRole,
 	"/exonode.v1.GovernanceService/Decide":           everyRole,
 	"/exonode.v1.GovernanceService/Withdraw":         everyRole,
 	"/exonode.v1.GovernanceService/Veto":             "judge",
@@ -90,33 +104,42 @@ var matrix = map[string]string{
 	"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo":      everyRole,
 	"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo": everyRole,
 
-	"POST /v1/events":              "submitter",
-	"OPTIONS /v1/events":           "submitter",
-	"GET /v1/entries":              "reader auditor approver operator legislator judge",
-	"GET /v1/entries/{sequence}":   "reader auditor approver operator legislator judge",
-	"GET /v1/lookup":               "reader auditor approver operator legislator judge",
-	"GET /v1/head":                 everyRole,
-	"GET /v1/status":               everyRole,
-	"GET /checkpoint":              everyRole,
-	"GET /tile/":                   "auditor",
-	"POST /witness/add-checkpoint": "public",
-	"GET /metrics":                 "public",
-	"GET /livez":                   "public",
-	"GET /readyz":                  "public",
-	"/grpc.health.v1.Health/Check": "public",
-	"/grpc.health.v1.Health/Watch": "public",
-	"/grpc.health.v1.Health/List":  "public",
+	"POST /v1/logs": "submitter",
+	"/opentelemetry.proto.collector.logs.v1.LogsService/Export": "submitter",
+	"POST /v1/events":                    "submitter",
+	"POST /v1/append":                    "public", // it refuses after the upgrade: see TestFramedCallers
+	"POST /v1/hooks/{name}":              "public", // each hook identifies its senders: see TestHookCallers
+	"OPTIONS /v1/events":                 "submitter",
+	"GET /v1/entries":                    "reader auditor approver operator legislator judge",
+	"GET /v1/entries/{sequence}":         "reader auditor approver operator legislator judge",
+	"GET /v1/watch":                      "reader auditor approver operator legislator judge",
+	"GET /v1/lookup":                     "reader auditor approver operator legislator judge",
+	"GET /v1/entries/{sequence}/receipt": "reader auditor approver operator legislator judge",
+	"GET /v1/health":                     everyRole,
+	"POST /v1/health":                    everyRole,
+	"GET /v1/activity":                   everyRole,
+	"GET /v1/head":                       everyRole,
+	"GET /v1/status":                     everyRole,
+	"GET /checkpoint":                    everyRole,
+	"GET /tile/":                         "auditor",
+	"POST /witness/add-checkpoint":       "public",
+	"GET /metrics":                       "public",
+	"GET /livez":                         "public",
+	"GET /readyz":                        "public",
+	"/grpc.health.v1.Health/Check":       "public",
+	"/grpc.health.v1.Health/Watch":       "public",
+	"/grpc.health.v1.Health/List":        "public",
 }
 
 // unrestricted lists the calls that require an unrestricted role. For the others, a role in one
 // workspace is enough to pass authorization, and each entry or change is checked.
-var unrestricted = []string{"/debug", "/log-level", "/secret", "Remove", "Leave", "RotateLogKey", "Transfer", "RegisterKind", "RetireKind", "/tile/", "Redact", "AddHold", "ReleaseHold"}
+var unrestricted = []string{"/debug", "/log-level", "/node-key", "/secret", "/lab/actions", "/lab/probes", "Remove", "Leave", "RotateLogKey", "Transfer", "RegisterKind", "RetireKind", "/tile/", "Redact", "AddHold", "ReleaseHold"}
 
 // acting lists the calls that a principal may make while it is suspended from everything. They
 // change something, and the node decides which changes are still allowed, or they tell the
 // principal that it is suspended. It can't read anything else.
 var acting = []string{
-	"/WhoAmI", "/Append", "/AppendBatch", "/AppendStream", "/v1/events",
+	"/WhoAmI", "/Append", "/AppendBatch", "/AppendStream", "/v1/events", "/v1/logs", "/Export",
 	"/Grant", "/Revoke", "/IssueToken", "/RevokeToken", "/RegisterKey", "/RevokeKey", "/Suspend", "/Restore",
 	"/Decide", "/Withdraw", "/Veto", "/Authorize", "/DeclareEmergency", "/CloseReview", "/Amend",
 }
@@ -199,6 +222,12 @@ func (g *guard) Refused(caller server.Caller, remote string, err error) error {
 	defer g.mu.Unlock()
 	g.refused = append(g.refused, fmt.Sprintf("%s from %s", caller.Principal, remote))
 	return err
+}
+
+func (g *guard) Rejected(caller server.Caller, protocol string, code api.Code, count int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.refused = append(g.refused, fmt.Sprintf("%s: %d %s %s", caller.Principal, count, protocol, code))
 }
 
 func (g *guard) Shown(principal string, header []byte, about func(*chain.Header) string) {
@@ -302,9 +331,10 @@ func TestAccessMatrix(t *testing.T) {
 func methodsOf(t *testing.T) map[protoreflect.FullName]map[string]connect.StreamType {
 	t.Helper()
 	services := map[protoreflect.FullName]map[string]connect.StreamType{
-		"grpc.reflection.v1.ServerReflection":      {"ServerReflectionInfo": connect.StreamTypeBidi},
-		"grpc.reflection.v1alpha.ServerReflection": {"ServerReflectionInfo": connect.StreamTypeBidi},
-		"grpc.health.v1.Health":                    {"Check": connect.StreamTypeUnary, "Watch": connect.StreamTypeServer, "List": connect.StreamTypeUnary},
+		"grpc.reflection.v1.ServerReflection":               {"ServerReflectionInfo": connect.StreamTypeBidi},
+		"grpc.reflection.v1alpha.ServerReflection":          {"ServerReflectionInfo": connect.StreamTypeBidi},
+		"opentelemetry.proto.collector.logs.v1.LogsService": {"Export": connect.StreamTypeUnary},
+		"grpc.health.v1.Health":                             {"Check": connect.StreamTypeUnary, "Watch": connect.StreamTypeServer, "List": connect.StreamTypeUnary},
 	}
 	protoregistry.GlobalFiles.RangeFilesByPackage("exonode.v1", func(f protoreflect.FileDescriptor) bool {
 		for i := range f.Services().Len() {
@@ -382,11 +412,12 @@ func (r *rig) route(t *testing.T, pattern, token string) bool {
 	if !ok {
 		method, path = http.MethodGet, pattern
 	}
-	path = strings.NewReplacer("{sequence}", "0", "/tile/", "/tile/entries/000").Replace(path)
+	path = strings.NewReplacer("{sequence}", "0", "/tile/", "/tile/entries/000", "/v1/watch", "/v1/watch?from=x").Replace(path)
 	header := make(http.Header)
 	authorizeAs(header, token)
 	res, text := r.do(t, method, path, map[string]string{"Authorization": header.Get("Authorization")}, nil)
-	return res.StatusCode != http.StatusForbidden && res.StatusCode != http.StatusUnauthorized || !strings.Contains(text, `"unauthorized"`) || strings.Contains(text, hidden)
+	ours := strings.Contains(text, `"unauthorized"`) || path == "/v1/logs" // OTLP has its own form of errors
+	return res.StatusCode != http.StatusForbidden && res.StatusCode != http.StatusUnauthorized || !ours || strings.Contains(text, hidden)
 }
 
 // TestReadsAreFiltered checks that callers see exactly the entries that they may read, whichever
@@ -564,15 +595,17 @@ func TestReadsAreTold(t *testing.T) {
 // TestRevokedDuringWatch checks that a watch ends when its token is revoked, or when its caller is
 // suspended.
 func TestRevokedDuringWatch(t *testing.T) {
-	t.Run("revoked", func(t *testing.T) { endsWatch(t, func(g *guard) { g.revoked = "reader" }) })
-	t.Run("suspended", func(t *testing.T) { endsWatch(t, func(g *guard) { g.stopped = "reader" }) })
+	revoke := func(g *guard) { g.revoked = "reader" }
+	t.Run("revoked", func(t *testing.T) { endsWatch(t, "", revoke) })
+	t.Run("revoked, without a match", func(t *testing.T) { endsWatch(t, "nothing", revoke) })
+	t.Run("suspended", func(t *testing.T) { endsWatch(t, "", func(g *guard) { g.stopped = "reader" }) })
 }
 
-func endsWatch(t *testing.T, by func(*guard)) {
+func endsWatch(t *testing.T, subject string, by func(*guard)) {
 	g := new(guard)
 	r := start(t, func(c *server.Config) { c.Access = g })
 	client := connect.NewClient[exonodev1.WatchRequest, exonodev1.WatchResponse](r.http, r.url+"/exonode.v1.LedgerService/Watch")
-	req := connect.NewRequest(&exonodev1.WatchRequest{NewOnly: true})
+	req := connect.NewRequest(&exonodev1.WatchRequest{NewOnly: true, Filter: &exonodev1.Filter{Subject: subject}, Heartbeat: durationpb.New(100 * time.Millisecond)})
 	authorizeAs(req.Header(), "reader")
 	stream, err := client.CallServerStream(t.Context(), req)
 	if err != nil || !stream.Receive() {

@@ -167,6 +167,11 @@ type appendStream struct {
 // acknowledged. If the stream breaks, unacknowledged events may still commit. The client must resend them with
 // the same ids.
 func (s *service) AppendStream(ctx context.Context, stream *connect.BidiStream[exonodev1.AppendStreamRequest, exonodev1.AppendStreamResponse]) error {
+	return s.appendStream(ctx, stream.Receive, stream.Send)
+}
+
+// appendStream serves a stream in any protocol. receive returns io.EOF after a half-close.
+func (s *service) appendStream(ctx context.Context, receive func() (*exonodev1.AppendStreamRequest, error), send func(*exonodev1.AppendStreamResponse) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	a := &appendStream{
@@ -180,13 +185,13 @@ func (s *service) AppendStream(ctx context.Context, stream *connect.BidiStream[e
 
 	// Receive may block until the handler returns, so Server.Close waits for the reader.
 	read := make(chan error, 1)
-	if err := s.readers.start(func() { read <- a.read(ctx, stream.Receive) }); err != nil {
+	if err := s.readers.start(func() { read <- a.read(ctx, receive) }); err != nil {
 		return err
 	}
 
 	waited := make(chan error, 1)
 	go func() { waited <- a.wait(ctx) }()
-	sent := a.send(stream.Send)
+	sent := a.send(send)
 	if sent != nil {
 		cancel()
 	}

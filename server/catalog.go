@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/exonode/exonode/api"
@@ -15,7 +16,15 @@ import (
 // ListKinds implements exonodev1connect.CatalogServiceHandler.
 func (s *service) ListKinds(_ context.Context, req *exonodev1.ListKindsRequest) (*exonodev1.ListKindsResponse, error) {
 	resp := new(exonodev1.ListKindsResponse)
-	for _, k := range s.node.View().Gates().Kinds() {
+	state := s.node.View().Gates()
+	kinds := state.Kinds()
+	// If the prefix is a kind that only a pattern covers, list it too.
+	if k, ok := state.Kind(req.GetPrefix()); ok {
+		if i, listed := slices.BinarySearchFunc(kinds, k, func(a, b catalog.Kind) int { return strings.Compare(a.Name, b.Name) }); !listed {
+			kinds = slices.Insert(kinds, i, k)
+		}
+	}
+	for _, k := range kinds {
 		if strings.HasPrefix(k.Name, req.GetPrefix()) {
 			resp.Kinds = append(resp.Kinds, &exonodev1.Kind{
 				Name: k.Name, Gate: k.Gate, Schema: string(k.JSONSchema()), Subsystem: k.Subsystem, Item: k.Item,
@@ -32,11 +41,14 @@ func (s *service) RegisterKind(ctx context.Context, req *exonodev1.RegisterKindR
 	if k.GetName() == "" {
 		return nil, &api.Error{Code: api.BadField, Field: "kind.name", Message: "kind.name is required"}
 	}
-	if !catalog.ValidName(k.GetName()) {
+	if !catalog.ValidName(k.GetName()) && !catalog.ValidPattern(k.GetName()) {
+		hint := "register " + cloudevents.Kind(k.GetName()) + ", which is also the kind of CloudEvents of this type"
+		if strings.Contains(k.GetName(), "*") {
+			hint = `a pattern is one or more lower-case words followed by ".*", such as order.*`
+		}
 		return nil, &api.Error{
-			Code: api.PayloadInvalid, Field: "data.kind",
+			Code: api.PayloadInvalid, Field: "data.kind", Hint: hint,
 			Message: fmt.Sprintf("%.200q is not a valid kind: want at least two lower-case words joined by dots, and at most %d bytes", k.GetName(), catalog.MaxKindName),
-			Hint:    "register " + cloudevents.Kind(k.GetName()) + ", which is also the kind of CloudEvents of this type",
 		}
 	}
 	seq, err := s.node.RegisterKind(ctx, callerOf(ctx), k.GetName(), k.GetGate(), []byte(cmp.Or(k.GetSchema(), "{}")))

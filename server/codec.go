@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/server/otlp"
 )
 
 // refusals contains the errors of request messages that couldn't be decoded, until the interceptor
@@ -86,6 +87,9 @@ func (c codec) Unmarshal(body []byte, message any) error {
 }
 
 func decodeProto(body []byte, m proto.Message) error {
+	if logs, ok := m.(*otlp.Request); ok {
+		return decodeLogs(otlp.Protobuf, body, logs)
+	}
 	if err := countProto(body, m.ProtoReflect().Descriptor()); err != nil {
 		return err
 	}
@@ -97,7 +101,7 @@ func decodeJSON(text []byte, m proto.Message) error {
 	if len(text) == 0 {
 		return errors.New("the body is empty; send at least {}")
 	}
-	if err := countJSON(text); err != nil {
+	if err := rpcShape.countJSON(text); err != nil {
 		return err
 	}
 	if err := protojson.Unmarshal(text, m); err != nil {

@@ -79,6 +79,12 @@ func statusToProto(s Status) *exonodev1.StatusResponse {
 		p.ClockAhead = durationpb.New(*s.ClockAhead)
 	}
 	p.Warning, p.SnapshotProblem, p.Open = s.Warning, s.SnapshotProblem, s.Open
+	for _, d := range s.Destinations {
+		p.Destinations = append(p.Destinations, &exonodev1.Destination{
+			Name: d.Name, Target: d.Target, Settings: d.Settings,
+			Sending: d.Sending, NextSequence: d.Next, Behind: d.Behind, Lag: durationpb.New(d.Lag), Problem: d.Problem,
+		})
+	}
 	c := &s.Checkpoint
 	p.Checkpoint = &exonodev1.CheckpointStatus{
 		FinalSize: c.Size, Cosigned: uint32(c.Cosigned), Problem: c.Problem, Refusals: c.Refusals,

@@ -27,6 +27,12 @@ func errTooMany(list string, limit int) *api.Error {
 	}
 }
 
+// shape limits the length of each list of messages in a request, and how deeply it nests.
+type shape struct{ list, depth int }
+
+// rpcShape is the shape of this API's own requests.
+var rpcShape = shape{list: maxEvents, depth: maxNesting}
+
 // smallRequest is the size up to which the elements within events aren't counted. Such a small
 // request can't take much memory, and counting costs a third of the time of decoding.
 const smallRequest = 1 << 20
@@ -35,13 +41,16 @@ const smallRequest = 1 << 20
 // reports.
 func countProto(body []byte, of protoreflect.MessageDescriptor) error {
 	if len(body) <= smallRequest {
-		return countFields(body, of, nil)
+		return rpcShape.countFields(body, of, nil)
 	}
-	return countFields(body, of, new(int))
+	return rpcShape.countFields(body, of, new(int))
 }
 
 // countFields counts the elements of a message's lists. If total isn't nil, it includes nested lists.
-func countFields(b []byte, of protoreflect.MessageDescriptor, total *int) error {
+func (s shape) countFields(b []byte, of protoreflect.MessageDescriptor, total *int) error {
+	if s.depth < 0 {
+		return &api.Error{Code: api.Malformed, Message: "the request nests too deeply"}
+	}
 	var lists map[protowire.Number]int
 	for fields := of.Fields(); len(b) > 0; {
 		number, kind, n := protowire.ConsumeTag(b)
@@ -71,15 +80,15 @@ func countFields(b []byte, of protoreflect.MessageDescriptor, total *int) error 
 			if lists == nil {
 				lists = make(map[protowire.Number]int)
 			}
-			if lists[number]++; lists[number] > maxEvents {
-				return errTooMany(string(field.Name()), maxEvents)
+			if lists[number]++; lists[number] > s.list {
+				return errTooMany(string(field.Name()), s.list)
 			}
 		}
 		if total == nil {
 			continue
 		}
 		inner, _ := protowire.ConsumeBytes(value)
-		if err := countFields(inner, field.Message(), total); err != nil {
+		if err := (shape{s.list, s.depth - 1}).countFields(inner, field.Message(), total); err != nil {
 			return err
 		}
 	}
@@ -105,13 +114,13 @@ func elements(value []byte, kind protowire.Type, field protoreflect.FieldDescrip
 const maxNesting = 16
 
 // countJSON is like countProto, for a message in JSON.
-func countJSON(text []byte) error {
+func (s shape) countJSON(text []byte) error {
 	// open contains the enclosing objects and arrays. Arrays count their objects.
-	var open [maxNesting + 1]struct {
+	open := make([]struct {
 		name    []byte
 		array   bool
 		objects int
-	}
+	}, s.depth+1)
 	depth, total := 0, 0
 	var last []byte // the last string, which is the name of the array or object after it
 	for i := 0; i < len(text); i++ {
@@ -130,12 +139,12 @@ func countJSON(text []byte) error {
 			}
 		case '{', '[':
 			if in := &open[depth]; c == '{' && in.array {
-				if in.objects++; in.objects > maxEvents {
-					return errTooMany(string(in.name[:min(len(in.name), 64)]), maxEvents)
+				if in.objects++; in.objects > s.list {
+					return errTooMany(string(in.name[:min(len(in.name), 64)]), s.list)
 				}
 			}
-			if depth++; depth > maxNesting {
-				return &api.Error{Code: api.Malformed, Message: fmt.Sprintf("the request nests deeper than %d levels", maxNesting)}
+			if depth++; depth > s.depth {
+				return &api.Error{Code: api.Malformed, Message: fmt.Sprintf("the request nests deeper than %d levels", s.depth)}
 			}
 			open[depth].name, open[depth].array, open[depth].objects = last, c == '[', 0
 		case '}', ']':

@@ -45,15 +45,15 @@ func TestCountElements(t *testing.T) {
 		field string // "-" means no error
 	}{
 		"full":                {countProto(bytes.Repeat(binary, maxEvents), batch), "-"},
-		"full, JSON":          {countJSON([]byte(`{"events":[` + strings.Repeat(string(text)+",", maxEvents-1) + string(text) + "]}")), "-"},
+		"full, JSON":          {rpcShape.countJSON([]byte(`{"events":[` + strings.Repeat(string(text)+",", maxEvents-1) + string(text) + "]}")), "-"},
 		"empty events":        {countProto(bytes.Repeat(event, maxEvents+1), batch), "events"},
-		"empty events, JSON":  {countJSON([]byte(`{"events":[` + strings.Repeat("{},", maxEvents) + "{}]}")), "events"},
+		"empty events, JSON":  {rpcShape.countJSON([]byte(`{"events":[` + strings.Repeat("{},", maxEvents) + "{}]}")), "events"},
 		"packed causes":       {countProto(causes, (&exonodev1.Event{}).ProtoReflect().Descriptor()), ""},
-		"causes, JSON":        {countJSON([]byte(`{"event":{"causes":[` + strings.Repeat("1,", maxElements+1) + "1]}}")), ""},
-		"in a string":         {countJSON([]byte(`{"text":"[` + strings.Repeat(`{},\"`, maxElements) + `"}`)), "-"},
+		"causes, JSON":        {rpcShape.countJSON([]byte(`{"event":{"causes":[` + strings.Repeat("1,", maxElements+1) + "1]}}")), ""},
+		"in a string":         {rpcShape.countJSON([]byte(`{"text":"[` + strings.Repeat(`{},\"`, maxElements) + `"}`)), "-"},
 		"malformed":           {countProto([]byte{0xff}, batch), "-"},
-		"malformed, JSON":     {countJSON([]byte(`]}"\`)), "-"},
-		"nested deeply, JSON": {countJSON([]byte(strings.Repeat("[", 1<<20))), ""},
+		"malformed, JSON":     {rpcShape.countJSON([]byte(`]}"\`)), "-"},
+		"nested deeply, JSON": {rpcShape.countJSON([]byte(strings.Repeat("[", 1<<20))), ""},
 	} {
 		if e := api.AsError(test.err); (e == nil) != (test.field == "-") || e != nil && e.Field != test.field {
 			t.Errorf("%s: error %+v, want field %q", name, test.err, test.field)

@@ -39,18 +39,28 @@ func filterFrom(p *exonodev1.Filter) (chain.Filter, error) {
 		f.Kind = kind
 	}
 	if p.GetTimeTo() != nil && (f.TimeTo < f.TimeFrom || f.TimeTo <= 0) {
-		return f, &api.Error{
-			Code: api.BadField, Field: "filter.time_to", Message: fmt.Sprintf("no entry can match the filter: its time range ends at %s, before it starts", view.Time(f.TimeTo)),
-			Hint: "swap the times, or omit one of them",
-		}
+		return f, errBackwards("filter.time_to", f.TimeTo)
+	}
+	if p.GetEventTimeTo() != nil && (f.EventTimeTo < f.EventTimeFrom || f.EventTimeTo <= 0) {
+		return f, errBackwards("filter.event_time_to", f.EventTimeTo)
 	}
 	return f, possible(&f)
+}
+
+func errBackwards(field string, end int64) error {
+	return &api.Error{
+		Code: api.BadField, Field: field, Message: fmt.Sprintf("no entry can match the filter: its time range ends at %s, before it starts", view.Time(end)),
+		Hint: "swap the times, or omit one of them",
+	}
 }
 
 // possible returns an error if no entry can have the filter's values.
 func possible(f *chain.Filter) error {
 	const valid = "x"
-	entry := chain.Event{Workspace: cmp.Or(f.Workspace, valid), Source: cmp.Or(f.Source, valid), ID: valid, Kind: cmp.Or(strings.Replace(f.Kind, "*", valid, 1), valid)}
+	entry := chain.Event{
+		Workspace: cmp.Or(f.Workspace, valid), Source: cmp.Or(f.Source, valid), ID: cmp.Or(f.IDPrefix, valid),
+		Kind: cmp.Or(strings.Replace(f.Kind, "*", valid, 1), valid), Subject: f.Subject,
+	}
 	err := entry.Validate(0)
 	if wrong, ok := errors.AsType[*chain.FieldError](err); ok {
 		return &api.Error{Code: api.BadField, Field: wrong.Field, Message: "no entry can match the filter: " + err.Error(), Hint: "write the " + wrong.Field + " as entries have it"}

@@ -49,6 +49,12 @@ func TestFilters(t *testing.T) {
 		{"time_to=yesterday", 400, "2026-01-31T12:00:00Z"},
 		{"time_from=2002-01-01T00:00:00Z&time_to=2001-01-01T00:00:00Z", 400, "before it starts"},
 		{"time_to=1970-01-01T00:00:00Z", 400, "before it starts"},
+		{"event_time_from=2002-01-01T00:00:00Z&event_time_to=2001-01-01T00:00:00Z", 400, "before it starts"},
+		{"verdict=refused", 400, "use permit, warn"},
+		{"cause=first", 400, `"field":"cause"`},
+		{"id_prefix=" + strings.Repeat("x", 257), 400, `"field":"id"`},
+		{"text=" + strings.Repeat("x", 1025), 400, "at most 1024"},
+		{"where=data.pid+%3D+1", 400, "where: column 10: want one of =="},
 		{"from=2&to=1", 400, "before it starts"},
 		{"from=2&to=2", 200, `"entries":[]`}, // sent by programs that follow the chain
 	} {

@@ -32,7 +32,7 @@ func (s *service) ListRequests(ctx context.Context, req *exonodev1.ListRequestsR
 	out := new(exonodev1.ListRequestsResponse)
 	for _, r := range view.Gates().Requests() {
 		if s.node.showsRequest(ctx, r) {
-			out.Requests = append(out.Requests, RequestToProto(view.Gates(), r))
+			out.Requests = append(out.Requests, requestFor(ctx, view.Gates(), r))
 		}
 	}
 	return out, nil
@@ -44,17 +44,25 @@ func (s *service) GetRequest(ctx context.Context, req *exonodev1.GetRequestReque
 	if err != nil {
 		return nil, err
 	}
-	request := RequestToProto(view.Gates(), r)
-	for _, a := range request.GetApprovals() {
-		if a.Reason, err = s.reasonOf(ctx, a.GetSequence()); err != nil {
-			return nil, err
-		}
+	request, err := s.withReasons(ctx, requestFor(ctx, view.Gates(), r))
+	if err != nil {
+		return nil, err
 	}
 	branch, _ := view.Gates().BranchFor(r, callerOf(ctx).Principal) // "" if the caller may not decide
 	return &exonodev1.GetRequestResponse{
 		Request: request, Branch: string(branch),
 		ApproveMessage: string(view.DecisionMessage(r, gates.Approve)), RejectMessage: string(view.DecisionMessage(r, gates.Reject)),
 	}, nil
+}
+
+// withReasons adds the reasons of a request's approvals.
+func (s *service) withReasons(ctx context.Context, r *exonodev1.Request) (_ *exonodev1.Request, err error) {
+	for _, a := range r.GetApprovals() {
+		if a.Reason, err = s.reasonOf(ctx, a.GetSequence()); err != nil {
+			return nil, err
+		}
+	}
+	return r, nil
 }
 
 // reasonOf returns the reason in an approval's entry. Callers who see a request may know it, even if they

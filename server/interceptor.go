@@ -31,15 +31,15 @@ func (i *interceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 }
 
 // finish recovers from a panic, counts the call, and converts its error to Connect's. It must be deferred.
-func (i *interceptor) finish(procedure string, err *error) {
+func (s *Server) finish(procedure string, err *error) {
 	if v := recover(); v != nil {
-		*err = panicked(i.cfg.Log, "procedure", procedure, v)
+		*err = panicked(s.cfg.Log, "procedure", procedure, v)
 	}
 	code := "ok"
 	if *err != nil {
 		code, *err = string(api.AsError(*err).Code), api.ToConnect(*err)
 	}
-	i.metrics.requests.WithLabelValues(procedure, code).Inc()
+	s.metrics.requests.WithLabelValues(procedure, code).Inc()
 }
 
 // maxHeadStart is the maximum time between an answer and the caller's deadline.
@@ -59,9 +59,7 @@ func answerWithin(ctx context.Context, without time.Duration) time.Duration {
 // WrapStreamingHandler implements connect.Interceptor.
 func (i *interceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) (err error) {
-		open := i.metrics.streams.WithLabelValues(conn.Spec().Procedure)
-		open.Inc()
-		defer open.Dec()
+		defer i.metrics.stream(conn.Spec().Procedure)()
 		defer i.finish(conn.Spec().Procedure, &err)
 		received, _ := ctx.Value(bodyKey{}).(*body)
 		return next(ctx, checked{conn, i.refused, received})

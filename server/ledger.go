@@ -6,23 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
-)
-
-const (
-	defaultPage = 100
-	maxPage     = 1000
-	// pageBytes is the size at which a page, or a message of a watch, is complete. With one more entry, and
-	// all entries in both forms, it stays below 4 MiB, the default limit of gRPC clients.
-	pageBytes = 512 << 10
-	// pageTime is the time limit for finding a page's entries. The page then contains the matches
-	// so far, and its token continues from there. This limits each request of a listing with few
-	// matches in a long chain.
-	pageTime = 2 * time.Second
 )
 
 // await waits for the consistency that a request needs.
@@ -84,86 +71,6 @@ func (s *service) Lookup(ctx context.Context, req *exonodev1.LookupRequest) (*ex
 
 // lookupPrefix precedes a Lookup.State in the names of exonodev1.LookupState.
 const lookupPrefix = "LOOKUP_STATE_"
-
-// List implements exonodev1connect.LedgerServiceHandler.
-func (s *service) List(ctx context.Context, req *exonodev1.ListRequest) (*exonodev1.ListResponse, error) {
-	limit := int(req.GetPageSize())
-	if limit < 0 {
-		return nil, &api.Error{Code: api.BadField, Field: "page_size", Message: fmt.Sprintf("page_size is %d", limit), Hint: "use 0 for the default"}
-	}
-	limit = min(cmp.Or(limit, defaultPage), maxPage)
-	filter, err := filterFrom(req.GetFilter())
-	if err != nil {
-		return nil, err
-	}
-	list := listing{filter: filter, from: req.GetSequenceFrom(), to: req.GetSequenceTo(), reverse: req.GetReverse()}
-	at, err := s.page(ctx, list, req.GetPageToken(), req.GetConsistency())
-	if err != nil {
-		return nil, err
-	}
-	res := &exonodev1.ListResponse{ChainSize: at.size}
-	from, to := list.bounds(at)
-	if from >= to {
-		return res, nil
-	}
-	size := 0
-	search, cancel := context.WithTimeout(ctx, min(pageTime, answerWithin(ctx, 2*pageTime)/2))
-	defer cancel()
-	for record, err := range s.node.Scan(search, filter, from, to, list.reverse) {
-		if i, ok := errors.AsType[*Interrupted](err); ok && ctx.Err() == nil {
-			res.NextPageToken = list.token(page{next: i.Next, size: at.size})
-			break
-		}
-		if err != nil {
-			return nil, err
-		}
-		if len(res.Entries) == limit || size > pageBytes {
-			next := record.Sequence
-			if list.reverse {
-				next++
-			}
-			res.NextPageToken = list.token(page{next: next, size: at.size})
-			break
-		}
-		entry, err := api.RecordToProto(record, req.GetForm())
-		if err != nil {
-			return nil, err
-		}
-		res.Entries = append(res.Entries, entry)
-		size += recordSize(record)
-	}
-	return res, nil
-}
-
-// page returns the start of a page: the position in its token, or an end of the current chain. Later pages see at
-// least the chain of the first one, on any node.
-func (s *service) page(ctx context.Context, list listing, token string, c *exonodev1.Consistency) (page, error) {
-	if token == "" {
-		size, err := await(ctx, s.node, c)
-		if list.reverse {
-			return page{next: size, size: size}, err
-		}
-		return page{next: list.from, size: size}, err
-	}
-	at, err := list.parse(token)
-	if err != nil || at.size == 0 {
-		return at, err
-	}
-	_, err = s.node.Await(ctx, Consistency{Level: Session, Sequence: at.size - 1})
-	return at, err
-}
-
-// bounds returns the range of sequences from a page to the end of the listing.
-func (l listing) bounds(at page) (from, to uint64) {
-	from, to = l.from, at.size
-	if l.to != 0 {
-		to = min(to, l.to)
-	}
-	if l.reverse {
-		return from, min(to, at.next)
-	}
-	return max(from, at.next), to
-}
 
 func recordSize(r chain.Record) int { return len(r.Header) + len(r.Envelope) + len(r.Beside) }
 

@@ -12,12 +12,15 @@ import (
 )
 
 // Maintenance lets operators inspect and adjust running nodes. A nodeID names this node or another member.
-// Its methods are safe for concurrent use, and need no leader.
+// Its methods are safe for concurrent use, and only RotateNodeKey needs a leader.
 type Maintenance interface {
 	// Debug returns a node's diagnostic files by name. cpu is the duration of the CPU profile.
 	Debug(ctx context.Context, caller Caller, nodeID string, cpu time.Duration) (map[string][]byte, error)
 	// SetLogLevel changes a node's log level until it restarts.
 	SetLogLevel(ctx context.Context, caller Caller, nodeID string, level slog.Level) error
+	// RotateNodeKey replaces a node's identity and cosigning keys. It returns once the chain has the new
+	// ones, and the node has deleted the old ones.
+	RotateNodeKey(ctx context.Context, caller Caller, nodeID string) error
 	// RotateSecret replaces the cluster's secret, which needs a quorum. It returns the IDs of the members that
 	// don't have the new one yet.
 	RotateSecret(ctx context.Context, caller Caller, current, next Secret) (missing []string, err error)
@@ -26,12 +29,19 @@ type Maintenance interface {
 // maxMaintenance is the maximum size of a maintenance request, in bytes.
 const maxMaintenance = 4 << 10
 
-// maintain returns a route that reads a request in JSON, and answers with the result of do.
+// maintain is withJSON for the routes of Maintenance.
 func maintain[Q any](s *service, do func(context.Context, Maintenance, Q) (any, error)) webRoute {
-	return asJSON(func(r *http.Request) (any, error) {
-		if s.cfg.Maintenance == nil {
-			return nil, &api.Error{Code: api.Unimplemented, Message: "this server is not a node"}
+	if s.cfg.Maintenance == nil {
+		return func(http.ResponseWriter, *http.Request) error {
+			return &api.Error{Code: api.Unimplemented, Message: "this server is not a node"}
 		}
+	}
+	return withJSON(s, func(ctx context.Context, q Q) (any, error) { return do(ctx, s.cfg.Maintenance, q) })
+}
+
+// withJSON returns a route that reads a small request in JSON, and answers with the result of do.
+func withJSON[Q any](s *service, do func(context.Context, Q) (any, error)) webRoute {
+	return asJSON(func(r *http.Request) (any, error) {
 		var request Q
 		d := json.NewDecoder(io.LimitReader(r.Body, maxMaintenance))
 		d.DisallowUnknownFields()
@@ -40,7 +50,7 @@ func maintain[Q any](s *service, do func(context.Context, Maintenance, Q) (any, 
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 		defer cancel()
-		return do(ctx, s.cfg.Maintenance, request)
+		return do(ctx, request)
 	})
 }
 
@@ -57,6 +67,10 @@ func postLogLevel(ctx context.Context, m Maintenance, q api.LogLevelRequest) (an
 		return nil, &api.Error{Code: api.BadField, Field: "level", Message: "unknown log level", Hint: "choose debug, info, warn or error"}
 	}
 	return struct{}{}, m.SetLogLevel(ctx, callerOf(ctx), q.NodeID, level)
+}
+
+func postNodeKey(ctx context.Context, m Maintenance, q api.NodeKeyRequest) (any, error) {
+	return struct{}{}, m.RotateNodeKey(ctx, callerOf(ctx), q.NodeID)
 }
 
 func postSecret(ctx context.Context, m Maintenance, q api.SecretRequest) (any, error) {

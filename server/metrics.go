@@ -1,7 +1,9 @@
 package server
 
 import (
+	"bufio"
 	"context"
+	"net"
 	"net/http"
 	"strconv"
 	"time"
@@ -57,6 +59,13 @@ func (m *metrics) observe(route string, start time.Time) {
 	m.latency.WithLabelValues(route).Observe(time.Since(start).Seconds())
 }
 
+// stream counts a stream as open until end is called.
+func (m *metrics) stream(route string) (end func()) {
+	open := m.streams.WithLabelValues(route)
+	open.Inc()
+	return open.Dec
+}
+
 // acks counts the results of events.
 func (m *metrics) acks(acks []Ack) {
 	sealed, duplicate := 0, 0
@@ -97,6 +106,15 @@ func (w *statusWriter) WriteHeader(status int) {
 	w.ResponseWriter.WriteHeader(status)
 }
 
+// Hijack implements http.Hijacker. Routes use it only to upgrade a connection.
+func (w *statusWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	conn, buffers, err := http.NewResponseController(w.ResponseWriter).Hijack()
+	if err == nil {
+		w.status = http.StatusSwitchingProtocols
+	}
+	return conn, buffers, err
+}
+
 // Unwrap supports http.ResponseController.
 func (w *statusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
@@ -131,7 +149,7 @@ func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 	gauge("exonode_chain_entries", "Entries of the chain on this node.", float64(s.Head.Size))
 	gauge("exonode_chain_head_time_seconds", "Time of the newest entry, in Unix seconds.", float64(s.Head.Time)/1e9)
-	gauge("exonode_chain_epoch", "Epoch of the chain: the number of its recoveries.", float64(s.Head.Epoch))
+	gauge("exonode_chain_epoch", "Epoch of the chain. Each recovery or restore raises it.", float64(s.Head.Epoch))
 	gauge("exonode_raft_term", "Raft term.", float64(s.Term))
 	gauge("exonode_raft_commit_index", "Raft commit index known to this node.", float64(s.CommitIndex))
 	gauge("exonode_raft_applied_index", "Last applied entry of the raft log.", float64(s.AppliedIndex))

@@ -254,6 +254,19 @@ type Status struct {
 	Open bool `json:"-"`
 	// ForgottenTokens never expire, and were not used for 90 days. AskMembers sets them.
 	ForgottenTokens []gates.Token `json:"-"`
+	// Destinations receive entries while the node leads.
+	Destinations []Destination `json:"-"`
+}
+
+// Destination is the state of a receiver of entries. Its message in exonode.proto explains the fields.
+type Destination struct {
+	Name, Target, Settings string
+	Sending                bool
+	Next, Behind           uint64
+	Lag                    time.Duration
+	Problem                string
+	// These count entries and attempts since the node started, for metrics.
+	Sent, Shortened, Failures uint64
 }
 
 // Progress is a number of entries out of a total.

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
+	"fmt"
 	"strings"
 
 	"github.com/exonode/exonode/api"
@@ -45,15 +46,23 @@ func (l listing) token(p page) string {
 	body := binary.BigEndian.AppendUint64([]byte{tokenVersion}, p.next)
 	body = binary.BigEndian.AppendUint64(body, p.size)
 	var hashed []byte
-	for _, s := range []string{"exonode page token", l.filter.Workspace, l.filter.Kind, l.filter.Source, l.filter.Principal} {
-		hashed = append(binary.BigEndian.AppendUint64(hashed, uint64(len(s))), s...)
+	addText := func(s string) { hashed = append(binary.BigEndian.AppendUint64(hashed, uint64(len(s))), s...) }
+	f := &l.filter
+	for _, s := range []string{"exonode page token", f.Workspace, f.Kind, f.Source, f.Principal} {
+		addText(s)
 	}
 	var order uint64
 	if l.reverse {
 		order = 1
 	}
-	for _, n := range []uint64{uint64(l.filter.TimeFrom), uint64(l.filter.TimeTo), l.from, l.to, order} {
+	for _, n := range []uint64{uint64(f.TimeFrom), uint64(f.TimeTo), l.from, l.to, order} {
 		hashed = binary.BigEndian.AppendUint64(hashed, n)
+	}
+	// Other listings keep the tokens of version 0.1, so that they can continue at any node during an upgrade.
+	if api.Searches(f) {
+		for _, s := range []string{f.Subject, f.IDPrefix, f.Text, f.Where, fmt.Sprint(f.Verdict, f.EventTimeFrom, f.EventTimeTo, f.Cause, f.HasCause)} {
+			addText(s)
+		}
 	}
 	tag := sha256.Sum256(append(hashed, body...))
 	return base64.RawURLEncoding.EncodeToString(append(body, tag[:tokenTag]...))

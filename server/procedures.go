@@ -2,7 +2,6 @@ package server
 
 import (
 	"fmt"
-	"mime"
 	"net/http"
 	"strings"
 
@@ -63,7 +62,7 @@ func knownMethods(next http.Handler) http.Handler {
 // isCall reports whether a request has a content type of Connect, gRPC or gRPC-Web. It removes the parameters
 // of application/json, because Connect would compare them.
 func isCall(h http.Header) bool {
-	media, _, _ := mime.ParseMediaType(h.Get("Content-Type"))
+	media, _ := mediaType(h.Get("Content-Type"))
 	switch media {
 	case "application/json":
 		h.Set("Content-Type", media)

@@ -57,6 +57,15 @@ func (q *query) uint(name string, limit uint64) uint64 {
 	return n
 }
 
+// sequence returns nil if the parameter is absent or empty.
+func (q *query) sequence(name string) *uint64 {
+	given := q.values.Get(name) != ""
+	if n := q.uint(name, math.MaxUint64); given {
+		return &n
+	}
+	return nil
+}
+
 // bool returns true for a bare name, as in "?reverse", but false for an empty value, as in "?reverse=".
 func (q *query) bool(name string) bool {
 	switch text := q.text(name); text {
@@ -83,6 +92,25 @@ func (q *query) time(name string) *timestamppb.Timestamp {
 		return nil
 	}
 	return timestamppb.New(t)
+}
+
+func (q *query) filter() *exonodev1.Filter {
+	return &exonodev1.Filter{
+		Workspace:     q.text("workspace"),
+		Kind:          q.text("kind"),
+		Source:        q.text("source"),
+		Principal:     q.text("principal"),
+		TimeFrom:      q.time("time_from"),
+		TimeTo:        q.time("time_to"),
+		Subject:       q.text("subject"),
+		Verdict:       q.text("verdict"),
+		IdPrefix:      q.text("id_prefix"),
+		EventTimeFrom: q.time("event_time_from"),
+		EventTimeTo:   q.time("event_time_to"),
+		Cause:         q.sequence("cause"),
+		Text:          q.text("text"),
+		Where:         q.text("where"),
+	}
 }
 
 func (q *query) consistency() *exonodev1.Consistency {

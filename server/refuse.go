@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/server/otlp"
 )
 
 // statusError is an error with another HTTP status than that of its code, or with additional
@@ -29,20 +30,27 @@ func (e *statusError) Unwrap() error { return e.err }
 // rpcErrors writes errors in the protocols of RPCs.
 var rpcErrors = connect.NewErrorWriter()
 
-// isRPC reports whether a path belongs to an RPC: one of this API, or one of gRPC's own, such as
+// isRPC reports whether a path belongs to an RPC: one of this API, OTLP's, or one of gRPC's own, such as
 // health checks and reflection.
 func isRPC(path string) bool {
-	return strings.HasPrefix(path, "/"+apiPackage+".") || strings.HasPrefix(path, "/grpc.")
+	return strings.HasPrefix(path, "/"+apiPackage+".") || strings.HasPrefix(path, "/grpc.") || path == otlp.Procedure
 }
 
-// Refuse answers a request with an error: an RPC in its own protocol, any other request in plain JSON.
+// Refuse answers a request with an error: RPCs and OTLP in their own protocols, others in plain JSON.
 // The path decides, because plain requests can have the content types of RPCs.
 func Refuse(w http.ResponseWriter, r *http.Request, err error) {
+	if r.URL.Path == otlp.Path {
+		otlp.WriteError(w, r, statusOf(w, err), api.AsError(err))
+		return
+	}
 	if !isRPC(r.URL.Path) || !rpcErrors.IsSupported(r) {
 		writeError(w, err)
 		return
 	}
 	ce := api.ToConnect(err)
+	if r.URL.Path == otlp.Procedure {
+		ce = otlp.RPCError(err)
+	}
 	if s, ok := errors.AsType[*statusError](err); ok {
 		setHeaders(w, s.header)
 		if s.status == http.StatusUnauthorized {
@@ -61,14 +69,18 @@ func unauthenticated(err *connect.Error) *connect.Error {
 	return out
 }
 
-// writeError writes err as plain JSON.
-func writeError(w http.ResponseWriter, err error) {
-	e := api.AsError(err)
-	status := e.Code.HTTPStatus()
+// statusOf returns the HTTP status of an error, and sets the headers that go with it.
+func statusOf(w http.ResponseWriter, err error) int {
 	if s, ok := errors.AsType[*statusError](err); ok {
 		setHeaders(w, s.header)
-		status = s.status
+		return s.status
 	}
+	return api.AsError(err).Code.HTTPStatus()
+}
+
+// writeError writes err as plain JSON.
+func writeError(w http.ResponseWriter, err error) {
+	e, status := api.AsError(err), statusOf(w, err)
 	if e.RetryAfterMillis > 0 {
 		w.Header().Set("Retry-After", api.RetryAfter(e.RetryAfterMillis))
 	}

@@ -17,6 +17,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/chain/tlogwitness"
+	"github.com/exonode/exonode/internal/repeats"
+	"github.com/exonode/exonode/server/otlp"
 )
 
 // routes returns the handler of all routes. Health and metrics need no authorization.
@@ -39,6 +41,8 @@ func (s *Server) routes() http.Handler {
 		connect.WithCodec(codec{"json; charset=utf-8", refused, s.cfg.MaxRequest}),
 	}
 	rpc := &service{Server: s, node: &guarded{Node: s.cfg.Node, access: s.cfg.Access, tracer: s.cfg.Tracer}, watchers: newWatchers(s.cfg.Node, &s.readers)}
+	rpc.bodies = received
+	rpc.checking, rpc.trying = make(turn, 1), make(turn, 1)
 
 	private := &muxer{ServeMux: http.NewServeMux()}
 	private.Handle(exonodev1connect.NewLedgerServiceHandler(rpc, options...))
@@ -49,6 +53,7 @@ func (s *Server) routes() http.Handler {
 	private.Handle(exonodev1connect.NewPolicyServiceHandler(rpc, options...))
 	private.Handle(exonodev1connect.NewAccessServiceHandler(rpc, options...))
 	private.Handle(exonodev1connect.NewSignInServiceHandler(rpc, options...))
+	private.Handle(otlp.Procedure, rpc.logsHandler(options))
 	var names []string
 	for procedure := range procedures() {
 		service, _, _ := strings.Cut(strings.TrimPrefix(procedure, "/"), "/")
@@ -86,6 +91,10 @@ type service struct {
 	node *guarded
 	// watchers wakes watches for new entries.
 	watchers *watchers
+	bodies   *bodies
+	// checking and trying let one caller at a time check or try a policy, which can keep a processor busy.
+	checking, trying turn
+	hookLog          repeats.Filter
 }
 
 // muxer is a ServeMux that lists its patterns.
@@ -103,19 +112,38 @@ func (m *muxer) Handle(pattern string, handler http.Handler) {
 // webRoutes returns the plain routes by their patterns.
 func (s *service) webRoutes() map[string]webRoute {
 	return map[string]webRoute{
-		"POST /v1/events":            s.postEvents,
-		"OPTIONS /v1/events":         s.optionsEvents,
-		"GET /v1/entries":            asJSON(s.getEntries),
-		"GET /v1/entries/{sequence}": asJSON(s.getEntry),
-		"GET /v1/lookup":             asJSON(s.getLookup),
-		"GET /v1/head":               asJSON(s.getHead),
-		"GET /v1/status":             asJSON(s.getStatus),
-		"GET /checkpoint":            s.getCheckpoint,
-		"GET /tile/":                 s.getTile,
+		"POST /v1/events":                    s.postEvents,
+		framedRoute:                          s.postFramed,
+		hookRoute:                            s.postHook,
+		"OPTIONS /v1/events":                 s.optionsEvents,
+		"POST " + otlp.Path:                  s.postLogs,
+		"GET /v1/entries":                    asJSON(s.getEntries),
+		"GET /v1/entries/{sequence}":         asJSON(s.getEntry),
+		watchRoute:                           s.getWatch,
+		"GET /v1/lookup":                     asJSON(s.getLookup),
+		"GET /v1/head":                       asJSON(s.getHead),
+		"GET /v1/status":                     asJSON(s.getStatus),
+		"GET /v1/entries/{sequence}/receipt": s.getReceipt,
+		"GET /v1/health":                     asJSON(s.getHealth),
+		"POST /v1/health":                    asJSON(postHealth),
+		"GET /v1/activity":                   asJSON(s.getActivity),
+		"GET /checkpoint":                    s.getCheckpoint,
+		"GET /tile/":                         s.getTile,
+
+		"GET /v1/policy":                     asJSON(s.getPolicy),
+		"POST /v1/policy/check":              asJSON(s.postPolicyCheck),
+		"POST /v1/policy/try":                s.postPolicyTry,
+		"GET /v1/entries/{sequence}/verdict": asJSON(s.getVerdict),
 
 		"POST /v1/debug":     maintain(s, postDebug),
 		"POST /v1/secret":    maintain(s, postSecret),
+		"POST /v1/node-key":  maintain(s, postNodeKey),
 		"POST /v1/log-level": maintain(s, postLogLevel),
+
+		"GET /v1/lab":          s.inLab(asJSON(s.getLab)),
+		"GET /v1/lab/scenario": s.inLab(s.getLabScenario),
+		"POST /v1/lab/actions": s.inLab(withJSON(s, s.postLabAction)),
+		"POST /v1/lab/probes":  s.inLab(withJSON(s, s.postLabProbes)),
 
 		"POST /witness/" + tlogwitness.Path: s.postAddCheckpoint,
 	}

@@ -50,6 +50,10 @@ type Config struct {
 	Node Node
 	// Maintenance serves the routes for operators. If it is nil, they are unimplemented.
 	Maintenance Maintenance
+	// Lab serves the routes under /v1/lab. If it is nil, they are unimplemented.
+	Lab Lab
+	// Latency, if not nil, returns the cluster's 99th percentile of commit time by latency.Slot.
+	Latency func(context.Context) map[int64]time.Duration
 	// Listener is required by Run, which closes it. Call CheckListen before opening it.
 	Listener net.Listener
 	// Connections is the maximum number of connections; 0 is 1024. Further clients wait, or replace idle
@@ -63,6 +67,8 @@ type Config struct {
 	// PublicLog serves checkpoints and tiles without authorization, as other transparency logs do. They
 	// contain the headers of all entries, but no payloads.
 	PublicLog bool
+	// Hooks are the webhooks under /v1/hooks/, by name.
+	Hooks map[string]Hook
 	// Registry receives the server's metrics, and /metrics serves it. If it is nil, the server creates one.
 	Registry *prometheus.Registry
 	// Tracer, if not nil, records spans of requests and events.
@@ -87,6 +93,10 @@ type Server struct {
 	stopping  context.Context
 	beginStop context.CancelFunc
 	readers   tracker
+	// upgraded counts the connections that net/http no longer knows. They are closed when closing ends.
+	upgraded   tracker
+	closing    context.Context
+	beginClose context.CancelFunc
 	// guarded and public are the patterns of the routes with and without authorization.
 	guarded, public []string
 }
@@ -116,14 +126,16 @@ func New(cfg Config) (*Server, error) {
 	}
 	s := &Server{cfg: cfg}
 	s.stopping, s.beginStop = context.WithCancel(context.Background())
+	s.closing, s.beginClose = context.WithCancel(context.Background())
 	var err error
 	if s.metrics, err = newMetrics(cfg.Registry, cfg.Node); err != nil {
 		return nil, fmt.Errorf("server: register metrics: %w", err)
 	}
-	handler := moving(s.foreignPages(s.routes()), stallTimeout)
+	handler := moving(s.withConsole(s.foreignPages(s.routes())), stallTimeout)
 	if cfg.Wrap != nil {
 		handler = cfg.Wrap(handler)
 	}
+	handler = batched(handler)
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	protocols.SetHTTP2(cfg.TLS != nil)
@@ -143,7 +155,6 @@ func New(cfg Config) (*Server, error) {
 			MaxReceiveBufferPerConnection: connReceive,
 			SendPingTimeout:               30 * time.Second,
 			PingTimeout:                   15 * time.Second,
-			WriteByteTimeout:              30 * time.Second,
 		},
 	}
 	if cfg.TLS != nil {
@@ -184,7 +195,9 @@ func (s *Server) Run(ctx context.Context) error {
 	s.beginStop()
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()
+	context.AfterFunc(drain, s.beginClose)
 	err := s.http.Shutdown(drain)
+	s.upgraded.wait()
 	s.Close()
 	<-served
 	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
@@ -204,6 +217,7 @@ func (s *Server) serve() error {
 // Run.
 func (s *Server) Close() error {
 	s.beginStop()
+	s.beginClose()
 	err := s.http.Close()
 	if s.cfg.Listener != nil {
 		// http.Server closes it only after Serve.
@@ -211,6 +225,7 @@ func (s *Server) Close() error {
 			err = cerr
 		}
 	}
+	s.upgraded.wait()
 	s.readers.wait()
 	if err != nil {
 		return fmt.Errorf("server: close: %w", err)

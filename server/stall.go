@@ -23,7 +23,7 @@ func pooled(l net.Listener, most int, log *slog.Logger) net.Listener {
 			"hint", "raise the limit on open files (ulimit -n, or LimitNOFILE in a systemd unit), or distribute the clients over more nodes")
 	})
 	pool.LimitWrites(stallTimeout)
-	return pool.Listen(l)
+	return pool.Listen(batchingListener{l})
 }
 
 // connKey is the context key of a request's connection.

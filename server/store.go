@@ -30,5 +30,5 @@ func StoreError(err error) error {
 	if err == nil || errors.As(err, new(*api.Error)) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	return &api.Error{Code: api.Internal, Message: err.Error(), Hint: "check the node's log, and run `exonode verify` to check its disk"}
+	return &api.Error{Code: api.Internal, Message: err.Error(), Hint: "check the node's log; once it has stopped, `exonode verify --data DIR` checks its disk"}
 }

@@ -69,3 +69,42 @@ func TestListInSteps(t *testing.T) {
 		})
 	}
 }
+
+// hiddenMatches is a node whose scans take a tenth of a second per window. Like the ledger's, they notice the end
+// of their context at a match, here one in the middle of each window. The caller may read none of them.
+type hiddenMatches struct{ Node }
+
+const hiddenMatchesSize = 30*scanWindow + 5
+
+func (hiddenMatches) Await(context.Context, Consistency) (uint64, error) {
+	return hiddenMatchesSize, nil
+}
+
+func (hiddenMatches) Scan(ctx context.Context, _ chain.Filter, from, to uint64, _ bool) iter.Seq2[chain.Record, error] {
+	return func(yield func(chain.Record, error) bool) {
+		if time.Sleep(100 * time.Millisecond); ctx.Err() != nil {
+			yield(chain.Record{}, &Interrupted{Next: (from + to) / 2, Err: ctx.Err()})
+		}
+	}
+}
+
+// TestProgressHidesMatches checks that no deadline makes a page end at an entry that its caller may not read.
+func TestProgressHidesMatches(t *testing.T) {
+	for _, reverse := range []bool{false, true} {
+		for _, timeout := range []time.Duration{150 * time.Millisecond, 10 * time.Second} {
+			synctest.Test(t, func(t *testing.T) {
+				l := &service{node: &guarded{Node: hiddenMatches{}, access: open{}}}
+				req := &exonodev1.ListRequest{SequenceFrom: 5, Reverse: reverse}
+				for scanned := uint64(0); scanned < hiddenMatchesSize-5; {
+					ctx, cancel := context.WithTimeout(t.Context(), timeout)
+					res, err := l.List(ctx, req)
+					cancel()
+					if n := res.GetScanned() - scanned; err != nil || n == 0 || n%scanWindow != 0 || n > 10*scanWindow {
+						t.Fatalf("reverse %t, timeout %v: after %d entries came %v, %v", reverse, timeout, scanned, res, err)
+					}
+					scanned, req.PageToken = res.GetScanned(), res.GetNextPageToken()
+				}
+			})
+		}
+	}
+}

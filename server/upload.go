@@ -124,7 +124,7 @@ var byteOrderMark = []byte("\ufeff")
 // any other body unchanged, since it is stored with the content type that describes it.
 func checkText(h http.Header, body []byte) ([]byte, error) {
 	contentType := h.Get("Content-Type")
-	media, params, _ := mime.ParseMediaType(contentType) // cloudevents reports a malformed type
+	media, params := mediaType(contentType) // cloudevents reports a malformed type
 	switch {
 	case strings.HasPrefix(media, "multipart/"):
 		return nil, unsupported("the content type is "+media+", which wraps the data in a form",
@@ -134,7 +134,7 @@ func checkText(h http.Header, body []byte) ([]byte, error) {
 		return nil, unsupported("the content type is "+media+", which is for web forms",
 			"set the type of the data; curl needs -H 'Content-Type: application/json', or "+cloudevents.ContentType+" if the body is a whole event")
 	}
-	if !catalog.IsJSON(contentType) {
+	if media != cloudevents.ContentType && !catalog.IsJSON(contentType) {
 		return body, nil
 	}
 	if charset := strings.ToLower(params["charset"]); charset != "" && charset != "utf-8" {
@@ -150,6 +150,16 @@ func checkText(h http.Header, body []byte) ([]byte, error) {
 		return nil, unsupported("the body is in UTF-16", "send the body in UTF-8")
 	}
 	return bytes.TrimPrefix(body, byteOrderMark), nil
+}
+
+// mediaType parses a content type. The usual ones need no parsing.
+func mediaType(contentType string) (media string, params map[string]string) {
+	switch contentType {
+	case "application/json", "application/grpc", "application/grpc+proto", cloudevents.ContentType:
+		return contentType, nil
+	}
+	media, params, _ = mime.ParseMediaType(contentType)
+	return media, params
 }
 
 func unsupported(message, hint string) error {

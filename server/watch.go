@@ -8,7 +8,6 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/chain"
 )
 
 const (
@@ -16,15 +15,13 @@ const (
 	minHeartbeat     = 100 * time.Millisecond
 	// watchBatch is the maximum number of entries per message.
 	watchBatch = 256
-	// watchWindow is the number of sequences that a watch scans between checks of its heartbeat.
-	watchWindow = 1 << 16
 )
 
 // watch is one Watch call. All matching entries below next have been sent.
 type watch struct {
 	node   Reader
 	news   *watcher
-	filter chain.Filter
+	search *search
 	form   exonodev1.EntryForm
 	next   uint64
 	send   func(*exonodev1.WatchResponse) error
@@ -33,14 +30,18 @@ type watch struct {
 	every time.Duration
 }
 
-// Watch implements exonodev1connect.LedgerServiceHandler. It ends with api.NotReady when the server stops. The client
-// can then resume at another node.
+// Watch implements exonodev1connect.LedgerServiceHandler.
 func (s *service) Watch(ctx context.Context, req *exonodev1.WatchRequest, stream *connect.ServerStream[exonodev1.WatchResponse]) error {
+	return s.watch(ctx, req, stream.Send)
+}
+
+// watch ends with api.NotReady when the server stops. The client can then resume at another node.
+func (s *service) watch(ctx context.Context, req *exonodev1.WatchRequest, send func(*exonodev1.WatchResponse) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	detach := context.AfterFunc(s.stopping, func() { cancel(errStopping()) })
 	defer detach()
-	err := runWatch(ctx, s.node, s.watchers, req, stream.Send)
+	err := runWatch(ctx, s.node, s.watchers, req, send)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -57,7 +58,7 @@ func runWatch(ctx context.Context, node Reader, all *watchers, req *exonodev1.Wa
 		w.every = d.AsDuration()
 	}
 	var err error
-	if w.filter, err = filterFrom(req.GetFilter()); err != nil {
+	if w.search, err = searchFrom(req.GetFilter()); err != nil {
 		return err
 	}
 	if req.GetNewOnly() {
@@ -70,7 +71,7 @@ func runWatch(ctx context.Context, node Reader, all *watchers, req *exonodev1.Wa
 			return err
 		}
 	}
-	if w.news, err = all.add(ctx, w.filter); err != nil {
+	if w.news, err = all.add(ctx, w.search.filter); err != nil {
 		return err
 	}
 	defer w.news.remove()
@@ -108,35 +109,46 @@ func (w *watch) catchUp(ctx context.Context) error {
 		return err
 	}
 	for w.next < size {
-		if err := w.deliver(ctx, min(size, w.next+watchWindow)); err != nil {
+		if err := w.deliver(ctx, min(size, w.next+scanWindow)); err != nil {
 			return err
 		}
-		select {
-		case <-w.timer.C:
+		if w.due() {
 			if err := w.heartbeat(ctx); err != nil {
 				return err
 			}
-		default:
 		}
 	}
 	return nil
+}
+
+// due reports whether the timer has fired. If so, the caller must send a message.
+func (w *watch) due() bool {
+	select {
+	case <-w.timer.C:
+		return true
+	default:
+		return false
+	}
 }
 
 // deliver sends the matching entries below to, and advances next.
 func (w *watch) deliver(ctx context.Context, to uint64) error {
 	var batch []*exonodev1.Entry
 	bytes := 0
-	for record, err := range w.node.Scan(ctx, w.filter, w.next, to, false) {
+	for record, err := range w.node.Scan(ctx, w.search.filter, w.next, to, false) {
 		if err != nil {
 			return err
 		}
-		entry, err := api.RecordToProto(record, w.form)
+		entry, err := w.search.entry(record, w.form)
 		if err != nil {
 			return err
 		}
-		batch = append(batch, entry)
-		bytes += recordSize(record)
-		if len(batch) == watchBatch || bytes > pageBytes {
+		if entry != nil {
+			batch = append(batch, entry)
+			bytes += recordSize(record)
+		}
+		// A search through large payloads must not be silent for longer than the heartbeat.
+		if len(batch) == watchBatch || bytes > pageBytes || entry == nil && w.due() {
 			if err := w.message(&exonodev1.WatchResponse{Entries: batch, NextSequence: record.Sequence + 1}); err != nil {
 				return err
 			}
@@ -161,9 +173,13 @@ func (w *watch) heartbeat(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m := &exonodev1.WatchResponse{NextSequence: w.next, Head: headToProto(head)}
+	m := &exonodev1.WatchResponse{NextSequence: w.next, Head: headToProto(head), Searches: true}
 	if g, ok := w.node.(*guarded); ok {
-		m.Partial = !g.everything(ctx, w.filter.Workspace)
+		// A watch without matching entries must end with its token too.
+		if err := g.recheck(callerOf(ctx)); err != nil {
+			return err
+		}
+		m.Partial = !g.everything(ctx, w.search.filter.Workspace)
 	}
 	return w.message(m)
 }

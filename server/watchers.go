@@ -35,6 +35,7 @@ type field uint8
 
 const (
 	anyEntry field = iota
+	bySubject
 	bySource
 	byKind
 	byPrincipal
@@ -45,6 +46,8 @@ const (
 func propertyOf(f *chain.Filter) property {
 	prefix, isPrefix := strings.CutSuffix(f.Kind, "*")
 	switch {
+	case f.Subject != "":
+		return property{bySubject, f.Subject}
 	case f.Source != "":
 		return property{bySource, f.Source}
 	case f.Kind != "" && !isPrefix:
@@ -186,6 +189,8 @@ func (s *watchers) look(ctx context.Context, h *chain.Header, seq uint64) {
 		}
 	}
 	wake(property{})
+	wake(property{bySubject, h.Subject})
+	wake(property{bySubject, h.OperationSubject()})
 	wake(property{bySource, h.Source})
 	wake(property{byKind, h.Kind})
 	wake(property{byPrincipal, h.Principal})

@@ -10,7 +10,7 @@ import (
 // TestWatchersWake checks that an entry wakes all watches whose filter matches, and no others.
 func TestWatchersWake(t *testing.T) {
 	all := newWatchers(emptyChain{}, new(tracker))
-	h := chain.Header{Workspace: "w", Kind: "agent.tool.call", Source: "/s", Principal: "p", Time: 10}
+	h := chain.Header{Workspace: "w", Kind: "agent.tool.call", Source: "/s", Principal: "p", Subject: "o", Time: 10}
 	wanted := map[*watcher]chain.Filter{}
 	add := func(f chain.Filter) *watcher {
 		w, err := all.add(t.Context(), f)
@@ -22,14 +22,14 @@ func TestWatchersWake(t *testing.T) {
 	}
 	for _, f := range []chain.Filter{
 		{}, {Kind: "*"}, {Workspace: "w"}, {Kind: "agent.tool.call"}, {Kind: "agent.*"}, {Kind: "a*"}, {Kind: "agent.tool.call*"}, {Source: "/s"}, {Principal: "p"},
-		{Workspace: "w", Kind: "agent.*", Source: "/s", Principal: "p"}, {TimeFrom: 10, TimeTo: 11},
+		{Workspace: "w", Kind: "agent.*", Source: "/s", Principal: "p"}, {TimeFrom: 10, TimeTo: 11}, {Subject: "o"},
 	} {
 		wanted[add(f)] = f
 	}
 	var others []*watcher
 	for _, f := range []chain.Filter{
 		{Workspace: "v"}, {Kind: "agent"}, {Kind: "b*"}, {Kind: "agent.tool.call.x*"}, {Source: "/"}, {Principal: "q"}, {TimeTo: 10},
-		{Source: "/s", Workspace: "v"}, {Kind: "agent.*", Workspace: "v"}, {Principal: "p", Kind: "b*"},
+		{Source: "/s", Workspace: "v"}, {Kind: "agent.*", Workspace: "v"}, {Principal: "p", Kind: "b*"}, {Subject: "u"},
 	} {
 		others = append(others, add(f))
 	}

@@ -19,13 +19,13 @@ import (
 // behaviour that the RPCs lack.
 //
 // It answers a request, or returns an error for the caller to write. A POST request has no
-// deadline: the route sets one after it has read the body, which may take long.
+// deadline: the route sets one after it has read the body, which may take long. A watch has none either.
 type webRoute func(w http.ResponseWriter, r *http.Request) error
 
 // plain returns the handler of a route.
 func (s *service) plain(route webRoute) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodPost {
+		if r.Method != http.MethodPost && r.Pattern != watchRoute {
 			ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 			defer cancel()
 			r = r.WithContext(ctx)
@@ -50,14 +50,7 @@ func asJSON(get func(*http.Request) (any, error)) webRoute {
 func (s *service) getEntries(r *http.Request) (any, error) {
 	q := newQuery(r)
 	req := &exonodev1.ListRequest{
-		Filter: &exonodev1.Filter{
-			Workspace: q.text("workspace"),
-			Kind:      q.text("kind"),
-			Source:    q.text("source"),
-			Principal: q.text("principal"),
-			TimeFrom:  q.time("time_from"),
-			TimeTo:    q.time("time_to"),
-		},
+		Filter:       q.filter(),
 		SequenceFrom: q.uint("from", math.MaxUint64),
 		SequenceTo:   q.uint("to", math.MaxUint64),
 		Reverse:      q.bool("reverse"),
@@ -81,7 +74,9 @@ func (s *service) getEntries(r *http.Request) (any, error) {
 		Entries       []view.Entry `json:"entries"`
 		NextPageToken string       `json:"next_page_token,omitempty"`
 		ChainSize     uint64       `json:"chain_size"`
-	}{Entries: make([]view.Entry, 0, len(res.Entries)), NextPageToken: res.NextPageToken, ChainSize: res.ChainSize}
+		Scanned       uint64       `json:"scanned"`
+		Total         uint64       `json:"total"`
+	}{Entries: make([]view.Entry, 0, len(res.Entries)), NextPageToken: res.NextPageToken, ChainSize: res.ChainSize, Scanned: res.Scanned, Total: res.Total}
 	for _, p := range res.Entries {
 		e, err := entryJSON(p)
 		if err != nil {
@@ -92,10 +87,19 @@ func (s *service) getEntries(r *http.Request) (any, error) {
 	return page, nil
 }
 
-func (s *service) getEntry(r *http.Request) (any, error) {
+// pathSequence returns the sequence in a request's path.
+func pathSequence(r *http.Request) (uint64, error) {
 	seq, err := strconv.ParseUint(r.PathValue("sequence"), 10, 64)
 	if err != nil {
-		return nil, &api.Error{Code: api.BadField, Field: "sequence", Message: fmt.Sprintf("%q is not a sequence", r.PathValue("sequence")), Hint: "use a whole number from 0"}
+		return 0, &api.Error{Code: api.BadField, Field: "sequence", Message: fmt.Sprintf("%q is not a sequence", r.PathValue("sequence")), Hint: "use a whole number from 0"}
+	}
+	return seq, nil
+}
+
+func (s *service) getEntry(r *http.Request) (any, error) {
+	seq, err := pathSequence(r)
+	if err != nil {
+		return nil, err
 	}
 	q := newQuery(r)
 	req := &exonodev1.GetRequest{Sequence: seq, Consistency: q.consistency(), Form: exonodev1.EntryForm_ENTRY_FORM_RAW}

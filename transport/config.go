@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/exonode/exonode/chain/succession"
 )
 
 // Class is the purpose of a connection. It is the TLS application protocol (ALPN) that the dialer
@@ -75,6 +77,9 @@ type Config struct {
 	Listener net.Listener
 	// Members decides what each peer may do.
 	Members Members
+	// Key, if not nil, returns the key that the chain records for a node, or nil. The node must prove
+	// that key or a successor. Key has the contract of Members.
+	Key func(nodeID string) ed25519.PublicKey
 	// Resolve returns the host:port of a node, or false if it is unknown. It is called on every
 	// dial and must not block for long.
 	Resolve func(nodeID string) (addr string, ok bool)
@@ -193,12 +198,14 @@ type Peer struct {
 	NodeID string
 	// ServerID is the member's raft server ID. It is empty on fetch and join connections.
 	ServerID raft.ServerID
-	// PublicKey is the peer's TLS key. NodeID is its hash.
+	// PublicKey is the peer's TLS key. NodeID is the hash of its first one.
 	PublicKey ed25519.PublicKey
 	Class     Class
 	// Addr is the connection's remote address, "host:port".
 	Addr string
 
+	// keys lead from the first key to PublicKey.
+	keys succession.Keys
 	// joinKey is the transport's key as of the handshake. It is nil for a peer that has yet to be dialled.
 	joinKey *[]byte
 }

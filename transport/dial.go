@@ -72,7 +72,12 @@ func (t *Transport) dialOnce(ctx context.Context, class Class, to PeerRef, targe
 	}
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	defer stop()
+	cert := t.cert.Load()
 	c, s, err := t.secure(ctx, raw, false, class, to.NodeID)
+	if err == nil && t.retired(c.peer) { // before the welcome, in which it could claim anything
+		err = ofPeer(ErrRetiredKey)
+		c.fail(err)
+	}
 	if err != nil {
 		missed()
 		_ = raw.Close()
@@ -80,6 +85,9 @@ func (t *Transport) dialOnce(ctx context.Context, class Class, to PeerRef, targe
 	}
 	if err = t.introduce(c, s, target); err == nil {
 		err = ofPeer(t.register(c))
+	}
+	if errors.Is(err, ErrRetiredKey) && cert != t.cert.Load() {
+		err = ErrNotReady // this node rotated its key during the handshake
 	}
 	if err != nil {
 		c.fail(err)
@@ -92,9 +100,13 @@ func (t *Transport) dialOnce(ctx context.Context, class Class, to PeerRef, targe
 // ofPeer converts the reason why the dialer itself rejects a peer. ErrRemoved means that the dialer
 // was removed for good, and only its peer may say so. If the peer is the removed one, the error
 // must be another: a node would otherwise shut down because it had rejected a removed member.
+// The same goes for ErrRetiredKey.
 func ofPeer(err error) error {
 	if errors.Is(err, ErrRemoved) {
 		return fmt.Errorf("%w: the peer was removed from it", ErrNotMember)
+	}
+	if errors.Is(err, ErrRetiredKey) {
+		return fmt.Errorf("%w: it has a retired key", ErrWrongIdentity)
 	}
 	return err
 }

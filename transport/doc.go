@@ -5,7 +5,8 @@
 //
 // Who is at the other end is settled before a byte of payload is read. Every
 // node has its own Ed25519 key, and its node id is a hash of that key, so the
-// TLS 1.3 handshake (both ways, self-signed) proves the id. What the id may do
+// TLS 1.3 handshake (both ways, self-signed) proves the id. After a rotation,
+// the certificate links the new key to the first one. What the id may do
 // is asked of Members, which package node implements over raft's latest
 // configuration: raft RPCs and calls are for members alone; fetch and join
 // connections prove knowledge of the cluster's secret instead, bound to that

@@ -34,6 +34,9 @@ var (
 	// ErrRemoved: the peer says that the dialer was removed from the cluster. The dialer can't come
 	// back with the same identity.
 	ErrRemoved = errors.New("removed from the cluster")
+	// ErrRetiredKey: the peer says that the dialer's node has rotated this key. The dialer runs on an
+	// old copy of the data directory.
+	ErrRetiredKey = errors.New("the node's key was rotated, and this one is retired")
 	// ErrWrongIdentity: another node's key answered at this address. Look the address up again.
 	ErrWrongIdentity = errors.New("another node responded at that address")
 	// ErrSelf: the address is this node's own. Leave it out.
@@ -100,12 +103,13 @@ const (
 	statusBusy        status = 7
 	statusBadHello    status = 8
 	statusRules       status = 9
+	statusRetiredKey  status = 10
 )
 
 // statusErrors maps statuses to errors and back. The index is the status.
 var statusErrors = [...]error{
 	nil, ErrForeignCluster, ErrWrongSecret, ErrNotMember, ErrRemoved,
-	ErrWrongServer, ErrNotReady, ErrBusy, ErrProtocol, ErrVersion,
+	ErrWrongServer, ErrNotReady, ErrBusy, ErrProtocol, ErrVersion, ErrRetiredKey,
 }
 
 func (s status) err() error {

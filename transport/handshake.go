@@ -3,7 +3,6 @@ package transport
 import (
 	"cmp"
 	"context"
-	"crypto/ed25519"
 	"crypto/hmac"
 	"crypto/tls"
 	"errors"
@@ -13,14 +12,15 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/succession"
 )
 
 // tlsConfig is the part of the TLS configuration that both ends share. expect
-// is the node id that the peer must prove; "" takes any.
-func (t *Transport) tlsConfig(expect string) *tls.Config {
+// is the node id that the peer must prove; "" takes any. The handshake stores the
+// peer's keys in keys.
+func (t *Transport) tlsConfig(expect string, keys *succession.Keys) *tls.Config {
 	return &tls.Config{
-		Certificates: []tls.Certificate{t.cert},
+		Certificates: []tls.Certificate{*t.cert.Load()},
 		MinVersion:   tls.VersionTLS13,
 		// Ids are pinned below; names, dates and issuers mean nothing.
 		InsecureSkipVerify: true,
@@ -29,11 +29,11 @@ func (t *Transport) tlsConfig(expect string) *tls.Config {
 		// resumed session; and there are none to resume.
 		SessionTicketsDisabled:      true,
 		DynamicRecordSizingDisabled: true,
-		VerifyConnection: func(cs tls.ConnectionState) error {
-			_, nodeID, err := peerKey(cs)
-			switch {
-			case err != nil:
+		VerifyConnection: func(cs tls.ConnectionState) (err error) {
+			if *keys, err = peerKeys(cs); err != nil {
 				return err
+			}
+			switch nodeID := keys.NodeID(); {
 			case nodeID == t.NodeID():
 				return ErrSelf
 			case expect != "" && nodeID != expect:
@@ -44,20 +44,16 @@ func (t *Transport) tlsConfig(expect string) *tls.Config {
 	}
 }
 
-// peerKey returns the key of the peer's leaf certificate, whose possession the
-// handshake proved, and the node id that is its hash.
-func peerKey(cs tls.ConnectionState) (ed25519.PublicKey, string, error) {
+// peerKeys returns the keys in the peer's leaf certificate. The handshake proves
+// possession of the last one.
+func peerKeys(cs tls.ConnectionState) (none succession.Keys, err error) {
 	if !Class(cs.NegotiatedProtocol).valid() {
-		return nil, "", fmt.Errorf("%w: no class agreed", ErrProtocol)
+		return none, fmt.Errorf("%w: no class agreed", ErrProtocol)
 	}
 	if len(cs.PeerCertificates) == 0 {
-		return nil, "", fmt.Errorf("%w: no certificate", ErrProtocol)
+		return none, fmt.Errorf("%w: no certificate", ErrProtocol)
 	}
-	key, ok := cs.PeerCertificates[0].PublicKey.(ed25519.PublicKey)
-	if !ok {
-		return nil, "", fmt.Errorf("%w: not an Ed25519 certificate", ErrProtocol)
-	}
-	return key, chain.NodeID(key), nil
+	return certifiedKeys(cs.PeerCertificates[0])
 }
 
 // secure runs the TLS handshake over raw and wraps the outcome: from here on
@@ -66,7 +62,8 @@ func (t *Transport) secure(ctx context.Context, raw net.Conn, inbound bool, clas
 	if err := raw.SetDeadline(time.Now().Add(t.cfg.Limits.Handshake)); err != nil {
 		return nil, nil, err
 	}
-	cfg := t.tlsConfig(expect)
+	var keys succession.Keys
+	cfg := t.tlsConfig(expect, &keys)
 	var tc *tls.Conn
 	if inbound {
 		cfg.NextProtos = []string{string(ClassRaft), string(ClassCall), string(ClassFetch), string(ClassJoin)}
@@ -78,11 +75,7 @@ func (t *Transport) secure(ctx context.Context, raw net.Conn, inbound bool, clas
 	if err := tc.HandshakeContext(ctx); err != nil {
 		return nil, nil, err
 	}
-	cs := tc.ConnectionState()
-	key, nodeID, err := peerKey(cs)
-	if err != nil {
-		return nil, nil, err
-	}
+	cs, nodeID := tc.ConnectionState(), keys.NodeID()
 	exporter, err := cs.ExportKeyingMaterial(exporterLabel, nil, exporterSize)
 	if err != nil {
 		return nil, nil, err
@@ -96,7 +89,7 @@ func (t *Transport) secure(ctx context.Context, raw net.Conn, inbound bool, clas
 	if t.cfg.Conn != nil {
 		wrapped = t.cfg.Conn(class, t.NodeID(), nodeID, tc)
 	}
-	peer := Peer{NodeID: nodeID, PublicKey: key, Class: class, Addr: raw.RemoteAddr().String(), joinKey: t.joinKey.Load()}
+	peer := Peer{NodeID: nodeID, PublicKey: keys.Current(), Class: class, Addr: raw.RemoteAddr().String(), keys: keys, joinKey: t.joinKey.Load()}
 	c := newConn(wrapped, raw, peer, inbound, &t.cfg.Limits, t.counters.class(class))
 	// Beneath the wrapper's eyes the deadline still stands; it needs its
 	// own, since it may hold back what passes it.
@@ -214,6 +207,9 @@ func (t *Transport) admit(c *conn, s *session, h hello) error {
 // allowed says whether the peer of a connection may (still) use it. It is the
 // one place that asks Members who is who.
 func (t *Transport) allowed(p Peer) error {
+	if t.retired(p) {
+		return ErrRetiredKey
+	}
 	if p.Class.proven() {
 		if p.joinKey != nil && p.joinKey != t.joinKey.Load() {
 			return ErrWrongSecret

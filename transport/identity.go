@@ -3,24 +3,21 @@ package transport
 import (
 	"crypto/ed25519"
 	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/hex"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/big"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
-	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/succession"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/smallfile"
 )
 
@@ -35,9 +32,17 @@ const (
 	incarnationSize = 8
 )
 
-// Identity is a node's own key. It is immutable and safe for concurrent use.
+// Types of the PEM blocks in KeyFile. A rotated key is followed by its succession.
+const (
+	pemKey        = "PRIVATE KEY"
+	pemSuccession = "EXONODE KEY SUCCESSION"
+)
+
+// Identity is a node's own key, with the public keys that it replaces. It is immutable and safe for
+// concurrent use.
 type Identity struct {
 	key    ed25519.PrivateKey
+	keys   succession.Keys
 	nodeID string
 }
 
@@ -45,31 +50,67 @@ type Identity struct {
 // Simulations use known seeds.
 func NewIdentity(seed [ed25519.SeedSize]byte) *Identity {
 	key := ed25519.NewKeyFromSeed(seed[:])
-	return &Identity{key: key, nodeID: chain.NodeID(key.Public().(ed25519.PublicKey))}
+	keys := succession.First(key.Public().(ed25519.PublicKey))
+	return &Identity{key: key, keys: keys, nodeID: keys.NodeID()}
+}
+
+func drawIdentity() *Identity {
+	var seed [ed25519.SeedSize]byte
+	rand.Read(seed[:])
+	return NewIdentity(seed)
+}
+
+// Next returns an identity with a new key and the same node ID. Save it before using it.
+func (id *Identity) Next() (_ *Identity, err error) {
+	next := drawIdentity()
+	next.nodeID = id.nodeID
+	if next.keys, err = id.keys.Extend(id.key, next.PublicKey()); err != nil {
+		return nil, err
+	}
+	return next, nil
+}
+
+// Save replaces the identity in dir. After a crash or an error, dir has one of the two.
+func (id *Identity) Save(dir string) error {
+	text, err := id.encode()
+	if err == nil {
+		err = durable.Replace(durable.OS{}, filepath.Join(dir, KeyFile), text)
+	}
+	if err != nil {
+		return fmt.Errorf("transport: save identity: %w", err)
+	}
+	return nil
+}
+
+func (id *Identity) encode() ([]byte, error) {
+	der, err := x509.MarshalPKCS8PrivateKey(id.key)
+	if err != nil {
+		return nil, err
+	}
+	text := pem.EncodeToMemory(&pem.Block{Type: pemKey, Bytes: der})
+	if id.keys.Rotations() > 0 {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: pemSuccession, Bytes: id.keys.Bytes()})...)
+	}
+	return text, nil
 }
 
 // CreateIdentity generates a key and stores it in dir, which must exist. The file is KeyFile, in
 // PKCS #8 and PEM, with mode 0600. If it exists, the error is fs.ErrExist. When CreateIdentity
 // returns, the file and its directory entry are on disk. A crash before that leaves no KeyFile.
 func CreateIdentity(dir string) (*Identity, error) {
-	var seed [ed25519.SeedSize]byte
-	if _, err := rand.Read(seed[:]); err != nil {
-		return nil, fmt.Errorf("transport: create identity: %w", err)
-	}
-	id := NewIdentity(seed)
-	der, err := x509.MarshalPKCS8PrivateKey(id.key)
+	id := drawIdentity()
+	text, err := id.encode()
 	if err != nil {
 		return nil, fmt.Errorf("transport: create identity: %w", err)
 	}
-	text := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
 	if err := createFile(dir, KeyFile, text); err != nil {
 		return nil, fmt.Errorf("transport: create identity: %w", err)
 	}
 	return id, nil
 }
 
-// LoadIdentity reads the identity that CreateIdentity stored in dir. If there is none, the error is
-// fs.ErrNotExist. A key that others than the owner can read is an error too.
+// LoadIdentity reads the identity that CreateIdentity or Save stored in dir. If there is none, the
+// error is fs.ErrNotExist. A key that others than the owner can read is an error too.
 func LoadIdentity(dir string) (*Identity, error) {
 	path := filepath.Join(dir, KeyFile)
 	info, err := os.Stat(path)
@@ -85,7 +126,8 @@ func LoadIdentity(dir string) (*Identity, error) {
 		return nil, fmt.Errorf("transport: load identity: %w", err)
 	}
 	block, rest := pem.Decode(text)
-	if block == nil || block.Type != "PRIVATE KEY" || len(rest) != 0 {
+	earlier, rest := pem.Decode(rest)
+	if block == nil || block.Type != pemKey || earlier != nil && earlier.Type != pemSuccession || len(rest) != 0 {
 		return nil, fmt.Errorf("transport: load identity: %s is not one PEM private key", path)
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
@@ -96,7 +138,20 @@ func LoadIdentity(dir string) (*Identity, error) {
 	if !ok {
 		return nil, fmt.Errorf("transport: load identity: %s is not an Ed25519 key", path)
 	}
-	return NewIdentity([ed25519.SeedSize]byte(key.Seed())), nil
+	id := NewIdentity([ed25519.SeedSize]byte(key.Seed()))
+	if earlier == nil {
+		return id, nil
+	}
+	if id.keys, err = succession.Parse(earlier.Bytes); err != nil || !id.keys.Current().Equal(id.PublicKey()) {
+		return nil, fmt.Errorf("transport: load identity: %s is damaged: its succession does not lead to its key", path)
+	}
+	id.nodeID = id.keys.NodeID()
+	// A crash may have interrupted Save before its sync. Once peers know this key, the previous one must
+	// not come back.
+	if err := syncDir(dir); err != nil {
+		return nil, fmt.Errorf("transport: load identity: %w", err)
+	}
+	return id, nil
 }
 
 // NodeID returns the node's id.
@@ -105,31 +160,15 @@ func (id *Identity) NodeID() string { return id.nodeID }
 // PublicKey returns the node's TLS public key.
 func (id *Identity) PublicKey() ed25519.PublicKey { return id.key.Public().(ed25519.PublicKey) }
 
+// Keys returns the node's public keys, from the first to the current one.
+func (id *Identity) Keys() succession.Keys { return id.keys }
+
 // Sign signs a message. The message must begin with its own label, so that it can't be mistaken for
 // what TLS signs, which begins with 64 spaces (RFC 8446, section 4.4.3).
 func (id *Identity) Sign(message []byte) []byte { return ed25519.Sign(id.key, message) }
 
 // String returns the node id, never the key.
 func (id *Identity) String() string { return id.nodeID }
-
-// certificate returns the self-signed certificate that carries the public key through TLS. Its
-// names and dates don't matter, since peers pin the key.
-func (id *Identity) certificate() (tls.Certificate, error) {
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1),
-		Subject:      pkix.Name{CommonName: id.nodeID},
-		NotBefore:    time.Unix(0, 0),
-		// RFC 5280, 4.1.2.5: no well-defined expiration date.
-		NotAfter:    time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
-		KeyUsage:    x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, id.key.Public(), id.key)
-	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("transport: certificate: %w", err)
-	}
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: id.key}, nil
-}
 
 // ParseNodeID returns s if it has the form of a node ID.
 func ParseNodeID(s string) (string, error) {

@@ -18,8 +18,8 @@ import (
 // Transport manages a node's connections with other nodes. All methods are safe for concurrent use.
 type Transport struct {
 	cfg      Config
-	cert     tls.Certificate
-	joinKey  atomic.Pointer[[]byte] // replaced by SetSecret
+	cert     atomic.Pointer[tls.Certificate] // replaced by SetIdentity
+	joinKey  atomic.Pointer[[]byte]          // replaced by SetSecret
 	counters counters
 
 	// ctx ends when the transport closes.
@@ -50,15 +50,13 @@ func New(cfg Config) (*Transport, error) {
 	if cfg.Dial == nil {
 		cfg.Dial = DialTCP
 	}
-	cert, err := cfg.Identity.certificate()
-	if err != nil {
-		return nil, err
-	}
 	t := &Transport{
 		cfg:     cfg,
-		cert:    cert,
 		pending: make(chan struct{}, cfg.Limits.Pending),
 		conns:   make(map[*conn]struct{}),
+	}
+	if err := t.SetIdentity(cfg.Identity); err != nil {
+		return nil, err
 	}
 	t.SetSecret(cfg.Secret)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
@@ -261,6 +259,7 @@ func (t *Transport) closeWhere(reason error, match func(*conn) bool) {
 // Recheck asks Members about the peer of every connection, and closes the connections that are no
 // longer allowed. Call it after the configuration has changed.
 func (t *Transport) Recheck() {
+	t.closeWhere(errRotated, func(c *conn) bool { return t.retired(c.peer) })
 	t.closeWhere(ErrNotMember, func(c *conn) bool { return t.allowed(c.peer) != nil })
 }
 

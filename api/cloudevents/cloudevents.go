@@ -223,8 +223,11 @@ func (b *builder) other(name string, value any) *api.Error {
 
 // textOf returns an attribute's value as text.
 func textOf(value any) string {
-	if raw, ok := value.(json.RawMessage); ok {
-		return string(raw)
+	switch v := value.(type) {
+	case string:
+		return v
+	case json.RawMessage:
+		return string(v)
 	}
 	return fmt.Sprint(value)
 }
@@ -299,7 +302,8 @@ func parseCauses(text string) ([]uint64, *api.Error) {
 
 // isName reports whether an extension can have an attribute's name. CloudEvents allows longer ones.
 func isName(name string) bool {
-	valid := name != "" && len(name) <= chain.MaxExtensionName && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789") == ""
+	valid := name != "" && len(name) <= chain.MaxExtensionName &&
+		!strings.ContainsFunc(name, func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') })
 	// These aren't extensions: the specification reserves data, and the last one is ours.
 	return valid && name != "data" && name != chain.OtherAttributes
 }
@@ -315,6 +319,9 @@ func malformed(format string, args ...any) *api.Error {
 // parseMedia returns a content type's media type, in lower case, and its parameters. Both are empty
 // if it isn't one.
 func parseMedia(contentType string) (media string, params map[string]string) {
+	if contentType == api.DefaultContentType || contentType == ContentType {
+		return contentType, nil
+	}
 	media, params, err := mime.ParseMediaType(contentType)
 	if err != nil && !errors.Is(err, mime.ErrInvalidMediaParameter) {
 		return "", nil

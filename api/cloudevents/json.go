@@ -2,6 +2,7 @@ package cloudevents
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -9,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
@@ -26,88 +26,65 @@ func Decode(text []byte, workspace string) (chain.Event, error) {
 	return e, nil
 }
 
-// byteOrderMark starts a text that some Windows programs write.
-const byteOrderMark = "\ufeff"
-
 // DecodeBatch decodes a JSON array of events. If an event is invalid, its Result has the error. The
 // returned error is about the array itself.
 func DecodeBatch(text []byte, workspace string) ([]Result, error) {
-	var results []Result
-	err := each(text, '[', "a JSON array of events", func(dec *json.Decoder) *api.Error {
-		if len(results) == MaxBatch {
-			return &api.Error{Code: api.TooLarge, Message: "the batch has more than " + strconv.Itoa(MaxBatch) + " events", Hint: "send several batches"}
-		}
-		var raw json.RawMessage
-		if err := dec.Decode(&raw); err != nil {
-			return syntax(err)
-		}
-		e, err := decode(raw, workspace)
-		results = append(results, Result{Event: e, Err: err})
-		return nil
-	})
+	array, err := validate(text)
 	if err != nil {
 		return nil, err
+	}
+	if array[0] != '[' {
+		return nil, malformed("want a JSON array of events")
+	}
+	var results []Result
+	for value := range elements(array) {
+		if len(results) == MaxBatch {
+			return nil, &api.Error{Code: api.TooLarge, Message: "the batch has more than " + strconv.Itoa(MaxBatch) + " events", Hint: "send several batches"}
+		}
+		e, err := decodeValid(value, workspace)
+		results = append(results, Result{Event: e, Err: err})
 	}
 	return results, nil
 }
 
 func decode(text []byte, workspace string) (chain.Event, *api.Error) {
-	var b builder
-	var data, base64Data json.RawMessage
-	err := each(text, '{', "a JSON object", func(dec *json.Decoder) *api.Error {
-		name, raw, err := member(dec)
-		switch {
-		case err != nil:
-			return err
-		case name == "data" && data == nil:
-			data = raw
-		case name == "data_base64" && base64Data == nil:
-			base64Data = raw
-		case name == "data", name == "data_base64":
-			return bad(name, "the member appears twice")
-		case string(raw) != "null": // null is the same as unset
-			value, err := scalar(name, raw)
-			if err != nil {
-				return err
-			}
-			return b.attribute(name, value)
-		}
-		return nil
-	})
-	if err == nil {
-		err = b.data(data, base64Data)
-	}
+	value, err := validate(text)
 	if err != nil {
 		return chain.Event{}, err
 	}
-	return b.finish(workspace)
+	return decodeValid(value, workspace)
 }
 
-// each calls read for each element of a JSON array or object, which must be all of text. open is its
-// first bracket, and want describes it.
-func each(text []byte, open json.Delim, want string, read func(*json.Decoder) *api.Error) *api.Error {
-	text = bytes.TrimPrefix(text, []byte(byteOrderMark))
-	if !utf8.Valid(text) {
-		return malformed("the text is not valid UTF-8")
+// decodeValid decodes an event from valid JSON. The event shares no memory with it.
+func decodeValid(object []byte, workspace string) (chain.Event, *api.Error) {
+	if object[0] != '{' {
+		return chain.Event{}, malformed("want a JSON object")
 	}
-	dec := json.NewDecoder(bytes.NewReader(text))
-	if token, err := dec.Token(); err != nil {
-		return syntax(err)
-	} else if token != open {
-		return malformed("want %s", want)
-	}
-	for dec.More() {
-		if err := read(dec); err != nil {
-			return err
+	b := builder{seen: make([]string, 0, 8)}
+	var data, base64Data json.RawMessage
+	for quoted, raw := range members(object) {
+		var err *api.Error
+		switch name := unquoted(quoted); {
+		case name == "data" && data == nil:
+			data = bytes.Clone(raw)
+		case name == "data_base64" && base64Data == nil:
+			base64Data = raw
+		case name == "data", name == "data_base64":
+			err = bad(name, "the member appears twice")
+		case string(raw) != "null": // null is the same as unset
+			var value any
+			if value, err = scalar(name, raw); err == nil {
+				err = b.attribute(name, value)
+			}
+		}
+		if err != nil {
+			return chain.Event{}, err
 		}
 	}
-	if _, err := dec.Token(); err != nil { // the decoder accepts only the matching bracket
-		return syntax(err)
+	if err := b.data(data, base64Data); err != nil {
+		return chain.Event{}, err
 	}
-	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return malformed("unexpected data after the JSON text")
-	}
-	return nil
+	return b.finish(workspace)
 }
 
 // data sets the payload: the bytes of the JSON value, the text of a string if the content type
@@ -130,6 +107,7 @@ func (b *builder) data(data, base64Data json.RawMessage) *api.Error {
 		b.event.Payload, b.hasData = payload, true
 	case hasData && isJSON(b.event.ContentType):
 		b.event.Payload, b.hasData = data, true
+		b.event.ContentType = cmp.Or(b.event.ContentType, api.DefaultContentType)
 	case hasData && data[0] != '"': // it is JSON, whatever its content type says
 		b.event.Payload, b.hasData = data, true
 		declared := b.event.ContentType
@@ -145,20 +123,6 @@ func (b *builder) data(data, base64Data json.RawMessage) *api.Error {
 	return nil
 }
 
-// member reads the next name and value of an object.
-func member(dec *json.Decoder) (string, json.RawMessage, *api.Error) {
-	token, err := dec.Token()
-	if err != nil {
-		return "", nil, syntax(err)
-	}
-	name, _ := token.(string) // the decoder accepts no other token here
-	var raw json.RawMessage
-	if err := dec.Decode(&raw); err != nil {
-		return "", nil, syntax(err)
-	}
-	return name, raw, nil
-}
-
 // scalar returns the value of an attribute that isn't null.
 func scalar(name string, raw json.RawMessage) (any, *api.Error) {
 	switch raw[0] {
@@ -168,11 +132,7 @@ func scalar(name string, raw json.RawMessage) (any, *api.Error) {
 		if slices.Contains(own, name) {
 			return str(name, raw)
 		}
-		var s string // with U+FFFD for half of a surrogate pair
-		if err := json.Unmarshal(raw, &s); err != nil {
-			return nil, malformed("%s: %v", name, err)
-		}
-		return s, nil
+		return unquoted(raw), nil
 	}
 	if n, err := strconv.ParseInt(string(raw), 10, 32); err == nil && string(raw) != "-0" {
 		return n, nil
@@ -196,14 +156,13 @@ func marshal(value any) (string, error) {
 // str decodes a JSON string. It rejects escapes that don't encode a character (half of a surrogate
 // pair), since encoding/json would silently replace them.
 func str(name string, raw json.RawMessage) (string, *api.Error) {
-	var s string
-	if err := json.Unmarshal(raw, &s); err != nil {
+	if raw[0] != '"' {
 		return "", bad(name, "want a string")
 	}
 	if plaintext.HalfSurrogate(raw) {
 		return "", bad(name, "the string contains half of a surrogate pair")
 	}
-	return s, nil
+	return unquoted(raw), nil
 }
 
 func syntax(err error) *api.Error {

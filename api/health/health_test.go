@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 )
@@ -43,6 +46,11 @@ func TestJudge(t *testing.T) {
 	behind := func(s *exonodev1.StatusResponse) { s.CatchUp = &exonodev1.Progress{Have: 1, Want: 9} }
 	term := func(n uint64) func(*exonodev1.StatusResponse) {
 		return func(s *exonodev1.StatusResponse) { s.Term = n }
+	}
+	siem := func(settings, problem string, lag time.Duration) func(*exonodev1.StatusResponse) {
+		return func(s *exonodev1.StatusResponse) {
+			s.Destinations = []*exonodev1.Destination{{Name: "siem", Settings: settings, Problem: problem, Behind: 2, Lag: durationpb.New(lag)}}
+		}
 	}
 	for _, test := range []struct {
 		name     string
@@ -84,6 +92,13 @@ func TestJudge(t *testing.T) {
 			s.Checkpoint = &exonodev1.CheckpointStatus{Problem: "no key"}
 			s.Warning = "nothing has become final for over a minute: no key"
 		})}, Degraded, 1, "needs attention", []string{"nothing has become final for over a minute: no key"}},
+		{"a destination keeps up", []Answer{said("A", "A", "ABC", "ABC", siem("1", "", time.Second)), said("B", "A", "ABC", "ABC", siem("1", "", 0))}, Healthy, 1, "healthy", nil},
+		{"a destination lags", []Answer{said("A", "A", "ABC", "ABC", siem("1", "", time.Hour))}, Healthy, 1, "healthy", []string{"siem is 2 entries (1h0m0s) behind"}},
+		{"a destination fails briefly", []Answer{said("A", "A", "ABC", "ABC", siem("1", "refused", time.Second))}, Healthy, 1, "healthy", []string{"behind: refused"}},
+		{"a destination is down", []Answer{said("A", "A", "ABC", "ABC", siem("1", "refused", time.Hour))}, Degraded, 1, "needs attention", []string{"behind: refused"}},
+		{"nodes forward differently", []Answer{said("A", "A", "ABC", "ABC", siem("1", "", 0)), said("B", "A", "ABC", "ABC", siem("2", "", 0)), said("C", "A", "ABC", "ABC")},
+			Degraded, 1, "needs attention", []string{"nB and the leader, nA, differ in what they forward to siem", "nC and the leader"}},
+		{"the leader doesn't forward", []Answer{said("A", "A", "ABC", "ABC"), said("B", "A", "ABC", "ABC", siem("1", "", 0))}, Degraded, 1, "needs attention", []string{"forward to siem"}},
 		{"nobody", []Answer{silent("A")}, Down, 0, "no node answered", nil},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 // rules find the problems, most urgent first. They only use the nodes' answers, without a clock.
 var rules = []func(*cluster) []Problem{
-	unformed, leaderless, rivals, missing, cutOff, warnings, clocks, snapshots, strangers, unreachable, catchingUp, checkpoints, small, open, forgotten,
+	unformed, leaderless, rivals, missing, cutOff, warnings, clocks, snapshots, strangers, unreachable, catchingUp, checkpoints, forwarding, destinations, small, open, forgotten,
 }
 
 // unformed reports a cluster that hasn't formed yet.

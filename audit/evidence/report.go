@@ -6,6 +6,7 @@ import (
 	"embed"
 	"fmt"
 	"strings"
+	"sync"
 	"text/template"
 	"time"
 
@@ -142,10 +143,12 @@ func (r *Report) LastRead() uint64 { return r.Log.Entries - 1 }
 var pages embed.FS
 
 // page renders a template, in which all text from the chain is printed as code.
-var page = template.Must(template.New("").Funcs(template.FuncMap{
-	"code": code, "n": plural.Grouped[uint64], "some": plural.Long[uint64], "clock": clock, "rfc3339": instant,
-	"time": func(t time.Time) string { return clock(instant(t)) },
-}).ParseFS(pages, "*.tmpl"))
+var page = sync.OnceValue(func() *template.Template {
+	return template.Must(template.New("").Funcs(template.FuncMap{
+		"code": code, "n": plural.Grouped[uint64], "some": plural.Long[uint64], "clock": clock, "rfc3339": instant,
+		"time": func(t time.Time) string { return clock(instant(t)) },
+	}).ParseFS(pages, "*.tmpl"))
+})
 
 // write writes report.json and report.md. The latter comes last: a directory that has it is complete.
 func (r *Report) write(out Output) error {
@@ -161,7 +164,7 @@ func (r *Report) write(out Output) error {
 
 func render(out Output, name, tmpl string, data any) error {
 	var b bytes.Buffer
-	if err := page.ExecuteTemplate(&b, tmpl, data); err != nil {
+	if err := page().ExecuteTemplate(&b, tmpl, data); err != nil {
 		return err
 	}
 	return writeFile(out, name, b.Bytes())

@@ -46,7 +46,7 @@ func openLists(out Output) (*lists, error) {
 
 func (l *lists) add(name string, cells ...string) {
 	for i := range cells {
-		cells[i] = cell(cells[i])
+		cells[i] = Cell(cells[i])
 	}
 	l.files[name].rows++
 	l.err = cmp.Or(l.err, l.files[name].csv.Write(cells))
@@ -61,8 +61,8 @@ func (l *lists) close() (err error) {
 	return err
 }
 
-// cell keeps a spreadsheet from running text as a formula.
-func cell(s string) string {
+// Cell keeps a spreadsheet from running text as a formula.
+func Cell(s string) string {
 	s = plain(s)
 	for _, begin := range [...]string{"=", "+", "-", "@", "＝", "＋", "－", "＠"} {
 		if strings.HasPrefix(s, begin) {

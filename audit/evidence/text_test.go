@@ -20,8 +20,8 @@ func TestText(t *testing.T) {
 		{"\u202egnp.exe", " gnp.exe", "` gnp.exe`"},
 		{"", "", ""},
 	} {
-		if got := cell(tt.text); got != tt.cell {
-			t.Errorf("cell(%q) is %q, want %q", tt.text, got, tt.cell)
+		if got := Cell(tt.text); got != tt.cell {
+			t.Errorf("Cell(%q) is %q, want %q", tt.text, got, tt.cell)
 		}
 		if got := code(tt.text); got != tt.code {
 			t.Errorf("code(%q) is %q, want %q", tt.text, got, tt.code)

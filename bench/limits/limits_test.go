@@ -23,6 +23,12 @@ func TestSync(t *testing.T) {
 	}
 }
 
+func TestLoopback(t *testing.T) {
+	if perSecond, err := limits.Loopback(t.Context(), moment); err != nil || perSecond <= 0 {
+		t.Errorf("%v bytes per second, %v", perSecond, err)
+	}
+}
+
 func TestRaft(t *testing.T) {
 	r, err := limits.NewRaft(t.TempDir(), 3)
 	if err != nil {

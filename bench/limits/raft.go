@@ -140,15 +140,10 @@ func (r *Raft) Measure(ctx context.Context, callers, payload int, grouped bool, 
 	ctx, cancel := context.WithTimeout(ctx, 2*d+raftPatience)
 	defer cancel()
 	apply := func(b []byte) error { return r.leader.Apply(b, raftPatience).Error() }
-	var groups sync.WaitGroup
 	if grouped {
-		g := &grouper{leader: r.leader, calls: make(chan waiting, callers)}
-		for range groupsInFlight {
-			groups.Go(g.run)
-		}
-		defer groups.Wait()
-		defer close(g.calls)
-		apply = g.apply
+		var stop func()
+		apply, stop = r.Grouped(callers)
+		defer stop()
 	}
 	h := newHistogram()
 	var mu sync.Mutex // guards h
@@ -192,6 +187,20 @@ func (r *Raft) Measure(ctx context.Context, callers, payload int, grouped bool, 
 		return Result{}, err
 	}
 	return result(h, count, took), ctx.Err()
+}
+
+// Grouped returns a function that commits a payload for one of several callers. Waiting payloads share
+// a raft entry. Call stop after the last call of apply has returned.
+func (r *Raft) Grouped(callers int) (apply func([]byte) error, stop func()) {
+	g := &grouper{leader: r.leader, calls: make(chan waiting, callers)}
+	var groups sync.WaitGroup
+	for range groupsInFlight {
+		groups.Go(g.run)
+	}
+	return g.apply, func() {
+		close(g.calls)
+		groups.Wait()
+	}
 }
 
 // waiting is one caller's payload.

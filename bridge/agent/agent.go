@@ -21,6 +21,7 @@ import (
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/framed"
 	"github.com/exonode/exonode/server"
 )
 
@@ -70,7 +71,7 @@ func Run(ctx context.Context, cfg Config) error {
 func writesOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
-		case "/v1/events", "/livez",
+		case "/v1/events", "/livez", framed.Path,
 			exonodev1connect.LedgerServiceAppendProcedure, exonodev1connect.LedgerServiceAppendBatchProcedure, exonodev1connect.LedgerServiceAppendStreamProcedure:
 			next.ServeHTTP(w, r)
 		default:

@@ -88,11 +88,14 @@ func (h *history) part(from uint64, ends ...uint64) []byte {
 }
 
 func open(t testing.TB, contents ...[]byte) (*backup.Series, error) {
-	var files []backup.File
+	return backup.Open(t.Context(), filesOf(contents...))
+}
+
+func filesOf(contents ...[]byte) (files []backup.File) {
 	for i, b := range contents {
 		files = append(files, backup.File{Name: fmt.Sprint("file", i), Open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b)), nil }})
 	}
-	return backup.Open(t.Context(), files)
+	return files
 }
 
 func TestSeries(t *testing.T) {
@@ -143,8 +146,51 @@ func TestEveryByte(t *testing.T) {
 			}
 		}
 	}
-	if _, err := open(t, append(good, 0)); !errors.Is(err, backup.ErrDamaged) {
-		t.Errorf("a byte after the end: %v", err)
+	for _, more := range []string{"\n", "wrote standard output: entries 0 to 7, verified\n"} {
+		_, err := open(t, slices.Concat(good, []byte(more)))
+		if d, ok := errors.AsType[*backup.DamageError](err); !ok || d.From != int64(len(good)) || !strings.Contains(err.Error(), "follow the end") {
+			t.Errorf("%q after the end: %v", more, err)
+		}
+	}
+}
+
+// TestDamageNamesEntry changes a byte in each part of each entry, and in the checkpoint.
+func TestDamageNamesEntry(t *testing.T) {
+	for _, payload := range []string{"a", strings.Repeat("x", 300<<10)} {
+		h := newHistory(t, 1, payload)
+		good := h.part(0, 3, 8)
+		check := func(at int, want string) {
+			t.Helper()
+			changed := slices.Clone(good)
+			changed[at]++
+			if _, err := open(t, changed); err == nil || !strings.HasPrefix(err.Error(), want) {
+				t.Errorf("byte %d: %v, want %q", at, err, want)
+			}
+		}
+		for i, r := range h.records {
+			at := bytes.Index(good, r.Header)
+			for _, offset := range []int{0, len(r.Header) - 1, len(r.Header) + len(r.Envelope)} {
+				check(at+offset, fmt.Sprintf("file0: at entry %d: bytes ", i))
+			}
+		}
+		check(bytes.Index(good, h.note(3).Bytes()), "file0: after entry 2: bytes ")
+	}
+}
+
+func TestEnd(t *testing.T) {
+	h := newHistory(t, 1, "a")
+	for want, files := range map[string][]backup.File{
+		"<nil>":                      filesOf(h.part(6, 8), h.part(0, 2, 3), h.part(3, 6), h.part(3, 3)),
+		"entries 0 to 2 are missing": filesOf(h.part(3, 5), h.part(5, 8)),
+		"entries 3 to 4 are missing": filesOf(h.part(0, 3), h.part(5, 6), h.part(6, 8)),
+		"begins at entry 0":          filesOf(h.part(0, 3), h.part(0, 3), h.part(3, 8)),
+		"belongs to chain":           filesOf(newHistory(t, 2, "a").part(0, 3), h.part(3, 8)),
+		"cut off":                    filesOf(nil, h.part(3, 8)),
+	} {
+		end, err := backup.End(t.Context(), files)
+		if !strings.Contains(fmt.Sprint(err), want) || err == nil && end.Head.Size != 8 {
+			t.Errorf("%d entries, %v; want %s", end.Head.Size, err, want)
+		}
 	}
 }
 

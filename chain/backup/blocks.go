@@ -34,7 +34,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // blockWriter writes blocks. As an io.Writer, it writes those of an export.
 type blockWriter struct {
-	w   io.Writer
+	w   *bufio.Writer
 	buf []byte
 }
 
@@ -69,17 +69,24 @@ type blockReader struct {
 }
 
 func newBlockReader(r io.Reader) *blockReader {
-	return &blockReader{r: bufio.NewReader(r), buf: make([]byte, len(magic))}
+	return &blockReader{r: bufio.NewReaderSize(r, 64<<10), buf: make([]byte, len(magic))}
 }
 
 // begin reads the first line of a part.
 func (b *blockReader) begin() error {
 	line := b.buf[:len(magic)]
-	if err := b.fill(line, 0); err != nil {
+	n, err := io.ReadFull(b.r, line)
+	switch {
+	case err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF):
 		return err
-	}
-	if string(line) != magic {
-		return b.damage(len(magic), "are not the start of a backup that this version can read")
+	case string(line[:n]) == magic[:n]:
+		if err := b.fill(line, n); err != nil {
+			return err
+		}
+	case b.offset > 0:
+		return b.damage(n, "follow the end of the backup, and are not the start of another part")
+	default:
+		return b.damage(n, "are not the start of a backup: the file may be compressed, encrypted, an export or from a newer version")
 	}
 	b.offset += int64(len(magic))
 	return b.next()

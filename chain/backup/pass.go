@@ -68,7 +68,10 @@ func (p *pass) section(ctx context.Context, b *blockReader) error {
 		if err == nil {
 			err = p.entry(&rec)
 		}
-		if err != nil {
+		switch {
+		case err != nil && next == info.To: // in the trailer or the checkpoint
+			return fmt.Errorf("after entry %d: %w", max(next, 1)-1, damaged(err))
+		case err != nil:
 			return fmt.Errorf("at entry %d: %w", next, damaged(err))
 		}
 		next++

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 
@@ -25,8 +26,9 @@ func NewWriter(w io.Writer, start chain.Start) (*Writer, error) {
 		start.Tree = new(chain.Tree)
 	}
 	start.Tree = start.Tree.Clone()
-	_, err := io.WriteString(w, magic)
-	return &Writer{blocks: blockWriter{w: w}, end: start}, err
+	buffered := bufio.NewWriterSize(w, 64<<10)
+	_, err := buffered.WriteString(magic)
+	return &Writer{blocks: blockWriter{w: buffered}, end: start}, err
 }
 
 // Section starts a section that ends before entry to. note is the checkpoint of that size, or nil.
@@ -39,14 +41,20 @@ func (w *Writer) Section(to uint64, note *checkpoint.Note) (err error) {
 		info.Start = &w.end
 	}
 	w.note = note
-	w.section, err = export.NewWriter(&w.blocks, export.Binary, info)
-	return err
+	if w.section, err = export.NewWriter(&w.blocks, export.Binary, info); err != nil {
+		return err
+	}
+	return w.section.Flush()
 }
 
-// Write writes the next entry of the section.
+// Write writes the next entry of the section. No block has bytes of two entries, so a wrong checksum
+// identifies the entry.
 func (w *Writer) Write(e *chain.Entry) error {
 	advance(&w.end, &e.Header, e.Record.Header)
-	return w.section.Write(&e.Record)
+	if err := w.section.Write(&e.Record); err != nil {
+		return err
+	}
+	return w.section.Flush()
 }
 
 // advance moves a point of a chain past the next entry.
@@ -85,5 +93,8 @@ func (w *Writer) Close() error {
 	if err := w.endSection(); err != nil {
 		return err
 	}
-	return w.blocks.block(kindEnd, nil)
+	if err := w.blocks.block(kindEnd, nil); err != nil {
+		return err
+	}
+	return w.blocks.w.Flush()
 }

@@ -223,6 +223,8 @@ func FuzzOneEncoding(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		r := cbor.NewReader(data)
+		r.Skip() // never panics
+		r = cbor.NewReader(data)
 		out := copyItem(&r, nil, 0)
 		if r.Done() != nil {
 			return
@@ -231,9 +233,12 @@ func FuzzOneEncoding(f *testing.F) {
 			t.Fatalf("accepted %x, wrote %x", data, out)
 		}
 		r = cbor.NewReader(data)
-		r.Skip() // fails if the nesting is deeper than in any of our formats
-		if r.Err() == nil && r.Offset() != len(data) {
-			t.Fatalf("skipped %d bytes of %x", r.Offset(), data)
+		if r.Skip(); r.Done() != nil {
+			t.Fatalf("skip %x: %v", data, r.Done())
+		}
+		r = cbor.NewReader(data[:len(data)-1])
+		if r.Skip(); r.Err() == nil {
+			t.Fatalf("skipped %x without its last byte", data)
 		}
 		var v any
 		if err := dec.Unmarshal(data, &v); err != nil {

@@ -167,38 +167,45 @@ func (r *Reader) Bool() bool {
 	return r.data[r.off-1] == simpleTrue
 }
 
-// maxSkip is the maximum nesting depth for Skip. Our formats have three levels.
-const maxSkip = 8
-
 // Skip skips an item with everything in it. It only checks the lengths.
-func (r *Reader) Skip() { r.skip(maxSkip) }
-
-func (r *Reader) skip(depth int) {
-	items := 0
-	switch r.Peek() {
-	case Uint:
-		r.Uint()
-	case Negative:
-		r.head(majorNeg)
-	case Bytes:
-		r.str(majorBytes)
-	case Text:
-		r.str(majorText)
-	case Bool:
-		r.Bool()
-	case Array:
-		items = r.count(majorArray, 1)
-	case Map:
-		items = 2 * r.count(majorMap, 2)
-	default:
-		r.Fail(r.off, "unknown type of item")
+func (r *Reader) Skip() {
+	data, off := r.data, r.off // local variables make the loop several times faster
+	for items := 1; items > 0; items-- {
+		if off >= len(data) {
+			r.Fail(len(data), "unexpected end of the data")
+			return
+		}
+		start, c := off, data[off]
+		n := uint64(c & 0x1f)
+		if off++; n >= 24 {
+			size := 1 << (n - 24)
+			if size > 8 || size > len(data)-off {
+				r.Fail(start, "bad length")
+				return
+			}
+			n = 0
+			for _, digit := range data[off : off+size] {
+				n = n<<8 | uint64(digit)
+			}
+			off += size
+		}
+		switch major := c & 0xe0; {
+		case major <= majorNeg, c == simpleFalse, c == simpleTrue:
+		case major > majorMap:
+			r.Fail(start, "unknown type of item")
+			return
+		case n > uint64(len(data)-off), items > len(data):
+			r.Fail(start, "item goes beyond the end of the data")
+			return
+		case major <= majorText:
+			off += int(n)
+		case major == majorArray:
+			items += int(n)
+		default:
+			items += 2 * int(n)
+		}
 	}
-	if items > 0 && depth == 0 {
-		r.Fail(r.off, "nested too deep")
-	}
-	for ; items > 0 && r.err == nil; items-- {
-		r.skip(depth - 1)
-	}
+	r.off = off
 }
 
 // Array reads the head of an array and returns the number of items. The number is never larger than

@@ -96,6 +96,14 @@ func (x *Writer) Write(rec *chain.Record) error {
 	return x.err
 }
 
+// Flush passes everything written so far to the underlying writer.
+func (x *Writer) Flush() error {
+	if err := x.w.Flush(); err != nil && x.err == nil {
+		x.err = fmt.Errorf("export: write: %w", err)
+	}
+	return x.err
+}
+
 // Close writes the trailer and flushes the output, but doesn't close the underlying writer. If
 // entries are missing, it fails with ErrIncomplete. It may be called twice.
 func (x *Writer) Close() error {

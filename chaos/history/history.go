@@ -178,7 +178,8 @@ type Sample struct {
 	At time.Duration `json:"at"`
 	// Nodes are the nodes of the lab, in order.
 	Nodes []NodeSample `json:"nodes"`
-	// Cut maps each node to the nodes that don't receive what it sends.
+	// Cut maps each node to the nodes that don't receive what it sends. Here and in Bad, "app"
+	// stands for the clients of the API.
 	Cut map[string][]string `json:"cut,omitempty"`
 	// Bad maps each node to the nodes that receive what it sends late, out of order or slowly.
 	Bad map[string][]string `json:"bad,omitempty"`

@@ -14,6 +14,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -46,6 +47,10 @@ type Config struct {
 	// Principals creates a new cluster with principals, one for every role. Requests without a
 	// token count as those of the operator.
 	Principals bool
+	// Tokens makes the nodes refuse requests without a token. The cluster must have principals.
+	Tokens bool
+	// TLS makes the nodes serve their API with a certificate from the lab's own authority.
+	TLS bool
 	// Args are additional arguments for every `exonode serve`.
 	Args []string
 	// NodeArgs returns additional arguments for a node. It may be nil.
@@ -54,6 +59,9 @@ type Config struct {
 	// and each further node starts ten ports later. If BasePort is 0 or one of the ports is taken,
 	// free ports are used instead.
 	BasePort int
+	// Port is the first node's port for the API, and each further node takes the next one. It
+	// replaces BasePort, and the API ports of a lab that continues. A port that is taken is an error.
+	Port int
 	// Chaos starts the nodes with support for fault injection.
 	Chaos bool
 }
@@ -74,9 +82,10 @@ type Node struct {
 
 // Lab is a cluster of processes. Its methods are safe for concurrent use.
 type Lab struct {
-	cfg   Config
-	temp  bool
-	ports Ports
+	cfg    Config
+	temp   bool
+	ports  Ports
+	access access
 
 	mu    sync.Mutex // guards nodes and procs
 	nodes []Node     // only replaced, never changed
@@ -97,6 +106,15 @@ func Exists(dir string) bool {
 	return err == nil
 }
 
+// Founders returns how many of the nodes that formed the lab in a directory it still has, or 0 if it is unreadable.
+func Founders(dir string) int {
+	var nodes []Node
+	if b, err := os.ReadFile(filepath.Join(dir, labFile)); err != nil || json.Unmarshal(b, &nodes) != nil {
+		return 0
+	}
+	return len(slices.DeleteFunc(nodes, func(n Node) bool { return n.Joins }))
+}
+
 // New prepares a lab without starting any nodes.
 func New(ctx context.Context, cfg Config) (_ *Lab, err error) {
 	cfg.Nodes, cfg.Environment = cmp.Or(cfg.Nodes, 3), cmp.Or(cfg.Environment, "development")
@@ -110,6 +128,7 @@ func New(ctx context.Context, cfg Config) (_ *Lab, err error) {
 		}
 	}
 	l := &Lab{cfg: cfg, procs: make(map[string]*process), ended: make(chan Ended, 64)}
+	l.access.plain, l.access.rpc = new(http.Transport), new(http.Transport)
 	if cfg.Dir == "" {
 		if l.cfg.Dir, err = os.MkdirTemp("", "exonode-"); err != nil {
 			return nil, fmt.Errorf("create a directory for the lab: %w", err)
@@ -118,7 +137,10 @@ func New(ctx context.Context, cfg Config) (_ *Lab, err error) {
 	} else if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the lab's directory: %w", err)
 	}
-	if err := l.prepare(ctx); err != nil {
+	if err = l.prepare(ctx); err == nil {
+		err = l.secure()
+	}
+	if err != nil {
 		return nil, errors.Join(err, l.ports.Close(), l.removeTemp())
 	}
 	return l, nil
@@ -132,10 +154,17 @@ func (l *Lab) prepare(ctx context.Context) error {
 		if err := json.Unmarshal(b, &l.nodes); err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}
-		return nil
+		if err := l.equip(1, l.nodes); err != nil {
+			return err
+		}
+		return l.save(l.nodes)
 	}
 	if !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("read the lab: %w", err)
+	}
+	// Ports come first: if one is taken, the directory stays usable.
+	if l.nodes, err = l.assignPorts(1, l.cfg.Nodes, l.cfg.BasePort); err != nil {
+		return err
 	}
 	args := []string{"init", "--out", l.ClusterFile(), "--environment", l.cfg.Environment, "--name", "lab", "--credentials", l.Credentials()}
 	if l.cfg.Principals && !l.cfg.PolicyPrincipals {
@@ -151,9 +180,6 @@ func (l *Lab) prepare(ctx context.Context) error {
 	init.Env, init.Stdin = Environment(), bytes.NewReader(l.cfg.Policy)
 	if out, err := init.CombinedOutput(); err != nil {
 		return fmt.Errorf("exonode init: %w: %s", err, strings.TrimSpace(string(out)))
-	}
-	if l.nodes, err = l.assignPorts(1, l.cfg.Nodes, l.cfg.BasePort); err != nil {
-		return err
 	}
 	return l.save(l.nodes)
 }
@@ -186,6 +212,9 @@ func (l *Lab) Add() (Node, error) {
 	l.nodes = nodes
 	return added[0], nil
 }
+
+// Binary returns the exonode program.
+func (l *Lab) Binary() string { return l.cfg.Binary }
 
 // Dir returns the lab's directory.
 func (l *Lab) Dir() string { return l.cfg.Dir }
@@ -221,14 +250,21 @@ func (l *Lab) WritePlan(name string, p faults.Plan) error {
 	return os.Rename(path+".tmp", path)
 }
 
+// Blank reports whether a node has no data directory. It then starts as a new node.
+func (l *Lab) Blank(name string) bool {
+	_, err := os.Lstat(l.DataDir(name))
+	return errors.Is(err, os.ErrNotExist)
+}
+
 // Removed reports whether a node has ended by itself and its log says that the cluster removed it.
-// It would end again after a start. Only the cluster knows whether it really removed the node.
+// It would end again after a start with the same data. Only the cluster knows whether it really
+// removed the node.
 func (l *Lab) Removed(name string) bool {
 	return l.endedSaying(name, "this node was removed from the cluster")
 }
 
 // Damaged reports whether a node has ended by itself and its log says that its data is damaged or
-// incomplete. It would end again after a start.
+// incomplete. It would end again after a start with the same data.
 func (l *Lab) Damaged(name string) bool {
 	return l.endedSaying(name, "(corrupt)", "(data_missing)", "code=corrupt ") // the last one is from a node that served
 }
@@ -317,8 +353,11 @@ func (l *Lab) Start(name string) error {
 	if n.Chaos != "" {
 		args = append(args, "--chaos", n.Chaos, "--chaos-plan", l.planFile(name))
 	}
-	if l.cfg.Principals {
+	if l.cfg.Principals && !l.cfg.Tokens {
 		args = append(args, "--without-token", "operator")
+	}
+	if pair := filepath.Join(l.cfg.Dir, pairFile); l.cfg.TLS {
+		args = append(args, "--tls-cert", pair, "--tls-key", pair)
 	}
 	args = append(args, l.cfg.Args...)
 	if l.cfg.NodeArgs != nil {
@@ -343,6 +382,8 @@ const stopTimeout = 15 * time.Second
 func (l *Lab) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
+	l.access.plain.CloseIdleConnections() // nodes would wait for them
+	l.access.rpc.CloseIdleConnections()
 	var wg sync.WaitGroup
 	nodes := l.Nodes()
 	errs := make([]error, len(nodes))

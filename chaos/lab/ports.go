@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/netip"
+	"os"
+	"slices"
 	"strconv"
 	"sync"
 )
@@ -94,25 +97,69 @@ func unused(addr string) bool {
 	return true
 }
 
-// assignPorts assigns three ports to each of n nodes, starting with node number first, and another
-// one for chaos. It uses the ports from base on, unless base is 0 or one of them is taken.
+// assignPorts assigns three ports to each of n nodes, starting with node number first. It uses the
+// ports from base on, unless base is 0 or one of them is taken.
 func (l *Lab) assignPorts(first, n, base int) (nodes []Node, err error) {
 	for i := range n {
 		node := Node{Name: "n" + strconv.Itoa(first+i)}
-		addrs := []*string{&node.Peer, &node.Gossip, &node.API}
-		if l.cfg.Chaos {
-			addrs = append(addrs, &node.Chaos)
-		}
-		for k, addr := range addrs {
-			if base > 0 {
+		for k, addr := range []*string{&node.Peer, &node.Gossip, &node.API} {
+			if base > 0 && l.cfg.Port == 0 {
 				if *addr = loopback(base + 10*i + k); !unused(*addr) {
 					return l.assignPorts(first, n, 0)
 				}
-			} else if *addr, err = l.ports.Addr(); err != nil {
+			} else if *addr, err = l.freeAddr(); err != nil {
 				return nil, err
 			}
 		}
 		nodes = append(nodes, node)
 	}
-	return nodes, nil
+	return nodes, l.equip(first, nodes)
+}
+
+// freeAddr returns an unused address that Config.Port doesn't need.
+func (l *Lab) freeAddr() (string, error) {
+	for {
+		addr, err := l.ports.Addr()
+		if err != nil || l.cfg.Port == 0 {
+			return addr, err
+		}
+		if port := int(netip.MustParseAddrPort(addr).Port()); port < l.cfg.Port || port >= l.cfg.Port+blockSize {
+			return addr, nil
+		}
+	}
+}
+
+// fixedAddr returns the API address that Config.Port gives to a node, by its number.
+func (l *Lab) fixedAddr(number int) (string, error) {
+	addr := loopback(l.cfg.Port + number - 1)
+	if slices.ContainsFunc(l.nodes, func(n Node) bool { return n.Peer == addr || n.Gossip == addr }) {
+		return "", fmt.Errorf("the API of n%d can't use %s: the nodes use it among themselves", number, addr)
+	}
+	listener, err := net.Listen("tcp", addr)
+	if err != nil {
+		return "", fmt.Errorf("the API of n%d: %w", number, err)
+	}
+	return addr, listener.Close()
+}
+
+// equip prepares nodes for this run of the lab, starting with node number first. They get the API
+// addresses of Config.Port and new ones for injecting faults, and lose the faults of an earlier run.
+func (l *Lab) equip(first int, nodes []Node) (err error) {
+	for i := range nodes {
+		n := &nodes[i]
+		if l.cfg.Port > 0 {
+			if n.API, err = l.fixedAddr(first + i); err != nil {
+				return err
+			}
+		}
+		if err := os.Remove(l.planFile(n.Name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return fmt.Errorf("remove the earlier faults of %s: %w", n.Name, err)
+		}
+		if n.Chaos = ""; l.cfg.Chaos {
+			if n.Chaos, err = l.freeAddr(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }

@@ -43,7 +43,7 @@ func (l *Lab) waitOne(ctx context.Context, name string) error {
 		if p == nil {
 			return fmt.Errorf("%s was not started", name)
 		}
-		why, err := ready(ctx, n.API)
+		why, err := l.ready(ctx, n.API)
 		if err == nil && why == "" {
 			return nil
 		}
@@ -58,14 +58,14 @@ func (l *Lab) waitOne(ctx context.Context, name string) error {
 }
 
 // ready asks a node whether it serves. If it doesn't, why is what it waits for.
-func ready(ctx context.Context, addr string) (why string, err error) {
+func (l *Lab) ready(ctx context.Context, addr string) (why string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/readyz", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, l.access.URL(addr)+"/readyz", nil)
 	if err != nil {
 		return "", err
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := l.HTTP().Do(req)
 	if err != nil {
 		return "it does not answer", err
 	}

@@ -32,3 +32,9 @@ func lock(file *os.File) error {
 	}
 	return err
 }
+
+// private reports whether a path is a directory that only this user can change.
+func private(path string) bool {
+	var s unix.Stat_t
+	return unix.Lstat(path, &s) == nil && s.Mode&unix.S_IFMT == unix.S_IFDIR && s.Mode&0o022 == 0 && int(s.Uid) == os.Getuid()
+}

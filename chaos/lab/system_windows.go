@@ -20,3 +20,6 @@ var pauseSignal, resumeSignal os.Signal
 func Detach(*exec.Cmd) {}
 
 func newGroup(*exec.Cmd) {}
+
+// private reports true, since each user has their own temporary directory.
+func private(string) bool { return true }

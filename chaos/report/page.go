@@ -8,6 +8,7 @@ import (
 	"html/template"
 	"io"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/exonode/exonode/chain"
@@ -21,17 +22,19 @@ var (
 	//go:embed page.css
 	pageStyle string
 
-	pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
-		"style":     func() template.CSS { return template.CSS(pageStyle) },
-		"thousands": plural.Grouped[int],
-		"count":     plural.Grouped[uint64],
-		"plural":    plural.Long[int],
-		"clock":     func(s Seconds) string { return clock(s.Duration(), true) },
-		"span":      func(s Seconds) string { return span(s.Duration()) },
-		"lasted":    func(i Interval) string { return span(i.Duration()) },
-		"rate":      rate,
-		"short":     func(h chain.Hash) string { return h.String()[:12] },
-	}).Parse(pageText))
+	pageTemplate = sync.OnceValue(func() *template.Template {
+		return template.Must(template.New("page").Funcs(template.FuncMap{
+			"style":     func() template.CSS { return template.CSS(pageStyle) },
+			"thousands": plural.Grouped[int],
+			"count":     plural.Grouped[uint64],
+			"plural":    plural.Long[int],
+			"clock":     func(s Seconds) string { return clock(s.Duration(), true) },
+			"span":      func(s Seconds) string { return span(s.Duration()) },
+			"lasted":    func(i Interval) string { return span(i.Duration()) },
+			"rate":      rate,
+			"short":     func(h chain.Hash) string { return h.String()[:12] },
+		}).Parse(pageText))
+	})
 )
 
 // maxShown is the number of evidence lines per checker on the page. The JSON report contains all.
@@ -66,7 +69,7 @@ type picture struct{ Name, Page string }
 func HTML(w io.Writer, r *history.Result) error {
 	s := Summarise(r)
 	b := bufio.NewWriter(w)
-	return cmp.Or(pageTemplate.Execute(b, newPage(&s, r.Pictures)), b.Flush())
+	return cmp.Or(pageTemplate().Execute(b, newPage(&s, r.Pictures)), b.Flush())
 }
 
 func newPage(s *Summary, pictures map[string][]byte) *page {

@@ -53,6 +53,7 @@
  * @property {string} contentType
  * @property {string | null} decision  The gate's decision, or null if the event has no gate.
  * @property {Uint8Array | null} payload  Null if the receipt has no envelope.
+ * @property {string} json  The whole entry as GET /v1/entries/SEQUENCE writes it, without "beside".
  *
  * @typedef {object} State  What a Follower trusts. It can be stored as JSON.
  * @property {string} note  The newest accepted checkpoint.

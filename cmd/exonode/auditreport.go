@@ -180,6 +180,7 @@ func (a *app) saveChain(ctx context.Context, r *reporting) (note *checkpoint.Not
 		return nil, a.badTarget(&r.target, err)
 	}
 	defer s.close()
+	a.warnOfAhead(s)
 	if node, live := s.source.(nodeSource); live {
 		if r.wait == waitWitnessed {
 			node.reader = node.reader.Witnessed()

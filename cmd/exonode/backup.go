@@ -14,7 +14,6 @@ import (
 	"github.com/exonode/exonode/chain/backup"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/lockfile"
 )
 
 func (a *app) backupCommand() *cobra.Command {
@@ -28,7 +27,8 @@ checkpoint. It contains no private keys, and not the cluster file. It isn't encr
 
 With --series, the first run writes a full backup into the directory, and each later run
 adds a file with the new entries. With --out and --after, you name these parts yourself.
-The command verifies what it reads. A file appears when it is complete.
+The command verifies what it reads, and refuses a series that lacks a file. A file appears
+when it is complete. It doesn't replace a backup with entries that the node lacks.
 
 If no checkpoint becomes final within --timeout, as without a quorum, the command backs
 up the entries that the node has, and exits with status 4.
@@ -55,18 +55,19 @@ The caller needs the auditor role, without a scope.`,
 					return err
 				}
 				defer unlock()
-				if after, err = newestPart(series); err != nil {
-					return err
-				}
 			}
 			b := &backingUp{app: a}
-			if err := b.open(cmd.Context(), node, after); err != nil {
+			err := b.findStart(cmd.Context(), series, after)
+			if series != "" {
+				after, out = series, filepath.Join(series, fmt.Sprintf("%012d%s", b.start.Head.Size, partSuffix))
+			}
+			if err == nil {
+				err = b.open(cmd.Context(), node, after, out)
+			}
+			if err != nil {
 				return fmt.Errorf("nothing was backed up: %w", err)
 			}
 			defer b.close()
-			if series != "" {
-				out = filepath.Join(series, fmt.Sprintf("%012d%s", b.start.Head.Size, partSuffix))
-			}
 			return b.run(cmd.Context(), out, series != "")
 		},
 	}
@@ -85,28 +86,6 @@ func sameFile(a, b string) bool {
 	return errX == nil && errY == nil && os.SameFile(x, y)
 }
 
-// lockSeries creates a series' directory, and keeps other backups out of it.
-func lockSeries(dir string) (unlock func() error, err error) {
-	if err = os.MkdirAll(dir, 0o700); err == nil {
-		unlock, err = lockfile.Lock(filepath.Join(dir, "LOCK"))
-	}
-	if errors.Is(err, lockfile.ErrLocked) {
-		return nil, failf(codeDataInUse, "wait until it has ended", "another backup is writing to %s", dir)
-	} else if err != nil {
-		return nil, failf(codeFile, "", "open --series: %w", err)
-	}
-	return unlock, nil
-}
-
-// newestPart returns the last file of a series, or "" if there is none.
-func newestPart(dir string) (string, error) {
-	parts, err := partsIn(dir)
-	if len(parts) == 0 {
-		return "", err
-	}
-	return parts[len(parts)-1], nil
-}
-
 // backingUp is a backup in progress. It is also the source that is verified, up to its end.
 type backingUp struct {
 	nodeSource
@@ -123,9 +102,19 @@ type backingUp struct {
 	out      *backup.Writer
 }
 
-// open connects to the node, and finds the range to back up.
-func (b *backingUp) open(ctx context.Context, node, after string) error {
-	if after != "" {
+// findStart sets the start to the end of a series or an earlier backup, if there is one.
+func (b *backingUp) findStart(ctx context.Context, series, after string) error {
+	switch {
+	case series != "":
+		parts, err := partsIn(series)
+		if len(parts) == 0 {
+			return err
+		}
+		if b.start, err = backup.End(ctx, parts); errors.Is(err, backup.ErrSeries) || errors.Is(err, backup.ErrDamaged) {
+			return failf("", "a restore needs every file of a series: repair it from a copy, or begin a new one in another directory", "%w", err)
+		}
+		return err
+	case after != "":
 		previous, done, err := b.app.openBackup(ctx, []string{after})
 		if err != nil {
 			return err
@@ -133,16 +122,62 @@ func (b *backingUp) open(ctx context.Context, node, after string) error {
 		done()
 		b.start = previous.End
 	}
+	return nil
+}
+
+// open connects to the node, and finds the end of the backup. It checks that the node's chain continues
+// the backup named after, and any that out would replace.
+func (b *backingUp) open(ctx context.Context, node, after, out string) (err error) {
 	t, err := b.app.openNode(ctx, node)
 	if err != nil {
 		return err
 	}
+	defer func() {
+		if err != nil {
+			t.close()
+		}
+	}()
 	b.nodeSource, b.name, b.close = t.source.(nodeSource), t.name, t.close
-	if err = b.findEnd(ctx); err == nil {
-		err = b.findStart(ctx, after)
+	if err := b.findEnd(ctx); err != nil {
+		return err
 	}
-	if err != nil {
-		t.close()
+	if b.start.Head.Size > 0 {
+		err = b.continues(ctx, b.start.Head, after, "begin a new series")
+	} else {
+		var first chain.Entry
+		first, err = b.header(ctx, 0)
+		b.start.ChainID = first.Header.ChainID
+	}
+	if err != nil || out == "-" {
+		return err
+	}
+	return b.mayReplace(ctx, out)
+}
+
+// mayReplace returns an error if a file is a backup with entries that the node lacks. After a cluster has
+// lost its disks and begun an empty ledger, a scheduled backup must not destroy the last copy.
+func (b *backingUp) mayReplace(ctx context.Context, path string) error {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	old, err := backup.Open(ctx, []backup.File{backupFile(path)})
+	if errors.Is(err, backup.ErrDamaged) {
+		return nil // no backup that could be restored
+	} else if err != nil {
+		return err
+	}
+	return b.continues(ctx, old.End.Head, path, "write to a new file, and keep this one: it may be the only copy of its entries")
+}
+
+// continues returns an error unless the node's chain contains the head of an earlier backup.
+func (b *backingUp) continues(ctx context.Context, head chain.Head, name, remedy string) error {
+	hint := "if the node is behind, use another; if this is another cluster, or one that lost entries, " + remedy
+	if b.end.Size < head.Size {
+		return failf(codeSeries, hint, "%s has %d entries, but %s ends after %d", b.name, b.end.Size, name, head.Size)
+	}
+	e, err := b.header(ctx, head.Size-1)
+	if err == nil && e.Hash != head.Hash {
+		return failf(codeSeries, hint, "the chain of %s does not continue %s", b.name, name)
 	}
 	return err
 }
@@ -165,20 +200,6 @@ func (b *backingUp) findEnd(ctx context.Context) error {
 	}
 	last, err := b.header(ctx, b.note.Checkpoint.Size-1)
 	b.end, b.root = chain.Head{Size: b.note.Checkpoint.Size, Hash: last.Hash, Time: last.Header.Time}, b.note.Checkpoint.Root
-	return err
-}
-
-// findStart checks that the node's chain continues the previous part, if there is one.
-func (b *backingUp) findStart(ctx context.Context, after string) error {
-	const hint = "after a restore, or for another cluster, begin a new series"
-	if b.end.Size < b.start.Head.Size {
-		return failf(codeSeries, hint, "%s has %d entries, but %s ends after %d", b.name, b.end.Size, after, b.start.Head.Size)
-	}
-	e, err := b.header(ctx, max(b.start.Head.Size, 1)-1)
-	if err == nil && after != "" && e.Hash != b.start.Head.Hash {
-		return failf(codeSeries, hint, "the chain of %s does not continue %s", b.name, after)
-	}
-	b.start.ChainID = e.Header.ChainID
 	return err
 }
 

@@ -3,10 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"io"
-	"os"
-	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -81,91 +77,4 @@ func (a *app) verifyBackup(ctx context.Context, s *backup.Series, args []string,
 		return nil, err
 	}
 	return nil, errSilent
-}
-
-// partSuffix ends the names of the files in a series' directory. The names sort by their first entries.
-const partSuffix = ".backup"
-
-// partsIn returns the files of a series, in order.
-func partsIn(dir string) (parts []string, err error) {
-	entries, err := os.ReadDir(dir)
-	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), partSuffix) {
-			parts = append(parts, filepath.Join(dir, e.Name()))
-		}
-	}
-	return parts, err
-}
-
-// openBackup opens the files and directories that a user names. A backup is read several times, so a
-// stream is copied to a temporary file, which done removes.
-func (a *app) openBackup(ctx context.Context, args []string) (_ *backup.Series, done func(), err error) {
-	var files []backup.File
-	var temporary []string
-	remove := func() {
-		for _, path := range temporary {
-			_ = os.Remove(path) // it is in the directory for temporary files
-		}
-	}
-	add := func(name, path string) {
-		files = append(files, backup.File{Name: name, Open: func() (io.ReadCloser, error) { return os.Open(path) }})
-	}
-	for _, arg := range args {
-		info, err := os.Stat(arg)
-		switch {
-		case arg == "-" || err == nil && !info.IsDir() && !info.Mode().IsRegular():
-			var path string
-			if path, err = a.spool(ctx, arg); path != "" {
-				temporary = append(temporary, path)
-				add(fileName(arg), path)
-			}
-		case err == nil && info.IsDir():
-			var parts []string
-			if parts, err = partsIn(arg); err == nil && len(parts) == 0 {
-				err = errors.New(arg + " contains no file whose name ends with " + partSuffix)
-			}
-			for _, path := range parts {
-				add(path, path)
-			}
-		default:
-			add(arg, arg)
-		}
-		if err != nil {
-			remove()
-			return nil, nil, failf(codeFile, "", "read the backup: %w", err)
-		}
-	}
-	s, err := backup.Open(ctx, files)
-	if err != nil {
-		remove()
-		return nil, nil, err
-	}
-	return s, remove, nil
-}
-
-// spool copies standard input or a pipe to a temporary file, and returns its path even after an error.
-func (a *app) spool(ctx context.Context, name string) (string, error) {
-	f, err := os.CreateTemp("", "exonode-backup-*")
-	if err != nil {
-		return "", err
-	}
-	defer f.Close() // it is read back, with checksums
-	copied := make(chan error, 1)
-	go func() { // a stream may block for ever
-		from, err := io.NopCloser(a.stdin), error(nil)
-		if name != "-" {
-			from, err = os.Open(name)
-		}
-		if err == nil {
-			_, err = io.Copy(f, from)
-			err = errors.Join(err, from.Close())
-		}
-		copied <- err
-	}()
-	select {
-	case err = <-copied:
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
-	return f.Name(), err
 }

@@ -3,6 +3,9 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,17 +19,25 @@ const quickCell = time.Second
 func (a *app) benchCommand() *cobra.Command {
 	var cfg bench.Config
 	var quick, benchstat bool
+	var against string
+	var rounds int
+	var grow uint64
 	cmd := &cobra.Command{
 		Use:   "bench",
 		Short: "Benchmark a cluster on this machine",
 		Long: `Start a cluster on this machine, measure its throughput and latency, and check that
 every acknowledged event is in the chain. See docs/BENCHMARKS.md.
 
-With --addr, measure a running cluster. The events stay there, in workspace bench.`,
+With --addr, measure a running cluster. The events stay there, in workspace bench.
+With --against, measure this build and another one in turns, and print their ratios.
+With --grow, measure memory, disk, snapshots, restarts and catch-up as the chain grows.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cfg.Nodes < 1 {
 				return usagef("--nodes is %d: want at least 1", cfg.Nodes)
+			}
+			if err := checkBenchFlags(cmd); err != nil {
+				return err
 			}
 			if quick {
 				if !cmd.Flags().Changed("duration") {
@@ -35,6 +46,16 @@ With --addr, measure a running cluster. The events stay there, in workspace benc
 				if !cmd.Flags().Changed("writers") {
 					cfg.Writers = []int{1, 256}
 				}
+			}
+			if terminal(a.stderr) {
+				cfg.Progress = func(done, total int, name string) { fmt.Fprintf(a.stderr, "[%d/%d] %s\n", done+1, total, name) }
+				cfg.Row = func(r bench.Row) { fmt.Fprintf(a.stderr, "        %s\n", r.Line()) }
+			}
+			if cmd.Flags().Changed("against") {
+				return a.benchAgainst(cmd, cfg, against, rounds)
+			}
+			if cmd.Flags().Changed("grow") {
+				return a.benchGrow(cmd, cfg, grow)
 			}
 			var err error
 			if cfg.TLS, err = a.clientTLS(); err != nil {
@@ -56,14 +77,56 @@ With --addr, measure a running cluster. The events stay there, in workspace benc
 	flags.StringSliceVar(&cfg.Only, "only", nil, "run only measurements whose names contain one of these `texts`")
 	flags.StringVar(&cfg.ProfileDir, "profile", "", "`directory` for profiles of all processes; also reports the cost of checkpoints")
 	flags.BoolVar(&benchstat, "benchstat", false, "print the format that benchstat reads")
+	flags.StringVar(&against, "against", "", "exonode `binary` to compare this build with")
+	flags.IntVar(&rounds, "rounds", 2, "measurements per cell and build, with --against")
+	flags.Uint64Var(&grow, "grow", 0, "grow a chain to this `number` of events, and measure at every power of ten")
 	return cmd
 }
 
-func (a *app) bench(cmd *cobra.Command, cfg bench.Config, benchstat bool) error {
-	if terminal(a.stderr) {
-		cfg.Progress = func(done, total int, name string) { fmt.Fprintf(a.stderr, "[%d/%d] %s\n", done+1, total, name) }
-		cfg.Row = func(r bench.Row) { fmt.Fprintf(a.stderr, "        %s\n", r.Line()) }
+// checkBenchFlags refuses flags that would have no effect.
+func checkBenchFlags(cmd *cobra.Command) error {
+	set := cmd.Flags().Changed
+	if set("rounds") && !set("against") {
+		return usagef("--rounds needs --against")
 	}
+	for _, mode := range [][]string{
+		{"against", "addr", "profile", "benchstat"},
+		{"grow", "addr", "profile", "benchstat", "against", "only", "writers"},
+	} {
+		if i := slices.IndexFunc(mode[1:], set); i >= 0 && set(mode[0]) {
+			return usagef("--%s and --%s cannot be combined: use only one of them", mode[0], mode[1+i])
+		}
+	}
+	return nil
+}
+
+func (a *app) benchAgainst(cmd *cobra.Command, cfg bench.Config, binary string, rounds int) error {
+	binary, err := exec.LookPath(binary)
+	if err != nil {
+		return misuse(codeUsage, "name the path of another build, such as ./exonode-old", fmt.Errorf("--against: %w", err))
+	}
+	contest, err := bench.Alternate(cmd.Context(), cfg, rounds, bench.System{Name: "this build"}, bench.System{Name: filepath.Base(binary), Binary: binary})
+	switch {
+	case contest == nil:
+		return misuse("", "", err)
+	case len(contest.Heats) == 0:
+		return err
+	}
+	return cmp.Or(err, a.show(contest, func(p *page) { _ = contest.Text(p) }))
+}
+
+func (a *app) benchGrow(cmd *cobra.Command, cfg bench.Config, events uint64) error {
+	growth, err := bench.Grow(cmd.Context(), cfg, events)
+	switch {
+	case growth == nil:
+		return misuse("", "", err)
+	case len(growth.Stages) == 0:
+		return err
+	}
+	return cmp.Or(err, a.show(growth, func(p *page) { _ = growth.Text(p) }))
+}
+
+func (a *app) bench(cmd *cobra.Command, cfg bench.Config, benchstat bool) error {
 	report, err := bench.Run(cmd.Context(), cfg)
 	if report == nil {
 		return misuse("", "", err)

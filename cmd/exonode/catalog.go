@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -67,7 +68,8 @@ func (a *app) kindCommand() *cobra.Command {
 			}
 			for _, k := range kinds {
 				if k.Name == args[0] {
-					return a.show(k, func(p *page) { printKind(p, k) })
+					pattern := patternOf(ctx, c, k.Name)
+					return a.show(k, func(p *page) { printKind(p, k, pattern) })
 				}
 			}
 			return &api.Error{Code: api.UnknownKind, Message: fmt.Sprintf("no kind is called %q", args[0]), Hint: "`exonode catalog list` shows the kinds"}
@@ -75,8 +77,28 @@ func (a *app) kindCommand() *cobra.Command {
 	}
 }
 
-func printKind(p *page, k client.Kind) {
-	p.printf("kind     %s\nfrom     %s\nversion  %d\ngate     %s\n", k.Name, origin(k), k.SchemaVersion, orDash(k.Gate))
+// patternOf returns the pattern that stands in for a kind without a registration of its own, or "".
+func patternOf(ctx context.Context, c *client.Client, kind string) string {
+	family, _, _ := strings.Cut(kind, ".")
+	kinds, _ := c.Kinds(ctx, family+".") // the answer is a courtesy
+	names := namesOf(kinds)
+	for name := range catalog.Covering(kind) {
+		if slices.Contains(names, name) {
+			if name == kind {
+				break
+			}
+			return name
+		}
+	}
+	return ""
+}
+
+func printKind(p *page, k client.Kind, pattern string) {
+	from := origin(k)
+	if pattern != "" {
+		from += ", by the pattern " + pattern
+	}
+	p.printf("kind     %s\nfrom     %s\nversion  %d\ngate     %s\n", k.Name, from, k.SchemaVersion, orDash(k.Gate))
 	if g, ok := catalog.LookupGate(k.Gate); ok {
 		p.printf("         %s; effect %s\n", g.Purpose, orDash(api.FormatEffect(g.Effect)))
 	}
@@ -94,13 +116,33 @@ func namesOf(kinds []client.Kind) (names []string) {
 	return names
 }
 
+// kindIn reports whether names has a kind, or a pattern that covers it.
+func kindIn(kind string, names []string) bool {
+	return slices.ContainsFunc(slices.Collect(catalog.Covering(kind)), func(name string) bool { return slices.Contains(names, name) })
+}
+
+// otherGates returns the kinds under a pattern whose own registrations have another gate.
+func otherGates(ctx context.Context, c *client.Client, pattern string) (names []string) {
+	if !catalog.ValidPattern(pattern) {
+		return nil
+	}
+	kinds, _ := c.Kinds(ctx, strings.TrimSuffix(pattern, "*")) // the note is a courtesy
+	for _, k := range kinds {
+		if k.Gate != kinds[0].Gate { // the pattern sorts first
+			names = append(names, k.Name)
+		}
+	}
+	return names
+}
+
 func (a *app) registerCommand() *cobra.Command {
 	var schema, gate string
 	cmd := &cobra.Command{
 		Use:   "register KIND",
 		Short: "Register an event kind, or a new version of one",
 		Long: `Register a kind of event, or a new version of one. From then on, nodes check the kind's
-payloads against the JSON schema.
+payloads against the JSON schema. A pattern, such as 'order.*', registers all kinds that
+start with "order.". The most specific registration applies.
 
 A new version keeps its gate unless you set --gate. A legislator must approve a change
 of gate, except if the policy has "separation: none".`,
@@ -125,6 +167,9 @@ of gate, except if the policy has "separation: none".`,
 				seq, err := c.RegisterKind(ctx, args[0], gate, text)
 				if err != nil {
 					return err
+				}
+				if names := otherGates(ctx, c, args[0]); names != nil {
+					a.note("warning: the pattern's gate does not apply to kinds with a registration of their own: %s", strings.Join(names, ", "))
 				}
 				return a.catalogChanged("registered", args[0], seq)
 			})

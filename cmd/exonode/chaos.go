@@ -21,6 +21,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/exonode/exonode/chaos"
+	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/internal/plural"
 )
@@ -34,8 +35,10 @@ func (a *app) chaosCommand() *cobra.Command {
 and clocks. This needs neither root nor containers. See docs/CHAOS.md.
 
 "exonode chaos up" starts a lab in the background, which the other commands break, heal
-or show. Nodes are n1, n2, ..., or leader, follower, any, minority, majority or all. A
-new lab empties its directory (--dir), and refuses one with other files.`,
+or show. Without such a lab, they use the running "exonode dev"; if there are several,
+name one with --dir. Nodes are n1, n2, ..., or leader, follower, any, minority, majority
+or all. In faults of links, app stands for the clients of the API. A new lab empties its
+directory (--dir), and refuses one with other files.`,
 		Example: `  exonode chaos up
   exonode chaos partition n1,n2 n3,n4,n5
   exonode chaos heal
@@ -44,7 +47,7 @@ new lab empties its directory (--dir), and refuses one with other files.`,
 	}
 	cmd.PersistentFlags().StringVar(&dir, "dir", defaultLabDir(), "`directory` of the lab")
 	settings(cmd.PersistentFlags())
-	cmd.AddCommand(a.chaosUpCommand(&dir), a.chaosSuperviseCommand(&dir), a.chaosStatusCommand(&dir), a.chaosLeadsCommand(&dir), a.chaosDownCommand(&dir), a.chaosRunCommand(), a.chaosScenariosCommand())
+	cmd.AddCommand(a.chaosUpCommand(&dir), a.chaosSuperviseCommand(&dir), a.chaosStatusCommand(&dir), a.chaosEnvCommand(&dir), a.chaosLeadsCommand(&dir), a.chaosDownCommand(&dir), a.chaosRunCommand(), a.chaosScenariosCommand())
 	for _, verb := range chaos.Verbs() {
 		cmd.AddCommand(a.chaosVerbCommand(verb, &dir))
 	}
@@ -58,13 +61,14 @@ func defaultLabDir() string {
 
 // chaosHelp has the help texts of the fault commands.
 var chaosHelp = map[string]struct{ short, example string }{
-	"partition": {"Cut groups of nodes off from each other", "partition n1,n2 n3,n4,n5"},
+	"partition": {"Cut groups of nodes off from each other", "partition n1,n2 n3,n4,n5\n  exonode chaos partition app n1 --for 5s"},
 	"isolate":   {"Cut nodes off from all others", "isolate leader"},
 	"oneway":    {"Drop what some nodes send to others", "oneway n1 n2"},
 	"slow":      {"Delay links of nodes, or between two groups", "slow n1 100ms 20ms\n  exonode chaos slow n1 n2 100ms"},
 	"drop":      {"Lose packets on links of nodes, or between two groups", "drop n1 10%\n  exonode chaos drop n1 n2,n3 10%"},
 	"reorder":   {"Reorder gossip on links of nodes, or between two groups", "reorder all 30%"},
 	"throttle":  {"Limit the rate of links of nodes, or between two groups", "throttle n1 65536\n  exonode chaos throttle leader n2 65536"},
+	"reset":     {"Reset the application's connections to nodes, until healed", "reset app n1 --for 1s"},
 	"kill":      {"Kill nodes (SIGKILL)", "kill leader"},
 	"pause":     {"Pause nodes (SIGSTOP)", "pause leader"},
 	"disk":      {"Make disks slow, hang or fail", "disk leader hang"},
@@ -77,12 +81,14 @@ var chaosHelp = map[string]struct{ short, example string }{
 	"replace":   {"Add a node, and remove another once the new one votes", "replace n3"},
 	"lose-disk": {"Delete a node's disk, restart it, and wait until it is replaced", "lose-disk n3"},
 	"start":     {"Restart nodes that were killed, paused or crashed", "start n1"},
-	"heal":      {"Undo all faults, and restart dead nodes", "heal"},
+	"heal":      {"Undo all faults or one, and restart dead nodes", "heal\n  exonode chaos heal 2"},
 }
 
 func (a *app) chaosVerbCommand(verb string, dir *string) *cobra.Command {
 	help := chaosHelp[verb]
-	return &cobra.Command{
+	var length time.Duration
+	var cmd *cobra.Command
+	cmd = &cobra.Command{
 		Use:               chaos.Usage(verb),
 		Short:             help.short,
 		Example:           "  exonode chaos " + help.example,
@@ -92,6 +98,9 @@ func (a *app) chaosVerbCommand(verb string, dir *string) *cobra.Command {
 			words := []string{verb}
 			for _, arg := range args {
 				words = append(words, strings.TrimPrefix(arg, offsetMark))
+			}
+			if cmd.Flags().Changed("for") {
+				words = append(words, "for", length.String())
 			}
 			action, err := chaos.ParseAction(words...)
 			if err != nil {
@@ -104,6 +113,10 @@ func (a *app) chaosVerbCommand(verb string, dir *string) *cobra.Command {
 			return a.say(map[string]string{"done": text}, "%s\n", text)
 		}),
 	}
+	if chaos.Lasts(verb) {
+		cmd.Flags().DurationVar(&length, "for", 0, "heal the fault after this time")
+	}
+	return cmd
 }
 
 // offsetMark marks arguments that start with a dash but aren't flags. No argument of a process
@@ -146,10 +159,11 @@ func wantsValue(cmd *cobra.Command, arg string) bool {
 // completeLab completes the names of the lab's nodes.
 func (a *app) completeLab(dir *string) func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 	return func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-		names := []string{chaos.Leader, chaos.Follower, chaos.Any, chaos.Minority, chaos.Majority, chaos.All}
+		names := []string{chaos.Leader, chaos.Follower, chaos.Any, chaos.Minority, chaos.Majority, chaos.All, chaos.App}
 		ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
 		defer cancel()
-		if s, err := chaos.Attach(*dir).Status(ctx); err == nil {
+		found, _ := findLab(cmd, *dir) // without a lab, there are no further names
+		if s, err := chaos.Attach(found).Status(ctx); err == nil {
 			for _, n := range s.Nodes {
 				names = append(names, n.Name)
 			}
@@ -158,16 +172,54 @@ func (a *app) completeLab(dir *string) func(*cobra.Command, []string, string) ([
 	}
 }
 
-// onLab runs a command with the lab in a directory, within --timeout. It adds hints to errors, such as
+// devLabs returns the directories of the user's running `exonode dev` clusters.
+func devLabs() []string {
+	return slices.DeleteFunc(lab.Announced(), func(dir string) bool { return !chaos.Attach(dir).Running() })
+}
+
+// impliedLabs returns the labs that a command without --dir may mean: that of `chaos up` if it runs,
+// and otherwise those of `dev`.
+func impliedLabs() []string {
+	if dirs := devLabs(); len(dirs) > 0 && !lab.Claimed(defaultLabDir()) {
+		return dirs
+	}
+	return []string{defaultLabDir()}
+}
+
+// findLab returns the directory of the lab that a command means. dir is the value of --dir.
+func findLab(cmd *cobra.Command, dir string) (string, error) {
+	if cmd.Flag("dir").Changed {
+		return dir, nil
+	}
+	dirs := impliedLabs()
+	var choices []string
+	for _, d := range dirs {
+		choices = append(choices, quoted([]string{"--dir", d}))
+	}
+	hint := "name one with " + strings.Join(choices, " or ")
+	switch {
+	case len(dirs) > 1:
+		return dir, misuse(codeUsage, hint, fmt.Errorf("%d clusters of `exonode dev` are running", len(dirs)))
+	case cmd.Name() == "down" && dirs[0] != dir: // stopping it may delete its data
+		return dir, misuse(codeUsage, "press Ctrl-C in its terminal, or add "+choices[0], errors.New("only a cluster of `exonode dev` is running"))
+	}
+	return dirs[0], nil
+}
+
+// onLab runs a command with the lab that it means, within --timeout. It adds hints to errors, such as
 // that no lab is running.
 func (a *app) onLab(dir *string, do func(ctx context.Context, r *chaos.Remote, args []string) error) runFunc {
 	return func(cmd *cobra.Command, args []string) error {
 		ctx, cancel := a.request(cmd)
 		defer cancel()
-		err := do(ctx, chaos.Attach(*dir), args)
+		found, err := findLab(cmd, *dir)
+		if err != nil {
+			return err
+		}
+		err = do(ctx, chaos.Attach(found), args)
 		switch {
 		case errors.Is(err, chaos.ErrNoLab):
-			return fmt.Errorf("%w\n  start one with `%s up`", err, labCommand(*dir))
+			return fmt.Errorf("%w\n  start one with `%s`", err, upCommand(found))
 		case errors.Is(err, chaos.ErrAction):
 			return usagef("%w", err)
 		case errors.Is(err, context.DeadlineExceeded):
@@ -179,6 +231,7 @@ func (a *app) onLab(dir *string, do func(ctx context.Context, r *chaos.Remote, a
 
 func (a *app) chaosUpCommand(dir *string) *cobra.Command {
 	var nodes int
+	var shared labFlags
 	cmd := &cobra.Command{
 		Use:   "up",
 		Short: "Start a lab in the background",
@@ -187,18 +240,23 @@ func (a *app) chaosUpCommand(dir *string) *cobra.Command {
 			if nodes < 1 || nodes > lab.MaxNodes {
 				return usagef("--nodes is %d: want 1 to %d", nodes, lab.MaxNodes)
 			}
-			return a.chaosUp(cmd.Context(), *dir, nodes)
+			return a.chaosUp(cmd.Context(), *dir, nodes, &shared)
 		},
 	}
 	cmd.Flags().IntVarP(&nodes, "nodes", "n", 5, "number of nodes")
 	settings(cmd.Flags())
+	shared.register(cmd.Flags())
 	return cmd
 }
 
 // labReady is the supervisor's message once all nodes serve.
 const labReady = "ready"
 
-func (a *app) chaosUp(ctx context.Context, dir string, nodes int) error {
+func (a *app) chaosUp(ctx context.Context, dir string, nodes int, shared *labFlags) error {
+	cfg := lab.Config{Nodes: nodes}
+	if _, err := a.configureLab(&cfg, shared); err != nil { // before the last lab is deleted
+		return err
+	}
 	if err := chaos.Reachable(dir); err != nil {
 		return misuse("", "use a shorter path with --dir", err)
 	}
@@ -218,7 +276,8 @@ func (a *app) chaosUp(ctx context.Context, dir string, nodes int) error {
 	defer log.Close()
 	fmt.Fprintf(a.stderr, "starting %s in %s\n", plural.Of(nodes, "node"), dir)
 	supervisor := exec.Command(binary, "chaos", "supervise", "--dir", dir, "--nodes", strconv.Itoa(nodes), "--output", "json")
-	supervisor.Stderr = log
+	supervisor.Args = append(supervisor.Args, shared.supervisorArgs()...)
+	supervisor.Stdin, supervisor.Stderr = bytes.NewReader(cfg.Policy), log
 	lab.Detach(supervisor)
 	out, err := supervisor.StdoutPipe()
 	if err != nil {
@@ -244,23 +303,41 @@ func (a *app) chaosUp(ctx context.Context, dir string, nodes int) error {
 	if err := a.printLabStatus(s); err != nil {
 		return err
 	}
+	console, err := consoleURL(s.Access, s.Nodes[0].API)
+	if err != nil {
+		return err
+	}
 	if a.output == "text" {
+		if cfg.Principals {
+			fmt.Fprintf(a.stdout, "\nThe principals' tokens and keys are in %s.\n", filepath.Join(dir, "credentials"))
+		}
 		fmt.Fprintf(a.stdout, `
+The console is at %[2]s
+
+  eval "$(%[1]s env)"      connect this shell to the cluster
   %[1]s isolate leader     cut off the leader; for other faults, see exonode chaos --help
   %[1]s status             show the cluster
   %[1]s heal               repair all links and nodes
   %[1]s down               stop the cluster
-`, labCommand(dir))
+`, labCommand(dir), console)
 	}
 	return nil
 }
 
 // labCommand returns the command for the lab in a directory.
 func labCommand(dir string) string {
-	if dir == defaultLabDir() {
+	if dirs := impliedLabs(); len(dirs) == 1 && lab.Link(dirs[0]) == lab.Link(dir) {
 		return "exonode chaos"
 	}
 	return "exonode chaos --dir " + quoted([]string{dir})
+}
+
+// upCommand returns the command that starts a lab in a directory.
+func upCommand(dir string) string {
+	if dir == defaultLabDir() {
+		return "exonode chaos up"
+	}
+	return "exonode chaos --dir " + quoted([]string{dir}) + " up"
 }
 
 // notStarted returns the error at the end of a supervisor's log, or else its exit status with the
@@ -278,21 +355,30 @@ func notStarted(ended error, log []byte) error {
 
 func (a *app) chaosSuperviseCommand(dir *string) *cobra.Command {
 	var nodes int
+	var shared labFlags
 	cmd := &cobra.Command{
 		Use:    "supervise",
 		Short:  "Run a lab in the foreground",
 		Hidden: true, // `chaos up` starts it
 		Args:   cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			l, err := lab.New(cmd.Context(), lab.Config{Nodes: nodes, Dir: *dir, Chaos: true})
+			cfg := lab.Config{Nodes: nodes, Dir: *dir}
+			if _, err := a.configureLab(&cfg, &shared); err != nil {
+				return err
+			}
+			l, err := newLab(cmd.Context(), cfg)
 			if err != nil {
 				return err
 			}
-			return chaos.Supervise(cmd.Context(), l, func() { fmt.Fprint(a.stdout, labReady) })
+			return chaos.Supervise(cmd.Context(), l, chaos.Hooks{Command: labCommand, Ready: func() error {
+				_, err := fmt.Fprint(a.stdout, labReady)
+				return err
+			}})
 		},
 	}
 	cmd.Flags().IntVarP(&nodes, "nodes", "n", 5, "number of nodes")
 	settings(cmd.Flags())
+	shared.register(cmd.Flags())
 	return cmd
 }
 
@@ -302,10 +388,15 @@ func (a *app) chaosDownCommand(dir *string) *cobra.Command {
 		Short: "Stop the lab, and keep its directory",
 		Args:  cobra.NoArgs,
 		RunE: a.onLab(dir, func(ctx context.Context, r *chaos.Remote, _ []string) error {
+			claimed := lab.Claimed(*dir) // that of `dev` isn't
 			if err := r.Down(ctx); err != nil {
 				return err
 			}
-			fmt.Fprintf(a.stderr, "the lab is down; %s has its logs and data until the next `%s up`\n", *dir, labCommand(*dir))
+			if !claimed {
+				fmt.Fprintln(a.stderr, "the cluster is down")
+				return nil
+			}
+			fmt.Fprintf(a.stderr, "the lab is down; %s has its logs and data until the next `%s`\n", *dir, upCommand(*dir))
 			return nil
 		}),
 	}
@@ -351,6 +442,8 @@ func (a *app) printLabStatus(s chaos.LabStatus) error {
 		for i, n := range s.Sample.Nodes {
 			state, leader, term, size, applied := "down", "-", "-", "-", "-"
 			switch {
+			case slices.Contains(s.Gone, n.Name):
+				state = "gone"
 			case n.Leads:
 				state = "leads"
 			case n.Answered && n.Leader != "":
@@ -361,19 +454,25 @@ func (a *app) printLabStatus(s chaos.LabStatus) error {
 				state = "no answer"
 			case n.Paused:
 				state = "paused"
-			case slices.Contains(s.Gone, n.Name):
-				state = "gone"
 			}
 			if n.Answered {
 				leader, term = orDash(n.Leader), strconv.FormatUint(n.Term, 10)
 				size, applied = strconv.FormatUint(n.Size, 10), strconv.FormatUint(n.Applied, 10)
 			}
 
-			lines = append(lines, []string{n.Name, state, leader, term, size, applied, "http://" + s.Nodes[i].API})
+			lines = append(lines, []string{n.Name, state, leader, term, size, applied, s.URL(s.Nodes[i].API)})
 		}
 		p.table(lines)
 		printLinks(p, s)
-		if wrong := slices.Concat(s.Active, s.Ailing); len(wrong) > 0 {
+		var wrong []string
+		for _, f := range s.Faults {
+			line := fmt.Sprintf("%s (fault %d", f.Text, f.ID)
+			if !f.Until.IsZero() {
+				line += fmt.Sprintf(", heals in %v", max(time.Until(f.Until).Round(time.Second), time.Second))
+			}
+			wrong = append(wrong, line+")")
+		}
+		if wrong = append(wrong, s.Ailing...); len(wrong) > 0 {
 			p.printf("\nWrong:\n  %s\n", strings.Join(wrong, "\n  "))
 		} else {
 			p.printf("\nNothing is wrong.\n")
@@ -383,14 +482,18 @@ func (a *app) printLabStatus(s chaos.LabStatus) error {
 
 // printLinks draws which nodes receive whose messages. Rows are senders, and columns are receivers.
 func printLinks(p *page, s chaos.LabStatus) {
+	ends := s.Sample.Nodes
+	if slices.ContainsFunc(s.Faults, func(f chaos.LabFault) bool { return slices.Contains(f.Nodes, chaos.App) }) {
+		ends = append(slices.Clone(ends), history.NodeSample{Name: chaos.App, Up: true})
+	}
 	p.printf("\nfrom \\ to")
-	for _, n := range s.Sample.Nodes {
+	for _, n := range ends {
 		p.printf(" %3s", n.Name)
 	}
 	p.printf("\n")
-	for _, from := range s.Sample.Nodes {
+	for _, from := range ends {
 		p.printf("%9s", from.Name)
-		for _, to := range s.Sample.Nodes {
+		for _, to := range ends {
 			mark := "·"
 			switch {
 			case from.Name == to.Name:

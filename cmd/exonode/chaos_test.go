@@ -70,6 +70,7 @@ func TestFlagsAmongWords(t *testing.T) {
 		{"chaos clock --dir DIR n1 -1h30m -o json", "clock n1 -1h30m0s"},
 		{"-o json chaos clock n1 -.5s --dir DIR", "clock n1 -500ms"},
 		{"chaos clock --dir DIR -- n1 -5s", "clock n1 -5s"},
+		{"chaos clock n1 --for 90s -5s --dir DIR", "clock n1 -5s for 1m30s"},
 		{"chaos clock n1 5s --dir=DIR", "clock n1 5s"},
 	} {
 		status, out, errs := typed(t, strings.Fields(strings.ReplaceAll(test.words, "DIR", dir))...)
@@ -119,6 +120,9 @@ func TestChaosRefuses(t *testing.T) {
 		"up --nodes 16 --dir " + dir + "/lab":     "--nodes is 16",
 		"up --dir " + dir:                         "is not a chaos lab's, and is left alone (foreign_data)",
 		"up --dir lab/" + strings.Repeat("x", 91): "use a shorter path with --dir",
+		"up --port 65535 --dir " + dir + "/lab":   "--port is 65535",
+		"up --policy none --dir " + dir + "/lab":  "none",
+		"kill n1 --for 0s --dir " + dir + "/lab":  "not a duration above 0",
 		"throttle n1 0 --dir " + dir + "/lab":     "want at least 1",
 		"isolate all --dir " + dir + "/lab":       "there are no others",
 	} {

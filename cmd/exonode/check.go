@@ -57,7 +57,8 @@ func (a *app) checkCommand() *cobra.Command {
 		Long: `Check the settings, certificate, ports, data directory, disk space and speed, seeds, their
 versions, and the clock. Pass the flags and settings of "exonode serve", and run it as the
 same user. Each problem comes with a remedy. Nothing is changed: the disk is timed with a
-temporary file. Nodes that only --mdns finds, and firewalls for gossip, are not checked.
+temporary file. Nodes that only --mdns finds, and firewalls for gossip, are not checked;
+a running node warns if gossip fails. To check the stores, run "exonode verify --data".
 
 The exit status is 0 if all checks pass, 4 if there are only warnings, and 1 if the node
 would not start or not work.`,
@@ -113,8 +114,8 @@ func (f *serveFlags) preflight(ctx context.Context, a *app, exposed []string) (f
 		cfg.Cluster.Secret = data.Secret
 		found = append(found, risky("secrets", "replace it with the file that `exonode cluster rotate-secret` wrote", "%s has a retired secret", f.cluster))
 	}
-	seeds := askSeeds(ctx, cfg.Cluster, f.seeds)
-	found = append(found, judgeSeeds(seeds, cfg.Discovery, data.Used)...)
+	seeds := askSeeds(ctx, cfg.Cluster, data.Identity, f.seeds)
+	found = append(found, judgeSeeds(seeds, cfg.Discovery, data.Used || err != nil)...)
 	found = append(found, judgeVersions(seeds, cfg.Version))
 	return append(found, judgeClock(seeds, time.Now(), cfg.Cluster.Genesis.Created, data.Applied))
 }

@@ -28,8 +28,8 @@ type seedAnswer struct {
 // seedPatience is how long a seed's name may take to resolve, and its nodes to respond.
 const seedPatience = 5 * time.Second
 
-// askSeeds asks the nodes at all addresses of the seeds.
-func askSeeds(ctx context.Context, cluster *node.ClusterFile, seeds []string) []seedAnswer {
+// askSeeds asks the nodes at all addresses of the seeds. self may be nil.
+func askSeeds(ctx context.Context, cluster *node.ClusterFile, self *transport.Identity, seeds []string) []seedAnswer {
 	ctx, cancel := context.WithTimeout(ctx, seedPatience)
 	defer cancel()
 	answers := make([][]seedAnswer, len(seeds))
@@ -44,7 +44,7 @@ func askSeeds(ctx context.Context, cluster *node.ClusterFile, seeds []string) []
 			answers[i] = make([]seedAnswer, len(addrs))
 			for k, addr := range addrs {
 				wg.Go(func() {
-					about, err := node.AskSeed(ctx, cluster, addr)
+					about, err := node.AskSeed(ctx, cluster, self, addr)
 					answers[i][k] = seedAnswer{addr, about, err}
 				})
 			}
@@ -69,21 +69,27 @@ func resolveSeed(ctx context.Context, text string) (addrs []string, err error) {
 // judgeSeeds checks that the node can find its cluster. used says whether it was a member before.
 func judgeSeeds(seeds []seedAnswer, d node.Discovery, used bool) (found []finding) {
 	const check = "peers"
-	reached := false
+	answered := false // if a seed refuses the node, that is the problem to report
 	for _, s := range seeds {
 		switch {
 		case s.err == nil:
-			reached = true
 			found = append(found, fine(check, "%s (%s) belongs to this cluster", s.addr, s.Name))
 		case errors.Is(s.err, membership.ErrWrongSecret), errors.Is(s.err, membership.ErrForeignCluster):
 			found = append(found, broken(check, "use the same cluster file as that node, or correct --seeds", "%s: %s", s.addr, seedProblem(s.err)))
+		case errors.Is(s.err, membership.ErrRemoved):
+			found = append(found, broken(check, "move the data directory away, and join as a new node", "%s: this node was removed from the cluster", s.addr))
+		case errors.Is(s.err, transport.ErrRetiredKey):
+			found = append(found, broken(check, "use the node's current data directory, or move this one away and join as a new node",
+				"%s: the data directory is a copy from before a rotation of the node's keys", s.addr))
 		case errors.Is(s.err, transport.ErrVersion): // see judgeVersions
 		default:
 			found = append(found, risky(check, "unless that node is this one or has yet to start, check its address and the firewalls", "%s: %s", s.addr, seedProblem(s.err)))
+			continue
 		}
+		answered = true
 	}
 	switch {
-	case !reached && !used && !d.MDNS && d.Expect == 0:
+	case !answered && !used && !d.MDNS && d.Expect == 0:
 		found = append(found, broken(check, "set --seeds to running nodes, or --bootstrap-expect to form a new cluster", "the node is new and has no cluster to join"))
 	case len(seeds) == 0 && !used && !d.MDNS && d.Expect > 1:
 		found = append(found, risky(check, "set --seeds or --mdns", "the node knows no others, and waits until they contact it"))

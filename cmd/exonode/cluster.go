@@ -21,7 +21,7 @@ import (
 
 func (a *app) clusterCommand() *cobra.Command {
 	return group("cluster", "Manage cluster members and leadership",
-		a.membersCommand(), a.joinCommand(), a.leaveCommand(), a.removeCommand(), a.transferCommand(), a.rotateCommand(), a.rotateSecretCommand(), a.logLevelCommand(), a.recoverCommand())
+		a.membersCommand(), a.joinCommand(), a.leaveCommand(), a.removeCommand(), a.transferCommand(), a.rotateCommand(), a.rotateNodeKeyCommand(), a.rotateSecretCommand(), a.logLevelCommand(), a.recoverCommand())
 }
 
 func (a *app) membersCommand() *cobra.Command {
@@ -284,13 +284,7 @@ func (a *app) transferCommand() *cobra.Command {
 			if id == to {
 				return &api.Error{Code: api.Precondition, Message: "node " + to + " is already the leader"}
 			}
-			// Only the leader can transfer leadership.
-			leader, _, err := a.reach(ctx, c, id)
-			if err != nil {
-				return err
-			}
-			defer leader.Close()
-			if err := leader.Transfer(ctx, to); err != nil {
+			if err := c.Transfer(ctx, to); err != nil {
 				return err
 			}
 			return a.changed("handed over to", to)
@@ -318,16 +312,7 @@ whose disk others may read. Then give the new key to outside witnesses. Verifier
 their policies with "exonode trust follow", or get new ones.`,
 		Args: noArgs,
 		RunE: a.online(func(ctx context.Context, c *client.Client, _ []string) error {
-			id, err := leaderOf(ctx, c)
-			if err != nil {
-				return err
-			}
-			leader, _, err := a.reach(ctx, c, id)
-			if err != nil {
-				return err
-			}
-			defer leader.Close()
-			key, err := leader.RotateLogKey(ctx)
+			key, err := c.RotateLogKey(ctx)
 			if err != nil {
 				return err
 			}

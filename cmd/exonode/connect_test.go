@@ -110,8 +110,6 @@ func TestNamedNode(t *testing.T) {
 	for _, args := range [][]string{
 		{"cluster", "leave", "there", "--yes"},
 		{"cluster", "leave", "nthere", "--yes"},
-		{"cluster", "transfer"},
-		{"cluster", "rotate-log-key"},
 		{"verify", "--node", "there"},
 		{"export", "--node", "there", "--out", t.TempDir() + "/x"},
 	} {

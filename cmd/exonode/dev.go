@@ -3,17 +3,21 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/exonode/exonode/chaos"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/node"
 )
 
 // devBasePort is the peer port of the first node of `dev`. The port of its API is two higher.
@@ -22,20 +26,19 @@ const devBasePort = 7480
 // devAPI is the default of --addr: the API of the first node, if its port is free.
 const devAPI = "127.0.0.1:7482"
 
-// devRestart is the interval for restarting nodes that have ended.
-const devRestart = time.Second
-
 func (a *app) devCommand() *cobra.Command {
 	var nodes int
-	var dir, environment, policyPath string
+	var dir, environment, hooks string
+	var shared labFlags
 	var hook webhookFlags
+	var forward forwardFlag
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a local cluster for development",
 		Long: `Run a cluster of node processes on this machine until you press Ctrl-C. By default, its
 directory is temporary, and deleted at the end. With --data, the next run continues the
-same cluster. A node that ends is started again. To break a cluster, use "exonode chaos
-up" instead.
+same cluster. A node that ends is started again. To break the cluster, use "exonode chaos"
+in another terminal.
 
 With --policy, every team member gets a token and a key. A cluster in --data keeps its
 policy, so dev refuses a file that differs from it.
@@ -43,22 +46,34 @@ policy, so dev refuses a file that differs from it.
 All other commands connect to the first node by default. If its usual port is taken, set
 EXONODE_ADDR as shown at the start: otherwise, commands reach the other program.`,
 		Example: `  exonode dev --policy policy.yaml
-  exonode dev --nodes 5 --data ./cluster`,
+  exonode dev --nodes 5 --data ./cluster
+  exonode dev --principals --tls --port 9000`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("addr") {
-				return usagef("--addr is for running clusters: dev takes free ports, and prints them")
+				return usagef("--addr is for running clusters: to choose the ports of dev, use --port")
 			}
 			if nodes < 1 {
 				return usagef("--nodes is %d: want at least 1", nodes)
 			}
 			cfg := lab.Config{Nodes: nodes, Dir: dir, Environment: environment, BasePort: devBasePort, Principals: true}
-			wanted, err := a.devPolicy(&cfg, policyPath)
+			wanted, err := a.configureLab(&cfg, &shared)
 			if err != nil {
 				return err
 			}
 			if cfg.Args, err = hook.args(); err != nil {
 				return err
+			}
+			more, err := forward.args()
+			if err != nil {
+				return err
+			}
+			cfg.Args = append(cfg.Args, more...)
+			if hooks != "" {
+				if _, _, err := readHooks(hooks, cfg.Tokens); err != nil {
+					return err
+				}
+				cfg.Args = append(cfg.Args, "--hooks", hooks)
 			}
 			if dir != "" { // it may belong to a chaos lab
 				kept, err := lab.Keep(dir)
@@ -66,7 +81,7 @@ EXONODE_ADDR as shown at the start: otherwise, commands reach the other program.
 					return misuse("", "", err)
 				}
 				defer kept.Close()
-				if lab.Exists(dir) && (cmd.Flags().Changed("nodes") || cmd.Flags().Changed("environment")) {
+				if lab.Exists(dir) && contradictsLab(cmd, cfg) {
 					return misuse(codeUsage, "omit --nodes and --environment, or use another directory",
 						fmt.Errorf("%s already has a cluster, which keeps its nodes and its policy", dir))
 				}
@@ -79,9 +94,10 @@ EXONODE_ADDR as shown at the start: otherwise, commands reach the other program.
 	flags.StringVar(&dir, "data", "", "`directory` that keeps the cluster (default: a temporary one)")
 	flags.StringVar(&environment, "environment", "development", "built-in policy: production, staging or development")
 	hook.register(flags)
+	forward.register(flags)
+	hooksFlag(flags, &hooks)
 	settings(flags)
-	// This is no setting: EXONODE_POLICY may be meant for init or verify.
-	flags.StringVar(&policyPath, "policy", "", "policy `file` (YAML) instead of a built-in policy")
+	shared.register(flags)
 	exclusive(cmd, "environment", "policy")
 	// This replaces the shared flag, which the environment may set for other commands.
 	flags.StringSlice("addr", nil, "")
@@ -89,54 +105,62 @@ EXONODE_ADDR as shown at the start: otherwise, commands reach the other program.
 	return cmd
 }
 
+// contradictsLab reports whether --nodes or --environment differ from those that created the cluster in cfg.Dir.
+func contradictsLab(cmd *cobra.Command, cfg lab.Config) bool {
+	if cmd.Flags().Changed("nodes") && cfg.Nodes != lab.Founders(cfg.Dir) {
+		return true
+	}
+	if !cmd.Flags().Changed("environment") {
+		return false
+	}
+	cluster, err := node.LoadClusterFile(filepath.Join(cfg.Dir, "cluster.json"))
+	return err != nil || cluster.Genesis.Environment != cfg.Environment
+}
+
 // dev runs a cluster until ctx ends. wanted is the policy that it must have, or nil for any.
-func (a *app) dev(ctx context.Context, cfg lab.Config, wanted *gates.Policy) (err error) {
-	l, err := lab.New(ctx, cfg)
+func (a *app) dev(ctx context.Context, cfg lab.Config, wanted *gates.Policy) error {
+	l, err := newLab(ctx, cfg)
 	if err != nil {
 		return err
 	}
-	defer func() {
-		fmt.Fprintln(a.stderr, "stopping the cluster")
-		err = cmp.Or(err, l.Close())
-	}()
 	fmt.Fprintf(a.stderr, "starting %s in %s\n", plural.Of(len(l.Nodes()), "node"), l.Dir())
-	start := time.Now()
-	if err := l.StartAll(ctx); err != nil {
-		if ctx.Err() != nil {
-			return nil
-		}
-		return err
+	if withdraw, err := lab.Announce(l.Dir()); err != nil {
+		a.note("`exonode chaos` needs --dir for this cluster: %v", err)
+	} else {
+		defer withdraw()
 	}
-	policy, err := a.labPolicy(ctx, l, wanted)
-	if err != nil {
-		return err
-	}
-	if err := a.printLab(l, policy, time.Since(start)); err != nil {
-		return err
-	}
-	if api := l.Nodes()[0].API; api != devAPI {
-		a.note("\nThis cluster does not use the usual ports. Set EXONODE_ADDR as shown above: otherwise, commands go to %s.", devAPI)
-	}
-	tick := time.NewTicker(devRestart)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case e := <-l.Ended():
-			a.explainEnd(l, e)
-		case <-tick.C:
-			for _, n := range l.Nodes() {
-				// A node without usable data waits until its directory is moved away.
-				if l.Running(n.Name) || (l.Damaged(n.Name) || l.Removed(n.Name)) && exists(l.DataDir(n.Name)) {
-					continue
-				}
-				if err := l.Start(n.Name); err != nil {
-					return err
-				}
+	start, served := time.Now(), false
+	err = chaos.Supervise(ctx, l, chaos.Hooks{
+		Command: labCommand,
+		Ended:   func(e lab.Ended) { a.explainEnd(l, e) },
+		Deaf:    func(err error) { a.note("`exonode chaos` can't reach this cluster: %v", err) },
+		Ready: func() error {
+			policy, err := a.labPolicy(ctx, l, wanted)
+			if err != nil {
+				return err
 			}
-		}
+			served = true
+			err = a.printLab(l, policy, time.Since(start))
+			if api := l.Nodes()[0].API; api != devAPI && cfg.Port == 0 {
+				a.note("\nThis cluster does not use the usual ports. Set EXONODE_ADDR as shown above: otherwise, commands go to %s.", devAPI)
+			}
+			return err
+		},
+	})
+	fmt.Fprintln(a.stderr, "stopped the cluster")
+	if !served && ctx.Err() != nil {
+		return nil
 	}
+	return err
+}
+
+// newLab is lab.New with a hint for a port that is taken.
+func newLab(ctx context.Context, cfg lab.Config) (*lab.Lab, error) {
+	l, err := lab.New(ctx, cfg)
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return nil, misuse(codeAddressInUse, "stop the program that uses the port, or choose another one with --port", err)
+	}
+	return l, err
 }
 
 // explainEnd tells the user why a node ended, and how to replace it if a restart doesn't help.
@@ -178,12 +202,24 @@ func (a *app) printLab(l *lab.Lab, policy *gates.Policy, took time.Duration) err
 	}
 	var rows []row
 	for _, n := range l.Nodes() {
+		n.Chaos = "" // only the supervisor uses it
 		rows = append(rows, row{n, l.DataDir(n.Name), l.LogFile(n.Name)})
 	}
+	var addrs []string
+	for _, n := range l.Nodes() {
+		if !l.Removed(n.Name) {
+			addrs = append(addrs, n.API)
+		}
+	}
+	console, err := consoleURL(l.Access(), cmp.Or(addrs...))
+	if err != nil {
+		return err
+	}
+	connect, _ := exports(labEnv(l.Access(), addrs))
 	return a.show(rows, func(p *page) {
 		lines := [][]string{{"NODE", "API", "PEERS", "LOG"}}
 		for _, r := range rows {
-			lines = append(lines, []string{r.Name, "http://" + r.API, r.Peer, r.Log})
+			lines = append(lines, []string{r.Name, l.Access().URL(r.API), r.Peer, r.Log})
 		}
 		p.table(lines)
 		people := policy != nil && needsPeople(policy)
@@ -191,11 +227,11 @@ func (a *app) printLab(l *lab.Lab, policy *gates.Policy, took time.Duration) err
 			printLabPeople(p, l, policy)
 		} else if exists(l.Credentials()) { // clusters of older versions have none
 			p.printf(`
-Without a token, you act as the operator. The principals for the other roles have tokens
+%[2]s The principals for the other roles have tokens
 and keys, too. For example, to approve request 42 as the approver:
 
   exonode request approve 42 --token-file %[1]s.token --key-file %[1]s.key
-`, filepath.Join(l.Credentials(), "approver"))
+`, filepath.Join(l.Credentials(), "approver"), whoActs(l))
 		}
 		then := "deleted"
 		if l.Kept() {
@@ -203,20 +239,22 @@ and keys, too. For example, to approve request 42 as the approver:
 		}
 		p.printf(`
 The cluster is ready after %v. When it stops, its directory is %s.
+Its console is at %s
 In another terminal, run:
 
-  export EXONODE_ADDR=%s
+  %s
   exonode status
-`, took.Round(10*time.Millisecond), then, strings.Join(l.Addrs(), ","))
+`, took.Round(10*time.Millisecond), then, console, strings.Join(connect, "\n  "))
 		if people {
 			printNextSteps(p, policy, l.Credentials(), labFounders(l, policy))
 			p.printf("\nCtrl-C stops the cluster.\n")
 		} else {
 			p.printf(`  exonode submit --kind artifact.store --source me --data '{"hash":"abc","size":3,"content_type":"text/plain"}'
   exonode tail
+  %s isolate leader --for 5s
 
 Ctrl-C stops it.
-`)
+`, labCommand(l.Dir()))
 		}
 	})
 }

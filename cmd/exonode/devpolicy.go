@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/gates/policyfile"
 )
 
-// devPolicy reads the policy file of `exonode dev` into cfg. It returns nil if path is "".
+// devPolicy reads the policy file of a lab into cfg. It returns nil if path is "".
 func (a *app) devPolicy(cfg *lab.Config, path string) (*gates.Policy, error) {
 	if path == "" {
 		return nil, nil
@@ -34,7 +34,7 @@ func (a *app) devPolicy(cfg *lab.Config, path string) (*gates.Policy, error) {
 func (a *app) labPolicy(ctx context.Context, l *lab.Lab, wanted *gates.Policy) (*gates.Policy, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
-	c, err := client.New(client.Config{Addresses: l.Addrs()}) // the user's token may be for another cluster
+	c, err := client.New(l.OwnConfig()) // the user's token may be for another cluster
 	if err != nil {
 		return nil, err
 	}
@@ -67,5 +67,13 @@ func printLabPeople(p *page, l *lab.Lab, policy *gates.Policy) {
 	}
 	p.printf("\n")
 	p.table(rows)
-	p.printf("\nEach has the files NAME.token and NAME.key in %s.\nWithout a token, you act as the operator.\n", l.Credentials())
+	p.printf("\nEach has the files NAME.token and NAME.key in %s.\n%s\n", l.Credentials(), whoActs(l))
+}
+
+// whoActs says who the user is in a lab with principals.
+func whoActs(l *lab.Lab) string {
+	if l.Access().TokenFile != "" {
+		return "Every request needs a token."
+	}
+	return "Without a token, you act as the operator."
 }

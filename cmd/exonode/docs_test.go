@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,6 +21,9 @@ var (
 	documentedFile    = regexp.MustCompile(`exonode submit [^\n]*--file \S+ --kind (\S+)`)
 )
 
+// readersKinds are the examples of kinds that readers register themselves.
+var readersKinds = []string{"refund.issue", "order.placed", "app.log", "app.request", "host.log", "host.syslog"}
+
 // TestDocumentedEvents: the catalog takes the events that the documentation shows.
 func TestDocumentedEvents(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join("..", "..", "docs", "*.md"))
@@ -31,8 +35,8 @@ func TestDocumentedEvents(t *testing.T) {
 	check := func(file, kind, payload string) {
 		t.Helper()
 		found++
-		if kind == "refund.issue" {
-			return // the example of a kind of the reader's own, which a cluster takes without a schema
+		if slices.Contains(readersKinds, kind) {
+			return
 		}
 		k, ok := catalog.Lookup(kind)
 		if !ok {

@@ -4,11 +4,9 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/client"
@@ -22,76 +20,6 @@ func viewOf(e *client.Entry) (view.Entry, error) {
 		return view.Entry{}, fmt.Errorf("entry %d: %w", e.Sequence, err)
 	}
 	return view.New(&decoded), nil
-}
-
-// entryPrinter prints entries one by one, each as a table row or as a line of JSON.
-type entryPrinter struct {
-	a       *app
-	printed uint64
-}
-
-// columns are the fixed widths of a row, because entries are printed as they arrive. Longer cells are cut.
-// The id comes last and is never cut, since people copy it.
-var columns = []int{9, 24, 10, 26, 10, 20, 24, 16, 24}
-
-func row(cells ...string) string {
-	var b strings.Builder
-	for i, c := range cells {
-		if i == len(columns) {
-			return b.String() + visible(c) + "\n"
-		}
-		text := []rune(visible(c))
-		if w := columns[i]; len(text) > w {
-			text = append(text[:w-1], '…')
-		}
-		b.WriteString(string(text))
-		b.WriteString(strings.Repeat(" ", columns[i]-len(text)+1))
-	}
-	return b.String()
-}
-
-func (p *entryPrinter) print(e *client.Entry) error {
-	v, err := viewOf(e)
-	if err != nil {
-		return err
-	}
-	p.printed++
-	if p.a.output == "json" {
-		return p.a.emitLine(v)
-	}
-	if p.printed == 1 {
-		if _, err := io.WriteString(p.a.stdout, row("SEQUENCE", "TIME", "WORKSPACE", "KIND", "VERDICT", "SUBJECT", "SOURCE", "PRINCIPAL", "OCCURRED", "ID")); err != nil {
-			return err
-		}
-	}
-	verdict := "-"
-	if v.Verdict != nil {
-		verdict = v.Verdict.Decision
-	}
-	subject := orDash(v.Subject)
-	if v.Payload.Redacted {
-		subject = "[redacted] " + subject
-	}
-	_, err = io.WriteString(p.a.stdout, row(fmt.Sprint(v.Sequence), milliseconds(v.Time), v.Workspace, v.Kind, verdict, subject, v.Source, orDash(v.Principal), occurred(&v), v.ID))
-	return err
-}
-
-// occurred returns an event's own time, or "-" if that is within a minute of when the event was sealed.
-func occurred(v *view.Entry) string {
-	sealed, err := time.Parse(time.RFC3339, v.Time)
-	own, ownErr := time.Parse(time.RFC3339, v.Extra.ClientTime)
-	if err == nil && ownErr == nil && own.Sub(sealed).Abs() < time.Minute {
-		return "-"
-	}
-	return orDash(milliseconds(v.Extra.ClientTime))
-}
-
-// milliseconds shortens a time with nine decimals to three.
-func milliseconds(t string) string {
-	if dot := strings.IndexByte(t, '.'); dot > 0 && len(t) > dot+4 {
-		return t[:dot+4] + "Z"
-	}
-	return t
 }
 
 // printEntry prints an entry for people.

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 
 	"github.com/exonode/exonode/api"
@@ -102,6 +103,7 @@ var (
 	codeNoQuorum       = newCode("no_quorum", "The checkpoint lacks signatures that the policy requires.")
 	codeNoRecovery     = newCode("not_recoverable", "The cluster cannot be recovered from this node.")
 	codeNotVerified    = newCode("not_verified", "A node's response is inconsistent with itself or with an earlier one.")
+	codeRetiredKey     = newCode("retired_key", "The data directory is a copy from before a rotation of the node's keys.")
 	codeOlderEpoch     = newCode("older_epoch", "The cluster was recovered after quorum loss without this node.")
 	codeOlderNote      = newCode("older_checkpoint", "The node returned an older final checkpoint than the published one.")
 	codeOtherCluster   = newCode("other_cluster", "The data directory or the peer belongs to another cluster.")
@@ -155,6 +157,7 @@ var known = []struct {
 	{node.ErrRestoring, codeRestoring, ""},
 	{backup.ErrDamaged, codeBackup, "use another copy of this file; the parts before it can be restored without it"},
 	{backup.ErrSeries, codeSeries, "pass all parts of one series, in order"},
+	{node.ErrRetiredKey, codeRetiredKey, ""},
 	{node.ErrOlderEpoch, codeOlderEpoch, ""},
 	{node.ErrEpoch, codeUsage, ""},
 	{node.ErrGrant, codeUsage, ""},
@@ -306,12 +309,14 @@ func wrongPort(err error) bool {
 
 // plainly returns the text of an error without package names.
 func plainly(err error) string {
-	return packageNames.ReplaceAllString(strings.TrimSpace(err.Error()), "$1")
+	return packageNames().ReplaceAllString(strings.TrimSpace(err.Error()), "$1")
 }
 
 // packageNames match the package names with which errors begin, at the start or after a colon. They
 // help programmers, but not users.
-var packageNames = regexp.MustCompile(`(^|: )(?:(?:chain|checkpoint|checkpoints|client|discovery|export|fsm|gates|ledger|membership|node|raftstore|receipt|server|signing|transport): )+`)
+var packageNames = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(^|: )(?:(?:chain|checkpoint|checkpoints|client|discovery|export|fsm|gates|ledger|membership|node|raftstore|receipt|server|signing|transport): )+`)
+})
 
 // hintOf says what to do about an error of another package.
 func hintOf(err error) string {

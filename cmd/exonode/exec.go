@@ -253,7 +253,7 @@ func reportKind(ctx context.Context, c *client.Client, f *execFlags, payload []b
 		kinds = kinds[i : i+1]
 	}
 	switch {
-	case len(kinds) == 1:
+	case len(kinds) == 1 && !catalog.ValidPattern(kinds[0].Name):
 		if err := takes(&kinds[0], payload); err != nil {
 			return "", misuse(codeUsage, "set the missing fields with --data; `exonode catalog show "+kinds[0].Name+"` lists them", err)
 		}
@@ -295,19 +295,6 @@ func commandLine(args []string) string {
 		line = line[:maxCommandLine] + "…"
 	}
 	return strings.ToValidUTF8(line, "\uFFFD")
-}
-
-// quoted returns a command line that a shell parses as args.
-func quoted(args []string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:=@_"
-	words := make([]string, len(args))
-	for i, arg := range args {
-		words[i] = arg
-		if arg == "" || strings.Trim(arg, plain) != "" {
-			words[i] = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
-		}
-	}
-	return strings.Join(words, " ")
 }
 
 // execution is the outcome of a command, as the event records it.

@@ -81,6 +81,9 @@ one, the evidence is in DIR.fork. See docs/TRANSPARENCY.md.`,
 			if err != nil {
 				return exportFailed(err)
 			}
+			if !x.fixed {
+				a.warnOfAhead(s)
+			}
 			end := x.out.Trailer()
 			result := struct {
 				File    string     `json:"file"`

@@ -64,7 +64,7 @@ func checkHeld(ctx context.Context, c *client.Client, kind string) error {
 		return err
 	}
 	names := namesOf(kinds)
-	if slices.ContainsFunc(names, func(name string) bool { return name == kind || family && strings.HasPrefix(name, prefix) }) {
+	if kindIn(kind, names) || slices.ContainsFunc(names, func(name string) bool { return family && strings.HasPrefix(name, prefix) }) {
 		return nil
 	}
 	for _, err := range c.List(ctx, client.ListQuery{Filter: chain.Filter{Kind: kind}, PageSize: 1}) {

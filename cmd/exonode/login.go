@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -211,13 +209,7 @@ func (a *app) visit(page, code string) {
 		return
 	}
 	a.note("to sign in, open this page, or use --device if this machine has no browser:\n%s", page)
-	opener := "xdg-open"
-	if runtime.GOOS == "darwin" {
-		opener = "open"
-	}
-	if browser := exec.Command(cmp.Or(os.Getenv("BROWSER"), opener), page); browser.Start() == nil {
-		go browser.Wait() //nolint:errcheck // the person can still open the printed page
-	}
+	go browse(page) // if it fails, the person can still open the printed page
 }
 
 func (a *app) logoutCommand() *cobra.Command {

@@ -41,8 +41,8 @@ var monitorCodes = errorCodes{
 	{monitor.ErrRefused, code(api.Unauthorized), "use an auditor's token with --token-file, or start the log's nodes with `exonode serve --public-log`"},
 	{monitor.ErrUnreachable, codeUnreachable, "use the URL of a node or web server that serves /checkpoint and /tile/, or a directory with these files"},
 	{monitor.ErrCheckpoint, codeNoCheckpoint, "check the URL: a log serves its checkpoint at /checkpoint below it"},
-	{monitor.ErrUnsigned, codeUnsigned, "the policy may be outdated, or for another log: " + renewPolicy},
-	{checkpoint.ErrQuorum, codeNoQuorum, "the policy may be outdated: " + renewPolicy},
+	{monitor.ErrUnsigned, codeUnsigned, "the policy may be outdated, or for another log: " + renewPolicy + restartMonitor},
+	{checkpoint.ErrQuorum, codeNoQuorum, "the policy may be outdated: " + renewPolicy + restartMonitor},
 	{checkpoint.ErrSignature, codeFalseSignature, "the checkpoint was altered, by the log or in transit: inspect it, and retry from another network"},
 	{monitor.ErrOtherLog, codeOtherLog, "use another directory with --state: each log needs its own"},
 	{monitor.ErrStale, codeStale, "the log, or a cache in front of it, served an old copy: use another node; if this persists, newer entries are being withheld"},
@@ -53,6 +53,9 @@ var monitorCodes = errorCodes{
 
 // renewPolicy is the hint for verifiers whose policy may be outdated.
 const renewPolicy = "update it with `exonode trust follow`, or export it again from a node that you trust"
+
+// restartMonitor completes renewPolicy: a monitor reads its policy only at the start.
+const restartMonitor = "; then restart the monitor"
 
 // addLogLine is the hint for verifiers whose policy lacks an older key of the log.
 const addLogLine = "add the old key's `log` line, from a policy of that time, to a copy of yours"

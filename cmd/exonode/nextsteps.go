@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
@@ -53,7 +54,7 @@ func sampleEvent(policy *gates.Policy) (gates.Protection, []string) {
 			if _, builtIn := catalog.Lookup(kind); builtIn || !item.Matches(workspace, kind) {
 				continue
 			}
-			flags := []string{"--kind", kind}
+			flags := []string{"--kind", strings.Replace(kind, "*", "example", 1)}
 			if workspace != "" {
 				flags = append(flags, "--workspace", workspace)
 			}

@@ -12,6 +12,9 @@ import (
 	"syscall"
 )
 
+// unfinishedPrefix starts the name of a file until it is complete.
+const unfinishedPrefix = ".exonode-"
+
 // writeFile writes a result to a path that the user names. All commands use it, except for secrets,
 // which never replace a file.
 //
@@ -32,7 +35,7 @@ func writeFile(ctx context.Context, path string, perm fs.FileMode, write func(*o
 		replaces = err == nil && os.SameFile(found, old)
 	}
 	var f *os.File
-	name := filepath.Join(filepath.Dir(target), ".exonode-"+rand.Text())
+	name := filepath.Join(filepath.Dir(target), unfinishedPrefix+rand.Text())
 	if replaces {
 		f, err = createAs(path, name, perm)
 	}

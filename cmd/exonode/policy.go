@@ -7,9 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -57,24 +54,11 @@ func (a *app) policyShowCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		format := policyfile.Format
-		if len(policy.Protect) > 0 && !*full {
-			format = policyfile.Brief
-		}
-		document, err := format(policy)
+		document, err := policyfile.Show(policy, policyfile.Origin{Revision: p.Revision, Sequence: p.Sequence, Hash: p.Hash}, at() != nil, *full)
 		if err != nil {
 			return err
 		}
-		older := ""
-		if !policy.KindsWait {
-			older = "# This policy is from an older release: approvals for a kind apply only if its gate or an override requires approval.\n"
-		}
-		was := "" // `policy amend` refuses to undo changes with an outdated file, unless it is meant to
-		if at() != nil {
-			was = "which was "
-		}
-		return a.say(policyView{p.Revision, p.Sequence, p.Hash, json.RawMessage(p.Document)},
-			"# Policy %d of the chain, %sin force from entry %d on.\n# %s\n%s%s", p.Revision, was, p.Sequence, p.Hash, older, document)
+		return a.say(policyView{p.Revision, p.Sequence, p.Hash, json.RawMessage(p.Document)}, "%s", document)
 	})
 	return cmd
 }
@@ -353,38 +337,25 @@ docs/APPROVALS.md.`,
 	return cmd
 }
 
-// shownPolicy matches the comment with which `exonode policy show` begins.
-var shownPolicy = regexp.MustCompile(`(?m)^# Policy (\d+) of the chain, in force from entry (\d+) on\.\r?\n# ([0-9a-f]{64})\r?$`)
-
 // undoes returns an error if a policy file was made from an older policy of the chain, and would undo
 // what has changed since. now is the policy in force, and next the one in the file.
 func undoes(ctx context.Context, c *client.Client, path string, document []byte, now, next *gates.Policy) error {
-	m := shownPolicy.FindSubmatch(document)
-	if m == nil {
+	origin, ok := policyfile.OriginOf(document)
+	if !ok {
 		return nil
 	}
-	seq, err := strconv.ParseUint(string(m[2]), 10, 64)
-	if err != nil {
-		return nil // somebody edited the comment
-	}
-	from, base, err := policyAt(ctx, c, &seq)
-	if api.CodeOf(err) != "" || err == nil && from.Hash.String() != string(m[3]) {
+	from, base, err := policyAt(ctx, c, &origin.Sequence)
+	if api.CodeOf(err) != "" || err == nil && from.Hash != origin.Hash {
 		return nil // the file is from another cluster
 	} else if err != nil {
 		return err
 	}
-	changed := policyfile.Compare(base, now)
-	var undone []string
-	for _, d := range policyfile.Compare(now, next) {
-		if slices.ContainsFunc(changed, func(c policyfile.Difference) bool { return c.Path == d.Path && c.From == d.To }) {
-			undone = append(undone, d.Path)
-		}
-	}
+	undone := policyfile.Undone(base, now, next)
 	if len(undone) == 0 {
 		return nil
 	}
-	return misuse(codeUsage, "to keep the changes, make yours in the output of `exonode policy show`; to undo them, delete the comment \"# Policy "+string(m[1])+" …\" from the file",
-		fmt.Errorf("%s was made from policy %s, and would undo later changes of %s", path, m[1], strings.Join(undone, ", ")))
+	return misuse(codeUsage, fmt.Sprintf("to keep the changes, make yours in the output of `exonode policy show`; to undo them, delete the comment \"# Policy %d …\" from the file", origin.Revision),
+		fmt.Errorf("%s was made from policy %d, and would undo later changes of %s", path, origin.Revision, strings.Join(undone, ", ")))
 }
 
 // amend submits an amendment of the policy in force. It succeeds even if others must approve it first.

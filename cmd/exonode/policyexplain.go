@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/explain"
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/gates/policyfile"
 )
@@ -42,12 +43,12 @@ its answer ignores registered kinds and granted roles. Rules see no earlier even
 			return usagef("--data is not valid JSON")
 		}
 		e.Time = time.Now().UnixNano()
-		explain := func(s gates.State) error {
+		answer := func(s gates.State) error {
 			v := explanation{Kind: e.Kind}
 			if given {
 				v.one(s, e, []byte(data))
 			} else {
-				v.all(s, e)
+				v.Cases = explain.Kind(s, e, api.DefaultWorkspace)
 			}
 			return a.show(v, v.print)
 		}
@@ -56,14 +57,14 @@ its answer ignores registered kinds and granted roles. Rules see no earlier even
 			if err != nil {
 				return err
 			}
-			return explain(gates.Sketch(p, catalog.Set{}, placeholder))
+			return answer(gates.Sketch(p, catalog.Set{}, explain.Placeholder()))
 		}
 		return a.withClient(cmd, func(ctx context.Context, c *client.Client) error {
-			s, err := sketch(ctx, c)
+			s, err := sketch(ctx, c, e.Kind)
 			if err != nil {
 				return err
 			}
-			return explain(s)
+			return answer(s)
 		})
 	}
 	flags := cmd.Flags()
@@ -88,11 +89,10 @@ func firstKind(_ *cobra.Command, args []string, _ string) ([]string, cobra.Shell
 // The cluster's own changes are in workspace system.
 func completeEvent(e *gates.Event, what, effect string) error {
 	workspace, kind := (&gates.Protection{What: what}).Selects()
-	e.Workspace, e.Kind = cmp.Or(workspace, e.Workspace), kind
-	if e.Workspace == "" && (catalog.Reserved(kind) || gates.ActOf(catalog.SystemWorkspace, kind).By&gates.Caller != 0) {
-		e.Workspace = catalog.SystemWorkspace
-	}
+	e.Workspace, e.Kind = cmp.Or(workspace, e.Workspace, explain.WorkspaceOf(kind)), kind
 	switch {
+	case catalog.ValidPattern(kind):
+		return usagef("the kinds under %s can differ: name one, such as %sexample", kind, strings.TrimSuffix(kind, "*"))
 	case !catalog.ValidName(kind):
 		return usagef("%q is not a kind: want lower-case words joined by dots, such as app.deploy", kind)
 	case e.Workspace != "" && !gates.ValidWorkspace(e.Workspace):
@@ -107,11 +107,9 @@ func completeEvent(e *gates.Event, what, effect string) error {
 	return nil
 }
 
-// placeholder keeps a state from being open if its principals aren't known.
-var placeholder = []gates.Grant{{Principal: gates.ClusterPrincipal, Role: gates.Reader}}
-
-// sketch returns the cluster's policy and kinds, and its grants if the caller may list them.
-func sketch(ctx context.Context, c *client.Client) (s gates.State, err error) {
+// sketch returns the cluster's policy and kinds, and its grants if the caller may list them. It knows
+// whether the given kind is retired, even if a pattern covers it.
+func sketch(ctx context.Context, c *client.Client, kind string) (s gates.State, err error) {
 	_, policy, err := policyAt(ctx, c, nil)
 	if err != nil {
 		return s, err
@@ -128,7 +126,15 @@ func sketch(ctx context.Context, c *client.Client) (s gates.State, err error) {
 			}
 		}
 	}
-	for _, name := range policy.Declared() { // if the cluster doesn't list it, it is retired
+	expected := policy.Declared()
+	if kindIn(kind, namesOf(kinds)) {
+		own, err := c.Kinds(ctx, kind)
+		if err != nil {
+			return s, err
+		}
+		expected, kinds = append(expected, kind), append(kinds, own...)
+	}
+	for _, name := range expected { // if the cluster doesn't list it, it is retired
 		if !slices.ContainsFunc(kinds, func(k client.Kind) bool { return k.Name == name }) {
 			set, _ = set.Register(name, "", nil) // the cluster's catalog has room for it
 			set, _ = set.Retire(name)
@@ -138,7 +144,7 @@ func sketch(ctx context.Context, c *client.Client) (s gates.State, err error) {
 	if err != nil || me.Open {
 		return gates.Sketch(policy, set, nil), err
 	}
-	grants := slices.Clone(placeholder)
+	grants := explain.Placeholder()
 	var people []client.Principal
 	if slices.ContainsFunc(me.Grants, func(g client.Grant) bool { return slices.Contains(gates.SystemReaders(), gates.Role(g.Role)) }) {
 		people, err = c.Principals(ctx, nil)
@@ -154,26 +160,15 @@ func sketch(ctx context.Context, c *client.Client) (s gates.State, err error) {
 
 // explanation is the output of policy explain.
 type explanation struct {
-	Kind  string      `json:"kind"`
-	Cases []explained `json:"cases"`
-}
-
-// explained is what becomes of some events.
-type explained struct {
-	// When says which events. It is "" for all of them, or for the given one.
-	When string `json:"when,omitempty"`
-	// Decision is that of the verdict, or "refuse" if the event gets none.
-	Decision string `json:"decision"`
-	// Asks says who must approve, and Why gives the reasons.
-	Asks []string `json:"asks,omitempty"`
-	Why  []string `json:"why,omitempty"`
+	Kind  string         `json:"kind"`
+	Cases []explain.Case `json:"cases"`
 }
 
 // one explains a given event.
 func (v *explanation) one(s gates.State, e gates.Event, payload []byte) {
 	e.Workspace = cmp.Or(e.Workspace, api.DefaultWorkspace)
 	e.Facts = s.FactsOf(&e, payload)
-	c := outlook(s, e)
+	c := explain.Event(s, e)
 	for _, m := range s.Matches(e) {
 		item := "protect: " + policyfile.Selected(m.Protection)
 		switch m.Answer {
@@ -187,123 +182,7 @@ func (v *explanation) one(s gates.State, e gates.Event, payload []byte) {
 	for name, value := range e.Facts.All() {
 		c.Why = append(c.Why, "fact: "+name+" is "+visible(cmp.Or(value, "unknown")))
 	}
-	v.Cases = []explained{c}
-}
-
-// all explains the events of a kind: the items that may apply, and what becomes of the others.
-func (v *explanation) all(s gates.State, e gates.Event) {
-	p, always := s.Policy(), false
-	in := func(workspace string) gates.Event {
-		e := e
-		e.Workspace = cmp.Or(e.Workspace, workspace, api.DefaultWorkspace)
-		return e
-	}
-	rest := outlook(s.Unprotected(), in(""))
-	for i := range p.Protect {
-		x := &p.Protect[i]
-		workspace, _ := x.Selects()
-		event := in(workspace)
-		if d := outlook(s.Unprotected(), event).Decision; !x.Matches(event.Workspace, e.Kind) || d == refuse || d == chain.Deny.String() {
-			continue
-		}
-		var when []string
-		if workspace != "" && e.Workspace == "" {
-			when = append(when, "in workspace "+workspace)
-		}
-		if x.If != "" {
-			when = append(when, "if "+x.If)
-		}
-		always = always || when == nil
-		need := gates.TeamNeed{Count: x.Approvals, Teams: x.By}
-		c := explained{When: strings.Join(when, ", "), Decision: chain.Escalate.String(), Why: []string{"protect: " + policyfile.Selected(x)}}
-		c.Asks = []string{need.Describe() + among(s.Eligible(&need, event))}
-		v.Cases = append(v.Cases, c)
-	}
-	if p.Protect != nil && gates.ActOf(e.Workspace, e.Kind).Empowers() && e.Subject == "" {
-		v.Cases = append(v.Cases, explained{
-			When: "if it gives someone a say in protected events", Decision: chain.Escalate.String(), Asks: []string{"the approvals of those events"},
-		})
-	}
-	for _, workspace := range workspacesOf(p, e) {
-		c := outlook(s.Unprotected(), in(workspace))
-		c.When = "in workspace " + workspace
-		v.Cases = append(v.Cases, c)
-	}
-	switch whole := outlook(s, in("")); {
-	case !always && v.Cases != nil:
-		rest.When = "otherwise"
-		fallthrough
-	case !always:
-		v.Cases = append(v.Cases, rest)
-	case rest.Asks != nil && slices.Contains(whole.Asks, rest.Asks[0]): // an approval for the kind or gate applies too
-		v.Cases = append(v.Cases, rest)
-	}
-}
-
-// workspacesOf returns the workspaces in which a policy has overrides or approvals for an event's kind,
-// unless the event names its workspace.
-func workspacesOf(p *gates.Policy, e gates.Event) (names []string) {
-	add := func(workspace, kind string) {
-		if e.Workspace == "" && workspace != "" && kind == e.Kind && !slices.Contains(names, workspace) {
-			names = append(names, workspace)
-		}
-	}
-	for _, o := range p.Overrides {
-		add(o.Workspace, o.Kind)
-	}
-	for _, a := range p.Approvals {
-		add(a.Workspace, a.Kind)
-	}
-	return names
-}
-
-const refuse = "refuse"
-
-// outlook returns what becomes of an event. Its reasons leave out the protect list.
-func outlook(s gates.State, e gates.Event) (c explained) {
-	if s.MustSign(e) {
-		e.SignedBy, c.Why = "any", []string{"the submitter must sign the event"}
-	}
-	o := s.Foresee(e)
-	switch o.Refused {
-	case gates.ReasonKindUnknown:
-		return explained{Decision: refuse, Why: []string{"the kind is unknown or retired: name it under protect or kinds, or register it"}}
-	case gates.ReasonNoGate:
-		return explained{Decision: refuse, Why: []string{gates.ErrNeedsGate.Error()}}
-	}
-	c.Decision = o.Verdict.Decision.String()
-	reasons := slices.DeleteFunc(o.Verdict.Reasons, func(r string) bool { return r == gates.ReasonProtected || r == gates.ReasonFactUnknown })
-	if len(reasons) > 0 {
-		c.Why = append(c.Why, explainFor(e.Workspace, reasons))
-	}
-	byRole := o.Needs
-	if byRole.Teams = nil; byRole.Count > 0 {
-		c.Asks = append(c.Asks, byRole.Describe()+among(s.HoldersOf(byRole.Roles, e)))
-	}
-	for _, n := range o.Needs.Teams {
-		c.Asks = append(c.Asks, n.Describe()+among(s.Eligible(&n, e)))
-	}
-	if o.Needs.Wait > 0 {
-		c.Asks = append(c.Asks, "then a wait of "+policyfile.FormatDuration(o.Needs.Wait))
-	}
-	return c
-}
-
-// explainFor explains a verdict's reasons. For the cluster's own changes, scores are only
-// the means by which a policy requires approval.
-func explainFor(workspace string, reasons []string) string {
-	others := slices.DeleteFunc(slices.Clone(reasons), func(r string) bool { return strings.HasSuffix(r, ">elevate") })
-	if workspace == catalog.SystemWorkspace && len(others) < len(reasons) {
-		reasons = append([]string{gates.ReasonApproval}, others...)
-	}
-	return gates.Explain(reasons)
-}
-
-func among(names []string) string {
-	if len(names) == 0 {
-		return ""
-	}
-	return " (" + strings.Join(names, ", ") + ")"
+	v.Cases = []explain.Case{c}
 }
 
 func (v explanation) print(p *page) {
@@ -314,7 +193,7 @@ func (v explanation) print(p *page) {
 			chain.Warn.String():      "sealed immediately with a warning, no approval needed",
 			chain.Emergency.String(): "sealed immediately, and reviewed by a judge",
 			chain.Deny.String():      "denied",
-			refuse:                   "refused",
+			explain.Refuse:           "refused",
 		}[c.Decision]
 		if c.Asks != nil {
 			outcome = "needs " + strings.Join(c.Asks, ", and ")

@@ -102,13 +102,7 @@ func newTrialView(from, to uint64, r fsm.TrialReport) *trialView {
 	v := &trialView{From: from, To: to, Verdicts: r.Verdicts, Changes: []changeView{}}
 	for _, c := range r.Changes {
 		v.Differ += c.Count
-		was, would := "none", "refuse" // if the event has no gate, or wouldn't reach it
-		if c.Was != 0 {
-			was = c.Was.String()
-		}
-		if c.Would != 0 {
-			would = c.Would.String()
-		}
+		was, would := c.Words()
 		v.Changes = append(v.Changes, changeView{
 			Gate: c.Gate, Kind: c.Kind, Was: was, Would: would,
 			Count: c.Count, Examples: c.Examples, Reasons: c.Reasons,

@@ -104,7 +104,7 @@ func (a *app) showPrincipalCommand() *cobra.Command {
 			if me.Open {
 				return a.say(me, "local: the cluster is open, and anyone may do everything\n")
 			}
-			return a.show(me, func(p *page) { p.table(describe(me.Principal)) })
+			return a.show(me, func(p *page) { p.table(describePrincipal(me.Principal)) })
 		}
 		if len(args) == 0 {
 			return usagef("--at requires a NAME")
@@ -115,7 +115,7 @@ func (a *app) showPrincipalCommand() *cobra.Command {
 		}
 		for _, p := range all {
 			if p.Name == args[0] {
-				return a.show(p, func(out *page) { out.table(describe(p)) })
+				return a.show(p, func(out *page) { out.table(describePrincipal(p)) })
 			}
 		}
 		return &api.Error{Code: api.NotFound, Message: fmt.Sprintf("there is no principal %q", args[0]), Hint: "run `exonode principal list` to list all principals"}
@@ -123,8 +123,8 @@ func (a *app) showPrincipalCommand() *cobra.Command {
 	return cmd
 }
 
-// describe returns the rows that show a principal.
-func describe(p client.Principal) [][]string {
+// describePrincipal returns the rows that show a principal.
+func describePrincipal(p client.Principal) [][]string {
 	lines := [][]string{{"principal", p.Name}}
 	for _, g := range p.Grants {
 		line := []string{"role", g.Role + " of " + everything(g.Scope)}

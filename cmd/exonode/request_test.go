@@ -8,8 +8,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/server/describe"
 )
 
 // TestRequestShowsAll checks that approvers see the whole command, whatever it contains. They must
@@ -108,10 +108,10 @@ changes    to policy 3, which is in force
 		{"an amendment of an older policy", requestView{Event: &eventView{}, Amends: &amendsView{Revision: 3, From: 2}}, `
   The amendment was written for policy 2, so it cannot take effect.
 `},
-		{"why, of a kind without an effect", requestView{Held: heldBy(new(fsm.Proposal), &chain.Verdict{Reasons: []string{"approval"}})}, `
+		{"why, of a kind without an effect", requestView{Held: describe.Held("", "", &chain.Verdict{Reasons: []string{"approval"}})}, `
 held       the policy requires approval of this kind
 `},
-		{"why", requestView{Held: heldBy(new(fsm.Proposal), &chain.Verdict{Reasons: []string{"approval", "ops.night", "risk>elevate"}, Effective: chain.Effect{6000}})}, `
+		{"why", requestView{Held: describe.Held("", "", &chain.Verdict{Reasons: []string{"approval", "ops.night", "risk>elevate"}, Effective: chain.Effect{6000}})}, `
 held       the policy requires approval of this kind; rule ops.night; risk is above what passes without approval (risk=0.6)
 `},
 	} {

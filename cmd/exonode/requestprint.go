@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/server/describe"
 )
 
 // print prints three paragraphs: what is decided, where the decision stands, and details for experts.
@@ -54,8 +54,11 @@ func (v *requestView) print(p *page) {
 		p.field("gate", v.Gate)
 	}
 	if v.Event != nil {
-		_, reports := v.allows()
-		p.field("reports", reports)
+		for _, d := range describe.Act(v.Workspace, v.Kind, []byte(v.Event.Data)) {
+			if d.Name == describe.Data {
+				p.field("reports", d.Value)
+			}
+		}
 		p.field("effect", v.Event.Effect)
 		p.field("causes", strings.Trim(fmt.Sprint(v.Event.Causes), "[]"))
 		p.field("signed by", v.Event.KeyID)
@@ -73,22 +76,15 @@ func (v *requestView) printEvent(p *page) {
 	if v.Refers != nil {
 		v.Refers.print(p)
 	}
-	if permit, ok := payloadOf[catalog.GovernancePermit](v); ok {
-		runs, reports := v.allows()
-		p.field("runs", runs)
-		if reports != "" {
-			p.field("data", "application/json")
-			p.fields(reports)
+	if details := describe.Act(v.Workspace, v.Kind, []byte(v.Event.Data)); details != nil {
+		for _, d := range details {
+			if d.Name == describe.Data {
+				p.field(d.Name, "application/json")
+				p.fields(d.Value)
+			} else {
+				p.field(d.Name, d.Value)
+			}
 		}
-		p.field("start by", time.Unix(0, permit.ExpiresAt).UTC().Format(time.RFC3339))
-	} else if g, ok := payloadOf[catalog.AuthGrant](v); ok {
-		p.field("grants", fmt.Sprintf("%s to %s, %s", roleText(g.Role, g.Scope), g.Principal, lasting(g.TTLSecs)))
-	} else if g, ok := payloadOf[catalog.AuthRevoke](v); ok {
-		p.field("revokes", fmt.Sprintf("%s from %s", roleText(g.Role, g.Scope), g.Principal))
-	} else if t, ok := payloadOf[catalog.AuthTokenIssue](v); ok {
-		p.field("issues", fmt.Sprintf("token %s, whose holder acts as %s, %s", t.TokenID, t.AgentID, lasting(t.TTLSecs)))
-		p.field("purpose", t.CredentialName)
-		p.field("hash", t.TokenHash)
 	} else if v.Amends != nil {
 		v.Amends.print(p)
 	} else if v.Event.Data != "" {
@@ -112,29 +108,6 @@ func (v *eventView) printAttributes(p *page) {
 	for _, name := range slices.Sorted(maps.Keys(v.Extensions)) {
 		p.field("extension", fmt.Sprintf("%s = %#v", name, v.Extensions[name]))
 	}
-}
-
-// payloadOf returns the payload of a request's event, if that is an act of P's kind.
-func payloadOf[P any](v *requestView) (p P, ok bool) {
-	if v.Event == nil || v.Workspace != catalog.SystemWorkspace || v.Kind != catalog.KindOf(p) {
-		return p, false
-	}
-	err := json.Unmarshal([]byte(v.Event.Data), &p)
-	return p, err == nil
-}
-
-func roleText(role, scope string) string {
-	if team := gates.Role(role).Team(); team != "" {
-		return "membership of team " + team
-	}
-	return fmt.Sprintf("role %s (scope: %s)", role, everything(scope))
-}
-
-func lasting(seconds int64) string {
-	if seconds == 0 {
-		return "until revoked"
-	}
-	return "for " + policyfile.FormatDuration(time.Duration(seconds)*time.Second)
 }
 
 func printApproval(p *page, given client.Approval) {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/server/describe"
 )
 
 // requestView is a request together with its event.
@@ -88,7 +88,7 @@ func waitingRequest(ctx context.Context, c *client.Client, seq uint64) (*request
 	v := &requestView{Request: r}
 	e, err := c.Requested(ctx, seq)
 	if api.CodeOf(err) == api.Unauthorized {
-		return v.hide(api.Unauthorized, "is not visible to you: you need a role that may decide the request, or read access to its workspace or to system"), nil
+		return v.hide(api.Unauthorized, describe.NotVisible), nil
 	}
 	if err != nil {
 		return nil, err
@@ -108,11 +108,11 @@ func waitingRequest(ctx context.Context, c *client.Client, seq uint64) (*request
 		return nil, failf(codeNotVerified, "check that node with `exonode verify`", "request %d does not match the event in its entry", seq)
 	}
 	v.Event = newEventView(e.Header.ChainID, e.Header.Epoch, &p.Event)
-	v.Held = heldBy(&p, e.Header.Verdict)
+	v.Held = describe.Held(p.Workspace, p.Kind, e.Header.Verdict)
+	if amendment, ok := describe.Amendment(p.Workspace, p.Kind, p.Payload); ok {
+		v.Amends = amends(ctx, c, &amendment)
+	}
 	if p.Workspace == catalog.SystemWorkspace {
-		if p.Kind == catalog.KindGovernanceAmend || p.Kind == catalog.KindGovernanceSupersede {
-			v.Amends = amends(ctx, c, p.Payload)
-		}
 		v.Refers = refers(ctx, c, p.Kind, p.Payload)
 	}
 	return v, nil
@@ -127,13 +127,8 @@ type amendsView struct {
 	Reason   string                  `json:"reason,omitempty"`
 }
 
-// amends compares an amendment or a supersession, which has the same fields, with the policy in force.
-// It returns nil if that can't be done.
-func amends(ctx context.Context, c *client.Client, payload []byte) *amendsView {
-	var p catalog.GovernanceAmend
-	if json.Unmarshal(payload, &p) != nil {
-		return nil
-	}
+// amends compares an amendment with the policy in force. It returns nil if that can't be done.
+func amends(ctx context.Context, c *client.Client, p *catalog.GovernanceAmend) *amendsView {
 	next, err := gates.DecodePolicy([]byte(p.Policy))
 	if err != nil {
 		return nil
@@ -145,45 +140,9 @@ func amends(ctx context.Context, c *client.Client, payload []byte) *amendsView {
 	return &amendsView{now.Revision, uint64(p.FromRevision), policyfile.Compare(policy, &next), p.Reason}
 }
 
-// heldBy explains why a gate required approval.
-func heldBy(p *fsm.Proposal, v *chain.Verdict) string {
-	if v == nil {
-		return ""
-	}
-	if p.Workspace == catalog.SystemWorkspace && !gates.IsPermit(p.Workspace, p.Kind) {
-		return explainFor(p.Workspace, v.Reasons)
-	}
-	text := gates.Explain(v.Reasons)
-	if effect := api.FormatEffect(v.Effective); effect != "" {
-		text += " (" + effect + ")"
-	}
-	return text
-}
-
-// allows describes what a requested permit would allow: the command, and the known fields of its
-// report. Both are "" if the request is for something else, or its event is missing.
-func (v *requestView) allows() (runs, reports string) {
-	p, ok := payloadOf[catalog.GovernancePermit](v)
-	switch {
-	case !ok:
-		return "", ""
-	case len(p.Command) == 0 && p.Data == "" && p.ArgsHash == "":
-		return "anything of this kind and subject: the request names no arguments", ""
-	case len(p.Command) == 0 && p.Data == "":
-		return "unknown arguments with the hash " + p.ArgsHash, ""
-	case catalog.ArgsHash(p.Command, p.Data) != p.ArgsHash:
-		return "an unknown command: the one in the request does not match its hash", ""
-	}
-	return quoted(p.Command), p.Data
-}
-
 // operationOf returns what a request is about. For a permit, that is the operation to allow.
 func operationOf(r *client.Request) (workspace, kind, subject string) {
-	if !gates.IsPermit(r.Workspace, r.Kind) {
-		return r.Workspace, r.Kind, r.Subject
-	}
-	workspace, kind, _, subject = gates.ParsePermitSubject(r.Subject)
-	return workspace, kind, subject
+	return describe.Operation(r.Workspace, r.Kind, r.Subject)
 }
 
 // operationText returns the kind and subject of a request's operation, with sep between them.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/raftstore"
 )
@@ -28,14 +29,15 @@ file. Use this only if no node has its disk: "exonode cluster recover" keeps mor
 
 The first --data directory founds the cluster. It gives up all earlier nodes, and begins
 a new epoch with a new key for the log. The epoch's number follows from this machine's
-clock, so it has never been used, even if the backup was restored before.
+clock, so a later restore of the same backup begins another epoch. Restore only one
+founder: on all other hosts, pass --join.
 
 Further directories, and all directories with --join, get the entries and join the
 founder. This only saves time: nodes with empty directories can join too. Start all nodes
-with the cluster file of the lost cluster, and with --seeds or --mdns.
+with the lost cluster's newest cluster file, and with --seeds or --mdns.
 
 Never copy a restored directory to several nodes. If the command is interrupted, run it
-again: it continues where it stopped, and no node starts on the directory until then.`,
+again: it continues where it stopped. Nodes refuse a half-restored directory.`,
 		Example: `  exonode restore /backup/exonode --data /var/lib/exonode
   exonode restore /backup/exonode --data /var/lib/exonode --join
   exonode restore full.backup --data n1 --data n2 --data n3 --policy policy.txt`,
@@ -55,6 +57,7 @@ again: it continues where it stopped, and no node starts on the directory until 
 			}
 			cfg.Source, cfg.Head = s, s.End.Head
 			v := restoreView{Chain: s.End.ChainID, Entries: cfg.Head.Size, Hash: cfg.Head.Hash, Time: view.Time(cfg.Head.Time)}
+			v.age = max(time.Since(time.Unix(0, cfg.Head.Time)), 0).Round(time.Second)
 			if v.Nodes, err = a.restore(cmd.Context(), cfg, dirs); err != nil {
 				return err
 			}
@@ -65,7 +68,7 @@ again: it continues where it stopped, and no node starts on the directory until 
 	flags.StringArrayVar(&dirs, "data", nil, "empty data `directory` of a new node; repeatable")
 	flags.BoolVar(&cfg.Join, "join", false, "prepare only nodes that join: the founder is restored elsewhere")
 	flags.StringVar(&cfg.Reason, "reason", "restored from a backup", "what happened, for the record")
-	flags.StringVar(&backend, "raft-log", string(raftstore.WAL), "store of Raft's log: wal or boltdb")
+	flags.StringVar(&backend, "raft-log", "", "store of Raft's log: wal (the default) or boltdb")
 	policyFlag(cmd, &policy)
 	return cmd
 }
@@ -76,7 +79,7 @@ func checkRestoreFlags(cfg *node.RestoreConfig, dirs []string) error {
 		return usagef("--data is missing: set it to the new node's data directory")
 	case len(cfg.Reason) > maxReason || !utf8.ValidString(cfg.Reason):
 		return usagef("--reason: want text of at most %d bytes", maxReason)
-	case cfg.LogBackend != raftstore.WAL && cfg.LogBackend != raftstore.BoltDB:
+	case cfg.LogBackend != "" && cfg.LogBackend != raftstore.WAL && cfg.LogBackend != raftstore.BoltDB:
 		return usagef("--raft-log is %q: choose wal or boltdb", cfg.LogBackend)
 	}
 	for i, dir := range dirs {
@@ -87,8 +90,7 @@ func checkRestoreFlags(cfg *node.RestoreConfig, dirs []string) error {
 	return nil
 }
 
-// restore checks all directories, and then restores them. The founder comes last: a completed one is
-// refused, so the command could not be repeated after an interruption.
+// restore checks all directories, and then restores them.
 func (a *app) restore(ctx context.Context, cfg node.RestoreConfig, dirs []string) (_ []node.Restored, err error) {
 	configs := make([]node.RestoreConfig, len(dirs))
 	for i, dir := range dirs {
@@ -99,7 +101,7 @@ func (a *app) restore(ctx context.Context, cfg node.RestoreConfig, dirs []string
 		}
 	}
 	nodes := make([]node.Restored, len(dirs))
-	for i, cfg := range slices.Backward(configs) {
+	for i, cfg := range configs {
 		bar := a.progress("restoring "+cfg.DataDir, int64(cfg.Head.Size), false)
 		cfg.Progress = bar.set
 		nodes[i], err = node.Restore(ctx, cfg)
@@ -118,10 +120,12 @@ type restoreView struct {
 	Hash    chain.Hash      `json:"hash"`
 	Time    string          `json:"time"`
 	Nodes   []node.Restored `json:"nodes"`
+	age     time.Duration   // of the newest entry
 }
 
 func (v restoreView) print(p *page) {
-	p.printf("restored  %d entries of chain %s, up to %s\n", v.Entries, v.Chain, v.Time)
+	p.printf("restored  %d entries of chain %s\n", v.Entries, v.Chain)
+	p.printf("newest    entry %d, from %s (%s ago)\n", v.Entries-1, v.Time, policyfile.FormatDuration(v.age))
 	for _, n := range v.Nodes {
 		if n.Epoch != 0 {
 			p.printf("founder   %s, node %s, begins epoch %d", n.DataDir, n.NodeID, n.Epoch)
@@ -133,6 +137,7 @@ func (v restoreView) print(p *page) {
 		}
 		p.printf("\n")
 	}
+	p.printf("\nLater entries are lost. If you expected a newer one, the backup lacks its last files:\nfind them, empty the data directories, and restore again.\n")
 	p.printf("\nStart the founder as usual, and the other nodes with --seeds or --mdns.\n")
 	if v.Nodes[0].Epoch != 0 {
 		p.printf("The log has a new key, so verifiers need a new policy (exonode trust export).\nRepeat the redactions, legal holds and revocations that were made after the backup.\n")

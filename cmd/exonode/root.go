@@ -62,8 +62,8 @@ or not done (backup, redact, status, debug), or there are warnings (check).`,
 			if err := checkSecrets(cmd, args); err != nil {
 				return err
 			}
-			if a.output != "text" && a.output != "json" {
-				return usagef("--output is %q: choose text or json", a.output)
+			if _, csv := cmd.Annotations[printsCSV]; a.output != "text" && a.output != "json" && (a.output != "csv" || !csv) {
+				return usagef("--output is %q: choose text or json; list and tail also have csv", a.output)
 			}
 			if a.timeout <= 0 {
 				return usagef("--timeout is %v: want more than 0", a.timeout)
@@ -90,7 +90,7 @@ or not done (backup, redact, status, debug), or there are warnings (check).`,
 	root.SetVersionTemplate(versionText() + "\n")
 	flags := root.PersistentFlags()
 	flags.StringVar(&a.configFile, "config", "", "YAML `file` with settings, named like the flags")
-	flags.StringVarP(&a.output, "output", "o", "text", "output `format`: text or json")
+	flags.StringVarP(&a.output, "output", "o", "text", "output `format`: text or json; csv for list and tail")
 	flags.StringSliceVar(&a.addrs, "addr", []string{"127.0.0.1:7482"}, "API `addresses` of the cluster's nodes, separated by commas")
 	flags.StringVar(&a.tlsCA, "tls-ca", "", "`file` with the CA certificates (PEM) for the API; enables TLS")
 	flags.StringVar(&a.tokenFile, "token-file", "", "`file` with the API token; without it, EXONODE_TOKEN can hold the token")
@@ -113,7 +113,7 @@ or not done (backup, redact, status, debug), or there are warnings (check).`,
 			a.loginCommand(), a.logoutCommand(),
 		}},
 		{"audit", "Audit:", []*cobra.Command{a.verifyCommand(), a.exportCommand(), a.checkpointCommand(), a.receiptCommand(), a.trustCommand(), a.monitorCommand(), a.evidenceCommand(), a.anchorCommand(), a.auditCommand(), a.benchCommand()}},
-		{"cluster", "Cluster:", []*cobra.Command{a.statusCommand(), a.debugCommand(), a.clusterCommand(), a.backupCommand(), a.restoreBackupCommand()}},
+		{"cluster", "Cluster:", []*cobra.Command{a.statusCommand(), a.uiCommand(), a.debugCommand(), a.clusterCommand(), a.backupCommand(), a.restoreBackupCommand()}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.id, Title: g.title})
 		for _, c := range g.commands {

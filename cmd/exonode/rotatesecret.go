@@ -72,8 +72,11 @@ func (a *app) rotateSecret(ctx context.Context, c *client.Client, file, out stri
 			results = append(results, r)
 		}
 	}
-	return a.showNodes(map[string]any{"file": out, "nodes": results}, results, "has the new secret",
-		"The old file admits no new nodes. Replace it with "+out+" on every host; no restart is needed.")
+	last := "The old file admits no new nodes. Replace it with " + out + " on every host; no restart is needed."
+	if !created { // the caller may have meant to retire that file's secret
+		last += "\n" + out + " already existed, and its secret is the one in force. To retire it, pass that file with --cluster, and a new name with --out."
+	}
+	return a.showNodes(map[string]any{"file": out, "created": created, "nodes": results}, results, "has the new secret", last)
 }
 
 // nextClusterFile creates a cluster file with a new secret, or reads the one that an earlier attempt created.

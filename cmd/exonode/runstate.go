@@ -18,6 +18,9 @@ import (
 // runFormat names the format of a --resume file.
 const runFormat = "exonode-run/1"
 
+// maxRunState limits that file. It grows by about 3 KiB per file of a followed log.
+const maxRunState = 256 << 20
+
 // runState is the progress of a run of submit. The file of --resume may be behind: later events may be in
 // the chain already. Submitting them again with the same ids is harmless.
 type runState struct {
@@ -29,13 +32,18 @@ type runState struct {
 	Source    string `json:"source"`
 	Kind      string `json:"kind,omitempty"`
 	Payloads  bool   `json:"data_lines,omitempty"`
+	// Raw holds the flags of --raw, and Syntax is the input's format once it is known.
+	Raw    rawFlags          `json:"raw,omitzero"`
+	Syntax client.LineFormat `json:"syntax,omitempty"`
+	// Follow is nil without --follow.
+	Follow *logFiles `json:"follow,omitempty"`
 	// Done is the number of answered events. LastID is the id of the last one. Version 0.1 wrote "" if it was
 	// malformed.
 	Done   uint64 `json:"done"`
 	LastID string `json:"last_id"`
 	// Last is the position of that event. Version 0.1 didn't record it, and counted lines in Done.
 	Last client.LinePosition `json:"last,omitzero"`
-	// Rotations is only in state files of some development builds: ids derive from it, too.
+	// Rotations is the number of the followed file that Last refers to. Ids derive from it, too.
 	Rotations uint64 `json:"rotations,omitempty"`
 
 	Sealed     uint64 `json:"sealed"`
@@ -49,12 +57,14 @@ type runState struct {
 
 // openRun begins a run, or reads the one that --resume names.
 func openRun(f *submitFlags) (*runState, error) {
-	fresh := &runState{Format: runFormat, Run: cmp.Or(f.run, ulid.Make().String()), Workspace: f.workspace, Source: f.source, Kind: f.kind, Payloads: f.payloads, path: f.resume}
-
+	fresh := &runState{Format: runFormat, Run: cmp.Or(f.run, ulid.Make().String()), Workspace: f.workspace, Source: f.source, Kind: f.kind, Payloads: f.payloads, Raw: f.raw, path: f.resume}
+	if f.follow {
+		fresh.Follow = new(logFiles)
+	}
 	if f.resume == "" {
 		return fresh, nil
 	}
-	b, err := smallfile.Read(f.resume, smallfile.Settings)
+	b, err := smallfile.Read(f.resume, maxRunState)
 	if errors.Is(err, fs.ErrNotExist) {
 		// The name must be on disk before the first event: ids derive from it.
 		if err := fresh.save(); err != nil {
@@ -76,7 +86,20 @@ func openRun(f *submitFlags) (*runState, error) {
 		return nil, usagef("--resume %s was begun with --workspace %q --source %q --kind %q --data-lines=%t: use the same flags, or a new state file",
 			f.resume, s.Workspace, s.Source, s.Kind, s.Payloads)
 	}
+	if s.Raw != f.raw || (s.Follow != nil) != f.follow {
+		begun, _ := json.Marshal(s.Raw) // can't fail for strings
+		return nil, usagef("--resume %s was begun with --follow=%t and the mapping %s: use the same flags, or a new state file", f.resume, s.Follow != nil, begun)
+	}
 	return s, nil
+}
+
+// answered records that an event needs no further attempt.
+func (s *runState) answered(at client.LinePosition, id string) {
+	s.Done++
+	s.Last, s.LastID = at, id
+	if s.Follow != nil {
+		s.Follow.current.Last, s.Follow.current.LastID = at, id
+	}
 }
 
 // stream names the input that ids derive from.

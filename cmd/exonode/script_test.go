@@ -21,7 +21,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/exonode/exonode/catalog"
@@ -32,6 +32,8 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/tiledir"
 	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/ledger/ledgertest"
+	"github.com/exonode/exonode/ledger/segments"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/server"
 )
@@ -50,6 +52,9 @@ func TestMain(m *testing.M) {
 
 // TestScripts runs the program as people do, against real nodes within the test's process.
 func TestScripts(t *testing.T) { testscript.Run(t, scriptParams(t, "testdata/script")) }
+
+// TestScriptsE2E runs the scripts that start many processes. make test leaves them to make e2e.
+func TestScriptsE2E(t *testing.T) { testscript.Run(t, scriptParams(t, "testdata/e2e")) }
 
 // scriptParams returns the environment and commands for the scripts in a directory.
 func scriptParams(t *testing.T, dir string) testscript.Params {
@@ -87,6 +92,8 @@ func scriptParams(t *testing.T, dir string) testscript.Params {
 			"forge":     forge,
 			"status":    wantStatus,
 			"tail":      tail,
+			"tailuntil": tailUntil,
+			"setfield":  setField,
 			"interrupt": interruptSubmit,
 			"secrets":   findSecrets,
 			"give":      giveSecret,
@@ -323,60 +330,41 @@ func forge(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 }
 
-// damage implements `damage DIR TABLE NUMBER [FIELD]`. It flips a bit in a row of a stopped node's
-// ledger, without the store's checksums noticing. TABLE is header, envelope or tile (of level 0),
-// and NUMBER is the sequence or index. The bit is in the middle of the row, or of a header's FIELD:
-// node or previous.
+// damage implements `damage DIR PART NUMBER [FIELD]`. It flips a bit in a stopped node's ledger,
+// without the store's checksums noticing. PART is header, envelope or tile (of level 0), and NUMBER
+// is the sequence or index. The bit is in the middle of the part, or of a header's FIELD: node or
+// previous.
 func damage(ts *testscript.TestScript, _ bool, args []string) {
 	n, err := strconv.ParseUint(args[2], 10, 64)
 	ts.Check(err)
-	// See the documentation of package ledger for the layout of the keys.
-	prefix := map[string]string{"header": "h", "envelope": "e", "tile": "t\x00"}[args[1]]
-	key := []byte(prefix)
-	for shift := 56; shift >= 0; shift -= 8 {
-		key = append(key, byte(n>>shift))
+	part := map[string]segments.Part{"header": segments.Header, "envelope": segments.Envelope, "tile": segments.Tiles}[args[1]]
+	if part == segments.Tiles {
+		n = (n+1)*chain.TileWidth - 1
 	}
-	db, err := pebble.Open(filepath.Join(ts.MkAbs(args[0]), "ledger", "db"), &pebble.Options{FormatMajorVersion: pebble.FormatTableFormatV6, Logger: quiet{}})
-	ts.Check(err)
-	value, closer, err := db.Get(key)
-	ts.Check(err)
-	changed := append([]byte(nil), value...)
-	ts.Check(closer.Close())
-	at := len(changed) / 2
-	if len(args) > 3 {
-		h, err := chain.DecodeHeader(changed)
-		ts.Check(err)
-		field := map[string]string{"node": h.SealingNode, "previous": string(h.Previous[:])}[args[3]]
-		at = bytes.Index(changed, []byte(field)) + len(field)/2
-		// Change a letter of a text into another letter, so that the text remains valid.
-		for args[3] == "node" && (changed[at] < 'b' || changed[at] >= 'z') {
-			at++
+	ts.Check(ledgertest.Tamper(vfs.Default, filepath.Join(ts.MkAbs(args[0]), "ledger"), n, func(e *segments.Entry) {
+		changed := e[part]
+		at := len(changed) / 2
+		if len(args) > 3 {
+			h, err := chain.DecodeHeader(changed)
+			ts.Check(err)
+			field := map[string]string{"node": h.SealingNode, "previous": string(h.Previous[:])}[args[3]]
+			at = bytes.Index(changed, []byte(field)) + len(field)/2
+			// Change a letter of a text into another letter, so that the text remains valid.
+			for args[3] == "node" && (changed[at] < 'b' || changed[at] >= 'z') {
+				at++
+			}
 		}
-	}
-	changed[at] ^= 1
-	ts.Check(db.Set(key, changed, pebble.Sync))
-	ts.Check(db.Close())
+		changed[at] ^= 1
+	}))
 }
 
-// flip implements `flip DIR`. It flips a bit in the middle of the largest table file of a stopped
-// node's ledger.
+// flip implements `flip DIR`. It flips a bit in the middle of a stopped node's first segment.
 func flip(ts *testscript.TestScript, _ bool, args []string) {
-	files, err := filepath.Glob(filepath.Join(ts.MkAbs(args[0]), "ledger", "db", "*.sst"))
+	path := filepath.Join(ts.MkAbs(args[0]), "ledger", "entries", "0000000000000000.data")
+	content, err := os.ReadFile(path)
 	ts.Check(err)
-	var largest string
-	var content []byte
-	for _, f := range files {
-		b, err := os.ReadFile(f)
-		ts.Check(err)
-		if len(b) > len(content) {
-			largest, content = f, b
-		}
-	}
-	if largest == "" {
-		ts.Fatalf("no tables in %s", args[0])
-	}
 	content[len(content)/2] ^= 1
-	ts.Check(os.WriteFile(largest, content, 0o600))
+	ts.Check(os.WriteFile(path, content, 0o600))
 }
 
 // forget implements `forget DIR`. It empties the ledger of a stopped node, as after a crash before
@@ -529,10 +517,3 @@ func saveMetrics(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), text, 0o600))
 }
-
-// quiet discards Pebble's log.
-type quiet struct{}
-
-func (quiet) Infof(string, ...any)           {}
-func (quiet) Errorf(string, ...any)          {}
-func (quiet) Fatalf(format string, a ...any) { panic(fmt.Sprintf(format, a...)) }

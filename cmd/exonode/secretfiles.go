@@ -14,30 +14,32 @@ var secretFlags = []string{"cluster", "token-file", "key-file", "sign", "client-
 // openSecrets returns a warning for each file with a secret that other users of this machine can read or
 // replace.
 func openSecrets(cmd *cobra.Command) (warnings []string) {
-	if runtime.GOOS == "windows" { // it has no such modes
-		return nil
-	}
 	for _, name := range secretFlags {
-		f := cmd.Flags().Lookup(name)
-		if f == nil || f.Value.String() == "" {
-			continue
+		if f := cmd.Flags().Lookup(name); f != nil {
+			if w := openSecret(f.Value.String(), name); w != "" {
+				warnings = append(warnings, w)
+			}
 		}
-		path := f.Value.String()
-		info, err := os.Stat(path)
-		if err != nil || !info.Mode().IsRegular() { // the command itself reports a missing file; a pipe has no other readers
-			continue
-		}
-		mode, may := info.Mode().Perm(), ""
-		switch {
-		case mode&0o022 != 0:
-			may = "change"
-		case mode&0o004 != 0:
-			may = "read"
-		default:
-			continue
-		}
-		warnings = append(warnings, fmt.Sprintf("other users can %s %s (--%s), which holds a secret: its mode is %04o. Run `chmod 600 %s`, and replace the secret if others may have used it",
-			may, path, name, mode, path))
 	}
 	return warnings
+}
+
+// openSecret returns the warning for one file, or "".
+func openSecret(path, flag string) string {
+	info, err := os.Stat(path)
+	// The command itself reports a missing file. A pipe has no other readers, and Windows has no such modes.
+	if err != nil || !info.Mode().IsRegular() || runtime.GOOS == "windows" {
+		return ""
+	}
+	mode, may := info.Mode().Perm(), ""
+	switch {
+	case mode&0o022 != 0:
+		may = "change"
+	case mode&0o004 != 0:
+		may = "read"
+	default:
+		return ""
+	}
+	return fmt.Sprintf("other users can %s %s (--%s), which holds a secret: its mode is %04o. Run `chmod 600 %s`, and replace the secret if others may have used it",
+		may, path, flag, mode, path)
 }

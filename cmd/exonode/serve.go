@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chaos"
 	"github.com/exonode/exonode/internal/certfile"
 	"github.com/exonode/exonode/internal/logtail"
 	"github.com/exonode/exonode/node"
@@ -47,8 +48,10 @@ type serveFlags struct {
 	queueEvents, queueBytes        int
 	maxPayload                     int
 	logLevel, logFormat            string
+	hooks                          string
 	exitWithStdin                  bool
 	webhook                        webhookFlags
+	forward                        forwardFlag
 	// pair is the current certificate of tlsCert and tlsKey; nil without them.
 	pair                    *certfile.Pair
 	pprof, chaos, chaosPlan string
@@ -102,6 +105,9 @@ each other by --seeds or --mdns. See docs/OPERATIONS.md.`,
 			cfg.Sources = sources(cmd, a.configFile)
 			cfg.Settings, cfg.LogTail = shownSettings(cmd), tail
 			cfg.Chaos = f.chaos != ""
+			if cfg.Chaos && f.chaosPlan != "" { // a lab keeps its plans beside its socket
+				cfg.API.Lab = chaos.Attach(filepath.Dir(f.chaosPlan))
+			}
 			tracer, stopTracing, err := startTracing(ctx, logger)
 			if err != nil {
 				return err
@@ -166,6 +172,8 @@ func (f *serveFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&f.witnessLogs, "witness-logs", "", "trust policy `file` with other logs, for which this node is a witness at /witness/")
 	flags.StringVar(&f.witnessName, "witness-name", "", "`name` of that witness's key (default: exonode/witness/ and the node ID)")
 	f.webhook.register(flags)
+	f.forward.register(flags)
+	hooksFlag(flags, &f.hooks)
 	flags.IntVar(&f.queueEvents, "queue-events", 1<<16, "maximum number of events queued on this node")
 	flags.IntVar(&f.queueBytes, "queue-bytes", 64<<20, "maximum bytes of events queued on this node")
 	flags.IntVar(&f.maxPayload, "max-payload", 1<<20, "maximum bytes of an event's payload; the same on all nodes")
@@ -309,6 +317,16 @@ func (f *serveFlags) config(a *app, logger *slog.Logger) (node.Config, error) {
 			return cfg, misuse(codeClusterFile, fmt.Sprintf("make one with `exonode init --out %s`, and copy the same file to every node", f.cluster), err)
 		}
 		return cfg, err
+	}
+	if cfg.Forward, err = f.forward.destinations(cfg.Cluster.Genesis.ClusterName); err != nil {
+		return cfg, err
+	}
+	var warnings []string
+	if cfg.API.Hooks, warnings, err = readHooks(f.hooks, len(cfg.Cluster.Genesis.Grants) > 0 && f.withoutToken == ""); err != nil {
+		return cfg, err
+	}
+	for _, w := range warnings {
+		logger.Warn(w)
 	}
 	switch {
 	case f.tlsCert == "" && f.tlsKey == "":

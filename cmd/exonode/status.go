@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -40,7 +41,8 @@ type clusterView struct {
 	ClockAhead *float64 `json:"clock_ahead_seconds,omitempty"`
 	Warning    string   `json:"warning,omitempty"`
 	// Docket counts what waits for people. It is nil if the node doesn't report it.
-	Docket *docketView `json:"waiting,omitempty"`
+	Docket       *docketView       `json:"waiting,omitempty"`
+	Destinations []destinationView `json:"destinations,omitempty"`
 
 	asked string // the shown node's address, with its scheme
 }
@@ -244,6 +246,7 @@ func newClusterView(all []answer) *clusterView {
 		Started: s.Started.UTC().Format(time.RFC3339), Head: newHeadView(s.Head), Members: []memberView{},
 		Final: newFinalView(best.Checkpoint), Warning: s.Warning, Rules: best.Rules,
 	}
+	v.Destinations = newDestinationViews(cmp.Or(own[best.Leader], best).Destinations)
 	if s.CatchUp != nil {
 		v.CatchUp = &catchUpView{s.CatchUp.Have, s.CatchUp.Want}
 	}
@@ -307,6 +310,9 @@ func (v *clusterView) print(p *page) {
 	v.Head.print(p)
 	v.Final.print(p, v.name)
 	v.printRules(p)
+	for _, d := range v.Destinations {
+		d.print(p)
+	}
 	if d := v.Docket; d != nil {
 		p.printf("waiting  %s, %s, %s (%d overdue)\n",
 			plural.Of(d.Requests, "request"), plural.Of(d.DanglingPermits, "dangling permit"), plural.Of(d.Reviews, "review"), d.OverdueReviews)

@@ -43,6 +43,8 @@ type submitFlags struct {
 	// For many events.
 	file, run, resume string
 	acks, payloads    bool
+	check, follow     bool
+	raw               rawFlags
 	command           string // the command line, without --file, --run and --resume
 
 	sign string // the key file, "" to sign nothing
@@ -56,7 +58,7 @@ func (a *app) submitCommand() *cobra.Command {
 	var files []string
 	cmd := &cobra.Command{
 		Use:   "submit",
-		Short: "Submit one event, or many from JSON lines",
+		Short: "Submit one event, or many from JSON lines, CSV or a log",
 		Long: `Submit the event that the flags describe, or many from JSON lines (--file or standard
 input). Each line is a CloudEvents 1.0 event (with "specversion") or a plain event:
 
@@ -72,9 +74,12 @@ an ID are added again by each run, unless you repeat it with the same --run: the
 derive from its name, the line's number and its text.
 
 With --resume, run the same command again to continue after an interruption, or to
-submit what a file has gained. A half-written last line waits for the next run. After a
-log rotation, finish the old file with the same state file, then use a new state file for
-the new log.
+submit what a file has gained. A half-written last line waits for the next run. With
+--follow, the command keeps reading, also across log rotations.
+
+With --raw, each JSON object, CSV row or line of text is the payload of an event. Flags such
+as --id-from take a path (.request.id) or a text with paths in braces ('{.type}:{.id}').
+See docs/INTEGRATIONS.md.
 
 "Sealed as entry 7" means that the event is committed as that entry of the chain. If an
 event requires approval, the command fails and names the request. The event commits once
@@ -83,7 +88,8 @@ that is approved. With --wait decided, the command waits for the decision.`,
   exonode submit --kind agent.spawn --effect risk=0.3,privacy=0.1 --data @spawn.json
   exonode submit --kind agent.kill --wait decided --data @kill.json
   exonode submit --file events.jsonl --resume events.state
-  exonode submit --file app.log --data-lines --kind app.log
+  exonode submit --raw --file orders.csv --kind order.placed --id-from .order --check
+  exonode submit --raw --file app.log --kind app.log --follow --resume app.state
   producer | exonode submit --file - --kind agent.exit`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 && len(files) == 0 {
@@ -143,6 +149,9 @@ that is approved. With --wait decided, the command waits for the decision.`,
 	flags.StringArrayVar(&f.extensions, "extension", nil, "CloudEvents extension `name=text`; repeatable")
 	flags.StringArrayVar(&files, "file", nil, "`file` of JSON lines, or - for standard input")
 	flags.BoolVar(&f.payloads, "data-lines", false, "submit each JSON object as the payload of an event of kind --kind")
+	f.raw.register(cmd)
+	flags.BoolVar(&f.check, "check", false, "read all lines first, and submit none if one is malformed")
+	flags.BoolVar(&f.follow, "follow", false, "keep submitting what --file gains, across rotations; needs --resume")
 	flags.StringVar(&f.run, "run", "", "`name` of the run; repeat it to skip lines that were already submitted (default: a new one)")
 	flags.StringVar(&f.resume, "resume", "", "state `file` that records the progress; continues the run that it holds")
 	flags.BoolVar(&f.acks, "acks", false, "print each acknowledged line with the sequence of its entry")
@@ -204,12 +213,16 @@ func (f *submitFlags) manyLines(cmd *cobra.Command, a *app) (bool, error) {
 	if cmd.Flags().Changed("emergency") && f.emergency == "" {
 		return false, usagef("--emergency is empty: say why the event can't wait")
 	}
-	many := f.file != "" || f.run != "" || f.resume != "" || f.acks || f.payloads
+	many := f.file != "" || f.run != "" || f.resume != "" || f.acks || f.payloads || f.raw != rawFlags{} || f.check || f.follow
 	switch {
 	case many && len(single) > 0:
-		return false, usagef("%s describes one event, but --file, --data-lines, --run, --resume and --acks are for many: use one or the other", strings.Join(single, ", "))
+		return false, usagef("%s describes one event, but --file, --raw, --data-lines, --run, --resume and --acks are for many: use one or the other", strings.Join(single, ", "))
 	case f.payloads && f.kind == "":
 		return false, usagef("--data-lines needs --kind, the kind of the events")
+	case f.follow && (f.file == "" || f.file == "-" || f.resume == ""):
+		return false, usagef("--follow needs --file, and --resume to keep its position; standard input is read until it ends anyway")
+	case f.follow && (f.check || f.wait != waitCommitted):
+		return false, usagef("--check and --wait need the end of the input, which --follow never reaches")
 	case many:
 		return true, nil
 	case len(single) > 0 && f.kind == "":
@@ -411,7 +424,7 @@ func meantKinds(ctx context.Context, c *client.Client, submitted ...string) map[
 	}
 	names, meant := namesOf(kinds), make(map[string]string)
 	for _, kind := range submitted {
-		if name := gates.Similar(kind, names); name != "" && name != kind {
+		if name := gates.Similar(kind, names); name != "" && !kindIn(kind, names) {
 			meant[kind] = name
 		}
 	}

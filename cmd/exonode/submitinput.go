@@ -43,14 +43,20 @@ func (a *app) openInput(ctx context.Context, path string) (*eventInput, error) {
 	return in, nil
 }
 
+// readSeekerAt is a file, or a section of one.
+type readSeekerAt interface {
+	io.ReaderAt
+	io.Seeker
+}
+
 // from returns the text from an offset on. It reads a plain file from there, and any other input
 // from the start.
 func (in *eventInput) from(offset int64) (io.Reader, error) {
 	var start [1]byte
-	if in.file != nil && offset > 0 {
-		_, err := in.file.ReadAt(start[:], 0)
+	if file, ok := in.r.(readSeekerAt); ok && in.file != nil && offset > 0 {
+		_, err := file.ReadAt(start[:], 0)
 		if err == nil && bytes.IndexByte([]byte("\x1f\xef\xfe\xff"), start[0]) < 0 { // no gzip, no byte order mark
-			_, err = in.file.Seek(offset, io.SeekStart)
+			_, err = file.Seek(offset, io.SeekStart)
 			in.n = uint64(offset)
 			return in, err
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/internal/plural"
@@ -27,9 +28,14 @@ type linesRun struct {
 	bar   progress
 	input *eventInput
 	sign  func(*chain.Event)
+	// mapping is nil without --raw. subjects reports whether it has found a subject.
+	mapping  *mapping.Mapping
+	subjects bool
+	reading  string // the name of the file, with --follow
 	// unfinished is the number of a last line that is still being written, or 0.
 	unfinished uint64
 	refusals   int             // the number of printed refusals
+	escalated  uint64          // the number of refused lines that await approval
 	hint       string          // that of the last refusal
 	otherFlag  bool            // a hint advised --data-lines, so the same command won't do
 	kinds      map[string]bool // of answered events, up to maxKinds
@@ -48,23 +54,28 @@ type handed struct {
 
 // linePlace is the position of an event in the input.
 type linePlace struct {
+	File string `json:"file,omitempty"` // with --follow
 	Line uint64 `json:"line"`
 	// Item counts the events that begin on the line. It is 0 for the first one.
 	Item uint64 `json:"item,omitempty"`
 }
 
-func placeOf(at client.LinePosition) linePlace {
+func (r *linesRun) placeOf(at client.LinePosition) linePlace {
 	if at.Object == 0 {
-		return linePlace{Line: at.Line}
+		return linePlace{File: r.reading, Line: at.Line}
 	}
-	return linePlace{at.Line, at.Object + 1}
+	return linePlace{r.reading, at.Line, at.Object + 1}
 }
 
 func (p linePlace) String() string {
-	if p.Item == 0 {
-		return fmt.Sprintf("line %d", p.Line)
+	text := fmt.Sprintf("line %d", p.Line)
+	if p.File != "" {
+		text = p.File + ", " + text
 	}
-	return fmt.Sprintf("line %d, item %d", p.Line, p.Item)
+	if p.Item > 0 {
+		text += fmt.Sprintf(", item %d", p.Item)
+	}
+	return text
 }
 
 // ackedLine is the output for a line that is in the chain.
@@ -105,16 +116,29 @@ func (a *app) awaitAll(ctx context.Context, c *client.Client, wait string) (cove
 }
 
 func (a *app) submitLines(ctx context.Context, f *submitFlags) error {
+	m, err := f.raw.mapping(f.kind)
+	if err != nil {
+		return err
+	}
 	state, err := openRun(f)
 	if err != nil {
 		return err
 	}
-	in, err := a.openInput(ctx, f.file)
-	if err != nil {
-		return err
+	r := &linesRun{a: a, f: f, state: state, mapping: m, kinds: make(map[string]bool)}
+	submit := r.follow
+	if !f.follow {
+		in, err := a.openInput(ctx, f.file)
+		if err != nil {
+			return err
+		}
+		defer func() { in.Close() }() // check may replace the Closer
+		if f.check {
+			if err := r.check(ctx, in); err != nil {
+				return err
+			}
+		}
+		submit = func(ctx context.Context) error { return r.submit(ctx, in, state.path != "") }
 	}
-	defer in.Close()
-	r := &linesRun{a: a, f: f, state: state, kinds: make(map[string]bool)}
 	if r.c, err = a.connect(ctx); err != nil {
 		return err
 	}
@@ -127,7 +151,7 @@ func (a *app) submitLines(ctx context.Context, f *submitFlags) error {
 	if state.Done > 0 {
 		a.note("continuing run %s after %s", state.Run, plural.Of(state.Done, "event"))
 	}
-	err = r.submit(ctx, in, state.path != "")
+	err = submit(ctx)
 	result.Sealed, result.Duplicates, result.Refused, result.Unfinished = state.Sealed, state.Duplicates, state.Refused, r.unfinished
 	result.Queued, result.Seconds = state.Queued, time.Since(began).Seconds()
 	if err != nil {
@@ -135,6 +159,12 @@ func (a *app) submitLines(ctx context.Context, f *submitFlags) error {
 			r.sayHowToGoOn(f)
 		}
 		return err
+	}
+	if f.follow { // it was interrupted, which is how it ends
+		return r.summary(result)
+	}
+	if m != nil && m.ReadsSubject() && !r.subjects && state.Done > result.Resumed+result.Refused {
+		a.note("no record has a subject: check --subject-from")
 	}
 	if r.unfinished > 0 {
 		a.note("line %d is not complete yet: the next run submits it", r.unfinished)
@@ -160,12 +190,15 @@ func (a *app) submitLines(ctx context.Context, f *submitFlags) error {
 
 // submit submits the rest of an input. If the input grows, a last line without an end waits for the next run.
 func (r *linesRun) submit(ctx context.Context, in *eventInput, grows bool) error {
-	text, err := in.from(r.state.Last.Offset)
+	text, err := r.rest(in)
 	if err != nil {
-		return fmt.Errorf("read the input: %w", err)
+		return err
 	}
-	r.input, r.bar = in, r.a.progress("submitting", in.size, true)
-	defer r.bar.done()
+	r.input, r.lines = in, nil
+	if !r.f.follow {
+		r.bar = r.a.progress("submitting", in.size, true)
+		defer r.bar.done()
+	}
 	_, err = r.c.Pump(ctx, r.events(text, grows), client.PumpOptions{Acked: r.acked, Checkpoint: r.checkpoint})
 	return err
 }
@@ -188,13 +221,16 @@ func (r *linesRun) summary(s linesResult) error {
 	if s.Final > 0 {
 		took += fmt.Sprintf("; all final %s", s.text())
 	}
-	if hidden := r.refusals - maxRefusals; hidden > 0 {
+	if hidden := r.refusals - maxRefusals; hidden > 0 && !r.f.follow {
 		r.a.note("%s not shown: -o json lists them all", plural.Of(hidden, "more refused line"))
 	}
 	if _, err := fmt.Fprintf(r.a.stdout, "%s: %d sealed, %s, %d refused, %s\n", plural.Of(total, "event"), s.Sealed, plural.Of(s.Duplicates, "duplicate"), s.Refused, took); err != nil {
 		return err
 	}
-	if s.Refused > 0 && s.Refused < total && !r.otherFlag {
+	if r.escalated > 0 {
+		r.a.note("%s will commit once approved: see `exonode request list`", plural.Of(r.escalated, "refused event"))
+	}
+	if s.Refused > r.escalated && s.Refused < total && !r.otherFlag && !r.f.follow {
 		r.a.note("correct the refused lines in place, then run %s: it skips the others", r.again())
 	}
 	return nil
@@ -212,19 +248,12 @@ func (r *linesRun) sayHowToGoOn(f *submitFlags) {
 func (r *linesRun) events(text io.Reader, grows bool) iter.Seq2[chain.Event, error] {
 	s := r.state
 	var at client.LinePosition
-	options := client.LineOptions{
-		Workspace: r.f.workspace, Source: r.f.source, Kind: r.f.kind, Payloads: r.f.payloads, Stream: s.stream(),
-		From: s.Last, Position: func(p client.LinePosition) { at = p },
-	}
 	hint := r.otherInput()
 	return func(yield func(chain.Event, error) bool) {
 		known, line := s.known(), uint64(0)
-		for ev, err := range client.EventLines(text, options) {
+		for ev, err := range r.read(text, grows, &at) {
 			var bad *client.LineError
 			if err != nil && !errors.As(err, &bad) {
-				if other, ok := errors.AsType[*client.FormatError](err); ok {
-					err = r.otherFormat(other)
-				}
 				yield(ev, err)
 				return
 			}
@@ -266,7 +295,37 @@ func (r *linesRun) events(text io.Reader, grows bool) iter.Seq2[chain.Event, err
 			}
 		}
 		if known > 0 {
-			yield(chain.Event{}, failf(codeInput, hint, "the input has changed: it is shorter than when run %s read it", s.Run))
+			yield(chain.Event{}, failf(codeInput, hint, "%w than when run %s read it", errShorter, s.Run))
+		}
+	}
+}
+
+// errShorter means that the input ends before the last event that was answered.
+var errShorter = errors.New("the input has changed: it is shorter")
+
+// read yields the events of the input from the run's position, and keeps the position of each in at.
+func (r *linesRun) read(text io.Reader, grows bool, at *client.LinePosition) iter.Seq2[chain.Event, error] {
+	return func(yield func(chain.Event, error) bool) {
+		options := client.LineOptions{
+			Workspace: r.f.workspace, Source: r.f.source, Kind: r.f.kind, Payloads: r.f.payloads || r.mapping != nil,
+			Format: r.state.Syntax, Growing: grows, Stream: r.state.stream(),
+			From: r.state.Last, Position: func(p client.LinePosition) { *at = p },
+		}
+		for ev, err := range client.EventLines(text, options) {
+			if other, ok := errors.AsType[*client.FormatError](err); ok {
+				err = r.otherFormat(other)
+			} else if errors.Is(err, io.ErrUnexpectedEOF) && !is[*client.LineError](err) {
+				err = fmt.Errorf("the compressed input is incomplete: %w", err)
+			}
+			if id := ev.ID; err == nil && r.mapping != nil {
+				if err = r.mapping.Apply(&ev, nil); err != nil {
+					err = &client.LineError{Line: at.Line, ID: id, Err: err}
+				}
+				r.subjects = r.subjects || ev.Subject != ""
+			}
+			if !yield(ev, err) {
+				return
+			}
 		}
 	}
 }
@@ -276,6 +335,9 @@ func (r *linesRun) otherInput() string {
 	edited := "run " + r.again() + ": it skips the lines that have the same number and text as before"
 	if r.input.file == nil {
 		return edited
+	}
+	if r.f.follow {
+		return "--follow can't continue in a file that was edited, or that begins with the same hundreds of lines after a rotation; a new state file imports it from the start"
 	}
 	old := quoted([]string{"--file", r.input.file.Name() + ".1", "--resume", r.state.path})
 	return "if the log was rotated, finish the old file first, as in `" + r.f.command + " " + old +
@@ -287,6 +349,9 @@ func (r *linesRun) otherFormat(e *client.FormatError) error {
 	if e.Command == "" {
 		return failf(code(api.Malformed), "", "%w", e)
 	}
+	if r.mapping != nil {
+		return failf(code(api.Malformed), "pass --format csv for a table, or --format text for lines without fields", "the input %s", e.Problem)
+	}
 	command := e.Command
 	if r.input.file != nil {
 		command = strings.ReplaceAll(command, "FILE", quoted([]string{r.input.file.Name()}))
@@ -294,7 +359,7 @@ func (r *linesRun) otherFormat(e *client.FormatError) error {
 	if r.f.kind != "" {
 		command = strings.ReplaceAll(command, "KIND", quoted([]string{r.f.kind}))
 	}
-	return failf(code(api.Malformed), "to convert and submit it, run `"+command+"`", "the input %s", e.Problem)
+	return failf(code(api.Malformed), "to submit it, run `"+command+"`", "the input %s", e.Problem)
 }
 
 // again returns the command that submits the input once more. Lines with the same number and text get the
@@ -322,9 +387,12 @@ func (r *linesRun) acked(_ uint64, ack client.Ack, err error) error {
 	if err != nil && (is[*client.IncompleteError](err) || api.CodeOf(err) == "") {
 		return err
 	}
+	if code := api.CodeOf(err); r.f.follow && (code == api.Unauthorized || code == api.UnknownKind) {
+		return err // an operator can fix this, but couldn't get skipped lines back
+	}
 	// Print before counting: the next run prints what this one can't.
 	if err == nil && r.f.acks {
-		if err := r.accept(placeOf(h.at), ack); err != nil {
+		if err := r.accept(r.placeOf(h.at), ack); err != nil {
 			return err
 		}
 	}
@@ -333,7 +401,10 @@ func (r *linesRun) acked(_ uint64, ack client.Ack, err error) error {
 		r.state.Queued++
 	case err != nil:
 		r.state.Refused++
-		r.refuse(placeOf(h.at), err)
+		if api.CodeOf(err) == api.Escalated {
+			r.escalated++
+		}
+		r.refuse(r.placeOf(h.at), err)
 	case ack.Duplicate:
 		r.state.Duplicates++
 	default:
@@ -342,8 +413,7 @@ func (r *linesRun) acked(_ uint64, ack client.Ack, err error) error {
 	if len(r.kinds) < maxKinds && h.kind != "" {
 		r.kinds[h.kind] = true
 	}
-	r.state.Done++
-	r.state.LastID, r.state.Last = h.id, h.at
+	r.state.answered(h.at, h.id)
 	return nil
 }
 
@@ -377,7 +447,7 @@ func (r *linesRun) refuse(at linePlace, err error) {
 			_ = r.a.emitLine(refusedLine{at, newErrorView(err)})
 			return
 		}
-		if r.refusals++; r.refusals > maxRefusals {
+		if r.refusals++; r.refusals > maxRefusals && !r.f.follow {
 			return
 		}
 		text, hint := problem(err)

@@ -215,6 +215,9 @@ func openData(dir string) (*target, error) {
 		return nil, failf(codeNoLedger, hint, "no data directory: %w", err)
 	}
 	genesis, err := node.DataGenesis(dir)
+	if errors.Is(err, node.ErrNewerData) { // the directory is the right one
+		return nil, err
+	}
 	if err != nil {
 		return nil, failf("", hint, "%w", err)
 	}
@@ -229,7 +232,7 @@ func openData(dir string) (*target, error) {
 	}
 	m := store.Meta()
 	t := &target{
-		name: dir, source: store.Source(), head: &m.Head, root: &m.Root, tiles: store.Source(), lookup: store.Find,
+		name: dir, source: store.Source(), head: &m.Head, root: &m.Root, tiles: store.Source(), lookup: store.Source().Slot,
 		close: func() { _ = store.Close() }, // no error matters after reading
 	}
 	ahead, err := node.ReadLogAhead(dir, m.Applied)
@@ -241,6 +244,14 @@ func openData(dir string) (*target, error) {
 		return nil, err
 	}
 	return t, nil
+}
+
+// warnOfAhead warns if a stopped node's ledger may lack acknowledged entries.
+func (a *app) warnOfAhead(t *target) {
+	if t.ahead != nil && t.ahead.Commands > 0 {
+		a.note("warning: the newest entries may be missing: Raft's log has %s that the ledger lacks. Start the node, stop it with SIGTERM, and try again",
+			plural.Of(t.ahead.Commands, "command"))
+	}
 }
 
 // checkGenesis compares entry 0 with the genesis that the data directory was created for. The verifier

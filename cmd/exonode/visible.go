@@ -54,3 +54,6 @@ func depth(text string) (deepest int) {
 	}
 	return deepest
 }
+
+// quoted returns a command as a shell reads it.
+func quoted(args []string) string { return wording.Command(args) }

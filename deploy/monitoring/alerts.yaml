@@ -91,7 +91,7 @@ groups:
           summary: The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}.
           description: Set up time synchronisation. A node that is 10 s off does not lead.
 
-      - alert: ExonodeCertificateExpiring
+      - alert: ExonodeCertificateExpiring # lower the limit if your certificates are renewed later than this
         expr: exonode_certificate_expiry_time_seconds{job="exonode"} - time() < 14 * 86400
         for: 10m
         labels: {severity: warning}
@@ -106,6 +106,14 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} reports that no newer checkpoint becomes final.'
           description: '`exonode status` says which voter does not cosign, and why.'
+
+      - alert: ExonodeForwardingLag
+        expr: max by (destination) (exonode_forward_lag_seconds{job="exonode"}) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Destination {{ $labels.destination }} is more than five minutes behind.
+          description: '`exonode status` shows the last failure. The leader keeps trying, and skips no entry.'
 
       - alert: ExonodeFinalityLag
         expr: exonode_checkpoint_final_size{job="exonode"} < exonode_chain_entries{job="exonode"} offset 5m

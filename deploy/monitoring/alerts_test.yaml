@@ -37,3 +37,16 @@ tests:
         exp_samples:
           - {labels: '{alertname="ExonodeFinalityLag"}', value: 1}
           - {labels: '{alertname="ExonodeDiskLow"}', value: 1}
+
+  - name: a destination goes down, and the leader changes
+    interval: 1m
+    input_series:
+      - {series: 'up{job="exonode", instance="a"}', values: 1x20}
+      - {series: 'exonode_forward_lag_seconds{job="exonode", instance="a", destination="siem"}', values: 0+60x8 stale}
+      - {series: 'exonode_forward_lag_seconds{job="exonode", instance="b", destination="siem"}', values: _x9 540+60x10}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 5m, exp_samples: []}
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="ExonodeForwardingLag"}', value: 1}

@@ -1,6 +1,7 @@
 package facts
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -28,11 +29,13 @@ var token = regexp.MustCompile(`^(?:&&|\|\||[=!<>]=|'[^']*'|"[^"]*"|[-+.\w]+|.)`
 //
 // A name alone means name == true. Only numbers have an order. A text is in single or double quotes,
 // and has no escapes. The error names the column.
-func Parse(text string) (*Condition, error) {
+func Parse(text string) (*Condition, error) { return parse(text, false) }
+
+func parse(text string, search bool) (*Condition, error) {
 	if len(text) > MaxCondition || !chain.Printable(text) {
 		return nil, fmt.Errorf("want one line of at most %d bytes", MaxCondition)
 	}
-	p := parser{text: text}
+	p := parser{text: text, search: search}
 	p.next()
 	c := p.either()
 	if p.token != "" {
@@ -49,6 +52,8 @@ func Parse(text string) (*Condition, error) {
 
 type parser struct {
 	text string
+	// search enables the additions of ParseSearch.
+	search bool
 	// token is the current token, which starts at offset at. It is "" at the end, and after an error.
 	token string
 	at    int
@@ -61,6 +66,9 @@ func (p *parser) next() string {
 	if p.err == nil {
 		rest := strings.TrimLeft(p.text[p.at+len(current):], " ")
 		p.at, p.token = len(p.text)-len(rest), token.FindString(rest)
+		if p.search && !strings.HasPrefix(rest, "in[") {
+			p.token = cmp.Or(searchName.FindString(rest), p.token)
+		}
 	}
 	return current
 }
@@ -118,9 +126,13 @@ func (p *parser) term() *Condition {
 	if dot := strings.LastIndexByte(name, '.'); dot > 0 && searches[name[dot+1:]] != nil {
 		name, search = name[:dot], name[dot+1:]
 	}
+	valid := ValidName(name)
+	if p.search {
+		valid, name = searchName.MatchString(name), subscript.ReplaceAllString(name, ".$1$2$3")
+	}
 	if strings.HasPrefix(name, headerPrefix) && !slices.Contains(HeaderNames(), name) {
 		p.fail("one of " + strings.Join(HeaderNames(), ", "))
-	} else if !strings.HasPrefix(name, headerPrefix) && (!ValidName(name) || boolean(name)) {
+	} else if !strings.HasPrefix(name, headerPrefix) && (!valid || boolean(name)) {
 		p.fail("the name of a payload's field, as in amount > 1000")
 	}
 	p.next()
@@ -150,8 +162,13 @@ func (p *parser) term() *Condition {
 func (p *parser) compared(name, op string) *Condition {
 	c := &Condition{op: op, name: name, literal: p.token}
 	isText := len(p.token) > 1 && strings.ContainsAny(p.token[:1], `'"`)
+	ordered := op != "==" && op != "!=" && searches[op] == nil
 	switch {
-	case op != "==" && op != "!=" && searches[op] == nil:
+	case ordered && isText && p.search:
+		if c.literal = p.token[1 : len(p.token)-1]; number(c.literal) == nil {
+			c.literal = quote(c.literal)
+		}
+	case ordered:
 		if number(p.token) == nil {
 			p.fail("a number, such as 1000 or 99.5")
 		}

@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/internal/plural"
@@ -33,7 +34,12 @@ func (r *reader) protection(document item, p *gates.Policy) {
 	})
 	slices.SortFunc(p.Teams, func(a, b gates.Team) int { return strings.Compare(a.Name, b.Name) })
 	r.named(document, "kinds", "{payment.send: {risk: medium, facts: [amount]}}", func(key, value *yaml.Node, path string) {
-		k := gates.DeclaredKind{Name: sound(r, "", r.name)(key, path)}
+		k := gates.DeclaredKind{Name: key.Value}
+		if !catalog.ValidPattern(k.Name) {
+			k.Name = sound(r, "", r.name)(key, path)
+		} else if kind := catalog.BuiltInUnder(k.Name); kind != "" && !catalog.Reserved(kind) {
+			r.problem(key, path, "a pattern can't include built-in kinds, such as %s: list them by name", kind)
+		}
 		if value.Tag != "!!null" {
 			m := r.mapping(value, path, kindFields...)
 			optional(m, "risk", &k.Risk, oneOf(r, gates.Risks()...))
@@ -254,6 +260,23 @@ func protectionSchemas() object {
 		"teams":   byName("The people who approve, by team.", gates.MaxTeams, names("The team's members.", gates.MaxMembers)),
 		"kinds":   byName("Kinds of events. They need no registration.", gates.MaxKinds, nullable(kind)),
 	}
+}
+
+// registered returns the gate of a kind or a pattern, and whether the cluster's catalog covers it.
+func (r *reader) registered(kind string) (gate string, known bool) {
+	for name := range catalog.Covering(kind) {
+		if gate, known = r.gates[name]; known {
+			break
+		}
+	}
+	return gate, known
+}
+
+// exists reports whether the cluster's catalog or the kinds of p cover a kind or a pattern.
+func (r *reader) exists(p *gates.Policy, kind string) bool {
+	_, known := r.registered(kind)
+	_, described := p.Kind(kind)
+	return known || described
 }
 
 // knownKinds returns the names of the kinds that the cluster has, or that p describes.

@@ -45,14 +45,14 @@ func (r *reader) doubtWhat(p *gates.Policy, x *gates.Protection) string {
 		}
 	case strings.HasSuffix(kind, "*"):
 		matches := func(name string) bool { return x.Matches(workspace, name) }
-		if p.UnknownKinds == gates.RefuseUnknown && !slices.ContainsFunc(append(known, p.Declared()...), matches) {
+		if p.UnknownKinds == gates.RefuseUnknown && !r.exists(p, kind) && !slices.ContainsFunc(append(known, p.Declared()...), matches) {
 			return "never applies until such a kind exists: list one under kinds, or register it"
 		}
 	case gates.Evaluate(gates.Input{Policy: p, Gate: r.gate(kind), Workspace: workspace, Kind: kind}).Decision == chain.Deny:
 		return "never applies: the policy denies these events, even with approval"
 	case gates.OnlyClients(workspace, kind):
 		return fmt.Sprintf("the cluster's own %s events are in workspace %s: leave the workspace out to include them", kind, catalog.SystemWorkspace)
-	case slices.Contains(known, kind):
+	case r.exists(p, kind):
 	default:
 		if meant := gates.Misspelt(kind, known); meant != "" {
 			return fmt.Sprintf("applies only to a new kind %s, and not to %s. If you mean the new kind, list it under kinds", kind, meant)
@@ -63,7 +63,8 @@ func (r *reader) doubtWhat(p *gates.Policy, x *gates.Protection) string {
 
 // gate returns the gate of a kind, which is empty if there is none.
 func (r *reader) gate(kind string) catalog.Gate {
-	g, _ := catalog.LookupGate(r.gates[kind])
+	name, _ := r.registered(kind)
+	g, _ := catalog.LookupGate(name)
 	return g
 }
 

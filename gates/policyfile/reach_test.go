@@ -28,6 +28,7 @@ func TestReach(t *testing.T) {
 		{"approvals", "workspace: payments, kind: chain.redact", "leave workspace out"},
 		{"approvals", "workspace: payments, kind: catalog.register", ""}, // clients can submit this kind, too
 		{"approvals", "kind: chain.redact", ""},
+		{"approvals", "kind: order.*", "add {what: order.*} to protect"},
 		{"approvals", "kind: chain.emergency", "an emergency never waits"},
 		{"approvals", "gate: chain.emergency", "an emergency never waits"},
 		{"approvals", "kind: cluster.promote", "never waits"},
@@ -39,6 +40,8 @@ func TestReach(t *testing.T) {
 		{"rules", "when: workspace == 'payments' && kind == 'chain.redact'", "leave workspace out"},
 		{"rules", "when: rate(5) > 3 && kind in ['agent.exit', 'artifact.store']", "pass no gate"},
 		{"rules", "when: kind in ['agent.exit', 'agent.kill']", ""},
+		{"rules", "when: kind == 'order.*'", `write kind.startsWith("order.")`},
+		{"rules", "when: kind.startsWith('order.')", ""},
 		{"rules", "when: kind == 'agent.exit' || risk > 5000", ""},
 		{"rules", "when: workspace == 'payments' && kind == 'app.unheard_of'", ""},
 	} {

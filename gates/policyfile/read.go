@@ -122,7 +122,7 @@ func (r *reader) together(p *gates.Policy) {
 			r.problemOf(name, err)
 			continue
 		}
-		if gate, known := r.gates[o.Kind]; known {
+		if gate, known := r.registered(o.Kind); known {
 			if err := p.CheckRegistered(o, gate); err != nil {
 				r.problemOf(name, err)
 				continue
@@ -250,7 +250,11 @@ func (r *reader) selector(m item, unknown bool) (o gates.Override) {
 		}
 	}
 	optional(m, "workspace", &o.Workspace, r.workspace)
-	optional(m, "kind", &o.Kind, r.name)
+	if n, ok := m.values["kind"]; ok && catalog.ValidPattern(n.Value) {
+		r.problem(n, path+".kind", "only protect and kinds take patterns: for an approval, add {what: %s} to protect; otherwise, select one kind or a gate", n.Value)
+	} else {
+		optional(m, "kind", &o.Kind, r.name)
+	}
 	if len(r.problems) > before || unknown && o.Gate == "" {
 		return gates.Override{}
 	}
@@ -266,7 +270,7 @@ func (r *reader) selector(m item, unknown bool) (o gates.Override) {
 
 // doubtKind warns about an item for a kind that may be misspelt, or that must still be registered.
 func (r *reader) doubtKind(p *gates.Policy, name string, o *gates.Override) {
-	if _, known := r.gates[o.Kind]; known || slices.Contains(p.Declared(), o.Kind) || o.Kind == "" {
+	if r.exists(p, o.Kind) || slices.Contains(p.Declared(), o.Kind) || o.Kind == "" {
 		return
 	}
 	text := o.Kind + " is not a built-in kind"

@@ -19,6 +19,8 @@ type Builder struct {
 	// Epoch is the epoch of new entries. Ahead is how far their clock is ahead, in nanoseconds.
 	Epoch uint64
 	Ahead int64
+	// Verdict is the verdict of new entries. It may be nil.
+	Verdict *chain.Verdict
 }
 
 // NewBuilder returns a Builder for a chain whose ID starts with the given byte.
@@ -105,6 +107,7 @@ func (b *Builder) Seal(event *chain.Event) chain.Sealing {
 		Stamp:       1_700_000_000_000_000_000 + int64(b.Head.Size)*1000 + b.Ahead,
 		Event:       &e,
 		Principal:   fmt.Sprintf("principal-%d", b.Head.Size%2),
+		Verdict:     b.Verdict,
 		SealingNode: "node-a",
 	}
 	binary.BigEndian.PutUint64(in.Salt[:], b.Head.Size)

@@ -148,6 +148,11 @@ func (m *Memory) do(op Op, sync bool, s step) error {
 // Commit applies one Update atomically.
 func (m *Memory) Commit(u *chain.Update) error {
 	u = copyUpdate(u)
+	m.mu.Lock()
+	if m.staged != nil && len(u.Entries) > 0 && m.failed == nil { // a crash may keep this step alone
+		m.log = append(m.log, func(c *contents) error { c.staged = nil; return nil })
+	}
+	m.mu.Unlock()
 	return m.do(OpCommit, false, func(c *contents) error { return c.commit(u) })
 }
 

@@ -33,7 +33,7 @@ func (a *Acts) RegisterKind(ctx context.Context, caller server.Caller, name, gat
 		}
 	}
 	return a.changeKind(ctx, caller, name, server.Act{
-		ID:      fmt.Sprintf("register/%s/%d", name, last.Version+1),
+		ID:      fmt.Sprintf("register/%s/%d", name, set.Version(name)+1),
 		Payload: catalog.CatalogRegister{Kind: name, Gate: gate, Schema: catalog.Object(schema)},
 	})
 }

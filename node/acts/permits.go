@@ -18,6 +18,9 @@ func (a *Acts) Authorize(ctx context.Context, caller server.Caller, q server.Aut
 	if !gates.ValidWorkspace(q.Workspace) {
 		return ack, 0, &api.Error{Code: api.BadField, Field: "workspace", Message: fmt.Sprintf("%.80q is not a valid workspace name", q.Workspace), Hint: "use the workspace of the event that will report the operation"}
 	}
+	if !catalog.ValidName(q.Kind) { // a pattern has a gate, but lacks the approvals of the kinds under it
+		return ack, 0, &api.Error{Code: api.BadField, Field: "kind", Message: fmt.Sprintf("%.140q is not a valid kind", q.Kind), Hint: "use the kind of the event that will report the operation"}
+	}
 	state := a.chain.View().Gates()
 	gate := state.GateIn(q.Workspace, q.Kind)
 	if gate == "" || q.Workspace == catalog.SystemWorkspace {

@@ -3,7 +3,6 @@ package checkpoints
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/node/signing"
@@ -23,27 +22,32 @@ var ErrUnconfirmed = errors.New("too few voters of the newest " + catalog.KindCh
 // quorum overlaps each one that the node was part of: some voter remembers. A final checkpoint
 // alone would prove less: it may have become final before this node signed others that it has
 // forgotten.
-func (s *Service) recall(memory *signing.Memory) error {
-	// The ML-DSA key comes first, even if it is not in use. If the node crashes in between, the
-	// other key is still there, and the next start repeats this.
-	keys := []string{filepath.Join(s.cfg.Keys, mldsaKeyFile), filepath.Join(s.cfg.Keys, cosignKeyFile)}
-	forgot, err := memory.Begin(keys...)
+func (s *Service) recall() error {
+	rotations := s.cfg.Identity.Keys().Rotations()
+	files := s.keyFiles(rotations)
+	if rotations > 0 {
+		files = append(s.keyFiles(rotations-1), files...)
+	}
+	forgot, err := s.own.memory.Begin(files...)
 	if err != nil {
 		return err
 	}
-	if err := s.openKeys(); err != nil {
+	own, err := s.openKeys(s.cfg.Identity)
+	if err != nil {
 		return err
 	}
+	s.own.Store(own)
 	if !forgot {
-		if forgot, err = s.outdated(memory); err != nil || !forgot {
+		if forgot, err = s.outdated(own); err != nil || !forgot {
 			return err
 		}
-		if _, err := signing.GiveUp(s.cfg.FS, keys...); err != nil {
+		if _, err := signing.GiveUp(s.cfg.FS, files...); err != nil {
 			return err
 		}
-		if err := s.openKeys(); err != nil {
+		if own, err = s.openKeys(s.cfg.Identity); err != nil {
 			return err
 		}
+		s.own.Store(own)
 	}
 	s.cfg.Log.Error("signing history is missing or stale; new cosigning keys take effect once the other voters confirm them")
 	return nil
@@ -51,13 +55,13 @@ func (s *Service) recall(memory *signing.Memory) error {
 
 // outdated reports whether the chain contains this node's signature of a larger tree than the
 // signing history does.
-func (s *Service) outdated(memory *signing.Memory) (bool, error) {
+func (s *Service) outdated(own *ownKeys) (bool, error) {
 	view := s.cfg.View()
 	if view.Genesis() == nil {
 		return false, nil
 	}
-	last, _ := memory.Last(view.Origin())
-	keys := signing.PublicKeys(s.signers)
+	last, _ := s.own.memory.Last(view.Origin())
+	keys := own.cosigner.Keys()
 	for r, err := range s.cfg.Recorded() {
 		if err != nil {
 			return false, fmt.Errorf("checkpoints: read those in the chain: %w", err)

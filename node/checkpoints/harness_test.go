@@ -201,8 +201,8 @@ func (m *member) start(configure func(string, *Config)) {
 			},
 			Voter: m.votes, Call: m.call,
 		},
-		Write: m.write,
-		Now:   func() time.Time { return time.Now().Add(time.Duration(m.ahead.Load())) }, Log: slog.New(slog.DiscardHandler),
+		Write: m.write, Adopt: func(*transport.Identity) error { return nil },
+		Now: func() time.Time { return time.Now().Add(time.Duration(m.ahead.Load())) }, Log: slog.New(slog.DiscardHandler),
 	}
 	if configure != nil {
 		configure(m.id, &cfg)

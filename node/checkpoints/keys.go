@@ -19,32 +19,6 @@ import (
 	"github.com/exonode/exonode/node/signing"
 )
 
-// openKeys reads the node's own keys, and creates missing ones.
-func (s *Service) openKeys() error {
-	name := fsm.CosignerName(s.cfg.Identity.NodeID())
-	key, err := signing.Ed25519Key(filepath.Join(s.cfg.Keys, cosignKeyFile), s.cfg.FS)
-	if err != nil {
-		return err
-	}
-	signer, err := checkpoint.NewCosigner(name, key)
-	if err != nil {
-		return err
-	}
-	s.signers = []*checkpoint.Signer{signer}
-	if !s.cfg.MLDSA {
-		return nil
-	}
-	seed, err := signing.MLDSASeed(filepath.Join(s.cfg.Keys, mldsaKeyFile), s.cfg.FS)
-	if err != nil {
-		return err
-	}
-	if signer, err = checkpoint.NewMLDSACosigner(name, seed); err != nil {
-		return err
-	}
-	s.signers = append(s.signers, signer)
-	return nil
-}
-
 // logKeyPath returns the file of a log key. The chain says which key is in use. Each key has
 // its own file, so that none overwrites another.
 func logKeyPath(dir string, public []byte) string {
@@ -80,29 +54,24 @@ func (s *Service) prepare(ctx context.Context) {
 	if s.cfg.Voter(id) && s.key(view) == nil {
 		s.fetchKey(ctx, view)
 	}
-	if n, _ := view.Node(id); view.Removed(id) || n.TLSKey != "" && n.CosignKey == s.vkey(0) && n.MLDSAKey == s.vkey(1) {
+	if err := s.retire(view); err != nil {
+		s.cfg.Log.Error("failed to delete this node's previous cosigning keys", "error", err)
+	}
+	own := s.own.Load()
+	if view.Removed(id) || own.recordedIn(view) {
 		return
 	}
 	if !s.cfg.Voter(id) && !s.replayer.follows(ctx, view.Head().Size) {
 		return // a new voter must sign at once, so its promotion waits for its keys
 	}
-	if time.Since(s.written.announcedAt) < announceEvery {
+	if s.written.announcedKeys == own && time.Since(s.written.announcedAt) < announceEvery {
 		return
 	}
-	s.written.announcedAt = time.Now()
+	s.written.announcedKeys, s.written.announcedAt = own, time.Now()
 	s.written.announced++
-	if err := s.announce(); err != nil {
+	if err := s.announce(own); err != nil {
 		s.cfg.Log.Error("failed to publish this node's cosigning keys", "error", err)
 	}
-}
-
-// vkey returns the node's i-th cosigning key in its text form, or "".
-func (s *Service) vkey(i int) string {
-	if i >= len(s.signers) {
-		return ""
-	}
-	k := s.signers[i].Key()
-	return k.String()
 }
 
 // key returns the log's current key, or nil if this node does not have it.
@@ -164,15 +133,18 @@ func (s *Service) serveKey(from string) ([]byte, error) {
 	return key.Seed(), nil
 }
 
-func (s *Service) announce() error {
-	keys := signing.PublicKeys(s.signers)
-	id := s.cfg.Identity
+func (s *Service) announce(own *ownKeys) error {
+	keys := signing.PublicKeys(own.current)
+	id := own.identity
 	payload := catalog.ClusterPeerKeys{
-		NodeID: id.NodeID(), CosignKey: s.vkey(0), MLDSAKey: s.vkey(1),
+		NodeID: id.NodeID(), CosignKey: own.current.vkey(0), MLDSAKey: own.current.vkey(1),
 		TLSKey: hex.EncodeToString(id.PublicKey()), TLSProof: hex.EncodeToString(id.Sign(checkpoint.Possession(s.cfg.Chain, id.NodeID(), keys...))),
 	}
+	if id.Keys().Rotations() > 0 {
+		payload.TLSSuccession = hex.EncodeToString(id.Keys().Bytes())
+	}
 	for i, proof := range []*string{&payload.CosignProof, &payload.MLDSAProof}[:len(keys)] {
-		b, err := s.signers[i].ProvePossession(s.cfg.Chain, id.NodeID(), keys...)
+		b, err := own.current[i].ProvePossession(s.cfg.Chain, id.NodeID(), keys...)
 		if err != nil {
 			return err
 		}

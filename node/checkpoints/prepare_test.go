@@ -40,7 +40,7 @@ func TestPrepareAtOnce(t *testing.T) {
 		})
 		var servers raft.Configuration
 		for _, name := range c.order {
-			key := c.members[name].signers[0].Key()
+			key := c.members[name].own.Load().current[0].Key()
 			id := strings.TrimPrefix(key.Name, fsm.CosignerName(""))
 			servers.Servers = append(servers.Servers, raft.Server{ID: raft.ServerID(id + ".i"), Address: raft.ServerAddress(name)})
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"sync"
 	"time"
 
@@ -66,12 +67,12 @@ func (p *replayer) run(ctx context.Context) {
 			next, earlier = p.resume(earlier, at, next), nil
 		}
 		var bad error
-		for r, err := range p.cfg.Records(ctx, next, p.cfg.Tree.Size()) {
+		for r, err := range p.entries(ctx, next, p.cfg.Tree.Size()) {
 			if ctx.Err() != nil {
 				break
 			}
 			if err == nil {
-				err = p.replay.CheckRecord(&r)
+				err = p.replay.CheckSealed(&r.Record, &r.Layout)
 			}
 			if next++; err != nil {
 				bad = err
@@ -97,6 +98,33 @@ func (p *replayer) run(ctx context.Context) {
 			p.keep(next)
 			return
 		case <-p.cfg.Grown(next):
+		}
+	}
+}
+
+// entries yields the entries of [from, to): from memory if they are still there, and otherwise from
+// the ledger. Each one is valid until the next.
+func (p *replayer) entries(ctx context.Context, from, to uint64) iter.Seq2[*Recent, error] {
+	return func(yield func(*Recent, error) bool) {
+		for from < to && p.cfg.Recent != nil {
+			recent := p.cfg.Recent(from)
+			if len(recent) == 0 {
+				break
+			}
+			for i := range min(to-from, uint64(len(recent))) {
+				if from++; !yield(&recent[i], nil) {
+					return
+				}
+			}
+		}
+		if from >= to {
+			return
+		}
+		var stored Recent
+		for r, err := range p.cfg.Records(ctx, from, to) {
+			if stored.Record = r; !yield(&stored, err) {
+				return
+			}
 		}
 	}
 }
@@ -175,7 +203,7 @@ func (p *replayer) upto(size uint64) error {
 
 // head returns the chain's head at a size.
 func (p *replayer) head(size uint64) (head chain.Head, err error) {
-	for r, err := range p.cfg.Records(context.Background(), size-1, size) {
+	for r, err := range p.entries(context.Background(), size-1, size) {
 		if err != nil {
 			return head, err
 		}

@@ -122,6 +122,41 @@ func upTo(from, to int) (all []uint64) {
 	return all
 }
 
+// TestEntries checks that every range has each of its entries once and in order, and that the ledger
+// is read only from the first entry that isn't in memory.
+func TestEntries(t *testing.T) {
+	const size, keptFrom, keptTo = 12, 3, 9
+	var all []chain.Record
+	var kept []Recent
+	for seq := range uint64(size) {
+		all = append(all, chain.Record{Sequence: seq})
+		kept = append(kept, Recent{Record: all[seq]})
+	}
+	ledger := newPrefix(all)
+	p := newReplayer(&Config{Ledger: Ledger{Tree: ledger, Records: ledger.records, Recent: func(seq uint64) []Recent {
+		if seq < keptFrom || seq >= keptTo {
+			return nil
+		}
+		return kept[seq : seq/3*3+3] // commits of three entries
+	}}})
+	for from := range size {
+		for to := from; to <= size; to++ {
+			var got []uint64
+			ledger.read = nil
+			for r := range p.entries(t.Context(), uint64(from), uint64(to)) {
+				got = append(got, r.Sequence)
+			}
+			stored := from
+			if from >= keptFrom {
+				stored = max(from, keptTo)
+			}
+			if !slices.Equal(got, upTo(from, to)) || !slices.Equal(ledger.read, upTo(stored, to)) {
+				t.Errorf("[%d, %d) has %v, and %v were read", from, to, got, ledger.read)
+			}
+		}
+	}
+}
+
 // TestRestartResumes: who starts again replays what came since, and reads of the rest the
 // newest entry alone; after a crash, since it last kept what it replayed.
 func TestRestartResumes(t *testing.T) {

@@ -248,6 +248,10 @@ func (s *Service) collect(ctx context.Context, note *checkpoint.Note, now, befor
 			if r.err == nil {
 				r.err = addGenuine(note, r.Voter, r.signatures)
 			}
+			// A voter that rotates its keys confirms the new ones with the previous ones.
+			if i := slices.IndexFunc(before, func(v Voter) bool { return v.NodeID == r.NodeID }); r.err == nil && i >= 0 && before[i].cosigner() != r.cosigner() {
+				_ = addGenuine(note, before[i], r.signatures) // it may have lost them
+			}
 			if r.err != nil {
 				refusals[r.NodeID] = r.err.Error()
 				break
@@ -426,7 +430,7 @@ func (s *Service) serveCosign(ctx context.Context, request []byte) ([]byte, erro
 	var signatures []checkpoint.Signature
 	if err = cmp.Or(s.refuted(p.Origin), s.named(view)); err == nil {
 		s.cfg.Faults.Reach(faults.BeforeCosign)
-		signatures, err = s.cosigner.Cosign(note, logKeys(view), s.cfg.Tree)
+		signatures, err = s.own.Load().cosigner.Cosign(note, logKeys(view), s.cfg.Tree)
 	}
 	if err != nil {
 		s.trouble.alarm(p.Size, err)

@@ -72,18 +72,18 @@ const (
 	announceEvery = 10 * time.Second
 )
 
-// Files in Config.Keys and Config.Signed.
+// Files in Config.Signed.
 const (
-	cosignKeyFile = "cosign.key"
-	mldsaKeyFile  = "ml-dsa.key"
-	logMemory     = "log.json"
-	cosignMemory  = "cosign.json"
+	logMemory    = "log.json"
+	cosignMemory = "cosign.json"
 )
 
 // Config contains what a Service needs from its node. All functions may be called concurrently.
 type Config struct {
-	// Identity is the node's own key, which signs its cosigning keys.
+	// Identity is the node's own key as of its start, which signs its cosigning keys. Adopt saves a
+	// successor and makes the node use it.
 	Identity *transport.Identity
+	Adopt    func(*transport.Identity) error
 	Chain    chain.ID
 	// Keys is the directory for the keys, Signed the one for the signing history.
 	Keys, Signed string
@@ -117,12 +117,21 @@ type Ledger struct {
 	Tree signing.Tree
 	// Records returns the entries whose sequence is at least from and below to.
 	Records func(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error]
+	// Recent, if not nil, returns some entries from seq on if they are still in memory, or else nil.
+	// Envelopes outside workspace system may be missing. The caller doesn't change the entries.
+	Recent func(seq uint64) []Recent
 	// Recorded returns the chain.checkpoint entries, newest first.
 	Recorded func() iter.Seq2[chain.Record, error]
 	// Grown returns a channel that is closed once there are more than size entries.
 	Grown func(size uint64) <-chan struct{}
 	// Consistency returns the RFC 6962 proof between two sizes that this node has applied.
 	Consistency func(from, to uint64) ([]chain.Hash, error)
+}
+
+// Recent is an entry that this node has just sealed.
+type Recent struct {
+	chain.Record
+	Layout chain.Layout
 }
 
 // Cluster gives access to the other members.
@@ -143,8 +152,7 @@ type Cluster struct {
 type Service struct {
 	cfg      Config
 	replayer *replayer
-	cosigner *signing.Cosigner
-	signers  []*checkpoint.Signer
+	own      keyring
 	logged   *signing.Memory
 	// wanted tells Run to make a checkpoint now.
 	wanted  chan struct{}
@@ -182,6 +190,7 @@ type Service struct {
 type written struct {
 	saved                   *Final   // the checkpoint in finalFile
 	announced               int      // how often this node has published its keys
+	announcedKeys           *ownKeys // the keys that it published last
 	recorded                []string // the voters and log key of the last recorded checkpoint
 	announcedAt, recordedAt time.Time
 }
@@ -250,14 +259,11 @@ func Open(cfg Config) (*Service, error) {
 		cfg: cfg, replayer: newReplayer(&cfg), wanted: make(chan struct{}, 1), trouble: trouble{log: cfg.Log},
 		moved: make(chan struct{}), sending: make(map[string][]byte),
 	}
-	memory, err := openMemory(cfg.Signed, cosignMemory, cfg.FS)
-	if err != nil {
+	var err error
+	if s.own.memory, err = openMemory(cfg.Signed, cosignMemory, cfg.FS); err != nil {
 		return nil, err
 	}
-	if err := s.recall(memory); err != nil {
-		return nil, err
-	}
-	if s.cosigner, err = signing.NewCosigner(memory, s.replayer.upto, cfg.Now, s.signers...); err != nil {
+	if err := s.recall(); err != nil {
 		return nil, err
 	}
 	if s.logged, err = openMemory(cfg.Signed, logMemory, cfg.FS); err != nil {

@@ -158,7 +158,7 @@ func TestPatchedLeader(t *testing.T) {
 				c.grow(3)
 				s := c.never()
 				for _, id := range c.order {
-					if why := s.Refusals[nodeID(id)]; !strings.Contains(why, fmt.Sprintf("entry %d", at)) || !strings.Contains(why, "verdict") {
+					if why := s.Refusals[nodeID(id)]; !strings.Contains(why, fmt.Sprintf("an entry failed verification, so this node does not cosign it: entry %d: ", at)) || !strings.Contains(why, "verdict") {
 						t.Errorf("%s refuses since %q", id, why)
 					}
 				}
@@ -273,7 +273,7 @@ func TestOldKeysFirst(t *testing.T) {
 		c.members["n2"].down.Store(true)
 		c.members["n3"].down.Store(true)
 		c.vote(c.order...)
-		if s := c.never(); !strings.Contains(s.Problem, "cosigned") || s.Size == 0 {
+		if s := c.never(); !strings.Contains(s.Problem, "3 of 5 voters cosigned") || !strings.Contains(s.Problem, "too few voters of the newest chain.checkpoint entry have confirmed the current voters") || s.Size == 0 {
 			t.Errorf("%+v", s)
 		}
 		c.members["n2"].down.Store(false)
@@ -375,8 +375,8 @@ func TestFullDisk(t *testing.T) {
 					if s := c.members["n1"].Status(); s.Size == size || !strings.Contains(s.Problem, errFull.Error()) {
 						t.Errorf("the disk is full: %+v", s)
 					}
-					if n := strings.Count(log.String(), "\n"); n != 1 {
-						t.Errorf("%d lines, want 1:\n%s", n, log.String())
+					if n := strings.Count(log.String(), "\n"); n != 1 || !strings.Contains(log.String(), "could not be written and is unchanged") {
+						t.Errorf("%d lines, want 1 about the disk:\n%s", n, log.String())
 					}
 					c.members[id].disk.fill(false)
 					c.await("n1", size)

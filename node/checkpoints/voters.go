@@ -52,8 +52,9 @@ var ErrNamed = errors.New("the chain has other cosigning keys for this node than
 // named returns ErrNamed if a view has a key for this node that is not the node's own.
 func (s *Service) named(v *fsm.View) error {
 	n, _ := v.Node(s.cfg.Identity.NodeID())
+	own := s.own.Load()
 	for i, vkey := range []string{n.CosignKey, n.MLDSAKey} {
-		if vkey != "" && vkey != s.vkey(i) {
+		if vkey != "" && vkey != own.current.vkey(i) && vkey != own.previous.vkey(i) {
 			return fmt.Errorf("%w: %s", ErrNamed, vkey)
 		}
 	}

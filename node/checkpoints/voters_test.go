@@ -65,7 +65,7 @@ func TestNamed(t *testing.T) {
 			if why := s.Refusals[nodeID(id)]; !strings.Contains(why, ErrNamed.Error()) {
 				t.Errorf("%s refuses since %q", id, why)
 			}
-			if why := c.members[id].Status().Problem; !strings.Contains(why, ErrNamed.Error()) {
+			if why := c.members[id].Status().Problem; !strings.Contains(why, "the chain has other cosigning keys for this node than its own") {
 				t.Errorf("%s says %q", id, why)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 // how often a principal's events reached a gate, and when.
 type outlook struct {
 	forecast *fsm.Forecast
+	memo     gates.Memo
 	// stamp is the newest command's timestamp. Later timestamps must not be lower while it is in
 	// flight.
 	stamp int64

@@ -204,7 +204,7 @@ func (p *Pipeline) serveAppend(ctx context.Context, peer string, at place, encod
 // write. If this node stops leading, the peer forwards the events again: the next leader would
 // not take this node's word for them.
 func (p *Pipeline) accept(peer string, events []fsm.Proposal, shown []server.Secret) (*Pending, error) {
-	return p.enqueue(context.Background(), events, origin{
+	return p.enqueue(context.Background(), itemsOf(events), origin{
 		internal: func(e *fsm.Proposal) bool {
 			return e.Workspace == SystemWorkspace && e.Principal == fsm.NodePrincipal(peer) && gates.ActOf(e.Workspace, e.Kind).By&gates.AnyNode != 0
 		},

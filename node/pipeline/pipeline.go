@@ -167,6 +167,8 @@ type Pipeline struct {
 
 	// outlook is only used by the dispatcher, while this node leads.
 	outlook outlook
+	// encoding is the memory that encode reuses. Only the dispatcher uses it.
+	encoding []fsm.Proposal
 	// forwarding numbers the groups that are sent to one leader. Only the dispatcher uses it.
 	forwarding forwarding
 	wg         sync.WaitGroup // forwarded groups in flight
@@ -275,11 +277,11 @@ func (p *Pipeline) Weigh(caller server.Caller, e *chain.Event) (*chain.Verdict, 
 
 // Submit implements server.Writer.
 func (p *Pipeline) Submit(ctx context.Context, caller server.Caller, events []chain.Event) (server.Pending, error) {
-	proposals := make([]fsm.Proposal, len(events))
+	items := make([]item, len(events))
 	for i := range events {
-		proposals[i] = Proposed(caller, &events[i])
+		items[i].proposal = Proposed(caller, &events[i])
 	}
-	return p.enqueue(ctx, proposals, origin{
+	return p.enqueue(ctx, items, origin{
 		internal: func(*fsm.Proposal) bool { return false },
 		vouch:    p.vouchAgain(caller),
 	})
@@ -289,12 +291,20 @@ func (p *Pipeline) Submit(ctx context.Context, caller server.Caller, events []ch
 // kinds in its own name. All other events need the leader: on other nodes, they fail with
 // api.NoLeader.
 func (p *Pipeline) SubmitActs(proposals []fsm.Proposal) (server.Pending, error) {
-	return p.enqueue(context.Background(), proposals, origin{
+	return p.enqueue(context.Background(), itemsOf(proposals), origin{
 		internal: func(*fsm.Proposal) bool { return true },
 		bound: func(e *fsm.Proposal) bool {
 			return e.Principal != fsm.NodePrincipal(p.cfg.NodeID) || gates.ActOf(SystemWorkspace, e.Kind).By&gates.AnyNode == 0
 		},
 	})
+}
+
+func itemsOf(proposals []fsm.Proposal) []item {
+	items := make([]item, len(proposals))
+	for i := range proposals {
+		items[i].proposal = proposals[i]
+	}
+	return items
 }
 
 // origin describes where proposals come from.
@@ -308,31 +318,31 @@ type origin struct {
 	vouch func(i int, it *item) *api.Error
 }
 
-// enqueue checks and queues proposals. Those that can't be accepted fail at once. The others are
+// enqueue checks and queues new items. Those that can't be accepted fail at once. The others are
 // queued together or not at all. If ctx ends first, nothing is queued: some payloads take long to
 // check.
-func (p *Pipeline) enqueue(ctx context.Context, proposals []fsm.Proposal, from origin) (*Pending, error) {
+func (p *Pipeline) enqueue(ctx context.Context, items []item, from origin) (*Pending, error) {
 	pending := &Pending{
-		items:  make([]item, len(proposals)),
-		acks:   make([]server.Ack, len(proposals)),
+		items:  items,
+		acks:   make([]server.Ack, len(items)),
 		done:   make(chan struct{}),
 		forget: p.queue.forget,
 		alone:  p.noLeader,
 	}
-	pending.left.Store(int32(len(proposals)))
-	if len(proposals) == 0 {
+	pending.left.Store(int32(len(items)))
+	if len(items) == 0 {
 		close(pending.done)
 		return pending, nil
 	}
 	leading := p.role.Load().Leading
-	accepted := make([]*item, 0, len(proposals))
+	accepted := make([]*item, 0, len(items))
 	view := p.cfg.View()
-	for i := range proposals {
+	for i := range items {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
 		it := &pending.items[i]
-		it.proposal, it.pending, it.index = proposals[i], pending, i
+		it.pending, it.index = pending, i
 		it.internal = from.internal(&it.proposal)
 		it.bound = from.bound != nil && from.bound(&it.proposal)
 		if from.vouch != nil {

@@ -95,12 +95,14 @@ func (p *Pipeline) propose() bool {
 
 // encode encodes evaluated items as a command.
 func (p *Pipeline) encode(view *fsm.View, items []*item, now int64) ([]byte, error) {
+	p.encoding = slices.Grow(p.encoding[:0], len(items))[:len(items)]
+	defer clear(p.encoding)
 	batch := fsm.Batch{
 		Rules:    view.Rules(),
 		Stamp:    now,
 		Node:     p.cfg.NodeID,
 		Revision: view.Revision(),
-		Events:   make([]fsm.Proposal, len(items)),
+		Events:   p.encoding,
 	}
 	salt(items)
 	for i, it := range items {
@@ -173,7 +175,7 @@ func (p *Pipeline) evaluate(view *fsm.Forecast, items []*item, now int64) []*ite
 				p.refuse(it, err)
 				continue
 			}
-			it.proposal.Verdict = view.Evaluate(&it.proposal, now)
+			it.proposal.Verdict = view.EvaluateWith(&p.outlook.memo, &it.proposal, now)
 		}
 		if it.request == 0 && p.spare(view.View, it, now) {
 			continue

@@ -25,7 +25,7 @@ func openWAL(dir string, size int, files types.VFS, key Key) (_ *wal.WAL, err er
 		size = segmentSize
 	}
 	if files == nil {
-		files = walfs.New()
+		files = uncachedFS{walfs.New()}
 	}
 	meta := new(metadb.BoltMetaDB)
 	defer func() {

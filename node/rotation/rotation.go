@@ -18,6 +18,20 @@ type State struct {
 	Secret     string `json:"secret,omitempty"`
 	// Retired has the fingerprints of all earlier secrets, sorted.
 	Retired []string `json:"retired,omitempty"`
+	// After is where the chain ended before the newest rotation. A node that hasn't come this far may still
+	// trust a removed member or a retired key, so it must not pass Secret on.
+	After Position `json:"after,omitzero"`
+}
+
+// Position is the end of a chain. It includes the epoch, since a recovery can shorten the chain.
+type Position struct {
+	Epoch uint64 `json:"epoch"`
+	Size  uint64 `json:"size"`
+}
+
+// Before reports whether p precedes q.
+func (p Position) Before(q Position) bool {
+	return cmp.Or(cmp.Compare(p.Epoch, q.Epoch), cmp.Compare(p.Size, q.Size)) < 0
 }
 
 // Errors of Rotate. Nothing has changed.
@@ -38,8 +52,8 @@ func (s State) InForce(file transport.Secret) (transport.Secret, error) {
 }
 
 // Rotate returns the state in which next replaces current, on a node that was started with the secret file.
-// Repeating a rotation changes nothing.
-func (s State) Rotate(file, current, next transport.Secret) (State, error) {
+// end is the end of the cluster's chain. Repeating a rotation changes nothing.
+func (s State) Rotate(file, current, next transport.Secret, end Position) (State, error) {
 	inForce, err := s.InForce(file)
 	switch {
 	case err != nil:
@@ -51,7 +65,7 @@ func (s State) Rotate(file, current, next transport.Secret) (State, error) {
 	case !current.Equal(inForce):
 		return s, ErrNotCurrent
 	}
-	return Merge(s, State{Generation: s.Generation + 1, Secret: next.Reveal(), Retired: []string{current.Fingerprint()}})
+	return Merge(s, State{Generation: s.Generation + 1, Secret: next.Reveal(), Retired: []string{current.Fingerprint()}, After: end})
 }
 
 // Merge combines two states. It is commutative, associative and idempotent. Of two concurrent rotations, one
@@ -59,6 +73,9 @@ func (s State) Rotate(file, current, next transport.Secret) (State, error) {
 func Merge(a, b State) (State, error) {
 	if cmp.Or(cmp.Compare(a.Generation, b.Generation), cmp.Compare(a.Secret, b.Secret)) < 0 {
 		a, b = b, a
+	}
+	if a.After.Before(b.After) {
+		a.After = b.After
 	}
 	a.Retired = slices.Concat(a.Retired, b.Retired)
 	if b.Secret != "" && b.Secret != a.Secret {

@@ -19,8 +19,8 @@ func secret() transport.Secret { return must(transport.NewSecret()) }
 
 func TestRotate(t *testing.T) {
 	a, b, c := secret(), secret(), secret()
-	once := must(State{}.Rotate(a, a, b))
-	twice := must(once.Rotate(a, b, c))
+	once := must(State{}.Rotate(a, a, b, Position{Size: 1}))
+	twice := must(once.Rotate(a, b, c, Position{Size: 2}))
 	for i, want := range []struct {
 		state         State
 		file, inForce transport.Secret
@@ -33,7 +33,7 @@ func TestRotate(t *testing.T) {
 		current, next transport.Secret
 		err           error
 	}{{a, b, nil}, {a, c, ErrNotCurrent}, {c, b, ErrNotCurrent}, {b, a, ErrUsed}, {b, b, ErrUsed}} {
-		if got, err := once.Rotate(a, want.current, want.next); !errors.Is(err, want.err) || !reflect.DeepEqual(got, once) {
+		if got, err := once.Rotate(a, want.current, want.next, Position{Size: 3}); !errors.Is(err, want.err) || !reflect.DeepEqual(got, once) {
 			t.Errorf("case %d: generation %d, error %v, want no change and %v", i, got.Generation, err, want.err)
 		}
 	}
@@ -41,8 +41,8 @@ func TestRotate(t *testing.T) {
 
 func TestConcurrentRotationsConverge(t *testing.T) {
 	a, b, c, d := secret(), secret(), secret(), secret()
-	left, right := must(State{}.Rotate(a, a, b)), must(State{}.Rotate(a, a, c))
-	states := []State{{}, left, right, must(left.Rotate(a, b, d))}
+	left, right := must(State{}.Rotate(a, a, b, Position{Size: 4})), must(State{}.Rotate(a, a, c, Position{Size: 5}))
+	states := []State{{}, left, right, must(left.Rotate(a, b, d, Position{Size: 6}))}
 	merge := func(x, y State) State { return must(Merge(x, y)) }
 	for _, x := range states {
 		for _, y := range states {

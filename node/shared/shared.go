@@ -1,6 +1,6 @@
 // Package shared keeps a small value that all members should know, but that doesn't belong in the
 // chain. Each node stores its copy in a file, and merges it with those of its peers. There is no
-// consensus: a crash can lose the newest changes. Packages tokenuse and webhook use it.
+// consensus: a crash can lose the changes since the last Agree. Packages tokenuse, webhook and forward use it.
 package shared
 
 import (
@@ -34,7 +34,9 @@ type Config[T any] struct {
 	Path string
 	// Peers returns the node IDs of the other members.
 	Peers func() []string
-	// Exchange calls Add on a peer, and returns the result.
+	// Voters returns the node IDs of the other voters, and whether this node is one. Only Agree needs it.
+	Voters func() (others []string, self bool)
+	// Exchange calls Add or Keep on a peer, and returns the result.
 	Exchange func(ctx context.Context, nodeID string, mine T) (T, error)
 	Log      *slog.Logger
 }
@@ -46,7 +48,10 @@ type Value[T any] struct {
 	changed chan struct{}
 	mu      sync.Mutex // serialises Add
 	current atomic.Pointer[T]
-	saved   *T // owned by Run
+	writing sync.Mutex // guards saved and the file
+	saved   *T
+	// calls has a channel per peer, which is full while Agree calls that peer.
+	calls sync.Map
 }
 
 // Open reads a value from its file. If that fails, it starts from zero, and peers supply the rest.
@@ -112,17 +117,25 @@ func (v *Value[T]) Run(ctx context.Context) error {
 }
 
 func (v *Value[T]) save() {
+	if err := v.write(); err != nil {
+		v.cfg.Log.Warn("failed to write a file; will retry", "file", v.cfg.Path, "error", err)
+	}
+}
+
+// write brings the file up to date.
+func (v *Value[T]) write() error {
+	v.writing.Lock()
+	defer v.writing.Unlock()
 	current := v.current.Load()
 	if current == v.saved {
-		return
+		return nil
 	}
 	b, err := json.Marshal(current)
 	if err == nil {
 		err = durable.Replace(durable.OS{}, v.cfg.Path, b)
 	}
-	if err != nil {
-		v.cfg.Log.Warn("failed to write a file; will retry", "file", v.cfg.Path, "error", err)
-		return
+	if err == nil {
+		v.saved = current
 	}
-	v.saved = current
+	return err
 }

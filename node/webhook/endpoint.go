@@ -56,8 +56,11 @@ func (e *Endpoint) sign(id, timestamp string, body []byte) string {
 	return "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil))
 }
 
-// post makes one attempt to deliver a message.
-func (e *Endpoint) post(ctx context.Context, id string, body []byte, now time.Time) error {
+// Origin returns the scheme and host of the URL. The other parts may be secret.
+func (e *Endpoint) Origin() string { return e.url.Scheme + "://" + e.url.Host }
+
+// Post makes one attempt to deliver a message.
+func (e *Endpoint) Post(ctx context.Context, id string, body []byte, now time.Time) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url.String(), bytes.NewReader(body))
 	if err != nil {
 		return ErrURL
@@ -75,7 +78,29 @@ func (e *Endpoint) post(ctx context.Context, id string, body []byte, now time.Ti
 	defer res.Body.Close()
 	_, _ = io.CopyN(io.Discard, res.Body, 4096) // so that the connection can be reused
 	if res.StatusCode/100 != 2 {
-		return fmt.Errorf("the receiver answered %d %s", res.StatusCode, http.StatusText(res.StatusCode))
+		return &RefusedError{res.StatusCode, retryAfter(res.Header.Get("Retry-After"), now)}
 	}
 	return nil
+}
+
+// RefusedError is an answer other than 2xx.
+type RefusedError struct {
+	Status int
+	// RetryAfter is the delay that the receiver asked for, or 0.
+	RetryAfter time.Duration
+}
+
+func (e *RefusedError) Error() string {
+	return fmt.Sprintf("the receiver answered %d %s", e.Status, http.StatusText(e.Status))
+}
+
+// retryAfter reads a number of seconds or a date (RFC 9110, section 10.2.3).
+func retryAfter(header string, now time.Time) time.Duration {
+	if seconds, err := strconv.ParseUint(header, 10, 32); err == nil {
+		return time.Duration(seconds) * time.Second
+	}
+	if at, err := http.ParseTime(header); err == nil && at.After(now) {
+		return at.Sub(now)
+	}
+	return 0
 }

@@ -145,7 +145,7 @@ func (s *Sender) deliver(ctx context.Context, request uint64) error {
 	if r.ended() {
 		next = done
 	}
-	if err := s.to.post(ctx, id, body, now); err != nil {
+	if err := s.to.Post(ctx, id, body, now); err != nil {
 		if !r.ended() || now.Sub(r.Ended) < giveUpAfter {
 			return err
 		}

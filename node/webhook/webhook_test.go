@@ -51,7 +51,7 @@ func TestPublishedVector(t *testing.T) {
 		}
 		return answer(http.StatusNoContent)
 	})
-	if err := e.post(t.Context(), id, []byte(body), time.Unix(1614265330, 0)); err != nil {
+	if err := e.Post(t.Context(), id, []byte(body), time.Unix(1614265330, 0)); err != nil {
 		t.Error(err)
 	}
 }

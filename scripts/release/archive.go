@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"errors"
+	"io/fs"
 	"path"
 	"slices"
 )
@@ -26,6 +27,9 @@ func (r release) tar(files []file) ([]byte, error) {
 		h := &tar.Header{Name: f.name, Mode: int64(f.mode.Perm()), Size: int64(len(f.data)), ModTime: r.time, Uid: f.owner, Gid: f.owner}
 		if f.mode.IsDir() {
 			h.Typeflag, h.Name = tar.TypeDir, f.name+"/"
+		}
+		if f.mode&fs.ModeSticky != 0 {
+			h.Mode |= 0o1000
 		}
 		if err := w.WriteHeader(h); err != nil {
 			return nil, err

@@ -3,21 +3,28 @@ package main
 import (
 	"crypto/sha256"
 	"encoding/json"
+	"encoding/pem"
 	"fmt"
 	"io/fs"
 	"strings"
+
+	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
 // imageUser is the user and group that the image runs as. deploy/kubernetes.yaml has the same number.
 const imageUser = 65532
 
 // image returns a container image for `docker load`. It has no base image: its only layer holds the
-// binary and empty directories. New volumes take their owner from these.
+// binary, root certificates and empty directories. New volumes take their owner from these.
 func (r release) image(arch string, program file) ([]byte, error) {
 	const dir = fs.ModeDir | 0o755
 	layer, err := r.tar([]file{
 		{name: "etc", mode: dir},
 		{name: "etc/exonode", mode: dir, owner: imageUser},
+		{name: "etc/ssl", mode: dir},
+		{name: "etc/ssl/certs", mode: dir},
+		{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: rootCertificates()},
+		{name: "tmp", mode: fs.ModeDir | fs.ModeSticky | 0o777}, // for verify, and backups on standard input
 		{name: "usr", mode: dir},
 		{name: "usr/bin", mode: dir},
 		{name: "usr/bin/exonode", mode: program.mode, data: program.data},
@@ -55,4 +62,15 @@ func (r release) image(arch string, program file) ([]byte, error) {
 		{name: configName, mode: 0o644, data: config},
 		{name: "layer.tar", mode: 0o644, data: layer},
 	})
+}
+
+// rootCertificates returns Mozilla's root certificates in PEM. It omits those that Mozilla trusts only
+// with constraints, which PEM can't express.
+func rootCertificates() (text []byte) {
+	for root := range bundle.Roots() {
+		if root.Constraint == nil {
+			text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
+		}
+	}
+	return text
 }

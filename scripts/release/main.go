@@ -127,7 +127,7 @@ func (r release) build(system, arch string) (file, error) {
 	defer os.RemoveAll(dir)
 	path := filepath.Join(dir, program.name)
 	link := fmt.Sprintf("-s -w -X main.release=%s -X main.revision=%s", r.version, r.commit)
-	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", link, "-o", path, "./cmd/exonode")
+	cmd := exec.Command("go", "build", "-pgo=auto", "-trimpath", "-buildvcs=false", "-ldflags", link, "-o", path, "./cmd/exonode")
 	cmd.Env = append(os.Environ(), "GOOS="+system, "GOARCH="+arch, "CGO_ENABLED=0", "GOAMD64=v1", "GOARM64=v8.0", "GOWORK=off")
 	cmd.Stderr = os.Stderr
 	if err := cmd.Run(); err != nil {

@@ -9,7 +9,7 @@ import (
 
 // maxClientPackages limits the packages outside the standard library that a program gets with
 // package client. Each of them is code that its owner has to review and update.
-const maxClientPackages = 85
+const maxClientPackages = 86
 
 // TestClientIsLight checks the number of packages that client needs, and names the heavy ones that
 // it must not need.

@@ -6,9 +6,14 @@ import (
 	"testing"
 )
 
-var namedTest = regexp.MustCompile(`\| \[(Test\w+)\]\(\.\./(\S+_test\.go)\) \|$`)
+var (
+	namedTest = regexp.MustCompile(`\| \[(Test\w+)\]\(\.\./(\S+_test\.go)\) \|$`)
+	// message matches a code span up to its first placeholder.
+	message = regexp.MustCompile("`([^`]+?)(?: N\\b[^`]*)?`")
+)
 
-// TestFailuresHaveTests checks that each row of the manual's table of failures names a test that exists.
+// TestFailuresHaveTests checks that each row of the manual's table of failures quotes a message, and names a
+// test that looks for it.
 func TestFailuresHaveTests(t *testing.T) {
 	t.Chdir("../..")
 	_, table, _ := strings.Cut(read(t, "docs/OPERATIONS.md"), "| what you see |")
@@ -18,10 +23,17 @@ func TestFailuresHaveTests(t *testing.T) {
 		t.Fatalf("the table has %d lines", len(rows))
 	}
 	for _, row := range rows[2:] {
-		if m := namedTest.FindStringSubmatch(row); m == nil {
-			t.Errorf("this row names no test: %.60s", row)
-		} else if !strings.Contains(read(t, m[2]), "\nfunc "+m[1]+"(") {
-			t.Errorf("%s has no %s", m[2], m[1])
+		test, messages := namedTest.FindStringSubmatch(row), message.FindAllStringSubmatch(strings.Split(row, " | ")[0], -1)
+		if test == nil || messages == nil {
+			t.Errorf("this row lacks a message or a test: %.60s", row)
+			continue
+		}
+		_, body, _ := strings.Cut(read(t, test[2]), "\nfunc "+test[1]+"(")
+		body, _, _ = strings.Cut(body, "\n}\n")
+		for _, m := range messages {
+			if !strings.Contains(body, m[1]) {
+				t.Errorf("%s has no %s that looks for %q", test[2], test[1], m[1])
+			}
 		}
 	}
 }

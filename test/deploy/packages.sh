@@ -17,6 +17,12 @@ echo '--- another checkout, umask and time zone give the same files'
 )
 (cd "$dist" && sha256sum --check "$tmp/again/SHA256SUMS")
 
+echo '--- the image has root certificates and a directory for temporary files'
+mkdir "$tmp/image"
+tar -xzOf "$dist"/exonode_*_linux_"$arch".image.tar.gz layer.tar | tar -x -C "$tmp/image"
+[ "$(grep -c 'BEGIN CERTIFICATE' "$tmp/image/etc/ssl/certs/ca-certificates.crt")" -gt 50 ]
+[ "$(stat -c %a "$tmp/image/tmp")" = 1777 ]
+
 echo '--- the deb package installs in a clean root'
 root=$tmp/root
 mmdebstrap --quiet --variant=essential --include=systemd,passwd,procps bookworm "$root" </dev/null

@@ -217,3 +217,52 @@ func (c *cluster) against(status int, addrs []string, flags ...string) string {
 	}
 	return progress.String()
 }
+
+// TestDevIsALab checks that commands find a dev cluster with tokens and TLS, whatever its directory
+// is called. The cluster must continue after it was stopped with faults and without one member.
+func TestDevIsALab(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	dir := filepath.Join(t.TempDir(), "it's $(false) "+strings.Repeat("x", 100))
+	env := append(os.Environ(), "TMPDIR="+t.TempDir(), "EXONODE_TOKEN=other", "EXONODE_TIMEOUT=1m", "PATH="+filepath.Dir(exonode)+":"+os.Getenv("PATH"))
+	dev := func() (shown string, stop func()) {
+		cmd := exec.CommandContext(ctx, exonode, "dev", "--data", dir, "--nodes", "3", "--environment", "development", "--tls", "--principals")
+		pipe, err := cmd.StdoutPipe()
+		must(t, err)
+		cmd.Env, cmd.Stderr = env, cmd.Stdout
+		must(t, cmd.Start())
+		for lines := bufio.NewScanner(pipe); !strings.Contains(shown, "Ctrl-C"); shown += lines.Text() + "\n" {
+			if !lines.Scan() {
+				t.Fatalf("dev ended: %v\n%s", cmd.Wait(), shown)
+			}
+		}
+		return shown, func() {
+			must(t, cmd.Process.Signal(os.Interrupt))
+			must(t, cmd.Wait())
+		}
+	}
+	sh := openShell(ctx, t, env)
+	expect := func(command, want string) {
+		t.Helper()
+		if shown := sh.run(command); !strings.Contains(shown, want) {
+			t.Fatalf("%s: want %q in\n%s", command, want, shown)
+		}
+	}
+	const submit = "exonode submit --kind order.place --data '{}'"
+	shown, stop := dev()
+	if token := sh.run(`eval "$(exonode chaos env)"; cat "$EXONODE_TOKEN_FILE"`); !strings.Contains(shown, "/ui/#token="+token) {
+		t.Errorf("the console's URL lacks the token:\n%s", shown)
+	}
+	expect("! EXONODE_TOKEN_FILE= "+submit, "token")
+	expect("exonode chaos isolate app --for 1s && "+submit, "entry")
+	expect("! exonode chaos down", "only a cluster of `exonode dev` is running")
+	expect("exonode chaos remove n1", "n1 was removed")
+	expect("exonode chaos isolate n2", "n2 cut from the others")
+	stop()
+
+	_, stop = dev()
+	expect(`eval "$(exonode chaos env)"; `+submit, "entry")
+	expect("exonode chaos status", "Nothing is wrong")
+	stop()
+}

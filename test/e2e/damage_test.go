@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"bytes"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,12 +11,13 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/ledger/ledgertest"
+	"github.com/exonode/exonode/ledger/segments"
 )
 
 // TestDamage flips bytes on the disk of a stopped node: `exonode verify --data`
@@ -25,7 +25,7 @@ import (
 func TestDamage(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{Nodes: 1})
-	var killed *disk // its last entries are in the store's log
+	var killed *disk // its last rows are in the store's log
 	for i := range 20 {
 		c.pump(fmt.Sprintf("bulk%d", i), 600, 100)
 		c.kill("n1")
@@ -38,14 +38,12 @@ func TestDamage(t *testing.T) {
 		t.Logf("killed with %d entries in the store's files", len(killed.records))
 	}
 	c.stop("n1")
-	stopped := newDisk(t, c.DataDir("n1")) // all of them are in its tables
-	// Of a damaged log the store looks for the bit that makes it right, which
-	// takes it half a second.
+	stopped := newDisk(t, c.DataDir("n1")) // all of them are in tables
 	killed.flipParts("killed", 1)
 	stopped.flipParts("stopped", 3)
-	killed.flipAnywhere("killed", 2)
+	killed.flipAnywhere("killed", 10)
 	stopped.flipAnywhere("stopped", 25)
-	stopped.flipRows()
+	stopped.forge()
 }
 
 // disk is a copy of a node's data directory, and what it holds.
@@ -132,11 +130,11 @@ func (d *disk) verify() error {
 	return err
 }
 
-// files are the store's tables and logs.
+// files are the store's segments, tables and logs.
 func (d *disk) files() []string {
 	var files []string
-	for _, pattern := range []string{"*.sst", "*.log"} {
-		matches, err := filepath.Glob(filepath.Join(d.ledger(), "db", pattern))
+	for _, pattern := range []string{"entries/*.data", "entries/*.index", "db/*.sst", "db/*.log"} {
+		matches, err := filepath.Glob(filepath.Join(d.ledger(), pattern))
 		must(d.t, err)
 		files = append(files, matches...)
 	}
@@ -205,7 +203,7 @@ func (d *disk) flipParts(state string, entries int) {
 	for _, p := range parts {
 		file, offset, ok := d.find(p.needle)
 		if !ok {
-			continue // the compression took it apart
+			d.t.Fatalf("%s: the %s of entry %d is in no file", state, p.name, p.seq)
 		}
 		back := d.flip(file, offset+int64(d.rng.IntN(len(p.needle))))
 		err := d.verify()
@@ -292,71 +290,38 @@ func sameTiles(a, b [][]byte) bool {
 	return true
 }
 
-// flipRows changes rows of the store through the store's own database, as
-// somebody would who is after more than a bit: all checksums of files are right.
-// The entry is named exactly.
-func (d *disk) flipRows() {
+// forge changes entries as a forger would: all checksums match. Verification names the exact entry.
+func (d *disk) forge() {
 	d.t.Helper()
-	seqKey := func(table byte, seq uint64) []byte { return binary.BigEndian.AppendUint64([]byte{table}, seq) }
+	type forgery struct {
+		part  segments.Part
+		in    uint64 // the entry that has the part
+		at    int
+		named uint64
+	}
+	var forgeries []forgery
 	size := uint64(len(d.records))
-	type row struct {
-		name string
-		key  []byte
-		seq  uint64
-		at   int // byte; negative is any
-	}
-	var rows []row
 	for _, seq := range []uint64{0, size / 2, size - 1} {
-		rows = append(rows, row{"header", seqKey('h', seq), seq, -1}, row{"envelope", seqKey('e', seq), seq, -1})
+		r := d.records[seq]
+		forgeries = append(forgeries, forgery{segments.Header, seq, d.rng.IntN(len(r.Header)), seq}, forgery{segments.Envelope, seq, d.rng.IntN(len(r.Envelope)), seq})
 	}
-	// In the genesis document, which the directory is held against.
-	rows = append(rows, row{"envelope", seqKey('e', 0), 0, bytes.Index(d.records[0].Envelope, []byte("cluster_name"))})
-	for i := range d.tiles {
+	// The directory is compared with the genesis document.
+	forgeries = append(forgeries, forgery{segments.Envelope, 0, bytes.Index(d.records[0].Envelope, []byte("cluster_name")), 0})
+	for i := range uint64(len(d.tiles)) {
 		leaf := d.rng.IntN(chain.TileWidth)
-		rows = append(rows, row{
-			"tile", binary.BigEndian.AppendUint64([]byte{'t', 0}, uint64(i)),
-			uint64(i*chain.TileWidth + leaf), 32*leaf + d.rng.IntN(32),
-		})
+		forgeries = append(forgeries, forgery{segments.Tiles, (i+1)*chain.TileWidth - 1, 32*leaf + d.rng.IntN(32), i*chain.TileWidth + uint64(leaf)})
 	}
-	for _, r := range rows {
-		old := d.change(r.key, func(value []byte) []byte {
-			if r.at < 0 {
-				value[d.rng.IntN(len(value))] ^= byte(1 + d.rng.IntN(255))
-			} else {
-				value[r.at] ^= 1
-			}
-			return value
-		})
+	for _, f := range forgeries {
+		flip := func(e *segments.Entry) { e[f.part][f.at] ^= 1 }
+		must(d.t, ledgertest.Tamper(vfs.Default, d.ledger(), f.in, flip))
 		err := d.verify()
-		d.change(r.key, func([]byte) []byte { return old })
+		must(d.t, ledgertest.Tamper(vfs.Default, d.ledger(), f.in, flip))
 		var bad *found
-		if !errors.As(err, &bad) || bad.Sequence == nil || *bad.Sequence != r.seq {
-			d.t.Errorf("a byte changed in the %s of entry %d: %v", r.name, r.seq, err)
+		if !errors.As(err, &bad) || bad.Sequence == nil || *bad.Sequence != f.named {
+			d.t.Errorf("%+v: %v", f, err)
 		}
 	}
 	if err := d.verify(); err != nil {
-		d.t.Errorf("after all was changed back: %v", err)
+		d.t.Errorf("after everything was changed back: %v", err)
 	}
-	d.t.Logf("%d changed rows were found, each by its entry", len(rows))
 }
-
-// change replaces the value of a row and returns the old one.
-func (d *disk) change(key []byte, change func([]byte) []byte) (old []byte) {
-	d.t.Helper()
-	db, err := pebble.Open(filepath.Join(d.ledger(), "db"), &pebble.Options{FS: vfs.Default, Logger: quiet{}})
-	must(d.t, err)
-	value, closer, err := db.Get(key)
-	must(d.t, err)
-	old = bytes.Clone(value)
-	must(d.t, closer.Close())
-	must(d.t, db.Set(key, change(bytes.Clone(old)), pebble.Sync))
-	must(d.t, db.Close())
-	return old
-}
-
-// quiet is a pebble.Logger.
-type quiet struct{}
-
-func (quiet) Infof(string, ...any)              {}
-func (quiet) Errorf(string, ...any)             {}
-func (quiet) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }

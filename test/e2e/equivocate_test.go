@@ -29,12 +29,16 @@ func TestEquivocation(t *testing.T) {
 		return c.says(status, "monitor", "http://"+c.Nodes()[0].API, "--policy", policy, "--state", state, "--once")
 	}
 	watch(0)
+	tiles := filepath.Join(dir, "tiles")
+	c.cli(0, "n1", "export", "--tiles", tiles)
 
 	c.forge("n1", head.Size-5, false)
 	c.final("n1", c.appendOne("after").Sequence+1)
 	if said := watch(1); !strings.Contains(said, "(equivocation)") {
 		t.Errorf("the monitor says\n%s", said)
 	}
+	c.contains(c.cli(1, "n1", "export", "--tiles", tiles), "(fork)")
+	c.contains(c.says(0, "evidence", "verify", tiles+".fork", "--policy", policy), "is genuine")
 	files, err := filepath.Glob(filepath.Join(state, "evidence-fork-*.txt"))
 	if err != nil || len(files) != 1 {
 		t.Fatalf("evidence: %v, %v", files, err)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -229,7 +230,10 @@ func TestForkedStore(t *testing.T) {
 	}
 	s := c.notFinal("n3", ack.Sequence)
 	c.contradicted(s, "n1", "n2")
-	t.Log(s.Problem)
+	for _, name := range []string{"n1", "n2", "n3"} {
+		c.logged(name, "refused to sign a checkpoint")
+		c.logged(name, "contradicts an earlier signature")
+	}
 }
 
 // TestForkedWhileAway forks a node's store while another voter is away. The voter then catches up
@@ -258,6 +262,8 @@ func TestForkedWhileAway(t *testing.T) {
 	ack := c.appendOne("last")
 	s := c.notFinal("n3", ack.Sequence)
 	c.contradicted(s, "n1", "n2")
+	said, _ := exec.CommandContext(c.ctx, exonode, "status", "--addr", c.addr("n3")).CombinedOutput() // its exit status changes if the problem lasts
+	c.contains(string(said), "contradicts an earlier signature", "a final checkpoint of")
 }
 
 // contradicted checks that the nodes refused to sign a checkpoint because it contradicts what they

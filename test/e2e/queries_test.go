@@ -107,7 +107,7 @@ func TestQueriesMatchMetrics(t *testing.T) {
 	}
 }
 
-// scrapeWithTLS returns the metrics of a node that has a certificate and has answered a request.
+// scrapeWithTLS returns the metrics of a node that has a certificate and a destination, and has answered a request.
 func scrapeWithTLS(t *testing.T) (metrics string) {
 	issuer := httptest.NewTLSServer(nil) // for its certificate, and a client that trusts it
 	defer issuer.Close()
@@ -118,7 +118,9 @@ func scrapeWithTLS(t *testing.T) (metrics string) {
 		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw}),
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}),
 	), 0o600))
-	c := newCluster(t, lab.Config{Nodes: 1, Args: []string{"--tls-cert", pair, "--tls-key", pair}})
+	forward := filepath.Join(t.TempDir(), "forward.yaml")
+	must(t, os.WriteFile(forward, []byte("archive: {directory: .}"), 0o600))
+	c := newCluster(t, lab.Config{Nodes: 1, Args: []string{"--tls-cert", pair, "--tls-key", pair, "--forward", forward}})
 	must(t, c.Start("n1"))
 	for _, path := range []string{"/readyz", "/v1/status", "/metrics"} {
 		c.await(path, func(ctx context.Context) (bool, error) {
@@ -131,7 +133,7 @@ func scrapeWithTLS(t *testing.T) (metrics string) {
 			defer resp.Body.Close()
 			body, err := io.ReadAll(resp.Body)
 			metrics = string(body)
-			return err == nil && resp.StatusCode == http.StatusOK, err
+			return err == nil && resp.StatusCode == http.StatusOK && (path != "/metrics" || strings.Contains(metrics, "exonode_forward_lag")), err
 		})
 	}
 	return metrics

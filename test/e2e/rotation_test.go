@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/node"
@@ -60,8 +62,9 @@ func TestSecretRotation(t *testing.T) {
 	l.progress(30)
 
 	rotate(1, first, second, "--token-file", filepath.Join(c.Credentials(), "auditor.token"))
-	rotate(0, first, second)
-	rotate(0, first, second)
+	if fresh, again := rotate(0, first, second), rotate(0, first, second); strings.Contains(fresh, "already existed") || !strings.Contains(again, "already existed") {
+		t.Errorf("a rotation and its repetition say:\n%s\n%s", fresh, again)
+	}
 	rotate(1, first, third)
 	rotate(1, second, first)
 	if _, err := os.Stat(third); err == nil {
@@ -117,6 +120,23 @@ func TestSecretRotation(t *testing.T) {
 	}
 }
 
+// TestUnusedSecret gives a member the file of a rotation that never took place. It must not go unnoticed, and
+// repeating the rotation must heal it.
+func TestUnusedSecret(t *testing.T) {
+	t.Parallel()
+	var unused []string
+	c := startCluster(t, lab.Config{NodeArgs: func(n lab.Node) []string { return map[string][]string{"n3": unused}[n.Name] }})
+	c.stop("n2")
+	c.stop("n3")
+	rotate := []string{"cluster", "rotate-secret", "--cluster", c.ClusterFile(), "--out", c.ClusterFile() + ".new"}
+	c.cli(1, "n1", rotate...)
+	unused = []string{"--cluster", c.ClusterFile() + ".new"}
+	c.start("n2", "n3")
+	c.logged("n1", `a member runs, but gossip does not reach it" node=`+c.ids["n1"][:9]+" member=n3")
+	c.cli(0, "n1", rotate...)
+	c.gossiping()
+}
+
 // writeCertificate writes a self-signed certificate for 127.0.0.1 with a new key, and returns it.
 func writeCertificate(t *testing.T, certFile, keyFile string) *x509.Certificate {
 	public, private, err := ed25519.GenerateKey(nil)
@@ -133,7 +153,7 @@ func writeCertificate(t *testing.T, certFile, keyFile string) *x509.Certificate 
 	return cert
 }
 
-// TestRotationsUnderLoad rotates the log level, the log's key, a certificate and a node's key. No write may fail.
+// TestRotationsUnderLoad changes the log level, the log's key, a certificate and a voter. No write may fail.
 func TestRotationsUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{})
@@ -143,7 +163,7 @@ func TestRotationsUnderLoad(t *testing.T) {
 	l.progress(30)
 
 	before := c.policy("n1", "n2", "n3")
-	c.cli(0, "n1", "cluster", "rotate-log-key")
+	c.cli(0, c.follower(), "cluster", "rotate-log-key")
 	l.progress(30)
 	head, err := c.client.Head(c.ctx)
 	must(t, err)
@@ -155,7 +175,18 @@ func TestRotationsUnderLoad(t *testing.T) {
 		t.Errorf("the new key doesn't sign checkpoints: %v", err)
 	}
 
-	// A node's ID is the hash of its key, so a new key is a new node. This one serves TLS.
+	c.cli(0, "n1", "cluster", "rotate-secret", "--cluster", c.ClusterFile(), "--out", c.ClusterFile()+".new")
+	must(t, os.Rename(c.ClusterFile()+".new", c.ClusterFile()))
+	c.await("the secret's rotation to be in the chain", func(ctx context.Context) (bool, error) {
+		for e, err := range c.client.List(ctx, client.ListQuery{Filter: chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindAuthDecision}}) {
+			if err != nil || bytes.Contains(e.Record.Envelope, []byte(`"rotate-secret"`)) {
+				return err == nil, err
+			}
+		}
+		return false, nil
+	})
+
+	// The new node serves TLS.
 	certFile, keyFile := filepath.Join(c.Dir(), "api.pem"), filepath.Join(c.Dir(), "api.key")
 	trusting := func(cert *x509.Certificate) *tls.Config {
 		roots := x509.NewCertPool()

@@ -34,8 +34,8 @@ var buildNext = sync.OnceValues(func() (string, error) {
 	return exonode + "-next", nil
 })
 
-// setup is how a node runs.
-type setup struct{ next, hold bool }
+// setup is how a node runs. A nonVoter has no cosigning keys, so it is never promoted.
+type setup struct{ next, hold, nonVoter bool }
 
 // mixed is a cluster whose nodes run this build or the next one.
 type mixed struct {
@@ -57,7 +57,9 @@ func startMixed(t *testing.T, setups map[string]setup) *mixed {
 			}
 			return exonode
 		},
-		NodeArgs: func(n lab.Node) []string { return []string{fmt.Sprint("--hold-rules=", m.setups[n.Name].hold)} },
+		NodeArgs: func(n lab.Node) []string {
+			return []string{fmt.Sprint("--hold-rules=", m.setups[n.Name].hold), fmt.Sprint("--no-checkpoints=", m.setups[n.Name].nonVoter)}
+		},
 	})
 	return m
 }
@@ -84,8 +86,9 @@ func (m *mixed) expectRules(version uint64, line string) {
 		out, _ := cmd.CombinedOutput() // the status isn't 0 while a node is down
 		return strings.Contains(string(out), line), fmt.Errorf("%s", out)
 	})
-	for _, name := range m.running() {
-		m.lead(name)
+	voters := slices.DeleteFunc(m.running(), func(name string) bool { return m.setups[name].nonVoter })
+	for _, name := range voters {
+		m.lead(name, voters...)
 		m.probes++
 		e := testEvent("probe", m.probes)
 		e.Subject = " padded"
@@ -96,21 +99,12 @@ func (m *mixed) expectRules(version uint64, line string) {
 	}
 }
 
-// expectRefusal starts a node with this build, and checks that it ends with a message.
-func (m *mixed) expectRefusal(name, message string) {
+// expectRefusal starts a node with this build, and checks that it ends with an exit status and a message.
+func (m *mixed) expectRefusal(name string, status int, texts ...string) {
 	m.t.Helper()
 	m.setups[name] = setup{}
 	must(m.t, m.Start(name))
-	select {
-	case e := <-m.Ended():
-		said := tail(e.Log, 3)
-		if e.Name != name || e.Err == nil || !strings.Contains(said, message) {
-			m.t.Fatalf("%s ended with %v, want %q from %s:\n%s", e.Name, e.Err, message, name, said)
-		}
-		m.t.Logf("the old build says:\n%s", said)
-	case <-m.ctx.Done():
-		m.t.Fatalf("%s runs with the old build", name)
-	}
+	m.ends(name, status, texts...)
 }
 
 // raises returns the number of entries that raise the rules version.
@@ -134,8 +128,6 @@ func TestRollingUpgrade(t *testing.T) {
 	m.restart(l, "n2", setup{next: true})
 	m.expectRules(oldRules, waits+"n3 runs an older build")
 	m.stop("n3")
-	missed := filepath.Join(t.TempDir(), "n3")
-	must(t, exec.Command("cp", "-a", m.DataDir("n3"), missed).Run())
 	m.expectRules(oldRules, waits+"n3 does not respond")
 	m.restart(l, "n3", setup{next: true, hold: true})
 	m.expectRules(oldRules, waits+"n3 runs with --hold-rules")
@@ -152,7 +144,7 @@ func TestRollingUpgrade(t *testing.T) {
 
 	m.stop("n2")
 	before := fingerprint(t, m.DataDir("n2"))
-	m.expectRefusal("n2", fmt.Sprintf("supports rules up to version %d", oldRules))
+	m.expectRefusal("n2", 1, "newer_data", fmt.Sprintf("supports rules up to version %d", oldRules))
 	if !maps.Equal(before, fingerprint(t, m.DataDir("n2"))) {
 		t.Error("the old build changed the data directory")
 	}
@@ -163,7 +155,7 @@ func TestRollingUpgrade(t *testing.T) {
 	// A new node installs a manifest of the new version, and folds the entries of both versions.
 	joiner, err := m.Add()
 	must(t, err)
-	m.expectRefusal(joiner.Name, "this build is too old")
+	m.expectRefusal(joiner.Name, 1, "this build is too old")
 	l.check()
 	m.checkIdentical()
 	m.setups[joiner.Name] = setup{next: true}
@@ -175,16 +167,59 @@ func TestRollingUpgrade(t *testing.T) {
 		t.Errorf("%d entries raise the rules version, want 1", n)
 	}
 
-	// A member that missed the raise learns of it from its peers.
-	m.stop("n3")
-	must(t, os.RemoveAll(m.DataDir("n3")))
-	must(t, os.Rename(missed, m.DataDir("n3")))
-	m.expectRefusal("n3", "this build of Exonode is too old")
-
 	m.stop(joiner.Name)
 	if out, err := exec.CommandContext(m.ctx, m.next, "verify", "--data", m.DataDir(joiner.Name)).CombinedOutput(); err != nil {
 		t.Errorf("verify with the next build: %v\n%s", err, out)
 	}
+}
+
+// TestMissedRaise starts the old build on a directory from before the raise. It learns of the raise from its
+// peers, and stops. What it wrote until then doesn't harm the newer build.
+func TestMissedRaise(t *testing.T) {
+	t.Parallel()
+	m := startMixed(t, map[string]setup{})
+	l := m.startLoad("missed", 2)
+	m.stop("n3")
+	missed := filepath.Join(t.TempDir(), "n3")
+	must(t, exec.Command("cp", "-a", m.DataDir("n3"), missed).Run())
+	for _, name := range []string{"n3", "n1", "n2"} {
+		m.restart(l, name, setup{next: true})
+	}
+	m.expectRules(nextRules, "")
+	l.stop()
+	m.stop("n3")
+	must(t, os.RemoveAll(m.DataDir("n3")))
+	must(t, os.Rename(missed, m.DataDir("n3")))
+	for range 2 { // a supervisor tries again
+		m.expectRefusal("n3", 3, "newer_data", "too old")
+	}
+	m.setups["n3"] = setup{next: true}
+	m.start("n3")
+	m.expectRules(nextRules, "")
+	l.check()
+	m.checkIdentical()
+}
+
+// TestOldNonVoter checks that a member keeps the rules version although it doesn't vote.
+func TestOldNonVoter(t *testing.T) {
+	t.Parallel()
+	m := startMixed(t, map[string]setup{"n1": {next: true, hold: true}, "n2": {next: true}, "n3": {next: true}, "n4": {nonVoter: true}})
+	l := m.startLoad("non-voter", 1)
+	_, err := m.Add()
+	must(t, err)
+	m.client = m.newClient(0)
+	must(t, m.Start("n4"))
+	waits := fmt.Sprintf("; version %d waits: ", nextRules)
+	m.await("n4 to join", func(ctx context.Context) (bool, error) {
+		members, err := m.client.Members(ctx)
+		return slices.ContainsFunc(members, func(m client.Member) bool { return m.Name == "n4" && m.Suffrage == "nonvoter" }), err
+	})
+	m.restart(l, "n1", setup{next: true})
+	m.expectRules(oldRules, waits+"n4 runs an older build")
+	m.restart(l, "n4", setup{next: true})
+	m.await("the raise", func(context.Context) (bool, error) { return m.status("n4").Rules == nextRules, nil })
+	l.stop()
+	l.check()
 }
 
 // TestNewChainStartsWithNewestRules checks that a new cluster needs no entry to raise the version.

@@ -52,22 +52,31 @@ type Cluster struct {
 	Accepted []int
 }
 
-// Start builds the program and starts a cluster, which ends with the test.
-func Start(t testing.TB) *Cluster {
+// Build builds the program, and returns its path.
+func Build(t testing.TB) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	t.Cleanup(cancel)
-	dir := t.TempDir()
-	c := &Cluster{t: t, ctx: ctx, Binary: filepath.Join(dir, "exonode")}
 	// The test may belong to a module without the program's dependencies.
-	root, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "github.com/exonode/exonode").Output()
-	c.must(err)
-	build := exec.CommandContext(ctx, "go", "build", "-ldflags=-s -w", "-o", c.Binary, "./cmd/exonode")
+	root, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}", "github.com/exonode/exonode").Output()
+	if err != nil {
+		t.Fatalf("find exonode's module: %v", err)
+	}
+	binary := filepath.Join(t.TempDir(), "exonode")
+	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", binary, "./cmd/exonode")
 	build.Dir = strings.TrimSpace(string(root))
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build exonode: %v\n%s", err, out)
 	}
-	c.Lab, err = lab.New(ctx, lab.Config{Binary: c.Binary, Dir: filepath.Join(dir, "cluster")})
+	return binary
+}
+
+// Start builds the program and starts a cluster, which ends with the test. args are for `exonode serve`.
+func Start(t testing.TB, args ...string) *Cluster {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Cleanup(cancel)
+	c := &Cluster{t: t, ctx: ctx, Binary: Build(t)}
+	var err error
+	c.Lab, err = lab.New(ctx, lab.Config{Binary: c.Binary, Dir: filepath.Join(t.TempDir(), "cluster"), Args: args})
 	c.must(err)
 	t.Cleanup(func() {
 		if err := c.Close(); err != nil {
@@ -92,11 +101,26 @@ func (c *Cluster) must(err error) {
 // how many events the bridge should accept before it is killed.
 func (c *Cluster) Life(n int) int {
 	c.t.Helper()
+	c.Revive()
+	if n%leaderEvery == leaderEvery-1 {
+		c.KillLeader()
+	}
+	return eventsPerLife + n*7%(2*eventsPerLife)
+}
+
+// Revive starts the leader that was killed, if there is one.
+func (c *Cluster) Revive() {
+	c.t.Helper()
 	if c.killed != "" {
 		c.must(c.Start(c.killed))
 		c.killed = ""
 	}
-	if n%leaderEvery == leaderEvery-1 {
+}
+
+// KillLeader kills the leader once all nodes are ready.
+func (c *Cluster) KillLeader() {
+	c.t.Helper()
+	for c.killed == "" { // an election may be under way
 		c.must(c.WaitReady(c.ctx))
 		status, err := c.Client.Status(c.ctx)
 		c.must(err)
@@ -107,11 +131,7 @@ func (c *Cluster) Life(n int) int {
 				c.leaders++
 			}
 		}
-		if c.killed == "" {
-			c.t.Fatalf("no member is the leader %q", status.Leader)
-		}
 	}
-	return eventsPerLife + n*7%(2*eventsPerLife)
 }
 
 // Children runs a bridge as a child process, which prints the number of each accepted event. It kills

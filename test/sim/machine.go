@@ -300,6 +300,9 @@ func (l *life) change(f func(*faults.Plan)) {
 	f(&l.plan)
 	plan := l.plan
 	l.m.mu.Unlock()
+	if d := plan.Disk; (d.Slow > 0 || d.Hang) && len(d.Stores) == 0 {
+		panic("sim: a ledger that waits can stop the bubble's time; use raftStores")
+	}
 	if l.alive() {
 		must(l.node.Faults().Apply(plan))
 	}

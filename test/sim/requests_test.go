@@ -209,7 +209,7 @@ func TestApprovalsAtOnce(t *testing.T) {
 		e := asked("x")
 		request := c.open(followers[0].running(), e)
 		// Each write takes longer than both approvals need to reach the leader.
-		leader.change(func(p *faults.Plan) { p.Disk = faults.Disk{Slow: faults.Duration(time.Second)} })
+		leader.change(func(p *faults.Plan) { p.Disk = faults.Disk{Slow: faults.Duration(time.Second), Stores: raftStores} })
 		began := time.Now()
 		var both sync.WaitGroup
 		var closed atomic.Int64

@@ -2059,7 +2059,25 @@ type Filter struct {
 	// Earliest time of the entry, inclusive.
 	TimeFrom *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=time_from,json=timeFrom,proto3" json:"time_from,omitempty"`
 	// Latest time of the entry, exclusive.
-	TimeTo        *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=time_to,json=timeTo,proto3" json:"time_to,omitempty"`
+	TimeTo *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=time_to,json=timeTo,proto3" json:"time_to,omitempty"`
+	// What the event is about.
+	Subject string `protobuf:"bytes,7,opt,name=subject,proto3" json:"subject,omitempty"`
+	// The gate's decision: permit, warn, escalate, deny or emergency. The words
+	// permitted, warned, waits and denied work too.
+	Verdict string `protobuf:"bytes,8,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	// The beginning of the entry's id.
+	IdPrefix string `protobuf:"bytes,9,opt,name=id_prefix,json=idPrefix,proto3" json:"id_prefix,omitempty"`
+	// Earliest time of the event itself, inclusive. An event without a time of
+	// its own has that of its entry.
+	EventTimeFrom *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=event_time_from,json=eventTimeFrom,proto3" json:"event_time_from,omitempty"`
+	// Latest time of the event itself, exclusive.
+	EventTimeTo *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=event_time_to,json=eventTimeTo,proto3" json:"event_time_to,omitempty"`
+	// A sequence that the entry names among its causes.
+	Cause *uint64 `protobuf:"varint,12,opt,name=cause,proto3,oneof" json:"cause,omitempty"`
+	// A text in the payload, in any case.
+	Text string `protobuf:"bytes,13,opt,name=text,proto3" json:"text,omitempty"`
+	// A condition on the payload's fields, such as data.order == "4711".
+	Where         string `protobuf:"bytes,14,opt,name=where,proto3" json:"where,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2134,6 +2152,62 @@ func (x *Filter) GetTimeTo() *timestamppb.Timestamp {
 		return x.TimeTo
 	}
 	return nil
+}
+
+func (x *Filter) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *Filter) GetVerdict() string {
+	if x != nil {
+		return x.Verdict
+	}
+	return ""
+}
+
+func (x *Filter) GetIdPrefix() string {
+	if x != nil {
+		return x.IdPrefix
+	}
+	return ""
+}
+
+func (x *Filter) GetEventTimeFrom() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EventTimeFrom
+	}
+	return nil
+}
+
+func (x *Filter) GetEventTimeTo() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EventTimeTo
+	}
+	return nil
+}
+
+func (x *Filter) GetCause() uint64 {
+	if x != nil && x.Cause != nil {
+		return *x.Cause
+	}
+	return 0
+}
+
+func (x *Filter) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Filter) GetWhere() string {
+	if x != nil {
+		return x.Where
+	}
+	return ""
 }
 
 // ListRequest asks for entries. The pages of one listing together are the chain
@@ -2256,7 +2330,12 @@ type ListResponse struct {
 	// For the next page; empty on the last.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	// Size of the chain that is listed.
-	ChainSize     uint64 `protobuf:"varint,3,opt,name=chain_size,json=chainSize,proto3" json:"chain_size,omitempty"`
+	ChainSize uint64 `protobuf:"varint,3,opt,name=chain_size,json=chainSize,proto3" json:"chain_size,omitempty"`
+	// How many entries of the range this page and the previous ones cover,
+	// whether they match or not. It equals total on the last page.
+	Scanned uint64 `protobuf:"varint,4,opt,name=scanned,proto3" json:"scanned,omitempty"`
+	// The number of entries in the range.
+	Total         uint64 `protobuf:"varint,5,opt,name=total,proto3" json:"total,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2308,6 +2387,20 @@ func (x *ListResponse) GetNextPageToken() string {
 func (x *ListResponse) GetChainSize() uint64 {
 	if x != nil {
 		return x.ChainSize
+	}
+	return 0
+}
+
+func (x *ListResponse) GetScanned() uint64 {
+	if x != nil {
+		return x.Scanned
+	}
+	return 0
+}
+
+func (x *ListResponse) GetTotal() uint64 {
+	if x != nil {
+		return x.Total
 	}
 	return 0
 }
@@ -2408,7 +2501,10 @@ type WatchResponse struct {
 	Head *ChainHead `protobuf:"bytes,3,opt,name=head,proto3" json:"head,omitempty"`
 	// Entries are left out that the caller may not read; in heartbeats and in the
 	// first message.
-	Partial       bool `protobuf:"varint,4,opt,name=partial,proto3" json:"partial,omitempty"`
+	Partial bool `protobuf:"varint,4,opt,name=partial,proto3" json:"partial,omitempty"`
+	// The node applies the filter's fields from subject on, which version 0.1
+	// ignores; in heartbeats and in the first message.
+	Searches      bool `protobuf:"varint,5,opt,name=searches,proto3" json:"searches,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2467,6 +2563,13 @@ func (x *WatchResponse) GetHead() *ChainHead {
 func (x *WatchResponse) GetPartial() bool {
 	if x != nil {
 		return x.Partial
+	}
+	return false
+}
+
+func (x *WatchResponse) GetSearches() bool {
+	if x != nil {
+		return x.Searches
 	}
 	return false
 }
@@ -3239,7 +3342,9 @@ type StatusResponse struct {
 	// and only for callers who may list tokens.
 	ForgottenTokens []*ForgottenToken `protobuf:"bytes,22,rep,name=forgotten_tokens,json=forgottenTokens,proto3" json:"forgotten_tokens,omitempty"`
 	// The rules version in force, as far as the node has applied the chain.
-	Rules         uint64 `protobuf:"varint,23,opt,name=rules,proto3" json:"rules,omitempty"`
+	Rules uint64 `protobuf:"varint,23,opt,name=rules,proto3" json:"rules,omitempty"`
+	// The destinations to which the node forwards entries while it leads.
+	Destinations  []*Destination `protobuf:"bytes,24,rep,name=destinations,proto3" json:"destinations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3435,6 +3540,122 @@ func (x *StatusResponse) GetRules() uint64 {
 	return 0
 }
 
+func (x *StatusResponse) GetDestinations() []*Destination {
+	if x != nil {
+		return x.Destinations
+	}
+	return nil
+}
+
+// Destination is a receiver of entries: syslog, a webhook or a directory.
+type Destination struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its name in the node's settings.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Where the entries go, without secrets.
+	Target string `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
+	// A digest of its target, filter and format. It should be the same on all nodes.
+	Settings string `protobuf:"bytes,3,opt,name=settings,proto3" json:"settings,omitempty"`
+	// The node leads, and forwards entries. The fields below are only meaningful then.
+	Sending bool `protobuf:"varint,4,opt,name=sending,proto3" json:"sending,omitempty"`
+	// All matching entries before this one were delivered.
+	NextSequence uint64 `protobuf:"varint,5,opt,name=next_sequence,json=nextSequence,proto3" json:"next_sequence,omitempty"`
+	// The number of entries from next_sequence on, whether or not they match.
+	Behind uint64 `protobuf:"varint,6,opt,name=behind,proto3" json:"behind,omitempty"`
+	// The age of the oldest of them.
+	Lag *durationpb.Duration `protobuf:"bytes,7,opt,name=lag,proto3" json:"lag,omitempty"`
+	// Why the last attempt failed; empty if it succeeded.
+	Problem       string `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Destination) Reset() {
+	*x = Destination{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Destination) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Destination) ProtoMessage() {}
+
+func (x *Destination) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Destination.ProtoReflect.Descriptor instead.
+func (*Destination) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *Destination) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Destination) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *Destination) GetSettings() string {
+	if x != nil {
+		return x.Settings
+	}
+	return ""
+}
+
+func (x *Destination) GetSending() bool {
+	if x != nil {
+		return x.Sending
+	}
+	return false
+}
+
+func (x *Destination) GetNextSequence() uint64 {
+	if x != nil {
+		return x.NextSequence
+	}
+	return 0
+}
+
+func (x *Destination) GetBehind() uint64 {
+	if x != nil {
+		return x.Behind
+	}
+	return 0
+}
+
+func (x *Destination) GetLag() *durationpb.Duration {
+	if x != nil {
+		return x.Lag
+	}
+	return nil
+}
+
+func (x *Destination) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
 // ForgottenToken is a token that is probably no longer needed.
 type ForgottenToken struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3448,7 +3669,7 @@ type ForgottenToken struct {
 
 func (x *ForgottenToken) Reset() {
 	*x = ForgottenToken{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3460,7 +3681,7 @@ func (x *ForgottenToken) String() string {
 func (*ForgottenToken) ProtoMessage() {}
 
 func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3473,7 +3694,7 @@ func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenToken.ProtoReflect.Descriptor instead.
 func (*ForgottenToken) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{39}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ForgottenToken) GetId() string {
@@ -3514,7 +3735,7 @@ type CheckpointStatus struct {
 
 func (x *CheckpointStatus) Reset() {
 	*x = CheckpointStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3526,7 +3747,7 @@ func (x *CheckpointStatus) String() string {
 func (*CheckpointStatus) ProtoMessage() {}
 
 func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3539,7 +3760,7 @@ func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointStatus.ProtoReflect.Descriptor instead.
 func (*CheckpointStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CheckpointStatus) GetFinalSize() uint64 {
@@ -3604,7 +3825,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3616,7 +3837,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3629,7 +3850,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Progress) GetHave() uint64 {
@@ -3689,7 +3910,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3701,7 +3922,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3714,7 +3935,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Member) GetNodeId() string {
@@ -3845,7 +4066,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3857,7 +4078,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3870,7 +4091,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -3884,7 +4105,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3896,7 +4117,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3909,7 +4130,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -3930,7 +4151,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3942,7 +4163,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3955,7 +4176,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -3974,7 +4195,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3986,7 +4207,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3999,7 +4220,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -4013,7 +4234,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4025,7 +4246,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4038,7 +4259,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -4057,7 +4278,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4069,7 +4290,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4082,7 +4303,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -4096,7 +4317,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4108,7 +4329,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4121,7 +4342,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -4140,7 +4361,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4152,7 +4373,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4165,7 +4386,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -4177,7 +4398,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4189,7 +4410,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4202,7 +4423,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -4216,7 +4437,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4228,7 +4449,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4241,7 +4462,7 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
@@ -4274,7 +4495,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4286,7 +4507,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4299,7 +4520,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Kind) GetName() string {
@@ -4362,7 +4583,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4374,7 +4595,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4387,7 +4608,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -4408,7 +4629,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4420,7 +4641,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4433,7 +4654,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -4455,7 +4676,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4467,7 +4688,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4480,7 +4701,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -4501,7 +4722,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4513,7 +4734,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4526,7 +4747,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -4549,7 +4770,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4561,7 +4782,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4574,7 +4795,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -4602,7 +4823,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4614,7 +4835,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4627,7 +4848,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -4779,14 +5000,24 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x04form\x18\x05 \x01(\x0e2\x15.exonode.v1.EntryFormR\x04form\"h\n" +
 	"\x0eLookupResponse\x12-\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x17.exonode.v1.LookupStateR\x05state\x12'\n" +
-	"\x05entry\x18\x02 \x01(\v2\x11.exonode.v1.EntryR\x05entry\"\xde\x01\n" +
+	"\x05entry\x18\x02 \x01(\v2\x11.exonode.v1.EntryR\x05entry\"\x82\x04\n" +
 	"\x06Filter\x12\x1c\n" +
 	"\tworkspace\x18\x01 \x01(\tR\tworkspace\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06source\x18\x03 \x01(\tR\x06source\x12\x1c\n" +
 	"\tprincipal\x18\x04 \x01(\tR\tprincipal\x127\n" +
 	"\ttime_from\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\btimeFrom\x123\n" +
-	"\atime_to\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x06timeTo\"\xbb\x02\n" +
+	"\atime_to\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x06timeTo\x12\x18\n" +
+	"\asubject\x18\a \x01(\tR\asubject\x12\x18\n" +
+	"\averdict\x18\b \x01(\tR\averdict\x12\x1b\n" +
+	"\tid_prefix\x18\t \x01(\tR\bidPrefix\x12B\n" +
+	"\x0fevent_time_from\x18\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\reventTimeFrom\x12>\n" +
+	"\revent_time_to\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\veventTimeTo\x12\x19\n" +
+	"\x05cause\x18\f \x01(\x04H\x00R\x05cause\x88\x01\x01\x12\x12\n" +
+	"\x04text\x18\r \x01(\tR\x04text\x12\x14\n" +
+	"\x05where\x18\x0e \x01(\tR\x05whereB\b\n" +
+	"\x06_cause\"\xbb\x02\n" +
 	"\vListRequest\x12*\n" +
 	"\x06filter\x18\x01 \x01(\v2\x12.exonode.v1.FilterR\x06filter\x12#\n" +
 	"\rsequence_from\x18\x02 \x01(\x04R\fsequenceFrom\x12\x1f\n" +
@@ -4797,23 +5028,26 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\n" +
 	"page_token\x18\x06 \x01(\tR\tpageToken\x129\n" +
 	"\vconsistency\x18\a \x01(\v2\x17.exonode.v1.ConsistencyR\vconsistency\x12)\n" +
-	"\x04form\x18\b \x01(\x0e2\x15.exonode.v1.EntryFormR\x04form\"\x82\x01\n" +
+	"\x04form\x18\b \x01(\x0e2\x15.exonode.v1.EntryFormR\x04form\"\xb2\x01\n" +
 	"\fListResponse\x12+\n" +
 	"\aentries\x18\x01 \x03(\v2\x11.exonode.v1.EntryR\aentries\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x1d\n" +
 	"\n" +
-	"chain_size\x18\x03 \x01(\x04R\tchainSize\"\xde\x01\n" +
+	"chain_size\x18\x03 \x01(\x04R\tchainSize\x12\x18\n" +
+	"\ascanned\x18\x04 \x01(\x04R\ascanned\x12\x14\n" +
+	"\x05total\x18\x05 \x01(\x04R\x05total\"\xde\x01\n" +
 	"\fWatchRequest\x12*\n" +
 	"\x06filter\x18\x01 \x01(\v2\x12.exonode.v1.FilterR\x06filter\x12#\n" +
 	"\rsequence_from\x18\x02 \x01(\x04R\fsequenceFrom\x12\x19\n" +
 	"\bnew_only\x18\x03 \x01(\bR\anewOnly\x12)\n" +
 	"\x04form\x18\x04 \x01(\x0e2\x15.exonode.v1.EntryFormR\x04form\x127\n" +
-	"\theartbeat\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\theartbeat\"\xa6\x01\n" +
+	"\theartbeat\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\theartbeat\"\xc2\x01\n" +
 	"\rWatchResponse\x12+\n" +
 	"\aentries\x18\x01 \x03(\v2\x11.exonode.v1.EntryR\aentries\x12#\n" +
 	"\rnext_sequence\x18\x02 \x01(\x04R\fnextSequence\x12)\n" +
 	"\x04head\x18\x03 \x01(\v2\x15.exonode.v1.ChainHeadR\x04head\x12\x18\n" +
-	"\apartial\x18\x04 \x01(\bR\apartial\"H\n" +
+	"\apartial\x18\x04 \x01(\bR\apartial\x12\x1a\n" +
+	"\bsearches\x18\x05 \x01(\bR\bsearches\"H\n" +
 	"\vHeadRequest\x129\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x17.exonode.v1.ConsistencyR\vconsistency\"9\n" +
 	"\fHeadResponse\x12)\n" +
@@ -4856,7 +5090,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\"0\n" +
 	"\rStatusRequest\x12\x1f\n" +
 	"\vask_members\x18\x01 \x01(\bR\n" +
-	"askMembers\"\xcf\x06\n" +
+	"askMembers\"\x8c\a\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x14\n" +
@@ -4884,7 +5118,17 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x10snapshot_problem\x18\x14 \x01(\tR\x0fsnapshotProblem\x12\x12\n" +
 	"\x04open\x18\x15 \x01(\bR\x04open\x12E\n" +
 	"\x10forgotten_tokens\x18\x16 \x03(\v2\x1a.exonode.v1.ForgottenTokenR\x0fforgottenTokens\x12\x14\n" +
-	"\x05rules\x18\x17 \x01(\x04R\x05rules\">\n" +
+	"\x05rules\x18\x17 \x01(\x04R\x05rules\x12;\n" +
+	"\fdestinations\x18\x18 \x03(\v2\x17.exonode.v1.DestinationR\fdestinations\"\xf3\x01\n" +
+	"\vDestination\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06target\x18\x02 \x01(\tR\x06target\x12\x1a\n" +
+	"\bsettings\x18\x03 \x01(\tR\bsettings\x12\x18\n" +
+	"\asending\x18\x04 \x01(\bR\asending\x12#\n" +
+	"\rnext_sequence\x18\x05 \x01(\x04R\fnextSequence\x12\x16\n" +
+	"\x06behind\x18\x06 \x01(\x04R\x06behind\x12+\n" +
+	"\x03lag\x18\a \x01(\v2\x19.google.protobuf.DurationR\x03lag\x12\x18\n" +
+	"\aproblem\x18\b \x01(\tR\aproblem\">\n" +
 	"\x0eForgottenToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\"\xd3\x03\n" +
@@ -5029,7 +5273,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -5075,36 +5319,37 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*GetTrustPolicyResponse)(nil),      // 41: exonode.v1.GetTrustPolicyResponse
 	(*StatusRequest)(nil),               // 42: exonode.v1.StatusRequest
 	(*StatusResponse)(nil),              // 43: exonode.v1.StatusResponse
-	(*ForgottenToken)(nil),              // 44: exonode.v1.ForgottenToken
-	(*CheckpointStatus)(nil),            // 45: exonode.v1.CheckpointStatus
-	(*Progress)(nil),                    // 46: exonode.v1.Progress
-	(*Member)(nil),                      // 47: exonode.v1.Member
-	(*MembersRequest)(nil),              // 48: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 49: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 50: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 51: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 52: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 53: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 54: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 55: exonode.v1.TransferResponse
-	(*RotateLogKeyRequest)(nil),         // 56: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 57: exonode.v1.RotateLogKeyResponse
-	(*Kind)(nil),                        // 58: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 59: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 60: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 61: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 62: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 63: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 64: exonode.v1.RetireKindResponse
-	nil,                                 // 65: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 66: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 67: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 68: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 69: google.protobuf.Duration
+	(*Destination)(nil),                 // 44: exonode.v1.Destination
+	(*ForgottenToken)(nil),              // 45: exonode.v1.ForgottenToken
+	(*CheckpointStatus)(nil),            // 46: exonode.v1.CheckpointStatus
+	(*Progress)(nil),                    // 47: exonode.v1.Progress
+	(*Member)(nil),                      // 48: exonode.v1.Member
+	(*MembersRequest)(nil),              // 49: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 50: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 51: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 52: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 53: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 54: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 55: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 56: exonode.v1.TransferResponse
+	(*RotateLogKeyRequest)(nil),         // 57: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 58: exonode.v1.RotateLogKeyResponse
+	(*Kind)(nil),                        // 59: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 60: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 61: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 62: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 63: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 64: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 65: exonode.v1.RetireKindResponse
+	nil,                                 // 66: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 67: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 68: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 69: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 70: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,  // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	65, // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	66, // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
 	19, // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
 	9,  // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
 	5,  // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
@@ -5116,7 +5361,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,  // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18, // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,  // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	68, // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	69, // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19, // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,  // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,  // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -5130,84 +5375,88 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,  // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,  // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17, // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	68, // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	68, // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	26, // 29: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
-	16, // 30: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
-	1,  // 31: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
-	17, // 32: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
-	26, // 33: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
-	1,  // 34: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	69, // 35: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
-	17, // 36: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
-	33, // 37: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
-	16, // 38: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
-	33, // 39: exonode.v1.HeadResponse.head:type_name -> exonode.v1.ChainHead
-	16, // 40: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
-	16, // 41: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
-	33, // 42: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
-	46, // 43: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	68, // 44: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
-	47, // 45: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
-	45, // 46: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	69, // 47: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
-	44, // 48: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
-	68, // 49: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	66, // 50: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	67, // 51: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,  // 52: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	69, // 53: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	47, // 54: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	58, // 55: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	58, // 56: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,  // 57: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10, // 58: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12, // 59: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14, // 60: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22, // 61: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24, // 62: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27, // 63: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29, // 64: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31, // 65: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34, // 66: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36, // 67: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38, // 68: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40, // 69: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42, // 70: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	48, // 71: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	50, // 72: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	52, // 73: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	54, // 74: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	56, // 75: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	59, // 76: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	61, // 77: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	63, // 78: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11, // 79: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13, // 80: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15, // 81: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23, // 82: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25, // 83: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28, // 84: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30, // 85: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32, // 86: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35, // 87: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37, // 88: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39, // 89: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41, // 90: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43, // 91: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	49, // 92: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	51, // 93: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	53, // 94: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	55, // 95: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	57, // 96: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	60, // 97: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	62, // 98: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	64, // 99: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	79, // [79:100] is the sub-list for method output_type
-	58, // [58:79] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	69, // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	69, // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	69, // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	69, // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	26, // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
+	16, // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
+	1,  // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
+	17, // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
+	26, // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
+	1,  // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
+	70, // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	17, // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
+	33, // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
+	16, // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
+	33, // 41: exonode.v1.HeadResponse.head:type_name -> exonode.v1.ChainHead
+	16, // 42: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
+	16, // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
+	33, // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
+	47, // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
+	69, // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	48, // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
+	46, // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
+	70, // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	45, // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
+	44, // 51: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
+	70, // 52: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	69, // 53: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	67, // 54: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	68, // 55: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,  // 56: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	70, // 57: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	48, // 58: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	59, // 59: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	59, // 60: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,  // 61: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10, // 62: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12, // 63: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14, // 64: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22, // 65: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24, // 66: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27, // 67: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29, // 68: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31, // 69: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34, // 70: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36, // 71: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38, // 72: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40, // 73: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42, // 74: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	49, // 75: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	51, // 76: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	53, // 77: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	55, // 78: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	57, // 79: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	60, // 80: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	62, // 81: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	64, // 82: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11, // 83: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13, // 84: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15, // 85: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23, // 86: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25, // 87: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28, // 88: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30, // 89: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32, // 90: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35, // 91: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37, // 92: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39, // 93: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41, // 94: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43, // 95: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	50, // 96: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	52, // 97: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	54, // 98: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	56, // 99: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	58, // 100: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	61, // 101: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	63, // 102: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	65, // 103: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	83, // [83:104] is the sub-list for method output_type
+	62, // [62:83] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -5221,13 +5470,14 @@ func file_exonode_v1_exonode_proto_init() {
 		(*Value_Boolean)(nil),
 	}
 	file_exonode_v1_exonode_proto_msgTypes[4].OneofWrappers = []any{}
+	file_exonode_v1_exonode_proto_msgTypes[21].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   63,
+			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

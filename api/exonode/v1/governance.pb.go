@@ -68,7 +68,13 @@ type Request struct {
 	// The approvals that the policy's protect list still requires. One approval can count for several.
 	Teams []*TeamNeed `protobuf:"bytes,19,rep,name=teams,proto3" json:"teams,omitempty"`
 	// The payload's fields that the policy read, as JSON texts. Unknown ones are empty.
-	Facts         map[string]string `protobuf:"bytes,20,rep,name=facts,proto3" json:"facts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Facts map[string]string `protobuf:"bytes,20,rep,name=facts,proto3" json:"facts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// A line for people, such as "Grant role operator to dan". The wording may change.
+	Title string `protobuf:"bytes,21,opt,name=title,proto3" json:"title,omitempty"`
+	// The missing approvals for people, such as "2 approvals by finance (eve, joe, kim)".
+	Lacks string `protobuf:"bytes,22,opt,name=lacks,proto3" json:"lacks,omitempty"`
+	// Whether the request waits for an approval that the caller can give.
+	AwaitsCaller  bool `protobuf:"varint,23,opt,name=awaits_caller,json=awaitsCaller,proto3" json:"awaits_caller,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -241,6 +247,27 @@ func (x *Request) GetFacts() map[string]string {
 		return x.Facts
 	}
 	return nil
+}
+
+func (x *Request) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
+func (x *Request) GetLacks() string {
+	if x != nil {
+		return x.Lacks
+	}
+	return ""
+}
+
+func (x *Request) GetAwaitsCaller() bool {
+	if x != nil {
+		return x.AwaitsCaller
+	}
+	return false
 }
 
 // TeamNeed is a number of approvals that a request still needs from some teams.
@@ -730,6 +757,271 @@ func (x *GetRequestedResponse) GetEntry() *Entry {
 	return nil
 }
 
+// DescribeRequestRequest asks for the description of a request.
+type DescribeRequestRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its number.
+	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// How fresh the answer must be.
+	Consistency   *Consistency `protobuf:"bytes,2,opt,name=consistency,proto3" json:"consistency,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeRequestRequest) Reset() {
+	*x = DescribeRequestRequest{}
+	mi := &file_exonode_v1_governance_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeRequestRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeRequestRequest) ProtoMessage() {}
+
+func (x *DescribeRequestRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_governance_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeRequestRequest.ProtoReflect.Descriptor instead.
+func (*DescribeRequestRequest) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *DescribeRequestRequest) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *DescribeRequestRequest) GetConsistency() *Consistency {
+	if x != nil {
+		return x.Consistency
+	}
+	return nil
+}
+
+// DescribeRequestResponse describes a request. The wording may change. Texts contain user
+// input as it was submitted, including control characters.
+type DescribeRequestResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The request. If it has ended, only the fields that name it, its event and its requester are set.
+	Request *Request `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
+	// How it ended, such as "was rejected by anna: not on a Friday"; empty while it is pending.
+	Ending string `protobuf:"bytes,2,opt,name=ending,proto3" json:"ending,omitempty"`
+	// The event with its salt, from which a signer computes the digest; absent if unseen is set.
+	Event *Event `protobuf:"bytes,3,opt,name=event,proto3" json:"event,omitempty"`
+	// Why the caller can't see the event.
+	Unseen string `protobuf:"bytes,4,opt,name=unseen,proto3" json:"unseen,omitempty"`
+	// Why the gate required approval.
+	Held string `protobuf:"bytes,5,opt,name=held,proto3" json:"held,omitempty"`
+	// What the event would do, if it is an act or a permit.
+	Details []*Detail `protobuf:"bytes,6,rep,name=details,proto3" json:"details,omitempty"`
+	// What the event names only by a number or an ID, such as the entry that a redaction deletes.
+	Target []*Detail `protobuf:"bytes,7,rep,name=target,proto3" json:"target,omitempty"`
+	// The canonical policy that an amendment proposes.
+	Policy []byte `protobuf:"bytes,8,opt,name=policy,proto3" json:"policy,omitempty"`
+	// The principals whose approval is still of use. Only callers that govern get it.
+	Deciders []string `protobuf:"bytes,9,rep,name=deciders,proto3" json:"deciders,omitempty"`
+	// Whether the caller may reject the request.
+	MayReject bool `protobuf:"varint,10,opt,name=may_reject,json=mayReject,proto3" json:"may_reject,omitempty"`
+	// Why the caller can't approve the request, unless request.awaits_caller is set.
+	Refusal string `protobuf:"bytes,11,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	// How long the event waits after the last approval, in seconds.
+	WaitSeconds int64 `protobuf:"varint,12,opt,name=wait_seconds,json=waitSeconds,proto3" json:"wait_seconds,omitempty"`
+	// The epoch of the request's entry, which is part of the digest.
+	Epoch         uint64 `protobuf:"varint,13,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeRequestResponse) Reset() {
+	*x = DescribeRequestResponse{}
+	mi := &file_exonode_v1_governance_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeRequestResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeRequestResponse) ProtoMessage() {}
+
+func (x *DescribeRequestResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_governance_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeRequestResponse.ProtoReflect.Descriptor instead.
+func (*DescribeRequestResponse) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *DescribeRequestResponse) GetRequest() *Request {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *DescribeRequestResponse) GetEnding() string {
+	if x != nil {
+		return x.Ending
+	}
+	return ""
+}
+
+func (x *DescribeRequestResponse) GetEvent() *Event {
+	if x != nil {
+		return x.Event
+	}
+	return nil
+}
+
+func (x *DescribeRequestResponse) GetUnseen() string {
+	if x != nil {
+		return x.Unseen
+	}
+	return ""
+}
+
+func (x *DescribeRequestResponse) GetHeld() string {
+	if x != nil {
+		return x.Held
+	}
+	return ""
+}
+
+func (x *DescribeRequestResponse) GetDetails() []*Detail {
+	if x != nil {
+		return x.Details
+	}
+	return nil
+}
+
+func (x *DescribeRequestResponse) GetTarget() []*Detail {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+func (x *DescribeRequestResponse) GetPolicy() []byte {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+func (x *DescribeRequestResponse) GetDeciders() []string {
+	if x != nil {
+		return x.Deciders
+	}
+	return nil
+}
+
+func (x *DescribeRequestResponse) GetMayReject() bool {
+	if x != nil {
+		return x.MayReject
+	}
+	return false
+}
+
+func (x *DescribeRequestResponse) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
+func (x *DescribeRequestResponse) GetWaitSeconds() int64 {
+	if x != nil {
+		return x.WaitSeconds
+	}
+	return 0
+}
+
+func (x *DescribeRequestResponse) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+// Detail is one line of a description.
+type Detail struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A label, such as "grants".
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The text.
+	Value         string `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Detail) Reset() {
+	*x = Detail{}
+	mi := &file_exonode_v1_governance_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Detail) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Detail) ProtoMessage() {}
+
+func (x *Detail) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_governance_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Detail.ProtoReflect.Descriptor instead.
+func (*Detail) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Detail) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Detail) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
 // DecideRequest is a decision.
 type DecideRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -754,7 +1046,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[9]
+	mi := &file_exonode_v1_governance_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -766,7 +1058,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[9]
+	mi := &file_exonode_v1_governance_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -779,7 +1071,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{9}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DecideRequest) GetSequence() uint64 {
@@ -844,7 +1136,7 @@ type DecideResponse struct {
 
 func (x *DecideResponse) Reset() {
 	*x = DecideResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[10]
+	mi := &file_exonode_v1_governance_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -856,7 +1148,7 @@ func (x *DecideResponse) String() string {
 func (*DecideResponse) ProtoMessage() {}
 
 func (x *DecideResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[10]
+	mi := &file_exonode_v1_governance_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -869,7 +1161,7 @@ func (x *DecideResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideResponse.ProtoReflect.Descriptor instead.
 func (*DecideResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{10}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DecideResponse) GetSequence() uint64 {
@@ -899,7 +1191,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[11]
+	mi := &file_exonode_v1_governance_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -911,7 +1203,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[11]
+	mi := &file_exonode_v1_governance_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -924,7 +1216,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{11}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WithdrawRequest) GetSequence() uint64 {
@@ -952,7 +1244,7 @@ type WithdrawResponse struct {
 
 func (x *WithdrawResponse) Reset() {
 	*x = WithdrawResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[12]
+	mi := &file_exonode_v1_governance_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -964,7 +1256,7 @@ func (x *WithdrawResponse) String() string {
 func (*WithdrawResponse) ProtoMessage() {}
 
 func (x *WithdrawResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[12]
+	mi := &file_exonode_v1_governance_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -977,7 +1269,7 @@ func (x *WithdrawResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{12}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WithdrawResponse) GetSequence() uint64 {
@@ -1000,7 +1292,7 @@ type VetoRequest struct {
 
 func (x *VetoRequest) Reset() {
 	*x = VetoRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[13]
+	mi := &file_exonode_v1_governance_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1012,7 +1304,7 @@ func (x *VetoRequest) String() string {
 func (*VetoRequest) ProtoMessage() {}
 
 func (x *VetoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[13]
+	mi := &file_exonode_v1_governance_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1025,7 +1317,7 @@ func (x *VetoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VetoRequest.ProtoReflect.Descriptor instead.
 func (*VetoRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{13}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *VetoRequest) GetSequence() uint64 {
@@ -1055,7 +1347,7 @@ type VetoResponse struct {
 
 func (x *VetoResponse) Reset() {
 	*x = VetoResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[14]
+	mi := &file_exonode_v1_governance_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1067,7 +1359,7 @@ func (x *VetoResponse) String() string {
 func (*VetoResponse) ProtoMessage() {}
 
 func (x *VetoResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[14]
+	mi := &file_exonode_v1_governance_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1080,7 +1372,7 @@ func (x *VetoResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VetoResponse.ProtoReflect.Descriptor instead.
 func (*VetoResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{14}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *VetoResponse) GetSequence() uint64 {
@@ -1137,7 +1429,7 @@ type AuthorizeRequest struct {
 
 func (x *AuthorizeRequest) Reset() {
 	*x = AuthorizeRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[15]
+	mi := &file_exonode_v1_governance_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1149,7 +1441,7 @@ func (x *AuthorizeRequest) String() string {
 func (*AuthorizeRequest) ProtoMessage() {}
 
 func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[15]
+	mi := &file_exonode_v1_governance_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1162,7 +1454,7 @@ func (x *AuthorizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeRequest.ProtoReflect.Descriptor instead.
 func (*AuthorizeRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{15}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AuthorizeRequest) GetId() string {
@@ -1257,7 +1549,7 @@ type AuthorizeResponse struct {
 
 func (x *AuthorizeResponse) Reset() {
 	*x = AuthorizeResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[16]
+	mi := &file_exonode_v1_governance_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1269,7 +1561,7 @@ func (x *AuthorizeResponse) String() string {
 func (*AuthorizeResponse) ProtoMessage() {}
 
 func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[16]
+	mi := &file_exonode_v1_governance_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1282,7 +1574,7 @@ func (x *AuthorizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizeResponse.ProtoReflect.Descriptor instead.
 func (*AuthorizeResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{16}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AuthorizeResponse) GetSequence() uint64 {
@@ -1331,7 +1623,7 @@ type Permit struct {
 
 func (x *Permit) Reset() {
 	*x = Permit{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[17]
+	mi := &file_exonode_v1_governance_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1343,7 +1635,7 @@ func (x *Permit) String() string {
 func (*Permit) ProtoMessage() {}
 
 func (x *Permit) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[17]
+	mi := &file_exonode_v1_governance_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1356,7 +1648,7 @@ func (x *Permit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Permit.ProtoReflect.Descriptor instead.
 func (*Permit) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{17}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Permit) GetSequence() uint64 {
@@ -1426,7 +1718,7 @@ type ListPermitsRequest struct {
 
 func (x *ListPermitsRequest) Reset() {
 	*x = ListPermitsRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[18]
+	mi := &file_exonode_v1_governance_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1438,7 +1730,7 @@ func (x *ListPermitsRequest) String() string {
 func (*ListPermitsRequest) ProtoMessage() {}
 
 func (x *ListPermitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[18]
+	mi := &file_exonode_v1_governance_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1451,7 +1743,7 @@ func (x *ListPermitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPermitsRequest.ProtoReflect.Descriptor instead.
 func (*ListPermitsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{18}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListPermitsRequest) GetConsistency() *Consistency {
@@ -1472,7 +1764,7 @@ type ListPermitsResponse struct {
 
 func (x *ListPermitsResponse) Reset() {
 	*x = ListPermitsResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[19]
+	mi := &file_exonode_v1_governance_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1484,7 +1776,7 @@ func (x *ListPermitsResponse) String() string {
 func (*ListPermitsResponse) ProtoMessage() {}
 
 func (x *ListPermitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[19]
+	mi := &file_exonode_v1_governance_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1497,7 +1789,7 @@ func (x *ListPermitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPermitsResponse.ProtoReflect.Descriptor instead.
 func (*ListPermitsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{19}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListPermitsResponse) GetPermits() []*Permit {
@@ -1523,7 +1815,7 @@ type DeclareEmergencyRequest struct {
 
 func (x *DeclareEmergencyRequest) Reset() {
 	*x = DeclareEmergencyRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[20]
+	mi := &file_exonode_v1_governance_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1535,7 +1827,7 @@ func (x *DeclareEmergencyRequest) String() string {
 func (*DeclareEmergencyRequest) ProtoMessage() {}
 
 func (x *DeclareEmergencyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[20]
+	mi := &file_exonode_v1_governance_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1548,7 +1840,7 @@ func (x *DeclareEmergencyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareEmergencyRequest.ProtoReflect.Descriptor instead.
 func (*DeclareEmergencyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{20}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DeclareEmergencyRequest) GetEvent() *Event {
@@ -1586,7 +1878,7 @@ type DeclareEmergencyResponse struct {
 
 func (x *DeclareEmergencyResponse) Reset() {
 	*x = DeclareEmergencyResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[21]
+	mi := &file_exonode_v1_governance_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1598,7 +1890,7 @@ func (x *DeclareEmergencyResponse) String() string {
 func (*DeclareEmergencyResponse) ProtoMessage() {}
 
 func (x *DeclareEmergencyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[21]
+	mi := &file_exonode_v1_governance_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1611,7 +1903,7 @@ func (x *DeclareEmergencyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareEmergencyResponse.ProtoReflect.Descriptor instead.
 func (*DeclareEmergencyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{21}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DeclareEmergencyResponse) GetSequence() uint64 {
@@ -1649,7 +1941,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[22]
+	mi := &file_exonode_v1_governance_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1661,7 +1953,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[22]
+	mi := &file_exonode_v1_governance_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1674,7 +1966,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{22}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Review) GetReviewId() string {
@@ -1730,7 +2022,7 @@ type ListReviewsRequest struct {
 
 func (x *ListReviewsRequest) Reset() {
 	*x = ListReviewsRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[23]
+	mi := &file_exonode_v1_governance_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1742,7 +2034,7 @@ func (x *ListReviewsRequest) String() string {
 func (*ListReviewsRequest) ProtoMessage() {}
 
 func (x *ListReviewsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[23]
+	mi := &file_exonode_v1_governance_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1755,7 +2047,7 @@ func (x *ListReviewsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReviewsRequest.ProtoReflect.Descriptor instead.
 func (*ListReviewsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{23}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListReviewsRequest) GetConsistency() *Consistency {
@@ -1776,7 +2068,7 @@ type ListReviewsResponse struct {
 
 func (x *ListReviewsResponse) Reset() {
 	*x = ListReviewsResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[24]
+	mi := &file_exonode_v1_governance_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1788,7 +2080,7 @@ func (x *ListReviewsResponse) String() string {
 func (*ListReviewsResponse) ProtoMessage() {}
 
 func (x *ListReviewsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[24]
+	mi := &file_exonode_v1_governance_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1801,7 +2093,7 @@ func (x *ListReviewsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReviewsResponse.ProtoReflect.Descriptor instead.
 func (*ListReviewsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{24}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListReviewsResponse) GetReviews() []*Review {
@@ -1826,7 +2118,7 @@ type CloseReviewRequest struct {
 
 func (x *CloseReviewRequest) Reset() {
 	*x = CloseReviewRequest{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[25]
+	mi := &file_exonode_v1_governance_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1838,7 +2130,7 @@ func (x *CloseReviewRequest) String() string {
 func (*CloseReviewRequest) ProtoMessage() {}
 
 func (x *CloseReviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[25]
+	mi := &file_exonode_v1_governance_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1851,7 +2143,7 @@ func (x *CloseReviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseReviewRequest.ProtoReflect.Descriptor instead.
 func (*CloseReviewRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{25}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CloseReviewRequest) GetReviewId() string {
@@ -1886,7 +2178,7 @@ type CloseReviewResponse struct {
 
 func (x *CloseReviewResponse) Reset() {
 	*x = CloseReviewResponse{}
-	mi := &file_exonode_v1_governance_proto_msgTypes[26]
+	mi := &file_exonode_v1_governance_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1898,7 +2190,7 @@ func (x *CloseReviewResponse) String() string {
 func (*CloseReviewResponse) ProtoMessage() {}
 
 func (x *CloseReviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_governance_proto_msgTypes[26]
+	mi := &file_exonode_v1_governance_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1911,7 +2203,7 @@ func (x *CloseReviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseReviewResponse.ProtoReflect.Descriptor instead.
 func (*CloseReviewResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{26}
+	return file_exonode_v1_governance_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CloseReviewResponse) GetSequence() uint64 {
@@ -1926,7 +2218,7 @@ var File_exonode_v1_governance_proto protoreflect.FileDescriptor
 const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\n" +
 	"\x1bexonode/v1/governance.proto\x12\n" +
-	"exonode.v1\x1a\x18exonode/v1/exonode.proto\"\xc0\x05\n" +
+	"exonode.v1\x1a\x18exonode/v1/exonode.proto\"\x91\x06\n" +
 	"\aRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1c\n" +
 	"\tworkspace\x18\x02 \x01(\tR\tworkspace\x12\x16\n" +
@@ -1949,7 +2241,10 @@ const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\tapprovals\x18\x11 \x03(\v2\x14.exonode.v1.ApprovalR\tapprovals\x12*\n" +
 	"\x11commits_unix_nano\x18\x12 \x01(\x03R\x0fcommitsUnixNano\x12*\n" +
 	"\x05teams\x18\x13 \x03(\v2\x14.exonode.v1.TeamNeedR\x05teams\x124\n" +
-	"\x05facts\x18\x14 \x03(\v2\x1e.exonode.v1.Request.FactsEntryR\x05facts\x1a8\n" +
+	"\x05facts\x18\x14 \x03(\v2\x1e.exonode.v1.Request.FactsEntryR\x05facts\x12\x14\n" +
+	"\x05title\x18\x15 \x01(\tR\x05title\x12\x14\n" +
+	"\x05lacks\x18\x16 \x01(\tR\x05lacks\x12#\n" +
+	"\rawaits_caller\x18\x17 \x01(\bR\fawaitsCaller\x1a8\n" +
 	"\n" +
 	"FactsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -1982,7 +2277,29 @@ const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x129\n" +
 	"\vconsistency\x18\x02 \x01(\v2\x17.exonode.v1.ConsistencyR\vconsistency\"?\n" +
 	"\x14GetRequestedResponse\x12'\n" +
-	"\x05entry\x18\x01 \x01(\v2\x11.exonode.v1.EntryR\x05entry\"\xc4\x01\n" +
+	"\x05entry\x18\x01 \x01(\v2\x11.exonode.v1.EntryR\x05entry\"o\n" +
+	"\x16DescribeRequestRequest\x12\x1a\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\x129\n" +
+	"\vconsistency\x18\x02 \x01(\v2\x17.exonode.v1.ConsistencyR\vconsistency\"\xb5\x03\n" +
+	"\x17DescribeRequestResponse\x12-\n" +
+	"\arequest\x18\x01 \x01(\v2\x13.exonode.v1.RequestR\arequest\x12\x16\n" +
+	"\x06ending\x18\x02 \x01(\tR\x06ending\x12'\n" +
+	"\x05event\x18\x03 \x01(\v2\x11.exonode.v1.EventR\x05event\x12\x16\n" +
+	"\x06unseen\x18\x04 \x01(\tR\x06unseen\x12\x12\n" +
+	"\x04held\x18\x05 \x01(\tR\x04held\x12,\n" +
+	"\adetails\x18\x06 \x03(\v2\x12.exonode.v1.DetailR\adetails\x12*\n" +
+	"\x06target\x18\a \x03(\v2\x12.exonode.v1.DetailR\x06target\x12\x16\n" +
+	"\x06policy\x18\b \x01(\fR\x06policy\x12\x1a\n" +
+	"\bdeciders\x18\t \x03(\tR\bdeciders\x12\x1d\n" +
+	"\n" +
+	"may_reject\x18\n" +
+	" \x01(\bR\tmayReject\x12\x18\n" +
+	"\arefusal\x18\v \x01(\tR\arefusal\x12!\n" +
+	"\fwait_seconds\x18\f \x01(\x03R\vwaitSeconds\x12\x14\n" +
+	"\x05epoch\x18\r \x01(\x04R\x05epoch\"2\n" +
+	"\x06Detail\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xc4\x01\n" +
 	"\rDecideRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x18\n" +
 	"\aapprove\x18\x02 \x01(\bR\aapprove\x12\x16\n" +
@@ -2059,12 +2376,13 @@ const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\averdict\x18\x02 \x01(\tR\averdict\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\"1\n" +
 	"\x13CloseReviewResponse\x12\x1a\n" +
-	"\bsequence\x18\x01 \x01(\x04R\bsequence2\x87\a\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence2\xe8\a\n" +
 	"\x11GovernanceService\x12V\n" +
 	"\fListRequests\x12\x1f.exonode.v1.ListRequestsRequest\x1a .exonode.v1.ListRequestsResponse\"\x03\x90\x02\x01\x12P\n" +
 	"\n" +
 	"GetRequest\x12\x1d.exonode.v1.GetRequestRequest\x1a\x1e.exonode.v1.GetRequestResponse\"\x03\x90\x02\x01\x12V\n" +
-	"\fGetRequested\x12\x1f.exonode.v1.GetRequestedRequest\x1a .exonode.v1.GetRequestedResponse\"\x03\x90\x02\x01\x12A\n" +
+	"\fGetRequested\x12\x1f.exonode.v1.GetRequestedRequest\x1a .exonode.v1.GetRequestedResponse\"\x03\x90\x02\x01\x12_\n" +
+	"\x0fDescribeRequest\x12\".exonode.v1.DescribeRequestRequest\x1a#.exonode.v1.DescribeRequestResponse\"\x03\x90\x02\x01\x12A\n" +
 	"\x06Decide\x12\x19.exonode.v1.DecideRequest\x1a\x1a.exonode.v1.DecideResponse\"\x00\x12G\n" +
 	"\bWithdraw\x12\x1b.exonode.v1.WithdrawRequest\x1a\x1c.exonode.v1.WithdrawResponse\"\x00\x12;\n" +
 	"\x04Veto\x12\x17.exonode.v1.VetoRequest\x1a\x18.exonode.v1.VetoResponse\"\x00\x12J\n" +
@@ -2086,7 +2404,7 @@ func file_exonode_v1_governance_proto_rawDescGZIP() []byte {
 	return file_exonode_v1_governance_proto_rawDescData
 }
 
-var file_exonode_v1_governance_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_exonode_v1_governance_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_exonode_v1_governance_proto_goTypes = []any{
 	(*Request)(nil),                  // 0: exonode.v1.Request
 	(*TeamNeed)(nil),                 // 1: exonode.v1.TeamNeed
@@ -2097,75 +2415,85 @@ var file_exonode_v1_governance_proto_goTypes = []any{
 	(*GetRequestResponse)(nil),       // 6: exonode.v1.GetRequestResponse
 	(*GetRequestedRequest)(nil),      // 7: exonode.v1.GetRequestedRequest
 	(*GetRequestedResponse)(nil),     // 8: exonode.v1.GetRequestedResponse
-	(*DecideRequest)(nil),            // 9: exonode.v1.DecideRequest
-	(*DecideResponse)(nil),           // 10: exonode.v1.DecideResponse
-	(*WithdrawRequest)(nil),          // 11: exonode.v1.WithdrawRequest
-	(*WithdrawResponse)(nil),         // 12: exonode.v1.WithdrawResponse
-	(*VetoRequest)(nil),              // 13: exonode.v1.VetoRequest
-	(*VetoResponse)(nil),             // 14: exonode.v1.VetoResponse
-	(*AuthorizeRequest)(nil),         // 15: exonode.v1.AuthorizeRequest
-	(*AuthorizeResponse)(nil),        // 16: exonode.v1.AuthorizeResponse
-	(*Permit)(nil),                   // 17: exonode.v1.Permit
-	(*ListPermitsRequest)(nil),       // 18: exonode.v1.ListPermitsRequest
-	(*ListPermitsResponse)(nil),      // 19: exonode.v1.ListPermitsResponse
-	(*DeclareEmergencyRequest)(nil),  // 20: exonode.v1.DeclareEmergencyRequest
-	(*DeclareEmergencyResponse)(nil), // 21: exonode.v1.DeclareEmergencyResponse
-	(*Review)(nil),                   // 22: exonode.v1.Review
-	(*ListReviewsRequest)(nil),       // 23: exonode.v1.ListReviewsRequest
-	(*ListReviewsResponse)(nil),      // 24: exonode.v1.ListReviewsResponse
-	(*CloseReviewRequest)(nil),       // 25: exonode.v1.CloseReviewRequest
-	(*CloseReviewResponse)(nil),      // 26: exonode.v1.CloseReviewResponse
-	nil,                              // 27: exonode.v1.Request.FactsEntry
-	(*Consistency)(nil),              // 28: exonode.v1.Consistency
-	(*Entry)(nil),                    // 29: exonode.v1.Entry
-	(*Effect)(nil),                   // 30: exonode.v1.Effect
-	(*Verdict)(nil),                  // 31: exonode.v1.Verdict
-	(*Event)(nil),                    // 32: exonode.v1.Event
+	(*DescribeRequestRequest)(nil),   // 9: exonode.v1.DescribeRequestRequest
+	(*DescribeRequestResponse)(nil),  // 10: exonode.v1.DescribeRequestResponse
+	(*Detail)(nil),                   // 11: exonode.v1.Detail
+	(*DecideRequest)(nil),            // 12: exonode.v1.DecideRequest
+	(*DecideResponse)(nil),           // 13: exonode.v1.DecideResponse
+	(*WithdrawRequest)(nil),          // 14: exonode.v1.WithdrawRequest
+	(*WithdrawResponse)(nil),         // 15: exonode.v1.WithdrawResponse
+	(*VetoRequest)(nil),              // 16: exonode.v1.VetoRequest
+	(*VetoResponse)(nil),             // 17: exonode.v1.VetoResponse
+	(*AuthorizeRequest)(nil),         // 18: exonode.v1.AuthorizeRequest
+	(*AuthorizeResponse)(nil),        // 19: exonode.v1.AuthorizeResponse
+	(*Permit)(nil),                   // 20: exonode.v1.Permit
+	(*ListPermitsRequest)(nil),       // 21: exonode.v1.ListPermitsRequest
+	(*ListPermitsResponse)(nil),      // 22: exonode.v1.ListPermitsResponse
+	(*DeclareEmergencyRequest)(nil),  // 23: exonode.v1.DeclareEmergencyRequest
+	(*DeclareEmergencyResponse)(nil), // 24: exonode.v1.DeclareEmergencyResponse
+	(*Review)(nil),                   // 25: exonode.v1.Review
+	(*ListReviewsRequest)(nil),       // 26: exonode.v1.ListReviewsRequest
+	(*ListReviewsResponse)(nil),      // 27: exonode.v1.ListReviewsResponse
+	(*CloseReviewRequest)(nil),       // 28: exonode.v1.CloseReviewRequest
+	(*CloseReviewResponse)(nil),      // 29: exonode.v1.CloseReviewResponse
+	nil,                              // 30: exonode.v1.Request.FactsEntry
+	(*Consistency)(nil),              // 31: exonode.v1.Consistency
+	(*Entry)(nil),                    // 32: exonode.v1.Entry
+	(*Event)(nil),                    // 33: exonode.v1.Event
+	(*Effect)(nil),                   // 34: exonode.v1.Effect
+	(*Verdict)(nil),                  // 35: exonode.v1.Verdict
 }
 var file_exonode_v1_governance_proto_depIdxs = []int32{
 	2,  // 0: exonode.v1.Request.approvals:type_name -> exonode.v1.Approval
 	1,  // 1: exonode.v1.Request.teams:type_name -> exonode.v1.TeamNeed
-	27, // 2: exonode.v1.Request.facts:type_name -> exonode.v1.Request.FactsEntry
-	28, // 3: exonode.v1.ListRequestsRequest.consistency:type_name -> exonode.v1.Consistency
+	30, // 2: exonode.v1.Request.facts:type_name -> exonode.v1.Request.FactsEntry
+	31, // 3: exonode.v1.ListRequestsRequest.consistency:type_name -> exonode.v1.Consistency
 	0,  // 4: exonode.v1.ListRequestsResponse.requests:type_name -> exonode.v1.Request
-	28, // 5: exonode.v1.GetRequestRequest.consistency:type_name -> exonode.v1.Consistency
+	31, // 5: exonode.v1.GetRequestRequest.consistency:type_name -> exonode.v1.Consistency
 	0,  // 6: exonode.v1.GetRequestResponse.request:type_name -> exonode.v1.Request
-	28, // 7: exonode.v1.GetRequestedRequest.consistency:type_name -> exonode.v1.Consistency
-	29, // 8: exonode.v1.GetRequestedResponse.entry:type_name -> exonode.v1.Entry
-	30, // 9: exonode.v1.AuthorizeRequest.effect:type_name -> exonode.v1.Effect
-	31, // 10: exonode.v1.AuthorizeResponse.verdict:type_name -> exonode.v1.Verdict
-	28, // 11: exonode.v1.ListPermitsRequest.consistency:type_name -> exonode.v1.Consistency
-	17, // 12: exonode.v1.ListPermitsResponse.permits:type_name -> exonode.v1.Permit
-	32, // 13: exonode.v1.DeclareEmergencyRequest.event:type_name -> exonode.v1.Event
-	28, // 14: exonode.v1.ListReviewsRequest.consistency:type_name -> exonode.v1.Consistency
-	22, // 15: exonode.v1.ListReviewsResponse.reviews:type_name -> exonode.v1.Review
-	3,  // 16: exonode.v1.GovernanceService.ListRequests:input_type -> exonode.v1.ListRequestsRequest
-	5,  // 17: exonode.v1.GovernanceService.GetRequest:input_type -> exonode.v1.GetRequestRequest
-	7,  // 18: exonode.v1.GovernanceService.GetRequested:input_type -> exonode.v1.GetRequestedRequest
-	9,  // 19: exonode.v1.GovernanceService.Decide:input_type -> exonode.v1.DecideRequest
-	11, // 20: exonode.v1.GovernanceService.Withdraw:input_type -> exonode.v1.WithdrawRequest
-	13, // 21: exonode.v1.GovernanceService.Veto:input_type -> exonode.v1.VetoRequest
-	15, // 22: exonode.v1.GovernanceService.Authorize:input_type -> exonode.v1.AuthorizeRequest
-	18, // 23: exonode.v1.GovernanceService.ListPermits:input_type -> exonode.v1.ListPermitsRequest
-	20, // 24: exonode.v1.GovernanceService.DeclareEmergency:input_type -> exonode.v1.DeclareEmergencyRequest
-	23, // 25: exonode.v1.GovernanceService.ListReviews:input_type -> exonode.v1.ListReviewsRequest
-	25, // 26: exonode.v1.GovernanceService.CloseReview:input_type -> exonode.v1.CloseReviewRequest
-	4,  // 27: exonode.v1.GovernanceService.ListRequests:output_type -> exonode.v1.ListRequestsResponse
-	6,  // 28: exonode.v1.GovernanceService.GetRequest:output_type -> exonode.v1.GetRequestResponse
-	8,  // 29: exonode.v1.GovernanceService.GetRequested:output_type -> exonode.v1.GetRequestedResponse
-	10, // 30: exonode.v1.GovernanceService.Decide:output_type -> exonode.v1.DecideResponse
-	12, // 31: exonode.v1.GovernanceService.Withdraw:output_type -> exonode.v1.WithdrawResponse
-	14, // 32: exonode.v1.GovernanceService.Veto:output_type -> exonode.v1.VetoResponse
-	16, // 33: exonode.v1.GovernanceService.Authorize:output_type -> exonode.v1.AuthorizeResponse
-	19, // 34: exonode.v1.GovernanceService.ListPermits:output_type -> exonode.v1.ListPermitsResponse
-	21, // 35: exonode.v1.GovernanceService.DeclareEmergency:output_type -> exonode.v1.DeclareEmergencyResponse
-	24, // 36: exonode.v1.GovernanceService.ListReviews:output_type -> exonode.v1.ListReviewsResponse
-	26, // 37: exonode.v1.GovernanceService.CloseReview:output_type -> exonode.v1.CloseReviewResponse
-	27, // [27:38] is the sub-list for method output_type
-	16, // [16:27] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	31, // 7: exonode.v1.GetRequestedRequest.consistency:type_name -> exonode.v1.Consistency
+	32, // 8: exonode.v1.GetRequestedResponse.entry:type_name -> exonode.v1.Entry
+	31, // 9: exonode.v1.DescribeRequestRequest.consistency:type_name -> exonode.v1.Consistency
+	0,  // 10: exonode.v1.DescribeRequestResponse.request:type_name -> exonode.v1.Request
+	33, // 11: exonode.v1.DescribeRequestResponse.event:type_name -> exonode.v1.Event
+	11, // 12: exonode.v1.DescribeRequestResponse.details:type_name -> exonode.v1.Detail
+	11, // 13: exonode.v1.DescribeRequestResponse.target:type_name -> exonode.v1.Detail
+	34, // 14: exonode.v1.AuthorizeRequest.effect:type_name -> exonode.v1.Effect
+	35, // 15: exonode.v1.AuthorizeResponse.verdict:type_name -> exonode.v1.Verdict
+	31, // 16: exonode.v1.ListPermitsRequest.consistency:type_name -> exonode.v1.Consistency
+	20, // 17: exonode.v1.ListPermitsResponse.permits:type_name -> exonode.v1.Permit
+	33, // 18: exonode.v1.DeclareEmergencyRequest.event:type_name -> exonode.v1.Event
+	31, // 19: exonode.v1.ListReviewsRequest.consistency:type_name -> exonode.v1.Consistency
+	25, // 20: exonode.v1.ListReviewsResponse.reviews:type_name -> exonode.v1.Review
+	3,  // 21: exonode.v1.GovernanceService.ListRequests:input_type -> exonode.v1.ListRequestsRequest
+	5,  // 22: exonode.v1.GovernanceService.GetRequest:input_type -> exonode.v1.GetRequestRequest
+	7,  // 23: exonode.v1.GovernanceService.GetRequested:input_type -> exonode.v1.GetRequestedRequest
+	9,  // 24: exonode.v1.GovernanceService.DescribeRequest:input_type -> exonode.v1.DescribeRequestRequest
+	12, // 25: exonode.v1.GovernanceService.Decide:input_type -> exonode.v1.DecideRequest
+	14, // 26: exonode.v1.GovernanceService.Withdraw:input_type -> exonode.v1.WithdrawRequest
+	16, // 27: exonode.v1.GovernanceService.Veto:input_type -> exonode.v1.VetoRequest
+	18, // 28: exonode.v1.GovernanceService.Authorize:input_type -> exonode.v1.AuthorizeRequest
+	21, // 29: exonode.v1.GovernanceService.ListPermits:input_type -> exonode.v1.ListPermitsRequest
+	23, // 30: exonode.v1.GovernanceService.DeclareEmergency:input_type -> exonode.v1.DeclareEmergencyRequest
+	26, // 31: exonode.v1.GovernanceService.ListReviews:input_type -> exonode.v1.ListReviewsRequest
+	28, // 32: exonode.v1.GovernanceService.CloseReview:input_type -> exonode.v1.CloseReviewRequest
+	4,  // 33: exonode.v1.GovernanceService.ListRequests:output_type -> exonode.v1.ListRequestsResponse
+	6,  // 34: exonode.v1.GovernanceService.GetRequest:output_type -> exonode.v1.GetRequestResponse
+	8,  // 35: exonode.v1.GovernanceService.GetRequested:output_type -> exonode.v1.GetRequestedResponse
+	10, // 36: exonode.v1.GovernanceService.DescribeRequest:output_type -> exonode.v1.DescribeRequestResponse
+	13, // 37: exonode.v1.GovernanceService.Decide:output_type -> exonode.v1.DecideResponse
+	15, // 38: exonode.v1.GovernanceService.Withdraw:output_type -> exonode.v1.WithdrawResponse
+	17, // 39: exonode.v1.GovernanceService.Veto:output_type -> exonode.v1.VetoResponse
+	19, // 40: exonode.v1.GovernanceService.Authorize:output_type -> exonode.v1.AuthorizeResponse
+	22, // 41: exonode.v1.GovernanceService.ListPermits:output_type -> exonode.v1.ListPermitsResponse
+	24, // 42: exonode.v1.GovernanceService.DeclareEmergency:output_type -> exonode.v1.DeclareEmergencyResponse
+	27, // 43: exonode.v1.GovernanceService.ListReviews:output_type -> exonode.v1.ListReviewsResponse
+	29, // 44: exonode.v1.GovernanceService.CloseReview:output_type -> exonode.v1.CloseReviewResponse
+	33, // [33:45] is the sub-list for method output_type
+	21, // [21:33] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_governance_proto_init() }
@@ -2180,7 +2508,7 @@ func file_exonode_v1_governance_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_governance_proto_rawDesc), len(file_exonode_v1_governance_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   28,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

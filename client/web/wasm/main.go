@@ -7,9 +7,11 @@
 package main
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"syscall/js"
 	"time"
 
@@ -18,6 +20,7 @@ import (
 	"github.com/exonode/exonode/chain/follow"
 	"github.com/exonode/exonode/chain/receipt"
 	"github.com/exonode/exonode/chain/tlogtiles"
+	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/internal/plaintext"
 )
 
@@ -190,12 +193,18 @@ func verifyReceipt(args []js.Value) (map[string]any, error) {
 		return nil, err
 	}
 	h := &p.Header
+	var readable strings.Builder
+	e := json.NewEncoder(&readable)
+	e.SetEscapeHTML(false) // as in the API
+	if err := e.Encode(view.New(&chain.Entry{Hash: p.Hash, Header: p.Header, Envelope: p.Envelope})); err != nil {
+		return nil, err
+	}
 	out := verified(r.Note, &p.By)
 	for name, value := range map[string]any{
 		"chainId": h.ChainID.String(), "epoch": float64(h.Epoch), "sequence": float64(h.Sequence), "hash": p.Hash.String(),
 		"time": time.Unix(0, h.Time).UTC().Format(time.RFC3339Nano), "workspace": h.Workspace, "source": h.Source, "id": h.ID,
 		"kind": h.Kind, "subject": h.Subject, "principal": h.Principal, "contentType": h.Envelope.ContentType,
-		"decision": nil, "payload": nil,
+		"decision": nil, "payload": nil, "json": strings.TrimSpace(readable.String()),
 	} {
 		out[name] = value
 	}

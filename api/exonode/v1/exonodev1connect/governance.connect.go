@@ -45,6 +45,9 @@ const (
 	// GovernanceServiceGetRequestedProcedure is the fully-qualified name of the GovernanceService's
 	// GetRequested RPC.
 	GovernanceServiceGetRequestedProcedure = "/exonode.v1.GovernanceService/GetRequested"
+	// GovernanceServiceDescribeRequestProcedure is the fully-qualified name of the GovernanceService's
+	// DescribeRequest RPC.
+	GovernanceServiceDescribeRequestProcedure = "/exonode.v1.GovernanceService/DescribeRequest"
 	// GovernanceServiceDecideProcedure is the fully-qualified name of the GovernanceService's Decide
 	// RPC.
 	GovernanceServiceDecideProcedure = "/exonode.v1.GovernanceService/Decide"
@@ -79,6 +82,9 @@ type GovernanceServiceClient interface {
 	// GetRequested returns what a request that waits is about, whole: to who may decide it, and
 	// to who may read its entry. Whoever signs checks the event against the request's digest.
 	GetRequested(context.Context, *v1.GetRequestedRequest) (*v1.GetRequestedResponse, error)
+	// DescribeRequest describes a request for people, as `exonode request show` does. The
+	// request may have ended.
+	DescribeRequest(context.Context, *v1.DescribeRequestRequest) (*v1.DescribeRequestResponse, error)
 	// Decide approves or rejects a request. The last approval commits the event.
 	Decide(context.Context, *v1.DecideRequest) (*v1.DecideResponse, error)
 	// Withdraw takes back a request of the caller's own.
@@ -130,6 +136,13 @@ func NewGovernanceServiceClient(httpClient connect.HTTPClient, baseURL string, o
 			httpClient,
 			baseURL+GovernanceServiceGetRequestedProcedure,
 			connect.WithSchema(governanceServiceMethods.ByName("GetRequested")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		describeRequest: connect.NewClient[v1.DescribeRequestRequest, v1.DescribeRequestResponse](
+			httpClient,
+			baseURL+GovernanceServiceDescribeRequestProcedure,
+			connect.WithSchema(governanceServiceMethods.ByName("DescribeRequest")),
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
@@ -191,6 +204,7 @@ type governanceServiceClient struct {
 	listRequests     *connect.Client[v1.ListRequestsRequest, v1.ListRequestsResponse]
 	getRequest       *connect.Client[v1.GetRequestRequest, v1.GetRequestResponse]
 	getRequested     *connect.Client[v1.GetRequestedRequest, v1.GetRequestedResponse]
+	describeRequest  *connect.Client[v1.DescribeRequestRequest, v1.DescribeRequestResponse]
 	decide           *connect.Client[v1.DecideRequest, v1.DecideResponse]
 	withdraw         *connect.Client[v1.WithdrawRequest, v1.WithdrawResponse]
 	veto             *connect.Client[v1.VetoRequest, v1.VetoResponse]
@@ -222,6 +236,15 @@ func (c *governanceServiceClient) GetRequest(ctx context.Context, req *v1.GetReq
 // GetRequested calls exonode.v1.GovernanceService.GetRequested.
 func (c *governanceServiceClient) GetRequested(ctx context.Context, req *v1.GetRequestedRequest) (*v1.GetRequestedResponse, error) {
 	response, err := c.getRequested.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// DescribeRequest calls exonode.v1.GovernanceService.DescribeRequest.
+func (c *governanceServiceClient) DescribeRequest(ctx context.Context, req *v1.DescribeRequestRequest) (*v1.DescribeRequestResponse, error) {
+	response, err := c.describeRequest.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -309,6 +332,9 @@ type GovernanceServiceHandler interface {
 	// GetRequested returns what a request that waits is about, whole: to who may decide it, and
 	// to who may read its entry. Whoever signs checks the event against the request's digest.
 	GetRequested(context.Context, *v1.GetRequestedRequest) (*v1.GetRequestedResponse, error)
+	// DescribeRequest describes a request for people, as `exonode request show` does. The
+	// request may have ended.
+	DescribeRequest(context.Context, *v1.DescribeRequestRequest) (*v1.DescribeRequestResponse, error)
 	// Decide approves or rejects a request. The last approval commits the event.
 	Decide(context.Context, *v1.DecideRequest) (*v1.DecideResponse, error)
 	// Withdraw takes back a request of the caller's own.
@@ -356,6 +382,13 @@ func NewGovernanceServiceHandler(svc GovernanceServiceHandler, opts ...connect.H
 		GovernanceServiceGetRequestedProcedure,
 		svc.GetRequested,
 		connect.WithSchema(governanceServiceMethods.ByName("GetRequested")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	governanceServiceDescribeRequestHandler := connect.NewUnaryHandlerSimple(
+		GovernanceServiceDescribeRequestProcedure,
+		svc.DescribeRequest,
+		connect.WithSchema(governanceServiceMethods.ByName("DescribeRequest")),
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
@@ -417,6 +450,8 @@ func NewGovernanceServiceHandler(svc GovernanceServiceHandler, opts ...connect.H
 			governanceServiceGetRequestHandler.ServeHTTP(w, r)
 		case GovernanceServiceGetRequestedProcedure:
 			governanceServiceGetRequestedHandler.ServeHTTP(w, r)
+		case GovernanceServiceDescribeRequestProcedure:
+			governanceServiceDescribeRequestHandler.ServeHTTP(w, r)
 		case GovernanceServiceDecideProcedure:
 			governanceServiceDecideHandler.ServeHTTP(w, r)
 		case GovernanceServiceWithdrawProcedure:
@@ -452,6 +487,10 @@ func (UnimplementedGovernanceServiceHandler) GetRequest(context.Context, *v1.Get
 
 func (UnimplementedGovernanceServiceHandler) GetRequested(context.Context, *v1.GetRequestedRequest) (*v1.GetRequestedResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("exonode.v1.GovernanceService.GetRequested is not implemented"))
+}
+
+func (UnimplementedGovernanceServiceHandler) DescribeRequest(context.Context, *v1.DescribeRequestRequest) (*v1.DescribeRequestResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("exonode.v1.GovernanceService.DescribeRequest is not implemented"))
 }
 
 func (UnimplementedGovernanceServiceHandler) Decide(context.Context, *v1.DecideRequest) (*v1.DecideResponse, error) {

@@ -1,0 +1,72 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/internal/plural"
+)
+
+// forwardLag is the lag at which a destination needs attention.
+const forwardLag = time.Minute
+
+// forwarding reports destinations that fail or lag.
+func forwarding(c *cluster) (out []Problem) {
+	if c.leader == nil {
+		return nil
+	}
+	for _, d := range c.leader.own.GetDestinations() {
+		lag := d.GetLag().AsDuration()
+		p := Problem{
+			Notice, c.leader.title(), fmt.Sprintf("destination %s is %s (%v) behind", d.GetName(), plural.Of(d.GetBehind(), "entry"), lag.Round(time.Second)),
+			"If the lag doesn't shrink, raise the destination's setting batch, narrow its filter or speed up its receiver.",
+		}
+		if d.GetProblem() != "" {
+			p.Text += ": " + d.GetProblem()
+			p.Remedy = fmt.Sprintf("Check that %s accepts entries from %s. The leader keeps trying, and skips nothing.", d.GetTarget(), c.leader.title())
+			if lag >= forwardLag {
+				p.Severity = Warning
+			}
+		}
+		if d.GetProblem() != "" || lag >= forwardLag {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// destinations reports members that would forward differently from the leader.
+func destinations(c *cluster) (out []Problem) {
+	if c.leader == nil || c.leader.own == nil {
+		return nil
+	}
+	ours := c.leader.own.GetDestinations()
+	for _, n := range c.nodes {
+		if !n.member() || n.own == nil {
+			continue
+		}
+		names := slices.Concat(unmatched(ours, n.own.GetDestinations()), unmatched(n.own.GetDestinations(), ours))
+		if slices.Sort(names); len(names) > 0 {
+			out = append(out, Problem{
+				Warning, n.title(), fmt.Sprintf("%s and the leader, %s, differ in what they forward to %s", n.title(), c.leader.title(), strings.Join(slices.Compact(names), ", ")),
+				"Only the leader's settings apply. Restart all nodes with the same --forward file.",
+			})
+		}
+	}
+	return out
+}
+
+// unmatched returns the names of the destinations in a that b lacks, or has with other settings.
+func unmatched(a, b []*exonodev1.Destination) (names []string) {
+	for _, d := range a {
+		if !slices.ContainsFunc(b, func(o *exonodev1.Destination) bool {
+			return o.GetName() == d.GetName() && o.GetSettings() == d.GetSettings()
+		}) {
+			names = append(names, d.GetName())
+		}
+	}
+	return names
+}

@@ -1,0 +1,47 @@
+package health
+
+import (
+	"maps"
+	"slices"
+)
+
+// Node is the state of a member, as far as all answers together show it.
+type Node struct {
+	ID    string `json:"id"`
+	Name  string `json:"name"`
+	Votes bool   `json:"votes"`
+	// State is "leads", "follows", "no leader" or "does not answer".
+	State string `json:"state"`
+	// Entries is the length of its chain, or 0 if it doesn't answer.
+	Entries uint64 `json:"entries"`
+	// Reaches lists the IDs of the nodes that answered it. It is nil if the node's own answer is missing.
+	Reaches []string `json:"reaches,omitempty"`
+}
+
+// Nodes returns the members, sorted by name.
+func Nodes(answers []Answer) []Node {
+	c, out := assemble(answers), []Node{}
+	for _, n := range c.nodes {
+		if !n.member() {
+			continue
+		}
+		m := Node{ID: n.GetNodeId(), Name: n.title(), Votes: n.votes(), State: "does not answer", Entries: n.GetEntries()}
+		switch {
+		case n == c.leader:
+			m.State = "leads"
+		case n.working:
+			m.State = "follows"
+		case n.running:
+			m.State = "no leader"
+		}
+		if n.own != nil {
+			m.Reaches = slices.Sorted(maps.Keys(reach(n.own)))
+			// The view's numbers are from one moment, and so better for comparisons.
+			if n.GetState() == "" {
+				m.Entries = n.own.GetHead().GetSize()
+			}
+		}
+		out = append(out, m)
+	}
+	return out
+}

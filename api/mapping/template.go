@@ -1,0 +1,163 @@
+package mapping
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The values of a template, besides paths.
+const (
+	digest       = "digest"
+	headerPrefix = "header:"
+)
+
+// template is a parsed field of a Spec. It is nil if the field is empty.
+type template []part
+
+// part is a fixed text, or a list of values of which the first that exists counts.
+type part struct {
+	text   string
+	values []string
+}
+
+func parseTemplate(text string) (t template, err error) {
+	if text != "" && !strings.Contains(text, "{") {
+		text = "{" + text + "}"
+	}
+	for text != "" {
+		fixed, rest, opens := strings.Cut(text, "{")
+		inner, rest, closes := strings.Cut(rest, "}")
+		if opens != closes || strings.Contains(fixed, "}") || strings.Contains(inner, "{") {
+			return nil, errors.New("its braces don't match")
+		}
+		t, text = append(t, part{text: fixed}), rest
+		if !opens {
+			break
+		}
+		values := strings.Split(inner, "|")
+		for i, v := range values {
+			v = strings.TrimSpace(v)
+			if v != digest && !strings.HasPrefix(v, ".") && !strings.HasPrefix(v, headerPrefix) {
+				return nil, fmt.Errorf("a path begins with a dot, as in .%s", v)
+			}
+			values[i] = v
+		}
+		t = append(t, part{values: values})
+	}
+	return t, nil
+}
+
+// reads reports whether the name of one of the template's values has a prefix.
+func (t template) reads(prefix string) bool {
+	return slices.ContainsFunc(t, func(p part) bool {
+		return slices.ContainsFunc(p.values, func(v string) bool { return strings.HasPrefix(v, prefix) })
+	})
+}
+
+// fill returns the template's text, and names a value that the record lacks. If it lacks all of them, the
+// text is empty.
+func (t template) fill(r *record) (text, missing string) {
+	found := false
+	for _, p := range t {
+		value := ""
+		for _, name := range p.values {
+			if value = r.value(name); value != "" {
+				found = true
+				break
+			}
+		}
+		if value == "" && p.values != nil {
+			missing = strings.Join(p.values, " or ")
+		}
+		text += p.text + value
+	}
+	if missing != "" && !found {
+		text = ""
+	}
+	return text, missing
+}
+
+// record is what a template reads.
+type record struct {
+	payload []byte
+	header  func(string) string
+	top     map[string]json.RawMessage // the payload's members, once they are needed
+}
+
+// value returns a value of a template, or "" if there is none. Numbers keep their digits.
+func (r *record) value(name string) string {
+	if name == digest {
+		sum := sha256.Sum256(r.payload)
+		return hex.EncodeToString(sum[:16])
+	}
+	if name, ok := strings.CutPrefix(name, headerPrefix); ok {
+		if r.header == nil {
+			return ""
+		}
+		return r.header(strings.TrimSpace(name))
+	}
+	raw := r.at(name)
+	if raw == nil || strings.IndexByte("{[n", raw[0]) >= 0 {
+		return ""
+	}
+	text := string(raw)
+	_ = json.Unmarshal(raw, &text) // leaves numbers and booleans as they are
+	return text
+}
+
+// jqPath removes what jq needs around names and indexes.
+var jqPath = strings.NewReplacer(`.["`, ".", `["`, ".", "[", ".", "]", "", `"`, "")
+
+// at returns the JSON value at a path, or nil.
+func (r *record) at(path string) json.RawMessage {
+	if r.top == nil {
+		r.top = members(r.payload)
+	}
+	if v, ok := r.top[path[1:]]; ok { // a column such as "size [kB]"
+		return v
+	}
+	return find(r.top, jqPath.Replace(path)[1:])
+}
+
+// find follows a path. Names can contain dots, as in Falco's "proc.name".
+func find(in map[string]json.RawMessage, path string) json.RawMessage {
+	if v, ok := in[path]; ok {
+		return v
+	}
+	for i, c := range path {
+		if inner, ok := in[path[:i]]; ok && c == '.' {
+			if v := find(members(inner), path[i+1:]); v != nil {
+				return v
+			}
+		}
+	}
+	return nil
+}
+
+// members returns the members of an object, or the elements of an array by their indexes.
+func members(text []byte) map[string]json.RawMessage {
+	m := make(map[string]json.RawMessage)
+	var list []json.RawMessage
+	if json.Unmarshal(text, &m) != nil && json.Unmarshal(text, &list) == nil {
+		for i, v := range list {
+			m[strconv.Itoa(i)] = v
+		}
+	}
+	return m
+}
+
+// fields returns a hint with the names that a path can begin with, or "".
+func (r *record) fields() string {
+	names := slices.Sorted(maps.Keys(r.top))
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("its fields are %.300q", "."+strings.Join(names, ", ."))
+}

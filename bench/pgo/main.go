@@ -1,0 +1,51 @@
+// Command pgo merges CPU profiles into one for the compiler, and writes it to standard output. It leaves
+// out addresses, paths and times, which the compiler doesn't read and which belong to one machine.
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/google/pprof/profile"
+)
+
+func main() {
+	if err := merge(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "pgo:", err)
+		os.Exit(1)
+	}
+}
+
+func merge(paths []string) error {
+	if len(paths) == 0 {
+		return errors.New("usage: pgo PROFILE... > default.pgo")
+	}
+	var all []*profile.Profile
+	for _, path := range paths {
+		data, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		p, err := profile.ParseData(data)
+		if err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+		p.Mapping, p.TimeNanos = nil, 0
+		for _, l := range p.Location {
+			l.Mapping, l.Address = nil, 0
+		}
+		for _, f := range p.Function {
+			f.Filename = ""
+		}
+		for _, s := range p.Sample {
+			s.Label = nil
+		}
+		all = append(all, p)
+	}
+	merged, err := profile.Merge(all)
+	if err != nil {
+		return err
+	}
+	return merged.Write(os.Stdout)
+}

@@ -1,0 +1,139 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"os/exec"
+	"strings"
+
+	"github.com/exonode/exonode/chaos/lab"
+)
+
+// System takes part in a contest: a build of Exonode, or another program that stores events.
+type System struct {
+	Name string
+	// Binary is an exonode program. "" means the Binary of the Config.
+	Binary string
+	// Start starts a cluster of another program, in a directory that doesn't exist yet. It is nil for
+	// Exonode.
+	Start func(ctx context.Context, dir string, nodes int) (Peer, error)
+}
+
+// Peer is a running cluster of another program.
+type Peer interface {
+	// Version returns the program's name and version.
+	Version() string
+	// PIDs returns the process ids of the nodes, or nil if they run in this process.
+	PIDs() []int
+	// Connect connects writers to the leader. Every event has the same payload.
+	Connect(ctx context.Context, writers int, payload []byte) (Conn, error)
+	// Check returns an error unless the cluster holds the given number of events.
+	Check(ctx context.Context, acknowledged uint64) error
+	// Close stops the cluster.
+	Close() error
+}
+
+// Conn connects the writers of one cell to a Peer.
+type Conn struct {
+	// Submit stores an event and waits for the answer. w is the number of the writer. It must be safe
+	// for concurrent use.
+	Submit func(ctx context.Context, w int, id string) error
+	// Stream stores an event per id, with up to StreamWindow unanswered events. It calls acked for each
+	// event, in order and from one goroutine. It is nil if the program has no streams.
+	Stream func(ctx context.Context, ids iter.Seq[string], acked func()) error
+	Close  func() error
+}
+
+// entrant is a running System.
+type entrant struct {
+	*bench
+	Entrant
+	servers []*process
+	// open returns errors.ErrUnsupported if the system can't run the cell.
+	open   func(context.Context, Cell) (*driver, error)
+	finish func(context.Context) error
+	stop   func() error
+}
+
+// enter starts a system in dir.
+func (b *bench) enter(ctx context.Context, s System, dir string) (*entrant, error) {
+	e := &entrant{bench: &bench{cfg: b.cfg, report: b.report, ports: b.ports}, Entrant: Entrant{Name: s.Name}}
+	if s.Start != nil {
+		return e, e.startPeer(ctx, s, dir)
+	}
+	if s.Binary != "" {
+		e.cfg.Binary = s.Binary
+	}
+	return e, e.startExonode(ctx, dir)
+}
+
+func (e *entrant) startExonode(ctx context.Context, dir string) error {
+	version := exec.CommandContext(ctx, e.cfg.Binary, "version")
+	version.Env = lab.Environment()
+	out, err := version.Output()
+	if err != nil {
+		return fmt.Errorf("run %s version: %w", e.cfg.Binary, err)
+	}
+	if e.Version, _, _ = strings.Cut(string(out), "\n"); !strings.HasPrefix(e.Version, "exonode ") {
+		return fmt.Errorf("%s is not a build of exonode: its version is %q", e.cfg.Binary, e.Version)
+	}
+	if err := e.start(ctx, lab.Config{Dir: dir, Environment: "production"}); err != nil {
+		return err
+	}
+	admin, err := e.begin()
+	if err != nil {
+		return errors.Join(err, e.lab.Close())
+	}
+	e.servers = e.nodes()
+	e.open = func(ctx context.Context, c Cell) (*driver, error) {
+		if err := e.leaderFirst(ctx, admin); err != nil {
+			return nil, err
+		}
+		return e.connect(c)
+	}
+	e.finish = func(ctx context.Context) (err error) {
+		if err := e.leaderFirst(ctx, admin); err != nil {
+			return err
+		}
+		e.Check, err = e.check(ctx, admin)
+		return err
+	}
+	e.stop = func() error { return errors.Join(admin.Close(), e.lab.Close()) }
+	return nil
+}
+
+func (e *entrant) startPeer(ctx context.Context, s System, dir string) error {
+	p, err := s.Start(ctx, dir, e.cfg.Nodes)
+	if err != nil {
+		return err
+	}
+	e.Version, e.acked, e.stop = p.Version(), new(acked), p.Close
+	for _, pid := range p.PIDs() {
+		e.servers = append(e.servers, &process{pid: pid})
+	}
+	e.open = func(ctx context.Context, c Cell) (*driver, error) {
+		conn, err := p.Connect(ctx, c.Writers, payload(c.Gated, e.cfg.Payload))
+		if err != nil {
+			return nil, err
+		}
+		if c.Client == GoStream && conn.Stream == nil {
+			if err := conn.Close(); err != nil {
+				return nil, err
+			}
+			return nil, errors.ErrUnsupported
+		}
+		return &driver{
+			submit: func(ctx context.Context, w int, id string) (receipt, error) {
+				return receipt{}, conn.Submit(ctx, w, id)
+			},
+			stream: func(ctx context.Context, _ int, ids iter.Seq[string], acked func(receipt)) error {
+				return conn.Stream(ctx, ids, func() { acked(receipt{}) })
+			},
+			close: conn.Close,
+		}, nil
+	}
+	e.finish = func(ctx context.Context) error { return p.Check(ctx, e.acked.count) }
+	return nil
+}

@@ -1,0 +1,76 @@
+package chain
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+
+	"github.com/exonode/exonode/chain/cbor"
+)
+
+// Marks are the header fields that a search index needs. ID and Subject are parts of the header.
+type Marks struct {
+	ID, Subject []byte
+	// Operation is [Header.OperationSubject] if that differs from Subject. It is also set for other
+	// entries whose subject has the same form.
+	Operation string
+	// EventTime is that of [Header.EventTime].
+	EventTime int64
+	// Decision is 0 if there is no verdict.
+	Decision Decision
+	Causes   []uint64
+}
+
+// Read extracts the marks of a header that was verified before. Like OutlineHeader, it is much faster
+// than DecodeHeader, and doesn't check the fields that it skips. It reuses the memory of Causes.
+func (m *Marks) Read(header []byte) error {
+	*m = Marks{Causes: m.Causes[:0]}
+	r := cbor.NewReader(header)
+	for fields := r.Map(); fields.Next(); {
+		switch fields.Key() {
+		case 5, 19: // the client's time comes later, and wins
+			m.EventTime = cmp.Or(int64(r.Uint()), m.EventTime)
+		case 8:
+			m.ID = r.TextBytes()
+		case 11:
+			m.setSubject(r.TextBytes())
+		case 16:
+			for verdict := r.Map(); verdict.Next(); {
+				if verdict.Key() == 1 {
+					m.Decision = Decision(r.Uint())
+				} else {
+					r.Skip()
+				}
+			}
+		case 17:
+			for range r.Array() {
+				m.Causes = append(m.Causes, r.Uint())
+			}
+		default:
+			r.Skip()
+		}
+	}
+	if err := r.Done(); err != nil {
+		return fmt.Errorf("chain: decode header: %w", err)
+	}
+	return nil
+}
+
+// Fill is like Read, but saves the parsing where it can. Unless l is zero, header must be the one that
+// it was recorded for.
+func (m *Marks) Fill(header []byte, l *Layout) error {
+	if !l.known {
+		return m.Read(header)
+	}
+	*m = Marks{ID: l.id.in(header), EventTime: l.eventTime, Decision: l.decision, Causes: m.Causes[:0]}
+	m.setSubject(l.subject.in(header))
+	return nil
+}
+
+func (m *Marks) setSubject(subject []byte) {
+	if m.Subject = subject; bytes.IndexByte(subject, '"') >= 0 {
+		if operation, ok := cutOperation(string(subject)); ok {
+			m.Operation = operation
+		}
+	}
+}

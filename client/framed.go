@@ -1,0 +1,153 @@
+package client
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/exonode/exonode/api"
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/internal/framed"
+)
+
+const (
+	// avoidUpgrade is how long new streams use the RPC after an address left an upgrade unanswered.
+	avoidUpgrade = 5 * time.Minute
+	// maxUpgradeResponse limits the headers of the response to an upgrade, in bytes.
+	maxUpgradeResponse = 64 << 10
+)
+
+// appendStream is a stream of events to one node. One goroutine sends, and another receives. If the stream
+// is broken, Send returns io.EOF, and Receive the reason.
+type appendStream interface {
+	Send(*rawRequest) error
+	Receive() (*exonodev1.AppendStreamResponse, error)
+	CloseRequest() error
+	CloseResponse() error
+}
+
+// errNoUpgrade means that the address answered, but not with the framed protocol. Use the RPC.
+var errNoUpgrade = errors.New("the upgrade was declined")
+
+// openStream opens a stream that ends with ctx. It prefers the framed protocol, which costs less. Older nodes
+// and most proxies decline it, and a caller's Transport can't carry it: they get the RPC.
+func (c *Client) openStream(ctx context.Context, ep *endpoint) (appendStream, error) {
+	if silent := ep.silent.Load(); c.ownHTTP != nil && (silent == nil || time.Since(*silent) > avoidUpgrade) {
+		conn, err := c.upgrade(ctx, ep)
+		if err == nil {
+			context.AfterFunc(ctx, conn.Close)
+			c.wg.Go(conn.KeepAlive)
+			return framedStream{conn}, nil
+		}
+		if !errors.Is(err, errNoUpgrade) {
+			return nil, err
+		}
+	}
+	return ep.stream.CallBidiStream(ctx), nil
+}
+
+// upgrade opens a connection with the framed protocol.
+func (c *Client) upgrade(ctx context.Context, ep *endpoint) (*framed.Conn, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, ep.base+framed.Path, nil)
+	if err != nil {
+		return nil, errNoUpgrade
+	}
+	req.Header.Set("Connection", "Upgrade")
+	req.Header.Set("Upgrade", framed.Protocol)
+	if err := c.authorizeRequest(req); err != nil {
+		return nil, connect.NewError(connect.CodeUnauthenticated, err)
+	}
+	raw, err := c.ownHTTP.dial(ctx, "tcp", req.URL.Host)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, framed.Patience)
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() { raw.Close() })
+	conn, ok := handshake(raw, req, c.cfg.TLS)
+	if !stop() {
+		// Probably the node has stopped, so the next address is a better choice than the RPC. But it
+		// may be a proxy that ignores HTTP/1.1.
+		ep.silent.Store(new(time.Now()))
+		return nil, errStalled
+	}
+	if !ok {
+		raw.Close()
+		return nil, errNoUpgrade // if the address is wrong, the RPC says why
+	}
+	return conn, nil
+}
+
+// handshake sends the request for an upgrade, and reports whether it was accepted.
+func handshake(conn net.Conn, req *http.Request, cfg *tls.Config) (*framed.Conn, bool) {
+	if req.URL.Scheme == "https" {
+		if cfg = cfg.Clone(); cfg == nil {
+			cfg = new(tls.Config)
+		}
+		if cfg.ServerName == "" {
+			cfg.ServerName = req.URL.Hostname()
+		}
+		cfg.NextProtos = []string{"http/1.1"}
+		conn = tls.Client(conn, cfg)
+	}
+	if req.Write(conn) != nil {
+		return nil, false
+	}
+	in := bufio.NewReader(io.LimitReader(conn, maxUpgradeResponse))
+	// A server of HTTP/2 answers with frames, and ReadResponse would wait for the end of a line.
+	if first, err := in.Peek(1); err != nil || first[0] != 'H' {
+		return nil, false
+	}
+	res, err := http.ReadResponse(in, req) //nolint:bodyclose // the body is the connection
+	if err != nil || res.StatusCode != http.StatusSwitchingProtocols || !strings.EqualFold(res.Header.Get("Upgrade"), framed.Protocol) {
+		return nil, false
+	}
+	return framed.New(conn, in, framed.Patience), true
+}
+
+// framedStream is an appendStream in the framed protocol.
+type framedStream struct{ conn *framed.Conn }
+
+// Send implements appendStream.
+func (s framedStream) Send(req *rawRequest) error {
+	if s.conn.Send(framed.Message, req.bytes) != nil {
+		return io.EOF
+	}
+	return nil
+}
+
+// Receive implements appendStream.
+func (s framedStream) Receive() (*exonodev1.AppendStreamResponse, error) {
+	kind, payload, err := s.conn.Receive(maxReadBytes, nil)
+	if err != nil {
+		return nil, err
+	}
+	if kind == framed.End {
+		detail := new(exonodev1.ErrorDetail)
+		if proto.Unmarshal(payload, detail) != nil || detail.GetCode() == "" {
+			return nil, io.EOF
+		}
+		return nil, api.ErrorFromProto(detail)
+	}
+	res := new(exonodev1.AppendStreamResponse)
+	if err := proto.Unmarshal(payload, res); err != nil {
+		return nil, fmt.Errorf("decode acknowledgements: %w", err)
+	}
+	return res, nil
+}
+
+// CloseRequest implements appendStream.
+func (s framedStream) CloseRequest() error { s.conn.Close(); return nil }
+
+// CloseResponse implements appendStream.
+func (s framedStream) CloseResponse() error { return nil }

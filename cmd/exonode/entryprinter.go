@@ -1,0 +1,106 @@
+package main
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/csv"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/audit/evidence"
+	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/client"
+)
+
+// printsCSV is the annotation of commands that accept -o csv.
+const printsCSV = "csv"
+
+// progressAfter is how long a listing runs before it shows its progress.
+const progressAfter = 500 * time.Millisecond
+
+// entryPrinter prints entries one by one: as rows of a table, of CSV, or as lines of JSON.
+type entryPrinter struct {
+	a       *app
+	table   entryTable
+	printed uint64
+	// progressFrom is when to start showing progress, or zero for never. progress is the line on the screen.
+	progressFrom time.Time
+	progress     string
+}
+
+func (a *app) entryPrinter() *entryPrinter {
+	p := &entryPrinter{a: a, table: fullTable}
+	if width := terminalWidth(a.stdout); width > 0 {
+		p.table = fittedTable(width)
+	}
+	if terminal(a.stderr) && os.Getenv("TERM") != "dumb" {
+		p.progressFrom = time.Now().Add(progressAfter)
+	}
+	return p
+}
+
+func (p *entryPrinter) print(e *client.Entry) error {
+	v, err := viewOf(e)
+	if err != nil {
+		return err
+	}
+	p.hideProgress()
+	p.printed++
+	switch {
+	case p.a.output == "json":
+		return p.a.emitLine(v)
+	case p.a.output == "csv" && p.printed == 1:
+		return p.writeCSV(csvHeadings, csvRow(&v))
+	case p.a.output == "csv":
+		return p.writeCSV(csvRow(&v))
+	case p.printed == 1:
+		_, err = io.WriteString(p.a.stdout, p.table.headings()+p.table.row(&v))
+	default:
+		_, err = io.WriteString(p.a.stdout, p.table.row(&v))
+	}
+	return err
+}
+
+// finish ends a listing. CSV has its headings even without rows, so that programs can read it.
+func (p *entryPrinter) finish() error {
+	if p.a.output == "csv" && p.printed == 0 {
+		return p.writeCSV(csvHeadings)
+	}
+	return nil
+}
+
+func (p *entryPrinter) writeCSV(rows ...[]string) error {
+	return csv.NewWriter(p.a.stdout).WriteAll(rows)
+}
+
+var csvHeadings = strings.Fields("sequence time occurred workspace kind verdict subject source principal id causes hash redacted payload payload_base64")
+
+func csvRow(v *view.Entry) []string {
+	cells := []string{
+		fmt.Sprint(v.Sequence), v.Time, cmp.Or(v.Extra.ClientTime, v.Time), v.Workspace, v.Kind, decisionOf(v), v.Subject, v.Source, v.Principal, v.ID,
+		strings.Trim(fmt.Sprint(v.Causes), "[]"), v.Hash.String(), fmt.Sprint(v.Payload.Redacted),
+		string(v.Payload.Data.JSON), base64.StdEncoding.EncodeToString(v.Payload.Data.Base64),
+	}
+	for i := range cells {
+		cells[i] = evidence.Cell(cells[i])
+	}
+	return cells
+}
+
+// showProgress says on a terminal how far a long listing is. The line is short enough for narrow terminals.
+func (p *entryPrinter) showProgress(scanned, total uint64) {
+	if p.hideProgress(); scanned < total && !p.progressFrom.IsZero() && !time.Now().Before(p.progressFrom) {
+		p.progress = fmt.Sprintf("searched %d%% of %d entries", 100*scanned/total, total)
+		fmt.Fprint(p.a.stderr, p.progress)
+	}
+}
+
+func (p *entryPrinter) hideProgress() {
+	if p.progress != "" {
+		fmt.Fprint(p.a.stderr, "\r"+strings.Repeat(" ", len(p.progress))+"\r")
+		p.progress = ""
+	}
+}

@@ -1,0 +1,128 @@
+package faults_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/exonode/exonode/faults"
+)
+
+// clientAPI is a server whose link to the application can have faults.
+type clientAPI struct {
+	t   *testing.T
+	set *faults.Set
+	url string
+	// arrived and served receive the paths of requests before and after the faults.
+	arrived, served chan string
+}
+
+func newClientAPI(t *testing.T) *clientAPI {
+	set, err := faults.New(faults.Config{Locate: func(string) string { return "" }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := &clientAPI{t: t, set: set, arrived: make(chan string, 16), served: make(chan string, 16)}
+	s := httptest.NewUnstartedServer(nil)
+	listener, wrap := set.Clients(s.Listener)
+	inner := wrap(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		a.served <- r.URL.Path
+		if r.URL.Path == "/stream" {
+			_ = http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		}
+		_, _ = io.WriteString(w, "ok")
+	}))
+	s.Listener, s.Config.Handler = listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		a.arrived <- r.URL.Path
+		inner.ServeHTTP(w, r)
+	})
+	s.Start()
+	t.Cleanup(s.Close)
+	a.url = s.URL
+	return a
+}
+
+func (a *clientAPI) apply(l faults.Link) {
+	if err := a.set.Apply(faults.Plan{Links: map[string]faults.Link{faults.App: l}}); err != nil {
+		a.t.Fatal(err)
+	}
+}
+
+// get sends a request on a connection of its own, which the server closes after its response.
+func (a *clientAPI) get(path string, header http.Header) <-chan error {
+	done := make(chan error, 1)
+	go func() { // ends with the test's context
+		done <- func(ctx context.Context) error {
+			req, err := http.NewRequestWithContext(ctx, http.MethodGet, a.url+path, nil)
+			if err != nil {
+				return err
+			}
+			req.Header, req.Close = header, true
+			resp, err := new(http.Transport).RoundTrip(req)
+			if err != nil {
+				return err
+			}
+			defer resp.Body.Close()
+			_, err = io.ReadAll(resp.Body)
+			return err
+		}(a.t.Context())
+	}()
+	return done
+}
+
+// TestAppIsCut checks that a request waits until the link is healed, while the console is served.
+func TestAppIsCut(t *testing.T) {
+	a := newClientAPI(t)
+	a.apply(faults.Link{Cut: true, Deaf: true})
+	held := a.get("/app", http.Header{})
+	<-a.arrived
+	for path, header := range map[string]http.Header{
+		"/ui/app.js": {}, "/": {}, "/marked": {faults.SpareHeader: {"1"}},
+		"/preflight": {"Access-Control-Request-Headers": {"authorization,x-exonode-console"}},
+	} {
+		if err, served := <-a.get(path, header), <-a.served; err != nil || served != path {
+			t.Fatalf("%s: served %s, %v", path, served, err)
+		}
+	}
+	a.apply(faults.Link{})
+	if err := <-held; err != nil {
+		t.Error(err)
+	}
+}
+
+// TestAppLosesAnswers checks that a request takes effect although its response is held back. The
+// response must survive that the server closes the connection.
+func TestAppLosesAnswers(t *testing.T) {
+	a := newClientAPI(t)
+	a.apply(faults.Link{Cut: true, Delay: faults.Duration(10 * time.Millisecond)})
+	held := a.get("/app", http.Header{})
+	<-a.served
+	if err := <-a.get("/ui/", http.Header{}); err != nil || len(held) > 0 {
+		t.Fatalf("%v; %d responses passed the cut", err, len(held))
+	}
+	a.apply(faults.Link{})
+	if err := <-held; err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAppIsReset(t *testing.T) {
+	a := newClientAPI(t)
+	open := a.get("/stream", http.Header{})
+	<-a.served
+	a.apply(faults.Link{Reset: true})
+	for name, done := range map[string]<-chan error{"open": open, "new": a.get("/app", http.Header{})} {
+		if err := <-done; !errors.Is(err, syscall.ECONNRESET) {
+			t.Errorf("the %s connection: %v", name, err)
+		}
+	}
+	if err := <-a.get("/ui/", http.Header{}); err != nil {
+		t.Errorf("the console: %v", err)
+	}
+}

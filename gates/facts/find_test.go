@@ -1,0 +1,88 @@
+package facts_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/exonode/exonode/gates/facts"
+)
+
+func TestFinds(t *testing.T) {
+	payload := `{"order": 4711, "ref": "4711", "big": 9007199254740993, "paid": true, "none": null, "twice": 1, "twice": 2,
+		"name": "M\u00fcller", "http.method": "GET", "data": {"x": 1}, "tags": ["a", "b"], "empty": [],
+		"größe": 3, "注文": {"@type": "x"}, "first name": "Ann", "day": "2024-05-06",
+		"items": [{"sku": "p", "n": 1}, {"sku": "q", "n": 5}], "long": "` + strings.Repeat("x", 5000) + `\nend"}`
+	for condition, want := range map[string]bool{
+		`data.größe == 3`:               true,
+		`data.注文.@type == "x"`:          true,
+		`data["first name"] == "Ann"`:   true,
+		`data['day'].endsWith("06")`:    true,
+		`data.items[1].sku == "q"`:      true,
+		`data.items.0.sku == "q"`:       false,
+		`data.items[2].sku != "q"`:      false,
+		`data.tags[0] in["a"]`:          true,
+		`data.day >= "2024-05-01"`:      true,
+		`data.day < "2024-05-01"`:       false,
+		`data.order > "500"`:            true,
+		`data.order == 4711`:            true,
+		`data.order == "4711"`:          true,
+		`data.order == 4711.0`:          true,
+		`data.order == "04711"`:         false,
+		`data.order.startsWith("47")`:   true,
+		`order == 4711`:                 true,
+		`data.ref == 4711`:              true,
+		`data.ref > 4000`:               true,
+		`data.ref in ["1", "4711"]`:     true,
+		`data.big == 9007199254740993`:  true,
+		`data.big == 9007199254740992`:  false,
+		`data.paid`:                     true,
+		`data.paid == "true"`:           true,
+		`data.twice == 2`:               true,
+		`data.name == 'Müller'`:         true,
+		`data.name != 5`:                true,
+		`data.name > 5`:                 false,
+		`data.http.method == "GET"`:     true,
+		`data.data.x == 1`:              true,
+		`data.tags == "b"`:              true,
+		`data.tags != "b"`:              false,
+		`data.empty != "b"`:             true,
+		`data.items.n > 4`:              true,
+		`data.items.sku == "r"`:         false,
+		`data.long.endsWith("end")`:     true,
+		`event.kind != "k.k" && paid`:   false,
+		`data.none != 1`:                false,
+		`data.none == 1`:                false,
+		`data.missing != 1`:             false,
+		`!(data.missing == 1)`:          false,
+		`data.order.x == 4711`:          false,
+		`data.missing || data.paid`:     true,
+		`event.kind == "k.k" && paid`:   true,
+		`event.subject.contains("x")`:   false,
+		`data.order == 1 || !data.paid`: false,
+	} {
+		c, err := facts.ParseSearch(condition)
+		if err != nil {
+			t.Fatalf("%s: %v", condition, err)
+		}
+		if got := c.Finds(&facts.Header{Kind: "k.k"}, []byte(payload)); got != want {
+			t.Errorf("%s: %t, want %t", condition, got, want)
+		}
+		if c.Finds(&facts.Header{}, []byte("\xff not JSON")) || c.Finds(&facts.Header{}, nil) {
+			t.Errorf("%s holds for a payload without fields", condition)
+		}
+	}
+}
+
+// BenchmarkFinds is the cost of each entry in a search by fields.
+func BenchmarkFinds(b *testing.B) {
+	payload := []byte(`{"order": 4712, "by": "x", "items": [{"sku": "abc", "n": 1}], "note": "` + strings.Repeat("lorem ipsum ", 10) + `"}`)
+	c, err := facts.Parse(`data.order == "4711"`)
+	if err != nil {
+		b.Fatal(err)
+	}
+	for b.Loop() {
+		if c.Finds(&facts.Header{}, payload) {
+			b.Fatal("found")
+		}
+	}
+}

@@ -1,0 +1,192 @@
+package ledger
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+// partNames has the names that a CorruptError uses for the parts of an entry.
+var partNames = [...]string{segments.Header: "header", segments.Envelope: "envelope", segments.Beside: "envelope", segments.Tiles: "tile"}
+
+// part returns a part of an entry below the view's head, or nil if it is absent.
+func (s *Store) part(v *view, seq uint64, p segments.Part) (b []byte, err error) {
+	if seq >= v.meta.Head.Size {
+		return nil, errBeyond(seq, v.meta.Head.Size)
+	}
+	if _, hidden := v.hidden[segments.Place{Sequence: seq, Part: p}]; hidden {
+		return nil, nil
+	}
+	if v.inRows {
+		b, err = s.partInRows(v, seq, p)
+	} else {
+		b, err = s.files.Part(seq, p)
+	}
+	if err != nil {
+		return nil, readError(partNames[p], seq, err)
+	}
+	return b, nil
+}
+
+func (s *Store) header(v *view, seq uint64) ([]byte, error) { return s.part(v, seq, segments.Header) }
+
+func (s *Store) record(v *view, seq uint64) (chain.Record, error) {
+	if seq >= v.meta.Head.Size {
+		return chain.Record{}, errBeyond(seq, v.meta.Head.Size)
+	}
+	records, err := s.records(v, span{seq, seq + 1}, false, segments.Beside)
+	if err != nil {
+		return chain.Record{}, err
+	}
+	return records[0], nil
+}
+
+// records returns the first entries of a range below the view's head or, if reverse, the last ones,
+// with their parts up to last. It returns at least one entry, or an error. If an entry is damaged,
+// it may return the preceding ones with the error.
+func (s *Store) records(v *view, entries span, reverse bool, last segments.Part) ([]chain.Record, error) {
+	seq := entries.from
+	if reverse {
+		seq = entries.to - 1
+		entries.from = max(entries.from, entries.to-min(entries.to, scanEntries))
+	} else {
+		entries.to = min(entries.to, entries.from+scanEntries)
+	}
+	out := make([]chain.Record, 0, entries.to-entries.from)
+	add := func(seq uint64, e *segments.Entry) {
+		out = append(out, chain.Record{Sequence: seq, Header: e[segments.Header], Envelope: e[segments.Envelope], Beside: e[segments.Beside]})
+	}
+	if v.inRows || len(v.hidden) > 0 {
+		e, err := s.entry(v, seq, last)
+		if err != nil {
+			return nil, err
+		}
+		add(seq, &e)
+		return out, nil
+	}
+	limit := int64(scanBytes)
+	if last == segments.Header {
+		limit = headerScanBytes
+	}
+	if err := s.files.Read(entries.from, entries.to, reverse, last, limit, add); err != nil {
+		return out, readError("header", seq, err)
+	}
+	return out, nil
+}
+
+// entry reads the parts of an entry up to last, one by one.
+func (s *Store) entry(v *view, seq uint64, last segments.Part) (e segments.Entry, err error) {
+	for p := segments.Header; p <= last && err == nil; p++ {
+		e[p], err = s.part(v, seq, p)
+	}
+	return e, err
+}
+
+// appendEntries adds entries to the segments, and their headers to the tree.
+func (s *Store) appendEntries(entries []chain.Sealing, tree *chain.Tree) error {
+	var tiles []byte
+	full := func(_ int, _ uint64, tile []byte) { tiles = append(tiles, tile...) }
+	for i := range entries {
+		e := &entries[i]
+		tiles = tiles[:0]
+		tree.Append(e.Header, full)
+		if err := s.files.Append(&segments.Entry{e.Header, e.Envelope, e.Beside, tiles}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// syncBytes is how many bytes of entries may gather before a goroutine syncs them. Commits then
+// rarely wait for the disk, and raft's syncs don't wait behind a long write.
+const syncBytes = 1 << 20
+
+// startSync starts that goroutine if it has work.
+func (s *Store) startSync() {
+	if s.files.Unsynced() < syncBytes || !s.syncing.CompareAndSwap(false, true) {
+		return
+	}
+	s.background.Go(func() {
+		defer s.syncing.Store(false)
+		if s.enter() == nil {
+			defer s.leave()
+			_ = s.guard("sync entries", s.files.Sync) // an error has failed the store
+		}
+	})
+}
+
+// cutAt destroys what the segments have after size entries.
+func (s *Store) cutAt(size uint64) error {
+	s.cut = true
+	return readError("header", size, s.files.Cut(size))
+}
+
+// places is a set of envelopes.
+type places map[segments.Place]struct{}
+
+// with adds a redaction's envelope, and returns the set. A nil set is empty.
+func (set places) with(r chain.Redaction) places {
+	if set == nil {
+		set = places{}
+	}
+	set[placeOf(r)] = struct{}{}
+	return set
+}
+
+func placeOf(r chain.Redaction) segments.Place {
+	if r.Beside {
+		return segments.Place{Sequence: r.Sequence, Part: segments.Beside}
+	}
+	return segments.Place{Sequence: r.Sequence, Part: segments.Envelope}
+}
+
+// erase overwrites redacted envelopes, and then deletes their rows in table r. These rows must be
+// durable: without them, a crash could leave a damaged envelope, or one that is missing although
+// the ledger lacks its redaction.
+func (s *Store) erase(redacted places) error {
+	if err := s.files.Erase(slices.Collect(maps.Keys(redacted))); err != nil {
+		return readError("envelope", 0, err)
+	}
+	w := writer{batch: s.db.NewBatch()}
+	for p := range redacted {
+		w.delete(appendRedactedKey(nil, mainSpace, p))
+	}
+	return w.apply(s.db, pebble.NoSync)
+}
+
+func errBeyond(seq, size uint64) error {
+	return fmt.Errorf("%w: sequence %d, the chain has %d entries", chain.ErrNotFound, seq, size)
+}
+
+// decodeHeader decodes a stored header.
+func decodeHeader(seq uint64, b []byte) (chain.Header, error) {
+	h, err := chain.DecodeHeader(b)
+	if err != nil {
+		return chain.Header{}, corruptAt("header", seq, err, "cannot be decoded")
+	}
+	if h.Sequence != seq {
+		return chain.Header{}, corruptAt("header", seq, nil, "says that its sequence is %d", h.Sequence)
+	}
+	return h, nil
+}
+
+// readError turns damage into a *CorruptError. It names the given part and entry, unless err knows
+// better. Other errors remain unchanged.
+func readError(part string, seq uint64, err error) error {
+	if damage, ok := errors.AsType[*segments.DamageError](err); ok {
+		if damage.Part == segments.Tiles {
+			return corruptAt("tile", damage.Sequence-damage.Sequence%chain.TileWidth, nil, "%v", damage)
+		}
+		return corruptAt(partNames[damage.Part], damage.Sequence, nil, "%v", damage)
+	}
+	if pebble.IsCorruptionError(err) {
+		return corruptAt(part, seq, err, "bytes on disk do not match their checksum")
+	}
+	return err
+}

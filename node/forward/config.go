@@ -1,0 +1,279 @@
+package forward
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/exonode/exonode/internal/certfile"
+	"github.com/exonode/exonode/internal/smallfile"
+	"github.com/exonode/exonode/internal/yamldoc"
+	"github.com/exonode/exonode/node/webhook"
+	"github.com/exonode/exonode/server"
+)
+
+const (
+	// minSize is the smallest max-size. A stub fits it.
+	minSize = 1024
+	// defaultBatch is the default of the setting batch, except for webhooks.
+	defaultBatch = "100"
+)
+
+// Destination is a receiver of entries, with its settings.
+type Destination struct {
+	// Name identifies the destination's position.
+	Name string
+	// Target says where the entries go, without secrets.
+	Target string
+	// Settings is a digest of what the destination receives. It should be the same on all nodes.
+	Settings string
+
+	selection server.Selection
+	format    format
+	sink      sink
+	// batch is the maximum number of messages per send.
+	batch int
+}
+
+// common are the settings of all destinations. sinks has those of each kind, which its first setting selects.
+var (
+	common = []string{"filter", "payloads", "max-size", "batch"}
+	sinks  = []struct {
+		settings []string
+		open     func(*Destination, *settings) error
+	}{
+		{[]string{"syslog", "ca", "cert", "key"}, (*Destination).toSyslog},
+		{[]string{"webhook", "secret-file"}, (*Destination).toWebhook},
+		{[]string{"directory"}, (*Destination).toDirectory},
+	}
+)
+
+var errSyslog = errors.New("syslog: want tls://HOST:PORT or tcp://HOST:PORT")
+
+var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,39}$`)
+
+// settings are those of one destination, as they are written.
+type settings struct {
+	values map[string]string
+	filter url.Values
+	// dir is the base of relative paths.
+	dir     string
+	cluster string
+}
+
+func (s *settings) path(key string) string {
+	if filepath.IsAbs(s.values[key]) {
+		return s.values[key]
+	}
+	return filepath.Join(s.dir, s.values[key])
+}
+
+// Load reads a file of destinations, which docs/INTEGRATIONS.md describes. cluster is the cluster's name.
+func Load(path, cluster string) ([]*Destination, error) {
+	text, err := smallfile.Text(path, smallfile.Settings)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := filepath.Abs(filepath.Dir(path))
+	if err != nil {
+		return nil, err
+	}
+	return parse(text, dir, cluster)
+}
+
+func parse(text []byte, dir, cluster string) (all []*Destination, _ error) {
+	root, err := yamldoc.Parse(text)
+	if errors.Is(err, yamldoc.ErrEmpty) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	err = eachPair(root, func(name, value *yaml.Node) error {
+		if !validName.MatchString(name.Value) {
+			return fmt.Errorf("line %d: name a destination with up to 40 lower-case letters, digits, - and _", name.Line)
+		}
+		s := &settings{values: map[string]string{}, filter: url.Values{}, dir: dir, cluster: cluster}
+		if err := s.read(value); err != nil {
+			return err
+		}
+		d, err := s.destination(name.Value)
+		if err != nil {
+			return fmt.Errorf("line %d: destination %s: %w", name.Line, name.Value, err)
+		}
+		all = append(all, d)
+		return nil
+	})
+	return all, err
+}
+
+// eachPair visits the keys and values of a mapping.
+func eachPair(n *yaml.Node, visit func(key, value *yaml.Node) error) error {
+	if n = cmp.Or(n.Alias, n); n.Kind != yaml.MappingNode {
+		return fmt.Errorf("line %d: want lines of the form `name: value`, indented below what they belong to", n.Line)
+	}
+	seen := make(map[string]bool)
+	for pair := range slices.Chunk(n.Content, 2) {
+		key := pair[0]
+		if seen[key.Value] {
+			return fmt.Errorf("line %d: %s occurs twice", key.Line, key.Value)
+		}
+		seen[key.Value] = true
+		if err := visit(key, cmp.Or(pair[1].Alias, pair[1])); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// read refuses empty values. A filter that a template left empty would export everything.
+func (s *settings) read(n *yaml.Node) error {
+	single := func(key, value *yaml.Node) error {
+		if value.Kind != yaml.ScalarNode || yamldoc.IsNull(value) || value.Value == "" {
+			return fmt.Errorf("line %d: %s needs exactly one value", key.Line, key.Value)
+		}
+		return nil
+	}
+	return eachPair(n, func(key, value *yaml.Node) error {
+		if key.Value != "filter" {
+			if value.Kind == yaml.MappingNode {
+				return fmt.Errorf("line %d: only filter has settings below it, not %s", key.Line, key.Value)
+			}
+			s.values[key.Value] = value.Value
+			return single(key, value)
+		}
+		return eachPair(value, func(key, value *yaml.Node) error {
+			name := strings.ReplaceAll(key.Value, "-", "_") // as in the flags of `exonode list`
+			if s.filter.Has(name) {
+				return fmt.Errorf("line %d: %s occurs twice", key.Line, name)
+			}
+			s.filter.Set(name, value.Value)
+			return single(key, value)
+		})
+	})
+}
+
+func (s *settings) destination(name string) (_ *Destination, err error) {
+	d := &Destination{Name: name}
+	if d.selection, err = server.Select(s.filter); err != nil {
+		return nil, fmt.Errorf("filter: %w", err)
+	}
+	var payloads *bool
+	if yaml.Unmarshal([]byte(cmp.Or(s.values["payloads"], "true")), &payloads) != nil || payloads == nil {
+		return nil, errors.New("payloads: want true or false")
+	}
+	d.format.payloads = *payloads
+	if size, ok := s.values["max-size"]; ok {
+		if d.format.limit, err = strconv.Atoi(size); err != nil || d.format.limit < minSize {
+			return nil, fmt.Errorf("max-size: want a number of bytes, at least %d", minSize)
+		}
+	}
+	if d.batch, err = strconv.Atoi(cmp.Or(s.values["batch"], defaultBatch)); err != nil || d.batch < 1 || d.batch > window {
+		return nil, fmt.Errorf("batch: want a number of entries from 1 to %d", window)
+	}
+	for _, kind := range sinks {
+		if s.values[kind.settings[0]] == "" {
+			continue
+		}
+		known := slices.Concat(kind.settings, common)
+		for key := range s.values {
+			if !slices.Contains(known, key) {
+				return nil, fmt.Errorf("%s is not one of its settings: %s", key, strings.Join(known, ", "))
+			}
+		}
+		if err := kind.open(d, s); err != nil {
+			return nil, err
+		}
+		d.Settings = fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendln(nil, d.Target, s.filter.Encode(), d.format)))
+		return d, nil
+	}
+	return nil, errors.New("set one of syslog, webhook and directory")
+}
+
+func (d *Destination) toDirectory(s *settings) error {
+	d.Target, d.sink = s.path("directory"), newDirectory(s.path("directory"), d.Name)
+	return nil
+}
+
+func (d *Destination) toWebhook(s *settings) error {
+	if s.values["secret-file"] == "" {
+		return errors.New("set secret-file; create the file with `(umask 077; openssl rand -base64 32 > webhook.secret)`")
+	}
+	secret, err := smallfile.Text(s.path("secret-file"), smallfile.Secret)
+	if err != nil {
+		return fmt.Errorf("secret-file: %w", err)
+	}
+	to, err := webhook.NewEndpoint(s.values["webhook"], string(secret))
+	switch {
+	case errors.Is(err, webhook.ErrURL):
+		return fmt.Errorf("webhook: %w", err)
+	case err != nil:
+		return fmt.Errorf("secret-file: %w", err)
+	}
+	if s.values["batch"] == "" {
+		d.batch = 1
+	}
+	d.Target, d.sink = to.Origin(), hook{to}
+	return nil
+}
+
+func (d *Destination) toSyslog(s *settings) error {
+	ports := map[string]string{"tcp": "514", "tls": "6514"}
+	u, err := url.Parse(s.values["syslog"])
+	if err != nil || ports[u.Scheme] == "" || u.Hostname() == "" || u.User != nil || strings.Trim(u.RequestURI(), "/") != "" {
+		return errSyslog
+	}
+	address := net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), ports[u.Scheme]))
+	if _, err := strconv.ParseUint(cmp.Or(u.Port(), "0"), 10, 16); err != nil {
+		return errSyslog
+	}
+	var secure *tls.Config
+	if u.Scheme == "tls" {
+		if secure, err = s.tls(); err != nil {
+			return err
+		}
+	} else if s.values["ca"]+s.values["cert"]+s.values["key"] != "" {
+		return errors.New("ca, cert and key need an address with tls://")
+	}
+	d.format.limit = cmp.Or(d.format.limit, syslogSize) - syslogHeader
+	d.Target, d.sink = u.Scheme+"://"+address, newSyslog(address, secure, s.cluster)
+	return nil
+}
+
+func (s *settings) tls() (*tls.Config, error) {
+	c := &tls.Config{MinVersion: tls.VersionTLS12}
+	if s.values["ca"] != "" {
+		pem, err := smallfile.Text(s.path("ca"), smallfile.Secret)
+		if err != nil {
+			return nil, fmt.Errorf("ca: %w", err)
+		}
+		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(pem) {
+			return nil, fmt.Errorf("ca: %s has no certificate in PEM form", s.path("ca"))
+		}
+	}
+	switch cert, key := s.values["cert"], s.values["key"]; {
+	case cert == "" && key == "":
+	case cert == "" || key == "":
+		return nil, errors.New("cert and key go together: set both")
+	default:
+		// If a renewed pair is invalid, the old one stays in use until the receiver refuses it.
+		pair, err := certfile.Load(s.path("cert"), s.path("key"), func(*tls.Certificate, error) {})
+		if err != nil {
+			return nil, fmt.Errorf("cert and key: %w", err)
+		}
+		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return pair.Certificate(), nil }
+	}
+	return c, nil
+}

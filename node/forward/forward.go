@@ -1,0 +1,282 @@
+// Package forward copies entries to syslog, webhooks and files. The leader sends them in order, and never
+// skips one. It only reads the chain, so it can't delay commits, and needs no queue: a destination that is
+// down just falls behind. A quorum stores the position after each batch, so a crash repeats at most the batch
+// in flight. Package node calls it.
+package forward
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/backoff"
+	"github.com/exonode/exonode/internal/repeats"
+	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/node/shared"
+)
+
+const (
+	// gather is how long new entries accumulate before they are sent.
+	gather = 100 * time.Millisecond
+	// window is the maximum number of entries that one batch is selected from.
+	window = 10_000
+	// A batch ends with the entry that exceeds batchBytes.
+	batchBytes = 4 << 20
+	// The first batch has one entry. The number doubles after each batch that took less than brisk, and halves
+	// after the others. So a slow receiver doesn't time out, and a failing one gets few repeats.
+	brisk = time.Second
+	// sendFor limits the delivery of one batch.
+	sendFor = time.Minute
+	// The delay after a failure doubles from firstRetry to lastRetry.
+	firstRetry, lastRetry = time.Second / 2, 30 * time.Second
+	// longestRetry limits the delay that a receiver can ask for.
+	longestRetry = 10 * time.Minute
+)
+
+// Chain is what a Forwarder reads. Its methods must be safe for concurrent use.
+type Chain interface {
+	// Extent returns the chain's epoch and size.
+	Extent() (epoch, size uint64)
+	Header(sequence uint64) (chain.Header, error)
+	// Scan yields the entries among [from, to) whose headers match.
+	Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error]
+	// Grown returns a channel that closes once the chain has more than size entries.
+	Grown(size uint64) <-chan struct{}
+	// Now returns the chain's time.
+	Now() time.Time
+}
+
+// sink delivers messages to one kind of destination.
+type sink interface {
+	// send returns nil once the destination has all messages. After an error it may have some of them, and
+	// they are sent again, except those that a *partialError counts. It returns as soon as ctx ends. Calls don't
+	// overlap.
+	send(ctx context.Context, batch []message) error
+}
+
+// partialError is a failure after the destination has confirmed the first messages of a batch.
+type partialError struct {
+	confirmed int
+	error
+}
+
+func (e *partialError) Unwrap() error { return e.error }
+
+// Forwarder delivers entries while its node leads, and keeps the shared positions at all times.
+type Forwarder struct {
+	*shared.Value[Positions]
+	chain   Chain
+	log     *slog.Logger
+	quiet   repeats.Filter
+	streams []*stream
+	paused  atomic.Bool
+	voters  func() (others []string, self bool)
+	// agreed has the other voters at the time of the last agreement. It is nil unless this node forwards.
+	agreed atomic.Pointer[[]string]
+}
+
+// stream is this node's work for one destination.
+type stream struct {
+	*Destination
+	// turn is full from the start of a batch until a quorum has its position, and during a pause.
+	turn  chan struct{}
+	mu    sync.Mutex // guards state
+	state Status
+}
+
+func (s *stream) update(change func(*Status)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change(&s.state)
+}
+
+// Open reads the positions. The caller then calls Run.
+func Open(cfg shared.Config[Positions], c Chain, destinations []*Destination) *Forwarder {
+	f := &Forwarder{Value: shared.Open(cfg, merge), chain: c, log: cfg.Log, voters: cfg.Voters}
+	for _, d := range destinations {
+		f.streams = append(f.streams, &stream{Destination: d, turn: make(chan struct{}, 1)})
+	}
+	return f
+}
+
+// Lead forwards entries until ctx ends. The node must have applied all entries of earlier leaders. leads asks
+// a quorum whether the node still leads.
+func (f *Forwarder) Lead(ctx context.Context, leads func() bool) {
+	if len(f.streams) == 0 {
+		return
+	}
+	defer f.agreed.Store(nil)
+	var wg sync.WaitGroup
+	for _, s := range f.streams {
+		wg.Go(func() { f.serve(ctx, s, leads) })
+	}
+	for wait.For(ctx, votersEvery) {
+		f.informVoters(ctx)
+	}
+	wg.Wait()
+}
+
+// serve runs follow again after each failure.
+func (f *Forwarder) serve(ctx context.Context, s *stream, leads func() bool) {
+	defer s.update(func(st *Status) { st.Sending, st.Problem = false, "" })
+	log := f.log.With("destination", s.Name, "target", s.Target)
+	delays := backoff.Delays{First: firstRetry, Max: lastRetry, Rand: rand.Float64}
+	failing := false
+	for {
+		err := f.follow(ctx, s, leads, func() {
+			if failing {
+				log.Info("forwarding works again")
+			}
+			failing = false
+			delays.Reset()
+		})
+		if ctx.Err() != nil {
+			return
+		}
+		failing = true
+		s.update(func(st *Status) { st.Problem, st.Failures = err.Error(), st.Failures+1 })
+		f.quiet.Log(log, s.Name, slog.LevelWarn, "failed to forward entries; will retry", slog.Any("error", err))
+		if !wait.For(ctx, max(delays.Next(), askedDelay(err))) {
+			return
+		}
+	}
+}
+
+// follow delivers entries from the shared position on, until something fails. It calls delivered after each
+// batch. A retry reads the entries again, so it omits payloads that were redacted in the meantime.
+func (f *Forwarder) follow(ctx context.Context, s *stream, leads func() bool, delivered func()) error {
+	// Without a quorum, the local position still serves to report the lag.
+	agreed := f.agree(ctx)
+	epoch, _ := f.chain.Extent()
+	next, err := f.Get()[s.Name].resume(f.chain)
+	if err != nil {
+		return err
+	}
+	s.update(func(st *Status) { st.Sending, st.Next = true, next })
+	if agreed != nil {
+		return agreed
+	}
+	for saved, count := next, 1; ctx.Err() == nil; {
+		if p := f.Get()[s.Name]; p.Epoch == epoch { // the previous leader's last position can arrive late
+			next = max(next, p.Next)
+		}
+		s.update(func(st *Status) { st.Next = next })
+		_, size := f.chain.Extent()
+		if next >= size {
+			s.update(func(st *Status) { st.Problem = "" })
+			_ = wait.On(ctx, f.chain.Grown(next)) && wait.For(ctx, gather)
+			continue
+		}
+		batch, end, err := f.read(ctx, s.Destination, next, min(size, next+window), count)
+		if err != nil {
+			return fmt.Errorf("read entries from %d: %w", next, err)
+		}
+		if len(batch) == 0 {
+			// Entries that don't match rarely move the position: otherwise, all nodes would write it whenever
+			// the chain grows.
+			if next = end; next-saved >= window {
+				f.Add(Positions{s.Name: {Epoch: epoch, Next: next}})
+				saved = next
+			}
+			continue
+		}
+		s.update(func(st *Status) { st.Next = batch[0].sequence })
+		began := time.Now()
+		switch err := f.pass(ctx, s, leads, batch, Position{epoch, end}); {
+		case errors.Is(err, errDeposed): // ctx is about to end
+			wait.For(ctx, firstRetry)
+			continue
+		case err != nil:
+			return err
+		case time.Since(began) < brisk:
+			count = min(2*count, s.batch)
+		default:
+			count = max(count/2, 1)
+		}
+		delivered()
+		next, saved = end, end
+		s.update(func(st *Status) { st.Problem = "" })
+	}
+	return ctx.Err()
+}
+
+var errDeposed = errors.New("this node no longer leads")
+
+// pass delivers a batch, and stores the position after it.
+func (f *Forwarder) pass(ctx context.Context, s *stream, leads func() bool, batch []message, after Position) error {
+	if !s.take(ctx) {
+		return ctx.Err()
+	}
+	defer s.release()
+	if !leads() {
+		return errDeposed
+	}
+	confirmed, err := s.deliver(ctx, batch)
+	if err != nil {
+		after.Next = batch[confirmed].sequence
+		if err = fmt.Errorf("entry %d: %w", after.Next, err); confirmed == 0 {
+			return err
+		}
+	}
+	s.update(func(st *Status) { st.Next = after.Next })
+	// If this node crashes here, the next leader repeats the batch. Storing the position first could lose it.
+	f.Add(Positions{s.Name: after})
+	return cmp.Or(err, f.agree(ctx))
+}
+
+// read returns up to count messages among the entries [from, to), and the sequence at which the next batch starts.
+func (f *Forwarder) read(ctx context.Context, d *Destination, from, to uint64, count int) (batch []message, next uint64, _ error) {
+	size := 0
+	for record, err := range f.chain.Scan(ctx, d.selection.Filter(), from, to, false) {
+		if err != nil {
+			return nil, 0, err
+		}
+		switch ok, err := d.selection.Matches(&record); {
+		case err != nil:
+			return nil, 0, err
+		case !ok:
+			continue
+		}
+		entry, err := record.Decode()
+		if err != nil {
+			return nil, 0, err
+		}
+		m := d.format.message(&entry)
+		batch, size = append(batch, m), size+len(m.json)
+		if len(batch) == count || size >= batchBytes {
+			return batch, record.Sequence + 1, nil
+		}
+	}
+	return batch, to, ctx.Err() // which may have ended the scan
+}
+
+// deliver sends a batch, and counts the messages that the destination has confirmed.
+func (s *stream) deliver(ctx context.Context, batch []message) (confirmed int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, sendFor)
+	defer cancel()
+	if err = s.sink.send(ctx, batch); err == nil {
+		confirmed = len(batch)
+	} else if partial, ok := errors.AsType[*partialError](err); ok {
+		confirmed = partial.confirmed
+	}
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = fmt.Errorf("the delivery took more than %v: %w", sendFor, err)
+	}
+	s.update(func(st *Status) {
+		for _, m := range batch[:confirmed] {
+			st.Sent++
+			if m.shortened {
+				st.Shortened++
+			}
+		}
+	})
+	return confirmed, err
+}

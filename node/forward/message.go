@@ -1,0 +1,101 @@
+package forward
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"unicode"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/view"
+)
+
+// message is an entry that is ready to send.
+type message struct {
+	chain           chain.ID
+	epoch, sequence uint64
+	hash            chain.Hash
+	time            int64
+	decision        chain.Decision // 0 without a verdict
+	// json is one line without its line break. It starts with the field "sequence".
+	json []byte
+	// shortened is set if the whole entry didn't fit.
+	shortened bool
+}
+
+// format says what a destination receives of an entry.
+type format struct {
+	payloads bool
+	// limit is the maximum size of the JSON in bytes, or 0.
+	limit int
+}
+
+// full is an entry as /v1/entries shows it. Omitted is "payload" if the payloads were removed.
+type full struct {
+	view.Entry
+	Omitted string `json:"omitted,omitempty"`
+}
+
+// stub stands for an entry whose header alone is too large. It fits every limit.
+type stub struct {
+	Sequence  uint64     `json:"sequence"`
+	Hash      chain.Hash `json:"hash"`
+	Time      string     `json:"time"`
+	Workspace string     `json:"workspace"`
+	Kind      string     `json:"kind"`
+	Omitted   string     `json:"omitted"`
+}
+
+// message returns the most complete form of an entry that fits. It never cuts the JSON, and never fails, so
+// no entry can hold up the following ones.
+func (f format) message(e *chain.Entry) message {
+	h := &e.Header
+	m := message{chain: h.ChainID, epoch: h.Epoch, sequence: h.Sequence, hash: e.Hash, time: h.Time}
+	if h.Verdict != nil {
+		m.decision = h.Verdict.Decision
+	}
+	v := view.New(e)
+	bare := full{Entry: v}
+	if len(v.Payload.JSON)+len(v.Payload.Base64) > 0 || v.Beside != nil {
+		bare.Payload.Data, bare.Beside, bare.Omitted = view.Data{}, nil, "payload"
+	}
+	forms := []any{v, bare, stub{v.Sequence, v.Hash, v.Time, v.Workspace, v.Kind, "entry"}}
+	if !f.payloads {
+		forms = forms[1:]
+	}
+	for i, form := range forms {
+		var err error
+		m.json, err = line(form)
+		if m.shortened = i > 0; err == nil && (f.limit == 0 || len(m.json) <= f.limit) {
+			break
+		}
+	}
+	return m
+}
+
+// line encodes a value as JSON on one line. It also escapes the characters that JSON allows, but that some
+// readers take for a line break, or that control a terminal. They can only occur in strings.
+func line(v any) ([]byte, error) {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	if err := e.Encode(v); err != nil {
+		return nil, err
+	}
+	unsafe := func(r rune) bool {
+		return r >= 0x7f && unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
+	}
+	text := bytes.TrimSuffix(b.Bytes(), []byte("\n"))
+	if !bytes.ContainsFunc(text, unsafe) {
+		return text, nil
+	}
+	var escaped bytes.Buffer
+	for _, r := range string(text) {
+		if unsafe(r) {
+			fmt.Fprintf(&escaped, `\u%04x`, r)
+		} else {
+			escaped.WriteRune(r)
+		}
+	}
+	return escaped.Bytes(), nil
+}

@@ -1,0 +1,55 @@
+package forward
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+)
+
+// Positions says how far each destination is, by name. The members share it outside the chain, so forwarding
+// adds no entries. It may lag behind a destination, but is never ahead of it.
+type Positions map[string]Position
+
+// Position is the first entry that a destination may lack, in the chain as it was during an epoch.
+type Position struct {
+	Epoch uint64 `json:"epoch"`
+	Next  uint64 `json:"next"`
+}
+
+func (p Position) compare(q Position) int {
+	return cmp.Or(cmp.Compare(p.Epoch, q.Epoch), cmp.Compare(p.Next, q.Next))
+}
+
+// merge keeps the furthest position of each destination.
+func merge(a, b Positions) Positions {
+	m := make(Positions)
+	maps.Copy(m, a)
+	for name, p := range b {
+		if p.compare(m[name]) >= 0 {
+			m[name] = p
+		}
+	}
+	return m
+}
+
+// resume returns the sequence at which to continue. A recovery can reuse sequences that were already
+// forwarded. In that case, the result is the first entry of a later epoch.
+func (p Position) resume(c Chain) (uint64, error) {
+	epoch, size := c.Extent()
+	if epoch == p.Epoch {
+		return p.Next, nil
+	}
+	low, high := uint64(0), min(p.Next, size)
+	for low < high {
+		middle := (low + high) / 2
+		switch h, err := c.Header(middle); {
+		case err != nil:
+			return 0, fmt.Errorf("read entry %d: %w", middle, err)
+		case h.Epoch > p.Epoch:
+			high = middle
+		default:
+			low = middle + 1
+		}
+	}
+	return low, nil
+}

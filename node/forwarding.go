@@ -1,0 +1,60 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/forward"
+	"github.com/exonode/exonode/node/shared"
+	"github.com/exonode/exonode/transport"
+)
+
+// openForwarder connects the forwarder with the chain and the peers, and pauses it for transfers of leadership.
+func (n *Node) openForwarder() {
+	exchange := serve(n.net.trans, n.id, "positions", func(_ context.Context, theirs forward.Positions) (forward.Positions, error) {
+		return n.forwarder.Keep(theirs)
+	})
+	n.forwarder = forward.Open(shared.Config[forward.Positions]{
+		Path: n.store.dir.sub("positions.json"), Peers: n.net.members.others, Voters: n.net.members.otherVoters, Log: n.log,
+		Exchange: func(ctx context.Context, nodeID string, mine forward.Positions) (forward.Positions, error) {
+			theirs, err := exchange(ctx, nodeID, mine)
+			if remote := new(transport.RemoteError); errors.As(err, &remote) && remote.Code == transport.CodeUnknownMethod {
+				return nil, nil // version 0.1 keeps no positions, and must not stop forwarding during an upgrade
+			}
+			return theirs, err
+		},
+	}, forwardChain{n.reader, n.store.ledger.Header}, n.cfg.Forward)
+	n.host.pause = n.forwarder.Pause
+}
+
+// forwardChain implements forward.Chain.
+type forwardChain struct {
+	*reader
+	header func(sequence uint64) ([]byte, error)
+}
+
+func (c forwardChain) Extent() (epoch, size uint64) {
+	view := c.view()
+	return view.Epoch(), view.Head().Size
+}
+
+func (c forwardChain) Header(sequence uint64) (chain.Header, error) {
+	b, err := c.header(sequence)
+	if err != nil {
+		return chain.Header{}, err
+	}
+	return chain.DecodeHeader(b)
+}
+
+// recordedSources returns the sources for boot.config. They name each destination, so that the chain shows where
+// its entries go.
+func (c *Config) recordedSources() []string {
+	sources := slices.Clone(c.Sources)
+	for _, d := range c.Forward {
+		sources = append(sources, fmt.Sprintf("forward %s to %s, settings %s", d.Name, d.Target, d.Settings))
+	}
+	return sources
+}

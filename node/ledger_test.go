@@ -1,0 +1,61 @@
+package node_test
+
+import (
+	"bytes"
+	"errors"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/ledger/ledgertest"
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+// TestDamageEndsLeader: a leader that meets a damaged entry ends, instead of refusing all events for ever.
+func TestDamageEndsLeader(t *testing.T) {
+	t.Parallel()
+	cfg := config(t, newCluster(t, gates.Development), t.TempDir(), "n1")
+	cfg.Checkpoints.Off = true // their replay could meet the damage first
+	n := start(t, cfg)
+	events := make([]chain.Event, 3*chain.TileWidth) // the start checks the last tiles
+	for i := range events {
+		events[i] = event("s", i)
+	}
+	damaged, err := n.append(t.Context(), events[0])
+	if err == nil {
+		_, err = n.submit(t.Context(), events[1:]...)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.stop(t)
+	err = ledgertest.Tamper(vfs.Default, filepath.Join(cfg.DataDir, "ledger"), damaged, func(e *segments.Entry) {
+		e[segments.Header] = bytes.Replace(e[segments.Header], []byte("default"), []byte("damaged"), 1)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error, 8)
+	cfg.Fatal = func(err error) { ended <- err }
+	n = start(t, cfg)
+	if _, err := n.append(t.Context(), events[0]); err == nil {
+		t.Fatal("the event of a damaged entry was acknowledged")
+	}
+	select {
+	case err = <-ended:
+	case <-time.After(time.Minute):
+		err = errors.New("nothing")
+	}
+	if c, ok := errors.AsType[*ledger.CorruptError](err); !ok || c.Sequence != damaged {
+		t.Errorf("ended with %v, want damage at entry %d", err, damaged)
+	}
+	n.once.Do(func() { // its error is the same
+		n.cancel()
+		<-n.done
+	})
+}

@@ -1,0 +1,155 @@
+// Package describe puts requests into words for their approvers. The command line calls it with an event
+// that it has verified, and the server calls it for DescribeRequest, so both say the same.
+//
+// It reads no state, and doesn't escape user input: callers must do so for their medium.
+package describe
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/explain"
+	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/internal/wording"
+)
+
+// Detail is one line of a description. Lines without a value are not shown.
+type Detail struct{ Name, Value string }
+
+// Data names the detail whose value is a payload.
+const Data = "data"
+
+// NotVisible completes "the event" for a caller who may not read it.
+const NotVisible = "is not visible to you: you need a role that may decide the request, or read access to its workspace or to system"
+
+// Operation returns what a request is about. For a permit, that is the operation to allow.
+func Operation(workspace, kind, subject string) (string, string, string) {
+	if gates.IsPermit(workspace, kind) {
+		workspace, kind, _, subject = gates.ParsePermitSubject(subject)
+	}
+	return workspace, kind, subject
+}
+
+// titles has the titles of acts. $1 stands for the first word of the subject, and $2 for the rest.
+var titles = map[string]string{
+	catalog.KindAuthGrant:           "Grant $1 to $2",
+	catalog.KindAuthRevoke:          "Revoke $1 from $2",
+	catalog.KindAuthTokenIssue:      "Issue a token to $2",
+	catalog.KindAuthTokenRevoke:     "Revoke token $2",
+	catalog.KindGovernanceAmend:     "Amend the policy",
+	catalog.KindGovernanceSupersede: "Replace the policy",
+	catalog.KindGovernanceVeto:      "Veto request $1",
+}
+
+// Title names a request in one line, given the workspace, kind and subject of its event.
+func Title(workspace, kind, subject string) string {
+	if gates.ActOf(workspace, kind).Redacts {
+		return "Redact entry " + subject
+	}
+	if title, ok := titles[kind]; ok && workspace == catalog.SystemWorkspace {
+		first, rest, _ := strings.Cut(subject, " ")
+		return strings.NewReplacer("$1", first, "$2", rest).Replace(title)
+	}
+	if _, kind, subject = Operation(workspace, kind, subject); subject == "" {
+		return kind
+	}
+	return kind + ": " + subject
+}
+
+// Held explains why a gate required approval of an event. The verdict may be nil.
+func Held(workspace, kind string, v *chain.Verdict) string {
+	if v == nil {
+		return ""
+	}
+	if workspace == catalog.SystemWorkspace && !gates.IsPermit(workspace, kind) {
+		return explain.Reasons(workspace, v.Reasons)
+	}
+	text := gates.Explain(v.Reasons)
+	if effect := api.FormatEffect(v.Effective); effect != "" {
+		text += " (" + effect + ")"
+	}
+	return text
+}
+
+// Act says what a permit, grant, revocation or token would do. It returns nil for other events, whose
+// payloads speak for themselves.
+func Act(workspace, kind string, payload []byte) []Detail {
+	if workspace != catalog.SystemWorkspace {
+		return nil
+	}
+	if p, ok := Payload[catalog.GovernancePermit](kind, payload); ok {
+		return append(allows(&p), Detail{"start by", time.Unix(0, p.ExpiresAt).UTC().Format(time.RFC3339)})
+	}
+	if g, ok := Payload[catalog.AuthGrant](kind, payload); ok {
+		return []Detail{{"grants", fmt.Sprintf("%s to %s, %s", role(g.Role, g.Scope), g.Principal, lasting(g.TTLSecs))}}
+	}
+	if g, ok := Payload[catalog.AuthRevoke](kind, payload); ok {
+		return []Detail{{"revokes", fmt.Sprintf("%s from %s", role(g.Role, g.Scope), g.Principal)}}
+	}
+	if t, ok := Payload[catalog.AuthTokenIssue](kind, payload); ok {
+		issues := fmt.Sprintf("token %s, whose holder acts as %s, %s", t.TokenID, t.AgentID, lasting(t.TTLSecs))
+		return []Detail{{"issues", issues}, {"purpose", t.CredentialName}, {"hash", t.TokenHash}}
+	}
+	return nil
+}
+
+// Payload decodes the payload of an act, if P is the payload of its kind.
+func Payload[P any](kind string, payload []byte) (p P, ok bool) {
+	ok = kind == catalog.KindOf(p) && json.Unmarshal(payload, &p) == nil
+	return p, ok
+}
+
+// Amendment decodes the payload of an amendment, or of a supersession, which has the same fields.
+func Amendment(workspace, kind string, payload []byte) (catalog.GovernanceAmend, bool) {
+	if kind == catalog.KindGovernanceSupersede {
+		kind = catalog.KindGovernanceAmend
+	}
+	p, ok := Payload[catalog.GovernanceAmend](kind, payload)
+	return p, ok && workspace == catalog.SystemWorkspace
+}
+
+// Text returns a payload as text. One that isn't UTF-8 is quoted, with escapes.
+func Text(payload []byte) string {
+	if utf8.Valid(payload) {
+		return string(payload)
+	}
+	return fmt.Sprintf("%+q", payload)
+}
+
+// allows describes what a permit would allow: the command, and the known fields of its report.
+func allows(p *catalog.GovernancePermit) []Detail {
+	untold := len(p.Command) == 0 && p.Data == ""
+	switch {
+	case untold && p.ArgsHash == "":
+		return []Detail{{"runs", "anything of this kind and subject: the request names no arguments"}}
+	case untold:
+		return []Detail{{"runs", "unknown arguments with the hash " + p.ArgsHash}}
+	case catalog.ArgsHash(p.Command, p.Data) != p.ArgsHash:
+		return []Detail{{"runs", "an unknown command: the one in the request does not match its hash"}}
+	case p.Data == "":
+		return []Detail{{"runs", wording.Command(p.Command)}}
+	}
+	return []Detail{{"runs", wording.Command(p.Command)}, {Data, p.Data}}
+}
+
+func role(name, scope string) string {
+	if team := gates.Role(name).Team(); team != "" {
+		return "membership of team " + team
+	}
+	return fmt.Sprintf("role %s (scope: %s)", name, cmp.Or(scope, "everything"))
+}
+
+func lasting(seconds int64) string {
+	if seconds == 0 {
+		return "until revoked"
+	}
+	return "for " + policyfile.FormatDuration(time.Duration(seconds)*time.Second)
+}

@@ -1,0 +1,180 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/server/describe"
+)
+
+// requestFor returns a pending request with the fields that people and the caller need.
+func requestFor(ctx context.Context, state gates.State, r *gates.Request) *exonodev1.Request {
+	out := RequestToProto(state, r)
+	out.Title = describe.Title(r.Workspace, r.Kind, r.Subject)
+	if out.GetState() != "open" {
+		return out
+	}
+	needs := wording.Needs{Missing: int(out.GetMissing()), Roles: out.GetRoles(), Branches: out.GetMissingBranches()}
+	for _, t := range out.GetTeams() {
+		needs.Teams = append(needs.Teams, wording.Team{Teams: t.GetTeams(), Missing: int(t.GetMissing()), Who: t.GetWho(), SignsIn: t.GetSignsIn()})
+	}
+	out.Lacks, out.AwaitsCaller = needs.String(), state.Awaits(r, callerOf(ctx).Principal) == nil
+	return out
+}
+
+// DescribeRequest implements exonodev1connect.GovernanceServiceHandler.
+func (s *service) DescribeRequest(ctx context.Context, req *exonodev1.DescribeRequestRequest) (*exonodev1.DescribeRequestResponse, error) {
+	view, err := s.view(ctx, req.GetConsistency())
+	if err != nil {
+		return nil, err
+	}
+	state, who, out := view.Gates(), callerOf(ctx).Principal, new(exonodev1.DescribeRequestResponse)
+	r, pending := state.Request(req.GetSequence())
+	if !pending || !s.node.showsRequest(ctx, &r) {
+		if r, out.Ending, err = s.node.Ended(ctx, req.GetSequence()); err != nil {
+			return nil, err
+		}
+		out.Request = &exonodev1.Request{
+			Sequence: r.Sequence, Workspace: r.Workspace, Source: r.Source, Id: r.ID, Kind: r.Kind, Subject: r.Subject,
+			Gate: r.Gate, Actor: r.Actor, Title: describe.Title(r.Workspace, r.Kind, r.Subject),
+		}
+		record, err := s.node.Record(ctx, r.Sequence)
+		return out, describeEvent(out, &record, err)
+	}
+	if out.Request, err = s.withReasons(ctx, requestFor(ctx, state, &r)); err != nil {
+		return nil, err
+	}
+	if s.node.governs(who) {
+		out.Deciders = state.Deciders(&r)
+	}
+	if err := state.Awaits(&r, who); err != nil {
+		out.Refusal = err.Error()
+	}
+	_, err = state.BranchFor(&r, who)
+	out.MayReject, out.WaitSeconds = err == nil, (state.Commits(&r)-r.Since)/int64(time.Second)
+	record, err := s.node.requested(ctx, &r)
+	if err = describeEvent(out, &record, err); err == nil && r.Workspace == catalog.SystemWorkspace {
+		out.Target = details(s.target(ctx, state, r.Kind, out.GetEvent().GetData()))
+	}
+	return out, err
+}
+
+// describeEvent adds a request's event to out, given the result of reading the request's entry.
+func describeEvent(out *exonodev1.DescribeRequestResponse, record *chain.Record, err error) error {
+	var p fsm.Proposal
+	if err == nil {
+		p, err = fsm.Requested(record)
+	}
+	switch {
+	case api.CodeOf(err) == api.Unauthorized:
+		out.Unseen = "the event " + describe.NotVisible
+		return nil
+	case errors.Is(err, fsm.ErrRedacted):
+		out.Unseen = "the event was redacted"
+		return nil
+	case err != nil:
+		return err
+	}
+	h, err := chain.DecodeHeader(record.Header)
+	out.Event, out.Held = api.EventToProto(&p.Event), describe.Held(p.Workspace, p.Kind, h.Verdict)
+	out.Epoch = h.Epoch
+	out.Details = details(describe.Act(p.Workspace, p.Kind, p.Payload))
+	if amendment, ok := describe.Amendment(p.Workspace, p.Kind, p.Payload); ok {
+		out.Policy = []byte(amendment.Policy)
+	}
+	return err
+}
+
+func details(lines []describe.Detail) (out []*exonodev1.Detail) {
+	for _, d := range lines {
+		if d.Value != "" {
+			out = append(out, &exonodev1.Detail{Name: d.Name, Value: d.Value})
+		}
+	}
+	return out
+}
+
+// target describes what an act names only by a number or an ID, as far as the caller may see it. Approvers
+// must see what they delete, revoke or end.
+func (s *service) target(ctx context.Context, state gates.State, kind string, payload []byte) []describe.Detail {
+	governs, unseen := s.node.governs(callerOf(ctx).Principal), lines("target", "not shown: it no longer exists, or you may not see it")
+	if p, ok := describe.Payload[catalog.ChainRedact](kind, payload); ok {
+		entry, err := s.redactionTarget(ctx, uint64(p.TargetSeq))
+		if err != nil {
+			return lines("target", "not shown: "+err.Error())
+		}
+		return entry
+	}
+	if p, ok := describe.Payload[catalog.AuthTokenRevoke](kind, payload); ok {
+		for _, t := range state.Tokens() {
+			if t.ID == p.TokenID && governs {
+				return lines("revokes", "a token of "+t.Principal, "name", t.Name, "issued by", t.By, "expires", instant(t.Expires))
+			}
+		}
+		return unseen
+	}
+	if p, ok := describe.Payload[catalog.ChainRelease](kind, payload); ok {
+		for _, h := range state.LegalHolds() {
+			if h.ID == p.HoldID && governs {
+				return lines("releases", "hold "+h.ID, "workspace", h.Workspace, "source", h.Source, "kind", h.Kind, "from", instant(h.From), "to", instant(h.To), "reason", h.Reason)
+			}
+		}
+		return unseen
+	}
+	if p, ok := describe.Payload[catalog.GovernanceVeto](kind, payload); ok {
+		seq, _ := strconv.ParseUint(p.Target, 10, 64) // no request has sequence 0
+		if r, ok := state.Request(seq); ok && s.node.showsRequest(ctx, &r) {
+			return lines("vetoes", describe.Title(r.Workspace, r.Kind, r.Subject), "by", r.Actor)
+		}
+		return unseen
+	}
+	return nil
+}
+
+// redactionTarget describes the event that a redaction would delete. For a request's entry, that is the
+// event that needed approval.
+func (s *service) redactionTarget(ctx context.Context, seq uint64) ([]describe.Detail, error) {
+	record, err := s.node.Record(ctx, seq)
+	if err != nil {
+		return nil, err
+	}
+	entry, err := record.Decode()
+	if err != nil {
+		return nil, err
+	}
+	h := &entry.Header
+	what, e := fmt.Sprint("the event of entry ", seq), chain.Event{Workspace: h.Workspace, Source: h.Source, ID: h.ID, Kind: h.Kind, Subject: h.Subject}
+	if p, err := fsm.Requested(&record); err == nil {
+		what, e = fmt.Sprint("the copy of the event in request ", seq), p.Event
+	} else if entry.Envelope != nil {
+		e.Payload = entry.Envelope.Payload
+	}
+	return lines("deletes", what, "kind", e.Kind, "workspace", e.Workspace, "source", e.Source, "id", e.ID, "subject", e.Subject,
+		"by", h.Principal, describe.Data, describe.Text(e.Payload)), nil
+}
+
+// lines returns the details with these names and values, which alternate.
+func lines(pairs ...string) (out []describe.Detail) {
+	for i := 0; i < len(pairs); i += 2 {
+		out = append(out, describe.Detail{Name: pairs[i], Value: pairs[i+1]})
+	}
+	return out
+}
+
+// instant formats a time in Unix nanoseconds, and returns "" for 0.
+func instant(t int64) string {
+	if t == 0 {
+		return ""
+	}
+	return time.Unix(0, t).UTC().Format(time.RFC3339)
+}

@@ -1,0 +1,173 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+)
+
+const (
+	defaultPage = 100
+	maxPage     = 1000
+	// pageBytes is the size at which a page, or a message of a watch, is complete. With one more entry, and
+	// all entries in both forms, it stays below 4 MiB, the default limit of gRPC clients.
+	pageBytes = 512 << 10
+	// pageTime is the time limit for finding a page's entries. The page then contains the matches
+	// so far, and its token continues from there. This limits each request of a listing with few
+	// matches in a long chain.
+	pageTime = time.Second
+	// scanWindow is the number of sequences that a listing or watch scans at a time.
+	scanWindow = 1 << 16
+	// windowTime is the time after which a page ends even within a window.
+	windowTime = 2 * pageTime
+)
+
+// List implements exonodev1connect.LedgerServiceHandler.
+func (s *service) List(ctx context.Context, req *exonodev1.ListRequest) (*exonodev1.ListResponse, error) {
+	limit := int(req.GetPageSize())
+	if limit < 0 {
+		return nil, &api.Error{Code: api.BadField, Field: "page_size", Message: fmt.Sprintf("page_size is %d", limit), Hint: "use 0 for the default"}
+	}
+	search, err := searchFrom(req.GetFilter())
+	if err != nil {
+		return nil, err
+	}
+	list := listing{filter: search.filter, from: req.GetSequenceFrom(), to: req.GetSequenceTo(), reverse: req.GetReverse()}
+	at, err := s.page(ctx, list, req.GetPageToken(), req.GetConsistency())
+	if err != nil {
+		return nil, err
+	}
+	p := pager{
+		search: search, form: req.GetForm(), limit: min(cmp.Or(limit, defaultPage), maxPage), reverse: list.reverse,
+		due: time.Now().Add(min(pageTime, answerWithin(ctx, 2*pageTime)/2)), rest: list.rest(at),
+	}
+	if err := p.fill(ctx, s.node); err != nil {
+		return nil, err
+	}
+	total := list.rest(list.first(at.size)).size()
+	res := &exonodev1.ListResponse{Entries: p.entries, ChainSize: at.size, Scanned: total - p.rest.size(), Total: total}
+	if p.rest.size() > 0 {
+		res.NextPageToken = list.token(page{next: *p.next(), size: at.size})
+	}
+	return res, nil
+}
+
+// page returns the start of a page: the position in its token, or an end of the current chain. Later pages see at
+// least the chain of the first one, on any node.
+func (s *service) page(ctx context.Context, list listing, token string, c *exonodev1.Consistency) (page, error) {
+	if token == "" {
+		size, err := await(ctx, s.node, c)
+		return list.first(size), err
+	}
+	at, err := list.parse(token)
+	if err != nil || at.size == 0 {
+		return at, err
+	}
+	_, err = s.node.Await(ctx, Consistency{Level: Session, Sequence: at.size - 1})
+	return at, err
+}
+
+// first returns the first page in a chain of the given size.
+func (l listing) first(size uint64) page {
+	if l.reverse {
+		return page{next: size, size: size}
+	}
+	return page{next: l.from, size: size}
+}
+
+// rest returns the sequences from a page to the end of the listing.
+func (l listing) rest(at page) sequences {
+	from, to := l.from, at.size
+	if l.to != 0 {
+		to = min(to, l.to)
+	}
+	if l.reverse {
+		return sequences{from, min(to, at.next)}
+	}
+	return sequences{max(from, at.next), to}
+}
+
+// sequences is the range [from, to). It is empty unless from is less than to.
+type sequences struct{ from, to uint64 }
+
+func (s sequences) size() uint64 { return s.to - min(s.from, s.to) }
+
+// pager collects the entries of one page.
+//
+// The caller learns where the page ended, and chooses its own deadline. A scan that is interrupted stops at a match,
+// which may be an entry that the caller may not read. So a page ends only at an entry that the caller may read, or
+// at the end of a window, unless the window takes longer than windowTime.
+type pager struct {
+	search  *search
+	form    exonodev1.EntryForm
+	limit   int
+	reverse bool
+	due     time.Time
+
+	rest    sequences // not scanned yet
+	entries []*exonodev1.Entry
+	bytes   int
+}
+
+// next returns the end of rest that the scan moves.
+func (p *pager) next() *uint64 {
+	if p.reverse {
+		return &p.rest.to
+	}
+	return &p.rest.from
+}
+
+func (p *pager) late() bool { return !time.Now().Before(p.due) }
+
+// fill scans until the page is complete, its time is up, or nothing is left.
+func (p *pager) fill(ctx context.Context, node Reader) error {
+	limited, cancel := context.WithTimeout(ctx, windowTime)
+	defer cancel()
+	for p.rest.size() > 0 {
+		complete, err := p.scan(limited, node)
+		if i, ok := errors.AsType[*Interrupted](err); ok && ctx.Err() == nil {
+			*p.next() = i.Next
+			return nil
+		}
+		if err != nil || complete || p.late() {
+			return err
+		}
+	}
+	return nil
+}
+
+// scan scans the next window, unless the page is complete before its end.
+func (p *pager) scan(ctx context.Context, node Reader) (complete bool, _ error) {
+	n := min(p.rest.size(), scanWindow)
+	window, end := sequences{p.rest.from, p.rest.from + n}, p.rest.from+n
+	if p.reverse {
+		window, end = sequences{p.rest.to - n, p.rest.to}, p.rest.to-n
+	}
+	moved := false // every page must make progress
+	for record, err := range node.Scan(ctx, p.search.filter, window.from, window.to, p.reverse) {
+		if err != nil {
+			return false, err
+		}
+		entry, err := p.search.entry(record, p.form)
+		if err != nil {
+			return false, err
+		}
+		if entry != nil && (len(p.entries) == p.limit || p.bytes > pageBytes) || entry == nil && moved && p.late() {
+			if *p.next() = record.Sequence; p.reverse {
+				*p.next()++
+			}
+			return true, nil
+		}
+		if moved = true; entry != nil {
+			p.entries = append(p.entries, entry)
+			p.bytes += recordSize(record)
+		}
+	}
+	*p.next() = end
+	return false, nil
+}

@@ -1,0 +1,129 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/policyfile"
+)
+
+// turn admits one caller at a time. Its capacity is 1.
+type turn chan struct{}
+
+// take waits for the caller's turn. The caller must then call end.
+func (t turn) take(ctx context.Context) (end func(), err error) {
+	select {
+	case t <- struct{}{}:
+		return func() { <-t }, nil
+	case <-ctx.Done():
+		return nil, &api.Error{Code: api.QueueFull, Message: "the node is busy with the policies of other callers", Hint: "try again, or ask another node"}
+	}
+}
+
+// candidate is a policy that a caller sent, with the state that it would amend.
+type candidate struct {
+	now gates.State
+	// size is the size of the chain. policy is nil if there are problems.
+	size             uint64
+	policy           *gates.Policy
+	problems, doubts []policyfile.Problem
+}
+
+// readCandidate reads the body of a request: a policy file, or the canonical form if the query has "canonical". The
+// caller must have read its own parameters from q.
+func (s *service) readCandidate(r *http.Request, q *query) (c candidate, err error) {
+	canonical, consistency := q.bool("canonical"), q.consistency()
+	if err := q.done(); err != nil {
+		return c, err
+	}
+	text, err := io.ReadAll(io.LimitReader(r.Body, policyfile.MaxSize+1))
+	if err != nil {
+		return c, &api.Error{Code: api.Malformed, Message: "read the policy: " + err.Error()}
+	}
+	if len(text) > policyfile.MaxSize {
+		return c, &api.Error{Code: api.TooLarge, Message: fmt.Sprintf("the policy is larger than %d bytes", policyfile.MaxSize)}
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
+	defer cancel()
+	folded, err := s.view(ctx, consistency)
+	if err != nil {
+		return c, err
+	}
+	if c.now, c.size = folded.Gates(), folded.Head().Size; c.now.Policy() == nil {
+		return c, &api.Error{Code: api.NotReady, Message: "the chain has no policy yet"}
+	}
+	end, err := s.checking.take(ctx)
+	if err != nil {
+		return c, err
+	}
+	defer end()
+	if canonical {
+		p, err := gates.DecodePolicy(text)
+		if err != nil {
+			return c, &api.Error{Code: api.BadField, Field: "policy", Message: err.Error(), Hint: "to send a policy file, leave out the parameter canonical"}
+		}
+		c.policy = &p
+		return c, nil
+	}
+	kinds := make(map[string]string)
+	for _, k := range c.now.Catalog().Kinds() {
+		kinds[k.Name] = k.Gate
+	}
+	p, doubts, err := policyfile.Check(text, kinds)
+	if bad, ok := errors.AsType[*policyfile.Error](err); ok {
+		c.problems = bad.Problems
+		return c, nil
+	}
+	if c.problems = s.undone(ctx, text, c.now.Policy(), &p); c.problems == nil {
+		c.policy, c.doubts = &p, doubts
+	}
+	return c, err
+}
+
+// undone returns a problem if a file was made from an earlier policy of this chain, and would undo later changes.
+func (s *service) undone(ctx context.Context, text []byte, now, next *gates.Policy) []policyfile.Problem {
+	origin, ok := policyfile.OriginOf(text)
+	if !ok || origin.Sequence >= s.node.View().Head().Size {
+		return nil
+	}
+	from, base, err := s.policyAt(ctx, origin.Sequence+1)
+	if err != nil || from.Hash != origin.Hash {
+		return nil // the file is from another cluster
+	}
+	paths := policyfile.Undone(base, now, next)
+	if paths == nil {
+		return nil
+	}
+	return []policyfile.Problem{{Text: fmt.Sprintf("this was made from policy %d, and would undo later changes of %s. Start from the policy in force or, to undo them, delete the comment \"# Policy %[1]d …\"",
+		origin.Revision, strings.Join(paths, ", "))}}
+}
+
+// postPolicyCheck checks a policy, and compares it with the one in force.
+func (s *service) postPolicyCheck(r *http.Request) (any, error) {
+	c, err := s.readCandidate(r, newQuery(r))
+	if err != nil {
+		return nil, err
+	}
+	res := struct {
+		OK       bool                 `json:"ok"`
+		Problems []policyfile.Problem `json:"problems,omitempty"`
+		Doubts   []policyfile.Problem `json:"doubts,omitempty"`
+		// Canonical is a string, since the policy's hash depends on its exact bytes.
+		Canonical    string                  `json:"canonical,omitempty"`
+		Hash         chain.Hash              `json:"hash,omitzero"`
+		FromRevision uint64                  `json:"from_revision"`
+		Differences  []policyfile.Difference `json:"differences,omitempty"`
+	}{OK: c.policy != nil, Problems: c.problems, Doubts: c.doubts, FromRevision: c.now.PolicyRevision()}
+	if res.OK {
+		canonical := c.policy.Encode()
+		res.Canonical, res.Hash, res.Differences = string(canonical), chain.PolicyHash(canonical), policyfile.Compare(c.now.Policy(), c.policy)
+	}
+	return res, nil
+}

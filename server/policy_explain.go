@@ -1,0 +1,126 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"net/http"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/explain"
+	"github.com/exonode/exonode/gates/policyfile"
+)
+
+// policyAt returns the policy after the first size entries of the chain.
+func (s *service) policyAt(ctx context.Context, size uint64) (Policy, *gates.Policy, error) {
+	p, err := s.node.PolicyAt(ctx, size)
+	if err != nil {
+		return p, nil, err
+	}
+	decoded, err := gates.DecodePolicy(p.Document)
+	if err != nil {
+		return p, nil, fmt.Errorf("decode the policy of entry %d: %w", p.Sequence, err)
+	}
+	return p, &decoded, nil
+}
+
+// getPolicy describes the policy in force, or an earlier one, with today's kinds and roles.
+func (s *service) getPolicy(r *http.Request) (any, error) {
+	ctx, q := r.Context(), newQuery(r)
+	past := q.values.Get("at") != ""
+	at, c := q.uint("at", math.MaxUint64), q.consistency()
+	if err := q.done(); err != nil {
+		return nil, err
+	}
+	size, err := await(ctx, s.node, c)
+	if err != nil {
+		return nil, err
+	}
+	if past {
+		if at >= size {
+			return nil, beyond("at", at, size)
+		}
+		size = at + 1
+	}
+	p, policy, err := s.policyAt(ctx, size)
+	if err != nil {
+		return nil, err
+	}
+	document, err := policyfile.Show(policy, policyfile.Origin{Revision: p.Revision, Sequence: p.Sequence, Hash: p.Hash}, past, false)
+	if err != nil {
+		return nil, err
+	}
+	record, err := s.node.Node.Record(ctx, p.Sequence) // every caller may know when the policy took effect
+	if err != nil {
+		return nil, err
+	}
+	header, err := chain.DecodeHeader(record.Header)
+	if err != nil {
+		return nil, err
+	}
+	now := s.node.View().Gates()
+	state := gates.Sketch(policy, now.Catalog(), explain.Placeholder())
+	if s.node.governs(callerOf(ctx).Principal) { // other callers may not list who has a role
+		state = now.Supposing(state)
+	}
+	return struct {
+		Revision uint64          `json:"revision"`
+		Sequence uint64          `json:"sequence"`
+		Time     string          `json:"time"`
+		Hash     chain.Hash      `json:"hash"`
+		Document string          `json:"document"`
+		Policy   json.RawMessage `json:"policy"`
+		Gates    []explain.Gate  `json:"gates"`
+	}{p.Revision, p.Sequence, view.Time(header.Time), p.Hash, string(document), p.Document, explain.Gates(state, api.DefaultWorkspace, s.node.Now().UnixNano())}, nil
+}
+
+// getVerdict explains an entry's verdict under the policy that was in force for it.
+func (s *service) getVerdict(r *http.Request) (any, error) {
+	seq, err := pathSequence(r)
+	if err != nil {
+		return nil, err
+	}
+	ctx, q := r.Context(), newQuery(r)
+	c := q.consistency()
+	if err := q.done(); err != nil {
+		return nil, err
+	}
+	folded, err := s.view(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	var record chain.Record
+	if request, pending := folded.Gates().Request(seq); pending {
+		record, err = s.node.requested(ctx, &request)
+	} else {
+		record, err = s.node.Record(ctx, seq)
+	}
+	if err != nil {
+		return nil, err
+	}
+	entry, err := record.Decode()
+	if err != nil {
+		return nil, err
+	}
+	if entry.Header.Verdict == nil {
+		return nil, &api.Error{Code: api.NotFound, Message: fmt.Sprintf("entry %d has no verdict", seq), Hint: "only events that pass a gate have one"}
+	}
+	event, err := fsm.EventOf(&entry)
+	if err != nil {
+		return nil, err
+	}
+	p, policy, err := s.policyAt(ctx, seq)
+	if err != nil {
+		return nil, err
+	}
+	return struct {
+		explain.Verdict
+		PolicyRevision uint64 `json:"policy_revision"`
+		PolicySequence uint64 `json:"policy_sequence"`
+	}{explain.Recorded(policy, event, entry.Header.Verdict), p.Revision, p.Sequence}, nil
+}

@@ -1,0 +1,146 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"math"
+	"net/http"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/policyfile"
+)
+
+const (
+	// tryEntries is the maximum number of entries per trial, and tryTime its time limit.
+	tryEntries = 100_000
+	tryTime    = 20 * time.Second
+	// tryStep is the number of entries between reports of progress.
+	tryStep = 2000
+	// tryChanges is the maximum number of groups in a result.
+	tryChanges = 100
+)
+
+// tryLine is a line of the response to POST /v1/policy/try. Entries [From, Next) of [From, To) have been compared.
+// The last line has a result or an error.
+type tryLine struct {
+	From   uint64     `json:"from"`
+	Next   uint64     `json:"next"`
+	To     uint64     `json:"to"`
+	Result *tryResult `json:"result,omitempty"`
+	Error  string     `json:"error,omitempty"`
+}
+
+type tryResult struct {
+	// Since is the time of the first entry that was read.
+	Since string `json:"since,omitempty"`
+	// Restricted is set if the caller may not read every entry.
+	Restricted bool        `json:"restricted,omitempty"`
+	Verdicts   uint64      `json:"verdicts"`
+	Differ     uint64      `json:"differ"`
+	Changes    []tryChange `json:"changes"`
+}
+
+// tryChange is a group of verdicts that would differ; see fsm.TrialChange.
+type tryChange struct {
+	Gate     string   `json:"gate"`
+	Kind     string   `json:"kind"`
+	Was      string   `json:"was"`
+	Would    string   `json:"would"`
+	Needed   string   `json:"needed,omitempty"`
+	Needs    string   `json:"needs,omitempty"`
+	Count    uint64   `json:"count"`
+	Examples []uint64 `json:"examples"`
+	Why      string   `json:"why,omitempty"`
+}
+
+// postPolicyTry reports the recent verdicts that a policy would change, among the entries that the caller may read.
+// The response has one JSON object per line, so that callers can show progress.
+func (s *service) postPolicyTry(w http.ResponseWriter, r *http.Request) error {
+	q := newQuery(r)
+	to := q.uint("to", math.MaxUint64)
+	c, err := s.readCandidate(r, q)
+	if err != nil {
+		return err
+	}
+	if c.policy == nil {
+		return &api.Error{Code: api.BadField, Field: "policy", Message: (&policyfile.Error{Problems: c.problems}).Error()}
+	}
+	waiting, cancel := context.WithTimeout(r.Context(), tryTime)
+	defer cancel()
+	end, err := s.trying.take(waiting)
+	if err != nil {
+		return err
+	}
+	defer end()
+	ctx, cancel := context.WithTimeout(r.Context(), tryTime)
+	defer cancel()
+	defer context.AfterFunc(s.stopping, cancel)()
+
+	// A caller that stops reading must not keep its turn. If a write fails, the request's context ends.
+	response := http.NewResponseController(w)
+	_ = response.SetWriteDeadline(time.Now().Add(tryTime + s.cfg.RequestTimeout))
+	defer func() { _ = response.SetWriteDeadline(time.Time{}) }()
+	w.Header().Set("Content-Type", "application/x-ndjson")
+	line := tryLine{To: min(cmp.Or(to, c.size), c.size)}
+	line.From = line.To - min(line.To, tryEntries)
+	line.Next = line.From
+	send := func() {
+		_ = json.NewEncoder(w).Encode(line)
+		_ = response.Flush()
+	}
+	if line.Result, err = s.try(ctx, fsm.NewPreview(c.now, c.policy), &line, send); err != nil {
+		line.Error = api.AsError(err).Message
+	}
+	send()
+	return nil
+}
+
+// try compares the entries of a line, and advances its Next. If ctx ends, it returns what it has found so far.
+func (s *service) try(ctx context.Context, preview *fsm.Preview, line *tryLine, progress func()) (*tryResult, error) {
+	all := s.node.everything(ctx, catalog.SystemWorkspace) && (s.node.access.Open() || s.node.mayRead(callerOf(ctx).Principal, "", "", ""))
+	res := &tryResult{Restricted: !all, Changes: []tryChange{}}
+	for line.Next < line.To && ctx.Err() == nil {
+		progress()
+		end := min(line.Next+tryStep, line.To)
+		for record, err := range s.node.Scan(ctx, chain.Filter{}, line.Next, end, false) {
+			if ctx.Err() != nil {
+				break
+			}
+			var entry chain.Entry
+			if err == nil {
+				entry, err = record.Decode()
+			}
+			if err == nil {
+				err = preview.Add(&entry)
+			}
+			if err != nil {
+				return nil, err
+			}
+			if line.Next = record.Sequence + 1; res.Since == "" {
+				res.Since = view.Time(entry.Header.Time)
+			}
+		}
+		if ctx.Err() == nil {
+			line.Next = end
+		}
+	}
+	report := preview.Report()
+	res.Verdicts = report.Verdicts
+	for _, c := range report.Changes {
+		res.Differ += c.Count
+		if was, would := c.Words(); len(res.Changes) < tryChanges {
+			res.Changes = append(res.Changes, tryChange{
+				Gate: c.Gate, Kind: c.Kind, Was: was, Would: would, Needed: c.Needed, Needs: c.Needs,
+				Count: c.Count, Examples: c.Examples, Why: gates.Explain(c.Reasons),
+			})
+		}
+	}
+	return res, nil
+}

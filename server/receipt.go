@@ -1,0 +1,45 @@
+package server
+
+import (
+	"net/http"
+
+	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/chain/receipt"
+)
+
+// getReceipt answers with the receipt of an entry, once a final checkpoint covers it.
+func (s *service) getReceipt(w http.ResponseWriter, r *http.Request) error {
+	ctx, q := r.Context(), newQuery(r)
+	seq, err := pathSequence(r)
+	if err != nil {
+		return err
+	}
+	consistency := q.consistency()
+	if err := q.done(); err != nil {
+		return err
+	}
+	if _, err := await(ctx, s.node, consistency); err != nil {
+		return err
+	}
+	record, err := s.node.Record(ctx, seq)
+	if err != nil {
+		return err
+	}
+	final, err := s.node.FinalCheckpoint(ctx, seq+1, false)
+	if err != nil {
+		return err
+	}
+	if _, err := s.node.Await(ctx, Consistency{Level: Session, Sequence: final.Size - 1}); err != nil {
+		return err
+	}
+	out := receipt.Receipt{Index: seq, Header: record.Header, Envelope: record.Envelope}
+	if out.Note, err = checkpoint.ParseNote(final.Note); err != nil {
+		return err
+	}
+	if out.Proof, err = s.node.InclusionProof(seq, final.Size); err != nil {
+		return err
+	}
+	setHeaders(w, map[string]string{"Content-Type": "text/plain; charset=utf-8", "X-Content-Type-Options": "nosniff"})
+	_, _ = w.Write(out.Bytes()) // fails only if the client is gone
+	return nil
+}

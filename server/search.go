@@ -1,0 +1,117 @@
+package server
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"unicode/utf8"
+
+	"golang.org/x/text/cases"
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/exonode/exonode/api"
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates/facts"
+)
+
+// maxSearchText is the maximum size of a filter's text, in bytes.
+const maxSearchText = 1024
+
+// search is a filter whose conditions on payloads are ready to use. Reader.Scan applies the other conditions, and
+// omits the entries that the caller may not read. So their payloads affect neither a result nor its progress.
+type search struct {
+	filter chain.Filter
+	text   []byte           // folded; nil if there is none
+	where  *facts.Condition // may be nil
+}
+
+// searchFrom is like filterFrom, but also checks the conditions on payloads.
+func searchFrom(p *exonodev1.Filter) (*search, error) {
+	f, err := filterFrom(p)
+	if err != nil {
+		return nil, err
+	}
+	s := &search{filter: f}
+	if len(f.Text) > maxSearchText {
+		return nil, &api.Error{Code: api.BadField, Field: "text", Message: fmt.Sprintf("text has %d bytes, at most %d", len(f.Text), maxSearchText), Hint: "search for a part of it"}
+	}
+	if f.Text != "" {
+		s.text = folded([]byte(f.Text))
+	}
+	if f.Where != "" {
+		if s.where, err = facts.ParseSearch(f.Where); err != nil {
+			return nil, &api.Error{Code: api.BadField, Field: "where", Message: "where: " + err.Error(), Hint: `write a condition such as data.order == "4711" && data.amount > 100`}
+		}
+	}
+	return s, nil
+}
+
+// entry returns a record in the given form, or nil if it doesn't match.
+func (s *search) entry(r chain.Record, form exonodev1.EntryForm) (*exonodev1.Entry, error) {
+	if ok, err := s.matches(&r); !ok {
+		return nil, err
+	}
+	return api.RecordToProto(r, form)
+}
+
+// matches reports whether a payload of the entry satisfies the search. A request for approval has two: its own,
+// and that of the event that waits. A redacted payload satisfies nothing.
+func (s *search) matches(r *chain.Record) (bool, error) {
+	if s.text == nil && s.where == nil {
+		return true, nil
+	}
+	for _, encoded := range [...][]byte{r.Envelope, r.Beside} {
+		if len(encoded) == 0 {
+			continue
+		}
+		e, err := chain.DecodeEnvelope(encoded)
+		if err != nil {
+			return false, StoreError(err)
+		}
+		if s.text != nil && !containsText(e.Payload, s.text) {
+			continue
+		}
+		if s.where == nil {
+			return true, nil
+		}
+		h, err := chain.DecodeHeader(r.Header)
+		if err != nil {
+			return false, StoreError(err)
+		}
+		if s.where.Finds(&facts.Header{Workspace: h.Workspace, Source: h.Source, Kind: h.Kind, Subject: h.Subject, Principal: h.Principal}, e.Payload) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// escapes matches a run of JSON's escapes. Some characters take two.
+var escapes = regexp.MustCompile(`(?:\\u[0-9a-fA-F]{4}|\\["\\/bfnrt])+`)
+
+// containsText reports whether a payload contains a folded text, either as it is written or without its escapes.
+// Many encoders write "Müller" as "M\u00fcller".
+func containsText(payload, text []byte) bool {
+	if bytes.Contains(folded(payload), text) {
+		return true
+	}
+	return bytes.IndexByte(payload, '\\') >= 0 && bytes.Contains(folded(escapes.ReplaceAllFunc(payload, unescaped)), text)
+}
+
+func unescaped(run []byte) []byte {
+	var s string
+	if json.Unmarshal(slices.Concat([]byte{'"'}, run, []byte{'"'}), &s) != nil {
+		return run
+	}
+	return []byte(s)
+}
+
+// folded returns a form of text that is the same in every case and Unicode normal form.
+func folded(text []byte) []byte {
+	if !slices.ContainsFunc(text, func(c byte) bool { return c >= utf8.RuneSelf }) {
+		return bytes.ToLower(text)
+	}
+	return norm.NFC.Bytes(cases.Fold().Bytes(text))
+}

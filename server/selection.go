@@ -1,0 +1,29 @@
+package server
+
+import (
+	"maps"
+	"net/url"
+
+	"github.com/exonode/exonode/chain"
+)
+
+// Selection is a filter of /v1/entries, for readers inside the node. It checks no rights, and is safe for
+// concurrent use.
+type Selection struct{ search *search }
+
+// Select returns the selection that query parameters describe. The error is an *api.Error.
+func Select(parameters url.Values) (Selection, error) {
+	q := &query{values: maps.Clone(parameters)}
+	filter := q.filter()
+	if err := q.done(); err != nil {
+		return Selection{}, err
+	}
+	s, err := searchFrom(filter)
+	return Selection{s}, err
+}
+
+// Filter returns the conditions for Reader.Scan.
+func (s Selection) Filter() chain.Filter { return s.search.filter }
+
+// Matches reports whether a result of the scan also satisfies the conditions on payloads.
+func (s Selection) Matches(r *chain.Record) (bool, error) { return s.search.matches(r) }
