@@ -1,0 +1,81 @@
+// Package console drives the web console in Chromium, against clusters of real processes. `make console-test` runs it.
+package console
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/exonode/exonode/chaos/lab"
+)
+
+var binary = flag.String("binary", "../../bin/exonode", "the `program` that the nodes run")
+
+// cluster is a running cluster.
+type cluster struct {
+	*lab.Lab
+	t testing.TB
+}
+
+// start runs a cluster until the test ends. If it has principals, all callers need a token.
+func start(t testing.TB, cfg lab.Config) *cluster {
+	t.Helper()
+	var err error
+	if cfg.Binary, err = filepath.Abs(*binary); err != nil {
+		t.Fatal(err)
+	}
+	cfg.Dir, cfg.Args = t.TempDir(), append(cfg.Args, "--without-token=")
+	l, err := lab.New(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() }) // tests kill nodes
+	if err := l.StartAll(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return &cluster{l, t}
+}
+
+// token returns a principal's token, or "" for "".
+func (c *cluster) token(who string) string {
+	c.t.Helper()
+	if who == "" {
+		return ""
+	}
+	text, err := os.ReadFile(filepath.Join(c.Credentials(), who+".token"))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return strings.TrimSpace(string(text))
+}
+
+// command returns a command of exonode that calls the cluster as a principal.
+func (c *cluster) command(who string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(c.t.Context(), *binary, args...)
+	cmd.Env = append(lab.Environment(), "EXONODE_ADDR="+strings.Join(c.Addrs(), ","), "EXONODE_TOKEN="+c.token(who))
+	return cmd
+}
+
+// run runs a command that must succeed, and returns its standard output.
+func (c *cluster) run(who string, args ...string) string {
+	c.t.Helper()
+	cmd := c.command(who, args...)
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		c.t.Fatalf("exonode %q: %v\n%s%s", args, err, out, &stderr)
+	}
+	return string(out)
+}
+
+// open opens a view, such as "events/12", on the first node. It signs in as `exonode ui` does.
+func (c *cluster) open(who, view string) *page {
+	c.t.Helper()
+	p := newPage(c.t)
+	p.visit(address(c.Addrs()[0], c.token(who), view))
+	return p
+}

@@ -1,0 +1,43 @@
+package console
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/exonode/exonode/api/health"
+	"github.com/exonode/exonode/chaos/lab"
+)
+
+// TestOverview compares the page with `exonode status` while nodes fail.
+func TestOverview(t *testing.T) {
+	c := start(t, lab.Config{Principals: true})
+	p := c.open("operator", "overview")
+	agrees := func(state string) {
+		t.Helper()
+		p.sees(state)
+		var status struct{ Health health.Report }
+		out, _ := c.command("operator", "status", "-o", "json").Output() // the exit status is the state
+		must(t, json.Unmarshal(out, &status))
+		p.sees(status.Health.Summary)
+		for _, problem := range status.Health.Problems {
+			p.until(`document.querySelector(".problems").innerText.toLowerCase().includes(%s.toLowerCase())`, problem.Text)
+		}
+	}
+	agrees("The cluster is healthy. It keeps working if a node fails")
+	p.sees("with 3 of 3 voters", "cosigned by", "revision 1")
+	p.until(`document.querySelectorAll(".map .node").length == 3 && document.querySelectorAll(".map .link.feeds").length == 2`)
+	c.orders(500)
+	p.until(`[...document.querySelectorAll(".chart")].filter((c) => /at most [1-9]/.test(c.ariaLabel)).length == 2`)
+	p.looks("overview")
+
+	must(t, c.Kill("n3"))
+	agrees("it stops if another node fails")
+	p.sees("n3 does not answer", "exonode cluster remove ")
+	p.until(`document.querySelectorAll(".map .node.down").length == 1 && document.querySelectorAll(".map .link.off").length == 2`)
+	p.looks("overview-degraded")
+
+	must(t, c.Kill("n1"))
+	agrees("The cluster is down: 1 of its 3 voters")
+	p.sees("Connected to n2")
+	p.looks("overview-down")
+}

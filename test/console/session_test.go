@@ -1,0 +1,100 @@
+package console
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/exonode/exonode/chaos/lab"
+)
+
+func TestSignIn(t *testing.T) {
+	c := start(t, lab.Config{Principals: true})
+	p := newPage(t)
+	p.visit("http://" + c.Addrs()[0] + "/")
+	p.sees("Paste your token")
+	p.looks("sign-in")
+	p.fill("Token", "secret")
+	p.press(kb.Enter)
+	p.sees("A token begins with exo_")
+	p.fill("Token", c.token("operator")+"x")
+	p.press(kb.Enter)
+	p.sees("unknown or revoked")
+	p.fill("Token", ` "Bearer `+c.token("operator")+`" `)
+	p.press(kb.Enter)
+	p.sees("Connected to n1", "operator")
+
+	brief := regexp.MustCompile(`exo_\w+`).FindString(c.run("operator", "token", "issue", "operator", "--ttl", "15s"))
+	p.show("token=" + brief + "&to=events")
+	p.until(`location.hash == "#events" && sessionStorage.token == %s && localStorage.length == 0`, brief)
+	p.sees("Your token has expired", "Signed out")
+	p.until(`sessionStorage.length == 0`)
+	for _, r := range p.requests() {
+		if referrer, _ := r.Headers["Referer"].(string); strings.Contains(r.URL+referrer, "exo_") {
+			t.Errorf("a token is in the address or referrer of %s", r.URL)
+		}
+	}
+}
+
+// TestNewcomer starts without a token, as the address that `exonode dev` prints does.
+func TestNewcomer(t *testing.T) {
+	c := dev(t, lab.Config{Nodes: 3, Policy: []byte(reviewedPolicy)})
+	o := &office{c, c.open("", "inbox")}
+	p := o.p
+	request := o.ask("submitter", "submit", "--kind", "app.deploy", "--subject", "web", "--data", "{}")
+	p.sees("app.deploy: web")
+	p.click("Sign in")
+	p.click("Cancel")
+	p.sees("app.deploy: web")
+
+	// Typed text survives signing in, and a refused token.
+	p.show("policy/change")
+	p.fill("Policy, in YAML", "environment: prod")
+	p.click("Sign in")
+	p.fill("Token", c.token("legislator"))
+	p.press(kb.Enter)
+	p.sees("Propose")
+	p.until(`document.querySelector("textarea")?.value == "environment: prod"`)
+	p.show("token=" + c.token("bob") + "&to=inbox/" + request)
+	p.sees("Import key")
+	p.fill("Reason", "half typed")
+	p.show("token=" + c.token("bob") + "x&to=inbox/" + request)
+	p.sees("Your token is not valid")
+	p.fill("Token", c.token("bob"))
+	p.press(kb.Enter)
+	p.until(`!document.querySelector(".sign-in") && document.querySelector("[name=reason]")?.value == "half typed"`)
+	o.importKey(o.keyFile("bob"))
+	p.click("Approve")
+	p.sees("You approved the request")
+}
+
+func TestLostNodes(t *testing.T) {
+	c := start(t, lab.Config{Principals: true})
+	p := c.open("operator", "policy")
+	p.sees("Connected to n1", "policy took effect")
+	p.show("overview")
+	p.sees("Events per second")
+	must(t, c.Kill("n1"))
+	p.until(`/Connected to n[23]/.test(document.body.innerText)`)
+
+	must(t, c.Kill("n2"))
+	must(t, c.Pause("n3"))
+	p.sees("No node answers", "This page shows the cluster as of", "Disconnected")
+	p.looks("disconnected")
+
+	must(t, c.Resume("n3"))
+	p.sees("Connected to n3")
+
+	// Reading needs no quorum.
+	p.show("policy")
+	p.sees("policy took effect")
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
