@@ -1,0 +1,111 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/internal/wait"
+)
+
+// patience limits the time for an election and for an answer.
+const patience = time.Minute
+
+// processes are the servers of one cluster.
+type processes struct {
+	ports lab.Ports
+	cmds  []*exec.Cmd
+	logs  []string
+}
+
+// addrs returns n unused addresses on loopback.
+func (p *processes) addrs(n int) (addrs []string, err error) {
+	addrs = make([]string, n)
+	for i := range addrs {
+		if addrs[i], err = p.ports.Addr(); err != nil {
+			return nil, err
+		}
+	}
+	return addrs, nil
+}
+
+// run starts a server in dir. The server gets no settings from this process's environment, except
+// those for Go's runtime, which Exonode's nodes get as well.
+func (p *processes) run(dir, binary string, args ...string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	log, err := os.Create(filepath.Join(dir, "log"))
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd := exec.Command(binary, args...)
+	cmd.Stdout, cmd.Stderr, cmd.Env = log, log, []string{}
+	for _, v := range os.Environ() {
+		if strings.HasPrefix(v, "GO") {
+			cmd.Env = append(cmd.Env, v)
+		}
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	p.cmds, p.logs = append(p.cmds, cmd), append(p.logs, log.Name())
+	return nil
+}
+
+// await calls try until it succeeds. If it never does, the error includes the end of each server's log.
+func (p *processes) await(ctx context.Context, try func(context.Context) error) error {
+	limited, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for {
+		attempt, cancel := context.WithTimeout(limited, 3*time.Second)
+		err := try(attempt)
+		cancel()
+		if err == nil {
+			return nil
+		}
+		if wait.For(limited, 100*time.Millisecond) {
+			continue
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		for _, path := range p.logs {
+			log, _ := os.ReadFile(path) // it only adds to the error
+			err = fmt.Errorf("%w\n%s: ...%s", err, path, log[max(0, len(log)-500):])
+		}
+		return err
+	}
+}
+
+// PIDs implements bench.Peer.
+func (p *processes) PIDs() (pids []int) {
+	for _, cmd := range p.cmds {
+		pids = append(pids, cmd.Process.Pid)
+	}
+	return pids
+}
+
+// Close implements bench.Peer. It kills the servers, since their data is about to be removed.
+func (p *processes) Close() (err error) {
+	for _, cmd := range p.cmds {
+		err = errors.Join(err, cmd.Process.Kill())
+		_ = cmd.Wait() // it reports the kill
+	}
+	return errors.Join(err, p.ports.Close())
+}
+
+// sameCount returns an error unless a cluster holds exactly the acknowledged events.
+func sameCount(stored, acknowledged uint64) error {
+	if stored != acknowledged {
+		return fmt.Errorf("%d events were acknowledged, but %d are stored", acknowledged, stored)
+	}
+	return nil
+}
