@@ -60,9 +60,7 @@ func TestFirstStart(t *testing.T) {
 			h.must(err)
 			said := filepath.Join(h.dir(), "said")
 			m := newMachine(d, said, h.heard)
-			calls, err := parse(h.child(said, 0, false))
-			h.must(err)
-			for _, c := range calls {
+			for _, c := range h.child(said, 0) {
 				h.must(m.play(c))
 				if len(m.files) == 0 || c.name == "close" {
 					continue
@@ -132,8 +130,8 @@ func newHistory(t *testing.T, backend raftstore.Backend, seed uint64) *history {
 	return h
 }
 
-// generation runs a child that is killed somewhere, and one after it, and looks at power
-// cuts all along. From one of them the next generation starts.
+// generation runs a child that is killed and then another, and checks power cuts during both. The next
+// generation starts from one of those cuts.
 func (h *history) generation(forget func(string) bool) {
 	h.t.Helper()
 	d, err := loadDisk(h.base)
@@ -142,27 +140,30 @@ func (h *history) generation(forget func(string) bool) {
 	m := newMachine(d, said, h.heard)
 	m.forget = forget
 
-	h.play(m, h.child(said, 20+h.r.IntN(40), true), -1)
-	// The kernel still has what was written.
-	after := h.dir()
-	h.must(os.CopyFS(after, os.DirFS(h.base)))
+	// The kill is the end of a record that is cut short. After a real one, strace can't tell whether the
+	// calls of other threads took effect, and the files could differ from the record.
+	calls := h.child(said, 60)
+	h.play(m, calls[:1+h.r.IntN(len(calls))], -1)
+	// The kernel still has everything that was written.
+	after, everything := h.dir(), luck{r: h.r, names: "all", data: "all"}
+	h.must(os.RemoveAll(h.base))
+	h.must(d.write(h.base, everything))
+	h.must(d.write(after, everything))
 	if h.found, err = h.look(after); err != nil {
 		h.t.Fatalf("seed %d, after a kill: %v", h.seed, err)
 	}
 	m.files, m.syncs = map[string]*open{}, map[int]syncing{} // another process
-	left, found := h.play(m, h.child(said, 40, false), h.r.IntN(*cuts))
+	left, found := h.play(m, h.child(said, 40), h.r.IntN(*cuts))
 	if forget == nil && left == "" {
 		h.t.Fatalf("seed %d: nothing to go on with", h.seed)
 	}
 	h.base, h.acked, h.under, h.found = left, found, found, found
 }
 
-// play plays a record and looks at power cuts. It returns what that of the given number
-// left, and what that holds.
-func (h *history) play(m *machine, record string, chosen int) (left string, found *picture) {
+// play plays a record and checks power cuts. It returns the directory that the chosen cut left, and its
+// contents.
+func (h *history) play(m *machine, calls []call, chosen int) (left string, found *picture) {
 	h.t.Helper()
-	calls, err := parse(record)
-	h.must(err)
 	at := make([]int, len(calls))
 	for range *cuts {
 		at[h.r.IntN(len(calls))]++
@@ -279,8 +280,8 @@ func (h *history) heard(line string) error {
 	return err
 }
 
-// child runs one, and returns strace's record.
-func (h *history) child(said string, orders int, kill bool) string {
+// child runs a child to its end, and returns the calls that strace recorded.
+func (h *history) child(said string, orders int) []call {
 	h.t.Helper()
 	h.runs++
 	text, err := json.Marshal(task{
@@ -291,17 +292,12 @@ func (h *history) child(said string, orders int, kill bool) string {
 	self, err := os.Executable()
 	h.must(err)
 	record := filepath.Join(h.dir(), "strace")
-	args := []string{"-f", "--seccomp-bpf", "-xx", "-s", "4000000", "-o", record, "-e", "trace=" + traced}
-	if kill {
-		// On its way into a call, which is not done.
-		what := []string{"pwrite64", "fdatasync", "fsync", "unlinkat"}[h.r.IntN(4)]
-		args = append(args, "-e", fmt.Sprintf("inject=%s:signal=SIGKILL:when=%d", what, 1+h.r.IntN(40)))
-	}
-	cmd := exec.Command("strace", append(args, self)...)
+	cmd := exec.Command("strace", "-f", "--seccomp-bpf", "-xx", "-s", "4000000", "-o", record, "-e", "trace="+traced, self)
 	cmd.Env = append(os.Environ(), childEnv+"="+string(text))
-	out, err := cmd.CombinedOutput()
-	if err != nil && (!kill || cmd.ProcessState.Exited()) {
+	if out, err := cmd.CombinedOutput(); err != nil {
 		h.t.Fatalf("seed %d, child: %v\n%s", h.seed, err, out)
 	}
-	return record
+	calls, err := parse(record)
+	h.must(err)
+	return calls
 }

@@ -2,8 +2,10 @@ package crash_test
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/hex"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,10 +16,10 @@ import (
 	"testing"
 )
 
-// traced are the calls that change files, and those that tell which file a descriptor
-// is. What is listed and not understood fails the test where it is seen on a file.
+// traced lists the calls that change files or tell which file a descriptor is, and the process's exit.
+// A listed call on a file fails the test if the machine doesn't understand it.
 const traced = "openat,close,write,pwrite64,writev,pwritev,pwritev2,ftruncate,truncate,fallocate,fsync,fdatasync,msync,sync_file_range,copy_file_range," +
-	"rename,renameat,renameat2,unlink,unlinkat,mkdir,mkdirat,rmdir,link,linkat,symlinkat,dup,dup3"
+	"rename,renameat,renameat2,unlink,unlinkat,mkdir,mkdirat,rmdir,link,linkat,symlinkat,dup,dup3,exit_group"
 
 // needStrace skips the test where calls can't be traced. Whoever gives -must wants it to
 // run: it fails then.
@@ -55,7 +57,8 @@ var (
 	restOf    = regexp.MustCompile(`^(.*)\) += (-?\d+)`)
 )
 
-// parse reads strace's record.
+// parse reads strace's record up to the child's exit. The exit kills the other threads, and strace
+// reports their last calls with wrong results or none.
 func parse(path string) (calls []call, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -71,8 +74,11 @@ func parse(path string) (calls []call, err error) {
 			return nil, fmt.Errorf("strace's line %d: %.100q", id, in.Text())
 		}
 		thread, text := m[1], m[2]
-		if strings.HasPrefix(text, "+++") || strings.HasPrefix(text, "---") || strings.HasPrefix(text, "???") || strings.HasPrefix(text, "<... ???") {
-			continue // ends and signals; a call that a kill came before
+		if strings.HasPrefix(text, "exit_group(") {
+			return calls, nil
+		}
+		if strings.HasPrefix(text, "+++") || strings.HasPrefix(text, "---") {
+			continue // the end of a thread, or a signal
 		}
 		if begun, ok := strings.CutSuffix(text, " <unfinished ...>"); ok {
 			name, args, _ := strings.Cut(begun, "(")
@@ -85,7 +91,7 @@ func parse(path string) (calls []call, err error) {
 			c, rest := open[thread], restOf.FindStringSubmatch(m[2])
 			if c.name != m[1] || rest == nil {
 				if strings.Contains(m[2], "= ?") {
-					continue // the process ended
+					continue // a signal interrupted the call
 				}
 				return nil, fmt.Errorf("strace's line %d: %.100q", id, text)
 			}
@@ -106,7 +112,7 @@ func parse(path string) (calls []call, err error) {
 		c.result, _ = strconv.ParseInt(m[3], 10, 64)
 		calls = append(calls, c)
 	}
-	return calls, in.Err()
+	return nil, cmp.Or(in.Err(), io.ErrUnexpectedEOF)
 }
 
 // splitArgs cuts arguments at commas; with -xx no string has one.
