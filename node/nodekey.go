@@ -19,6 +19,8 @@ const (
 	methodNodeKey = "node-key"
 	// askKeysEvery is the interval between those calls.
 	askKeysEvery = 50 * time.Millisecond
+	// reconnectTime is how long a member may be unreachable before it counts as down.
+	reconnectTime = 2 * time.Second
 )
 
 // ErrRetiredKey means that the data directory is a copy from before a rotation of the node's keys.
@@ -57,7 +59,7 @@ func (m *maintenance) RotateNodeKey(ctx context.Context, caller server.Caller, n
 	if _, err := m.pipeline.ReadIndex(ctx); err != nil {
 		return notRotated("no leader responded")
 	}
-	p, err := m.nodeKey(ctx, nodeID, 0)
+	p, err := m.keysOf(ctx, nodeID)
 	if err != nil {
 		return notRotated(err.Error())
 	}
@@ -82,6 +84,18 @@ func (m *maintenance) RotateNodeKey(ctx context.Context, caller server.Caller, n
 		p = next
 	}
 	return nil
+}
+
+// keysOf asks a member for its progress. It retries briefly, since a rotation of this node's own keys may have just
+// closed the connection.
+func (m *maintenance) keysOf(ctx context.Context, nodeID string) (keyProgress, error) {
+	for until := time.Now().Add(reconnectTime); ; {
+		p, err := m.nodeKey(ctx, nodeID, 0)
+		lost := errors.Is(err, transport.ErrUnreachable) || errors.Is(err, transport.ErrInterrupted)
+		if !lost || time.Now().After(until) || !wait.For(ctx, askKeysEvery) {
+			return p, err
+		}
+	}
 }
 
 func notRotated(why string) error {
