@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Lock takes a lock file, which it makes, and which the kernel frees should the process
-// die. It returns how to free it. The error wraps ErrLocked where somebody has it.
+// Lock creates and locks a file, and returns the function that unlocks it. The kernel unlocks it if the
+// process dies. The error wraps ErrLocked if the file is already locked.
 func Lock(path string) (func() error, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -23,5 +23,6 @@ func Lock(path string) (func() error, error) {
 		}
 		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
 	}
-	return f.Close, nil
+	// Closing isn't enough: a child process that is starting has a copy of the descriptor.
+	return func() error { return errors.Join(unix.Flock(int(f.Fd()), unix.LOCK_UN), f.Close()) }, nil
 }
