@@ -26,6 +26,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/wait"
 )
 
 func main() {
@@ -312,17 +313,24 @@ func (d *demo) submitShare(ctx context.Context, i int, h *halfTime, acked func()
 	return err
 }
 
+// killLeader kills the leader, and returns its name. It waits for an election that is under way.
 func (d *demo) killLeader(ctx context.Context) (string, error) {
-	members, err := d.admin.Members(ctx)
-	if err != nil {
-		return "", fmt.Errorf("find the leader: %w", err)
-	}
-	for _, m := range members {
-		if m.Leader {
-			return m.Name, d.lab.Kill(m.Name)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for {
+		members, err := d.admin.Members(ctx)
+		if err != nil {
+			return "", fmt.Errorf("find the leader: %w", err)
+		}
+		for _, m := range members {
+			if m.Leader {
+				return m.Name, d.lab.Kill(m.Name)
+			}
+		}
+		if !wait.For(ctx, 50*time.Millisecond) {
+			return "", errors.New("the cluster has no leader")
 		}
 	}
-	return "", errors.New("the cluster has no leader")
 }
 
 // check verifies the chain of every node, and checks that it contains each commit once.
@@ -389,11 +397,11 @@ func (d *demo) checkPython(ctx context.Context, binary string) (err error) {
 	node := d.lab.Nodes()[0].API
 	middle := len(d.commits) / 2
 	for _, args := range [][]string{
-		{"trust", "export", "--file", file("policy.txt")},
 		{"receipt", fmt.Sprint(middle), "--envelope", "--file", file("entry.tlog-proof")},
 		{"checkpoint"},
 		{"export", "--format", "jsonl", "--out", file("chain.jsonl"), "--node", node},
 		{"export", "--format", "binary", "--out", file("chain.bin"), "--node", node},
+		{"trust", "export", "--file", file("policy.txt")}, // last, so that it has the keys of all cosigners
 	} {
 		out, err := exonode(args...)
 		if err != nil {
