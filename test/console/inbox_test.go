@@ -281,8 +281,8 @@ func (o *office) vetoAmendment() {
 
 func (o *office) closeReview() {
 	p := o.p
+	p.click("Inbox") // before the review adds a count to the link
 	o.run("responder", "submit", "--kind", "app.deploy", "--source", "pager", "--subject", "payments 4.1", "--data", `{"version":"4.1"}`, "--emergency", "Checkout is down "+planted)
-	p.click("Inbox")
 	p.sees("responder skipped approval", "Checkout is down", `"version": "4.1"`)
 	o.staysText()
 	p.fill("Verdict", "justified")

@@ -151,6 +151,7 @@ func TestLab(t *testing.T) {
 	p.whole()
 
 	p.click("Stop writing")
+	p.sees("Start writing")
 	p.until(`/\b0 acknowledged writes lost\s+[1-9][\d,]+ found in the chain, 0 still/.test(document.body.innerText)`)
 	if notice := p.text(".notice"); notice != "" {
 		t.Errorf("the page reports: %s", notice)

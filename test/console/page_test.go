@@ -172,18 +172,39 @@ func (p *page) sees(texts ...string) {
 	}
 }
 
-// click waits for a visible, enabled control with a text or label, and clicks it with the mouse.
+// click waits for a visible, enabled control with a text or label, and clicks it with the mouse. The page polls,
+// so the control may move just then. Such a click is cancelled and repeated.
 func (p *page) click(label string) {
 	p.t.Helper()
-	p.until(`window.target = [...document.querySelectorAll("button, a, summary, [role=button]")].find((e) =>
-		e.checkVisibility() && !e.matches(":disabled") && [e.textContent.trim(), e.ariaLabel].includes(%s))`, label)
-	var at struct{ X, Y float64 }
-	p.eval(&at, `(() => {
-		target.scrollIntoView({block: "nearest", inline: "nearest"});
-		const box = target.getBoundingClientRect();
-		return {x: box.x + box.width / 2, y: box.y + box.height / 2};
-	})()`)
-	p.do(chromedp.MouseClickXY(at.X, at.Y))
+	for {
+		p.until(`window.target = [...document.querySelectorAll("button, a, summary, [role=button]")].find((e) =>
+			e.checkVisibility() && !e.matches(":disabled") && [e.textContent.trim(), e.ariaLabel].includes(%s))`, label)
+		var at struct{ X, Y float64 }
+		p.eval(&at, `(() => {
+			target.scrollIntoView({block: "nearest", inline: "nearest"});
+			const box = target.getBoundingClientRect();
+			let hit = false;
+			const guard = (event) => {
+				if (!(hit ||= target.contains(event.target))) event.preventDefault(), event.stopPropagation();
+			};
+			addEventListener("click", guard, true);
+			window.clicked = () => {
+				removeEventListener("click", guard, true);
+				const {x, y, width} = target.getBoundingClientRect();
+				return hit ? "hit" : box.width && x === box.x && y === box.y && width === box.width ? "covered" : "moved";
+			};
+			return {x: box.x + box.width / 2, y: box.y + box.height / 2};
+		})()`)
+		p.do(chromedp.MouseClickXY(at.X, at.Y))
+		outcome := "hit" // the evaluation fails if the click loads a page
+		_ = chromedp.Run(p.ctx, chromedp.Evaluate(`clicked()`, &outcome))
+		switch outcome {
+		case "hit":
+			return
+		case "covered":
+			p.t.Fatalf("%q can't be clicked. The page says:\n%s", label, p.text("body"))
+		}
+	}
 }
 
 // fill waits for a visible field whose label starts with a text, focuses it, and replaces its value.
