@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/server"
 )
 
@@ -36,7 +37,10 @@ func TestOperationsAtFollower(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	nodes := startCluster(t, gates.Development, 2, nil)
+	nodes := startCluster(t, gates.Development, 2, func(c *node.Config) {
+		// These operations aren't retried, so a busy machine must not cause an election.
+		c.Timing.Heartbeat, c.Timing.Election, c.Timing.Lease = 2*time.Second, 2*time.Second, 2*time.Second
+	})
 	for _, n := range nodes { // at least one follows
 		if _, err := n.FinalCheckpoint(ctx, 1, false); err != nil {
 			t.Fatal(err)

@@ -160,6 +160,9 @@ func (c *cluster) faulty(name string, plan faults.Plan) {
 	req, err := http.NewRequestWithContext(c.ctx, http.MethodPut, "http://"+node.Chaos+"/plan", bytes.NewReader(b))
 	must(c.t, err)
 	resp, err := http.DefaultClient.Do(req)
+	if err != nil && plan.Disk.Error != "" {
+		return // the fault may have ended the node before it answered
+	}
 	must(c.t, err)
 	resp.Body.Close()
 	if resp.StatusCode != http.StatusNoContent {

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -66,20 +65,26 @@ type recipes struct {
 	repeats int
 }
 
+// freePort reserves a port, and the next few, until the test ends.
+func freePort(t *testing.T) string {
+	ports := new(lab.Ports)
+	t.Cleanup(func() { ports.Close() })
+	addr, err := ports.Addr()
+	must(t, err)
+	return strings.TrimPrefix(addr, "127.0.0.1:")
+}
+
 // prepare writes the blocks that name a file after their language, and runs those marked "prepare".
 func prepare(t *testing.T, title string) *recipes {
 	r := &recipes{t: t, dir: t.TempDir(), env: lab.Environment(), seen: make(map[string]bool)}
 	hook := httptest.NewServer(r)
 	t.Cleanup(hook.Close)
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	r.syslog = free.Addr().String()
-	must(t, free.Close())
+	port := freePort(t)
+	r.syslog = "127.0.0.1:" + port
 	page, err := os.ReadFile("../../docs/INTEGRATIONS.md")
 	must(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## "+title+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	port := strings.TrimPrefix(r.syslog, "127.0.0.1:")
 	section = strings.NewReplacer("http://127.0.0.1:8080", hook.URL, "6514", port, "10514", port).Replace(section)
 	for i, block := range strings.Split(section, "\n```") {
 		head, text, _ := strings.Cut(block, "\n")

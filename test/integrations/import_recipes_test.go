@@ -216,15 +216,13 @@ func TestHookRecipes(t *testing.T) {
 // their signed IDs.
 func TestDevHooks(t *testing.T) {
 	t.Parallel()
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	address := free.Addr().(*net.TCPAddr)
-	must(t, free.Close())
-	r := &recipes{t: t, dir: t.TempDir(), starts: []string{fmt.Sprint("exonode dev --nodes 1 --hooks hooks.yaml --port ", address.Port)}}
+	port := freePort(t)
+	address := "127.0.0.1:" + port
+	r := &recipes{t: t, dir: t.TempDir(), starts: []string{"exonode dev --nodes 1 --hooks hooks.yaml --port " + port}}
 	const key, body = "the key of the test's door", `{"door":"open"}`
 	r.write("hooks.yaml", "plain: {kind: door.plain}\nsigned: {kind: door.signed, signature: webhook-signature, secret-file: secret}\n")
 	r.write("secret", "whsec_"+base64.StdEncoding.EncodeToString([]byte(key)))
-	r.use(kills.Build(t), address.String())
+	r.use(kills.Build(t), address)
 	r.start("dev", "exonode dev")
 	await(t, "the cluster", func() bool { return strings.Contains(r.read("dev.log"), "Ctrl-C") })
 	curl := fmt.Sprintf("curl -sS --fail-with-body --noproxy '*' http://%s/v1/hooks/", address)

@@ -89,7 +89,7 @@ func (r repeating) Export(ctx context.Context, records []sdklog.Record) error {
 
 // TestSenders runs the sections on patterns, OpenTelemetry and CloudEvents against one cluster.
 func TestSenders(t *testing.T) {
-	r, binary := &recipes{t: t, dir: t.TempDir(), starts: []string{"exonode dev --port 27482"}}, kills.Build(t)
+	r, binary := &recipes{t: t, dir: t.TempDir(), starts: []string{"exonode dev --port " + freePort(t)}}, kills.Build(t)
 	r.use(binary)
 	r.start("dev", "exonode dev")
 	await(t, "the cluster", func() bool { return strings.Contains(r.read("dev.log"), "Ctrl-C") })
