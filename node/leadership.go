@@ -97,13 +97,13 @@ func (l *leadership) follow(r *instance) {
 // working leader.
 func (l *leadership) startLeading(ctx context.Context, r *instance, term uint64) (stop func()) {
 	end := spawn(ctx, func(ctx context.Context) {
-		for {
+		for turn := mathrand.IntN(1 << 20); ; turn++ {
 			err := l.lead(ctx, r, term)
 			if ctx.Err() != nil {
 				return
 			}
 			l.log.Warn("stopped leading", "term", term, "error", err)
-			l.yield(r, err)
+			l.yield(r, err, turn)
 			if !r.leads() || r.CurrentTerm() != term || !wait.For(ctx, observeEvery) {
 				return
 			}
@@ -210,16 +210,16 @@ func (l *leadership) beginChain(ctx context.Context, r *instance) error {
 }
 
 // yield transfers leadership to a voter with a better clock, if why says that this node's clock
-// is wrong. Until another node leads, callers learn why nothing is committed.
-func (l *leadership) yield(r *instance, why error) {
+// is wrong. Until another node leads, callers learn why nothing is committed. Each turn tries the
+// next voter, since one that is catching up can't take over.
+func (l *leadership) yield(r *instance, why error, turn int) {
 	if !errors.As(why, new(*clocks.DisagreeError)) {
 		return
 	}
 	l.pipeline.SetRole(pipeline.Role{Unfit: why.Error()})
 	var to raft.Server
-	// Any of them will do. If one can't take over, the next attempt may choose another.
 	if better := l.clocks.Better(); len(better) > 0 {
-		to, _ = l.members.server(better[mathrand.IntN(len(better))])
+		to, _ = l.members.server(better[turn%len(better)])
 	}
 	if err := r.transfer(to); err != nil {
 		l.log.Warn("failed to transfer leadership; will retry", "error", err)
