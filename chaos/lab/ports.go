@@ -7,9 +7,11 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"sync"
+	"syscall"
 )
 
 // These ports are below the range that systems use for outgoing connections (from 32768 on Linux,
@@ -84,6 +86,11 @@ func (p *Ports) takeBlock() error {
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
 func unused(addr string) bool {
+	if runtime.GOOS == "linux" { // elsewhere, package net may take this lock itself
+		// A child process that starts now would hold these sockets until it executes its program.
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
+	}
 	tcp, err := net.Listen("tcp", addr)
 	if err != nil {
 		return false
