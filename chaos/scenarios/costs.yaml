@@ -3,27 +3,28 @@ about: |
   Every kind of fault once, alone, and of the leader where it can be, with the least that
   is written under each: a fault under which nothing is written fails.
 nodes: 5
-length: 107s
+length: 118s
 args: ["--snapshot-logs", "500", "--write-timeout", "3s"]
 # As much as shows what a fault costs: CI has other work for its cores.
 workload: {pause: 10ms}
 steps:
+# The new node votes after ten stable seconds.
 - {at: 1s, do: replace follower}
-- {at: 7s, do: slow all 30ms 20ms, for: 3s}
-- {at: 12s, do: drop any 10%, for: 3s}
-- {at: 17s, do: reorder all 30%, for: 3s}
-- {at: 22s, do: throttle leader 200000, for: 3s}
-- {at: 27s, do: partition minority majority, for: 8s}
-- {at: 37s, do: isolate leader, for: 8s}
-- {at: 47s, do: oneway leader all, for: 8s}
-- {at: 57s, do: kill leader, for: 8s}
-- {at: 67s, do: pause leader, for: 8s}
-- {at: 77s, do: crash leader after-append, for: 8s}
-- {at: 87s, do: transfer follower}
-- {at: 91s, do: disk leader hang, for: 8s}
+- {at: 18s, do: slow all 30ms 20ms, for: 3s}
+- {at: 23s, do: drop any 10%, for: 3s}
+- {at: 28s, do: reorder all 30%, for: 3s}
+- {at: 33s, do: throttle leader 200000, for: 3s}
+- {at: 38s, do: partition minority majority, for: 8s}
+- {at: 48s, do: isolate leader, for: 8s}
+- {at: 58s, do: oneway leader all, for: 8s}
+- {at: 68s, do: kill leader, for: 8s}
+- {at: 78s, do: pause leader, for: 8s}
+- {at: 88s, do: crash leader after-append, for: 8s}
+- {at: 98s, do: transfer follower}
+- {at: 102s, do: disk leader hang, for: 8s}
 # Last: until all clocks have come to where the leader's was, no checkpoint is final, and no
 # voter goes that signed the one before.
-- {at: 101s, do: clock leader 1h, for: 3s}
+- {at: 112s, do: clock leader 1h, for: 3s}
 limits:
   overall: {rate: 50, silence: 12s}
   # No silence may be longer than its fault: where nothing is written until that is mended,
