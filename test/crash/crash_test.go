@@ -26,8 +26,8 @@ var (
 // generations is how often the power is cut and what it left is worked on.
 const generations = 3
 
-// TestPowerCut works on real stores, kills the process that does, lets another go on,
-// cuts the power, and begins again on what is left.
+// TestPowerCut runs a process on real stores, simulates its kill, and lets another continue. It then cuts
+// the power, and starts again from what is left.
 func TestPowerCut(t *testing.T) {
 	needStrace(t)
 	from, to := uint64(1), *seeds
