@@ -23,13 +23,13 @@ func TestChaosUp(t *testing.T) {
 	defer cancel()
 	// up returns once a lab is starting. end waits for the command, and returns the rest of its
 	// output.
-	up := func() (cmd *exec.Cmd, end func() (string, error)) {
-		cmd = exec.CommandContext(ctx, exonode, "chaos", "up", "-n", "1", "--dir", dir)
+	up := func(nodes string) (cmd *exec.Cmd, end func() (string, error)) {
+		cmd = exec.CommandContext(ctx, exonode, "chaos", "up", "-n", nodes, "--dir", dir)
 		pipe, err := cmd.StderrPipe()
 		must(t, err)
 		must(t, cmd.Start())
 		says := bufio.NewReader(pipe)
-		if line, err := says.ReadString('\n'); !strings.HasPrefix(line, "starting 1 node ") {
+		if line, err := says.ReadString('\n'); !strings.HasPrefix(line, "starting "+nodes+" node") {
 			t.Fatalf("%q, %v", line, err)
 		}
 		return cmd, func() (string, error) {
@@ -37,7 +37,7 @@ func TestChaosUp(t *testing.T) {
 			return string(rest), cmd.Wait()
 		}
 	}
-	_, end := up()
+	_, end := up("1")
 	t.Cleanup(func() { _ = exec.Command(exonode, "chaos", "down", "--dir", dir).Run() }) // in case the test fails half way
 	second, err := exec.CommandContext(ctx, exonode, "chaos", "up", "-n", "1", "--dir", dir).CombinedOutput()
 	if err == nil || !strings.Contains(string(second), "(data_in_use)") {
@@ -72,7 +72,7 @@ func TestChaosUp(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	// The directory is free again at once, even after an interrupt.
-	cmd, end := up()
+	cmd, end := up("5") // one node could be ready before the signal arrives
 	must(t, cmd.Process.Signal(os.Interrupt))
 	if text, err := end(); err == nil || !strings.Contains(text, "(interrupted)") {
 		t.Errorf("interrupted: %v\n%s", err, text)
