@@ -1,11 +1,13 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -63,6 +65,7 @@ type raftHost struct {
 	id      raft.ServerID
 	fsm     *raftFSM
 	stores  *raftstore.Stores
+	log     *raftstore.Overlap // the log of stores, as raft sees it; set by start
 	// attach starts a session of the transport.
 	attach func() (raftSession, error)
 	logger *slog.Logger
@@ -121,6 +124,12 @@ func (h *raftHost) config() *raft.Config {
 func (h *raftHost) start() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	log := h.stores.Log
+	if h.metrics != nil {
+		log = timedLog{log, h.metrics.syncs}
+	}
+	h.log = raftstore.NewOverlap(log, h.replicates)
+	h.fsm.synced = h.log.Await
 	return h.startLocked()
 }
 
@@ -129,11 +138,7 @@ func (h *raftHost) startLocked() error {
 	if err != nil {
 		return fmt.Errorf("attach raft to the transport: %w", err)
 	}
-	log := h.stores.Log
-	if h.metrics != nil {
-		log = timedLog{log, h.metrics.syncs}
-	}
-	r, err := raft.NewRaft(h.config(), h.fsm, rootedLog{log, h.stores.Manifests}, h.stores.Vote, snapshots{h.stores.Manifests, &h.unreadable}, session)
+	r, err := raft.NewRaft(h.config(), h.fsm, rootedLog{h.log, h.stores.Manifests}, h.stores.Vote, snapshots{h.stores.Manifests, &h.unreadable}, syncedCommits{session, h.log})
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), session.Close())
 	}
@@ -150,6 +155,13 @@ func (h *raftHost) startLocked() error {
 	return i.electIfAlone()
 }
 
+// replicates reports whether this node leads other servers. A single one has nothing to do during
+// its sync.
+func (h *raftHost) replicates() bool {
+	r := h.get()
+	return r.leads() && len(r.GetConfiguration().Configuration().Servers) > 1
+}
+
 // get returns the current instance, or nil before start.
 func (h *raftHost) get() *instance { return h.current.Load() }
 
@@ -162,7 +174,7 @@ func (h *raftHost) restart() error {
 	if h.stopped {
 		return nil
 	}
-	if err := h.get().shutdown(); err != nil {
+	if err := cmp.Or(h.get().shutdown(), h.log.Flush()); err != nil {
 		return fmt.Errorf("stop raft to restart it: %w", err)
 	}
 	if _, err := h.stores.Mend(); err != nil {
@@ -177,6 +189,7 @@ func (h *raftHost) stop() error {
 	defer h.mu.Unlock()
 	h.stopped = true
 	if r := h.get(); r != nil {
+		defer h.log.Flush() //nolint:errcheck // the log's guard reports a failure
 		return r.shutdown()
 	}
 	return nil
@@ -214,6 +227,8 @@ type raftFSM struct {
 	*fsm.FSM
 	// holds is raftHost.holds.
 	holds func(index, term uint64) bool
+	// synced is raftstore.Overlap.Await.
+	synced func(index uint64) error
 	// unguarded lets raft install entries that are already here. Only tests set it.
 	unguarded bool
 	// restored is called after a manifest was installed, with its raft index. Raft's main
@@ -253,6 +268,9 @@ func (f *raftFSM) watch(what string) (done func()) {
 
 // ApplyBatch implements raft.BatchingFSM.
 func (f *raftFSM) ApplyBatch(logs []*raft.Log) []any {
+	if err := f.synced(logs[len(logs)-1].Index); err != nil { // the log's guard has reported it
+		return slices.Repeat([]any{&fsm.Halted{Err: err}}, len(logs))
+	}
 	n := uint64(0)
 	for _, l := range logs {
 		n += uint64(len(l.Data))
@@ -304,6 +322,9 @@ func manifestReader(rc io.ReadCloser) (*raftstore.Reader, error) {
 
 // Snapshot implements raft.FSM.
 func (f *raftFSM) Snapshot() (raft.FSMSnapshot, error) {
+	if err := f.synced(0); err != nil {
+		return nil, err // raft's index for the snapshot would include the commands that ApplyBatch refused
+	}
 	defer f.watch("taking a snapshot")()
 	f.faults.Reach(faults.BeforeSnapshot)
 	s, err := f.FSM.Snapshot()
@@ -371,7 +392,7 @@ func (h *raftHost) awaitApplied(ctx context.Context) {
 func (h *raftHost) appliedTo(r *instance, last uint64) bool {
 	for i := last; i > h.fsm.View().Meta().Applied; i-- {
 		var l raft.Log
-		if err := h.stores.Log.GetLog(i, &l); err != nil {
+		if err := h.log.GetLog(i, &l); err != nil {
 			// The entry is in a snapshot, or was truncated just now.
 			return errors.Is(err, raft.ErrLogNotFound) && i <= r.AppliedIndex()
 		}

@@ -11,7 +11,8 @@
 //     otherwise go on winning elections.
 //   - Manifests keeps a received snapshot out of List until the state machine
 //     has made it its own.
-//   - Stores.Rewrite has entries that were deleted go from the log's files.
+//   - Overlap lets a leader replicate commands while it syncs them.
+//   - Stores.Rewrite removes deleted entries from the log's files.
 //
 // The node package opens it at boot and closes it after raft has stopped.
 // Nothing else uses it.
