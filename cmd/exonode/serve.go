@@ -94,6 +94,7 @@ each other by --seeds or --mdns. See docs/OPERATIONS.md.`,
 				return err
 			}
 			logStart(cfg)
+			relaxTimers()
 			for _, w := range openSecrets(cmd) {
 				logger.Warn(w)
 			}
