@@ -66,9 +66,11 @@ func (o Options) pebble(readOnly bool, fatal func(error), opening *atomic.Bool) 
 		FormatMajorVersion:          pebble.FormatTableFormatV6,
 		MemTableSize:                uint64(o.MemTableBytes),
 		MemTableStopWritesThreshold: maxMemTables,
-		L0CompactionThreshold:       8,
-		L0StopWritesThreshold:       24,
-		LBaseMaxBytes:               64 << 20,
+		// Each compaction rewrites most of the ID index, whose keys are random. Few lookups get past
+		// the filter in memory, so more files in level 0 cost little.
+		L0CompactionThreshold: 16,
+		L0StopWritesThreshold: 32,
+		LBaseMaxBytes:         64 << 20,
 		// Nodes share two cores with raft and their peers. Run one compaction at a time, and a
 		// second one only if compactions fall behind.
 		CompactionConcurrencyRange: func() (int, int) { return 1, 2 },
