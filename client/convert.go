@@ -10,23 +10,17 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/framed"
 )
 
-// read fills in the Ack from a node's response.
-func (a *Ack) read(m *exonodev1.Ack) error {
-	a.Sequence = m.GetSequence()
-	a.Time = m.GetTimeUnixNano()
-	a.Duplicate = m.GetDuplicate()
-	if v := m.GetVerdict(); v != nil {
-		var err error
-		if a.Verdict, err = api.VerdictFromProto(v); err != nil {
-			return err
-		}
+// fromAck converts an acknowledgement. Even with an error, the result has the event's own error.
+func fromAck(m *exonodev1.Ack) (a framed.Ack, err error) {
+	a = framed.Ack{Sequence: m.GetSequence(), Time: m.GetTimeUnixNano(), Duplicate: m.GetDuplicate(), Err: api.ErrorFromProto(m.GetError())}
+	if a.Verdict, err = api.VerdictFromProto(m.GetVerdict()); err != nil || len(m.GetHash()) == 0 && a.Err != nil {
+		return a, err
 	}
-	if len(m.GetHash()) == 0 && m.GetError() != nil {
-		return nil
-	}
-	return setHash(&a.Hash, m.GetHash(), "an acknowledgement")
+	err = setHash(&a.Hash, m.GetHash(), "an acknowledgement")
+	return a, err
 }
 
 func setHash(dst *chain.Hash, b []byte, of string) error {

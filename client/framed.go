@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -31,7 +30,8 @@ const (
 // is broken, Send returns io.EOF, and Receive the reason.
 type appendStream interface {
 	Send(*rawRequest) error
-	Receive() (*exonodev1.AppendStreamResponse, error)
+	// Receive appends the acknowledgements of one message to acks.
+	Receive(acks []framed.Ack) ([]framed.Ack, error)
 	CloseRequest() error
 	CloseResponse() error
 }
@@ -53,7 +53,7 @@ func (c *Client) openStream(ctx context.Context, ep *endpoint) (appendStream, er
 			return nil, err
 		}
 	}
-	return ep.stream.CallBidiStream(ctx), nil
+	return rpcStream{ep.stream.CallBidiStream(ctx)}, nil
 }
 
 // upgrade opens a connection with the framed protocol.
@@ -127,7 +127,7 @@ func (s framedStream) Send(req *rawRequest) error {
 }
 
 // Receive implements appendStream.
-func (s framedStream) Receive() (*exonodev1.AppendStreamResponse, error) {
+func (s framedStream) Receive(acks []framed.Ack) ([]framed.Ack, error) {
 	kind, payload, err := s.conn.Receive(maxReadBytes, nil)
 	if err != nil {
 		return nil, err
@@ -139,11 +139,7 @@ func (s framedStream) Receive() (*exonodev1.AppendStreamResponse, error) {
 		}
 		return nil, api.ErrorFromProto(detail)
 	}
-	res := new(exonodev1.AppendStreamResponse)
-	if err := proto.Unmarshal(payload, res); err != nil {
-		return nil, fmt.Errorf("decode acknowledgements: %w", err)
-	}
-	return res, nil
+	return framed.ReadAcks(acks, payload)
 }
 
 // CloseRequest implements appendStream.
@@ -151,3 +147,24 @@ func (s framedStream) CloseRequest() error { s.conn.Close(); return nil }
 
 // CloseResponse implements appendStream.
 func (s framedStream) CloseResponse() error { return nil }
+
+// rpcStream is an appendStream over the RPC.
+type rpcStream struct {
+	*connect.BidiStreamForClient[rawRequest, exonodev1.AppendStreamResponse]
+}
+
+// Receive implements appendStream.
+func (s rpcStream) Receive(acks []framed.Ack) ([]framed.Ack, error) {
+	res, err := s.BidiStreamForClient.Receive()
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range res.GetAcks() {
+		a, err := fromAck(m)
+		if err != nil && a.Err == nil {
+			return nil, err
+		}
+		acks = append(acks, a)
+	}
+	return acks, nil
+}

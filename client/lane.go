@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/framed"
 )
 
 // call is an event that is being submitted. Its Append owns it until it is pushed. The lane owns it
@@ -272,7 +272,7 @@ func (l *lane) release(ep *endpoint) {
 
 // answer matches acks with the calls in flight, in order. It returns the settled calls, whose callers
 // are woken outside the lock, and an error if the lane has to leave the stream.
-func (l *lane) answer(settled []*call, acks []*exonodev1.Ack, ep *endpoint) ([]*call, error) {
+func (l *lane) answer(settled []*call, acks []framed.Ack, ep *endpoint) ([]*call, error) {
 	var leave error
 	var seen uint64
 	l.mu.Lock()
@@ -281,10 +281,10 @@ func (l *lane) answer(settled []*call, acks []*exonodev1.Ack, ep *endpoint) ([]*
 		l.mu.Unlock()
 		return settled, fmt.Errorf("%s acknowledged %d events, but only %d were in flight", ep.address, len(acks), n)
 	}
-	for _, a := range acks {
-		k := l.inflight.pop()
+	for i := range acks {
+		a, k := &acks[i], l.inflight.pop()
 		k.flying = false
-		failed := api.ErrorFromProto(a.GetError())
+		failed := a.Err
 		open := k.sent // an earlier attempt may have committed the event
 		k.sent = k.sent || failed == nil || !didNothing(failed)
 		if failed != nil {
@@ -306,13 +306,7 @@ func (l *lane) answer(settled []*call, acks []*exonodev1.Ack, ep *endpoint) ([]*
 		if k.dropped {
 			continue
 		}
-		if err := k.ack.read(a); err != nil && failed == nil {
-			// The acknowledgement is malformed: ask another node.
-			leave = fmt.Errorf("%s: %w", ep.address, err)
-			l.again = append(l.again, k)
-			continue
-		}
-		k.ack.Key = k.key
+		k.ack = Ack{Key: k.key, Sequence: a.Sequence, Hash: a.Hash, Time: a.Time, Duplicate: a.Duplicate, Verdict: a.Verdict}
 		if failed == nil {
 			seen = max(seen, k.ack.Sequence+1)
 			l.settleLocked(k, nil)

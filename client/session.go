@@ -7,6 +7,8 @@ import (
 	"io"
 	"runtime"
 	"time"
+
+	"github.com/exonode/exonode/internal/framed"
 )
 
 // session sends the queued calls to one node and handles the answers until the stream ends. It
@@ -99,15 +101,17 @@ func (l *lane) send(ctx context.Context, stream appendStream, ep *endpoint, msg 
 // receive is the receiving half of session.
 func (l *lane) receive(stream appendStream, ep *endpoint) error {
 	var settled []*call
+	var acks []framed.Ack
 	for {
-		res, err := stream.Receive()
+		var err error
+		acks, err = stream.Receive(acks[:0])
 		if errors.Is(err, io.EOF) {
 			return fmt.Errorf("the node ended the stream: %w", io.ErrUnexpectedEOF)
 		}
 		if err != nil {
 			return err
 		}
-		settled, err = l.answer(settled[:0], res.GetAcks(), ep)
+		settled, err = l.answer(settled[:0], acks, ep)
 		for _, k := range settled {
 			k.done <- struct{}{}
 		}
@@ -115,7 +119,7 @@ func (l *lane) receive(stream appendStream, ep *endpoint) error {
 			return err
 		}
 		if f := l.c.cfg.Observer.Acked; f != nil {
-			f(ep.address, len(res.GetAcks()))
+			f(ep.address, len(acks))
 		}
 	}
 }

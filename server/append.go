@@ -131,15 +131,15 @@ func (s *service) Append(ctx context.Context, req *exonodev1.AppendRequest) (*ex
 func (s *service) AppendBatch(ctx context.Context, req *exonodev1.AppendBatchRequest) (*exonodev1.AppendBatchResponse, error) {
 	sub, err := submitProto(ctx, s.node, req.GetEvents())
 	acks, err := s.results(ctx, sub, err)
-	return &exonodev1.AppendBatchResponse{Acks: acksToProto(nil, acks)}, err
+	return &exonodev1.AppendBatchResponse{Acks: acksToProto(acks)}, err
 }
 
-// acksToProto appends acks to list; it shares their hashes and verdicts.
-func acksToProto(list []*exonodev1.Ack, acks []Ack) []*exonodev1.Ack {
-	slab := make([]exonodev1.Ack, len(acks))
+// acksToProto converts acks. The result shares their hashes and verdicts.
+func acksToProto(acks []Ack) []*exonodev1.Ack {
+	list, slab := make([]*exonodev1.Ack, len(acks)), make([]exonodev1.Ack, len(acks))
 	for i := range acks {
-		fillAck(&slab[i], &acks[i])
-		list = append(list, &slab[i])
+		list[i] = &slab[i]
+		fillAck(list[i], &acks[i])
 	}
 	return list
 }
@@ -167,11 +167,13 @@ type appendStream struct {
 // acknowledged. If the stream breaks, unacknowledged events may still commit. The client must resend them with
 // the same ids.
 func (s *service) AppendStream(ctx context.Context, stream *connect.BidiStream[exonodev1.AppendStreamRequest, exonodev1.AppendStreamResponse]) error {
-	return s.appendStream(ctx, stream.Receive, stream.Send)
+	return s.appendStream(ctx, stream.Receive, func(acks []Ack) error {
+		return stream.Send(&exonodev1.AppendStreamResponse{Acks: acksToProto(acks)})
+	})
 }
 
 // appendStream serves a stream in any protocol. receive returns io.EOF after a half-close.
-func (s *service) appendStream(ctx context.Context, receive func() (*exonodev1.AppendStreamRequest, error), send func(*exonodev1.AppendStreamResponse) error) error {
+func (s *service) appendStream(ctx context.Context, receive func() (*exonodev1.AppendStreamRequest, error), send func([]Ack) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	a := &appendStream{
@@ -304,16 +306,16 @@ func (a *appendStream) next(taken int64) (s submission, ok bool, err error) {
 }
 
 // send sends the results from wait, as many per message as are available.
-func (a *appendStream) send(send func(*exonodev1.AppendStreamResponse) error) error {
+func (a *appendStream) send(send func([]Ack) error) error {
 	for acks := range a.acks {
-		list := acksToProto(make([]*exonodev1.Ack, 0, len(acks)), acks)
-		for len(list) < maxAcks && len(a.acks) > 0 { // this goroutine is the only receiver
-			list = acksToProto(list, <-a.acks)
+		acks = slices.Clip(acks)
+		for len(acks) < maxAcks && len(a.acks) > 0 { // this goroutine is the only receiver
+			acks = append(acks, <-a.acks...)
 		}
-		if len(list) == 0 {
+		if len(acks) == 0 {
 			continue
 		}
-		if err := send(&exonodev1.AppendStreamResponse{Acks: list}); err != nil {
+		if err := send(acks); err != nil {
 			return err
 		}
 	}

@@ -124,12 +124,20 @@ func (f *framedStream) reserve(n int) error {
 	return nil
 }
 
-func (f *framedStream) send(res *exonodev1.AppendStreamResponse) error {
-	payload, err := proto.Marshal(res)
+func (f *framedStream) send(acks []Ack) error {
+	list := make([]framed.Ack, len(acks))
+	for i := range acks {
+		a := &acks[i]
+		list[i] = framed.Ack{Sequence: a.Sequence, Time: a.Time, Hash: a.Hash, Duplicate: a.Duplicate, Verdict: a.Verdict}
+		if a.Err != nil {
+			list[i].Err = ackError(a)
+		}
+	}
+	payload, err := framed.AppendAcks(make([]byte, 0, 256+64*len(acks)), list)
 	if err != nil {
 		return err
 	}
-	f.unanswered.Add(-int64(len(res.GetAcks())))
+	f.unanswered.Add(-int64(len(acks)))
 	if f.conn.Send(framed.Message, payload) != nil {
 		f.conn.Close() // part of the frame may have been written
 		return context.Canceled

@@ -36,7 +36,7 @@ type upgraded struct {
 func upgrade(t *testing.T, l pipes, token string) upgraded {
 	t.Helper()
 	raw := l.dial()
-	fmt.Fprintf(raw, "POST /v1/append HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: exonode-append/1\r\nAuthorization: Bearer %s\r\n\r\n", token)
+	fmt.Fprintf(raw, "POST /v1/append HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: exonode-append/2\r\nAuthorization: Bearer %s\r\n\r\n", token)
 	in := bufio.NewReader(raw)
 	if got := status(t, in); got != http.StatusSwitchingProtocols {
 		t.Fatalf("status %d", got)
@@ -58,27 +58,27 @@ func (u upgraded) send(i int) {
 	}
 }
 
-// expect reads a frame of a kind into m.
-func (u upgraded) expect(want framed.Kind, m proto.Message) {
+// expect reads a frame of a kind, and returns its payload.
+func (u upgraded) expect(want framed.Kind) []byte {
 	u.t.Helper()
 	kind, payload, err := u.Receive(1<<20, nil)
-	if err != nil || kind != want || proto.Unmarshal(payload, m) != nil {
+	if err != nil || kind != want {
 		u.t.Fatalf("got kind %d with %q, %v; want kind %d", kind, payload, err, want)
 	}
+	return payload
 }
 
 func (u upgraded) sealed() {
 	u.t.Helper()
-	res := new(exonodev1.AppendStreamResponse)
-	if u.expect(framed.Message, res); len(res.GetAcks()) != 1 || res.GetAcks()[0].GetError() != nil {
-		u.t.Fatalf("got %v, want one acknowledgement", res)
+	if acks, err := framed.ReadAcks(nil, u.expect(framed.Message)); err != nil || len(acks) != 1 || acks[0].Err != nil {
+		u.t.Fatalf("got %v, %v; want one acknowledgement", acks, err)
 	}
 }
 
 func (u upgraded) ends(code api.Code) {
 	u.t.Helper()
 	detail := new(exonodev1.ErrorDetail)
-	if u.expect(framed.End, detail); detail.GetCode() != string(code) {
+	if proto.Unmarshal(u.expect(framed.End), detail) != nil || detail.GetCode() != string(code) {
 		u.t.Errorf("ended with %v, want %s", detail, code)
 	}
 	u.Close()

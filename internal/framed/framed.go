@@ -23,7 +23,7 @@ const (
 	// Path is the path of the POST request that asks for the upgrade.
 	Path = "/v1/append"
 	// Protocol is the value of the Upgrade header.
-	Protocol = "exonode-append/1"
+	Protocol = "exonode-append/2"
 	// Patience is how long a client waits for the next byte, before it tries another node.
 	Patience = 6 * time.Second
 	// NodePatience is how long a node waits, as with HTTP/2. A client may be paused for a while.
@@ -43,7 +43,7 @@ type Kind byte
 // The kinds.
 const (
 	heartbeat Kind = 0
-	// Message is an AppendStreamRequest from the client, or an AppendStreamResponse from the node.
+	// Message is an AppendStreamRequest from the client, or a list of Acks from the node.
 	Message Kind = 1
 	// End is the node's last frame, an ErrorDetail.
 	End Kind = 2

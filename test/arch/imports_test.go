@@ -22,8 +22,8 @@ var may = map[string][]string{
 	"examples": {"client"},
 	"bench":    {"client", "chaos"},
 	"node":     {"fsm", "ledger", "transport", "discovery", "membership", "server", "outbox", "faults"},
-	"server":   {"api", "fsm"},
-	"client":   {"api", "chain", "catalog", "outbox"},
+	"server":   {"api", "fsm", "internal/framed"},
+	"client":   {"api", "chain", "catalog", "outbox", "internal/framed"},
 	"bridge":   {"client", "server"},
 	"audit":    {"client", "fsm", "internal"},
 	// It runs a node, so client itself must not need it.
@@ -41,13 +41,15 @@ var may = map[string][]string{
 	"outbox":            {"internal"},
 	"faults":            {"internal"},
 	"internal":          nil,
+	// It belongs to the API, but is not for other programs to import.
+	"internal/framed": {"api"},
 	// Tests may use everything.
 	"test": {"cmd", "bench", "scripts", "client/clienttest"},
 }
 
 // foreign says which top-level packages alone may import a dependency.
 var foreign = map[string][]string{
-	"google.golang.org/protobuf":          {"api", "server", "client"},
+	"google.golang.org/protobuf":          {"api", "server", "client", "internal/framed"},
 	"cel.dev/cel-go":                      {"gates"},
 	"connectrpc.com":                      {"api", "server", "client", "bench"},
 	"github.com/hashicorp/raft":           {"fsm", "node", "transport", "membership", "bench", "internal"},
