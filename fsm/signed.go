@@ -34,7 +34,7 @@ func signer(state gates.State, e gates.Event, waited bool) (*gates.Key, error) {
 	case !ok || key.Principal != e.Principal || key.Revoked && !waited:
 		return nil, fmt.Errorf("%w: %s is not a key of %s", ErrClientSignature, e.SignedBy, e.Principal)
 	}
-	return &key, nil
+	return new(key), nil
 }
 
 // signedDigest returns the event digest that a key signed, in the given epoch or one of the last
