@@ -80,9 +80,9 @@ type Point string
 
 // The points for a crash.
 const (
-	BeforeAppend   Point = "before-append"   // to raft's log
+	BeforeAppend   Point = "before-append"   // to raft's log; a leader may be sending the commands already
 	MidAppend      Point = "mid-append"      // half of it is written
-	AfterAppend    Point = "after-append"    // it is synced, but not reported to raft yet
+	AfterAppend    Point = "after-append"    // it is synced, but nothing has relied on that yet
 	BeforeVote     Point = "before-vote"     // or a new term
 	AfterVote      Point = "after-vote"      // it is synced, but not answered yet
 	BeforeApply    Point = "before-apply"    // of committed entries

@@ -109,7 +109,7 @@ func (o *operator) Status(context.Context) (server.Status, error) {
 	}
 	if r := o.host.get(); r != nil {
 		s.State, s.Term = r.State().String(), r.CurrentTerm()
-		s.CommitIndex, s.LastLogIndex = r.CommitIndex(), r.LastIndex()
+		s.CommitIndex, s.LastLogIndex = o.host.log.Synced(r.CommitIndex()), r.LastIndex()
 		s.Leader = o.members.Leader()
 	}
 	s.Members = o.memberList(s.Leader)

@@ -1,10 +1,10 @@
 package node
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -50,107 +50,137 @@ func (l *heldLog) StoreLogs(logs []*raft.Log) error {
 	return l.LogStore.StoreLogs(logs)
 }
 
-// threeHosts starts a cluster in a bubble. The first host leads, and has the returned log.
-func threeHosts(t *testing.T, pipelines bool) (hosts []*raftHost, leaders *heldLog) {
+// threeHosts is a cluster in a bubble.
+type threeHosts struct {
+	t         *testing.T
+	pipelines bool
+	dirs      [3]string
+	links     [3]*raft.InmemTransport
+	logs      [3]*heldLog
+	hosts     [3]*raftHost
+}
+
+// newThreeHosts returns a cluster that the first host leads.
+func newThreeHosts(t *testing.T, pipelines bool) *threeHosts {
+	c := &threeHosts{t: t, pipelines: pipelines, dirs: [3]string{t.TempDir(), t.TempDir(), t.TempDir()}}
 	var members raft.Configuration
-	var links []*raft.InmemTransport
-	for _, name := range []string{"n1", "n2", "n3"} {
+	for i, name := range []string{"n1", "n2", "n3"} {
 		members.Servers = append(members.Servers, raft.Server{ID: transport.ServerID(name, "a"), Address: raft.ServerAddress(name)})
-		_, link := raft.NewInmemTransport(raft.ServerAddress(name))
-		for _, other := range links {
-			link.Connect(other.LocalAddr(), other)
-			other.Connect(link.LocalAddr(), link)
-		}
-		links = append(links, link)
+		_, c.links[i] = raft.NewInmemTransport(raft.ServerAddress(name))
 	}
-	for i, link := range links {
-		name, logger := string(link.LocalAddr()), slog.New(slog.DiscardHandler)
-		cfg, log := Config{Timing: Loopback(), Fatal: func(error) {}}, &heldLog{outcome: make(chan error)}
-		cfg.setDefaults()
-		stores, err := raftstore.Open(raftstore.Config{
-			Dir: t.TempDir(), WriteTimeout: time.Minute, Fatal: cfg.Fatal,
-			Wrap: func(under raft.LogStore, stable raft.StableStore) (raft.LogStore, raft.StableStore) {
-				log.LogStore = under
-				return log, stable
-			},
-		})
-		if err != nil {
-			t.Fatal(err)
+	c.start(0, &members)
+	c.start(1, nil)
+	c.start(2, nil)
+	t.Cleanup(func() {
+		for i := range c.hosts {
+			c.stop(i)
 		}
-		store := ledgertest.NewMemory()
-		f, err := fsm.New(fsm.Config{Store: store, Staging: store, ChainID: chainOfTest, NodeID: name, Logger: logger, Fatal: cfg.Fatal})
-		if i == 0 {
-			leaders, err = log, errors.Join(err, stores.Bootstrap(members))
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		host := newRaftHost(&storage{process: &process{cfg: cfg, id: name, log: logger}, incarn: "a", stores: stores, fsm: f}, func() {})
-		host.attach = func() (raftSession, error) { return memorySession{link, pipelines}, nil }
-		if err := host.start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			if err := errors.Join(host.stop(), stores.Close()); err != nil {
-				t.Error(err)
-			}
-		})
-		hosts = append(hosts, host)
-	}
+	})
 	<-time.After(5 * time.Second) // the bubble's time
-	if err := hosts[0].Barrier(time.Second); err != nil {
+	if err := c.hosts[0].Barrier(time.Second); err != nil {
 		t.Fatal(err)
 	}
-	return hosts, leaders
+	return c
+}
+
+// start starts a host over its directory, with an empty ledger. members may be nil.
+func (c *threeHosts) start(i int, members *raft.Configuration) {
+	link, log, logger := c.links[i], &heldLog{outcome: make(chan error)}, slog.New(slog.DiscardHandler)
+	for _, other := range c.links {
+		link.Connect(other.LocalAddr(), other)
+	}
+	name, cfg := string(link.LocalAddr()), Config{Timing: Loopback(), Fatal: func(error) {}}
+	cfg.setDefaults()
+	stores, err := raftstore.Open(raftstore.Config{
+		Dir: c.dirs[i], WriteTimeout: time.Minute, Fatal: cfg.Fatal,
+		Wrap: func(under raft.LogStore, stable raft.StableStore) (raft.LogStore, raft.StableStore) {
+			log.LogStore = under
+			return log, stable
+		},
+	})
+	if err == nil && members != nil {
+		err = stores.Bootstrap(*members)
+	}
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	store := ledgertest.NewMemory()
+	f, err := fsm.New(fsm.Config{Store: store, Staging: store, ChainID: chainOfTest, NodeID: name, Logger: logger, Fatal: cfg.Fatal})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	host := newRaftHost(&storage{process: &process{cfg: cfg, id: name, log: logger}, incarn: "a", stores: stores, fsm: f}, func() {})
+	host.attach = func() (raftSession, error) { return memorySession{link, c.pipelines}, nil }
+	if err := host.start(); err != nil {
+		c.t.Fatal(err)
+	}
+	c.hosts[i], c.logs[i] = host, log
+}
+
+func (c *threeHosts) stop(i int) {
+	if err := errors.Join(c.hosts[i].stop(), c.hosts[i].stores.Close()); err != nil {
+		c.t.Error(err)
+	}
+}
+
+// progress lets the cluster run for a while, and returns which hosts have stored and applied a command.
+func (c *threeHosts) progress(d time.Duration, index uint64, command []byte) (stored, applied [3]bool) {
+	<-time.After(d)
+	for i, h := range c.hosts {
+		var entry raft.Log
+		stored[i] = h.stores.Log.GetLog(index, &entry) == nil && bytes.Equal(entry.Data, command)
+		applied[i] = h.fsm.View().Meta().Applied >= index
+	}
+	return stored, applied
 }
 
 // TestOverlap checks that followers get a command during the leader's sync, and that no node applies it
-// unless that sync succeeds.
+// before that sync succeeds, or another leader commits it.
 func TestOverlap(t *testing.T) {
+	command, err := (&fsm.Command{Batch: &fsm.Batch{Stamp: 1, Node: "n1"}}).AppendBinary(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const moment = 200 * time.Millisecond
+	all, followers, none := [3]bool{true, true, true}, [3]bool{false, true, true}, [3]bool{}
 	for name, test := range map[string]struct {
 		pipelines bool
 		outcome   error
 	}{
 		"synced":                   {true, nil},
 		"synced, without pipeline": {false, nil},
-		"failed":                   {true, errors.New("the disk is full")},
+		"failed":                   {false, errors.New("the disk is full")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				hosts, log := threeHosts(t, test.pipelines)
-				leader := hosts[0]
-				command, err := (&fsm.Command{Batch: &fsm.Batch{Stamp: 1, Node: "n1"}}).AppendBinary(nil)
-				if err != nil {
-					t.Fatal(err)
-				}
+				c := newThreeHosts(t, test.pipelines)
+				leader := c.hosts[0]
 				index := leader.get().LastIndex() + 1
-				// progress lets the cluster run, and returns which nodes have stored and applied the command.
-				progress := func() (stored, applied []bool) {
-					<-time.After(200 * time.Millisecond)
-					for _, h := range hosts {
-						stored = append(stored, h.stores.Log.GetLog(index, new(raft.Log)) == nil)
-						applied = append(applied, h.fsm.View().Meta().Applied >= index)
-					}
-					return stored, applied
-				}
-
-				log.hold.Store(true)
+				c.logs[0].hold.Store(true)
 				future := leader.Apply(command, time.Second)
-				if stored, applied := progress(); !slices.Equal(stored, []bool{false, true, true}) || slices.Contains(applied, true) {
+				if stored, applied := c.progress(moment, index, command); stored != followers || applied != none {
 					t.Errorf("during the leader's sync: stored %v, applied %v", stored, applied)
 				}
 
-				log.outcome <- test.outcome
+				c.logs[0].outcome <- test.outcome
 				if err := future.Error(); err != nil {
 					t.Fatal(err)
 				}
-				_, acknowledged := future.Response().(*fsm.BatchResult)
-				_, applied := progress()
-				if want := test.outcome == nil; acknowledged != want || slices.Contains(applied, !want) {
-					t.Errorf("after the leader's sync: acknowledged %v, applied %v; want %v", acknowledged, applied, want)
+				if _, acknowledged := future.Response().(*fsm.BatchResult); acknowledged != (test.outcome == nil) {
+					t.Errorf("the answer is %v", future.Response())
 				}
-				if _, err := leader.fsm.Snapshot(); test.outcome != nil && !strings.Contains(fmt.Sprint(err), test.outcome.Error()) {
-					t.Errorf("a snapshot after the failure returned %v", err)
+				if test.outcome != nil {
+					if _, applied := c.progress(moment, index, command); applied != none {
+						t.Errorf("after the failure: applied %v", applied)
+					}
+					if _, err := leader.fsm.Snapshot(); !strings.Contains(fmt.Sprint(err), test.outcome.Error()) {
+						t.Errorf("a snapshot after the failure returned %v", err)
+					}
+					c.stop(0)
+					c.start(0, nil)
+				}
+				if stored, applied := c.progress(30*time.Second, index, command); stored != all || applied != all {
+					t.Errorf("in the end: stored %v, applied %v", stored, applied)
 				}
 			})
 		})

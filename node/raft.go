@@ -129,7 +129,7 @@ func (h *raftHost) start() error {
 		log = timedLog{log, h.metrics.syncs}
 	}
 	h.log = raftstore.NewOverlap(log, h.replicates)
-	h.fsm.synced = h.log.Await
+	h.fsm.log = h.log
 	return h.startLocked()
 }
 
@@ -214,11 +214,15 @@ func (h *raftHost) probeDisk() {
 // holds reports whether this node has every log entry up to the one with this index and term.
 // Either they are applied, or the log contains that entry.
 func (h *raftHost) holds(index, term uint64) bool {
-	if r := h.get(); r != nil && r.AppliedIndex() >= index {
-		return true
+	log := h.stores.Log
+	if r := h.get(); r != nil {
+		if r.AppliedIndex() >= index {
+			return true
+		}
+		log = h.log
 	}
 	var entry raft.Log
-	return h.stores.Log.GetLog(index, &entry) == nil && entry.Term == term
+	return log.GetLog(index, &entry) == nil && entry.Term == term
 }
 
 // raftFSM sits between raft and the state machine. It confirms manifests, and counts the log
@@ -227,8 +231,8 @@ type raftFSM struct {
 	*fsm.FSM
 	// holds is raftHost.holds.
 	holds func(index, term uint64) bool
-	// synced is raftstore.Overlap.Await.
-	synced func(index uint64) error
+	// log may still be syncing the commands that raft calls committed.
+	log *raftstore.Overlap
 	// unguarded lets raft install entries that are already here. Only tests set it.
 	unguarded bool
 	// restored is called after a manifest was installed, with its raft index. Raft's main
@@ -268,7 +272,7 @@ func (f *raftFSM) watch(what string) (done func()) {
 
 // ApplyBatch implements raft.BatchingFSM.
 func (f *raftFSM) ApplyBatch(logs []*raft.Log) []any {
-	if err := f.synced(logs[len(logs)-1].Index); err != nil { // the log's guard has reported it
+	if err := f.log.Await(logs[len(logs)-1].Index); err != nil { // the log's guard has reported it
 		return slices.Repeat([]any{&fsm.Halted{Err: err}}, len(logs))
 	}
 	n := uint64(0)
@@ -322,7 +326,7 @@ func manifestReader(rc io.ReadCloser) (*raftstore.Reader, error) {
 
 // Snapshot implements raft.FSM.
 func (f *raftFSM) Snapshot() (raft.FSMSnapshot, error) {
-	if err := f.synced(0); err != nil {
+	if err := f.log.Err(); err != nil {
 		return nil, err // raft's index for the snapshot would include the commands that ApplyBatch refused
 	}
 	defer f.watch("taking a snapshot")()

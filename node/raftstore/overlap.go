@@ -15,7 +15,7 @@ import (
 // for a moment. That index has two effects, and the caller must hold back both:
 //
 //   - Call Await before the state machine applies an entry.
-//   - Pass the index through Synced before a follower gets it.
+//   - Pass the index through Synced before a follower or a user sees it.
 //
 // After a crash, the leader may lack commands that its followers have. It has then neither applied
 // them nor called them committed, and it can't lead that term again.
@@ -80,14 +80,23 @@ func (o *Overlap) write() {
 	}
 }
 
-// Await returns once the entries up to an index are synced. After a failed write, it always returns
-// that error.
+// Await returns once the entries up to an index are synced, or with the error that prevents that.
 func (o *Overlap) Await(index uint64) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for o.err == nil && len(o.waiting) > 0 && o.waiting[0].Index <= index {
+	for len(o.waiting) > 0 && o.waiting[0].Index <= index {
+		if o.err != nil {
+			return o.err
+		}
 		o.written.Wait()
 	}
+	return nil
+}
+
+// Err returns the error of a write in the background, or nil.
+func (o *Overlap) Err() error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	return o.err
 }
 

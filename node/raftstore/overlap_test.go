@@ -71,10 +71,13 @@ func TestOverlapFails(t *testing.T) {
 	}
 	awaited := o.Await(1)
 	under.fail = nil
-	for i, err := range []error{awaited, o.Await(0), o.StoreLog(&raft.Log{Index: 2}), o.StoreLog(&raft.Log{Index: 2, Type: raft.LogNoop}), o.DeleteRange(1, 1)} {
+	for i, err := range []error{awaited, o.Err(), o.StoreLog(&raft.Log{Index: 2}), o.StoreLog(&raft.Log{Index: 2, Type: raft.LogNoop}), o.DeleteRange(1, 1)} {
 		if !errors.Is(err, full) {
 			t.Errorf("call %d returned %v", i, err)
 		}
+	}
+	if err := o.Await(0); err != nil {
+		t.Errorf("earlier entries are synced, but Await returned %v", err)
 	}
 	if last, _ := under.LastIndex(); last != 0 || o.Synced(1) != 0 {
 		t.Errorf("last index %d, synced %d; want 0", last, o.Synced(1))
