@@ -92,6 +92,9 @@ func TestAppendExactlyOnce(t *testing.T) {
 			}
 			return fault{}
 		},
+		"a malformed verdict": func(n int, _ []*exonodev1.Event) fault {
+			return fault{badVerdict: n == 0}
+		},
 		"never answers": func(n int, _ []*exonodev1.Event) fault {
 			return fault{hang: n == 0}
 		},

@@ -64,9 +64,9 @@ type fault struct {
 	refuse error
 	// hang seals, and never answers.
 	hang bool
-	// garble answers with something that is no acknowledgement, wrongHash
-	// with another entry's hash.
-	garble, wrongHash bool
+	// garble answers with a short hash, badVerdict with a malformed verdict, and wrongHash with
+	// another entry's hash.
+	garble, badVerdict, wrongHash bool
 	// delay waits before it answers.
 	delay time.Duration
 }
@@ -171,6 +171,9 @@ func (n *node) AppendStream(ctx context.Context, s *connect.BidiStream[exonodev1
 		}
 		if f.garble {
 			acks[0].Hash = []byte("short")
+		}
+		if f.badVerdict {
+			acks[0].Verdict = &exonodev1.Verdict{PolicyHash: []byte("short")}
 		}
 		if f.wrongHash {
 			acks[0].Hash = make([]byte, 32)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -162,7 +163,7 @@ func (s rpcStream) Receive(acks []framed.Ack) ([]framed.Ack, error) {
 	for _, m := range res.GetAcks() {
 		a, err := fromAck(m)
 		if err != nil && a.Err == nil {
-			return nil, err
+			return nil, fmt.Errorf("malformed acknowledgement: %v", err) //nolint:errorlint // an *api.Error would pass for the node's refusal
 		}
 		acks = append(acks, a)
 	}
