@@ -5,6 +5,7 @@ package main
 import (
 	"runtime"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -19,6 +20,8 @@ func TestRelaxTimers(t *testing.T) {
 		n, _ := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
 		return time.Duration(n)
 	}
+	before := slack()
+	defer syscall.AllThreadsSyscall(unix.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(before), 0) //nolint:errcheck // as in relaxTimers
 	relaxFrom := func(d time.Duration) {
 		if err := unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(d), 0, 0, 0); err != nil {
 			t.Skip("this kernel has no timer slack:", err)
