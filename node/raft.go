@@ -155,8 +155,8 @@ func (h *raftHost) startLocked() error {
 	return i.electIfAlone()
 }
 
-// replicates reports whether this node leads other servers. A single one has nothing to do during
-// its sync.
+// replicates reports whether this node leads other servers. A single node has no replication to
+// overlap with its sync.
 func (h *raftHost) replicates() bool {
 	r := h.get()
 	return r.leads() && len(r.GetConfiguration().Configuration().Servers) > 1

@@ -18,11 +18,11 @@ import (
 //
 //	| flags: 1 byte | sequence: 8 | time: 8 | hash: 32 | verdict | error |
 //
-// Numbers are big-endian. The flags say whether the last two parts are present. Each starts with its
-// length as a uvarint, followed by a Verdict or an ErrorDetail in protobuf.
+// Numbers are big-endian. The flags say whether the last two parts are present. The verdict is a
+// Verdict in protobuf, and the error an ErrorDetail. Each follows its length as a uvarint.
 //
-// Most verdicts differ from their predecessor only in the values of their counts. They consist of
-// just these values, as uvarints, and refer to the last full verdict in the same message.
+// Most verdicts differ from the message's last full verdict only in the values of their counts. With
+// the flag otherCounts, the verdict is just these values: one uvarint per count, without a length.
 type Ack struct {
 	Sequence  uint64
 	Time      int64

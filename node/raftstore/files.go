@@ -29,8 +29,8 @@ type Model struct {
 	// ended a process; raft panics where it goes on. Dead returns once nobody hears
 	// of the node any more; the write then counts as done.
 	Dead func()
-	// NoLatch has a failure answered and forgotten: neither Config.Fatal nor Dead is
-	// called, and the store goes on. It shows what the latch is for.
+	// NoLatch makes the guard return a failure and forget it, without calling Config.Fatal or Dead.
+	// It shows what the latch is for. Overlap still remembers its own failures.
 	NoLatch bool
 }
 

@@ -67,12 +67,10 @@ func (g *Guard) fail(err error) error {
 	return failed
 }
 
-// do runs write on the caller's goroutine while a timer watches the deadline. A goroutine per
-// write would cost a single writer four more thread switches per command.
+// do runs write on the caller's goroutine while a timer watches the deadline.
 //
-// If a write hangs, so does its caller, which is raft's main goroutine. Only the end of the
-// process can stop that, and the failed guard ends it. A write that completes after its deadline
-// still returns the failure.
+// If a write hangs, so does its caller. Only the end of the process can stop that, and the failed
+// guard ends it. A write that completes after its deadline still returns the failure.
 func (g *Guard) do(op string, write func() error) error {
 	if err := g.Err(); err != nil {
 		return err

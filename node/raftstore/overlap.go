@@ -32,8 +32,8 @@ type Overlap struct {
 	err error
 }
 
-// NewOverlap wraps a log. Syncs overlap while leads returns true, which it must only do
-// in the leader's state.
+// NewOverlap wraps a log. Syncs overlap while leads returns true. It must return false
+// unless this node is the leader.
 func NewOverlap(under raft.LogStore, leads func() bool) *Overlap {
 	o := &Overlap{LogStore: under, leads: leads}
 	o.written.L = &o.mu
