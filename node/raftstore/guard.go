@@ -67,7 +67,8 @@ func (g *Guard) fail(err error) error {
 	return failed
 }
 
-// do runs write on the caller's goroutine while a timer watches the deadline.
+// do runs write on the caller's goroutine while a timer watches the deadline. Another goroutine
+// would add thread switches to every commit.
 //
 // If a write hangs, so does its caller. Only the end of the process can stop that, and the failed
 // guard ends it. A write that completes after its deadline still returns the failure.
