@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/conns"
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/clocks"
@@ -55,7 +56,7 @@ func New(cfg Config) (_ *Node, err error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	n := &Node{process: &process{cfg: cfg, log: cfg.Logger, started: time.Now()}}
+	n := &Node{process: &process{cfg: cfg, log: cfg.Logger, started: time.Now(), board: damage.NewBoard()}}
 	n.store = &storage{process: n.process, reconfigured: make(chan struct{}, 1)}
 	n.waiting.Store("for the node to start")
 	defer func() {

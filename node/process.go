@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/damage"
 )
 
 // Phase is a phase of the node's life, from startup to shutdown.
@@ -32,6 +33,7 @@ type process struct {
 	started time.Time
 	faults  *faults.Set // nil unless the node was started for chaos tests
 	journal *journal
+	board   *damage.Board
 	phase   atomic.Value // Phase
 	waiting atomic.Value // string: what the node waits for before READY
 }

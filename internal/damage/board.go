@@ -1,0 +1,75 @@
+package damage
+
+import (
+	"sync"
+	"time"
+)
+
+// State is what a node knows about damage to its own files.
+type State struct {
+	Scrub Scrub
+	// Unrepaired is the number of entries that are damaged, and that no peer has supplied yet.
+	// FirstUnrepaired is the lowest of their sequences.
+	Unrepaired, FirstUnrepaired uint64
+	// Repairs counts the repairs since the process started. LastRepair describes the newest one.
+	Repairs      uint64
+	LastRepair   string
+	LastRepairAt time.Time
+	// Rejoining is set while the node has set its previous state aside, and hasn't caught up yet.
+	Rejoining bool
+	// Forked says how the node's chain differs from a final checkpoint, or is "". Once it is set,
+	// the node serves nothing but its status.
+	Forked string
+}
+
+// Scrub is the progress of the background pass that reads all of a node's files.
+type Scrub struct {
+	// Running is set during a pass. Done of its Total steps are done, roughly one per entry and index row.
+	Running     bool
+	Done, Total uint64
+	// Began and Ended are the times of the last complete pass, or zero.
+	Began, Ended time.Time
+}
+
+// Board is where the parts of a node post its State. It is safe for concurrent use.
+type Board struct {
+	mu     sync.Mutex // guards state
+	state  State
+	forked chan struct{}
+	wanted chan struct{}
+}
+
+// NewBoard returns the board of a node without damage.
+func NewBoard() *Board { return &Board{forked: make(chan struct{}), wanted: make(chan struct{}, 1)} }
+
+// State returns the current state.
+func (b *Board) State() State {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.state
+}
+
+// Update changes the state. change must not block, or clear Forked.
+func (b *Board) Update(change func(*State)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	before := b.state.Forked
+	change(&b.state)
+	if before == "" && b.state.Forked != "" {
+		close(b.forked)
+	}
+}
+
+// Forked returns a channel that is closed once State.Forked is set.
+func (b *Board) Forked() <-chan struct{} { return b.forked }
+
+// RequestScrub asks for a pass that begins after this call.
+func (b *Board) RequestScrub() {
+	select {
+	case b.wanted <- struct{}{}:
+	default:
+	}
+}
+
+// ScrubRequests delivers the requests for a pass. Several requests may arrive as one.
+func (b *Board) ScrubRequests() <-chan struct{} { return b.wanted }
