@@ -54,7 +54,7 @@ var foreign = map[string][]string{
 	"connectrpc.com":                      {"api", "server", "client", "bench"},
 	"github.com/hashicorp/raft":           {"fsm", "node", "transport", "membership", "bench", "internal"},
 	"github.com/hashicorp/memberlist":     {"membership"},
-	"github.com/cockroachdb/pebble":       {"ledger"},
+	"github.com/cockroachdb/pebble":       {"ledger", "internal"},
 	"github.com/spf13/cobra":              {"cmd"},
 	"github.com/hashicorp/raft-wal":       {"node", "bench"},
 	"github.com/hashicorp/raft-boltdb":    {"node"},
