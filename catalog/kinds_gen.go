@@ -69,6 +69,7 @@ const (
 	KindClusterPeerRemove         = "cluster.peer.remove"
 	KindClusterPeerState          = "cluster.peer.state"
 	KindClusterPromote            = "cluster.promote"
+	KindClusterRepair             = "cluster.repair"
 	KindClusterRules              = "cluster.rules"
 	KindClusterTransfer           = "cluster.transfer"
 	KindConfigDelete              = "config.delete"
@@ -553,6 +554,15 @@ var kinds = [...]Kind{
 	{Name: KindClusterPromote, Subsystem: "cluster", Item: "H-9", Gate: GateMeshConnect, SchemaVersion: 1, Fields: []Field{
 		{Name: "node_id", Type: TypeString},
 		{Name: "server_id", Type: TypeString, Optional: true},
+	}},
+	{Name: KindClusterRepair, Subsystem: "cluster", Item: "H-9", SchemaVersion: 1, Fields: []Field{
+		{Name: "node_id", Type: TypeString},
+		{Name: "file", Type: TypeString},
+		{Name: "found", Type: TypeString},
+		{Name: "remedy", Type: TypeString},
+		{Name: "from_seq", Type: TypeInteger, Optional: true},
+		{Name: "to_seq", Type: TypeInteger, Optional: true},
+		{Name: "previous_node_id", Type: TypeString, Optional: true},
 	}},
 	{Name: KindClusterRules, Subsystem: "cluster", Item: "H-9", SchemaVersion: 1, Fields: []Field{
 		{Name: "version", Type: TypeInteger},

@@ -502,6 +502,17 @@ type ClusterPromote struct {
 	ServerID string `json:"server_id,omitempty"`
 }
 
+// ClusterRepair is the payload of kind cluster.repair.
+type ClusterRepair struct {
+	NodeID         string `json:"node_id"`
+	File           string `json:"file"`
+	Found          string `json:"found"`
+	Remedy         string `json:"remedy"`
+	FromSeq        int64  `json:"from_seq,omitempty"`
+	ToSeq          int64  `json:"to_seq,omitempty"`
+	PreviousNodeID string `json:"previous_node_id,omitempty"`
+}
+
 // ClusterRules is the payload of kind cluster.rules.
 type ClusterRules struct {
 	Version int64 `json:"version"`
@@ -1484,6 +1495,8 @@ func KindOf(payload any) string {
 		return KindClusterPeerState
 	case ClusterPromote, *ClusterPromote:
 		return KindClusterPromote
+	case ClusterRepair, *ClusterRepair:
+		return KindClusterRepair
 	case ClusterRules, *ClusterRules:
 		return KindClusterRules
 	case ClusterTransfer, *ClusterTransfer:

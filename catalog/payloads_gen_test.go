@@ -73,6 +73,7 @@ var payloads = []struct {
 	{KindClusterPeerRemove, &ClusterPeerRemove{}},
 	{KindClusterPeerState, &ClusterPeerState{}},
 	{KindClusterPromote, &ClusterPromote{}},
+	{KindClusterRepair, &ClusterRepair{}},
 	{KindClusterRules, &ClusterRules{}},
 	{KindClusterTransfer, &ClusterTransfer{}},
 	{KindConfigDelete, &ConfigDelete{}},

@@ -16,7 +16,9 @@ const (
 	// FirstRules is in force unless the chain names a later version. It never changes.
 	FirstRules = 4
 	// NewestRules is the newest version that this build supports.
-	NewestRules = 4
+	NewestRules = 5
+	// RepairRules adds the act cluster.repair, and checksums for all files of a data directory.
+	RepairRules = 5
 )
 
 // ErrNewerRules means that the chain follows rules that this build doesn't know. Nothing is wrong with

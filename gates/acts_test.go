@@ -96,6 +96,7 @@ func TestSubjects(t *testing.T) {
 		{catalog.ClusterPeerState{NodeID: "n1"}, "n1"},
 		{catalog.ClusterPromote{NodeID: "n1"}, "n1"},
 		{catalog.ClusterDemote{NodeID: "n1"}, "n1"},
+		{catalog.ClusterRepair{NodeID: "n1", PreviousNodeID: "n0"}, "n1"},
 		{catalog.ClusterTransfer{FromNode: "n1", ToNode: "n2"}, "n2"},
 		{catalog.GovernanceExpire{RequestSeq: 7}, "7"},
 		{catalog.GovernanceReviewOverdue{SubjectSeq: 7}, "7"},

@@ -19,7 +19,13 @@ func (s State) Admit(workspace, kind, contentType string, payload []byte) error 
 	if workspace != catalog.SystemWorkspace && catalog.Reserved(kind) {
 		return fmt.Errorf("gates: %w: %q is only allowed in workspace %s", catalog.ErrReservedKind, kind, catalog.SystemWorkspace)
 	}
-	err := s.catalog.Validate(kind, contentType, payload)
+	kinds := s.catalog
+	if since := ActOf(workspace, kind).Since; since > s.Rules() {
+		return fmt.Errorf("gates: %w: %q needs rules version %d", catalog.ErrUnknownKind, kind, since)
+	} else if since > 0 {
+		kinds = catalog.Set{} // only the built-in kinds
+	}
+	err := kinds.Validate(kind, contentType, payload)
 	switch {
 	case catalog.ValidPattern(kind):
 		return fmt.Errorf("gates: kind %q: %w", kind, catalog.ErrBadName)
