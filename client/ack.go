@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 )
 
@@ -115,6 +116,8 @@ type Status struct {
 	Rules      uint64 // the rules version in force; 0 from nodes of version 0.1
 	// Destinations receive entries while the node leads.
 	Destinations []Destination
+	// Storage is the state of the node's files and disk. It is nil if the node's build doesn't report it.
+	Storage *api.StorageStatus
 }
 
 // Destination is a receiver to which the cluster forwards entries.
@@ -173,6 +176,8 @@ type Member struct {
 	Build      string
 	Rules      uint64
 	HoldsRules bool
+	// Storage is the state of its files and disk. It is nil if the member didn't report it.
+	Storage *api.StorageStatus
 }
 
 // Lookup is the outcome of an event.

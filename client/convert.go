@@ -54,7 +54,7 @@ func fromStatus(m *exonodev1.StatusResponse, address string) Status {
 		CommitIndex: m.GetCommitIndex(), AppliedIndex: m.GetAppliedIndex(), LastLogIndex: m.GetLastLogIndex(),
 		QueueLength: m.GetQueueLength(), Started: timeOf(m.GetStarted()), Warning: m.GetWarning(),
 		Members: convert(m.GetMembers(), fromMember),
-		Ready:   m.GetReady(), NotReady: m.GetNotReady(), Rules: m.GetRules(),
+		Ready:   m.GetReady(), NotReady: m.GetNotReady(), Rules: m.GetRules(), Storage: api.StorageFromProto(m.GetStorage()),
 	}
 	for _, d := range m.GetDestinations() {
 		s.Destinations = append(s.Destinations, Destination{
@@ -92,7 +92,7 @@ func fromMember(m *exonodev1.Member) Member {
 		LastContact: -1,
 		Applied:     m.GetApplied(), Version: m.GetVersion(),
 		State: m.GetState(), Entries: m.GetEntries(), Removing: m.GetRemoving(),
-		Build: m.GetBuild(), Rules: m.GetRules(), HoldsRules: m.GetHoldsRules(),
+		Build: m.GetBuild(), Rules: m.GetRules(), HoldsRules: m.GetHoldsRules(), Storage: api.StorageFromProto(m.GetStorage()),
 	}
 	if d := m.GetLastContact(); d != nil {
 		out.LastContact = d.AsDuration()

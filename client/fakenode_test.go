@@ -457,3 +457,7 @@ func (r *recorder) install() {
 	mux.Handle(exonodev1connect.NewLedgerServiceHandler(r))
 	r.node.server.Handler = mux
 }
+
+func (n *node) Scrub(context.Context, *exonodev1.ScrubRequest) (*exonodev1.ScrubResponse, error) {
+	return &exonodev1.ScrubResponse{Storage: new(exonodev1.StorageStatus)}, nil
+}

@@ -17,16 +17,18 @@ import (
 const (
 	methodDebug    = "debug"
 	methodLogLevel = "log-level"
+	methodScrub    = "scrub"
 )
 
-// maintenance implements server.Maintenance. It relays requests to other members, whose APIs may listen on
-// loopback only.
+// maintenance implements server.Maintenance and server.Scrubber. It relays requests to other members, whose
+// APIs may listen on loopback only.
 type maintenance struct {
 	*operator
 	metrics  prometheus.Gatherer
 	debug    memberCall[time.Duration, map[string][]byte]
 	logLevel memberCall[slog.Level, struct{}]
 	nodeKey  memberCall[int, keyProgress]
+	scrub    memberCall[struct{}, *api.StorageStatus]
 }
 
 func newMaintenance(o *operator, metrics prometheus.Gatherer) *maintenance {
@@ -34,6 +36,7 @@ func newMaintenance(o *operator, metrics prometheus.Gatherer) *maintenance {
 	m.debug = serve(o.net.trans, o.id, methodDebug, m.diagnostics)
 	m.logLevel = serve(o.net.trans, o.id, methodLogLevel, m.setLogLevel)
 	m.nodeKey = serve(o.net.trans, o.id, methodNodeKey, m.rotateOwnKeys)
+	m.scrub = serve(o.net.trans, o.id, methodScrub, m.requestScrub)
 	return m
 }
 
@@ -46,6 +49,20 @@ func (m *maintenance) Debug(ctx context.Context, caller server.Caller, nodeID st
 func (m *maintenance) SetLogLevel(ctx context.Context, caller server.Caller, nodeID string, level slog.Level) error {
 	_, err := relay(ctx, m, caller, methodLogLevel+" "+level.String(), nodeID, m.logLevel, level)
 	return err
+}
+
+// Scrub implements server.Scrubber.
+func (m *maintenance) Scrub(ctx context.Context, caller server.Caller, nodeID string) (*api.StorageStatus, error) {
+	return relay(ctx, m, caller, methodScrub, nodeID, m.scrub, struct{}{})
+}
+
+// requestScrub serves methodScrub. A forked node's files are evidence, so it starts no scrub.
+func (m *maintenance) requestScrub(context.Context, struct{}) (*api.StorageStatus, error) {
+	before := m.net.condition.status()
+	if before.Forked == "" {
+		m.board.RequestScrub()
+	}
+	return before, nil
 }
 
 // relay calls a member for an operator, and records that it did.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
@@ -33,6 +34,8 @@ type network struct {
 	store   *storage
 	host    *raftHost
 	members *members
+	// condition is part of the answer to methodStats.
+	condition *condition
 	// planner admits nodes while this one leads, and learns of changes in gossip.
 	planner interface {
 		admit(context.Context, membership.Member) error
@@ -88,10 +91,11 @@ func (n *network) listen(share conns.Shares) (err error) {
 		return err
 	}
 	n.host.attach = func() (raftSession, error) { return n.trans.AttachRaft() }
+	n.condition = &condition{process: n.process}
 	n.stats = serve(n.trans, n.id, methodStats, n.localStats)
 	n.trans.Handle(transport.ClassJoin, methodAbout, n.about)
 	n.secret.exchange = serve(n.trans, n.id, methodSecret, n.secret.answer)
-	n.trans.Handle(transport.ClassFetch, methodRange, n.secret.guard(ranges(n.store.ledger)))
+	n.trans.Handle(transport.ClassFetch, methodRange, n.unlessForked(n.secret.guard(ranges(n.store.ledger))))
 	n.catchup, err = fsm.NewCatchup(n.store.fsm, &fetcher{trans: n.trans, peers: n.members.fetchPeers})
 	return err
 }
@@ -127,6 +131,9 @@ func (n *network) openMembership() error {
 		if m == membership.MethodJoinCommit {
 			handle = n.secret.guard(handle)
 		}
+		if m != membership.MethodHello { // its answer keeps new nodes from forming a second cluster
+			handle = n.unlessForked(handle)
+		}
 		n.trans.Handle(transport.ClassJoin, m, handle)
 	}
 	config := discovery.Config{Seeds: n.cfg.Discovery.Seeds, DefaultPort: DefaultPeerPort, Log: n.log}
@@ -141,6 +148,16 @@ func (n *network) openMembership() error {
 	}
 	n.discovery, err = discovery.New(config)
 	return err
+}
+
+// unlessForked refuses a peer's call once this node's chain has forked. The peer then asks another member.
+func (n *network) unlessForked(h transport.Handler) transport.Handler {
+	return func(ctx context.Context, from transport.Peer, request []byte) ([]byte, error) {
+		if n.board.State().Forked != "" {
+			return nil, &transport.RemoteError{Code: "unavailable", Message: "the node's chain differs from a final checkpoint"}
+		}
+		return h(ctx, from, request)
+	}
 }
 
 // Calls between members about membership.
@@ -164,28 +181,33 @@ type serverStats struct {
 	Build      string
 	Rules      uint64
 	HoldsRules bool
+	// Storage is nil from builds that don't report it.
+	Storage *api.StorageStatus
 }
 
 // localStats reports this node's replication progress and clock to other members.
 func (n *network) localStats(context.Context, struct{}) (none serverStats, err error) {
+	s := serverStats{
+		Applied: n.store.ledger.Meta().Applied, Entries: n.store.head().Size, Clock: n.faults.Now().UnixNano(),
+		Build: n.cfg.Build, Rules: gates.NewestRules, HoldsRules: n.cfg.HoldRules, Storage: n.condition.status(),
+	}
+	if s.Storage.Forked != "" {
+		// Raft stops, or has never started. Without a term and an index, autopilot treats the node as unhealthy.
+		s.State, s.Contact = raft.Shutdown.String(), time.Since(n.started)
+		return s, nil
+	}
 	r := n.host.get()
 	if r == nil {
 		return none, &transport.RemoteError{Code: "not_ready", Message: "raft is not running"}
 	}
-	stats := r.Stats()
-	term, err := strconv.ParseUint(stats["last_log_term"], 10, 64)
-	if err != nil {
+	if s.Term, err = strconv.ParseUint(r.Stats()["last_log_term"], 10, 64); err != nil {
 		return none, err
 	}
-	contact := time.Since(r.LastContact())
-	if r.State() == raft.Leader {
-		contact = 0
+	if r.State() != raft.Leader {
+		s.Contact = time.Since(r.LastContact())
 	}
-	return serverStats{
-		Contact: contact, Term: term, Index: r.LastIndex(), Applied: n.store.ledger.Meta().Applied,
-		State: r.State().String(), Entries: n.store.head().Size, Clock: n.faults.Now().UnixNano(),
-		Build: n.cfg.Build, Rules: gates.NewestRules, HoldsRules: n.cfg.HoldRules,
-	}, nil
+	s.Index, s.State = r.LastIndex(), r.State().String()
+	return s, nil
 }
 
 // askClock implements clocks.Config.Ask.

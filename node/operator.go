@@ -125,6 +125,7 @@ func (o *operator) Status(context.Context) (server.Status, error) {
 	}
 	s.Rules = o.store.view().Rules()
 	s.Destinations = o.forwarder.Status()
+	s.Storage = o.net.condition.status()
 	s.Joined = o.net.joined.Load()
 	s.SnapshotProblem, s.Open = o.host.failed.problem(), o.cfg.Exposed()
 	return s, nil
@@ -160,6 +161,9 @@ const askFor = time.Second
 
 // Ready implements server.Operator.
 func (o *operator) Ready() error {
+	if how := o.board.State().Forked; how != "" {
+		return &api.Error{Code: api.NotReady, Message: "the node's chain has forked: " + how, Hint: "use another node, and run `exonode status`"}
+	}
 	if p := o.phase.Load(); p == Ready {
 		since := o.pipeline.Leaderless()
 		if since == 0 {
@@ -193,7 +197,7 @@ func (o *operator) AskMembers(ctx context.Context, status *server.Status) {
 		wg.Go(func() {
 			if s, err := o.net.stats(ctx, m.NodeID, struct{}{}); err == nil {
 				m.State, m.Applied, m.Entries = s.State, s.Applied, s.Entries
-				m.Build, m.Rules, m.HoldsRules = s.Build, s.Rules, s.HoldsRules
+				m.Build, m.Rules, m.HoldsRules, m.Storage = s.Build, s.Rules, s.HoldsRules, s.Storage
 			}
 		})
 	}

@@ -139,6 +139,7 @@ var needs = map[string]need{
 	"/exonode.v1.ClusterService/Leave":        operates,
 	"/exonode.v1.ClusterService/RotateLogKey": operates,
 	"/exonode.v1.ClusterService/Transfer":     operates,
+	"/exonode.v1.ClusterService/Scrub":        operates,
 
 	"/exonode.v1.CatalogService/ListKinds":    anybody,
 	"/exonode.v1.CatalogService/RegisterKind": operates,

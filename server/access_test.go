@@ -66,6 +66,7 @@ var matrix = map[string]string{
 	"/exonode.v1.ClusterService/Leave":               "operator",
 	"/exonode.v1.ClusterService/RotateLogKey":        "operator",
 	"/exonode.v1.ClusterService/Transfer":            "operator",
+	"/exonode.v1.ClusterService/Scrub":               "operator",
 	"/exonode.v1.CatalogService/ListKinds":           everyRole,
 	"/exonode.v1.CatalogService/RegisterKind":        "operator",
 	"/exonode.v1.CatalogService/RetireKind":          "operator",
@@ -133,7 +134,7 @@ var matrix = map[string]string{
 
 // unrestricted lists the calls that require an unrestricted role. For the others, a role in one
 // workspace is enough to pass authorization, and each entry or change is checked.
-var unrestricted = []string{"/debug", "/log-level", "/node-key", "/secret", "/lab/actions", "/lab/probes", "Remove", "Leave", "RotateLogKey", "Transfer", "RegisterKind", "RetireKind", "/tile/", "Redact", "AddHold", "ReleaseHold"}
+var unrestricted = []string{"/debug", "/log-level", "/node-key", "/secret", "/lab/actions", "/lab/probes", "Remove", "Leave", "RotateLogKey", "Transfer", "Scrub", "RegisterKind", "RetireKind", "/tile/", "Redact", "AddHold", "ReleaseHold"}
 
 // acting lists the calls that a principal may make while it is suspended from everything. They
 // change something, and the node decides which changes are still allowed, or they tell the

@@ -74,6 +74,7 @@ func statusToProto(s Status) *exonodev1.StatusResponse {
 		Ready:        s.Ready,
 		NotReady:     s.NotReady,
 		Started:      optionalTime(s.Started),
+		Storage:      api.StorageToProto(s.Storage),
 	}
 	if s.ClockAhead != nil {
 		p.ClockAhead = durationpb.New(*s.ClockAhead)
@@ -116,6 +117,7 @@ func membersToProto(list []Member) []*exonodev1.Member {
 			Build:      m.Build,
 			Rules:      m.Rules,
 			HoldsRules: m.HoldsRules,
+			Storage:    api.StorageToProto(m.Storage),
 		}
 		if m.LastContact >= 0 {
 			out[i].LastContact = durationpb.New(m.LastContact)

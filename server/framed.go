@@ -67,10 +67,10 @@ func (s *service) postFramed(w http.ResponseWriter, r *http.Request) error {
 // its last answer.
 func (s *service) serveFramed(ctx context.Context, conn *framed.Conn) (err error) {
 	defer s.metrics.stream(framedProcedure)()
-	defer s.finish(framedProcedure, &err)
 	// If the client is gone, the node withdraws the events that are still queued.
-	ctx, gone := context.WithCancel(ctx)
+	ctx, gone := s.untilFork(ctx)
 	defer gone()
+	defer s.finish(ctx, framedProcedure, &err)
 	if err := s.readers.start(func() { conn.KeepAlive(); gone() }); err != nil {
 		return err
 	}

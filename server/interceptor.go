@@ -20,7 +20,7 @@ type interceptor struct {
 func (i *interceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (res connect.AnyResponse, err error) {
 		defer i.metrics.observe(req.Spec().Procedure, time.Now())
-		defer i.finish(req.Spec().Procedure, &err)
+		defer i.finish(ctx, req.Spec().Procedure, &err)
 		if err := i.refused.take(req.Any()); err != nil {
 			return nil, err
 		}
@@ -31,12 +31,12 @@ func (i *interceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 }
 
 // finish recovers from a panic, counts the call, and converts its error to Connect's. It must be deferred.
-func (s *Server) finish(procedure string, err *error) {
+func (s *Server) finish(ctx context.Context, procedure string, err *error) {
 	if v := recover(); v != nil {
 		*err = panicked(s.cfg.Log, "procedure", procedure, v)
 	}
 	code := "ok"
-	if *err != nil {
+	if *err = interrupted(ctx, *err); *err != nil {
 		code, *err = string(api.AsError(*err).Code), api.ToConnect(*err)
 	}
 	s.metrics.requests.WithLabelValues(procedure, code).Inc()
@@ -60,7 +60,7 @@ func answerWithin(ctx context.Context, without time.Duration) time.Duration {
 func (i *interceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) (err error) {
 		defer i.metrics.stream(conn.Spec().Procedure)()
-		defer i.finish(conn.Spec().Procedure, &err)
+		defer i.finish(ctx, conn.Spec().Procedure, &err)
 		received, _ := ctx.Value(bodyKey{}).(*body)
 		return next(ctx, checked{conn, i.refused, received})
 	}

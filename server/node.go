@@ -8,6 +8,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
@@ -234,6 +235,8 @@ type Status struct {
 	QueueLength  int       `json:"queue_length"`
 	Started      time.Time `json:"started,omitzero"`
 	Members      []Member  `json:"members"`
+	// Storage is the state of the node's files and disk, or nil.
+	Storage *api.StorageStatus `json:"storage,omitempty"`
 
 	Chain        chain.ID         `json:"-"`
 	LastLogIndex uint64           `json:"-"`
@@ -297,6 +300,8 @@ type Member struct {
 	Build      string `json:"-"`
 	Rules      uint64 `json:"-"`
 	HoldsRules bool   `json:"-"`
+	// Storage is the state of its files and disk. It is nil if the member didn't report it.
+	Storage *api.StorageStatus `json:"-"`
 }
 
 // Policy is a policy of the chain.

@@ -39,6 +39,7 @@ func isRPC(path string) bool {
 // Refuse answers a request with an error: RPCs and OTLP in their own protocols, others in plain JSON.
 // The path decides, because plain requests can have the content types of RPCs.
 func Refuse(w http.ResponseWriter, r *http.Request, err error) {
+	err = interrupted(r.Context(), err)
 	if r.URL.Path == otlp.Path {
 		otlp.WriteError(w, r, statusOf(w, err), api.AsError(err))
 		return

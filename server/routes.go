@@ -81,7 +81,7 @@ func (s *Server) routes() http.Handler {
 	}))
 	public.Handle("/", origins.Handler(knownMethods(s.authorize(private.ServeMux))))
 	s.guarded, s.public = private.patterns, public.patterns
-	return s.recovered(received.limited(public))
+	return s.recovered(s.fence(received.limited(public)))
 }
 
 // service implements the API's services and plain routes over a node. Its methods return *api.Error and

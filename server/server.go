@@ -50,6 +50,9 @@ type Config struct {
 	Node Node
 	// Maintenance serves the routes for operators. If it is nil, they are unimplemented.
 	Maintenance Maintenance
+	// Forked, if not nil, is closed when the node's chain turns out to differ from a final checkpoint. The server
+	// then ends all requests, and serves only status, metrics, liveness and diagnostics.
+	Forked <-chan struct{}
 	// Lab serves the routes under /v1/lab. If it is nil, they are unimplemented.
 	Lab Lab
 	// Latency, if not nil, returns the cluster's 99th percentile of commit time by latency.Slot.
@@ -89,7 +92,7 @@ type Server struct {
 	cfg     Config
 	http    *http.Server
 	metrics *metrics
-	// stopping ends when the server begins to shut down. Streams then end.
+	// stopping ends when the server begins to shut down, or the node forks. Streams then end.
 	stopping  context.Context
 	beginStop context.CancelFunc
 	readers   tracker
@@ -97,6 +100,8 @@ type Server struct {
 	upgraded   tracker
 	closing    context.Context
 	beginClose context.CancelFunc
+	// forked ends when Config.Forked is closed.
+	forked context.Context
 	// guarded and public are the patterns of the routes with and without authorization.
 	guarded, public []string
 }
@@ -131,6 +136,7 @@ func New(cfg Config) (*Server, error) {
 	if s.metrics, err = newMetrics(cfg.Registry, cfg.Node); err != nil {
 		return nil, fmt.Errorf("server: register metrics: %w", err)
 	}
+	s.forked = s.watchFork()
 	handler := moving(s.withConsole(s.foreignPages(s.routes())), stallTimeout)
 	if cfg.Wrap != nil {
 		handler = cfg.Wrap(handler)

@@ -16,6 +16,8 @@ type cluster struct {
 	leader *node
 	// nodes are the nodes in view, sorted by name.
 	nodes []*node
+	// stores are the states of the nodes' files and disks.
+	stores []store
 
 	voters  int // in the configuration of view
 	working int // voters in contact with the leader
@@ -55,7 +57,7 @@ func (n *node) member() bool {
 // assemble combines the answers. They may contradict each other: a node that is cut off can briefly
 // believe that it leads. So a leader only counts if a quorum of the voters is in contact with it.
 func assemble(answers []Answer) *cluster {
-	c := &cluster{answers: answers}
+	c := &cluster{answers: answers, stores: stores(answers)}
 	own := make(map[string]*exonodev1.StatusResponse)
 	reached := make(map[string]bool) // by any node
 	for _, a := range answers {

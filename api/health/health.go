@@ -29,7 +29,7 @@ const (
 	Healthy State = "healthy"
 	// Degraded clusters work, but have a problem to fix before the next failure.
 	Degraded State = "degraded"
-	// Down clusters accept no events.
+	// Down clusters accept no events, or have more than one chain.
 	Down State = "down"
 )
 
@@ -110,6 +110,8 @@ func (r *Report) summary(c *cluster) string {
 		return "The cluster works but needs attention: it stops if another node fails."
 	case r.State == Degraded:
 		return fmt.Sprintf("The cluster works but needs attention. It keeps working if %s.", fail(r.Survives))
+	case len(forks(c)) > 0:
+		return "The chain has forked: a node has entries that contradict a final checkpoint."
 	case c.view == nil:
 		return "The cluster's state is unknown: no node answered."
 	case c.voters == 0:

@@ -3,6 +3,8 @@ package health
 import (
 	"maps"
 	"slices"
+
+	"github.com/exonode/exonode/api"
 )
 
 // Node is the state of a member, as far as all answers together show it.
@@ -10,12 +12,14 @@ type Node struct {
 	ID    string `json:"id"`
 	Name  string `json:"name"`
 	Votes bool   `json:"votes"`
-	// State is "leads", "follows", "no leader" or "does not answer".
+	// State is "leads", "follows", "no leader", "forked" or "does not answer".
 	State string `json:"state"`
 	// Entries is the length of its chain, or 0 if it doesn't answer.
 	Entries uint64 `json:"entries"`
 	// Reaches lists the IDs of the nodes that answered it. It is nil if the node's own answer is missing.
 	Reaches []string `json:"reaches,omitempty"`
+	// Storage is the state of its files and disk, or nil if it didn't report them.
+	Storage *api.StorageStatus `json:"storage,omitempty"`
 }
 
 // Nodes returns the members, sorted by name.
@@ -26,7 +30,12 @@ func Nodes(answers []Answer) []Node {
 			continue
 		}
 		m := Node{ID: n.GetNodeId(), Name: n.title(), Votes: n.votes(), State: "does not answer", Entries: n.GetEntries()}
+		if i := slices.IndexFunc(c.stores, func(s store) bool { return s.id == m.ID }); i >= 0 {
+			m.Storage = api.StorageFromProto(c.stores[i].StorageStatus)
+		}
 		switch {
+		case c.forked(m.ID):
+			m.State = "forked"
 		case n == c.leader:
 			m.State = "leads"
 		case n.working:

@@ -12,7 +12,8 @@ import (
 
 // rules find the problems, most urgent first. They only use the nodes' answers, without a clock.
 var rules = []func(*cluster) []Problem{
-	unformed, leaderless, rivals, missing, cutOff, warnings, clocks, snapshots, strangers, unreachable, catchingUp, checkpoints, forwarding, destinations, small, open, forgotten,
+	forks, unformed, leaderless, rivals, missing, cutOff, unrepaired, warnings, clocks, snapshots, disks, strangers, unreachable,
+	rejoining, catchingUp, repairs, checkpoints, forwarding, destinations, small, open, forgotten,
 }
 
 // unformed reports a cluster that hasn't formed yet.
@@ -36,6 +37,8 @@ func leaderless(c *cluster) []Problem {
 	switch {
 	case c.leader != nil || c.voters == 0 || c.running < quorum(c.voters):
 		return nil
+	case c.forked(c.view.GetNodeId()):
+		return nil // a forked node knows no leader, even if there is one
 	case c.together < quorum(c.voters):
 		return []Problem{{Failure, "", "the voters don't reach each other", "Check the network between their peer addresses, firewalls included."}}
 	}
@@ -112,7 +115,7 @@ func cutOff(c *cluster) (out []Problem) {
 		return nil
 	}
 	for _, n := range c.nodes {
-		if n.member() && n.running && !n.working {
+		if n.member() && n.running && !n.working && !c.forked(n.GetNodeId()) {
 			out = append(out, Problem{
 				Warning, n.title(), fmt.Sprintf("%s runs, but is cut off from the leader %s", n.title(), c.leader.title()),
 				fmt.Sprintf("Check the network between %s and %s, in both directions.", cmp.Or(n.GetPeerAddr(), n.title()), cmp.Or(c.leader.GetPeerAddr(), c.leader.title())),

@@ -3344,7 +3344,9 @@ type StatusResponse struct {
 	// The rules version in force, as far as the node has applied the chain.
 	Rules uint64 `protobuf:"varint,23,opt,name=rules,proto3" json:"rules,omitempty"`
 	// The destinations to which the node forwards entries while it leads.
-	Destinations  []*Destination `protobuf:"bytes,24,rep,name=destinations,proto3" json:"destinations,omitempty"`
+	Destinations []*Destination `protobuf:"bytes,24,rep,name=destinations,proto3" json:"destinations,omitempty"`
+	// The state of the node's files and disk; unset if its build doesn't report it.
+	Storage       *StorageStatus `protobuf:"bytes,25,opt,name=storage,proto3" json:"storage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3547,6 +3549,187 @@ func (x *StatusResponse) GetDestinations() []*Destination {
 	return nil
 }
 
+func (x *StatusResponse) GetStorage() *StorageStatus {
+	if x != nil {
+		return x.Storage
+	}
+	return nil
+}
+
+// StorageStatus is the state of a node's files and disk. All times are from that node's clock.
+type StorageStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When the node made this report.
+	At *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=at,proto3" json:"at,omitempty"`
+	// When the node started.
+	Started *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=started,proto3" json:"started,omitempty"`
+	// Set during a scrub, the background pass that checks all files. It counts steps, roughly
+	// one per entry and index row.
+	Scrub *Progress `protobuf:"bytes,3,opt,name=scrub,proto3" json:"scrub,omitempty"`
+	// When the last complete scrub began; unset if there is none.
+	ScrubBegan *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=scrub_began,json=scrubBegan,proto3" json:"scrub_began,omitempty"`
+	// When it ended.
+	ScrubEnded *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=scrub_ended,json=scrubEnded,proto3" json:"scrub_ended,omitempty"`
+	// The number of damaged entries that no peer has supplied yet.
+	Unrepaired uint64 `protobuf:"varint,6,opt,name=unrepaired,proto3" json:"unrepaired,omitempty"`
+	// The lowest of their sequences.
+	FirstUnrepaired uint64 `protobuf:"varint,7,opt,name=first_unrepaired,json=firstUnrepaired,proto3" json:"first_unrepaired,omitempty"`
+	// The number of repairs since the node started.
+	Repairs uint64 `protobuf:"varint,8,opt,name=repairs,proto3" json:"repairs,omitempty"`
+	// Describes the newest repair.
+	LastRepair string `protobuf:"bytes,9,opt,name=last_repair,json=lastRepair,proto3" json:"last_repair,omitempty"`
+	// When it was made.
+	LastRepairAt *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=last_repair_at,json=lastRepairAt,proto3" json:"last_repair_at,omitempty"`
+	// The node has set its damaged state aside, and hasn't caught up yet.
+	Rejoining bool `protobuf:"varint,11,opt,name=rejoining,proto3" json:"rejoining,omitempty"`
+	// How the node's chain differs from a final checkpoint; empty if it doesn't. A forked node
+	// serves only its status.
+	Forked string `protobuf:"bytes,12,opt,name=forked,proto3" json:"forked,omitempty"`
+	// Bytes available on the file system of the data directory.
+	DiskFree uint64 `protobuf:"varint,13,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`
+	// The size of that file system in bytes; 0 if unknown.
+	DiskSize uint64 `protobuf:"varint,14,opt,name=disk_size,json=diskSize,proto3" json:"disk_size,omitempty"`
+	// The time until it is full at the current rate; unset unless free space is shrinking.
+	DiskFullIn    *durationpb.Duration `protobuf:"bytes,15,opt,name=disk_full_in,json=diskFullIn,proto3" json:"disk_full_in,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StorageStatus) Reset() {
+	*x = StorageStatus{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StorageStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StorageStatus) ProtoMessage() {}
+
+func (x *StorageStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StorageStatus.ProtoReflect.Descriptor instead.
+func (*StorageStatus) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *StorageStatus) GetAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
+func (x *StorageStatus) GetStarted() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Started
+	}
+	return nil
+}
+
+func (x *StorageStatus) GetScrub() *Progress {
+	if x != nil {
+		return x.Scrub
+	}
+	return nil
+}
+
+func (x *StorageStatus) GetScrubBegan() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ScrubBegan
+	}
+	return nil
+}
+
+func (x *StorageStatus) GetScrubEnded() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ScrubEnded
+	}
+	return nil
+}
+
+func (x *StorageStatus) GetUnrepaired() uint64 {
+	if x != nil {
+		return x.Unrepaired
+	}
+	return 0
+}
+
+func (x *StorageStatus) GetFirstUnrepaired() uint64 {
+	if x != nil {
+		return x.FirstUnrepaired
+	}
+	return 0
+}
+
+func (x *StorageStatus) GetRepairs() uint64 {
+	if x != nil {
+		return x.Repairs
+	}
+	return 0
+}
+
+func (x *StorageStatus) GetLastRepair() string {
+	if x != nil {
+		return x.LastRepair
+	}
+	return ""
+}
+
+func (x *StorageStatus) GetLastRepairAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastRepairAt
+	}
+	return nil
+}
+
+func (x *StorageStatus) GetRejoining() bool {
+	if x != nil {
+		return x.Rejoining
+	}
+	return false
+}
+
+func (x *StorageStatus) GetForked() string {
+	if x != nil {
+		return x.Forked
+	}
+	return ""
+}
+
+func (x *StorageStatus) GetDiskFree() uint64 {
+	if x != nil {
+		return x.DiskFree
+	}
+	return 0
+}
+
+func (x *StorageStatus) GetDiskSize() uint64 {
+	if x != nil {
+		return x.DiskSize
+	}
+	return 0
+}
+
+func (x *StorageStatus) GetDiskFullIn() *durationpb.Duration {
+	if x != nil {
+		return x.DiskFullIn
+	}
+	return nil
+}
+
 // Destination is a receiver of entries: syslog, a webhook or a directory.
 type Destination struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3572,7 +3755,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3584,7 +3767,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3597,7 +3780,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{39}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Destination) GetName() string {
@@ -3669,7 +3852,7 @@ type ForgottenToken struct {
 
 func (x *ForgottenToken) Reset() {
 	*x = ForgottenToken{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3681,7 +3864,7 @@ func (x *ForgottenToken) String() string {
 func (*ForgottenToken) ProtoMessage() {}
 
 func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3694,7 +3877,7 @@ func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenToken.ProtoReflect.Descriptor instead.
 func (*ForgottenToken) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ForgottenToken) GetId() string {
@@ -3735,7 +3918,7 @@ type CheckpointStatus struct {
 
 func (x *CheckpointStatus) Reset() {
 	*x = CheckpointStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3747,7 +3930,7 @@ func (x *CheckpointStatus) String() string {
 func (*CheckpointStatus) ProtoMessage() {}
 
 func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3760,7 +3943,7 @@ func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointStatus.ProtoReflect.Descriptor instead.
 func (*CheckpointStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CheckpointStatus) GetFinalSize() uint64 {
@@ -3812,12 +3995,12 @@ func (x *CheckpointStatus) GetWitnesses() map[string]string {
 	return nil
 }
 
-// Progress is how far a catch-up is.
+// Progress is how far a catch-up or a scrub is.
 type Progress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Entries that the node has.
+	// Entries that the node has, or steps that are done.
 	Have uint64 `protobuf:"varint,1,opt,name=have,proto3" json:"have,omitempty"`
-	// Entries that it wants.
+	// Entries that it wants, or all steps.
 	Want          uint64 `protobuf:"varint,2,opt,name=want,proto3" json:"want,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3825,7 +4008,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3837,7 +4020,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3850,7 +4033,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Progress) GetHave() uint64 {
@@ -3903,14 +4086,16 @@ type Member struct {
 	// The newest rules version that its build supports; set if state is.
 	Rules uint64 `protobuf:"varint,16,opt,name=rules,proto3" json:"rules,omitempty"`
 	// It keeps the leader from raising the rules version; set if state is.
-	HoldsRules    bool `protobuf:"varint,17,opt,name=holds_rules,json=holdsRules,proto3" json:"holds_rules,omitempty"`
+	HoldsRules bool `protobuf:"varint,17,opt,name=holds_rules,json=holdsRules,proto3" json:"holds_rules,omitempty"`
+	// The state of its files and disk; set if state is, unless its build doesn't report it.
+	Storage       *StorageStatus `protobuf:"bytes,18,opt,name=storage,proto3" json:"storage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3922,7 +4107,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3935,7 +4120,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Member) GetNodeId() string {
@@ -4057,6 +4242,13 @@ func (x *Member) GetHoldsRules() bool {
 	return false
 }
 
+func (x *Member) GetStorage() *StorageStatus {
+	if x != nil {
+		return x.Storage
+	}
+	return nil
+}
+
 // MembersRequest asks for the members.
 type MembersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4066,7 +4258,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4078,7 +4270,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4091,7 +4283,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -4105,7 +4297,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4117,7 +4309,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4130,7 +4322,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -4151,7 +4343,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4163,7 +4355,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4176,7 +4368,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -4195,7 +4387,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4207,7 +4399,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4220,7 +4412,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -4234,7 +4426,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4246,7 +4438,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4259,7 +4451,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -4278,7 +4470,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4290,7 +4482,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4303,7 +4495,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -4317,7 +4509,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4329,7 +4521,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4342,7 +4534,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -4361,7 +4553,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4373,7 +4565,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4386,7 +4578,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -4398,7 +4590,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4410,7 +4602,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4423,7 +4615,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -4437,7 +4629,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4449,7 +4641,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4462,12 +4654,105 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
 	if x != nil {
 		return x.PublicKey
+	}
+	return nil
+}
+
+// ScrubRequest asks a member to check all its files.
+type ScrubRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The member; empty is the node that receives the request.
+	NodeId        string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScrubRequest) Reset() {
+	*x = ScrubRequest{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScrubRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScrubRequest) ProtoMessage() {}
+
+func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
+func (*ScrubRequest) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *ScrubRequest) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+// ScrubResponse answers a ScrubRequest.
+type ScrubResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The member's state just before the request. The scrub is complete once the member reports
+	// a scrub_began that isn't before this report's at.
+	Storage       *StorageStatus `protobuf:"bytes,1,opt,name=storage,proto3" json:"storage,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScrubResponse) Reset() {
+	*x = ScrubResponse{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScrubResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScrubResponse) ProtoMessage() {}
+
+func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
+func (*ScrubResponse) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
+}
+
+func (x *ScrubResponse) GetStorage() *StorageStatus {
+	if x != nil {
+		return x.Storage
 	}
 	return nil
 }
@@ -4495,7 +4780,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4507,7 +4792,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4520,7 +4805,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Kind) GetName() string {
@@ -4583,7 +4868,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4595,7 +4880,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4608,7 +4893,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -4629,7 +4914,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4641,7 +4926,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4654,7 +4939,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -4676,7 +4961,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4688,7 +4973,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4701,7 +4986,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -4722,7 +5007,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4734,7 +5019,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4747,7 +5032,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -4770,7 +5055,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4782,7 +5067,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4795,7 +5080,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -4823,7 +5108,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4835,7 +5120,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4848,7 +5133,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -5090,7 +5375,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\"0\n" +
 	"\rStatusRequest\x12\x1f\n" +
 	"\vask_members\x18\x01 \x01(\bR\n" +
-	"askMembers\"\x8c\a\n" +
+	"askMembers\"\xc1\a\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x14\n" +
@@ -5119,7 +5404,31 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x04open\x18\x15 \x01(\bR\x04open\x12E\n" +
 	"\x10forgotten_tokens\x18\x16 \x03(\v2\x1a.exonode.v1.ForgottenTokenR\x0fforgottenTokens\x12\x14\n" +
 	"\x05rules\x18\x17 \x01(\x04R\x05rules\x12;\n" +
-	"\fdestinations\x18\x18 \x03(\v2\x17.exonode.v1.DestinationR\fdestinations\"\xf3\x01\n" +
+	"\fdestinations\x18\x18 \x03(\v2\x17.exonode.v1.DestinationR\fdestinations\x123\n" +
+	"\astorage\x18\x19 \x01(\v2\x19.exonode.v1.StorageStatusR\astorage\"\x8c\x05\n" +
+	"\rStorageStatus\x12*\n" +
+	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x124\n" +
+	"\astarted\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x12*\n" +
+	"\x05scrub\x18\x03 \x01(\v2\x14.exonode.v1.ProgressR\x05scrub\x12;\n" +
+	"\vscrub_began\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"scrubBegan\x12;\n" +
+	"\vscrub_ended\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"scrubEnded\x12\x1e\n" +
+	"\n" +
+	"unrepaired\x18\x06 \x01(\x04R\n" +
+	"unrepaired\x12)\n" +
+	"\x10first_unrepaired\x18\a \x01(\x04R\x0ffirstUnrepaired\x12\x18\n" +
+	"\arepairs\x18\b \x01(\x04R\arepairs\x12\x1f\n" +
+	"\vlast_repair\x18\t \x01(\tR\n" +
+	"lastRepair\x12@\n" +
+	"\x0elast_repair_at\x18\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\flastRepairAt\x12\x1c\n" +
+	"\trejoining\x18\v \x01(\bR\trejoining\x12\x16\n" +
+	"\x06forked\x18\f \x01(\tR\x06forked\x12\x1b\n" +
+	"\tdisk_free\x18\r \x01(\x04R\bdiskFree\x12\x1b\n" +
+	"\tdisk_size\x18\x0e \x01(\x04R\bdiskSize\x12;\n" +
+	"\fdisk_full_in\x18\x0f \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"diskFullIn\"\xf3\x01\n" +
 	"\vDestination\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x1a\n" +
@@ -5149,7 +5458,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"2\n" +
 	"\bProgress\x12\x12\n" +
 	"\x04have\x18\x01 \x01(\x04R\x04have\x12\x12\n" +
-	"\x04want\x18\x02 \x01(\x04R\x04want\"\xf7\x03\n" +
+	"\x04want\x18\x02 \x01(\x04R\x04want\"\xac\x04\n" +
 	"\x06Member\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1b\n" +
 	"\tserver_id\x18\x02 \x01(\tR\bserverId\x12\x12\n" +
@@ -5169,7 +5478,8 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x05build\x18\x0f \x01(\tR\x05build\x12\x14\n" +
 	"\x05rules\x18\x10 \x01(\x04R\x05rules\x12\x1f\n" +
 	"\vholds_rules\x18\x11 \x01(\bR\n" +
-	"holdsRules\"\x10\n" +
+	"holdsRules\x123\n" +
+	"\astorage\x18\x12 \x01(\v2\x19.exonode.v1.StorageStatusR\astorage\"\x10\n" +
 	"\x0eMembersRequest\"?\n" +
 	"\x0fMembersResponse\x12,\n" +
 	"\amembers\x18\x01 \x03(\v2\x12.exonode.v1.MemberR\amembers\"(\n" +
@@ -5185,7 +5495,11 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x13RotateLogKeyRequest\"5\n" +
 	"\x14RotateLogKeyResponse\x12\x1d\n" +
 	"\n" +
-	"public_key\x18\x01 \x01(\fR\tpublicKey\"\xba\x01\n" +
+	"public_key\x18\x01 \x01(\fR\tpublicKey\"'\n" +
+	"\fScrubRequest\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"D\n" +
+	"\rScrubResponse\x123\n" +
+	"\astorage\x18\x01 \x01(\v2\x19.exonode.v1.StorageStatusR\astorage\"\xba\x01\n" +
 	"\x04Kind\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04gate\x18\x02 \x01(\tR\x04gate\x12\x16\n" +
@@ -5246,14 +5560,15 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x11GetInclusionProof\x12$.exonode.v1.GetInclusionProofRequest\x1a%.exonode.v1.GetInclusionProofResponse\"\x03\x90\x02\x01\x12k\n" +
 	"\x13GetConsistencyProof\x12&.exonode.v1.GetConsistencyProofRequest\x1a'.exonode.v1.GetConsistencyProofResponse\"\x03\x90\x02\x01\x12Y\n" +
 	"\rGetCheckpoint\x12 .exonode.v1.GetCheckpointRequest\x1a!.exonode.v1.GetCheckpointResponse\"\x03\x90\x02\x01\x12\\\n" +
-	"\x0eGetTrustPolicy\x12!.exonode.v1.GetTrustPolicyRequest\x1a\".exonode.v1.GetTrustPolicyResponse\"\x03\x90\x02\x012\xc0\x03\n" +
+	"\x0eGetTrustPolicy\x12!.exonode.v1.GetTrustPolicyRequest\x1a\".exonode.v1.GetTrustPolicyResponse\"\x03\x90\x02\x012\x80\x04\n" +
 	"\x0eClusterService\x12D\n" +
 	"\x06Status\x12\x19.exonode.v1.StatusRequest\x1a\x1a.exonode.v1.StatusResponse\"\x03\x90\x02\x01\x12G\n" +
 	"\aMembers\x12\x1a.exonode.v1.MembersRequest\x1a\x1b.exonode.v1.MembersResponse\"\x03\x90\x02\x01\x12A\n" +
 	"\x06Remove\x12\x19.exonode.v1.RemoveRequest\x1a\x1a.exonode.v1.RemoveResponse\"\x00\x12>\n" +
 	"\x05Leave\x12\x18.exonode.v1.LeaveRequest\x1a\x19.exonode.v1.LeaveResponse\"\x00\x12G\n" +
 	"\bTransfer\x12\x1b.exonode.v1.TransferRequest\x1a\x1c.exonode.v1.TransferResponse\"\x00\x12S\n" +
-	"\fRotateLogKey\x12\x1f.exonode.v1.RotateLogKeyRequest\x1a .exonode.v1.RotateLogKeyResponse\"\x002\x83\x02\n" +
+	"\fRotateLogKey\x12\x1f.exonode.v1.RotateLogKeyRequest\x1a .exonode.v1.RotateLogKeyResponse\"\x00\x12>\n" +
+	"\x05Scrub\x12\x18.exonode.v1.ScrubRequest\x1a\x19.exonode.v1.ScrubResponse\"\x002\x83\x02\n" +
 	"\x0eCatalogService\x12M\n" +
 	"\tListKinds\x12\x1c.exonode.v1.ListKindsRequest\x1a\x1d.exonode.v1.ListKindsResponse\"\x03\x90\x02\x01\x12S\n" +
 	"\fRegisterKind\x12\x1f.exonode.v1.RegisterKindRequest\x1a .exonode.v1.RegisterKindResponse\"\x00\x12M\n" +
@@ -5273,7 +5588,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -5319,37 +5634,40 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*GetTrustPolicyResponse)(nil),      // 41: exonode.v1.GetTrustPolicyResponse
 	(*StatusRequest)(nil),               // 42: exonode.v1.StatusRequest
 	(*StatusResponse)(nil),              // 43: exonode.v1.StatusResponse
-	(*Destination)(nil),                 // 44: exonode.v1.Destination
-	(*ForgottenToken)(nil),              // 45: exonode.v1.ForgottenToken
-	(*CheckpointStatus)(nil),            // 46: exonode.v1.CheckpointStatus
-	(*Progress)(nil),                    // 47: exonode.v1.Progress
-	(*Member)(nil),                      // 48: exonode.v1.Member
-	(*MembersRequest)(nil),              // 49: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 50: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 51: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 52: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 53: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 54: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 55: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 56: exonode.v1.TransferResponse
-	(*RotateLogKeyRequest)(nil),         // 57: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 58: exonode.v1.RotateLogKeyResponse
-	(*Kind)(nil),                        // 59: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 60: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 61: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 62: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 63: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 64: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 65: exonode.v1.RetireKindResponse
-	nil,                                 // 66: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 67: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 68: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 69: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 70: google.protobuf.Duration
+	(*StorageStatus)(nil),               // 44: exonode.v1.StorageStatus
+	(*Destination)(nil),                 // 45: exonode.v1.Destination
+	(*ForgottenToken)(nil),              // 46: exonode.v1.ForgottenToken
+	(*CheckpointStatus)(nil),            // 47: exonode.v1.CheckpointStatus
+	(*Progress)(nil),                    // 48: exonode.v1.Progress
+	(*Member)(nil),                      // 49: exonode.v1.Member
+	(*MembersRequest)(nil),              // 50: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 51: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 52: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 53: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 54: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 55: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 56: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 57: exonode.v1.TransferResponse
+	(*RotateLogKeyRequest)(nil),         // 58: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 59: exonode.v1.RotateLogKeyResponse
+	(*ScrubRequest)(nil),                // 60: exonode.v1.ScrubRequest
+	(*ScrubResponse)(nil),               // 61: exonode.v1.ScrubResponse
+	(*Kind)(nil),                        // 62: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 63: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 64: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 65: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 66: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 67: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 68: exonode.v1.RetireKindResponse
+	nil,                                 // 69: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 70: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 71: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 72: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 73: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,  // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	66, // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	69, // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
 	19, // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
 	9,  // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
 	5,  // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
@@ -5361,7 +5679,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,  // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18, // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,  // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	69, // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	72, // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19, // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,  // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,  // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -5375,17 +5693,17 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,  // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,  // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17, // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	69, // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	69, // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	69, // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
-	69, // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	72, // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	72, // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	72, // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	72, // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
 	26, // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
 	16, // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
 	1,  // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
 	17, // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
 	26, // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
 	1,  // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	70, // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	73, // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
 	17, // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
 	33, // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
 	16, // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
@@ -5393,70 +5711,82 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	16, // 42: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
 	16, // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
 	33, // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
-	47, // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	69, // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
-	48, // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
-	46, // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	70, // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
-	45, // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
-	44, // 51: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
-	70, // 52: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	69, // 53: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	67, // 54: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	68, // 55: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,  // 56: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	70, // 57: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	48, // 58: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	59, // 59: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	59, // 60: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,  // 61: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10, // 62: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12, // 63: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14, // 64: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22, // 65: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24, // 66: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27, // 67: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29, // 68: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31, // 69: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34, // 70: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36, // 71: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38, // 72: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40, // 73: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42, // 74: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	49, // 75: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	51, // 76: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	53, // 77: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	55, // 78: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	57, // 79: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	60, // 80: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	62, // 81: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	64, // 82: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11, // 83: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13, // 84: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15, // 85: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23, // 86: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25, // 87: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28, // 88: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30, // 89: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32, // 90: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35, // 91: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37, // 92: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39, // 93: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41, // 94: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43, // 95: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	50, // 96: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	52, // 97: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	54, // 98: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	56, // 99: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	58, // 100: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	61, // 101: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	63, // 102: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	65, // 103: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	83, // [83:104] is the sub-list for method output_type
-	62, // [62:83] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	48, // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
+	72, // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	49, // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
+	47, // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
+	73, // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	46, // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
+	45, // 51: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
+	44, // 52: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
+	72, // 53: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	72, // 54: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	48, // 55: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
+	72, // 56: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	72, // 57: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	72, // 58: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	73, // 59: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	73, // 60: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	72, // 61: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	70, // 62: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	71, // 63: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,  // 64: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	73, // 65: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	44, // 66: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
+	49, // 67: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	44, // 68: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	62, // 69: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	62, // 70: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,  // 71: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10, // 72: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12, // 73: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14, // 74: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22, // 75: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24, // 76: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27, // 77: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29, // 78: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31, // 79: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34, // 80: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36, // 81: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38, // 82: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40, // 83: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42, // 84: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	50, // 85: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	52, // 86: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	54, // 87: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	56, // 88: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	58, // 89: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	60, // 90: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	63, // 91: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	65, // 92: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	67, // 93: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11, // 94: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13, // 95: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15, // 96: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23, // 97: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25, // 98: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28, // 99: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30, // 100: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32, // 101: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35, // 102: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37, // 103: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39, // 104: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41, // 105: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43, // 106: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	51, // 107: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	53, // 108: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	55, // 109: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	57, // 110: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	59, // 111: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	61, // 112: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	64, // 113: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	66, // 114: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	68, // 115: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	94, // [94:116] is the sub-list for method output_type
+	72, // [72:94] is the sub-list for method input_type
+	72, // [72:72] is the sub-list for extension type_name
+	72, // [72:72] is the sub-list for extension extendee
+	0,  // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -5477,7 +5807,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   64,
+			NumMessages:   67,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

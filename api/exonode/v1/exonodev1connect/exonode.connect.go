@@ -88,6 +88,8 @@ const (
 	// ClusterServiceRotateLogKeyProcedure is the fully-qualified name of the ClusterService's
 	// RotateLogKey RPC.
 	ClusterServiceRotateLogKeyProcedure = "/exonode.v1.ClusterService/RotateLogKey"
+	// ClusterServiceScrubProcedure is the fully-qualified name of the ClusterService's Scrub RPC.
+	ClusterServiceScrubProcedure = "/exonode.v1.ClusterService/Scrub"
 	// CatalogServiceListKindsProcedure is the fully-qualified name of the CatalogService's ListKinds
 	// RPC.
 	CatalogServiceListKindsProcedure = "/exonode.v1.CatalogService/ListKinds"
@@ -561,6 +563,8 @@ type ClusterServiceClient interface {
 	Transfer(context.Context, *v1.TransferRequest) (*v1.TransferResponse, error)
 	// RotateLogKey has another key sign the log's checkpoints. Only the leader does it.
 	RotateLogKey(context.Context, *v1.RotateLogKeyRequest) (*v1.RotateLogKeyResponse, error)
+	// Scrub asks a member to check all its files. It doesn't wait: Status shows the progress.
+	Scrub(context.Context, *v1.ScrubRequest) (*v1.ScrubResponse, error)
 }
 
 // NewClusterServiceClient constructs a client for the exonode.v1.ClusterService service. By
@@ -612,6 +616,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("RotateLogKey")),
 			connect.WithClientOptions(opts...),
 		),
+		scrub: connect.NewClient[v1.ScrubRequest, v1.ScrubResponse](
+			httpClient,
+			baseURL+ClusterServiceScrubProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("Scrub")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -623,6 +633,7 @@ type clusterServiceClient struct {
 	leave        *connect.Client[v1.LeaveRequest, v1.LeaveResponse]
 	transfer     *connect.Client[v1.TransferRequest, v1.TransferResponse]
 	rotateLogKey *connect.Client[v1.RotateLogKeyRequest, v1.RotateLogKeyResponse]
+	scrub        *connect.Client[v1.ScrubRequest, v1.ScrubResponse]
 }
 
 // Status calls exonode.v1.ClusterService.Status.
@@ -679,6 +690,15 @@ func (c *clusterServiceClient) RotateLogKey(ctx context.Context, req *v1.RotateL
 	return nil, err
 }
 
+// Scrub calls exonode.v1.ClusterService.Scrub.
+func (c *clusterServiceClient) Scrub(ctx context.Context, req *v1.ScrubRequest) (*v1.ScrubResponse, error) {
+	response, err := c.scrub.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // ClusterServiceHandler is an implementation of the exonode.v1.ClusterService service.
 type ClusterServiceHandler interface {
 	// Status returns this node's view of itself and of the cluster.
@@ -693,6 +713,8 @@ type ClusterServiceHandler interface {
 	Transfer(context.Context, *v1.TransferRequest) (*v1.TransferResponse, error)
 	// RotateLogKey has another key sign the log's checkpoints. Only the leader does it.
 	RotateLogKey(context.Context, *v1.RotateLogKeyRequest) (*v1.RotateLogKeyResponse, error)
+	// Scrub asks a member to check all its files. It doesn't wait: Status shows the progress.
+	Scrub(context.Context, *v1.ScrubRequest) (*v1.ScrubResponse, error)
 }
 
 // NewClusterServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -740,6 +762,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("RotateLogKey")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceScrubHandler := connect.NewUnaryHandlerSimple(
+		ClusterServiceScrubProcedure,
+		svc.Scrub,
+		connect.WithSchema(clusterServiceMethods.ByName("Scrub")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/exonode.v1.ClusterService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case ClusterServiceStatusProcedure:
@@ -754,6 +782,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceTransferHandler.ServeHTTP(w, r)
 		case ClusterServiceRotateLogKeyProcedure:
 			clusterServiceRotateLogKeyHandler.ServeHTTP(w, r)
+		case ClusterServiceScrubProcedure:
+			clusterServiceScrubHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -785,6 +815,10 @@ func (UnimplementedClusterServiceHandler) Transfer(context.Context, *v1.Transfer
 
 func (UnimplementedClusterServiceHandler) RotateLogKey(context.Context, *v1.RotateLogKeyRequest) (*v1.RotateLogKeyResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("exonode.v1.ClusterService.RotateLogKey is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) Scrub(context.Context, *v1.ScrubRequest) (*v1.ScrubResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("exonode.v1.ClusterService.Scrub is not implemented"))
 }
 
 // CatalogServiceClient is a client for the exonode.v1.CatalogService service.

@@ -1,0 +1,144 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/internal/diskspace"
+	"github.com/exonode/exonode/internal/plural"
+)
+
+const (
+	// A disk is about to fill if it has less than fullBytes or fullWithin left. Raft's log alone
+	// takes 16 MiB at a time.
+	fullBytes  = 64 << 20
+	fullWithin = time.Hour
+	// A disk is low if it has less than lowWithin left, or less than both lowBytes and a quarter of its size.
+	lowBytes  = 1 << 30
+	lowWithin = 14 * 24 * time.Hour
+	// repairShown is how long a repair remains a notice.
+	repairShown = 24 * time.Hour
+)
+
+// store is the state of one node's files and disk.
+type store struct {
+	*exonodev1.StorageStatus
+	id, title string
+}
+
+// stores returns the state of each node that reported it, to the caller or to any other node, sorted by name.
+func stores(answers []Answer) (out []store) {
+	names := make(map[string]string)
+	add := func(id string, s *exonodev1.StorageStatus) {
+		if s == nil {
+			return
+		}
+		switch i := slices.IndexFunc(out, func(known store) bool { return known.id == id }); {
+		case i < 0:
+			out = append(out, store{StorageStatus: s, id: id})
+		case s.GetAt().AsTime().After(out[i].GetAt().AsTime()):
+			out[i].StorageStatus = s
+		}
+	}
+	for _, a := range answers {
+		add(a.Status.GetNodeId(), a.Status.GetStorage())
+		for _, m := range a.Status.GetMembers() {
+			add(m.GetNodeId(), m.GetStorage())
+			names[m.GetNodeId()] = cmp.Or(names[m.GetNodeId()], m.GetName())
+		}
+	}
+	for i := range out {
+		out[i].title = cmp.Or(names[out[i].id], out[i].id)
+	}
+	slices.SortStableFunc(out, func(a, b store) int { return cmp.Compare(a.title, b.title) })
+	return out
+}
+
+// forked reports whether a node's chain differs from a final checkpoint.
+func (c *cluster) forked(id string) bool {
+	return slices.ContainsFunc(c.stores, func(s store) bool { return s.id == id && s.GetForked() != "" })
+}
+
+// forks reports nodes whose chain differs from a final checkpoint.
+func forks(c *cluster) (out []Problem) {
+	for _, s := range c.stores {
+		if s.GetForked() != "" {
+			out = append(out, Problem{
+				Failure, s.title, fmt.Sprintf("%s has stopped serving because its chain has forked: %s", s.title, s.GetForked()),
+				"Keep its data directory: it is evidence, and may hold the only copy of some events. " +
+					"Stop the node, and move the directory to a safe place. Then let the machine join as a new node, with the same name and an empty data directory.",
+			})
+		}
+	}
+	return out
+}
+
+// unrepaired reports damaged entries that no peer has supplied.
+func unrepaired(c *cluster) (out []Problem) {
+	for _, s := range c.stores {
+		if n := s.GetUnrepaired(); n > 0 {
+			out = append(out, Problem{
+				Warning, s.title, fmt.Sprintf("%s has %s that no other node has supplied yet, starting at sequence %d", s.title, plural.Of(n, "damaged entry"), s.GetFirstUnrepaired()),
+				"Start the other nodes, so that it can fetch their copies. If no node has an intact copy, restore a backup (`exonode restore`).",
+			})
+		}
+	}
+	return out
+}
+
+// disks reports disks that are running out of space. The cluster is only degraded if one is about to fill.
+func disks(c *cluster) (out []Problem) {
+	for _, s := range c.stores {
+		free, size := s.GetDiskFree(), s.GetDiskSize()
+		left, shrinks := s.GetDiskFullIn().AsDuration(), s.GetDiskFullIn() != nil
+		p := Problem{
+			Node: s.title, Text: fmt.Sprintf("the disk of %s has %s of %s left", s.title, diskspace.Size(free), diskspace.Size(size)),
+			Remedy: "Enlarge the disk, or remove other files from it. A node stops when its disk is full. Never remove files from its data directory.",
+		}
+		switch {
+		case size == 0:
+			continue
+		case free < fullBytes || shrinks && left < fullWithin:
+			p.Severity = Warning
+		case free < min(lowBytes, size/4) || shrinks && left < lowWithin:
+			p.Severity = Notice
+		default:
+			continue
+		}
+		if shrinks {
+			p.Text += fmt.Sprintf(", and will be full in %s at the current rate", diskspace.Roughly(left))
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// rejoining reports nodes that are replacing their damaged state.
+func rejoining(c *cluster) (out []Problem) {
+	for _, s := range c.stores {
+		if s.GetRejoining() {
+			out = append(out, Problem{
+				Notice, s.title, fmt.Sprintf("%s has set its damaged files aside, and is joining again under a new ID", s.title),
+				"Wait until it has caught up and votes before you stop another node.",
+			})
+		}
+	}
+	return out
+}
+
+// repairs reports nodes that have repaired damage recently.
+func repairs(c *cluster) (out []Problem) {
+	for _, s := range c.stores {
+		age := s.GetAt().AsTime().Sub(s.GetLastRepairAt().AsTime())
+		if s.GetLastRepairAt() != nil && age < repairShown {
+			out = append(out, Problem{
+				Notice, s.title, fmt.Sprintf("%s repaired damaged files %s ago: %s", s.title, diskspace.Roughly(max(age, 0)), s.GetLastRepair()),
+				"Check its disk, which may be failing. The chain records every repair (`exonode list --workspace system --kind cluster.repair`).",
+			})
+		}
+	}
+	return out
+}

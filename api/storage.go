@@ -1,0 +1,99 @@
+package api
+
+import (
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+)
+
+// StorageStatus is the state of a node's files and disk. All times are from that node's clock.
+// Members send it to each other as JSON.
+type StorageStatus struct {
+	// At is when the node made this report. Started is when the node started.
+	At      time.Time `json:"at"`
+	Started time.Time `json:"started"`
+
+	// Scrubbing is set during a scrub, the background pass that checks all files. ScrubDone of
+	// its ScrubTotal steps are done.
+	Scrubbing  bool   `json:"scrubbing"`
+	ScrubDone  uint64 `json:"scrub_done,omitempty"`
+	ScrubTotal uint64 `json:"scrub_total,omitempty"`
+	// ScrubBegan and ScrubEnded are the times of the last complete scrub, or zero.
+	ScrubBegan time.Time `json:"scrub_began,omitzero"`
+	ScrubEnded time.Time `json:"scrub_ended,omitzero"`
+
+	// Unrepaired is the number of damaged entries that no peer has supplied yet. FirstUnrepaired
+	// is the lowest of their sequences.
+	Unrepaired      uint64 `json:"unrepaired"`
+	FirstUnrepaired uint64 `json:"first_unrepaired,omitempty"`
+	// Repairs counts the repairs since Started. LastRepair describes the newest one.
+	Repairs      uint64    `json:"repairs"`
+	LastRepair   string    `json:"last_repair,omitempty"`
+	LastRepairAt time.Time `json:"last_repair_at,omitzero"`
+	// Rejoining is set if the node has set its damaged state aside, and hasn't caught up yet.
+	Rejoining bool `json:"rejoining,omitempty"`
+	// Forked says how the node's chain differs from a final checkpoint, or is "".
+	Forked string `json:"forked,omitempty"`
+
+	// DiskFree and DiskSize describe the file system of the data directory. DiskSize is 0 if it is unknown.
+	DiskFree uint64 `json:"disk_free_bytes"`
+	DiskSize uint64 `json:"disk_size_bytes"`
+	// DiskFullSeconds is the time until the disk is full at the current rate, or 0 if free space isn't shrinking.
+	DiskFullSeconds int64 `json:"disk_full_seconds,omitempty"`
+}
+
+// ScrubbedSince reports whether the node has completed a scrub that began no earlier than t.
+func (s *StorageStatus) ScrubbedSince(t time.Time) bool {
+	return !s.ScrubEnded.IsZero() && !s.ScrubBegan.Before(t)
+}
+
+// StorageToProto returns s as a message, or nil for nil.
+func StorageToProto(s *StorageStatus) *exonodev1.StorageStatus {
+	if s == nil {
+		return nil
+	}
+	stamp := func(t time.Time) *timestamppb.Timestamp {
+		if t.IsZero() {
+			return nil
+		}
+		return timestamppb.New(t)
+	}
+	p := &exonodev1.StorageStatus{
+		At: stamp(s.At), Started: stamp(s.Started), ScrubBegan: stamp(s.ScrubBegan), ScrubEnded: stamp(s.ScrubEnded),
+		Unrepaired: s.Unrepaired, FirstUnrepaired: s.FirstUnrepaired,
+		Repairs: s.Repairs, LastRepair: strings.ToValidUTF8(s.LastRepair, "\uFFFD"), LastRepairAt: stamp(s.LastRepairAt),
+		Rejoining: s.Rejoining, Forked: strings.ToValidUTF8(s.Forked, "\uFFFD"), DiskFree: s.DiskFree, DiskSize: s.DiskSize,
+	}
+	if s.Scrubbing {
+		p.Scrub = &exonodev1.Progress{Have: s.ScrubDone, Want: s.ScrubTotal}
+	}
+	if s.DiskFullSeconds > 0 {
+		p.DiskFullIn = &durationpb.Duration{Seconds: s.DiskFullSeconds}
+	}
+	return p
+}
+
+// StorageFromProto is the inverse of StorageToProto.
+func StorageFromProto(p *exonodev1.StorageStatus) *StorageStatus {
+	if p == nil {
+		return nil
+	}
+	at := func(t *timestamppb.Timestamp) time.Time {
+		if t == nil {
+			return time.Time{}
+		}
+		return t.AsTime()
+	}
+	return &StorageStatus{
+		At: at(p.GetAt()), Started: at(p.GetStarted()), ScrubBegan: at(p.GetScrubBegan()), ScrubEnded: at(p.GetScrubEnded()),
+		Scrubbing: p.GetScrub() != nil, ScrubDone: p.GetScrub().GetHave(), ScrubTotal: p.GetScrub().GetWant(),
+		Unrepaired: p.GetUnrepaired(), FirstUnrepaired: p.GetFirstUnrepaired(),
+		Repairs: p.GetRepairs(), LastRepair: p.GetLastRepair(), LastRepairAt: at(p.GetLastRepairAt()),
+		Rejoining: p.GetRejoining(), Forked: p.GetForked(),
+		DiskFree: p.GetDiskFree(), DiskSize: p.GetDiskSize(), DiskFullSeconds: p.GetDiskFullIn().GetSeconds(),
+	}
+}
