@@ -191,7 +191,7 @@ func (n *Node) connect() (err error) {
 	n.server, err = server.New(n.faultyAPI(server.Config{
 		Node: n, Access: n.access, PublicLog: n.cfg.API.PublicLog, Listener: n.net.apiListener, Connections: share.Clients,
 		TLS: n.cfg.API.TLS, Log: n.log, Registry: registry, Tracer: n.cfg.API.Tracer,
-		Maintenance: newMaintenance(n.operator, registry), Lab: n.cfg.API.Lab, Hooks: n.cfg.API.Hooks,
+		Maintenance: newMaintenance(n.operator, registry), Lab: n.cfg.API.Lab, Hooks: n.cfg.API.Hooks, Forked: n.board.Forked(),
 		Latency: clusterLatency(n.operator, &host.metrics.recentCommits),
 	}))
 	return err
@@ -222,6 +222,7 @@ func (n *Node) Run(ctx context.Context) error {
 	run("peer listener", n.net.trans.Run)
 	run("API", n.server.Run)
 	run("ledger", n.store.watchLedger)
+	run("disk space", n.net.condition.run)
 	run("catch-up", n.net.catchup.Run)
 	run("address", n.net.runAddress)
 	run("discovery", func(ctx context.Context) error { return n.net.discovery.Run(ctx, n.net.discovered) })
