@@ -145,7 +145,7 @@ func TestChaosRunAhead(t *testing.T) {
 	t.Parallel()
 	work := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(work, "ahead.yaml"), []byte("nodes: 1\nlength: 2s\nsteps:\n- {at: 0s, do: clock n1 +30m}\n"), 0o600))
-	cmd := exec.CommandContext(t.Context(), exonode, "chaos", "run", "ahead.yaml")
+	cmd := exec.CommandContext(t.Context(), exonode, "chaos", "run", "ahead.yaml", "--seed", "1")
 	cmd.Dir = work
 	out, err := cmd.Output()
 	if err != nil || strings.Contains(string(out), "did not wait for a checkpoint") {
@@ -184,7 +184,7 @@ func TestChaosAgainstPrincipals(t *testing.T) {
 func (c *cluster) against(status int, addrs []string, flags ...string) string {
 	t := c.t
 	t.Helper()
-	args := append([]string{"chaos", "run", "calm", "--against", "--addr", strings.Join(addrs, ","), "--duration", "1s", "-o", "json"}, flags...)
+	args := append([]string{"chaos", "run", "calm", "--against", "--addr", strings.Join(addrs, ","), "--duration", "1s", "--seed", "1", "-o", "json"}, flags...)
 	cmd := exec.CommandContext(c.ctx, exonode, args...)
 	cmd.Dir = t.TempDir()
 	var progress strings.Builder
