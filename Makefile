@@ -1,4 +1,5 @@
-# The build of Exonode. It needs Go, git and make. `make help` lists all targets.
+# The build of Exonode. It needs Go, git and make. `make help` lists all targets, and CONTRIBUTING.md
+# explains the three levels of checks.
 
 SHELL := /bin/bash
 GO ?= go
@@ -17,6 +18,7 @@ THINK ?= 500ms
 FAULTS ?=
 CRASHES ?= 20
 KILLS ?= 100
+TRIALS ?= 100
 CHECKS ?= 1000
 SEED ?= 0
 SCENARIO ?= ci
@@ -36,6 +38,7 @@ TAG = $(if $(filter-out %+changes,$(COMMIT)),$(shell git describe --tags --exact
 VERSION = $(TAG:v%=%)
 DEVELOPMENT = $(shell sed -n 's/^const development = "\(.*\)"/\1/p' cmd/exonode/version.go)
 
+export GO
 export CGO_ENABLED ?= 0
 
 # With cmd/exonode/default.pgo, every package is compiled a second time, which takes two minutes on two
@@ -50,67 +53,55 @@ GOTEST := $(GO) test -vet=off -ldflags='-s -w'
 # could not reuse cached results.
 INMEM = dir=$(MEMDIR)/exonode-$(firstword $(shell ls -di .))-$@ && trap "rm -rf $$dir" EXIT && trap "exit 130" INT TERM HUP && mkdir -p $$dir && TMPDIR=$$dir
 
-.PHONY: all build platforms release package-test deploy-test demo test e2e race lint audit properties generate generate-check wasm web web-test console-types console-test fuzz sim traps overlay sim-planted bench crash bridges integrations e2e-long sizing interop signin chaostest example compliance gaps verify-python planted chaos netns clean help
+# These tests of test/e2e limit pauses or rates, so make e2e leaves them to make e2e-limits.
+E2E_LIMITS := ^(TestChaosExample)$$
 
+# Checks run in the order in which they are listed, and Go already uses all cores.
+.NOTPARALLEL:
+
+.PHONY: all
 all: build
 
-help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "%-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+##@ Every day
+.PHONY: build demo test check lint generate
 
 build: ## build bin/exonode, a single static binary
 	$(GO) build -pgo=$(PGO) -ldflags '-X main.release=$(VERSION) -X main.revision=$(COMMIT)' -o $(BIN) ./cmd/exonode
 
-platforms: ## check that the program type-checks for Windows and macOS, which takes seconds instead of a build's minutes
-	$(GO) run ./scripts/platforms windows/amd64 darwin/arm64
-
-.PHONY: next
-next: ## build bin/exonode-next, which supports one more rules version, for tests of rolling upgrades
-	$(GO) run ./test/next bin/exonode-next
-
-release: ## write archives, packages, images, SBOMs and checksums of this checkout (PLATFORMS="linux/amd64 darwin/arm64" DIST=dist)
-	$(GO) run -C scripts/release . -root $(CURDIR) -out $(DIST) -version $(or $(VERSION),$(DEVELOPMENT)) \
-		-commit $(or $(COMMIT),$(error make release needs a git checkout)) -time $$(git log -1 --format=%ct) $(PLATFORMS)
-
-package-test: ## check that the release in DIST is reproducible, and install its packages in clean roots (needs root, mmdebstrap and rpm)
-	test/deploy/packages.sh $(abspath $(DIST))
-
-deploy-test: next ## run the release in DIST with deploy/compose.yaml through failures, upgrades and a restore; without Docker, in network namespaces (ARGS=-hosts=netns)
-	$(GOTEST) -tags deploy -count=1 -v ./test/deploy -args -dist=$(abspath $(DIST)) -next=$(CURDIR)/bin/exonode-next $(ARGS)
-
 demo: build ## run three nodes with a git history, and kill the leader (REPO=path, ARGS=--exit)
 	@$(GO) run ./scripts/demo --binary $(BIN) --repo $(REPO) $(ARGS)
 
-test: ## run the tests, except clusters of processes and long scripts (make e2e), traps of dependencies (make traps), JavaScript (make web-test) and the code analysis (make audit)
-	$(INMEM) $(GOTEST) -p 4 -parallel 4 -skip '^(TestScriptsE2E|TestTrap)$$' ./cmd/exonode ./test/sim ./node $$($(GO) list ./... | grep -vE '/test/(e2e|web|bridges)$$|/audit/source$$|/test/gaps$$') # the longest first; four at a time, since some mostly wait
+test: ## run the tests, except clusters of processes and other slow suites
+	$(INMEM) $(GOTEST) -p 4 -parallel 4 -skip '^(TestScriptsE2E|TestTrap)$$' $$(scripts/packages.sh test) # four at a time, since some mostly wait
 
-e2e: ## run the long scripts, and test clusters of processes that are killed, paused and damaged; results depend on the speed of the machine
-	$(INMEM) $(GOTEST) -count=1 -run TestScriptsE2E ./cmd/exonode
-	$(INMEM) $(GOTEST) -count=1 -timeout 20m ./test/e2e
+check: lint types lint-modules generate-check test ## run lint, types, generate-check and the tests; do this before each commit
 
-properties: ## run property tests with random inputs (CHECKS=1000 SEED=0, which picks one); make test has fixed ones
-	@seed=$(SEED); [ $$seed != 0 ] || seed=$$(od -An -N4 -tu4 /dev/urandom | tr -d ' '); echo "SEED=$$seed"; \
-	tests=$$(git grep -hp 'property[.]Check(' -- '*_test.go' | sed -nE 's/^func (Test\w+)\(.*/\1/p' | sort -u | paste -sd '|'); \
-	RAPID_SEED=$$seed RAPID_CHECKS=$(CHECKS) $(GOTEST) -count=1 -timeout 60m -run "^($$tests)$$" $$(git grep -l 'property[.]Check(' -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's|^|./|')
-
-race: ## run the race detector on all packages that start goroutines; it does not cover the processes of cmd/ and test/e2e
-	$(INMEM) CGO_ENABLED=1 $(GOTEST) -race -short $$(git grep -lE 'go func|[.]Go\(|[.]Parallel\(|RunParallel|^[[:space:]]+go [a-z]' -- '*.go' ':!*/testdata/*' | xargs -n1 dirname | sort -u | sed 's|^|./|' | grep -v -E '^./(bench/peers|cmd|scripts|examples|test/(console|e2e|python|interop|netns|planted|web|crash|bridges|integrations|kills|sqlbox|gaps))(/|$$)')
-
-lint: ## run gofmt, vet and staticcheck
-	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { echo "gofmt would change:"; echo "$$unformatted"; exit 1; }
-	$(GO) vet ./...
-	scripts/staticcheck.sh ./...
-	GOOS=js GOARCH=wasm $(GO) vet ./client/web/...
-	GOOS=js GOARCH=wasm scripts/staticcheck.sh ./client/web/...
-
-audit: build ## list changes of state in Exonode that can succeed without a record; test the analysis, and the audit of a test run
-	$(BIN) audit code
-	EXONODE_FOREIGN=1 $(GOTEST) ./audit/source ./test/gaps
-	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 20m -run TestAuditRun ./cmd/exonode
+lint: ## run gofmt, shellcheck, vet and staticcheck
+	scripts/lint.sh
 
 generate: ## generate code: catalog, protobuf and the console's verifier
 	$(GO) generate ./...
 	$(GO) run ./scripts/verifier
 	scripts/generate.sh
+
+##@ Checks of the source
+.PHONY: types python-types console-types platforms lint-modules generate-check api-check wasm audit
+
+types: python-types console-types platforms ## check the types of Python, of JavaScript, and of Go for other platforms
+
+python-types: ## check the types of the Python verifier (needs mypy)
+	@scripts/require.sh mypy
+	mypy --strict --python-version 3.9 --cache-dir /dev/null scripts/*.py
+
+console-types: ## check the types of the web console's JavaScript (needs tsc)
+	@scripts/require.sh tsc
+	tsc -p server/console
+
+platforms: ## check that the program type-checks for Windows and macOS, which takes seconds instead of a build's minutes
+	$(GO) run ./scripts/platforms windows/amd64 darwin/arm64
+
+lint-modules: ## run vet and staticcheck in the nested modules
+	scripts/lint.sh --modules
 
 generate-check: ## fail if generated code is out of date
 	scripts/generate.sh --check
@@ -118,22 +109,129 @@ generate-check: ## fail if generated code is out of date
 	git diff --exit-code -- '*_gen.go'
 	$(GO) run ./scripts/verifier -check
 
+api-check: ## fail if the Go API has changed incompatibly (see CONTRIBUTING.md)
+	scripts/api-check.sh
+
 wasm: ## check that the verification packages compile to WebAssembly
 	GOOS=js GOARCH=wasm $(GO) build -o /dev/null ./chain/... ./gates/... ./catalog/...
 	GOOS=wasip1 GOARCH=wasm $(GO) build -o /dev/null ./chain/... ./gates/... ./catalog/...
 
-web: ## build the verifier for browsers and Node.js in bin/web
-	GO=$(GO) scripts/web.sh $(CURDIR)/bin/web
-	@printf 'verify.wasm: %d bytes, %d with gzip\n' $$(wc -c <bin/web/verify.wasm) $$(gzip -9c bin/web/verify.wasm | wc -c)
+audit: build ## list changes of state in Exonode that can succeed without a record; test the analysis, and the audit of a test run
+	$(BIN) audit code
+	EXONODE_FOREIGN=1 $(GOTEST) ./audit/source ./test/gaps
+	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 20m -run TestAuditRun ./cmd/exonode
+
+##@ More tests
+.PHONY: race e2e e2e-limits e2e-long console-test signin chaostest example properties fuzz
+
+race: ## run the race detector on all packages that start goroutines; it does not cover the processes of cmd/ and test/e2e
+	$(INMEM) CGO_ENABLED=1 $(GOTEST) -race -short $$(scripts/packages.sh race)
+
+e2e: ## run the long scripts, and test clusters of processes that are killed, paused and damaged
+	$(INMEM) $(GOTEST) -count=1 -run TestScriptsE2E ./cmd/exonode
+	$(INMEM) $(GOTEST) -count=1 -timeout 20m -skip '$(E2E_LIMITS)' ./test/e2e
+
+e2e-limits: ## run the process tests that limit pauses and rates; a busy machine can fail them
+	$(INMEM) $(GOTEST) -count=1 -timeout 20m -run '$(E2E_LIMITS)' ./test/e2e
+
+e2e-long: ## run the long process tests, with a million entries
+	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 20m -v -run Million ./test/e2e
+
+console-test: build ## drive the web console in Chromium against real clusters (ARGS="-shots=DIR" saves screenshots)
+	cd test/console && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 20m . -args -binary=$(CURDIR)/$(BIN) $(ARGS)
+
+signin: ## test exonode login with three nodes and ZITADEL's OpenID provider
+	cd test/signin && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 .
+
+chaostest: ## test the lab's package for go test from a module of its own
+	cd test/chaostest && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 .
+
+example: ## test examples/kernel: its scripted day on three nodes, with killed leaders
+	cd examples/kernel && $(GO) vet . && $(GOTEST) -count=1 .
+
+properties: ## run property tests with random inputs (CHECKS=1000 SEED=0, which picks one); make test has fixed ones
+	scripts/properties.sh $(CHECKS) $(SEED)
 
 fuzz: ## run every fuzz target for a moment (FUZZTIME=3s FUZZ="chain gates")
 	scripts/fuzz.sh $(FUZZTIME) $(FUZZ)
+
+##@ Faults
+.PHONY: sim traps chaos crash damage netns bridges-kill
+
+sim: ## simulate clusters with seeded faults (SEEDS=1-100 LENGTH=2m PACE=2s THINK=500ms FAULTS=pause,crash ARGS=-trace)
+	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 0 -run 'TestSim$$' -args -seeds=$(SEEDS) -length=$(LENGTH) -pace=$(PACE) -think=$(THINK) -faults=$(FAULTS) $(ARGS)
+
+traps: ## reproduce known problems of our dependencies, with and without our fixes
+	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 20m -run TestTrap -v . -args -before
+
+chaos: build ## run a scenario of the chaos lab (SCENARIO=ci SEED=0, which picks one)
+	$(BIN) chaos run $(SCENARIO) --seed $(SEED) $(ARGS)
+
+crash: ## simulate power failures below raft's stores, with CRASHES=20 seeds (needs strace), and in the migration of a long ledger
+	$(GOTEST) -count=1 -timeout 60m ./test/crash -args -must -seeds=$(CRASHES)
+	EXONODE_LONG=1 $(GOTEST) -count=1 -run TestMigrationResumes ./ledger
+
+damage: SEED = 1
+damage: ## damage the files of nodes in seeded trials (TRIALS=100 SEED=1)
+	$(INMEM) $(GOTEST) -count=1 -timeout 0 ./test/damage -args -trials=$(TRIALS) -seed=$(SEED)
+
+netns: ## test hosts in network namespaces with real multicast (needs root, iproute2 and iptables; ARGS="-run NAME")
+	$(GOTEST) -tags netns -count=1 -timeout 15m $(ARGS) ./test/netns
+
+bridges-kill: ## kill slogbridge and the agent KILLS=100 times, and the leader as well
+	$(INMEM) $(GOTEST) -count=1 -timeout 60m -v ./test/bridges -args -kills=$(KILLS)
+
+##@ Planted bugs
+.PHONY: planted sim-planted gaps overlay
+
+planted: ## check that the chaos lab finds bugs planted in the binary (PLANTED=watch_gap,watch_twice)
+	$(GOTEST) -count=1 -timeout 30m -parallel 5 -v ./test/planted -args -bugs=$(PLANTED)
+
+sim-planted: overlay ## check that the simulation finds bugs planted in the binary (make planted has the others)
+	$(INMEM) scripts/sim-planted.sh $(BUGS)
+
+gaps: SEEDS = 1-20
+gaps: build ## plant 66 gaps in copies of examples/kernel for each of SEEDS=1-20, and check that exonode audit finds them
+	$(INMEM) PATH=$(CURDIR)/bin:$$PATH $(GOTEST) -count=1 -timeout 0 -parallel 6 -run TestAudit ./test/gaps -args -seeds=$(SEEDS)
+
+overlay: ## write bin/planted/overlay.json, with which go build -overlay plants the bugs of test/planted
+	mkdir -p bin/planted && $(GOTEST) -count=1 -run TestOverlay ./test/planted -args -overlay=$(CURDIR)/bin/planted
+
+##@ Other languages and programs
+.PHONY: verify-python web-test alerts-test interop bridges integrations
+
+verify-python: build ## test scripts/verify.py, which was written from docs/FORMAT.md alone, also with the data of a demo cluster
+	$(GOTEST) -count=1 -timeout 30m ./test/python -args -must
+	@$(GO) run ./scripts/demo --binary $(BIN) --repo $(REPO) --exit --python scripts/verify.py
+
+web-test: ## test the JavaScript verifier in Node.js, and in a browser with MUST=node,chromium
+	$(GOTEST) -count=1 ./test/web -args -must=$(MUST)
+	$(GOTEST) -count=1 -run TestJavaScript ./test/e2e -args -must
+
+alerts-test: ## test the alert rules with Prometheus's promtool
+	@scripts/require.sh promtool
+	$(GOTEST) -count=1 -run TestPromtool ./test/e2e
+
+interop: ## test with other tools for transparency logs: x/mod, formats, tessera, torchwood, transparency-dev/witness
+	cd test/interop && $(GO) vet . && $(GOTEST) -count=1 .
+
+bridges: bridges-kill ## run bridges-kill, and kill sqlbox with SQLite and PostgreSQL (needs Debian's package postgresql)
+	cd test/sqlbox && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 60m -v . -args -kills=$(KILLS)
+
+integrations: ## run the recipes of docs/INTEGRATIONS.md with real programs, and kill the importer and the forwarder KILLS=100 times (installs rsyslog on Debian)
+	test/integrations/install.sh
+	cd test/integrations && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 60m -v . -args -kills=$(KILLS)
+
+##@ Measurements
+.PHONY: bench bench-smoke bench-peers sizing pgo
 
 bench: build ## measure throughput and latency of three node processes, verification, and the limits of the machine
 	$(BIN) bench $(ARGS)
 	$(GO) test -run '^$$' -bench Verify ./chain
 
-.PHONY: bench-peers pgo
+bench-smoke: ## run each Go benchmark once, to check that it still works
+	$(GOTEST) -run '^$$' -bench . -benchtime 1x $$(scripts/packages.sh benchmarks)
+
 bench-peers: build bin/peers/$(AGAINST) bin/peers/etcd bin/peers/nats-server ## measure Exonode, an older commit, etcd, NATS and raft alone in turns, and print Markdown (AGAINST=51b0d3d ARGS="-rounds 4")
 	$(GO) build -C bench/peers -o $(CURDIR)/bin/peers/peers .
 	@bin/peers/peers -exonode $(BIN) -against bin/peers/$(AGAINST) -etcd bin/peers/etcd -nats bin/peers/nats-server $(ARGS)
@@ -148,86 +246,43 @@ bin/peers/etcd: bench/peers/servers/go.mod
 bin/peers/nats-server: bench/peers/servers/go.mod
 	$(GO) build -C $(<D) -o $(CURDIR)/$@ github.com/nats-io/nats-server/v2
 
+sizing: build ## measure throughput, memory, disk, snapshots, restarts and catch-up while a chain grows (EVENTS=10000000; Linux)
+	$(BIN) bench --grow $(EVENTS) $(ARGS)
+
 pgo: build ## write cmd/exonode/default.pgo from the benchmark, for which builds are optimised
 	rm -rf bin/profiles
 	$(BIN) bench --only to=leader/gate=yes --profile bin/profiles $(ARGS)
 	$(GO) run ./bench/pgo bin/profiles/*_leader-*.cpu bin/profiles/*_follower-*.cpu bin/profiles/client-go*_clients.cpu >bin/default.pgo
 	mv bin/default.pgo cmd/exonode
 
-sim: ## simulate clusters with seeded faults (SEEDS=1-100 LENGTH=2m PACE=2s THINK=500ms FAULTS=pause,crash ARGS=-trace)
-	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 0 -run 'TestSim$$' -args -seeds=$(SEEDS) -length=$(LENGTH) -pace=$(PACE) -think=$(THINK) -faults=$(FAULTS) $(ARGS)
+##@ Releases
+.PHONY: release package-test deploy-test next
 
-traps: ## reproduce known problems of our dependencies, with and without our fixes
-	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 20m -run TestTrap -v . -args -before
+release: ## write archives, packages, images, SBOMs and checksums of this checkout (PLATFORMS="linux/amd64 darwin/arm64" DIST=dist)
+	$(GO) run -C scripts/release . -root $(CURDIR) -out $(DIST) -version $(or $(VERSION),$(DEVELOPMENT)) \
+		-commit $(or $(COMMIT),$(error make release needs a git checkout)) -time $$(git log -1 --format=%ct) $(PLATFORMS)
 
-overlay: ## write bin/planted/overlay.json, with which go build -overlay plants the bugs of test/planted
-	mkdir -p bin/planted && $(GOTEST) -count=1 -run TestOverlay ./test/planted -args -overlay=$(CURDIR)/bin/planted
+package-test: ## check that the release in DIST is reproducible, and install its packages in clean roots (needs root, mmdebstrap and rpm)
+	test/deploy/packages.sh $(abspath $(DIST))
 
-sim-planted: overlay ## check that the simulation finds bugs planted in the binary (make planted has the others)
-	cd test/sim && $(GOTEST) -c -overlay $(CURDIR)/bin/planted/overlay.json -o $(MEMDIR)/exonode-sim-planted . && for bug in $(BUGS); do \
-		EXONODE_PLANTED=$$bug TMPDIR=$(MEMDIR) $(MEMDIR)/exonode-sim-planted -test.run 'TestPlanted$$' -test.v | grep 'is found by' || { echo "$$bug is not found"; exit 1; }; done; \
-		rm $(MEMDIR)/exonode-sim-planted
+deploy-test: next ## run the release in DIST with deploy/compose.yaml through failures, upgrades and a restore; without Docker, in network namespaces (ARGS=-hosts=netns)
+	$(GOTEST) -tags deploy -count=1 -v ./test/deploy -args -dist=$(abspath $(DIST)) -next=$(CURDIR)/bin/exonode-next $(ARGS)
 
-crash: ## simulate power failures below raft's stores, with CRASHES=20 seeds (needs strace), and in the migration of a long ledger
-	$(GOTEST) -count=1 -timeout 60m ./test/crash -args -must -seeds=$(CRASHES)
-	EXONODE_LONG=1 $(GOTEST) -count=1 -run TestMigrationResumes ./ledger
+next: ## build bin/exonode-next, which supports one more rules version, for tests of rolling upgrades
+	$(GO) run ./test/next bin/exonode-next
 
-e2e-long: ## run the long process tests, with a million entries
-	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 20m -v -run Million ./test/e2e
+##@ Other targets
+.PHONY: web compliance clean help
 
-sizing: build ## measure throughput, memory, disk, snapshots, restarts and catch-up while a chain grows (EVENTS=10000000; Linux)
-	$(BIN) bench --grow $(EVENTS) $(ARGS)
-
-planted: ## check that the chaos lab finds bugs planted in the binary (PLANTED=watch_gap,watch_twice)
-	$(GOTEST) -count=1 -timeout 30m -parallel 5 -v ./test/planted -args -bugs=$(PLANTED)
-
-chaos: build ## run a scenario of the chaos lab (SCENARIO=ci SEED=0, which picks one)
-	$(BIN) chaos run $(SCENARIO) --seed $(SEED) $(ARGS)
-
-web-test: ## test the JavaScript verifier in Node.js, and in a browser with MUST=node,chromium
-	$(GOTEST) -count=1 ./test/web -args -must=$(MUST)
-	$(GOTEST) -count=1 -run TestJavaScript ./test/e2e -args -must
-
-console-types: ## check the types of the web console's JavaScript (needs tsc, from Debian's node-typescript)
-	tsc -p server/console
-
-console-test: build ## drive the web console in Chromium against real clusters (ARGS="-shots=DIR" saves screenshots)
-	cd test/console && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 20m . -args -binary=$(CURDIR)/$(BIN) $(ARGS)
-
-interop: ## test with other tools for transparency logs: x/mod, formats, tessera, torchwood, transparency-dev/witness
-	cd test/interop && $(GO) vet . && $(GOTEST) -count=1 .
-
-chaostest: ## test the lab's package for go test from a module of its own
-	cd test/chaostest && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 .
-
-signin: ## test exonode login with three nodes and ZITADEL's OpenID provider
-	cd test/signin && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 .
-
-bridges: ## kill each bridge KILLS=100 times, and the leader as well; test sqlbox with SQLite and PostgreSQL (Debian's package postgresql)
-	$(INMEM) $(GOTEST) -count=1 -timeout 60m -v ./test/bridges -args -kills=$(KILLS)
-	cd test/sqlbox && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 60m -v . -args -kills=$(KILLS)
-
-integrations: ## run the recipes of docs/INTEGRATIONS.md with real programs, and kill the importer and the forwarder KILLS=100 times (installs rsyslog on Debian)
-	test/integrations/install.sh
-	cd test/integrations && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 60m -v . -args -kills=$(KILLS)
-
-example: ## test examples/kernel: its scripted day on three nodes, with killed leaders
-	cd examples/kernel && $(GO) vet . && $(GOTEST) -count=1 .
+web: ## build the verifier for browsers and Node.js in bin/web
+	GO=$(GO) scripts/web.sh $(CURDIR)/bin/web
+	@printf 'verify.wasm: %d bytes, %d with gzip\n' $$(wc -c <bin/web/verify.wasm) $$(gzip -9c bin/web/verify.wasm | wc -c)
 
 compliance: ## write docs/COMPLIANCE.md from a new run of examples/kernel; make example fails if the page is out of date
 	cd examples/kernel && $(GOTEST) -count=1 -v -run TestCompliance . -update
 
-gaps: SEEDS = 1-20
-gaps: build ## plant 66 gaps in copies of examples/kernel for each of SEEDS=1-20, and check that exonode audit finds them
-	$(INMEM) PATH=$(CURDIR)/bin:$$PATH $(GOTEST) -count=1 -timeout 0 -parallel 6 -run TestAudit ./test/gaps -args -seeds=$(SEEDS)
-
-verify-python: build ## test scripts/verify.py, which was written from docs/FORMAT.md alone, also with the data of a demo cluster
-	@if command -v mypy >/dev/null; then mypy --strict --python-version 3.9 --cache-dir /dev/null scripts/verify.py; else echo 'mypy is not installed: types are not checked'; fi
-	$(GOTEST) -count=1 -timeout 30m ./test/python -args -must
-	@$(GO) run ./scripts/demo --binary $(BIN) --repo $(REPO) --exit --python scripts/verify.py
-
-netns: ## test hosts in network namespaces with real multicast (needs root, iproute2 and iptables)
-	$(GOTEST) -tags netns -count=1 -timeout 15m ./test/netns
-
-clean:
+clean: ## remove bin/
 	rm -rf bin
+
+help: ## list the targets
+	@awk -F ':.*## ' '/^##@ / {printf "%s%s\n", n++ ? "\n" : "", substr($$0, 5)} /^[a-z0-9-]+:.*## / {printf "  %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)

@@ -1,0 +1,47 @@
+#!/usr/bin/env bash
+# Fails if an importable package has changed incompatibly since the commit below. CONTRIBUTING.md
+# states the promise. apidiff and the commit's API are built once into the user's cache directory
+# (override it with EXONODE_TOOLS). apidiff doesn't appear in go.mod.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+BASELINE=79cdd75dfd19c82e6a852fdfecdfd9b3fb8ce01f
+APIDIFF=v0.0.0-20261211212107-2c960c75c82f
+
+module=$(go list -m)
+tools=${EXONODE_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/exonode-tools}/apidiff-$APIDIFF
+baseline=$tools/$BASELINE-$(go env GOVERSION GOOS GOARCH | paste -sd- -).api
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+if ! git cat-file -e "$BASELINE^{commit}" 2>/dev/null; then
+	echo "The API check needs commit ${BASELINE:0:7}, which this checkout lacks. In a shallow clone, run: git fetch --unshallow" >&2
+	exit 1
+fi
+[ -x "$tools/apidiff" ] || GOBIN=$tools GOFLAGS=-mod=mod CGO_ENABLED=0 go install "golang.org/x/exp/cmd/apidiff@$APIDIFF"
+
+if [ ! -f "$baseline" ]; then
+	mkdir "$work/old"
+	git archive "$BASELINE" | tar -xC "$work/old"
+	(
+		cd "$work/old"
+		# Remove what isn't promised. apidiff itself ignores internal packages.
+		rm -r scripts test
+		go list -f '{{if eq .Name "main"}}{{.Dir}}{{end}}' ./... | while read -r dir; do rm "$dir"/*.go; done
+		"$tools/apidiff" -m -w "$baseline.$$" "$module"
+	)
+	mv "$baseline.$$" "$baseline"
+fi
+
+# apidiff exits with 0 even if it finds incompatible changes.
+"$tools/apidiff" -m -incompatible "$baseline" "$module" >"$work/changes" 2>"$work/errors" || {
+	grep -v '^Ignoring internal package' "$work/errors" >&2
+	exit 1
+}
+# A new RPC adds a method to the generated interfaces of its service.
+broken=$(sed -E '\#^- \./api/exonode/v1/exonodev1connect\.[[:alnum:]]+\.[[:alnum:]]+: added$#d' "$work/changes")
+if [ -n "$broken" ]; then
+	printf 'Incompatible changes to the Go API since %s (see CONTRIBUTING.md):\n%s\n' "${BASELINE:0:7}" "$broken" >&2
+	exit 1
+fi
+echo "The Go API is compatible with ${BASELINE:0:7}."

@@ -1,0 +1,38 @@
+#!/usr/bin/env bash
+# Lints the main module and the shell scripts. With --modules, it lints the nested modules instead.
+# Tests are included, and so is code behind the build tags below.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+root=$PWD
+tags=deploy,netns
+
+# lint runs vet and staticcheck in a directory: lint DIR PACKAGES
+lint() {
+	echo "vet and staticcheck: $1/${2#./}${GOOS:+ ($GOOS)}"
+	(cd "$1" && "${GO:-go}" vet -tags "$tags" "$2" && "$root/scripts/staticcheck.sh" -tags "$tags" "$2")
+}
+
+case ${1-} in
+"")
+	unformatted=$(git ls-files -z '*.go' | xargs -0 gofmt -l)
+	if [ -n "$unformatted" ]; then
+		printf 'gofmt would change:\n%s\n' "$unformatted" >&2
+		exit 1
+	fi
+	scripts/require.sh shellcheck
+	git ls-files -z '*.sh' .ci/install .ci/nightly .ci/run ':!*/testdata/*' | xargs -0 shellcheck --severity=warning
+	lint . ./...
+	GOOS=js GOARCH=wasm lint . ./client/web/...
+	;;
+--modules)
+	for file in $(git ls-files '*/go.mod' ':!*/testdata/*'); do
+		module=$(dirname "$file")
+		# A module without code only pins the versions of other programs.
+		[ -z "$(git ls-files "$module/*.go")" ] || lint "$module" ./...
+	done
+	;;
+*)
+	echo 'usage: scripts/lint.sh [--modules]' >&2
+	exit 2
+	;;
+esac
