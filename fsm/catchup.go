@@ -119,6 +119,7 @@ func (c *Catchup) Prefetch(ctx context.Context, head chain.Head) error {
 func (c *Catchup) Run(ctx context.Context) error {
 	pause := firstPause
 	var again <-chan time.Time
+	var reached uint64 // the most entries that were ever staged
 	for {
 		select {
 		case <-ctx.Done():
@@ -127,6 +128,10 @@ func (c *Catchup) Run(ctx context.Context) error {
 		case <-again:
 		}
 		err := c.attempt(ctx)
+		if c.at.Size > reached {
+			// The next peer may have the entry that this one has lost.
+			pause, reached = firstPause, c.at.Size
+		}
 		var fatal *fatalError
 		switch {
 		case errors.As(err, &fatal):

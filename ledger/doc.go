@@ -57,6 +57,11 @@
 // Nothing checks whether a posting is under the right value, or the slots of keys without an entry.
 // Package fsm checks the folded state.
 //
+// # Damage
+//
+// A read that meets a damaged entry is answered from a peer's copy, and the entry is rewritten in the
+// background (heal.go). Scrub looks for damage that no read has met. Damage to the database fails the store.
+//
 // # Commit points
 //
 // Each Commit and Stage appends its entries to the segments, and then applies one atomic batch.

@@ -15,12 +15,14 @@ import (
 // partNames has the names that a CorruptError uses for the parts of an entry.
 var partNames = [...]string{segments.Header: "header", segments.Envelope: "envelope", segments.Beside: "envelope", segments.Tiles: "tile"}
 
-// part returns a part of an entry below the view's head, or nil if it is absent.
+// part returns a part of an entry below the view's head, or nil if it is absent. If the part is
+// damaged, it returns a substitute (see heal.go).
 func (s *Store) part(v *view, seq uint64, p segments.Part) (b []byte, err error) {
 	if seq >= v.meta.Head.Size {
 		return nil, errBeyond(seq, v.meta.Head.Size)
 	}
-	if _, hidden := v.hidden[segments.Place{Sequence: seq, Part: p}]; hidden {
+	place := segments.Place{Sequence: seq, Part: p}
+	if v.hidden.has(place) || s.healing.unerased().has(place) {
 		return nil, nil
 	}
 	if v.inRows {
@@ -28,10 +30,13 @@ func (s *Store) part(v *view, seq uint64, p segments.Part) (b []byte, err error)
 	} else {
 		b, err = s.files.Part(seq, p)
 	}
-	if err != nil {
-		return nil, readError(partNames[p], seq, err)
+	if err == nil {
+		return b, nil
 	}
-	return b, nil
+	if d, ok := errors.AsType[*segments.DamageError](err); ok {
+		return s.substitute(v, d, p)
+	}
+	return nil, readError(partNames[p], seq, err)
 }
 
 func (s *Store) header(v *view, seq uint64) ([]byte, error) { return s.part(v, seq, segments.Header) }
@@ -48,8 +53,7 @@ func (s *Store) record(v *view, seq uint64) (chain.Record, error) {
 }
 
 // records returns the first entries of a range below the view's head or, if reverse, the last ones,
-// with their parts up to last. It returns at least one entry, or an error. If an entry is damaged,
-// it may return the preceding ones with the error.
+// with their parts up to last. It returns at least one entry, or an error.
 func (s *Store) records(v *view, entries span, reverse bool, last segments.Part) ([]chain.Record, error) {
 	seq := entries.from
 	if reverse {
@@ -62,21 +66,24 @@ func (s *Store) records(v *view, entries span, reverse bool, last segments.Part)
 	add := func(seq uint64, e *segments.Entry) {
 		out = append(out, chain.Record{Sequence: seq, Header: e[segments.Header], Envelope: e[segments.Envelope], Beside: e[segments.Beside]})
 	}
-	if v.inRows || len(v.hidden) > 0 {
-		e, err := s.entry(v, seq, last)
-		if err != nil {
+	if !v.inRows && len(v.hidden) == 0 && len(s.healing.unerased()) == 0 {
+		limit := int64(scanBytes)
+		if last == segments.Header {
+			limit = headerScanBytes
+		}
+		err := s.files.Read(entries.from, entries.to, reverse, last, limit, add)
+		if len(out) > 0 {
+			return out, nil
+		}
+		if !errors.As(err, new(*segments.DamageError)) {
 			return nil, err
 		}
-		add(seq, &e)
-		return out, nil
 	}
-	limit := int64(scanBytes)
-	if last == segments.Header {
-		limit = headerScanBytes
+	e, err := s.entry(v, seq, last)
+	if err != nil {
+		return nil, err
 	}
-	if err := s.files.Read(entries.from, entries.to, reverse, last, limit, add); err != nil {
-		return out, readError("header", seq, err)
-	}
+	add(seq, &e)
 	return out, nil
 }
 
@@ -124,6 +131,7 @@ func (s *Store) startSync() {
 // cutAt destroys what the segments have after size entries.
 func (s *Store) cutAt(size uint64) error {
 	s.cut = true
+	s.healing.cut(size)
 	return readError("header", size, s.files.Cut(size))
 }
 
@@ -139,6 +147,11 @@ func (set places) with(r chain.Redaction) places {
 	return set
 }
 
+func (set places) has(p segments.Place) bool {
+	_, ok := set[p]
+	return ok
+}
+
 func placeOf(r chain.Redaction) segments.Place {
 	if r.Beside {
 		return segments.Place{Sequence: r.Sequence, Part: segments.Beside}
@@ -149,13 +162,32 @@ func placeOf(r chain.Redaction) segments.Place {
 // erase overwrites redacted envelopes, and then deletes their rows in table r. These rows must be
 // durable: without them, a crash could leave a damaged envelope, or one that is missing although
 // the ledger lacks its redaction.
+//
+// If an entry's record is damaged, its envelope can't be found. It then keeps its row, and stays
+// hidden until the record is repaired. Callers hold mu.
 func (s *Store) erase(redacted places) error {
-	if err := s.files.Erase(slices.Collect(maps.Keys(redacted))); err != nil {
-		return readError("envelope", 0, err)
+	var missed []segments.Place
+	err := s.files.Erase(slices.Collect(maps.Keys(redacted)))
+	if e, ok := errors.AsType[*segments.EraseError](err); ok {
+		missed = e.Missed
+	} else if err != nil {
+		return err
+	}
+	unerased := places{}
+	maps.Copy(unerased, s.healing.unerased())
+	maps.DeleteFunc(unerased, func(p segments.Place, _ struct{}) bool { return redacted.has(p) })
+	for _, p := range missed {
+		unerased[p] = struct{}{}
 	}
 	w := writer{batch: s.db.NewBatch()}
 	for p := range redacted {
-		w.delete(appendRedactedKey(nil, mainSpace, p))
+		if !unerased.has(p) {
+			w.delete(appendRedactedKey(nil, mainSpace, p))
+		}
+	}
+	s.healing.hidden.Store(&unerased)
+	for p := range unerased {
+		s.healing.note(span{p.Sequence, p.Sequence + 1})
 	}
 	return w.apply(s.db, pebble.NoSync)
 }
@@ -179,11 +211,8 @@ func decodeHeader(seq uint64, b []byte) (chain.Header, error) {
 // readError turns damage into a *CorruptError. It names the given part and entry, unless err knows
 // better. Other errors remain unchanged.
 func readError(part string, seq uint64, err error) error {
-	if damage, ok := errors.AsType[*segments.DamageError](err); ok {
-		if damage.Part == segments.Tiles {
-			return corruptAt("tile", damage.Sequence-damage.Sequence%chain.TileWidth, nil, "%v", damage)
-		}
-		return corruptAt(partNames[damage.Part], damage.Sequence, nil, "%v", damage)
+	if d, ok := errors.AsType[*segments.DamageError](err); ok {
+		return entryError(d)
 	}
 	if pebble.IsCorruptionError(err) {
 		return corruptAt(part, seq, err, "bytes on disk do not match their checksum")

@@ -3,6 +3,14 @@ package ledger
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"syscall"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/ledger/segments"
 )
 
 // These errors are returned when a ledger is created or opened, wrapped in an *OpenError.
@@ -25,6 +33,24 @@ var ErrClosed = errors.New("ledger: closed")
 // ErrReadOnly is returned by writes to a store from OpenReadOnly.
 var ErrReadOnly = errors.New("ledger: opened read-only")
 
+// ErrFailingDisk fails a store whose repairs don't last. Replace the disk.
+var ErrFailingDisk = errors.New("the disk keeps failing")
+
+// IsEntryDamage reports whether a read failed because an entry is damaged, and no peer supplied it.
+// The store hasn't failed. Retry later, or ask another node.
+func IsEntryDamage(err error) bool {
+	d, failed := errors.AsType[*damage.Error](err)
+	return damagedFile(err) != "" && (!failed || d.Remedy == damage.Fetch)
+}
+
+// damagedFile returns the name of the segment file whose damage caused err, or "".
+func damagedFile(err error) string {
+	if c, ok := errors.AsType[*CorruptError](err); ok {
+		return c.file
+	}
+	return ""
+}
+
 // OpenError names the directory that couldn't be created or opened. It wraps one of the errors
 // above, a *CorruptError or an error of the file system.
 type OpenError struct {
@@ -39,8 +65,7 @@ func (e *OpenError) Error() string { return fmt.Sprintf("ledger %s: %v", e.Dir, 
 func (e *OpenError) Unwrap() error { return e.Err }
 
 // CorruptError means that the store's parts disagree, or that bytes on disk don't match their
-// checksum. The node must not start. The operator restores the directory, or removes it so that the
-// node catches up from its peers.
+// checksum. A damaged entry only fails the read (see IsEntryDamage). Anything else fails the store.
 type CorruptError struct {
 	// Part is the damaged part: "header", "envelope", "tile", "index", "meta", "state", "staging"
 	// or "database".
@@ -52,6 +77,9 @@ type CorruptError struct {
 	Found string
 	// Err is the cause. It is nil if one of the store's own checks failed.
 	Err error
+
+	// file is the segment file that has lost the bytes, if any.
+	file string
 }
 
 // Error implements error.
@@ -92,4 +120,38 @@ func corruptAt(part string, seq uint64, cause error, format string, args ...any)
 // corrupt returns a CorruptError that names no entry.
 func corrupt(part string, cause error, format string, args ...any) *CorruptError {
 	return &CorruptError{Part: part, Found: fmt.Sprintf(format, args...), Err: cause}
+}
+
+// withRemedy wraps the cause of a failure in a *damage.Error if it is damage.
+func (s *Store) withRemedy(err error) error {
+	if errors.As(err, new(*damage.Error)) || errors.Is(err, ErrFailingDisk) {
+		return err
+	}
+	d := &damage.Error{Path: s.path(dbDir), Remedy: damage.Rebuild, Err: err}
+	c, isCorrupt := errors.AsType[*CorruptError](err)
+	read, _ := errors.AsType[*fs.PathError](err)
+	switch info := pebble.ExtractDataCorruptionInfo(err); {
+	case info != nil:
+		d.Path = info.Path
+	case pebble.IsCorruptionError(err):
+	case read != nil && read.Op == "read" && errors.Is(read, syscall.EIO):
+		d.Path = read.Path
+	case !isCorrupt:
+		return err
+	case c.Part == "header" || c.Part == "envelope" || c.Part == "tile":
+		// A write needed the entry, or the entry is wrong although its checksums match.
+		d.Path, d.Remedy = s.fs.PathJoin(s.path(entriesDir), c.file), damage.Rejoin
+	}
+	return d
+}
+
+// entryError describes damage in the segments.
+func entryError(d *segments.DamageError) *CorruptError {
+	seq := d.Sequence
+	if d.Part == segments.Tiles {
+		seq -= seq % chain.TileWidth
+	}
+	c := corruptAt(partNames[d.Part], seq, nil, "%v", d)
+	c.file = d.File
+	return c
 }

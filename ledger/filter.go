@@ -132,8 +132,10 @@ func (s *Store) growFilter(next *filter) {
 		defer s.mu.Unlock()
 		s.nextFilter = nil
 		if err != nil {
-			// Keep the current filter, if any. If the index is damaged, a read that depends on it
-			// reports that. The next attempt follows after capacity more keys.
+			if pebble.IsCorruptionError(err) {
+				_ = s.fail(err) // Err reports it
+			}
+			// Keep the current filter, if any. The next attempt follows after capacity more keys.
 			s.filtered = 0
 			return
 		}

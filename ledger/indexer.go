@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -83,8 +84,8 @@ func (s *Store) startIndexer() {
 	}
 }
 
-// index adds sections until there are none left. After an error, indexing stays set until the store
-// is opened again. A damaged old header must not stop a node that could serve without it.
+// index adds sections until there are none left. At a damaged header, it waits for a peer's copy.
+// After other errors, indexing stays set until the store is opened again.
 func (s *Store) index() {
 	for more := true; more; {
 		select {
@@ -92,7 +93,12 @@ func (s *Store) index() {
 			return
 		default:
 		}
-		if err := s.indexSection(s.indexed.Load()); err != nil {
+		if err := s.indexSection(s.indexed.Load()); IsEntryDamage(err) {
+			if !s.awaitHealer() {
+				return
+			}
+			continue
+		} else if err != nil {
 			s.log.Warn("failed to extend the search index; searches will be slower", "error", err, "hint", "run `exonode verify` to check the disk")
 			return
 		}
@@ -101,6 +107,19 @@ func (s *Store) index() {
 		s.indexing = more
 		s.mu.Unlock()
 	}
+}
+
+// awaitHealer pauses the indexer, and reports whether it should try again. If the store has no
+// healer, SetHealer starts the indexer again.
+func (s *Store) awaitHealer() bool {
+	s.mu.Lock()
+	h := s.healing.healer.Load()
+	s.healing.indexerWaits = h == nil
+	s.mu.Unlock()
+	if h != nil {
+		wait.For(h.ctx, readPatience)
+	}
+	return h != nil
 }
 
 func (s *Store) indexSection(section uint64) error {
@@ -169,18 +188,26 @@ func (s *Store) checkSearchIndex(ctx context.Context, v *view) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		first := section * sectionSize
-		if err := s.readSection(&b, span{first, first + sectionSize}); err != nil {
+		if err := s.checkSection(&b, section); err != nil {
 			return err
 		}
-		for c := range columns {
-			row, err := s.searchRow(section, c)
-			if err != nil {
-				return err
-			}
-			if !bytes.Equal(row, b.row(c)) {
-				return corruptAt("index", first, nil, "row %d of the search index does not match this entry and the next %d", c, sectionSize-1)
-			}
+	}
+	return nil
+}
+
+// checkSection compares the rows of a section with its headers. It uses b's memory.
+func (s *Store) checkSection(b *sectionBuilder, section uint64) error {
+	first := section * sectionSize
+	if err := s.readSection(b, span{first, first + sectionSize}); err != nil {
+		return err
+	}
+	for c := range columns {
+		row, err := s.searchRow(section, c)
+		if err != nil {
+			return err
+		}
+		if !bytes.Equal(row, b.row(c)) {
+			return corruptAt("index", first, nil, "row %d of the search index does not match this entry and the next %d", c, sectionSize-1)
 		}
 	}
 	return nil

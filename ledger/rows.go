@@ -78,15 +78,20 @@ func (s *Store) checkSlots(ctx context.Context, sp space, v *view) error {
 		if n++; n%filterChunk == 0 && ctx.Err() != nil {
 			return ctx.Err()
 		}
-		slot, _, ok := decodeSlot(value)
-		switch {
-		case !ok:
-			return corrupt("index", nil, "the slot in row %q is malformed", key)
-		case slot.Sequence >= v.meta.Head.Size:
-			return corruptAt("index", slot.Sequence, nil, "a slot points beyond the head, the chain has %d entries", v.meta.Head.Size)
-		}
-		return nil
+		return checkSlotRow(key, value, v.meta.Head.Size)
 	})
+}
+
+// checkSlotRow checks a row of the ID index in a chain of size entries.
+func checkSlotRow(key, value []byte, size uint64) error {
+	slot, _, ok := decodeSlot(value)
+	switch {
+	case !ok:
+		return corrupt("index", nil, "the slot in row %q is malformed", key)
+	case slot.Sequence >= size:
+		return corruptAt("index", slot.Sequence, nil, "a slot points beyond the head, the chain has %d entries", size)
+	}
+	return nil
 }
 
 // checkPostings checks that an index has one posting per entry, and none beyond the head.
@@ -97,18 +102,11 @@ func (s *Store) checkPostings(ctx context.Context, spaces []space, t table, v *v
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			_, first, ok := splitPostingKey(key, sp)
-			if !ok {
-				return corrupt("index", nil, "a posting list of %q has malformed key %q", t, key)
+			list, err := postingsOfRow(sp, t, key, value, size)
+			if err != nil {
+				return err
 			}
-			list, ok := decodePostings(first, value)
-			if !ok {
-				return corruptAt("index", first, nil, "a posting list of %q is malformed", t)
-			}
-			if last := list[len(list)-1]; last >= size {
-				return corruptAt("index", last, nil, "a posting of %q is beyond the head, the chain has %d entries", t, size)
-			}
-			if sp == mainSpace && v.moving && v.promoted.contains(first) {
+			if sp == mainSpace && v.moving && v.promoted.contains(list[0]) {
 				return nil // already moved, and counted in staging
 			}
 			n += uint64(len(list))
@@ -118,6 +116,26 @@ func (s *Store) checkPostings(ctx context.Context, spaces []space, t table, v *v
 			return err
 		}
 	}
+	return checkPostingCount(t, n, size)
+}
+
+// postingsOfRow checks and returns a posting list in a chain of size entries.
+func postingsOfRow(sp space, t table, key, value []byte, size uint64) ([]uint64, error) {
+	_, first, ok := splitPostingKey(key, sp)
+	if !ok {
+		return nil, corrupt("index", nil, "a posting list of %q has malformed key %q", t, key)
+	}
+	list, ok := decodePostings(first, value)
+	if !ok {
+		return nil, corruptAt("index", first, nil, "a posting list of %q is malformed", t)
+	}
+	if last := list[len(list)-1]; last >= size {
+		return nil, corruptAt("index", last, nil, "a posting of %q is beyond the head, the chain has %d entries", t, size)
+	}
+	return list, nil
+}
+
+func checkPostingCount(t table, n, size uint64) error {
 	if n != size {
 		return corrupt("index", nil, "index %q has %d postings, the chain has %d entries", t, n, size)
 	}

@@ -75,6 +75,32 @@ func (s *Store) ScanContext(ctx context.Context, f chain.Filter, from, to uint64
 	}
 }
 
+// Intact yields the entries of [from, to) in order, for a peer. Unlike Scan, it ends with an error at
+// a damaged entry, so that two damaged nodes never wait for each other. The repair starts in the background.
+func (s *Store) Intact(from, to uint64) iter.Seq2[chain.Record, error] {
+	return func(yield func(chain.Record, error) bool) {
+		for left := (span{from, min(to, s.Meta().Head.Size)}); left.from < left.to; {
+			var batch []chain.Record
+			err := s.reading(func() error {
+				return s.consistent(func(v *view) (err error) {
+					batch, err = s.records(v.withoutPeers(), left, false, segments.Beside)
+					return err
+				})
+			})
+			if err != nil {
+				yield(chain.Record{}, err)
+				return
+			}
+			for _, rec := range batch {
+				if !yield(rec, nil) {
+					return
+				}
+			}
+			left.from += uint64(len(batch))
+		}
+	}
+}
+
 // scan is the state of a Scan between its steps.
 type scan struct {
 	store   *Store

@@ -21,8 +21,9 @@ import (
 // DropStaging. All other methods are safe for concurrent use, also while one of these runs.
 //
 // Any error means that the store has failed, except chain.ErrNotFound, ErrClosed, ErrReadOnly, and a
-// read that was cancelled or ran out of file descriptors or memory. Every later call then returns this
-// error, Failed is closed, and the node must stop.
+// read that was cancelled, met a damaged entry, or ran out of file descriptors or memory. Every later
+// call then returns this error, Failed is closed, and the node must stop. If the cause is damage, the
+// error wraps a *damage.Error.
 type Store struct {
 	fs       vfs.FS
 	dir      string
@@ -56,6 +57,8 @@ type Store struct {
 
 	// unwritten has the slots that have no row yet.
 	unwritten unwritten
+	// healing is the state of repairs.
+	healing healing
 	// syncing is set while a goroutine syncs the segments.
 	syncing atomic.Bool
 
@@ -108,6 +111,14 @@ type view struct {
 	hidden places
 	// inRows is set while the ledger has format 1 (see migrate.go).
 	inRows bool
+	// local is set if reads must not wait for a peer's copy of a damaged entry.
+	local bool
+}
+
+// withoutPeers returns the view with local set.
+func (v view) withoutPeers() *view {
+	v.local = true
+	return &v
 }
 
 // Meta returns the metadata as of the last committed Update.
@@ -174,20 +185,31 @@ func (s *Store) get(key []byte) ([]byte, bool, error) {
 
 // consistent runs a read that sees either all or nothing of a write that moves rows or erases
 // envelopes. Additions need no such care, since reads don't look beyond their view's head.
-func (s *Store) consistent(read func(*view) error) error {
+func (s *Store) consistent(read func(*view) error) (err error) {
 	for range 3 {
-		n := s.rewrites.Load()
-		if n%2 != 0 {
+		for range 3 {
+			n := s.rewrites.Load()
+			if n%2 != 0 {
+				break
+			}
+			err := read(s.view.Load())
+			if s.rewrites.Load() == n {
+				return err
+			}
+		}
+		// The writer must not wait for a peer. If the read needs one, it starts again.
+		if err = s.exclusive(read); !IsEntryDamage(err) {
 			break
 		}
-		err := read(s.view.Load())
-		if s.rewrites.Load() == n {
-			return err
-		}
 	}
+	return err
+}
+
+// exclusive runs a read while nothing is written.
+func (s *Store) exclusive(read func(*view) error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return read(s.view.Load())
+	return read(s.view.Load().withoutPeers())
 }
 
 // Flush returns once all commits so far are durable. It only syncs Pebble's log, which syncs the
@@ -222,6 +244,7 @@ func (s *Store) Err() error {
 func (s *Store) Close() error {
 	s.closing.Do(func() {
 		close(s.stop)
+		s.healing.replace(nil)
 		s.background.Wait()
 		// A write may have started more background work in the meantime. It ends when it sees
 		// closed.
@@ -287,6 +310,15 @@ func (s *Store) enter() error {
 
 func (s *Store) leave() { s.open.RUnlock() }
 
+// reading runs a read between enter and leave, and passes its error to failRead.
+func (s *Store) reading(read func() error) error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.leave()
+	return s.failRead(read())
+}
+
 // enterWrite is like enter, but for writes.
 func (s *Store) enterWrite() error {
 	if s.readOnly {
@@ -332,7 +364,7 @@ func (s *Store) fail(err error) error {
 	if s.readOnly {
 		return err
 	}
-	err = fmt.Errorf("ledger: %w", err)
+	err = fmt.Errorf("ledger: %w", s.withRemedy(err))
 	if s.failure.CompareAndSwap(nil, &err) {
 		close(s.failed)
 	}
@@ -342,10 +374,17 @@ func (s *Store) fail(err error) error {
 // harmless are the errors of a read that say nothing about the ledger.
 var harmless = []error{chain.ErrNotFound, ErrClosed, context.Canceled, context.DeadlineExceeded, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM}
 
+func isHarmless(err error) bool {
+	return slices.ContainsFunc(harmless, func(target error) bool { return errors.Is(err, target) })
+}
+
 // failRead is like fail for the error of a read, which may be nil or harmless.
 func (s *Store) failRead(err error) error {
-	if err == nil || slices.ContainsFunc(harmless, func(target error) bool { return errors.Is(err, target) }) {
+	if err == nil || isHarmless(err) || IsEntryDamage(err) {
 		return err
+	}
+	if !s.readOnly && errors.Is(err, syscall.EIO) {
+		err = corrupt("database", err, "cannot be read")
 	}
 	return s.fail(err)
 }

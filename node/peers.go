@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"time"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/ledger"
@@ -16,7 +17,7 @@ import (
 
 // methodRange reads a range of entries, over connections of the fetch class. The request
 // contains from and to, each as a u64. The answer contains as many records of [from, to) as fit
-// into rangeBytes, and at least one if from is below the head.
+// into rangeBytes, and at least one if from is below the head. It ends before a damaged entry.
 const (
 	methodRange = "range"
 	rangeBytes  = 2 << 20
@@ -80,9 +81,11 @@ func ranges(store *ledger.Store) transport.Handler {
 			return nil, fmt.Errorf("range request has %d bytes, want 16", len(request))
 		}
 		from, to := binary.BigEndian.Uint64(request), binary.BigEndian.Uint64(request[8:])
-		to = min(to, store.Meta().Head.Size)
 		var reply []byte
-		for r, err := range store.Scan(chain.Filter{}, from, to, false) {
+		for r, err := range store.Intact(from, to) {
+			if len(reply) > 0 && ledger.IsEntryDamage(err) {
+				break
+			}
 			if err != nil {
 				return nil, err
 			}
@@ -143,6 +146,8 @@ type fetcher struct {
 	peers func() []transport.PeerRef
 	// turn selects the peer. It advances if a peer fails, or the caller rejects its entries.
 	turn int
+	// patience, if not 0, limits each call.
+	patience time.Duration
 }
 
 var errNoPeers = errors.New("no known member to fetch entries from")
@@ -168,7 +173,7 @@ func (f *fetcher) stream(ctx context.Context, peer transport.PeerRef, from, to u
 	for from < to {
 		request := binary.BigEndian.AppendUint64(nil, from)
 		request = binary.BigEndian.AppendUint64(request, to)
-		reply, _, err := f.trans.Call(ctx, transport.ClassFetch, peer, methodRange, request)
+		reply, err := f.call(ctx, peer, request)
 		if err == nil && len(reply) == 0 {
 			err = errors.New("it does not have this entry")
 		}
@@ -188,6 +193,16 @@ func (f *fetcher) stream(ctx context.Context, peer transport.PeerRef, from, to u
 		}
 	}
 	return from
+}
+
+func (f *fetcher) call(ctx context.Context, peer transport.PeerRef, request []byte) ([]byte, error) {
+	if f.patience > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, f.patience)
+		defer cancel()
+	}
+	reply, _, err := f.trans.Call(ctx, transport.ClassFetch, peer, methodRange, request)
+	return reply, err
 }
 
 // memberCall calls a method of a member, which may be this node. Request and answer travel as JSON.

@@ -89,6 +89,40 @@ type reader struct {
 	chainID  chain.ID
 }
 
+// readError is like server.StoreError, but lets the caller retry if an entry is damaged.
+func readError(err error) error {
+	if ledger.IsEntryDamage(err) {
+		return &api.Error{Code: api.NotReady, Message: err.Error(), Hint: "retry, or use another node", RetryAfterMillis: 200}
+	}
+	return server.StoreError(err)
+}
+
+// proofError converts the error of a proof if an entry is damaged. The server converts all others.
+func proofError(err error) error {
+	if ledger.IsEntryDamage(err) {
+		return readError(err)
+	}
+	return err
+}
+
+// InclusionProof implements server.Prover.
+func (r *reader) InclusionProof(seq, size uint64) ([]chain.Hash, error) {
+	proof, err := r.Prover.InclusionProof(seq, size)
+	return proof, proofError(err)
+}
+
+// ConsistencyProof implements server.Prover.
+func (r *reader) ConsistencyProof(from, to uint64) ([]chain.Hash, error) {
+	proof, err := r.Prover.ConsistencyProof(from, to)
+	return proof, proofError(err)
+}
+
+// RootAt implements server.Prover.
+func (r *reader) RootAt(size uint64) (chain.Hash, error) {
+	root, err := r.Prover.RootAt(size)
+	return root, proofError(err)
+}
+
 // View implements server.Reader.
 func (r *reader) View() *fsm.View { return r.view() }
 
@@ -101,7 +135,7 @@ func (r *reader) AwaitSize(ctx context.Context, size uint64) error { return r.gr
 // Slot implements acts.Chain.
 func (r *reader) Slot(key chain.Key) (chain.Slot, bool, error) {
 	slot, ok, err := r.store.Find(key)
-	return slot, ok, server.StoreError(err)
+	return slot, ok, readError(err)
 }
 
 // Await implements server.Reader.
@@ -146,7 +180,7 @@ func (r *reader) Record(_ context.Context, seq uint64) (chain.Record, error) {
 			Message: fmt.Sprintf("entry %d does not exist; this node has %d entries", seq, r.store.Meta().Head.Size),
 		}
 	}
-	return rec, server.StoreError(err)
+	return rec, readError(err)
 }
 
 // Lookup implements server.Reader.
@@ -171,7 +205,7 @@ func (r *reader) Scan(ctx context.Context, f chain.Filter, from, to uint64, reve
 			if i, ok := errors.AsType[*ledger.Interrupted](err); ok {
 				err = &server.Interrupted{Next: i.Next, Err: i.Err}
 			}
-			if !yield(rec, server.StoreError(err)) || err != nil {
+			if !yield(rec, readError(err)) || err != nil {
 				return
 			}
 		}
@@ -187,7 +221,7 @@ func (r *reader) TreeSize(context.Context) (uint64, error) { return r.store.Meta
 // ReadTile implements server.Tiles.
 func (r *reader) ReadTile(_ context.Context, level int, index uint64, width int) ([]byte, error) {
 	tile, err := r.store.ReadTile(level, index, width)
-	return tile, server.StoreError(err)
+	return tile, readError(err)
 }
 
 // Headers implements server.Tiles.

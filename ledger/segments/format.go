@@ -18,9 +18,11 @@ package segments
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"syscall"
 )
 
 // Part identifies one of an entry's parts.
@@ -32,7 +34,8 @@ const (
 	Envelope
 	// Beside is the second envelope of an escalation.
 	Beside
-	// Tiles are the Merkle tiles that the entry completes, starting with level 0.
+	// Tiles are the Merkle tiles that the entry completes, starting with level 0. Zeros may
+	// follow them (see Files.Rewrite).
 	Tiles
 	parts
 )
@@ -49,7 +52,7 @@ const (
 	recordSize = 8 + 4*int(parts) + sumSize
 )
 
-// DamageError means that bytes on disk are missing, or don't match their checksum.
+// DamageError means that bytes on disk are missing, can't be read, or don't match their checksum.
 type DamageError struct {
 	Sequence uint64
 	// Part is Header if the entry's record in the index is damaged.
@@ -58,9 +61,15 @@ type DamageError struct {
 	File string
 }
 
+// unreadable reports whether the error of a read means that the disk has lost the bytes. File systems
+// with checksums of their own return EIO or EBADMSG.
+func unreadable(err error) bool {
+	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EBADMSG)
+}
+
 // Error implements error.
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("bytes in %s are missing or do not match their checksum", e.File)
+	return fmt.Sprintf("bytes in %s are missing, unreadable or do not match their checksum", e.File)
 }
 
 // file identifies one of a segment's two files.

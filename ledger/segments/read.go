@@ -12,20 +12,35 @@ import (
 // Part returns one part of an entry.
 func (f *Files) Part(seq uint64, p Part) ([]byte, error) {
 	found, err := f.locate(seq, seq+1)
-	if err != nil || found[0].sizes[p] == 0 {
-		return nil, err
-	}
-	l := &found[0]
-	data, err := f.load(dataFile, seq, l.start(p), l.start(p+1))
 	if err != nil {
 		return nil, err
+	}
+	return f.partAt(&found[0], p)
+}
+
+func (f *Files) partAt(l *location, p Part) ([]byte, error) {
+	if l.sizes[p] == 0 {
+		return nil, nil
+	}
+	data, err := f.load(dataFile, l.seq, l.start(p), l.start(p+1))
+	if err != nil {
+		return nil, loadError(dataFile, l.seq, p, err)
 	}
 	return l.part(p, data, l.start(p))
 }
 
+// loadError turns the error of a read into a *DamageError if the bytes are lost.
+func loadError(k file, seq uint64, p Part, err error) error {
+	if unreadable(err) {
+		return &DamageError{seq, p, k.name(seq)}
+	}
+	return err
+}
+
 // Read calls yield for the entries of [from, to), in order or in reverse, with their parts up to
 // last. It stops early at the border of a segment, or after about limit bytes, but yields at least
-// one entry. yield may keep the parts, which share their memory.
+// one entry. yield may keep the parts, which share their memory. If the disk can't read a part of
+// the range, the error names its first entry.
 func (f *Files) Read(from, to uint64, reverse bool, last Part, limit int64, yield func(uint64, *Entry)) error {
 	if reverse {
 		from = max(from, (to-1)-(to-1)%Length)
@@ -47,7 +62,7 @@ func (f *Files) Read(from, to uint64, reverse bool, last Part, limit int64, yiel
 	base := found[0].offset
 	data, err := f.load(dataFile, from, base, found[len(found)-1].start(last+1))
 	if err != nil {
-		return err
+		return loadError(dataFile, found[0].seq, Header, err)
 	}
 	var e Entry
 	for i := range found {
@@ -69,7 +84,7 @@ func (f *Files) Read(from, to uint64, reverse bool, last Part, limit int64, yiel
 func (f *Files) locate(from, to uint64) ([]location, error) {
 	index, err := f.load(indexFile, from, recordOffset(from), recordOffset(to-1)+int64(recordSize))
 	if err != nil {
-		return nil, err
+		return nil, loadError(indexFile, from, Header, err)
 	}
 	found := make([]location, 0, to-from)
 	for seq := from; seq < to; seq, index = seq+1, index[recordSize:] {
@@ -109,6 +124,8 @@ const maxOpen = 32
 type readers struct {
 	mu   sync.RWMutex // held for reading while a file is in use
 	open map[readerKey]vfs.File
+	// closes counts the calls of close.
+	closes uint64
 }
 
 type readerKey struct {
@@ -124,20 +141,26 @@ func (f *Files) readAt(k file, seq uint64, b []byte, at int64) (err error) {
 		_, err = open.ReadAt(b, at)
 		return err
 	}
+	closes := r.closes
 	r.mu.RUnlock()
 	open, err := f.fs.Open(f.path(k, seq))
 	if err != nil {
 		return err
 	}
 	_, err = open.ReadAt(b, at)
-	r.keep(key, open)
+	r.keep(key, open, closes)
 	return err
 }
 
-// keep adds a file, and closes an arbitrary one if there are too many.
-func (r *readers) keep(key readerKey, file vfs.File) {
+// keep adds a file, and closes an arbitrary one if there are too many. A file that was opened before
+// the last close may have been replaced, and isn't kept.
+func (r *readers) keep(key readerKey, file vfs.File, closes uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if closes != r.closes {
+		_ = file.Close() // nothing was written to it
+		return
+	}
 	if r.open == nil {
 		r.open = make(map[readerKey]vfs.File)
 	}
@@ -157,5 +180,6 @@ func (r *readers) close() (err error) {
 		err = errors.Join(err, open.Close())
 	}
 	r.open = nil
+	r.closes++
 	return err
 }

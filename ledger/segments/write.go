@@ -22,8 +22,8 @@ const (
 	keepCached = 4 << 20
 )
 
-// Files are the segments in one directory. Only one goroutine at a time may call Cut, Append and
-// Erase. Sync and all reads are safe for concurrent use. Callers must not read entries beyond the
+// Files are the segments in one directory. Only one goroutine at a time may call Cut, Append, Erase
+// and Rewrite. Sync and all reads are safe for concurrent use. Callers must not read entries beyond the
 // last one, and must repeat a read that overlapped with Erase.
 //
 // After a write has failed, all later writes fail too.
@@ -221,23 +221,47 @@ type Place struct {
 	Part     Part
 }
 
+// EraseError means that Erase missed some envelopes, since their entries' records are damaged. It has
+// overwritten the others, and later writes are still possible.
+type EraseError struct {
+	Missed []Place
+	// Damage describes one of the records.
+	Damage *DamageError
+}
+
+// Error implements error.
+func (e *EraseError) Error() string {
+	return fmt.Sprintf("%d envelopes were not erased: %v", len(e.Missed), e.Damage)
+}
+
+// Unwrap returns Damage.
+func (e *EraseError) Unwrap() error { return e.Damage }
+
 // Erase durably overwrites envelopes. A crash can leave them damaged: call it again before reading them.
 func (f *Files) Erase(places []Place) error {
 	places = slices.SortedFunc(slices.Values(places), func(a, b Place) int { return cmp.Compare(a.Sequence, b.Sequence) })
-	return f.write(func() (err error) {
+	var missed EraseError
+	err := f.write(func() (err error) {
 		for len(places) > 0 && err == nil {
 			first := places[0].Sequence
 			err = f.change(dataFile, first, func(w vfs.File) error {
 				for ; len(places) > 0 && places[0].Sequence/Length == first/Length; places = places[1:] {
-					if err := f.erase(w, places[0]); err != nil {
+					if err := f.erase(w, places[0]); errors.As(err, &missed.Damage) {
+						missed.Missed = append(missed.Missed, places[0])
+					} else if err != nil {
 						return err
 					}
 				}
 				return nil
 			})
 		}
-		return err
+		// A file that was removed would still show the envelope to its readers.
+		return errors.Join(err, f.readers.close())
 	})
+	if err == nil && missed.Damage != nil {
+		return &missed
+	}
+	return err
 }
 
 func (f *Files) erase(w vfs.File, p Place) error {
@@ -270,11 +294,10 @@ func (f *Files) syncDir() error {
 }
 
 // Close closes the files. It doesn't sync them.
-func (f *Files) Close() error {
-	f.writing.Lock()
-	defer f.writing.Unlock()
-	return errors.Join(closeAll(&f.active), f.readers.close())
-}
+func (f *Files) Close() error { return f.Reopen() }
+
+// closeFiles closes all open files. Callers hold writing.
+func (f *Files) closeFiles() error { return errors.Join(closeAll(&f.active), f.readers.close()) }
 
 func closeAll(open *[files]vfs.File) (err error) {
 	for k, file := range open {

@@ -1,0 +1,374 @@
+package ledger
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+// Every read of a damaged part ends up in Store.substitute. It notes the entry, and answers with a
+// peer's checked copy (copies.go), or with tiles that it computes. It writes nothing, and doesn't take
+// Store.mu. A goroutine rewrites the noted entries from the same sources (repair.go).
+
+// readPatience is how long a read waits for a peer's copy.
+const readPatience = 5 * time.Second
+
+// Peer yields another node's entries of [from, to) in order. A record is valid until the next
+// iteration. The sequence ends after an error, and soon after ctx does. It must be safe for concurrent use.
+type Peer func(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error]
+
+// Healer lets a store replace damaged entries.
+type Healer struct {
+	// Peers returns the nodes to ask, best first. The store checks their entries against its own chain,
+	// and asks the next peer if it rejects a copy.
+	Peers func() []Peer
+	// Rewrite allows repairs on disk. Without it, copies only answer reads.
+	Rewrite bool
+	// Repaired, if not nil, is called after the adjacent entries [from, to) of one segment were
+	// rewritten. No lock of the store is held. It must not call Close.
+	Repaired func(d *damage.Error, from, to uint64)
+}
+
+// healer is the Healer in force.
+type healer struct {
+	Healer
+	// ctx ends when the healer is replaced, or the store is closed.
+	ctx    context.Context
+	cancel context.CancelFunc
+	// wake tells the goroutine about new damage.
+	wake chan struct{}
+	// walking is held during a long walk, so that concurrent reads don't repeat it.
+	walking chan struct{}
+	// turn selects the peer that is asked first.
+	turn atomic.Uint32
+}
+
+// healing is what a store knows about its damaged entries. The zero value is ready to use.
+type healing struct {
+	healer atomic.Pointer[healer]
+	// hidden has the redacted envelopes that erase couldn't find. Changes need Store.mu.
+	hidden atomic.Pointer[places]
+	// indexerWaits is set if the indexer has ended for lack of a healer; guarded by Store.mu.
+	indexerWaits bool
+
+	// repairing is held during a repair. It guards repairs.
+	repairing sync.Mutex
+	repairs   []repair
+
+	mu sync.Mutex // guards the fields below
+	// damaged has the entries to repair, in order. Its spans don't touch.
+	damaged []span
+	// cuts counts how often the segments were cut. Each cut voids copies of staged entries.
+	cuts       uint64
+	copies     copies
+	redactions redactions
+}
+
+// SetHealer sets or replaces the store's healer. The zero Healer removes it, and ends all reads that
+// wait for a peer. A read-only store ignores the call.
+func (s *Store) SetHealer(with Healer) {
+	if with.Peers == nil {
+		s.healing.replace(nil)
+		return
+	}
+	if s.enterWrite() != nil {
+		return
+	}
+	defer s.leave()
+	h := &healer{Healer: with, wake: make(chan struct{}, 1), walking: make(chan struct{}, 1)}
+	h.ctx, h.cancel = context.WithCancel(context.Background())
+	s.healing.replace(h)
+	select {
+	case <-s.stop: // Close may have missed h
+		s.healing.replace(nil)
+		return
+	default:
+	}
+	s.background.Go(func() { s.runRepairs(h) })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.healing.indexerWaits {
+		s.healing.indexerWaits = false
+		s.background.Go(s.index)
+	}
+}
+
+// Unrepaired returns how many entries are known to be damaged, and the sequence of the first one.
+func (s *Store) Unrepaired() (count, first uint64) {
+	for _, run := range slices.Backward(s.healing.list()) {
+		count, first = count+run.to-run.from, run.from
+	}
+	return count, first
+}
+
+func (g *healing) replace(h *healer) {
+	if old := g.healer.Swap(h); old != nil {
+		old.cancel()
+	}
+}
+
+func (g *healing) unerased() places {
+	if p := g.hidden.Load(); p != nil {
+		return *p
+	}
+	return nil
+}
+
+func (g *healing) list() []span {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.Clone(g.damaged)
+}
+
+// overlap returns the first damaged span that has some of the entries.
+func (g *healing) overlap(entries span) (span, bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, run := range g.damaged {
+		if run.from < entries.to && entries.from < run.to {
+			return run, true
+		}
+	}
+	return span{}, false
+}
+
+// note adds entries to the damaged ones, and wakes the goroutine if that is news.
+func (g *healing) note(entries span) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	i := 0
+	for i < len(g.damaged) && g.damaged[i].to < entries.from {
+		i++
+	}
+	j := i
+	for ; j < len(g.damaged) && g.damaged[j].from <= entries.to; j++ {
+		entries = span{min(entries.from, g.damaged[j].from), max(entries.to, g.damaged[j].to)}
+	}
+	if j > i && g.damaged[i] == entries {
+		return
+	}
+	g.damaged = slices.Replace(g.damaged, i, j, entries)
+	if h := g.healer.Load(); h != nil {
+		wait.Wake(h.wake, struct{}{})
+	}
+}
+
+// forget removes entries from the damaged ones.
+func (g *healing) forget(entries span) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	var left []span
+	for _, run := range g.damaged {
+		for _, rest := range [...]span{{run.from, min(run.to, entries.from)}, {max(run.from, entries.to), run.to}} {
+			if rest.from < rest.to {
+				left = append(left, rest)
+			}
+		}
+	}
+	if g.damaged = left; len(left) == 0 {
+		g.copies = copies{}
+	}
+}
+
+// cut forgets everything about the entries from size on. Callers hold Store.mu.
+func (g *healing) cut(size uint64) {
+	g.forget(span{size, ^uint64(0)})
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.cuts++
+	g.copies = copies{}
+}
+
+func (g *healing) cutCount() uint64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.cuts
+}
+
+// substitute returns part p of the entry that d names.
+func (s *Store) substitute(v *view, d *segments.DamageError, p segments.Part) ([]byte, error) {
+	failure := entryError(d)
+	if s.readOnly {
+		return nil, failure
+	}
+	s.healing.note(span{d.Sequence, d.Sequence + 1})
+	h := s.healing.healer.Load()
+	if h == nil || v.local {
+		return nil, failure
+	}
+	ctx, cancel := context.WithTimeout(h.ctx, readPatience)
+	defer cancel()
+	b, err := supplier{s, h, v}.supply(ctx, d.Sequence, p)
+	switch {
+	case errors.Is(err, errNoCopy):
+		failure.Err = err
+		return nil, failure
+	case len(b) == 0:
+		return nil, err
+	}
+	return slices.Clone(b), err
+}
+
+// supplier finds substitutes for the damaged parts of a view's entries.
+type supplier struct {
+	store  *Store
+	healer *healer
+	view   *view
+}
+
+// read returns a part from the disk or, if it is damaged, its substitute.
+func (u supplier) read(ctx context.Context, seq uint64, p segments.Part) ([]byte, error) {
+	b, err := u.store.files.Part(seq, p)
+	if !errors.As(err, new(*segments.DamageError)) {
+		return b, err
+	}
+	u.store.healing.note(span{seq, seq + 1})
+	return u.supply(ctx, seq, p)
+}
+
+// supply returns the substitute for a part. It is empty, but not nil, if the part is redacted. If the
+// error wraps errNoCopy, a later call may succeed.
+//
+// A redaction may overtake the call. Callers repeat it if Store.rewrites changes.
+func (u supplier) supply(ctx context.Context, seq uint64, p segments.Part) ([]byte, error) {
+	if p == segments.Tiles {
+		return u.tiles(ctx, seq)
+	}
+	c, err := u.fetch(ctx, seq, segments.Header)
+	switch {
+	case err != nil:
+		return nil, err
+	case p == segments.Beside && c.redactable != p:
+		return nil, nil
+	case p != segments.Header && c.redactable == p:
+		if redacted, err := u.redacted(ctx, seq); err != nil || redacted {
+			return []byte{}, err
+		}
+	}
+	if c.entry[p] == nil {
+		if c, err = u.fetch(ctx, seq, p); err != nil {
+			return nil, err
+		}
+	}
+	return c.entry[p], nil
+}
+
+// tiles computes the tiles that an entry completes.
+func (u supplier) tiles(ctx context.Context, seq uint64) (tiles []byte, err error) {
+	for level := 0; level < chain.TileLevels && (seq+1)%tileSpan(level, 0).to == 0; level++ {
+		step := uint64(1) << (chain.TileHeight * level)
+		for end := seq + 1 - (chain.TileWidth-1)*step; end <= seq+1; end += step {
+			hash, err := u.hashBelow(ctx, level, end-1, seq, tiles)
+			if err != nil {
+				return nil, err
+			}
+			tiles = append(tiles, hash[:]...)
+		}
+	}
+	return tiles, nil
+}
+
+// hashBelow returns the hash in a tile of a level whose subtree ends with entry last. own has the
+// lower tiles of entry seq.
+func (u supplier) hashBelow(ctx context.Context, level int, last, seq uint64, own []byte) (_ chain.Hash, err error) {
+	if level == 0 {
+		header, err := u.read(ctx, last, segments.Header)
+		return chain.LeafHash(header), err
+	}
+	tiles := own
+	if last != seq {
+		if tiles, err = u.read(ctx, last, segments.Tiles); err != nil {
+			return chain.Hash{}, err
+		}
+	}
+	if len(tiles) < level*chain.TileSize {
+		return chain.Hash{}, corruptAt("tile", last, nil, "its tile of level %d is missing", level-1)
+	}
+	return fullRoot(tiles[(level-1)*chain.TileSize : level*chain.TileSize])
+}
+
+// redactions has the targets of the redactions among the entries of searched, and maybe others.
+type redactions struct {
+	searched span
+	targets  map[uint64]bool
+}
+
+// redacted reports whether the chain has a redaction of an entry. Staged redactions don't count, since
+// they may be dropped.
+func (u supplier) redacted(ctx context.Context, seq uint64) (bool, error) {
+	s, g := u.store, &u.store.healing
+	rewrites := s.rewrites.Load()
+	u.view = s.view.Load()
+	later := span{seq + 1, u.view.meta.Head.Size}
+	if later.from >= later.to {
+		return false, nil
+	}
+	g.mu.Lock()
+	done := g.redactions.searched
+	g.mu.Unlock()
+	if done == (span{}) {
+		done = span{later.to, later.to}
+	}
+	var targets []uint64
+	for _, entries := range [...]span{{later.from, done.from}, {done.to, later.to}} {
+		c := cursor{table: tableKind, value: redactKind, pos: entries.from, end: entries.to}
+		for ; !c.exhausted(); c.seqs = nil {
+			if _, err := s.fill(&c, u.view); err != nil {
+				return false, err
+			}
+			for _, n := range c.seqs {
+				target, ok, err := u.target(ctx, n)
+				if err != nil {
+					return false, fmt.Errorf("read redaction %d: %w", n, err)
+				}
+				if ok {
+					targets = append(targets, target)
+				}
+			}
+		}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	r := &g.redactions
+	if r.targets == nil {
+		r.targets = make(map[uint64]bool)
+	}
+	for _, target := range targets {
+		r.targets[target] = true
+	}
+	// The search may have missed postings that were moved in the meantime.
+	if rewrites%2 == 0 && s.rewrites.Load() == rewrites {
+		r.searched = span{min(later.from, done.from), max(later.to, done.to)}
+	}
+	return r.targets[seq], nil
+}
+
+// target returns the entry that entry seq redacts, if any.
+func (u supplier) target(ctx context.Context, seq uint64) (target uint64, ok bool, err error) {
+	r := chain.Record{Sequence: seq}
+	if r.Header, err = u.read(ctx, seq, segments.Header); err != nil {
+		return 0, false, err
+	}
+	if h, err := decodeHeader(seq, r.Header); err != nil || h.Workspace != systemWorkspace {
+		return 0, false, err
+	}
+	if r.Envelope, err = u.read(ctx, seq, segments.Envelope); err != nil {
+		return 0, false, err
+	}
+	e, err := r.Decode()
+	if err != nil {
+		return 0, false, corruptAt("envelope", seq, err, "cannot be decoded")
+	}
+	target, ok = e.Redacts()
+	return target, ok, nil
+}

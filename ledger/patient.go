@@ -1,0 +1,51 @@
+package ledger
+
+import (
+	"time"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/wait"
+)
+
+// applyPatience is how long the state machine waits for a peer's copy of an entry.
+const applyPatience = 2 * time.Minute
+
+// Patient is a store for the state machine, which can't skip a read. If no peer supplies a damaged
+// entry, the reads below ask again for two minutes, or until the store has no healer. Their error then
+// wraps a *damage.Error.
+type Patient struct{ *Store }
+
+// Patient returns the store with reads that wait for repairs.
+func (s *Store) Patient() Patient { return Patient{s} }
+
+// StagedHeader is like Store.StagedHeader.
+func (p Patient) StagedHeader(seq uint64) ([]byte, error) {
+	return patiently(p.Store, func() ([]byte, error) { return p.Store.StagedHeader(seq) })
+}
+
+// Record is like Store.Record.
+func (p Patient) Record(seq uint64) (chain.Record, error) {
+	return patiently(p.Store, func() (chain.Record, error) { return p.Store.Record(seq) })
+}
+
+// FindAll is like Store.FindAll.
+func (p Patient) FindAll(keys []chain.Key, slots []chain.Slot) error {
+	_, err := patiently(p.Store, func() (struct{}, error) { return struct{}{}, p.Store.FindAll(keys, slots) })
+	return err
+}
+
+func patiently[T any](s *Store, read func() (T, error)) (T, error) {
+	result, err := read()
+	if err == nil {
+		return result, nil
+	}
+	for end := time.Now().Add(applyPatience); IsEntryDamage(err); result, err = read() {
+		h := s.healing.healer.Load()
+		if h == nil || len(h.Peers()) == 0 || time.Now().After(end) {
+			return result, &damage.Error{Path: s.fs.PathJoin(s.path(entriesDir), damagedFile(err)), Remedy: damage.Fetch, Err: err}
+		}
+		wait.For(h.ctx, firstRepairPause)
+	}
+	return result, err
+}

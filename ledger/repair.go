@@ -1,0 +1,271 @@
+package ledger
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+const (
+	// The first and the longest pause before damaged entries are tried again.
+	firstRepairPause = 250 * time.Millisecond
+	lastRepairPause  = 15 * time.Second
+	// repairBytes is roughly how much is rewritten at a time. Commits wait for that.
+	repairBytes = 1 << 20
+	// An entry is repaired at most maxRepairs times within repairWindow. The store remembers
+	// keptRepairs repairs.
+	maxRepairs   = 3
+	repairWindow = 24 * time.Hour
+	keptRepairs  = 1024
+)
+
+// repair describes adjacent entries that were rewritten.
+type repair struct {
+	span
+	damage *damage.Error
+	at     time.Time
+}
+
+// runRepairs repairs the noted entries until the healer is removed.
+func (s *Store) runRepairs(h *healer) {
+	for pause := firstRepairPause; h.ctx.Err() == nil && s.Err() == nil; {
+		var failure error
+		for seq := uint64(0); h.ctx.Err() == nil; {
+			run, ok := s.healing.overlap(span{seq, ^uint64(0)})
+			if !ok {
+				break
+			}
+			var err error
+			if seq, err = s.repairAt(h.ctx, h, max(seq, run.from)); err != nil {
+				failure = err
+			}
+		}
+		if len(s.healing.unerased()) > 0 {
+			_ = s.locked("erase", func() error { return s.erase(s.healing.unerased()) }) // an error has failed the store
+		}
+		var again <-chan time.Time
+		if count, first := s.Unrepaired(); count == 0 {
+			pause = firstRepairPause
+		} else {
+			if failure != nil && h.ctx.Err() == nil {
+				s.log.Warn("failed to repair damaged entries; will retry", "entries", count, "first", first, "error", failure)
+			}
+			again, pause = time.After(pause), min(2*pause, lastRepairPause)
+		}
+		select {
+		case <-h.ctx.Done():
+		case <-h.wake:
+		case <-again:
+		}
+	}
+}
+
+// repairAt notes the damaged entries around seq, and rewrites them if h, which may be nil, allows it.
+// It returns a sequence after seq and these entries. The error says why some remain damaged.
+func (s *Store) repairAt(ctx context.Context, h *healer, seq uint64) (next uint64, err error) {
+	r := repairer{store: s, healer: h, left: span{seq, seq + 1}}
+	s.healing.repairing.Lock()
+	if err = s.enter(); err == nil {
+		err = r.run(ctx)
+		s.leave()
+	}
+	s.healing.repairing.Unlock()
+	for _, done := range r.done {
+		if h.Repaired != nil {
+			h.Repaired(done.damage, done.from, done.to)
+		}
+	}
+	return max(seq+1, r.left.to), err
+}
+
+// repairer rewrites one run of damaged entries.
+type repairer struct {
+	store  *Store
+	healer *healer
+	left   span
+	done   []repair
+}
+
+// moment is a state of the store, including its staged entries.
+type moment struct {
+	view           *view
+	rewrites, cuts uint64
+}
+
+// moment returns the current state. Callers hold mu.
+func (s *Store) moment() moment {
+	return moment{s.stagedView(), s.rewrites.Load(), s.healing.cutCount()}
+}
+
+func (r *repairer) now() moment {
+	r.store.mu.Lock()
+	defer r.store.mu.Unlock()
+	return r.store.moment()
+}
+
+func (r *repairer) run(ctx context.Context) (err error) {
+	s := r.store
+	if err := r.survey(ctx); err != nil || r.healer == nil || !r.healer.Rewrite {
+		return s.failRead(err)
+	}
+	defer func() {
+		g := &s.healing
+		g.repairs = append(g.repairs, r.done...)
+		g.repairs = slices.Delete(g.repairs, 0, max(0, len(g.repairs)-keptRepairs))
+	}()
+	var skipped error
+	for r.left.from < r.left.to && ctx.Err() == nil {
+		switch err := r.step(ctx); {
+		case err == nil:
+		case errors.Is(err, errLacking):
+			skipped = err
+			r.left.from++
+		case errors.Is(err, errNoCopy), errors.Is(err, segments.ErrNoPlace), errors.Is(err, segments.ErrMisfit):
+			return err
+		default:
+			return s.failRead(err)
+		}
+	}
+	return skipped
+}
+
+// survey widens left, which has one entry, to the adjacent damaged entries of its segment. It empties
+// left if that entry is intact.
+func (r *repairer) survey(ctx context.Context) (err error) {
+	s := r.store
+	if err := s.files.Reopen(); err != nil {
+		return err
+	}
+	seq, size := r.left.from, r.now().view.meta.Head.Size
+	damaged := func(seq uint64) bool {
+		if err != nil || seq >= size {
+			return false
+		}
+		var remains segments.Remains
+		if remains, err = s.files.Salvage(seq); err == nil {
+			err = ctx.Err()
+		}
+		return remains.Damage != nil
+	}
+	if !damaged(seq) {
+		if err == nil {
+			s.healing.forget(r.left)
+		}
+		r.left.from = r.left.to
+		return err
+	}
+	for r.left.from%segments.Length != 0 && damaged(r.left.from-1) {
+		r.left.from--
+	}
+	for r.left.to%segments.Length != 0 && damaged(r.left.to) {
+		r.left.to++
+	}
+	s.healing.note(r.left)
+	return err
+}
+
+// step rewrites the first entries of left, and removes them from it. It does nothing if a redaction
+// overtakes it.
+func (r *repairer) step(ctx context.Context) error {
+	s, before := r.store, r.now()
+	from, size := r.left.from, before.view.meta.Head.Size
+	if from >= size { // staged, and dropped
+		r.left.from = r.left.to
+		return nil
+	}
+	entries, found, err := r.gather(ctx, before.view, span{from, min(r.left.to, size)})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := s.moment()
+	switch {
+	case now.rewrites != before.rewrites || now.cuts != before.cuts:
+		return nil
+	case len(entries) == 0 && err != nil:
+		return err
+	case len(entries) == 0:
+		s.healing.forget(span{from, from + 1})
+		r.left.from++
+		return nil
+	}
+	rewritten := span{from, from + uint64(len(entries))}
+	if s.healing.exhausted(rewritten) {
+		return fmt.Errorf("%w: entries from %d on are damaged again after %d repairs: %v", ErrFailingDisk, from, maxRepairs, found)
+	}
+	if err := s.files.Rewrite(from, entries, now.view.meta.Head.Size); err != nil {
+		if errors.Is(err, segments.ErrNoPlace) || errors.Is(err, segments.ErrMisfit) || isHarmless(err) {
+			return err
+		}
+		return s.fail(fmt.Errorf("rewrite entries: %w", err))
+	}
+	for seq := from; seq < rewritten.to; {
+		err := s.files.Read(seq, rewritten.to, false, segments.Tiles, repairBytes, func(uint64, *segments.Entry) { seq++ })
+		if errors.As(err, new(*segments.DamageError)) {
+			return fmt.Errorf("%w: entry %d is damaged right after its repair: %v", ErrFailingDisk, seq, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	s.healing.forget(rewritten)
+	r.left.from = rewritten.to
+	if n := len(r.done) - 1; n >= 0 && r.done[n].to == from {
+		r.done[n].to = rewritten.to
+	} else {
+		r.done = append(r.done, repair{rewritten, found, time.Now()})
+	}
+	return nil
+}
+
+// gather returns the first entries of a span with substitutes for their damaged parts, and describes
+// the damage. It stops before an entry that is intact, or that it can't complete.
+func (r *repairer) gather(ctx context.Context, v *view, from span) (entries []segments.Entry, found *damage.Error, err error) {
+	s := r.store
+	u := supplier{s, r.healer, v}
+	for seq, bytes := from.from, 0; seq < from.to && bytes < repairBytes; seq++ {
+		remains, err := s.files.Salvage(seq)
+		if err != nil || remains.Damage == nil {
+			return entries, found, err
+		}
+		fetched := false
+		for p := segments.Header; p <= segments.Tiles; p++ {
+			if remains.Lost[p] {
+				if remains.Entry[p], err = u.supply(ctx, seq, p); err != nil {
+					return entries, found, err
+				}
+				fetched = fetched || p != segments.Tiles
+			}
+			bytes += len(remains.Entry[p])
+		}
+		if d := remains.Damage; found == nil {
+			found = &damage.Error{Path: s.fs.PathJoin(s.path(entriesDir), d.File), Remedy: damage.Rebuild, Err: entryError(d)}
+		}
+		if fetched {
+			found.Remedy = damage.Fetch
+		}
+		entries = append(entries, remains.Entry)
+	}
+	return entries, found, nil
+}
+
+// exhausted reports whether one of the entries was repaired too often. Callers hold repairing.
+func (g *healing) exhausted(entries span) bool {
+	for _, one := range g.repairs {
+		seq, times := max(one.from, entries.from), 0
+		if !one.contains(seq) || !entries.contains(seq) {
+			continue
+		}
+		for _, other := range g.repairs {
+			if other.contains(seq) && time.Since(other.at) < repairWindow {
+				times++
+			}
+		}
+		if times >= maxRepairs {
+			return true
+		}
+	}
+	return false
+}
