@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/conns"
 	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/clocks"
@@ -218,6 +219,9 @@ func (n *Node) Run(ctx context.Context) error {
 			}
 		})
 	}
+	n.store.ledger.SetHealer(n.net.healer())
+	// The state machine must not wait for a peer's copy while the node stops.
+	context.AfterFunc(ctx, func() { n.store.ledger.SetHealer(ledger.Healer{}) })
 	n.enter(Network)
 	run("peer listener", n.net.trans.Run)
 	run("API", n.server.Run)
