@@ -21,7 +21,7 @@ import (
 
 func (a *app) clusterCommand() *cobra.Command {
 	return group("cluster", "Manage cluster members and leadership",
-		a.membersCommand(), a.joinCommand(), a.leaveCommand(), a.removeCommand(), a.transferCommand(), a.rotateCommand(), a.rotateNodeKeyCommand(), a.rotateSecretCommand(), a.logLevelCommand(), a.recoverCommand())
+		a.membersCommand(), a.joinCommand(), a.leaveCommand(), a.removeCommand(), a.transferCommand(), a.rotateCommand(), a.rotateNodeKeyCommand(), a.rotateSecretCommand(), a.logLevelCommand(), a.scrubCommand(), a.recoverCommand())
 }
 
 func (a *app) membersCommand() *cobra.Command {

@@ -34,6 +34,15 @@ func (a *app) progress(what string, total int64, inBytes bool) progress {
 	return progress{progressbar.NewOptions64(total, options...)}
 }
 
+// percentage begins a bar from 0 to 100 on standard error, if that is a terminal.
+func (a *app) percentage(what string) progress {
+	if !terminal(a.stderr) || os.Getenv("TERM") == "dumb" {
+		return progress{}
+	}
+	return progress{progressbar.NewOptions(100, progressbar.OptionSetWriter(a.stderr), progressbar.OptionSetDescription(what),
+		progressbar.OptionSetWidth(30), progressbar.OptionClearOnFinish())}
+}
+
 // set moves the bar. That the terminal can't be written to is not the command's
 // failure.
 func (p progress) set(n uint64) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/internal/plural"
@@ -155,13 +156,15 @@ type memberView struct {
 	// Rules is the newest rules version that the member supports.
 	Rules      uint64 `json:"rules,omitempty"`
 	HoldsRules bool   `json:"holds_rules,omitempty"`
+	// Storage is the state of the member's files and disk.
+	Storage *api.StorageStatus `json:"storage,omitempty"`
 }
 
 func newMemberView(m client.Member) memberView {
 	v := memberView{
 		ID: m.NodeID, ServerID: m.ServerID, Name: m.Name, Leader: m.Leader, Suffrage: m.Suffrage, Removing: m.Removing, Gossip: m.Gossip,
 		PeerAddr: m.PeerAddr, APIAddr: m.APIAddr, Version: m.Version, Answers: m.State != "", State: m.State,
-		Build: m.Build, Rules: m.Rules, HoldsRules: m.HoldsRules,
+		Build: m.Build, Rules: m.Rules, HoldsRules: m.HoldsRules, Storage: m.Storage,
 	}
 	if v.Answers {
 		v.Applied, v.Size = &m.Applied, &m.Entries
@@ -180,9 +183,11 @@ The details come from the first node at --addr that responds and agrees on the l
 APPLIED is a member's position in Raft's log, and LAG is how many entries it lacks. A
 member that no node reaches shows dashes.
 "removing" marks a node whose removal is committed but not carried out: it still votes.
+"storage" shows each member's last scrub (see "exonode cluster scrub") and free space.
 
 Exit status: 0 if the cluster is healthy; 4 if it works but needs attention, as with only
-two voters; 1 if it is down or no node responds.`,
+two voters, a damaged entry or an almost full disk; 1 if it is down, if a node's chain
+has forked, or if no node responds.`,
 		Example: `  exonode status
   until exonode head >/dev/null 2>&1; do sleep 1; done   # wait until the cluster works`,
 		Args: noArgs,
@@ -259,6 +264,9 @@ func newClusterView(all []answer) *clusterView {
 		if o := own[m.ID]; o != nil && !m.Answers {
 			m.Answers, m.State, m.Applied, m.Size = true, o.State, &o.AppliedIndex, &o.Head.Size
 		}
+		if o := own[m.ID]; o != nil && m.Storage == nil {
+			m.Storage = o.Storage
+		}
 		if m.Size != nil {
 			most = max(most, *m.Size)
 		}
@@ -310,6 +318,7 @@ func (v *clusterView) print(p *page) {
 	v.Head.print(p)
 	v.Final.print(p, v.name)
 	v.printRules(p)
+	v.printStorage(p)
 	for _, d := range v.Destinations {
 		d.print(p)
 	}
