@@ -83,6 +83,44 @@ groups:
           summary: '{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk left.'
           description: Make room now. A node stops when its disk is full.
 
+      - alert: ExonodeDiskFilling
+        expr: exonode_disk_full_seconds{job="exonode"} < 3 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of {{ $labels.instance }} will be full in {{ $value | humanizeDuration }} at the current rate.
+          description: Enlarge the disk. A node stops when its disk is full.
+
+      - alert: ExonodeForked
+        expr: exonode_forked{job="exonode"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The chain of {{ $labels.instance }} differs from a final checkpoint, so the node has stopped serving.
+          description: Keep its data directory, which is evidence and may hold the only copy of events. Let the machine join as a new node.
+
+      - alert: ExonodeUnrepairedDamage
+        expr: exonode_unrepaired_entries{job="exonode"} > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: No peer has supplied {{ $value }} of the damaged entries of {{ $labels.instance }}.
+          description: Start the other nodes. If no node has an intact copy, restore a backup.
+
+      - alert: ExonodeRepaired # uses the time, since a repair may restart the node and reset its counter
+        expr: exonode_repair_time_seconds{job="exonode"} != 0 and time() - exonode_repair_time_seconds{job="exonode"} < 86400
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} repaired damaged files in the last day.'
+          description: Check its disk. `exonode list --workspace system --kind cluster.repair` says what was damaged.
+
+      - alert: ExonodeScrubOverdue # raise the limit if --scrub-interval is longer than a week
+        expr: time() - (exonode_scrub_completed_time_seconds{job="exonode"} != 0 or process_start_time_seconds{job="exonode"} and exonode_scrub_completed_time_seconds{job="exonode"} == 0) > 9 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has not finished checking its files for {{ $value | humanizeDuration }}.'
+          description: Run `exonode cluster scrub`, and check the node's log.
+
       - alert: ExonodeClockOffset
         expr: abs(exonode_clock_ahead_seconds{job="exonode"}) >= 1
         for: 2m

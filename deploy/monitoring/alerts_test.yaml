@@ -50,3 +50,54 @@ tests:
         eval_time: 12m
         exp_samples:
           - {labels: '{alertname="ExonodeForwardingLag"}', value: 1}
+
+  - name: one node repairs an entry at once, another can't, and a third forks
+    interval: 1m
+    input_series:
+      - {series: 'up{job="exonode", instance="a"}', values: 1x20}
+      - {series: 'exonode_unrepaired_entries{job="exonode", instance="a"}', values: 0x4 1 0x30}
+      - {series: 'exonode_repair_time_seconds{job="exonode", instance="a"}', values: 0x5 360x20}
+      - {series: 'exonode_repair_time_seconds{job="exonode", instance="yesterday"}', values: -86400x20}
+      - {series: 'exonode_unrepaired_entries{job="exonode", instance="b"}', values: 0x9 2x20}
+      - {series: 'exonode_forked{job="exonode", instance="c"}', values: 0x19 1x10}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="ExonodeRepaired"}', value: 1}
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ExonodeRepaired"}', value: 1}
+          - {labels: '{alertname="ExonodeUnrepairedDamage"}', value: 1}
+          - {labels: '{alertname="ExonodeForked"}', value: 1}
+
+  - name: scrubs are overdue on a node that stopped them and on one that never finished, but not on a new or older node
+    interval: 1m
+    input_series: # tests start at time 0, so nine days ago is -777600
+      - {series: 'exonode_scrub_completed_time_seconds{job="exonode", instance="stopped"}', values: -777000x80}
+      - {series: 'exonode_scrub_completed_time_seconds{job="exonode", instance="never"}', values: 0x80}
+      - {series: 'process_start_time_seconds{job="exonode", instance="never"}', values: -777000x80}
+      - {series: 'exonode_scrub_completed_time_seconds{job="exonode", instance="new"}', values: 0x80}
+      - {series: 'process_start_time_seconds{job="exonode", instance="new"}', values: -60x80}
+      - {series: 'process_start_time_seconds{job="exonode", instance="older"}', values: -777000x80}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="ExonodeScrubOverdue"}', eval_time: 5m, exp_samples: []}
+      - expr: count by (instance) (ALERTS{alertname="ExonodeScrubOverdue", alertstate="firing"})
+        eval_time: 75m
+        exp_samples:
+          - {labels: '{instance="stopped"}', value: 1}
+          - {labels: '{instance="never"}', value: 1}
+
+  - name: a disk begins to fill
+    interval: 1m
+    input_series:
+      - {series: 'up{job="exonode", instance="a"}', values: 1x80}
+      - {series: 'exonode_disk_full_seconds{job="exonode", instance="a"}', values: Inf Inf Inf 100000-60x77}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 2m, exp_samples: []}
+      - expr: *firing
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{alertname="ExonodeDiskFilling"}', value: 1}

@@ -10,7 +10,8 @@ import { failure, loading, state } from "../states.js";
 
 /**
  * @typedef {{severity: string, node?: string, problem: string, remedy?: string}} Problem
- * @typedef {{id: string, name: string, votes: boolean, state: string, entries: number, reaches?: string[]}} Node
+ * @typedef {{scrubbing: boolean, scrub_done?: number, scrub_total?: number, scrub_ended?: string}} Storage
+ * @typedef {{id: string, name: string, votes: boolean, state: string, entries: number, reaches?: string[], storage?: Storage}} Node
  * @typedef {{state: string, summary: string, voters: number, voters_working: number, view: string, problems?: Problem[], nodes: Node[]}} Health
  * @typedef {{interval_seconds: number, intervals: {start: string, entries: number, commit_p99_seconds?: number}[]}} Activity
  * @typedef {import("../session.js").Status} Status
@@ -19,7 +20,7 @@ import { failure, loading, state } from "../states.js";
 const stale = { consistency: { level: "CONSISTENCY_LEVEL_STALE" } };
 
 /** @type {Record<string, import("../map.js").MapNode["kind"]>} */
-const kinds = { leads: "leads", follows: "follows", "no leader": "alone", "does not answer": "down" };
+const kinds = { leads: "leads", follows: "follows", "no leader": "alone", forked: "down", "does not answer": "down" };
 
 /** @type {import("../app.js").Show} */
 export function show(root, _, signal) {
@@ -42,7 +43,7 @@ export function show(root, _, signal) {
 		patch(error);
 		patch(top, headline(health), problems(health));
 		patch(table, nodeTable(nodes, status));
-		patch(facts, finality(status));
+		patch(facts, finality(status, nodes));
 		redraw();
 	}
 
@@ -131,12 +132,19 @@ function nodeTable(nodes, status) {
 		})));
 }
 
-/** @param {Status} status */
-function finality({ checkpoint: c }) {
+/** @param {Status} status @param {Node[]} nodes */
+function finality({ checkpoint: c }, nodes) {
 	return h("dl", { class: "facts" }, h("dt", null, "Final"), h("dd", null, c?.finalAt
 		? ["up to entry ", entryLink(Number(c.finalSize) - 1), `, ${ago(c.finalAt)}`,
 			h("small", null, `cosigned by ${plural(c.cosigned, "voter")}`, c.witnessedSize && `; by witnesses up to ${number(Number(c.witnessedSize) - 1)}`)]
-		: "nothing yet"));
+		: "nothing yet"),
+		h("dt", null, "Scrubbed"), h("dd", null, nodes.map((n) => n.storage && h("div", null, `${visible(n.name)}: ${scrubbed(n.storage)}`))));
+}
+
+/** @param {Storage} storage */
+function scrubbed({ scrubbing, scrub_done = 0, scrub_total = 1, scrub_ended }) {
+	if (scrubbing) return `running, ${Math.floor((100 * scrub_done) / scrub_total)}% done`;
+	return scrub_ended ? ago(scrub_ended) : "not yet";
 }
 
 /**
