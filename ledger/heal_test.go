@@ -356,7 +356,8 @@ func TestCrashDuringRepair(t *testing.T) {
 				_, err = f.Write([]byte(readAll(t, disk, name)))
 				ok(t, err, f.Close())
 			}
-			<-time.After(repairWindow)
+			synctest.Wait()
+			p.healing.repairs = nil // as after a restart
 			p.heal(true, peerOf(p.unredacted, nil))
 			ok(t, p.scrub())
 			p.isWhole()
