@@ -1,0 +1,102 @@
+//go:build linux
+
+package damage
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/corrupt"
+)
+
+// release is the directory of a lab that a released commit wrote.
+type release struct {
+	Commit, Lab string
+	// Entry is a known entry, and Hash its hash.
+	Entry uint64
+	Hash  string
+}
+
+// TestReleased checks that the data directories of released commits open in full and gain their checksums.
+// After that, a node finds damage that its release would have missed.
+func TestReleased(t *testing.T) {
+	needTrials(t)
+	for _, r := range []release{
+		{"51b0d3d", "city", 93, "008cb5fc8ce73dcda7e5255e0b986f8341cb2bc21d8e1f8fbc53a84d0bd7e88f"},
+		{"79cdd75", "harbour", 272, "60764684cc3ae52f633f491a667ecc366fe7918c95850e6b4f1c9e2a368e2f09"},
+	} {
+		t.Run(r.Commit, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			archive := filepath.Join("../../cmd/exonode/testdata/released", r.Commit, r.Lab+".tar.gz")
+			if out, err := exec.Command("tar", "xzf", archive, "--no-same-owner", "-C", dir).CombinedOutput(); err != nil {
+				t.Fatalf("unpack %s: %v\n%s", archive, err, out)
+			}
+			_, err := job{Dir: filepath.Join(dir, r.Lab), Release: &r}.run()
+			must(t, err)
+		})
+	}
+}
+
+func (r release) run(t *testing.T, j job) {
+	s := &scene{cluster: openCluster(t, j, family{Nodes: 3, Backend: "wal"}), victim: "n2"}
+	s.truth = truth{Sequences: []uint64{r.Entry}, IDs: make(map[string]string)}
+	s.start(s.names()...)
+	for _, name := range s.names() {
+		s.watch("the checksums of "+name, func() error {
+			st, err := s.status(name)
+			if err != nil || st.Storage == nil || st.Storage.ScrubEnded.IsZero() {
+				return fmt.Errorf("it hasn't checked its files: %w", err)
+			}
+			s.truth.IDs[name] = st.NodeID
+			format, err := os.ReadFile(filepath.Join(s.DataDir(name), "FORMAT"))
+			if err != nil || !strings.HasPrefix(string(format), fmt.Sprintf("exonode-data/%d\n", gates.NewestRules)) {
+				return fmt.Errorf("its format is %q: %w", format, err)
+			}
+			_, err = os.Stat(filepath.Join(s.DataDir(name), "SUMS"))
+			return err
+		})
+	}
+	r.check(s)
+	s.remedy() // no node may record a repair
+
+	s.halt(false)
+	s.Blows = []blow{{s.victim, "keys/cosign.key", corrupt.Flip}}
+	_, err := corrupt.File(vfs.Default, filepath.Join(s.DataDir(s.victim), s.Blows[0].File), corrupt.Flip, rand.New(rand.NewPCG(1, 1)))
+	must(t, err)
+	s.start(s.names()...)
+	r.check(s)
+	if s.remedy() == harmless {
+		t.Errorf("%s has missed the damage", s.victim)
+	}
+}
+
+// check waits until the cluster is whole, and reads the released entries from every node.
+func (r release) check(s *scene) {
+	s.heal()
+	for _, name := range s.names() {
+		s.await("the entries of "+name, func() error {
+			var last client.Entry
+			count := uint64(0)
+			for e, err := range s.on(name).List(s.t.Context(), client.ListQuery{To: r.Entry + 1}) {
+				if err != nil {
+					return err
+				}
+				last, count = e, count+1
+			}
+			if count != r.Entry+1 || last.Hash.String() != r.Hash {
+				s.t.Fatalf("%s lists %d entries with the hash %v, want %d with %s", name, count, last.Hash, r.Entry+1, r.Hash)
+			}
+			return nil
+		})
+	}
+}
