@@ -37,7 +37,7 @@ var buildNext = sync.OnceValues(func() (string, error) {
 // setup is how a node runs. A nonVoter has no cosigning keys, so it is never promoted.
 type setup struct{ next, hold, nonVoter bool }
 
-// mixed is a cluster whose nodes run this build or the next one.
+// mixed is a cluster whose nodes run an old build or the next one.
 type mixed struct {
 	*cluster
 	next   string
@@ -48,6 +48,10 @@ type mixed struct {
 func startMixed(t *testing.T, setups map[string]setup) *mixed {
 	next, err := buildNext()
 	must(t, err)
+	return startBuilds(t, exonode, next, setups)
+}
+
+func startBuilds(t *testing.T, old, next string, setups map[string]setup) *mixed {
 	m := &mixed{next: next, setups: setups}
 	m.cluster = startCluster(t, lab.Config{
 		Args: shortLogs, // nodes that were down catch up by manifests, also those of the other build
@@ -55,7 +59,7 @@ func startMixed(t *testing.T, setups map[string]setup) *mixed {
 			if m.setups[n.Name].next {
 				return next
 			}
-			return exonode
+			return old
 		},
 		NodeArgs: func(n lab.Node) []string {
 			return []string{fmt.Sprint("--hold-rules=", m.setups[n.Name].hold), fmt.Sprint("--no-checkpoints=", m.setups[n.Name].nonVoter)}
@@ -99,7 +103,7 @@ func (m *mixed) expectRules(version uint64, line string) {
 	}
 }
 
-// expectRefusal starts a node with this build, and checks that it ends with an exit status and a message.
+// expectRefusal starts a node with the old build, and checks that it ends with an exit status and a message.
 func (m *mixed) expectRefusal(name string, status int, texts ...string) {
 	m.t.Helper()
 	m.setups[name] = setup{}
@@ -107,9 +111,9 @@ func (m *mixed) expectRefusal(name string, status int, texts ...string) {
 	m.ends(name, status, texts...)
 }
 
-// raises returns the number of entries that raise the rules version.
-func (m *mixed) raises() (n int) {
-	for _, err := range m.client.List(m.ctx, client.ListQuery{Filter: chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindClusterRules}}) {
+// count returns the number of acts of a kind.
+func (m *mixed) count(kind string) (n int) {
+	for _, err := range m.client.List(m.ctx, client.ListQuery{Filter: chain.Filter{Workspace: catalog.SystemWorkspace, Kind: kind}}) {
 		must(m.t, err)
 		n++
 	}
@@ -163,7 +167,7 @@ func TestRollingUpgrade(t *testing.T) {
 	if len(installed(t, tail(m.LogFile(joiner.Name), 1000))) == 0 {
 		t.Errorf("%s installed no manifest", joiner.Name)
 	}
-	if n := m.raises(); n != 1 {
+	if n := m.count(catalog.KindClusterRules); n != 1 {
 		t.Errorf("%d entries raise the rules version, want 1", n)
 	}
 
@@ -228,7 +232,7 @@ func TestNewChainStartsWithNewestRules(t *testing.T) {
 	next, err := buildNext()
 	must(t, err)
 	m := &mixed{cluster: startCluster(t, lab.Config{Nodes: 1, NodeBinary: func(lab.Node) string { return next }})}
-	if rules, n := m.status("n1").Rules, m.raises(); rules != nextRules || n != 0 {
+	if rules, n := m.status("n1").Rules, m.count(catalog.KindClusterRules); rules != nextRules || n != 0 {
 		t.Errorf("rules version %d after %d raises, want %d after none", rules, n, nextRules)
 	}
 }
