@@ -101,7 +101,9 @@ func (c *cluster) end() {
 			}
 		}
 		if c.t.Failed() {
-			lines := slices.DeleteFunc(strings.Split(log, "\n"), func(line string) bool { return strings.Contains(line, "INFO") })
+			lines := slices.DeleteFunc(strings.Split(log, "\n"), func(line string) bool {
+				return strings.Contains(line, "level=INFO") || strings.Contains(line, "retired secret")
+			})
 			c.t.Logf("the last warnings of %s:\n%.3000s", name, strings.Join(lines[max(0, len(lines)-8):], "\n"))
 		}
 	}

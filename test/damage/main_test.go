@@ -28,8 +28,8 @@ var (
 	jobFile   = flag.String("job", "", "`file` with the job of a child process")
 )
 
-// defaultEntries is enough to fill a batch of the search index.
-const defaultEntries = 5000
+// defaultEntries fills one section of the search index, with the template's other entries.
+const defaultEntries = 4000
 
 // scratch is a directory that lasts as long as the run.
 var scratch string

@@ -112,7 +112,10 @@ func (s *scene) endure() string {
 	}
 	s.start(up...)
 	s.watch("the damaged nodes to settle", s.settled)
-	s.probe()
+	// A whole cluster gets all these checks below.
+	if st, _ := s.status(s.victim); s.whole() != nil && (s.probed.IsZero() || !st.Started.Equal(s.probed)) {
+		s.probe()
+	}
 	if s.Setting == away {
 		s.start(slices.DeleteFunc(s.names(), func(name string) bool { return slices.Contains(up, name) })...)
 		s.watch("the victim to settle", s.settled)
@@ -178,17 +181,19 @@ const newEvents = kinds
 // no answer may be wrong.
 func (s *scene) probe() {
 	for _, name := range s.running() {
-		if name == s.victim || s.Setting != healthy {
+		if s.files[name] != nil {
 			_ = s.read(name, client.Stale, s.rand)
 		}
 	}
-	if 2*len(s.running()) < len(s.names()) || len(s.running()) == 0 {
+	if 2*len(s.running()) < len(s.names()) {
 		return
 	}
 	_ = s.lead(s.victim)
 	count := len(s.truth.Sequences)
 	_ = s.submit(max(0, count-defaultEntries), count+newEvents)
-	_ = s.read(s.victim, client.Linearizable, s.rand)
+	if s.Running(s.victim) {
+		_ = s.fatalIfWrong(s.find(s.on(s.victim), s.truth.acknowledged(), count-1))
+	}
 }
 
 // whole returns nil if all nodes are voters that serve, and the damaged ones have nothing left to repair.

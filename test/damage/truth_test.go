@@ -230,6 +230,9 @@ func describe(f chain.Filter) string {
 // find looks an event up, and checks the proof of its entry.
 func (c *cluster) find(from client.Reader, size uint64, n int) error {
 	tr, e := &c.truth, event(n)
+	if tr.Sequences[n] == 0 {
+		return fmt.Errorf("event %d was never acknowledged", n)
+	}
 	found, err := from.Lookup(c.t.Context(), e.Key())
 	if err != nil {
 		return fmt.Errorf("look up event %d: %w", n, err)
