@@ -18,7 +18,7 @@ func init() {
 	define(Act{Kind: catalog.KindChainRotate, Gate: catalog.GateConfigMutate, By: Caller, Roles: []Role{Operator}})
 	// Any node may record a checkpoint, since a quorum has signed it.
 	define(Act{Kind: catalog.KindChainCheckpoint, By: AnyNode, fold: foldCheckpoint})
-	define(Act{Kind: catalog.KindClusterRepair, By: AnyNode, Since: RepairRules, subject: field("node_id")})
+	define(Act{Kind: catalog.KindClusterRepair, By: AnyNode, subject: field("node_id")})
 
 	// Nodes report on themselves and on what they observe. A leader's report of its election may
 	// arrive after the next election.

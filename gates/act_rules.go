@@ -21,6 +21,18 @@ const (
 	RepairRules = 5
 )
 
+// laterActs has the rules version of each act that came after FirstRules. State.Admit refuses the act until
+// then. A chain may have registered its name earlier: that registration applies only to other workspaces.
+var laterActs = map[string]uint64{catalog.KindClusterRepair: RepairRules}
+
+// addedIn returns the rules version that added an act, or 0 for all other entries.
+func addedIn(workspace, kind string) uint64 {
+	if workspace != catalog.SystemWorkspace {
+		return 0
+	}
+	return laterActs[kind]
+}
+
 // ErrNewerRules means that the chain follows rules that this build doesn't know. Nothing is wrong with
 // the chain: run a newer build. A replica must stop, since those that know the rules continue.
 var ErrNewerRules = errors.New("this build of Exonode is too old")

@@ -45,10 +45,6 @@ type Act struct {
 	Outcome string
 	// Redacts is set if the act deletes the envelope of its target.
 	Redacts bool
-	// Since is the rules version that added the act, or 0 if all versions have it. State.Admit refuses
-	// the act until then. A chain may have registered the name earlier: that registration applies only
-	// to other workspaces.
-	Since uint64
 
 	// The functions below may be nil. They can read the payload with f.Text and its neighbours.
 

@@ -20,7 +20,7 @@ func (s State) Admit(workspace, kind, contentType string, payload []byte) error 
 		return fmt.Errorf("gates: %w: %q is only allowed in workspace %s", catalog.ErrReservedKind, kind, catalog.SystemWorkspace)
 	}
 	kinds := s.catalog
-	if since := ActOf(workspace, kind).Since; since > s.Rules() {
+	if since := addedIn(workspace, kind); since > s.Rules() {
 		return fmt.Errorf("gates: %w: %q needs rules version %d", catalog.ErrUnknownKind, kind, since)
 	} else if since > 0 {
 		kinds = catalog.Set{} // only the built-in kinds

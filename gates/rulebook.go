@@ -81,8 +81,8 @@ func (book rulebook) Gate(kind string) string {
 // is none. A kind without a gate of its own passes GateEventSubmit if the policy describes it,
 // or may require approval for its events.
 func (book rulebook) GateIn(workspace, kind string) string {
-	if a := ActOf(workspace, kind); a.Since > 0 {
-		return a.Gate
+	if addedIn(workspace, kind) > 0 {
+		return acts[kind].Gate
 	}
 	gate := book.Gate(kind)
 	if gate == "" && workspace != catalog.SystemWorkspace && book.policy != nil && book.policy.gates(workspace, kind) {
