@@ -62,12 +62,6 @@ func TestUpgradeFromRelease(t *testing.T) {
 		m.restart(l, name, setup{next: true})
 	}
 	m.expectRules(gates.NewestRules, "")
-	for _, name := range names {
-		m.await("the checksums of "+name, func(context.Context) (bool, error) {
-			_, err := os.Stat(filepath.Join(m.DataDir(name), "SUMS"))
-			return err == nil, err
-		})
-	}
 
 	m.stop("n2")
 	before := fingerprint(t, m.DataDir("n2"))
@@ -82,6 +76,12 @@ func TestUpgradeFromRelease(t *testing.T) {
 	m.checkIdentical()
 	if raises, repairs := m.count(catalog.KindClusterRules), m.count(catalog.KindClusterRepair); raises != 1 || repairs != 0 {
 		t.Errorf("%d entries raise the rules version and %d record a repair, want 1 and 0", raises, repairs)
+	}
+	for _, name := range names {
+		m.await("the checksums of "+name, func(context.Context) (bool, error) {
+			_, err := os.Stat(filepath.Join(m.DataDir(name), "SUMS"))
+			return err == nil, err
+		})
 	}
 	m.checkDisks()
 }
