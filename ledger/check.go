@@ -12,14 +12,15 @@ import (
 	"github.com/exonode/exonode/chain"
 )
 
-// checkedTail is the number of entries at the end of the chain whose envelopes and index rows Open
-// checks.
+// checkedTail is the number of entries at the end of the chain whose index rows Open checks.
 const checkedTail = 16
 
-// load reads the state that the store keeps in memory. Unless the store is read-only, it also
-// checks that the parts agree. It reads a bounded amount: the right edge of the tree and the last
-// entries.
-func (s *Store) load(version int) error {
+// load reads the state that the store keeps in memory. Except for a verifier, it also checks that the
+// parts agree. It reads a bounded amount: the right edge of the tree and the last entries.
+//
+// It fails for a damaged entry only if it can't do without it. Nodes that each have another damaged
+// entry must all start, so that they can repair each other.
+func (s *Store) load(version int, m mode) error {
 	key, ok, err := s.get([]byte{byte(tableFormat)})
 	if err != nil {
 		return err
@@ -32,19 +33,19 @@ func (s *Store) load(version int) error {
 	if err != nil {
 		return err
 	}
-	s.tree, err = chain.OpenTree(v.meta.Head.Size, edgeTiles{s, v})
+	s.tree, err = chain.OpenTree(v.meta.Head.Size, edge(s, v, m))
 	if err != nil {
-		if !s.readOnly {
+		if m != reading {
 			return err
 		}
 		s.tree, v.edgeErr = &chain.Tree{}, err
 	}
 	v.tiles = s.tree.Reader(storedTiles{s})
 	s.view.Store(v)
-	if s.unwritten.newer, err = s.loadUnwritten(v); err != nil {
+	if s.unwritten.newer, err = s.loadUnwritten(v, m); err != nil {
 		return err
 	}
-	if s.readOnly {
+	if m == reading {
 		return nil
 	}
 	if err := s.check(v); err != nil {
@@ -56,8 +57,8 @@ func (s *Store) load(version int) error {
 	if err := s.loadIndexed(v); err != nil {
 		return err
 	}
-	if v.inRows {
-		return nil // the rest follows the migration
+	if m == inspecting || v.inRows { // in format 1, the rest follows the migration
+		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -164,31 +165,56 @@ func (s *Store) check(v *view) error {
 	if err := s.checkHead(v, v.meta.Head); err != nil {
 		return err
 	}
-	if err := s.checkTiles(v); err != nil {
-		return err
-	}
 	if root := s.tree.Root(); root != v.meta.Root {
+		if err := s.checkTiles(v); err != nil { // it may find the place
+			return err
+		}
 		return corrupt("tile", nil, "the root over %d entries is %s, meta says %s", v.meta.Head.Size, root, v.meta.Root)
-	}
-	if err := s.checkTail(v); err != nil {
-		return err
 	}
 	return s.checkIndexes(v)
 }
 
-// checkTail checks the last entries' envelopes against their headers.
-func (s *Store) checkTail(v *view) error {
-	size := v.meta.Head.Size
-	for seq := size - min(size, checkedTail); seq < size; seq++ {
-		rec, err := s.record(v, seq)
-		if err != nil {
-			return err
-		}
-		if _, err := rec.Check(); err != nil {
-			return corruptAt("envelope", seq, err, "it does not match its header")
-		}
+// edge returns the reader from which the right edge of the tree is loaded.
+func edge(s *Store, v *view, m mode) chain.TileReader {
+	if m == reading {
+		return edgeTiles{s, v}
 	}
-	return nil
+	return derivedTiles{s, v}
+}
+
+// derivedTiles is like edgeTiles, but computes a full tile from the level below if it is damaged.
+type derivedTiles struct {
+	store *Store
+	view  *view
+}
+
+// ReadTile implements chain.TileReader.
+func (r derivedTiles) ReadTile(level int, index uint64, width int) ([]byte, error) {
+	tile, err := edgeTiles{store: r.store, view: r.view}.ReadTile(level, index, width)
+	if !isCorrupt(err) || width < chain.TileWidth {
+		return tile, err
+	}
+	tile = make([]byte, 0, chain.TileSize)
+	for n := index * chain.TileWidth; len(tile) < chain.TileSize; n++ {
+		hash, err := r.hash(level, n)
+		if err != nil {
+			return nil, err
+		}
+		tile = append(tile, hash[:]...)
+	}
+	return tile, nil
+}
+
+// hash computes hash n of a tile level from the level below.
+func (r derivedTiles) hash(level int, n uint64) (chain.Hash, error) {
+	if level == 0 {
+		return r.store.hashBelow(r.view, 0, n)
+	}
+	below, err := r.ReadTile(level-1, n, chain.TileWidth)
+	if err != nil {
+		return chain.Hash{}, err
+	}
+	return fullRoot(below)
 }
 
 // checkHead checks the last header against head.
@@ -295,6 +321,9 @@ func (s *Store) checkIndexes(v *view) error {
 	size := v.meta.Head.Size
 	for seq := size - min(size, checkedTail); seq < size; seq++ {
 		b, err := s.header(v, seq)
+		if isCorrupt(err) {
+			continue // a read or the background pass repairs it
+		}
 		if err != nil {
 			return err
 		}
@@ -365,7 +394,7 @@ func (s *Store) loadStaging(main *view) error {
 			return corruptAt("staging", from, nil, "it links to %s, the head is %s", h.Previous, main.meta.Head.Hash)
 		}
 	}
-	if st.tree, err = chain.OpenTree(head.Size, edgeTiles{s, v}); err != nil {
+	if st.tree, err = chain.OpenTree(head.Size, derivedTiles{s, v}); err != nil {
 		return err
 	}
 	if st.redacted, err = s.loadRedacted(stagingSpace, head.Size); err != nil {
@@ -384,12 +413,15 @@ func (s *Store) loadStaging(main *view) error {
 // behind the log, but never ahead of it. A manifest is written after the ledger is flushed, so the
 // ledger is never behind a manifest.
 func (s *Store) CheckRaft(lastLog, snapshotIndex, snapshotStateMachineIndex uint64, raftStateExists bool) error {
-	m := s.Meta()
+	return checkRaft(s.Meta(), s.created, lastLog, snapshotIndex, snapshotStateMachineIndex, raftStateExists)
+}
+
+func checkRaft(m chain.Meta, created bool, lastLog, snapshotIndex, snapshotStateMachineIndex uint64, raftStateExists bool) error {
 	refuse := func(format string, args ...any) error {
 		return &RaftMismatchError{Applied: m.Applied, Found: fmt.Sprintf(format, args...)}
 	}
 	switch {
-	case raftStateExists && s.created:
+	case raftStateExists && created:
 		return refuse("raft has state (last log index %d, snapshot %d), but the ledger is new, so its directory was lost: restore it, or remove the whole data directory and join as a new node", lastLog, snapshotIndex)
 	case !raftStateExists && (m.Applied > 0 || m.Head.Size > 0):
 		return refuse("the ledger has %d entries, but raft has no state, so its directory was lost: restore it, or move the whole data directory away and join as a new node", m.Head.Size)

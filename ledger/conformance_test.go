@@ -1,6 +1,8 @@
 package ledger_test
 
 import (
+	"errors"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 
@@ -30,7 +32,7 @@ func (c *crashable) Crash(t *testing.T, s ledgertest.Store, rng *rand.Rand) ledg
 	disk := crash(c.disks[s], rng)
 	closeStore(t, s.(*ledger.Store))
 	delete(c.disks, s)
-	n, err := ledger.Open("ledger", options(disk))
+	n, err := openInspected(disk)
 	if err != nil {
 		t.Fatalf("reopen after a crash: %v", err)
 	}
@@ -51,6 +53,19 @@ func TestStoreConforms(t *testing.T) { ledgertest.Run(t, newCrashable()) }
 func crash(disk *vfs.MemFS, rng *rand.Rand) *vfs.MemFS {
 	percent := [...]int{0, 0, 50, 90, 100}[rng.IntN(5)]
 	return disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rng})
+}
+
+// openInspected opens a ledger as a node does: Inspect must accept it, and find what Open finds.
+func openInspected(disk vfs.FS) (*ledger.Store, error) {
+	in, err := ledger.Inspect("ledger", options(disk))
+	if err != nil {
+		return nil, err
+	}
+	s, err := ledger.Open("ledger", options(disk))
+	if err == nil && s.Meta() != in.Meta {
+		return nil, errors.Join(fmt.Errorf("inspected %v, but opened %v", in.Meta, s.Meta()), s.Close())
+	}
+	return s, err
 }
 
 // options are those of a small store.

@@ -102,11 +102,7 @@ func TestOpenFindsDisagreement(t *testing.T) {
 		{"no index file", remove("index"), "header", 5 * 256},
 		{"no data file", remove("data"), "header", 5 * 256},
 		{"another last header", tamper(size-1, segments.Header, "x"), "header", size - 1},
-		{"another envelope in the tail", tamper(size-checkedTail, segments.Envelope, "x"), "envelope", size - checkedTail},
-		{"a second envelope", tamper(size-2, segments.Beside, "x"), "envelope", size - 2},
-		{"no last tile", tamper(5*256-1, segments.Tiles, ""), "tile", 4 * 256},
-		{"short tile", tamper(5*256-1, segments.Tiles, "short"), "tile", 4 * 256},
-		{"a header under the last tile changed", tamper(4*256+9, segments.Header, "x"), "tile", 4*256 + 9},
+		{"another last tile", tamper(5*256-1, segments.Tiles, strings.Repeat("x", chain.TileSize)), "tile", 4 * 256},
 		{"redaction beyond the head", set(appendRedactedKey(nil, mainSpace, segments.Place{Sequence: size, Part: segments.Envelope}), ""), "database", -1},
 		{"posting beyond the head", func(s *Store, b *pebble.Batch) {
 			_ = b.Set(appendPostingKey(nil, mainSpace, tableKind, last(s).Kind, size-1), []byte{7}, nil)
@@ -165,6 +161,40 @@ func TestOpenFindsDisagreement(t *testing.T) {
 				t.Error(err)
 			} else if err == nil {
 				_ = s.Close()
+			}
+		})
+	}
+}
+
+// TestOpenLeavesEntries: entries that a start doesn't need are left to reads and to the verifier.
+func TestOpenLeavesEntries(t *testing.T) {
+	const size = 1500
+	intact, meta := stopped(t, false)
+	for _, test := range []struct {
+		name  string
+		seq   uint64
+		part  segments.Part
+		value string
+	}{
+		{"another envelope in the tail", size - checkedTail, segments.Envelope, "x"},
+		{"a second envelope", size - 2, segments.Beside, "x"},
+		{"no last tile", 5*256 - 1, segments.Tiles, ""},
+		{"short tile", 5*256 - 1, segments.Tiles, "short"},
+		{"a header under the last tile changed", 4*256 + 9, segments.Header, "x"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			disk := intact.CrashClone(vfs.CrashCloneCfg{})
+			ok(t, ledgertest.Tamper(disk, "ledger", test.seq, func(e *segments.Entry) { e[test.part] = []byte(test.value) }))
+			_, err := Inspect("ledger", small(disk))
+			ok(t, err)
+			s, err := Open("ledger", small(disk))
+			ok(t, err)
+			if root := s.tree.Root(); root != meta.Root {
+				t.Errorf("the root is %v, want %v", root, meta.Root)
+			}
+			ok(t, s.Close())
+			if verify(t, disk) == nil {
+				t.Error("it verifies")
 			}
 		})
 	}

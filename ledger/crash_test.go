@@ -38,7 +38,7 @@ func TestCreateCrash(t *testing.T) {
 	must(t, err, s.Close())
 	var opened, created int
 	for i, disk := range crashed {
-		s, err := ledger.Open("ledger", options(disk))
+		s, err := openInspected(disk)
 		if errors.Is(err, ledger.ErrNotExist) {
 			s, err = ledger.Create("ledger", options(disk))
 			created++
@@ -108,7 +108,7 @@ func TestCrashAtWrites(t *testing.T) {
 		}
 		must(t, s.Close())
 		for _, c := range crashes {
-			s, err := ledger.Open("ledger", options(c.disk))
+			s, err := openInspected(c.disk)
 			if errors.Is(err, ledger.ErrNotExist) && c.flushed == 0 {
 				continue
 			}
@@ -199,7 +199,7 @@ func testFault(t *testing.T, boom error, suffix string, kinds []errorfs.OpKind, 
 	rng := rand.New(rand.NewPCG(1, uint64(nth)))
 	left := crash(disk, rng)
 	_ = s.Close()
-	n, err := ledger.Open("ledger", options(left))
+	n, err := openInspected(left)
 	must(t, err)
 	defer n.Close()
 	got := n.Meta()

@@ -67,6 +67,6 @@ func FuzzRows(f *testing.F) {
 			}
 			same("posting list's key", appendPostingKey(nil, sp, t, value, first))
 		}
-		minLog(data) // of Pebble: it must not panic
+		decodeEdit(data) // of Pebble: it must not panic
 	})
 }

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 	"github.com/cockroachdb/pebble/v2/record"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -27,24 +27,37 @@ type logEnd struct {
 	hasSize bool
 	// damage describes a record that exists but can't be read. It is empty if there is none.
 	damage string
+	// path is the log that was read last.
+	path string
+	// next is Pebble's sequence number after the last batch, or 0 before the first one.
+	next uint64
 }
 
-// readLogs reads the logs that the database still needs, up to the first damage.
-func readLogs(fs vfs.FS, dir string) (end logEnd, err error) {
-	oldest, err := oldestLog(fs, dir)
-	if err != nil {
-		return logEnd{}, err
-	}
+// readLogs reads the logs that the database still needs, up to the first damage. It returns an error
+// if batches are missing between the tables and the last readable batch.
+func readLogs(fs vfs.FS, dir string, m *manifest) (end logEnd, err error) {
 	logs, err := wal.Scan(wal.Dir{FS: fs, Dirname: dir})
 	if err != nil {
 		return logEnd{}, err
 	}
+	logs = slices.DeleteFunc(logs, func(log wal.LogicalLog) bool { return log.Num < m.oldestLog })
+	if !m.atOpen && (len(logs) == 0 || logs[0].Num != m.oldestLog) {
+		return end, m.gap(fs.PathJoin(dir, m.oldestLog.String()+".log"), "log %d is missing", uint64(m.oldestLog))
+	}
 	for i, log := range logs {
-		if log.Num < oldest {
-			continue
-		}
-		last, err := readLog(log, &end)
+		_, end.path = log.SegmentLocation(log.NumSegments() - 1)
+		last, err := readLog(log, &end, func(first uint64) error {
+			if end.next == 0 && first > m.nextBatch || end.next != 0 && first != end.next {
+				return m.gap(dir, "batches are missing before log %d", uint64(log.Num))
+			}
+			return nil
+		})
 		switch {
+		case err == nil && i < len(logs)-1:
+			if err := checkTrailer(fs, end.path, log.Num, last); err != nil {
+				return end, err
+			}
+			continue
 		case err == nil:
 			continue
 		case errors.Is(err, record.ErrUnexpectedEOF) && i == len(logs)-1:
@@ -59,70 +72,31 @@ func readLogs(fs vfs.FS, dir string) (end logEnd, err error) {
 	return end, nil
 }
 
-// These are the first two fields of a version edit, as the records of a MANIFEST are called. Each
-// field consists of a tag and a value. They come in this order, and either may be missing.
-const (
-	editComparer = 1 // string
-	editMinLog   = 2 // uvarint
-)
-
-// oldestLog returns the number of the oldest log with batches that aren't in tables yet. Pebble
-// keeps older logs for some time, to reuse or delete them, but never reads them again.
-func oldestLog(fs vfs.FS, dir string) (oldest wal.NumWAL, err error) {
-	desc, err := pebble.Peek(dir, fs)
-	if err != nil || !desc.Exists {
-		return 0, err
-	}
-	f, err := fs.Open(desc.ManifestFilename)
+// checkTrailer returns an error if a readable log was cut between two records. Pebble ends a log with an
+// empty chunk before it begins the next one. from is the offset of a record.
+func checkTrailer(fs vfs.FS, path string, number wal.NumWAL, from int64) error {
+	data, err := readWhole(fs, path)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	edits := record.NewReader(f, 0)
-	for {
-		r, err := edits.Next()
-		var edit []byte
-		if err == nil {
-			edit, err = io.ReadAll(r)
-		}
-		if errors.Is(err, io.EOF) || record.IsInvalidRecord(err) {
-			return oldest, nil // Pebble takes this for the end too
-		}
-		if err != nil {
-			return 0, err
-		}
-		if n, ok := minLog(edit); ok {
-			oldest = n
-		}
+	if chunksEnd(data, int(from), uint32(number))+chunkHeader > len(data) {
+		return damaged(path, corrupt("database", nil, "log %d is cut short", uint64(number)))
 	}
+	return nil
 }
 
-// minLog returns the number of the oldest log needed, if the version edit contains it.
-func minLog(edit []byte) (wal.NumWAL, bool) {
-	tag, edit := uvarint(edit)
-	if tag == editComparer {
-		var size uint64
-		if size, edit = uvarint(edit); size > uint64(len(edit)) {
-			return 0, false
-		}
-		tag, edit = uvarint(edit[size:])
+func readWhole(fs vfs.FS, path string) ([]byte, error) {
+	f, err := fs.Open(path)
+	if err != nil {
+		return nil, err
 	}
-	n, _ := uvarint(edit)
-	return wal.NumWAL(n), tag == editMinLog && n > 0
-}
-
-// uvarint reads a number from the front of b, and returns the rest. It returns 0 if there is none.
-func uvarint(b []byte) (uint64, []byte) {
-	v, n := binary.Uvarint(b)
-	if n <= 0 {
-		return 0, nil
-	}
-	return v, b[n:]
+	data, err := io.ReadAll(f)
+	return data, errors.Join(err, f.Close())
 }
 
 // readLog stores the chain's size as of each batch in end. It returns the offset of the last
-// readable record.
-func readLog(log wal.LogicalLog, end *logEnd) (last int64, err error) {
+// readable record. It calls check with the sequence number of each batch's first row.
+func readLog(log wal.LogicalLog, end *logEnd, check func(first uint64) error) (last int64, err error) {
 	r := log.OpenForRead()
 	defer func() { err = errors.Join(err, r.Close()) }()
 	var batch bytes.Buffer
@@ -139,9 +113,14 @@ func readLog(log wal.LogicalLog, end *logEnd) (last int64, err error) {
 			return last, err
 		}
 		last = offset.Physical
-		if batch.Len() < batchrepr.HeaderLen {
+		header, ok := batchrepr.ReadHeader(batch.Bytes())
+		if !ok {
 			continue
 		}
+		if err := check(uint64(header.SeqNum)); err != nil {
+			return last, err
+		}
+		end.next = uint64(header.SeqNum) + uint64(header.Count)
 		ops := batchrepr.Read(batch.Bytes())
 		for {
 			_, key, value, ok, err := ops.Next()
@@ -173,42 +152,44 @@ const (
 // written beyond that, it returns a description of the damage.
 func findDamage(log wal.LogicalLog, from int64) (string, error) {
 	fs, name := log.SegmentLocation(log.NumSegments() - 1)
-	f, err := fs.Open(name)
+	data, err := readWhole(fs, name)
 	if err != nil {
 		return "", err
 	}
-	data, err := io.ReadAll(f)
-	if err := errors.Join(err, f.Close()); err != nil {
-		return "", err
-	}
-	crcs := crc32.MakeTable(crc32.Castagnoli)
 	number := uint32(log.Num)
-	at := int(from)
-	for {
-		if left := logBlock - at%logBlock; left < chunkHeader {
-			at += left // the block's unused end
-		}
-		size, valid := chunk(data, at, number, crcs)
-		if !valid {
-			break
-		}
-		at += size
-	}
+	at := chunksEnd(data, int(from), number)
 	found := fmt.Sprintf("log %d is damaged at offset %d", number, at)
-	if size, _ := chunk(data, at, number, crcs); size > 0 && data[at+size-1] != 0 {
+	if size, _ := chunk(data, at, number); size > 0 && data[at+size-1] != 0 {
 		return found, nil // the chunk was written to its end
 	}
 	for next := at + 1; next+chunkHeader <= len(data); next++ {
-		if _, valid := chunk(data, next, number, crcs); valid {
+		if _, valid := chunk(data, next, number); valid {
 			return found + ", and has valid data after it", nil
 		}
 	}
 	return "", nil
 }
 
+// chunksEnd returns the offset after the run of valid chunks that begins at an offset.
+func chunksEnd(data []byte, at int, number uint32) int {
+	for {
+		left := logBlock - at%logBlock
+		if left < chunkHeaderSync && at+left <= len(data) && bytes.Count(data[at:at+left], []byte{0}) == left {
+			at += left // the block's unused end
+		}
+		size, valid := chunk(data, at, number)
+		if !valid {
+			return at
+		}
+		at += size
+	}
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 // chunk returns the size of the given log's chunk at an offset, and whether its checksum is valid.
 // The size is 0 if there is no such chunk.
-func chunk(data []byte, at int, number uint32, crcs *crc32.Table) (size int, valid bool) {
+func chunk(data []byte, at int, number uint32) (size int, valid bool) {
 	if at+chunkHeader > len(data) {
 		return 0, false
 	}
@@ -225,7 +206,7 @@ func chunk(data []byte, at int, number uint32, crcs *crc32.Table) (size int, val
 	if size > len(c) || at%logBlock+size > logBlock {
 		return 0, false
 	}
-	crc := crc32.Checksum(c[6:size], crcs)
+	crc := crc32.Checksum(c[6:size], castagnoli)
 	masked := (crc>>15 | crc<<17) + 0xa282ead8
 	return size, masked == binary.LittleEndian.Uint32(c)
 }

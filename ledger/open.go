@@ -6,10 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/bits"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -29,6 +32,8 @@ const (
 	creating    = "creating"
 	dbDir       = "db"
 	entriesDir  = "entries"
+	// newDBDir has the database that Rebuild is writing.
+	newDBDir = "db.new"
 	// keyCheck precedes the ID index's key in row F.
 	keyCheck = "\x01"
 )
@@ -47,13 +52,22 @@ func Create(dir string, o Options) (*Store, error) {
 }
 
 // Open opens the ledger in dir after checking that its parts agree. It resumes a move that Close or
-// a crash interrupted. Errors are *OpenError.
-func Open(dir string, o Options) (*Store, error) { return reopen(dir, o, false) }
+// a crash interrupted. Errors are *OpenError, and wrap a *damage.Error if a file is damaged.
+func Open(dir string, o Options) (*Store, error) { return reopen(dir, o, writing) }
 
 // OpenReadOnly opens a stopped node's ledger for reading and verification. It changes nothing
 // except the lock file. It checks only what reads depend on, since the verifier looks for damage.
 // Errors are *OpenError.
-func OpenReadOnly(dir string, o Options) (*Store, error) { return reopen(dir, o, true) }
+func OpenReadOnly(dir string, o Options) (*Store, error) { return reopen(dir, o, reading) }
+
+// mode is the purpose for which a ledger is opened.
+type mode int
+
+const (
+	writing    mode = iota
+	inspecting      // makes the checks of writing, but changes nothing
+	reading         // leaves most checks to the verifier
+)
 
 func create(dir string, o Options) (*Store, error) {
 	fs := o.fs()
@@ -74,15 +88,27 @@ func create(dir string, o Options) (*Store, error) {
 	if err := errors.Join(fs.RemoveAll(fs.PathJoin(dir, dbDir)), mkdirSynced(fs, fs.PathJoin(dir, entriesDir))); err != nil {
 		return nil, err
 	}
-	s, err := openDB(dir, o, false)
+	s, err := createDB(dir, dbDir, o)
 	if err != nil {
 		return nil, err
 	}
 	s.created = true
-	if err := s.initialise(); err != nil {
+	if err := writeFormat(fs, dir, ""); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
-	if err := writeFormat(fs, dir, ""); err != nil {
+	return s, nil
+}
+
+// createDB creates the database of an empty chain, in a subdirectory of root that doesn't exist yet.
+func createDB(root, name string, o Options) (*Store, error) {
+	if err := mkdirSynced(o.fs(), o.fs().PathJoin(root, name)); err != nil {
+		return nil, err
+	}
+	s, err := openDB(root, name, o, false, func() error { return nil })
+	if err != nil {
+		return nil, err
+	}
+	if err := s.initialise(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
@@ -107,51 +133,46 @@ func (s *Store) initialise() error {
 	})
 }
 
-func reopen(dir string, o Options, readOnly bool) (*Store, error) {
-	fail := func(err error) (*Store, error) { return nil, &OpenError{dir, err} }
+func reopen(dir string, o Options, m mode) (*Store, error) {
 	fs := o.fs()
 	version, err := readFormat(fs, dir)
 	if err != nil {
-		return fail(err)
+		return nil, &OpenError{dir, err}
 	}
-	s, err := openDB(dir, o, readOnly)
+	fail := func(err error) (*Store, error) { return nil, &OpenError{dir, asDamage(fs, dir, version, err)} }
+	db := fs.PathJoin(dir, dbDir)
+	if _, err := fs.Stat(db); errors.Is(err, os.ErrNotExist) {
+		return fail(damaged(db, corrupt("database", nil, "its directory is missing")))
+	}
+	var end logEnd
+	s, err := openDB(dir, dbDir, o, m != writing, func() (err error) {
+		end, err = checkFiles(fs, db)
+		return err
+	})
 	if err != nil {
-		return fail(err)
+		return fail(end.explain(fs, db, err, m))
 	}
-	err = s.guardOpen(func() error { return s.load(version) })
-	if err == nil && readOnly {
-		err = s.findLogDamage(fs, fs.PathJoin(dir, dbDir))
-	}
-	if err != nil {
+	if err := s.guardOpen(func() error { return s.load(version, m) }); err != nil {
 		s.unwritten.newer = nil // Close would write them into a ledger that was refused
 		return fail(errors.Join(err, s.Close()))
+	}
+	if m == reading && end.damage != "" {
+		s.lost = corruptAt("database", s.Meta().Head.Size, nil,
+			"%s: this entry and all later ones cannot be read, unless the node lost power; in that case the log ends there, and raft's log has the missing entries", end.damage)
 	}
 	return s, nil
 }
 
 // guardOpen runs load and returns its error unchanged, since it says more than that the store
-// failed. Only Pebble's own corruption errors become a *CorruptError.
+// failed. Only Pebble's own corruption errors and unreadable bytes become a *CorruptError.
 func (s *Store) guardOpen(load func() error) error {
 	err := load()
-	if err != nil && pebble.IsCorruptionError(err) {
+	if read, ok := errors.AsType[*os.PathError](err); pebble.IsCorruptionError(err) || ok && read.Op == "read" && errors.Is(err, syscall.EIO) {
 		if c := (*CorruptError)(nil); !errors.As(err, &c) {
 			err = corrupt("database", err, "cannot be read")
 		}
 	}
 	return err
-}
-
-// findLogDamage sets s.lost if the log contains an entry that can't be read.
-func (s *Store) findLogDamage(fs vfs.FS, db string) error {
-	end, err := readLogs(fs, db)
-	if err != nil {
-		return err
-	}
-	if end.damage != "" {
-		s.lost = corruptAt("database", s.Meta().Head.Size, nil,
-			"%s: this entry and all later ones cannot be read, unless the node lost power; in that case the log ends there, and raft's log has the missing entries", end.damage)
-	}
-	return nil
 }
 
 // openPebble opens the database. If Pebble can't write what it replays from its log, it retries
@@ -186,21 +207,23 @@ func (s *Store) openPebble(dir string, opts *pebble.Options) (*pebble.DB, error)
 // errAbandoned marks an attempt to open the database that is still running.
 var errAbandoned = errors.New("the database cannot be restored to its previous state")
 
-// openDB locks and opens the database of the ledger in root, but reads nothing from it yet.
-func openDB(root string, o Options, readOnly bool) (_ *Store, err error) {
-	fs := o.fs()
-	dir := fs.PathJoin(root, dbDir)
-	if !readOnly {
-		if err := mkdirSynced(fs, dir); err != nil {
-			return nil, err
-		}
-	}
+// lockDB locks a database's directory.
+func lockDB(fs vfs.FS, dir string) (*pebble.Lock, error) {
 	lock, err := pebble.LockDirectory(dir, fs)
-	if err != nil {
-		if errors.Is(err, os.ErrPermission) || errors.Is(err, os.ErrNotExist) {
-			return nil, err
-		}
+	if err != nil && !errors.Is(err, os.ErrPermission) && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%w: %w", ErrLocked, err)
+	}
+	return lock, err
+}
+
+// openDB locks and opens the database in a subdirectory of root, but reads no row yet. It calls check
+// before Pebble sees the files.
+func openDB(root, name string, o Options, readOnly bool, check func() error) (_ *Store, err error) {
+	fs := o.fs()
+	dir := fs.PathJoin(root, name)
+	lock, err := lockDB(fs, dir)
+	if err != nil {
+		return nil, err
 	}
 	s := &Store{
 		lock:     lock,
@@ -242,24 +265,13 @@ func openDB(root string, o Options, readOnly bool) (_ *Store, err error) {
 			err = errors.Join(err, lock.Close())
 		}
 	}()
-	db, err := s.openPebble(dir, opts)
-	if err != nil {
-		if pebble.IsCorruptionError(err) {
-			return nil, nameLogDamage(fs, dir, corrupt("database", err, "cannot be opened"))
-		}
+	if err := check(); err != nil {
+		return nil, err
+	}
+	if s.db, err = s.openPebble(dir, opts); err != nil {
 		return nil, fmt.Errorf("open database: %w", err)
 	}
-	s.db = db
 	return s, nil
-}
-
-// nameLogDamage adds the first unreadable entry to an error from opening the database, if a log is
-// damaged.
-func nameLogDamage(fs vfs.FS, dir string, c *CorruptError) error {
-	if end, err := readLogs(fs, dir); err == nil && end.damage != "" && end.hasSize {
-		c.Sequence, c.HasSequence, c.Found = end.size, true, end.damage
-	}
-	return c
 }
 
 func (o Options) fs() vfs.FS {
@@ -287,10 +299,19 @@ func readFormat(fs vfs.FS, dir string) (version int, err error) {
 		}
 		return 0, err
 	}
-	content, err := readFile(fs, fs.PathJoin(dir, formatFile))
+	if slices.Contains(names, newDBDir) {
+		return 0, damaged(fs.PathJoin(dir, dbDir), corrupt("database", nil, "its rebuild was interrupted"))
+	}
+	// Only a ledger has both of these directories.
+	ours := slices.Contains(names, dbDir) && slices.Contains(names, entriesDir)
+	path := fs.PathJoin(dir, formatFile)
+	content, err := readFile(fs, path)
 	if errors.Is(err, os.ErrNotExist) {
-		if len(names) == 0 || len(names) == 1 && names[0] == formatFile+".tmp" {
+		switch {
+		case len(names) == 0 || len(names) == 1 && names[0] == formatFile+".tmp":
 			return 0, ErrNotExist
+		case ours:
+			return 0, damaged(path, corrupt("meta", nil, "file %s is missing", formatFile))
 		}
 		return 0, fmt.Errorf("%w: it contains %q, but no file %s", ErrForeign, names[0], formatFile)
 	}
@@ -301,8 +322,13 @@ func readFormat(fs vfs.FS, dir string) (version int, err error) {
 	text, ended := strings.CutSuffix(text, "\n")
 	number, state, _ := strings.Cut(text, " ")
 	version, err = strconv.Atoi(number)
+	malformed := !ok || !ended || err != nil || version < 1
 	switch {
-	case !ok || !ended || err != nil || version < 1:
+	case ours && (malformed || version > FormatVersion && bits.OnesCount(uint(version^FormatVersion)) == 1):
+		// A flipped bit can look like a newer format. So a version that introduces one must also raise
+		// the format of the data directory, which keeps this version from getting here.
+		return 0, damaged(path, corrupt("meta", nil, "file %s has unknown content", formatFile))
+	case malformed:
 		return 0, fmt.Errorf("%w: file %s has unknown content", ErrForeign, formatFile)
 	case version > FormatVersion:
 		return 0, fmt.Errorf("%w: its format is %d, this version reads up to %d", ErrNewer, version, FormatVersion)

@@ -153,9 +153,9 @@ func ordered(slots map[rowID]uint64) []waitingRow {
 }
 
 // loadUnwritten derives the slots that were waiting at a crash. It follows the links back from the head,
-// since a changed header would otherwise let its event commit again. A read-only store skips damaged
-// entries, and leaves them to the verifier.
-func (s *Store) loadUnwritten(v *view) (map[rowID]uint64, error) {
+// since a changed header would otherwise let its event commit again. For a verifier, it skips damaged
+// entries.
+func (s *Store) loadUnwritten(v *view, m mode) (map[rowID]uint64, error) {
 	row, ok, err := s.get([]byte{byte(tableUnwritten)})
 	if err != nil || !ok {
 		return nil, err
@@ -182,7 +182,7 @@ func (s *Store) loadUnwritten(v *view) (map[rowID]uint64, error) {
 			left.to, want = h.Sequence, h.Previous
 		}
 		if err != nil {
-			if !s.readOnly {
+			if m != reading {
 				return nil, err
 			}
 			left.to, want = left.to-1, chain.Hash{}
