@@ -36,6 +36,11 @@ type Action struct {
 	// first time.
 	Point faults.Point
 	After int
+	// File names the files that corrupt chooses from: a file, a directory or a pattern, relative to
+	// the data directory. "" means all. Damage is flip, zero, cut or remove, and "" means flip. Seed
+	// determines the file and the place in it. With 0, the lab picks a seed.
+	File, Damage string
+	Seed         uint64
 	// For is the time after which the fault heals by itself. With 0, it lasts until it is healed.
 	For time.Duration
 	// Fault is the ID of the only fault that heal undoes. With 0, it undoes all.
@@ -178,6 +183,7 @@ var verbs = map[string]verb{
 		}
 		return err
 	}},
+	verbCorrupt: {"corrupt NODE [FILE] [flip|zero|cut|remove] [seed SEED]", parseCorrupt},
 	"transfer": {"transfer [NODE]", func(a *Action, w []string) error {
 		if len(w) == 0 {
 			a.Groups = [][]string{{Follower}}
@@ -310,7 +316,7 @@ func (a *Action) takeFor(w []string) (_ []string, err error) {
 
 // Lasts reports whether a verb is a fault that lasts until it is healed.
 func Lasts(verb string) bool {
-	return !changesMembers(verb) && !slices.Contains([]string{"heal", "start", "transfer"}, verb)
+	return !changesMembers(verb) && !slices.Contains([]string{"heal", "start", "transfer", verbCorrupt}, verb)
 }
 
 // ParseAction parses an action. A fault that lasts may end with `for DURATION`. The error wraps
@@ -452,6 +458,11 @@ func (a Action) String() string {
 		words = append(words, string(a.Point))
 		if a.After > 0 {
 			words = append(words, strconv.Itoa(a.After))
+		}
+	case verbCorrupt:
+		words = append(words, strings.Fields(a.File+" "+a.Damage)...)
+		if a.Seed > 0 {
+			words = append(words, "seed", strconv.FormatUint(a.Seed, 10))
 		}
 	case "heal":
 		if a.Fault > 0 {

@@ -16,6 +16,7 @@ func TestActionsReadAndWritten(t *testing.T) {
 		"partition any any", "partition follower follower", "oneway all all", "oneway any any", "slow n1 0s 20ms",
 		"transfer follower", "transfer n2", "join", "remove n3", "leave n3", "replace any", "lose-disk leader", "start n1", "heal",
 		"partition app all", "partition app,n1 n2", "oneway n1 app", "isolate app", "slow app n1 200ms", "reset app n1,n2 for 1s",
+		"corrupt n1", "corrupt leader raft", "corrupt n1 cut", "corrupt any seed 7", "corrupt n1 ledger/*/*.data zero seed 7",
 		"heal 3", "partition n1 n2,n3 for 5s", "disk n1 slow 5ms for 1m0s",
 	} {
 		a, err := chaos.ParseAction(text)
@@ -37,6 +38,8 @@ func TestNoActions(t *testing.T) {
 		"oneway n1 n1", "oneway leader leader", "isolate all", "isolate n1,all", "slow n1 0s", "clock n1 0s", "slow n1 0s 0s", "disk n1 slow 0s", "disk n1 slow -1s",
 		"clock n1", "clock n1 noon", "crash n1", "crash n1 nowhere", "crash n1 after-vote -1", "join n4", "heal n1",
 		"reset n1", "reset n1 n2", "reset app", "reset app app", "kill app", "start app", "reorder app 5%", "partition app,n1 all", "slow app app 1s",
+		"corrupt", "corrupt n1,n2", "corrupt all", "corrupt app", "corrupt n1 ../n2", "corrupt n1 /raft", "corrupt n1 raft/../..", "corrupt n1 [",
+		"corrupt n1 raft melt", "corrupt n1 seed 0", "corrupt n1 seed x", "corrupt n1 for 5s",
 		"heal 0", "heal 1 2", "heal for 5s", "join for 5s", "kill n1 for", "kill n1 for 0s", "kill n1 for 5", "kill for 5s n1", "kill n1 for 5s for 5s",
 	} {
 		if a, err := chaos.ParseAction(text); !errors.Is(err, chaos.ErrAction) {

@@ -55,6 +55,8 @@ type LabStatus struct {
 	Faults []LabFault `json:"faults"`
 	// Ailing lists the nodes that don't answer although no fault explains it.
 	Ailing []string `json:"ailing,omitempty"`
+	// Damaged lists the nodes with damage that isn't known to be repaired.
+	Damaged []string `json:"damaged,omitempty"`
 	// Gone lists the nodes that were permanently removed from the cluster.
 	Gone []string `json:"gone,omitempty"`
 	lab.Access
@@ -84,7 +86,8 @@ var ErrNoLab = errors.New("no chaos lab is running here")
 type Hooks struct {
 	// Ready is called once all nodes serve. If it returns an error, the lab stops.
 	Ready func() error
-	// Ended is called when a node has ended by itself, unless a fault explains it. It may be nil.
+	// Ended is called when a node has ended by itself, unless a fault explains it. If a node fails
+	// to repair its data, it is only called for the first attempt. It may be nil.
 	Ended func(lab.Ended)
 	// Deaf is called if the supervisor can't accept actions, and the nodes run anyway. If it is nil,
 	// the lab stops instead.
@@ -144,7 +147,8 @@ func (c *Controller) killHung() {
 }
 
 // startMembers starts all nodes, and waits until they serve. In a lab that continues, the nodes that
-// were removed from the cluster end again, and don't count.
+// were removed from the cluster end again, and don't count. Nor do nodes that can't repair their data,
+// as long as the others are a quorum.
 func startMembers(ctx context.Context, l *lab.Lab) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -153,10 +157,13 @@ func startMembers(ctx context.Context, l *lab.Lab) error {
 		members = append(members, n.Name)
 	}
 	err := l.StartAll(ctx)
-	for err != nil && slices.ContainsFunc(members, l.Removed) {
-		if members = slices.DeleteFunc(members, l.Removed); len(members) > 0 {
-			err = l.WaitReady(ctx, members...)
+	for waiting := len(members); err != nil; {
+		members = slices.DeleteFunc(members, l.Removed)
+		sound := slices.DeleteFunc(slices.Clone(members), l.Damaged)
+		if len(sound) == waiting || 2*len(sound) <= len(members) {
+			break
 		}
+		waiting, err = len(sound), l.WaitReady(ctx, sound...)
 	}
 	return err
 }
@@ -200,7 +207,7 @@ func (c *Controller) tend(ctx context.Context, ended func(lab.Ended)) {
 		case <-ctx.Done():
 			return
 		case e := <-c.lab.Ended():
-			if ended != nil && !c.explains(e.Name) {
+			if ended != nil && !c.explains(e.Name) && !c.failedAgain(e.Name) {
 				ended(e)
 			}
 		case now := <-expire.C:
@@ -227,7 +234,7 @@ func controlHandler(l *lab.Lab, c *Controller, session *session, stop func()) ht
 		reply(w, []byte(text+"\n"), err)
 	})
 	mux.HandleFunc("GET /status", func(w http.ResponseWriter, r *http.Request) {
-		s := LabStatus{Dir: l.Dir(), Nodes: l.Nodes(), Sample: c.Sample(r.Context()), Active: []string{}, Faults: []LabFault{}, Gone: c.Gone(), Access: l.Access()}
+		s := LabStatus{Dir: l.Dir(), Nodes: l.Nodes(), Sample: c.Sample(r.Context()), Active: []string{}, Faults: []LabFault{}, Damaged: c.Damaged(), Gone: c.Gone(), Access: l.Access()}
 		for _, a := range c.Active() {
 			s.Active = append(s.Active, a.Text)
 			s.Faults = append(s.Faults, LabFault{ID: a.ID, Action: a.String(), Text: a.Text, Nodes: a.Nodes, Until: a.Until})
@@ -269,9 +276,9 @@ func (c *Controller) ailing(s *history.Sample) (list []string) {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		c.mu.Lock()
-		gone := c.removed(n.Name)
+		explained := c.removed(n.Name) || n.Up && c.damaged(n.Name) // it answers after its repair
 		c.mu.Unlock()
-		if n.Answered || n.Paused || gone || slices.ContainsFunc(active, func(a Active) bool { return slices.Contains(a.Nodes, n.Name) }) {
+		if n.Answered || n.Paused || explained || slices.ContainsFunc(active, func(a Active) bool { return slices.Contains(a.Nodes, n.Name) }) {
 			continue
 		}
 		list = append(list, fmt.Sprintf("%s does not answer; see its log, %s", n.Name, c.lab.LogFile(n.Name)))

@@ -29,7 +29,8 @@ type Controller struct {
 	admin *client.Client
 	// replaced are earlier values of admin. They may still be in use.
 	replaced []*client.Client
-	// ids are the node ids of all nodes that have answered so far, by their names in the lab.
+	// ids are the node ids of all nodes that have answered so far, by their names in the lab. A node
+	// gets a new one if it rejoins.
 	ids map[string]string
 	// active are the actions that were carried out and not undone, in order. The elements are only
 	// replaced, never changed.
@@ -48,6 +49,14 @@ type Controller struct {
 	// telling has a lock per node. It is held while the node gets its plan, so that the newest plan
 	// arrives last.
 	telling map[string]*sync.Mutex
+	// untold reports that some node may lack its current plan. Revive sends the plans again.
+	untold bool
+	// patients has the nodes that were ever damaged.
+	patients map[string]*patient
+
+	// careful prevents damage that the cluster can't repair, for runs with random faults. It is set
+	// before the first action.
+	careful bool
 
 	// changing is held during a membership change, since there can only be one at a time.
 	changing sync.Mutex
@@ -74,7 +83,7 @@ type Active struct {
 func NewController(l *lab.Lab, seed uint64) (*Controller, error) {
 	c := &Controller{
 		lab: l, rand: rand.New(rand.NewPCG(seed, 1)), ids: make(map[string]string), gone: make(map[string]bool),
-		crashed: make(map[int][]string), telling: make(map[string]*sync.Mutex),
+		crashed: make(map[int][]string), telling: make(map[string]*sync.Mutex), patients: make(map[string]*patient),
 	}
 	return c, c.connect()
 }
@@ -140,11 +149,12 @@ func (c *Controller) Members() (names, addrs []string) {
 }
 
 // settle updates Members from the cluster's own configuration. A node with an unknown id counts as
-// a member.
+// a member. So does a damaged node, which may be between two ids.
 func (c *Controller) settle(ctx context.Context) error {
 	if err := c.identify(ctx); err != nil {
 		return err
 	}
+	c.sample(ctx) // notices new ids
 	members, err := c.configuration(ctx)
 	if err != nil {
 		return err
@@ -153,7 +163,7 @@ func (c *Controller) settle(ctx context.Context) error {
 	defer c.mu.Unlock()
 	clear(c.gone)
 	for name, id := range c.ids {
-		if suffrageOf(members, id) == "none" {
+		if suffrageOf(members, id) == "none" && !c.damaged(name) {
 			c.gone[name] = true
 		}
 	}
@@ -196,6 +206,10 @@ func (c *Controller) do(ctx context.Context, a Action, begun func()) (*Active, s
 	if changesMembers(a.Verb) {
 		begun()
 		text, err := c.change(ctx, a)
+		return nil, text, err
+	}
+	if a.Verb == verbCorrupt {
+		_, text, err := c.corrupt(ctx, a, begun)
 		return nil, text, err
 	}
 	if err := c.identify(ctx); err != nil {
@@ -447,16 +461,20 @@ func (c *Controller) startAgain(names []string) {
 }
 
 // Revive starts the nodes that have ended without an action that keeps them down. They crashed at a
-// point, or gave up because of their disk. A node with damaged data waits until its directory is
-// moved away. Revive returns the names of the started nodes.
+// point, gave up because of their disk, or couldn't repair their data. Revive returns the names of
+// the started nodes. It also sends plans that nodes have missed.
 func (c *Controller) Revive(ctx context.Context) ([]string, error) {
 	c.mu.Lock()
 	c.notice()
 	ended := slices.DeleteFunc(c.Names(), func(name string) bool {
-		return c.lab.Running(name) || c.held(name) || c.removed(name) || c.lab.Damaged(name) && !c.lab.Blank(name)
+		return c.lab.Running(name) || c.held(name) || c.removed(name) || c.waitsForPeers(name, time.Now())
 	})
 	if len(ended) == 0 {
+		untold := c.untold
 		c.mu.Unlock()
+		if untold {
+			return nil, c.tell(ctx, nil)
+		}
 		return nil, nil
 	}
 	started, err := c.arrange()
@@ -536,11 +554,9 @@ func (c *Controller) Sample(ctx context.Context) history.Sample {
 func (c *Controller) sample(ctx context.Context) history.Sample {
 	nodes := c.lab.Nodes()
 	s := history.Sample{Nodes: make([]history.NodeSample, len(nodes)), Cut: make(map[string][]string), Bad: make(map[string][]string)}
-	names, addrs := make(map[string]string), make([]string, len(nodes))
+	addrs := make([]string, len(nodes))
 	c.mu.Lock()
-	for name, id := range c.ids {
-		names[id] = name
-	}
+	before := maps.Clone(c.ids)
 	for i, n := range nodes {
 		out := &s.Nodes[i]
 		runs, paused := c.lab.Running(n.Name), c.paused(n.Name)
@@ -561,7 +577,17 @@ func (c *Controller) sample(ctx context.Context) history.Sample {
 		}
 	}
 	c.mu.Unlock()
-	note(s.Nodes, statuses(ctx, c.client(), addrs), names)
+	answers := statuses(ctx, c.client(), addrs)
+	for i, answer := range answers {
+		if was := before[nodes[i].Name]; was != "" && answer.NodeID != "" && answer.NodeID != was {
+			c.rejoined(nodes[i].Name, was, answer.NodeID)
+		}
+	}
+	names := make(map[string]string)
+	for name, id := range c.IDs() {
+		names[id] = name
+	}
+	note(s.Nodes, answers, names)
 	return s
 }
 

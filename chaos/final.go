@@ -209,8 +209,30 @@ func (r *run) replica(ctx context.Context, admin *client.Client, addr string, si
 
 // verify runs `exonode verify` on a node's chain, including the verdicts.
 func (r *run) verify(ctx context.Context, addr string, out *history.Replica) {
+	var problems []string
+	out.Verdicts, problems = r.runVerify(ctx, append([]string{"--addr", addr}, r.cfg.VerifyArgs...)...)
+	out.Problems = append(out.Problems, problems...)
+}
 
-	args := append([]string{"verify", "--addr", addr, "--timeout", r.patience(readLimit).String(), "-o", "json"}, r.cfg.VerifyArgs...)
+// inspect stops the nodes that were damaged, and verifies their files. A running node would answer
+// from a peer's copy.
+func (r *run) inspect(ctx context.Context, f *history.Final) {
+	for i := range f.Replicas {
+		p := &f.Replicas[i]
+		if _, damaged := r.wounds[p.Node]; !damaged {
+			continue
+		}
+		if err := within(ctx, watchLimit, func(ctx context.Context) error { return r.lab.Stop(ctx, p.Node) }); err != nil {
+			p.Damage = append(p.Damage, err.Error())
+		}
+		_, problems := r.runVerify(ctx, "--data", r.lab.DataDir(p.Node))
+		p.Inspected, p.Damage = true, append(p.Damage, problems...)
+	}
+}
+
+// runVerify runs `exonode verify`. It returns the number of verdicts that it evaluated, and its findings.
+func (r *run) runVerify(ctx context.Context, source ...string) (verdicts uint64, problems []string) {
+	args := append([]string{"verify", "--timeout", r.patience(readLimit).String(), "-o", "json"}, source...)
 	cmd := exec.CommandContext(ctx, r.cfg.Binary, args...)
 	if r.lab != nil {
 		cmd.Env = lab.Environment()
@@ -226,7 +248,7 @@ func (r *run) verify(ctx context.Context, addr string, out *history.Replica) {
 		if errors.As(err, &exit) {
 			problem += " " + strings.TrimSpace(string(exit.Stderr))
 		}
-		out.Problems = append(out.Problems, fmt.Sprintf("exonode verify: %v: %s", err, problem))
+		problems = []string{fmt.Sprintf("exonode verify: %v: %s", err, problem)}
 	}
-	out.Verdicts = found.Verdicts
+	return found.Verdicts, problems
 }

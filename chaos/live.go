@@ -32,6 +32,8 @@ type LiveNode struct {
 	Term   uint64 `json:"term,omitempty"`
 	// Size is the number of entries in the node's chain.
 	Size uint64 `json:"size,omitempty"`
+	// Damaged reports that the node has damage that isn't known to be repaired.
+	Damaged bool `json:"damaged,omitempty"`
 	// States are the node's states during the last minute, starting with the oldest.
 	States []StateSince `json:"states"`
 }
@@ -125,6 +127,7 @@ func (s *session) live() Live {
 		out.Faults = append(out.Faults, LiveFault{ID: a.ID, Action: a.resolved().String(), Verb: a.Verb, Groups: a.groups, Text: a.Text, Since: a.since, Until: a.Until})
 	}
 	names, addrs := s.control.Members()
+	damaged := s.control.Damaged()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.watch()
@@ -134,6 +137,7 @@ func (s *session) live() Live {
 		if i := slices.Index(names, n.Name); i >= 0 {
 			out.Nodes = append(out.Nodes, LiveNode{
 				Name: n.Name, API: addrs[i], State: stateOf(n), Leader: n.Leader, Term: n.Term, Size: n.Size, States: slices.Clone(s.course.states[n.Name]),
+				Damaged: slices.Contains(damaged, n.Name),
 			})
 		}
 	}

@@ -30,6 +30,9 @@ func (c *Controller) change(ctx context.Context, a Action) (string, error) {
 		return "", errChanging
 	}
 	defer c.changing.Unlock()
+	if damaged := c.Damaged(); c.careful && len(damaged) > 0 {
+		return "", fmt.Errorf("%w: %s may have to rejoin", errChanging, damaged[0])
+	}
 	ctx, cancel := context.WithTimeout(ctx, changeLimit)
 	defer cancel()
 	old, err := c.target(ctx, a)

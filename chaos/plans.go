@@ -29,6 +29,9 @@ func (c *Controller) write() error {
 // tell sends each running node its current faults. Nodes that have just started read them from
 // disk. The caller must not hold c.mu, since a node may be slow to answer.
 func (c *Controller) tell(ctx context.Context, started []string) error {
+	c.mu.Lock()
+	c.untold = false
+	c.mu.Unlock()
 	nodes := c.lab.Nodes()
 	errs := make([]error, len(nodes))
 	var telling sync.WaitGroup
@@ -41,9 +44,13 @@ func (c *Controller) tell(ctx context.Context, started []string) error {
 			lock.Lock()
 			defer lock.Unlock()
 			// Get the current plan, which may include later actions.
-			plan := func() (p faults.Plan, wanted bool) {
+			plan := func(retry bool) (p faults.Plan, wanted bool) {
 				c.mu.Lock()
 				defer c.mu.Unlock()
+				if retry && c.damaged(n.Name) { // it only listens after its repair
+					c.untold = true
+					return p, false
+				}
 				return c.planOf(n.Name), c.lab.Running(n.Name) && !c.paused(n.Name)
 			}
 			if err := putPlan(ctx, n.Chaos, plan); err != nil {
@@ -152,12 +159,12 @@ var planClient = &http.Client{Transport: new(http.Transport)}
 
 // putPlan replaces a node's plan by the current one. It retries as long as the node is supposed to
 // have a plan.
-func putPlan(ctx context.Context, addr string, plan func() (p faults.Plan, wanted bool)) error {
+func putPlan(ctx context.Context, addr string, plan func(retry bool) (p faults.Plan, wanted bool)) error {
 	ctx, cancel := context.WithTimeout(ctx, tellLimit)
 	defer cancel()
 	var last error
 	for {
-		p, wanted := plan()
+		p, wanted := plan(last != nil)
 		if !wanted {
 			return nil
 		}

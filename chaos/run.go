@@ -74,9 +74,12 @@ type run struct {
 	changes sync.WaitGroup
 	saying  sync.Mutex // held during a call of Progress
 
-	mu sync.Mutex // guards armed
+	mu sync.Mutex // guards armed and wounds
 	// armed are the crashes whose nodes may still reach their crash point.
 	armed []*armed
+	// wounds are the recorded faults of damaged nodes, by node. It has a key for each node that was
+	// ever damaged.
+	wounds map[string][]int
 	// troubles are problems after everything was healed. They are findings and don't end the run.
 	troubles []string
 	// unchecked becomes history.Final.Unchecked.
@@ -167,6 +170,7 @@ func (r *run) start(ctx context.Context) (err error) {
 	if r.control, err = NewController(r.lab, r.cfg.Seed); err != nil {
 		return err
 	}
+	r.control.careful = r.cfg.Scenario.Random != nil
 	r.names, r.addrs = r.control.Names(), r.lab.Addrs()
 	r.rec = history.NewRecorder()
 	r.say("started %s in %s", plural.Of(len(r.names), "node"), r.lab.Dir())
@@ -295,6 +299,10 @@ func (a *Action) breaks() bool { return a.Verb != "heal" && a.Verb != "start" }
 // step carries out one action, and undoes it at its time. It calls begun when the next action can
 // start.
 func (r *run) step(ctx context.Context, p Planned, begun func()) {
+	if p.Verb == verbCorrupt {
+		r.corrupt(ctx, p.Action, begun)
+		return
+	}
 	act, text, err := r.control.do(ctx, p.Action, begun)
 	begun()
 	if err != nil {
@@ -342,7 +350,7 @@ func (r *run) step(ctx context.Context, p Planned, begun func()) {
 // miss records that an error prevented a planned fault.
 func (r *run) miss(a Action, err error) {
 	reason := history.NotDone
-	if errors.Is(err, errOneEach) || errors.Is(err, errDown) || errors.Is(err, errChanging) {
+	if errors.Is(err, errOneEach) || errors.Is(err, errDown) || errors.Is(err, errChanging) || errors.Is(err, errRisky) {
 		reason = history.Busy
 	}
 	r.rec.Missed(history.Missed{Text: a.String(), Why: err.Error(), Reason: reason})
@@ -413,12 +421,13 @@ func (r *run) disarmAll() {
 	}
 }
 
-// keep restarts nodes that end by themselves, and records crashes, until ctx ends.
+// keep restarts nodes that end by themselves, and records crashes and repairs, until ctx ends.
 func (r *run) keep(ctx context.Context) {
 	for wait.For(ctx, sampleEvery) {
 		for _, a := range r.armedNow() {
 			r.crashes(a)
 		}
+		r.repairs(ctx)
 		ended, err := r.control.Revive(ctx)
 		if err != nil && ctx.Err() == nil {
 			r.say("not restarted at once: %v", err)
@@ -474,7 +483,7 @@ func (r *run) await(ctx context.Context) {
 	}
 }
 
-// back waits until all current members serve.
+// back waits until all current members serve. It fails while one of them is damaged.
 func (r *run) back(ctx context.Context) error {
 	err := r.control.settle(ctx)
 	r.names, r.addrs = r.control.Members()
@@ -483,6 +492,10 @@ func (r *run) back(ctx context.Context) error {
 	}
 	if _, err := r.control.Revive(ctx); err != nil {
 		return err
+	}
+	r.repairs(ctx)
+	if damaged := r.control.Damaged(); len(damaged) > 0 {
+		return fmt.Errorf("the repair of %s is not complete", strings.Join(damaged, ", "))
 	}
 	return r.lab.WaitReady(ctx, r.names...)
 }
@@ -511,6 +524,7 @@ func (r *run) finish(ctx context.Context) (*history.History, *history.Final, err
 	size = covers(size, h.Deliveries)
 	r.say("reading the data of all nodes")
 	final := r.final(ctx, admin, size)
+	r.inspect(ctx, final)
 	return h, final, context.Cause(ctx)
 }
 

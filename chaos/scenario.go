@@ -431,6 +431,11 @@ var faultKinds = map[string]faultKind{
 		}
 		return fmt.Sprintf("crash %s %s %d", d.one("leader", "any"), d.one(points...), d.IntN(20))
 	}},
+	verbCorrupt: {3, func(d draw) string {
+		// Most files belong to the ledger, so choose a directory first.
+		files := d.one(".", ".", "ledger/entries", "ledger/db", "raft")
+		return fmt.Sprintf("corrupt %s %s %s seed %d", d.one("leader", "any"), files, d.one(Damages()...), 1+d.IntN(maxSeed))
+	}},
 	"transfer": {2, func(draw) string { return "transfer follower" }},
 	"members":  {1, func(d draw) string { return "replace " + d.one("leader", "follower", "any") }},
 }

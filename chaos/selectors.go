@@ -67,6 +67,8 @@ func (c *Controller) divide(a *Action) error {
 		c.minority = nil // with two nodes, the majority is both
 	default:
 		c.rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+		sound := without(all, c.damagedNodes())
+		all = append(without(all, sound), sound...) // a damaged node counts as down already
 		c.minority = all[:1+c.rand.IntN(most)]
 	}
 	return nil

@@ -102,6 +102,11 @@ func (s *session) observe(ctx context.Context) {
 			s.mu.Lock()
 			s.course.observe(sampled, sample)
 			s.mu.Unlock()
+			for _, r := range s.control.examine(ctx) {
+				s.mu.Lock()
+				s.course.add(Moment{At: time.Now(), Kind: momentHeal, Text: r.text})
+				s.mu.Unlock()
+			}
 		}
 	}
 }
@@ -127,7 +132,7 @@ func (s *session) obey(ctx context.Context, request io.Reader) (string, error) {
 	a, invalid := ParseAction(words.String())
 	switch {
 	case err != nil || invalid != nil:
-	case changesMembers(a.Verb) || a.Verb == "transfer": // the controller doesn't list them as active
+	case a.breaks() && !Lasts(a.Verb): // the controller doesn't list them as active
 		s.mu.Lock()
 		s.script.add(step{action: a, at: began, until: began})
 		s.course.add(Moment{At: began, Kind: momentFault, Text: text, Action: a.String()})

@@ -31,6 +31,7 @@ const (
 	Progress      = "progress"
 	Recovery      = "recovery"
 	Workload      = "workload"
+	Repairs       = "repairs"
 )
 
 // Limits are the minimum requirements for progress. The comment of each field gives its default.
@@ -88,8 +89,8 @@ func All(h *history.History, f *history.Final, l Limits) []history.Verdict {
 }
 
 // Evaluate returns the verdicts of all checkers, and the pages that Porcupine drew, by name. Both have
-// a field in history.Result. It omits checkers without data if that was expected (History.Idle). It
-// doesn't change h or f.
+// a field in history.Result. It omits checkers without data if that was expected (History.Idle), and
+// Repairs if no member was damaged. It doesn't change h or f.
 func Evaluate(h *history.History, f *history.Final, l Limits) ([]history.Verdict, map[string][]byte) {
 	l = l.withDefaults()
 	r := read(h, f)
@@ -98,6 +99,9 @@ func Evaluate(h *history.History, f *history.Final, l Limits) ([]history.Verdict
 	verdicts := []history.Verdict{
 		r.acknowledged(), r.atMostOnce(), r.realTimeOrder(), linear, windows, r.session(),
 		r.heads(), r.watches(), r.replicas(l), r.verdicts(), r.approvals(), r.redactions(), r.progress(l), r.recovery(), r.workload(l),
+	}
+	if damaged := r.damaged(); len(damaged) > 0 {
+		verdicts = append(verdicts, r.repairs(damaged))
 	}
 	for i := range verdicts {
 		v := &verdicts[i]

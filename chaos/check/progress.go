@@ -190,7 +190,7 @@ func (r *run) workload(l Limits) history.Verdict {
 
 // suffered compares a run with its plan. It fails if no planned fault happened, or if fewer than
 // half were carried out. A crash point that no node reached was carried out, but didn't happen. A
-// membership change that another one prevented isn't part of the plan.
+// fault that another one prevented isn't part of the plan.
 func (f *finding) suffered(h *history.History) {
 	missed := make(map[history.Reason]int)
 	first := ""
@@ -211,5 +211,5 @@ func (f *finding) suffered(h *history.History) {
 		f.wrong("%d of the %d planned faults, more than half, were not carried out; the first: %s", notDone, planned, first)
 	}
 	f.note("faults: %d planned, %d not carried out, %s that no node reached, %s skipped because of another one",
-		h.Planned, notDone, plural.Of(never, "crash point"), plural.Of(missed[history.Busy], "membership change"))
+		h.Planned, notDone, plural.Of(never, "crash point"), plural.Of(missed[history.Busy], "fault"))
 }

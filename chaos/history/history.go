@@ -169,7 +169,7 @@ const (
 	NotDone Reason = "not-done" // it could not be carried out
 	// NeverReached means that no node reached the crash point.
 	NeverReached Reason = "never-reached"
-	// Busy means that another membership change was in progress.
+	// Busy means that another fault, a repair or a membership change was in the way.
 	Busy Reason = "busy"
 )
 
@@ -282,6 +282,9 @@ type Replica struct {
 	Verdicts uint64 `json:"verdicts"`
 	// Problems are the findings of the verification.
 	Problems []string `json:"problems,omitempty"`
+	// Inspected reports that the node's files were verified after it had stopped. Damage are the findings.
+	Inspected bool     `json:"inspected,omitempty"`
+	Damage    []string `json:"damage,omitempty"`
 }
 
 // Final is the state of the nodes after everything was healed.

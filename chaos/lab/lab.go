@@ -264,7 +264,7 @@ func (l *Lab) Removed(name string) bool {
 }
 
 // Damaged reports whether a node has ended by itself and its log says that its data is damaged or
-// incomplete. It would end again after a start with the same data.
+// incomplete. It ends again after a start, unless the other nodes can repair it by then.
 func (l *Lab) Damaged(name string) bool {
 	return l.endedSaying(name, "(corrupt)", "(data_missing)", "code=corrupt ") // the last one is from a node that served
 }

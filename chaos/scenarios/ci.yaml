@@ -8,6 +8,8 @@ args: ["--snapshot-logs", "500", "--write-timeout", "3s"]
 # As much as shows what a fault costs: CI has other work for its cores.
 workload: {pause: 10ms}
 random:
+  # All kinds but corrupt: the time of a repair depends on the file. Scenario damage covers it.
+  faults: [clock, crash, disk, drop, kill, members, oneway, partition, pause, reorder, slow, throttle, transfer]
   every: 6s
   for: 4s
 limits:

@@ -31,8 +31,8 @@ func (a *app) chaosCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "chaos",
 		Short: "Inject faults into a local cluster, and check that it holds",
-		Long: `Run a cluster of node processes on this machine, and break it: its links, nodes, disks
-and clocks. This needs neither root nor containers. See docs/CHAOS.md.
+		Long: `Run a cluster of node processes on this machine, and break it: its links, nodes, disks,
+files and clocks. This needs neither root nor containers. See docs/CHAOS.md.
 
 "exonode chaos up" starts a lab in the background, which the other commands break, heal
 or show. Without such a lab, they use the running "exonode dev"; if there are several,
@@ -74,6 +74,7 @@ var chaosHelp = map[string]struct{ short, example string }{
 	"disk":      {"Make disks slow, hang or fail", "disk leader hang"},
 	"clock":     {"Shift the clocks of nodes", "clock n1 1h"},
 	"crash":     {"Crash nodes at a named point, after they pass it TIMES times", "crash leader after-append"},
+	"corrupt":   {"Damage a file of a running or killed node", "corrupt n1\n  exonode chaos corrupt leader ledger/entries --kind zero\n  exonode chaos corrupt n2 'raft/*.db' --kind remove --seed 7"},
 	"transfer":  {"Transfer leadership", "transfer n2"},
 	"join":      {"Add a node", "join"},
 	"remove":    {"Permanently remove a node", "remove n3"},
@@ -87,6 +88,7 @@ var chaosHelp = map[string]struct{ short, example string }{
 func (a *app) chaosVerbCommand(verb string, dir *string) *cobra.Command {
 	help := chaosHelp[verb]
 	var length time.Duration
+	var damage damageFlags
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
 		Use:               chaos.Usage(verb),
@@ -98,6 +100,10 @@ func (a *app) chaosVerbCommand(verb string, dir *string) *cobra.Command {
 			words := []string{verb}
 			for _, arg := range args {
 				words = append(words, strings.TrimPrefix(arg, offsetMark))
+			}
+			words, err := damage.appendTo(words)
+			if err != nil {
+				return err
 			}
 			if cmd.Flags().Changed("for") {
 				words = append(words, "for", length.String())
@@ -115,6 +121,9 @@ func (a *app) chaosVerbCommand(verb string, dir *string) *cobra.Command {
 	}
 	if chaos.Lasts(verb) {
 		cmd.Flags().DurationVar(&length, "for", 0, "heal the fault after this time")
+	}
+	if verb == "corrupt" {
+		damage.register(cmd)
 	}
 	return cmd
 }
@@ -471,6 +480,9 @@ func (a *app) printLabStatus(s chaos.LabStatus) error {
 				line += fmt.Sprintf(", heals in %v", max(time.Until(f.Until).Round(time.Second), time.Second))
 			}
 			wrong = append(wrong, line+")")
+		}
+		for _, name := range s.Damaged {
+			wrong = append(wrong, name+" is damaged, and has not completed its repair")
 		}
 		if wrong = append(wrong, s.Ailing...); len(wrong) > 0 {
 			p.printf("\nWrong:\n  %s\n", strings.Join(wrong, "\n  "))

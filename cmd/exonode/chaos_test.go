@@ -72,6 +72,7 @@ func TestFlagsAmongWords(t *testing.T) {
 		{"chaos clock --dir DIR -- n1 -5s", "clock n1 -5s"},
 		{"chaos clock n1 --for 90s -5s --dir DIR", "clock n1 -5s for 1m30s"},
 		{"chaos clock n1 5s --dir=DIR", "clock n1 5s"},
+		{"chaos corrupt --seed 7 n1 --kind cut raft/*.db --dir DIR", "corrupt n1 raft/*.db cut seed 7"},
 	} {
 		status, out, errs := typed(t, strings.Fields(strings.ReplaceAll(test.words, "DIR", dir))...)
 		if got := told(); status != exitOK || got != test.want {
@@ -125,6 +126,8 @@ func TestChaosRefuses(t *testing.T) {
 		"kill n1 --for 0s --dir " + dir + "/lab":  "not a duration above 0",
 		"throttle n1 0 --dir " + dir + "/lab":     "want at least 1",
 		"isolate all --dir " + dir + "/lab":       "there are no others",
+		"corrupt n1 ../n2 --dir " + dir:           "outside the node's data directory",
+		"corrupt n1 --kind x --dir " + dir:        `--kind is "x"`,
 	} {
 		status, out, errs := typed(t, append([]string{"chaos"}, strings.Fields(words)...)...)
 		if status != exitUsage || !strings.Contains(errs, want) {

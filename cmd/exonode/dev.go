@@ -37,8 +37,8 @@ func (a *app) devCommand() *cobra.Command {
 		Short: "Run a local cluster for development",
 		Long: `Run a cluster of node processes on this machine until you press Ctrl-C. By default, its
 directory is temporary, and deleted at the end. With --data, the next run continues the
-same cluster. A node that ends is started again. To break the cluster, use "exonode chaos"
-in another terminal.
+same cluster. A node that ends is started again, and repairs damaged files from its peers.
+To break the cluster, use "exonode chaos" in another terminal.
 
 With --policy, every team member gets a token and a key. A cluster in --data keeps its
 policy, so dev refuses a file that differs from it.
@@ -172,8 +172,8 @@ func (a *app) explainEnd(l *lab.Lab, e lab.Ended) {
 	move := quoted([]string{"mv", data, data + ".old"})
 	switch {
 	case l.Damaged(e.Name):
-		a.note(`%s stopped: its data is damaged, so a restart does not help. Its log is %s
-If most other nodes run, no event is lost. To replace the node, run:
+		a.note(`%s stopped: its data is damaged, and it could not repair it. Its log is %s
+It tries again while most other nodes run; no event is lost then. To replace it by hand, run:
 
   exonode cluster remove %s
   %s

@@ -192,6 +192,29 @@ func TestLabOfFive(t *testing.T) {
 	}
 }
 
+// A running node repairs an entry in place. A killed one finds its damage when it starts.
+func TestLabDamage(t *testing.T) {
+	p := dev(t, lab.Config{Nodes: 3}).open("", "lab")
+	p.whole()
+	p.click("Damage a file")
+	p.click("Damage a file of n2")
+	p.sees("damaged ledger/entries/0000000000000000.data of n2: flipped bit", "exonode chaos corrupt n2 'ledger/entries/*.data' --kind flip")
+	p.sees("n2 is whole again")
+	p.whole()
+
+	p.click("Kill")
+	p.click("Kill n3")
+	p.sees("n3 is down.")
+	p.click("Damage a file")
+	p.fill("Damage", "ledger/db/MANIFEST-* cut")
+	p.click("Damage a file of n3")
+	p.sees("n3 is damaged", "of n3: cut the file")
+	p.looks("lab-damage")
+	p.click("Heal all")
+	p.sees("n3 is whole")
+	p.whole()
+}
+
 func TestLabUnderPolicy(t *testing.T) {
 	policy := "environment: production\nprotect: [{what: impulse.emit, approvals: 1, by: sre}]\nteams: {sre: [ann, bob]}\n"
 	p := dev(t, lab.Config{Nodes: 1, Policy: []byte(policy), PolicyPrincipals: true}).open("", "lab")

@@ -7,7 +7,7 @@ import { origins, session } from "../session.js";
 
 /**
  * @typedef {"leads" | "follows" | "leaderless" | "paused" | "down" | "silent"} State
- * @typedef {{name: string, api: string, state: State, leader?: string, term?: number, size?: number, states: {state: State, since: string}[]}} LabNode
+ * @typedef {{name: string, api: string, state: State, leader?: string, term?: number, size?: number, damaged?: boolean, states: {state: State, since: string}[]}} LabNode
  * @typedef {{id: number, action: string, verb: string, groups: string[][], text: string, since: string, until?: string}} Fault
  * @typedef {{at: string, kind: string, text: string, action?: string}} Moment
  * @typedef {{acknowledged: number, refused: number, unconfirmed: number}} Counts

@@ -81,6 +81,7 @@ function nodeOf({ live, story, onNode }, node, at, height) {
 	const notes = live.faults.filter((f) => ["disk", "clock"].includes(f.verb) && f.groups.flat().includes(node.name))
 		.map((f) => `${f.verb} ${brief(f.action).split(" ").slice(2).join(" ").replace(/^\d/, "+$&")}`);
 	if (withApp(live.cut, node) || withApp(live.bad, node)) notes.push(withApp(live.cut, node) ? "app cut off" : "app link slow");
+	if (node.damaged) notes.push("damaged");
 	if (behind > 2 * live.nodes.length) notes.unshift(`${number(behind)} behind`); // nodes aren't sampled at the same instant
 	const word = node.state === "leads" ? `leads, term ${node.term}` : words[node.state];
 	const offer = onNode(node);

@@ -8,9 +8,11 @@ import { brief, names } from "./lab-story.js";
 /** @typedef {import("./lab-api.js").Live} Live */
 
 /** @param {Live} live @param {boolean} allowed @param {(action: string) => void} send */
-export function effects({ faults, now }, allowed, send) {
+export function effects({ faults, nodes, now }, allowed, send) {
+	const damaged = nodes.filter((n) => n.damaged).map((n) =>
+		h("li", { "data-key": n.name }, h("span", null, `${n.name} is damaged`, h("small", null, "until it has repaired itself"))));
 	const since = (/** @type {string} */ at) => Date.parse(now) - Date.parse(at);
-	return [h("h2", null, "In effect"), faults.length === 0 ? h("p", { class: "none" }, "No faults.") : h("ul", { class: "effects" }, faults.map((f) =>
+	return [h("h2", null, "In effect"), faults.length + damaged.length === 0 ? h("p", { class: "none" }, "No faults.") : h("ul", { class: "effects" }, damaged, faults.map((f) =>
 		h("li", { "data-key": f.id },
 			h("span", null, brief(f.text), h("small", null, f.until ? `heals in ${duration(-since(f.until))}` : `for ${duration(since(f.since))}`)),
 			h("button", { type: "button", disabled: !allowed, "aria-label": `Heal: ${f.text}`, onclick: () => send(`heal ${f.id}`) }, "Heal"))))];
@@ -46,7 +48,12 @@ export function writes({ nodes, faults, probes, now }, story, allowed, turn) {
  * Returns the shell command for an action.
  * @param {Live} live @param {string} action
  */
-export const shellCommand = (live, action) => `${live.command} ${brief(action).replace(/ for (\S+)$/, " --for $1")}`;
+export function shellCommand(live, action) {
+	const words = action.startsWith("corrupt ")
+		? action.replace(/ (flip|zero|cut|remove)(?= seed |$)/, " --kind $1").replace(" seed ", " --seed ").replace(/\S*[*?[]\S*/, "'$&'")
+		: brief(action).replace(/ for (\S+)$/, " --for $1");
+	return `${live.command} ${words}`;
+}
 
 /** @param {Live} live */
 export function happened({ timeline }) {

@@ -80,6 +80,8 @@ export function story(live) {
 	if (serving.length === nodes.length) {
 		const hidden = nodes.filter((n) => withApp(live.cut, n));
 		if (hidden.length) return told(`Your application can't reach ${list(names(hidden), "or")}.`, `The cluster itself accepts writes, and ${leader.name} leads.`);
+		const damaged = nodes.filter((n) => n.damaged);
+		if (damaged.length) return told(`${say(damaged, "is", "are")} checking and repairing damaged files.`, `${leader.name} leads, and writes continue.`);
 		return told(faults.length ? `${leader.name} leads, and writes continue.` : `${leader.name} leads, and nothing is broken.`, margin);
 	}
 	const apart = nodes.filter((n) => runs(n) && !sides[0].includes(n));

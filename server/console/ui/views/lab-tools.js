@@ -19,6 +19,13 @@ const tools = [
 	{ name: "Pause", verb: "pause", label: "Pause", hint: "Click a node to freeze its process." },
 	{ name: "Kill", verb: "kill", label: "Kill", hint: "Click a node to kill its process." },
 	{ name: "Slow disk", verb: "disk", label: "Slow the disk of", hint: "Click a node.", setting: "Delay", choices: { "slow 200ms": "200 ms", "slow 50ms": "50 ms", "slow 1s": "1 s" } },
+	{
+		name: "Damage a file", verb: "corrupt", label: "Damage a file of", hint: "Click a node. It repairs itself.", setting: "Damage",
+		choices: {
+			"ledger/entries/*.data flip": "flip a bit in an entry", "ledger/db/MANIFEST-* cut": "cut the index short", "raft/raft.db remove": "remove the vote",
+			flip: "flip a bit in any file", zero: "zero a page of any file", cut: "cut any file short", remove: "remove any file",
+		},
+	},
 	{ name: "Shift clock", verb: "clock", label: "Shift the clock of", hint: "Click a node.", setting: "Offset", choices: { "1h": "1 h ahead", "-1h": "1 h behind", "30s": "30 s ahead", "-30s": "30 s behind" } },
 	{
 		name: "Break app link", verb: "app", label: "Break the application's link to", hint: "Click a node. This page and probe writes still reach it.",
@@ -63,6 +70,7 @@ export function toolbox(send, redraw) {
 			const pressed = chosen.includes(name);
 			return { label: `Choose ${name}`, pressed, run: () => ((chosen = pressed ? chosen.filter((n) => n !== name) : [...chosen, name]), redraw()) };
 		}
+		if (tool.verb === "corrupt") return { label: `${tool.label} ${name}`, run: () => send(`corrupt ${name} ${setting}`) };
 		if (!runs(node)) return { label: `${node.state === "paused" ? "Resume" : "Start"} ${name}`, run: () => send(`start ${name}`) };
 		const fault = live.faults.find((f) => (f.groups.flat().includes("app") ? "app" : f.verb) === tool.verb && f.groups.flat().includes(name));
 		if (fault || !tool.label) return fault && heal(fault);
@@ -117,7 +125,7 @@ export function toolbox(send, redraw) {
 				allowed && h("div", { class: "options" },
 					h("p", { class: "hint" }, split && !drawing ? h("button", { type: "button", onclick: () => partition(live) }, `Cut ${split}`) : hint),
 					tool.choices && select(tool.setting ?? "", tool.choices, setting, (value) => ((setting = value), redraw())),
-					select("Lasts", { "": "until healed", "5s": "5 s", "15s": "15 s", "1m": "1 min" }, lasts, (value) => ((lasts = value), redraw()))),
+					tool.verb !== "corrupt" && select("Lasts", { "": "until healed", "5s": "5 s", "15s": "15 s", "1m": "1 min" }, lasts, (value) => ((lasts = value), redraw()))),
 			];
 		},
 	};
