@@ -109,10 +109,7 @@ func (s *survivor) applyCommitted() error {
 // shown returns an index and a chain size up to which raft's log is known to be committed. It
 // uses what the node had applied when it was killed, and what the log itself proves.
 func (s *survivor) shown() (index, size uint64, err error) {
-	if index, err = readMark(s.dir.sub("raft")); err != nil {
-		return 0, 0, err
-	}
-	size = 1 // every epoch has a first entry
+	index, size = s.stores.Applied(), 1 // every epoch has a first entry
 	members, alone := s.fsm.View().Configuration(), false
 	err = s.behind(func(l *raft.Log) (err error) {
 		switch l.Type {

@@ -32,7 +32,6 @@ type storage struct {
 	stores   *raftstore.Stores
 	ledger   *ledger.Store
 	recent   *recent
-	mark     *mark
 	fsm      *fsm.FSM
 
 	// growth and clock follow the applied entries.
@@ -97,9 +96,6 @@ func (s *storage) open() (err error) {
 	}
 	head := s.ledger.Meta().Head
 	s.growth, s.clock, s.recent = newGrowth(head.Size), newChainClock(head, s.faults.Now()), &recent{Store: s.ledger}
-	if s.mark, err = openMark(s.dir.sub("raft")); err != nil {
-		return accessError(s.dir.sub("raft"), err)
-	}
 	s.fsm, err = fsm.New(fsm.Config{
 		Store: s.recent, Staging: s.ledger, ChainID: s.cfg.Cluster.Genesis.ChainID, NodeID: s.id,
 		Fatal: s.cfg.Fatal, Applied: s.applied, Logger: s.log,
@@ -244,7 +240,7 @@ func (s *storage) readManifest(id string) (*fsm.Manifest, error) {
 
 // applied is called after every commit of the state machine, on raft's goroutine.
 func (s *storage) applied(v *fsm.View) {
-	s.mark.set(v.Meta().Applied) // before any client can learn of it
+	s.stores.SetApplied(v.Meta().Applied) // before any client can learn of it
 	if err := s.keepOlderOut(v); err != nil {
 		s.cfg.Fatal(err)
 	}
@@ -340,7 +336,7 @@ func decodePayload(rec *chain.Record, into any) error {
 
 // close closes what is open, in reverse order. It may be called twice.
 func (s *storage) close() error {
-	err := errors.Join(closeOpen(s.ledger), closeOpen(s.mark), closeOpen(s.stores), closeOpen(s.outbox), closeOpen(s.dir))
+	err := errors.Join(closeOpen(s.ledger), closeOpen(s.stores), closeOpen(s.outbox), closeOpen(s.dir))
 	s.dir = nil
 	return err
 }

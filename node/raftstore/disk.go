@@ -20,8 +20,11 @@ import (
 // disk is the log and the stable store of a directory, with either backend. Its files can be
 // rewritten while raft uses it.
 type disk struct {
-	cfg Config
-	key Key
+	cfg   Config
+	key   Key
+	guard *Guard
+	mark  *mark
+	fence fence // of bolt
 	// deletes counts calls of DeleteRange.
 	deletes atomic.Uint64
 
@@ -31,6 +34,10 @@ type disk struct {
 	// bolt contains the vote, and the log if wal is nil.
 	bolt *raftboltdb.BoltStore
 	wal  *wal.WAL
+	// walPath is the directory of wal. Unlike walNameFile, it can't be damaged.
+	walPath string
+	// vote is the last record that was written, or nil. Vote serialises its writes.
+	vote []byte
 }
 
 const boltFile = "raft.db"
@@ -55,7 +62,7 @@ func WALPath(dir string) (string, error) {
 		return "", err
 	}
 	if !slices.Contains(walDirs[:], string(name)) {
-		return "", fmt.Errorf("%w: %s names %q", ErrDamaged, walNameFile, name)
+		return "", damaged(filepath.Join(dir, walNameFile), "it names no log")
 	}
 	return filepath.Join(dir, string(name)), nil
 }
@@ -69,12 +76,10 @@ func otherWAL(path string) string {
 	return filepath.Join(filepath.Dir(path), other)
 }
 
-// removeLeft removes the files of an unfinished rewrite. The directory must be locked.
-func removeLeft(dir string) error {
-	path, err := WALPath(dir)
-	if err != nil {
-		return err
-	}
+// removeLeft removes the files of an unfinished rewrite, given the path of the current log. The
+// directory must be locked.
+func removeLeft(path string) error {
+	dir := filepath.Dir(path)
 	for _, left := range []string{otherWAL(path), filepath.Join(dir, walNameFile+tempSuffix), filepath.Join(dir, boltFile+tempSuffix)} {
 		if err := os.RemoveAll(left); err != nil {
 			return err
@@ -91,8 +96,33 @@ func (d *disk) log() raft.LogStore {
 	return d.bolt
 }
 
+// onLog runs a call to the store that contains the log. The caller holds mu.
+func (d *disk) onLog(call func() error) error {
+	if d.wal != nil {
+		return call()
+	}
+	return d.fence.run(call)
+}
+
+// useLog is onLog for a caller that doesn't hold mu.
+func (d *disk) useLog(call func() error) error {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return d.onLog(call)
+}
+
+// use runs a call to bolt.
+func (d *disk) use(call func() error) error {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return d.fence.run(call)
+}
+
 // Close closes the stores. It may be called twice.
 func (d *disk) Close() error {
+	if d.fence.broken.Load() {
+		return nil // other calls may hang in bbolt; the guard ends the process
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var err error
@@ -119,6 +149,9 @@ func (s *Stores) Rewrite() error {
 		if errors.Is(err, errChanged) {
 			continue
 		}
+		if errors.Is(err, ErrDamaged) {
+			err = s.log.guard.fail(err)
+		}
 		if err != nil {
 			return fmt.Errorf("raftstore: rewrite the log: %w", err)
 		}
@@ -130,7 +163,7 @@ func (s *Stores) Rewrite() error {
 var errChanged = errors.New("the log was truncated concurrently")
 
 func (s *Stores) rewrite(d *disk) error {
-	if err := removeLeft(d.cfg.Dir); err != nil {
+	if err := removeLeft(d.walPath); err != nil {
 		return err
 	}
 	next, err := d.openNext()
@@ -138,14 +171,14 @@ func (s *Stores) rewrite(d *disk) error {
 		return err
 	}
 	deletes := d.deletes.Load()
-	copied, err := copyLog(next, d, d.key, 0)
+	copied, err := d.copyLog(next, d, 0)
 	if err != nil {
 		return errors.Join(err, next.Close())
 	}
 	if err := s.exchange(d, next, deletes, copied); err != nil {
 		return errors.Join(err, next.Close())
 	}
-	return removeLeft(d.cfg.Dir)
+	return removeLeft(d.walPath)
 }
 
 // next is a new log that will replace the current one.
@@ -162,7 +195,11 @@ func (s *Stores) exchange(d *disk, n *next, deletes, copied uint64) error {
 	if d.deletes.Load() != deletes {
 		return errChanged
 	}
-	if _, err := copyLog(n, d.log(), d.key, copied); err != nil {
+	err := d.onLog(func() error {
+		_, err := d.copyLog(n, d.log(), copied)
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	return s.log.guard.do("replace the raft log", n.replace)
@@ -173,15 +210,11 @@ func (d *disk) openNext() (*next, error) {
 	if d.wal == nil {
 		return d.nextBolt()
 	}
-	path, err := WALPath(d.cfg.Dir)
-	if err != nil {
-		return nil, err
-	}
-	path = otherWAL(path)
+	path := otherWAL(d.walPath)
 	if err := os.Mkdir(path, 0o700); err != nil {
 		return nil, err
 	}
-	w, err := openWAL(path, d.cfg.SegmentBytes, d.cfg.Files, d.key)
+	w, err := d.openWAL(path)
 	if err != nil {
 		return nil, err
 	}
@@ -195,7 +228,7 @@ func (d *disk) openNext() (*next, error) {
 			return err
 		}
 		old := d.wal
-		d.wal = w
+		d.wal, d.walPath = w, path
 		return errors.Join(syncDir(d.cfg.Dir), old.Close())
 	}}, nil
 }
@@ -209,11 +242,9 @@ func (d *disk) nextBolt() (*next, error) {
 		return nil, err
 	}
 	return &next{db, db, func() error {
-		vote, err := d.bolt.Get([]byte(keyRecord))
-		if err == nil {
-			err = db.Set([]byte(keyRecord), vote)
-		} else if errors.Is(err, raftboltdb.ErrKeyNotFound) {
-			err = nil // there was no vote yet
+		var err error
+		if d.vote != nil {
+			err = db.Set([]byte(keyRecord), d.vote)
 		}
 		if err == nil {
 			err = os.Rename(path+tempSuffix, path)
@@ -232,7 +263,7 @@ const copyBytes = 1 << 20
 
 // copyLog copies the entries after an index, with new checksums, and returns the index of the
 // last one. It returns an error if an entry is damaged.
-func copyLog(to, from raft.LogStore, key Key, after uint64) (last uint64, err error) {
+func (d *disk) copyLog(to, from raft.LogStore, after uint64) (last uint64, err error) {
 	first, err := from.FirstIndex()
 	if err != nil {
 		return after, err
@@ -244,18 +275,18 @@ func copyLog(to, from raft.LogStore, key Key, after uint64) (last uint64, err er
 	size := 0
 	for i := max(first, after+1); i <= last; i++ {
 		l := new(raft.Log)
-		err := ReadLog(from, key, i, l)
+		err := ReadLog(from, d.key, i, l)
 		if errors.Is(err, raft.ErrLogNotFound) {
 			continue // boltdb's log has a gap after a snapshot install
 		}
 		if err != nil {
-			return after, err
+			return after, blame(d.cfg.Dir, err)
 		}
 		logs, size = append(logs, l), size+len(l.Data)
 		if size < copyBytes && i < last {
 			continue
 		}
-		if err := to.StoreLogs(withSums(key, logs)); err != nil {
+		if err := to.StoreLogs(withSums(d.key, logs)); err != nil {
 			return after, err
 		}
 		logs, size = nil, 0
@@ -264,24 +295,20 @@ func copyLog(to, from raft.LogStore, key Key, after uint64) (last uint64, err er
 }
 
 // FirstIndex implements raft.LogStore.
-func (d *disk) FirstIndex() (uint64, error) {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	return d.log().FirstIndex()
+func (d *disk) FirstIndex() (index uint64, err error) {
+	err = d.useLog(func() error { index, err = d.log().FirstIndex(); return err })
+	return index, err
 }
 
 // LastIndex implements raft.LogStore.
-func (d *disk) LastIndex() (uint64, error) {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	return d.log().LastIndex()
+func (d *disk) LastIndex() (index uint64, err error) {
+	err = d.useLog(func() error { index, err = d.log().LastIndex(); return err })
+	return index, err
 }
 
 // GetLog implements raft.LogStore.
 func (d *disk) GetLog(index uint64, l *raft.Log) error {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	return d.log().GetLog(index, l)
+	return d.useLog(func() error { return d.log().GetLog(index, l) })
 }
 
 // StoreLog implements raft.LogStore.
@@ -289,17 +316,24 @@ func (d *disk) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) 
 
 // StoreLogs implements raft.LogStore.
 func (d *disk) StoreLogs(logs []*raft.Log) error {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	return d.log().StoreLogs(logs)
+	return d.useLog(func() error {
+		err := d.log().StoreLogs(logs)
+		if err == nil && len(logs) > 0 {
+			d.mark.appended(logs[len(logs)-1].Index)
+		}
+		return err
+	})
 }
 
 // DeleteRange implements raft.LogStore.
 func (d *disk) DeleteRange(lo, hi uint64) error {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	defer d.deletes.Add(1) // a copy that began earlier contains too many entries
-	return d.log().DeleteRange(lo, hi)
+	return d.useLog(func() error {
+		if err := d.mark.deleting(lo, hi); err != nil {
+			return err
+		}
+		defer d.deletes.Add(1) // a copy that began earlier contains too many entries
+		return d.log().DeleteRange(lo, hi)
+	})
 }
 
 // IsMonotonic implements raft.MonotonicLogStore.
@@ -310,32 +344,29 @@ func (d *disk) IsMonotonic() bool {
 	return ok && m.IsMonotonic()
 }
 
-// Set implements raft.StableStore.
+// Set implements raft.StableStore. Vote only sets keyRecord.
 func (d *disk) Set(key, val []byte) error {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	return d.bolt.Set(key, val)
+	return d.use(func() error {
+		d.vote = val
+		return d.bolt.Set(key, val)
+	})
 }
 
 // Get implements raft.StableStore.
-func (d *disk) Get(key []byte) ([]byte, error) {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	return d.bolt.Get(key)
+func (d *disk) Get(key []byte) (val []byte, err error) {
+	err = d.use(func() error { val, err = d.bolt.Get(key); return err })
+	return val, err
 }
 
 // SetUint64 implements raft.StableStore.
 func (d *disk) SetUint64(key []byte, val uint64) error {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	return d.bolt.SetUint64(key, val)
+	return d.use(func() error { return d.bolt.SetUint64(key, val) })
 }
 
 // GetUint64 implements raft.StableStore.
-func (d *disk) GetUint64(key []byte) (uint64, error) {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	return d.bolt.GetUint64(key)
+func (d *disk) GetUint64(key []byte) (val uint64, err error) {
+	err = d.use(func() error { val, err = d.bolt.GetUint64(key); return err })
+	return val, err
 }
 
 var (

@@ -13,6 +13,8 @@
 //     has made it its own.
 //   - Overlap lets a leader replicate commands while it syncs them.
 //   - Stores.Rewrite removes deleted entries from the log's files.
+//   - Inspect and Stores.Check find damaged files, which both libraries would
+//     take for a crash, or for a new directory.
 //
 // The node package opens it at boot and closes it after raft has stopped.
 // Nothing else uses it.

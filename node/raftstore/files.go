@@ -1,7 +1,9 @@
 package raftstore
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -18,8 +20,8 @@ type Files interface {
 	ReadDir(dir string) ([]string, error)
 }
 
-// Model stands in for everything in Config.Dir, in a simulation of crashes: nothing of
-// the directory is touched. A write that has returned survives a crash, as with the
+// Model stands in for everything in Config.Dir, in a simulation of crashes: only the
+// mark is kept in the directory. A write that has returned survives a crash, as with the
 // backends.
 type Model struct {
 	Log    raft.LogStore
@@ -77,9 +79,16 @@ func openModel(cfg Config) (*Stores, error) {
 	if err := s.assemble(cfg, guard, cfg.Model.Log, cfg.Model.Stable, Key{}); err != nil {
 		return nil, err
 	}
-	if s.Manifests, err = openManifests(filepath.Join(cfg.Dir, "manifests"), cfg.Model.Files); err != nil {
+	if s.Manifests, err = openManifests(filepath.Join(cfg.Dir, manifestsDir), cfg.Model.Files); err != nil {
 		return nil, err
 	}
+	if cfg.Dir == "" {
+		return s, nil
+	}
+	if err := s.mark.open(cfg.Dir, 0); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("raftstore: %w", err)
+	}
+	s.closers = append(s.closers, &s.mark)
 	return s, nil
 }
 
@@ -89,6 +98,7 @@ func (s *Stores) assemble(cfg Config, guard *Guard, logs raft.LogStore, terms ra
 		logs, terms = cfg.Wrap(logs, terms)
 	}
 	s.log = NewLog(logs, guard, key)
+	s.log.dir = cfg.Dir
 	if s.Log, err = raft.NewLogCache(cacheSize, s.log); err != nil {
 		return fmt.Errorf("raftstore: %w", err)
 	}

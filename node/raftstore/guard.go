@@ -117,6 +117,7 @@ type Log struct {
 	under raft.LogStore
 	guard *Guard
 	key   Key
+	dir   string // for errors
 }
 
 // NewLog wraps a log store. The checksums of its entries depend on key.
@@ -137,10 +138,13 @@ func (l *Log) index(read func() (uint64, error)) (index uint64, err error) {
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			index, err = 0, l.guard.fail(fmt.Errorf("read the raft log: %w: %v", ErrDamaged, p))
+			index, err = 0, l.guard.fail(fmt.Errorf("read the raft log: %w", damaged(l.dir, "its end can't be read: %.80v", p)))
 		}
 	}()
-	return read()
+	if index, err = read(); errors.Is(err, ErrDamaged) {
+		return 0, l.guard.fail(fmt.Errorf("read the raft log: %w", err))
+	}
+	return index, err
 }
 
 // GetLog implements raft.LogStore. If the entry is missing, the error is raft.ErrLogNotFound
@@ -154,7 +158,7 @@ func (l *Log) GetLog(index uint64, log *raft.Log) error {
 	if err == nil || err == raft.ErrLogNotFound { //nolint:errorlint // the exact error
 		return err
 	}
-	return l.guard.fail(fmt.Errorf("read the raft log: %w", err))
+	return l.guard.fail(fmt.Errorf("read the raft log: %w", blame(l.dir, err)))
 }
 
 // StoreLog implements raft.LogStore.

@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -29,26 +28,20 @@ func LoadKey(dir string) (key Key, err error) {
 		return key, err
 	}
 	if len(b) != hex.EncodedLen(len(key)) {
-		return key, fmt.Errorf("%w: %s has %d bytes", ErrDamaged, keyFile, len(b))
+		return key, damaged(filepath.Join(dir, keyFile), "it has %d bytes", len(b))
 	}
 	if _, err := hex.Decode(key[:], b); err != nil {
-		return key, fmt.Errorf("%w: %s: %w", ErrDamaged, keyFile, err)
+		return key, damaged(filepath.Join(dir, keyFile), "it isn't hexadecimal")
 	}
 	return key, nil
 }
 
-// openKey reads the key, or generates one for a new directory. If the directory already has a
-// log, a missing key is damage. The commit point is the sync of the directory, which the caller
-// must do before it writes with the key.
-func openKey(dir string, hasLog func() (bool, error)) (key Key, err error) {
+// openKey reads the key, or generates one for a new directory. The commit point is the sync of the
+// directory, which the caller must do before it writes with the key.
+func openKey(dir string) (key Key, err error) {
 	key, err = LoadKey(dir)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return key, err
-	}
-	if has, err := hasLog(); err != nil {
-		return key, err
-	} else if has {
-		return key, fmt.Errorf("%w: %s is missing, but a log exists", ErrDamaged, keyFile)
 	}
 	rand.Read(key[:]) // never fails
 	path := filepath.Join(dir, keyFile)

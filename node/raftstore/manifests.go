@@ -43,7 +43,9 @@ const (
 type Manifests struct {
 	dir   string
 	files Files
-	mu    sync.Mutex // serialises changes of the directory
+	mu    sync.Mutex // serialises changes of the directory, and guards newest
+	// newest is the highest index that List has returned.
+	newest uint64
 }
 
 // OpenManifests opens or creates the directory, and removes files that a crash left half-written.
@@ -107,6 +109,9 @@ func (m *Manifests) list(suffix string) ([]*raft.SnapshotMeta, error) {
 		meta, _, err := m.read(id + suffix)
 		if err != nil {
 			return nil, err
+		}
+		if suffix == listedSuffix {
+			m.newest = max(m.newest, meta.Index)
 		}
 		metas = append(metas, meta)
 	}
@@ -203,21 +208,22 @@ func (m *Manifests) reap() error {
 }
 
 func (m *Manifests) read(name string) (*raft.SnapshotMeta, []byte, error) {
-	b, err := m.files.ReadFile(filepath.Join(m.dir, name))
+	path := filepath.Join(m.dir, name)
+	b, err := m.files.ReadFile(path)
 	if err != nil {
 		return nil, nil, fmt.Errorf("raftstore: read manifest: %w", err)
 	}
 	if len(b) < 8 {
-		return nil, nil, fmt.Errorf("raftstore: manifest %s has %d bytes", name, len(b))
+		return nil, nil, damaged(path, "it has %d bytes", len(b))
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
 	n := binary.BigEndian.Uint32(body)
 	if crc32.Checksum(body, castagnoli) != sum || uint64(n) > uint64(len(body)-4) {
-		return nil, nil, fmt.Errorf("raftstore: manifest %s fails its checksum", name)
+		return nil, nil, damaged(path, "it fails its checksum")
 	}
 	meta := new(raft.SnapshotMeta)
 	if err := json.Unmarshal(body[4:4+n], meta); err != nil {
-		return nil, nil, fmt.Errorf("raftstore: manifest %s: %w", name, err)
+		return nil, nil, damaged(path, "%w", err)
 	}
 	data := body[4+n:]
 	meta.Size = int64(len(data))

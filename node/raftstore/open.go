@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +14,6 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/types"
 	"go.etcd.io/bbolt"
 )
@@ -55,6 +55,10 @@ type Config struct {
 	Files types.VFS
 	// Model, if not nil, replaces the files in Dir.
 	Model *Model
+	// ForgetVote accepts a missing or damaged raft.db if the log is in raft-wal. Open replaces it
+	// with one that has the log's last term. The node must take a new incarnation: until then, the
+	// directory counts as damaged without this option.
+	ForgetVote bool
 }
 
 // Stores are the open stores of one node.
@@ -66,6 +70,7 @@ type Stores struct {
 	Backend Backend
 
 	log     *Log
+	mark    mark
 	disk    *disk // nil for a model
 	closers []io.Closer
 }
@@ -81,6 +86,9 @@ var ErrLocked = errors.New("raft stores are in use by another process")
 
 // Open opens the stores, or creates them. The caller uses State to find out whether they existed:
 // an empty directory belongs to a node that was never in a cluster.
+//
+// If a small file is missing or damaged, Open returns a *damage.Error before it changes anything.
+// Only Inspect checks the entries, and that the log is complete.
 func Open(cfg Config) (_ *Stores, err error) {
 	if cfg.Model != nil {
 		return openModel(cfg)
@@ -96,7 +104,7 @@ func Open(cfg Config) (_ *Stores, err error) {
 	defer func() {
 		// bbolt also panics if it reads a page that it would never write.
 		if p := recover(); p != nil {
-			err = fmt.Errorf("%w: open %s: %v", ErrDamaged, cfg.Dir, p)
+			err = damaged(cfg.Dir, "it can't be opened: %.80v", p)
 		}
 	}()
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
@@ -106,13 +114,11 @@ func Open(cfg Config) (_ *Stores, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if cfg.Backend, err = checkBackend(cfg.Dir, cfg.Backend); err != nil {
+	found, err := prepare(cfg)
+	if err != nil {
 		return nil, err
 	}
-	s.Backend = cfg.Backend
-	if err := makeBolt(filepath.Join(cfg.Dir, boltFile)); err != nil {
-		return nil, fmt.Errorf("raftstore: create raft.db: %w", err)
-	}
+	cfg.Backend, s.Backend = found.backend, found.backend
 	// bbolt's lock on this file is the lock of the whole directory.
 	bolt, err := openBolt(filepath.Join(cfg.Dir, boltFile))
 	if errors.Is(err, bbolt.ErrTimeout) {
@@ -121,25 +127,18 @@ func Open(cfg Config) (_ *Stores, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("raftstore: open raft.db: %w", err)
 	}
-	s.disk = &disk{cfg: cfg, bolt: bolt}
-	s.closers = append(s.closers, s.disk)
-	if err := removeLeft(cfg.Dir); err != nil {
+	walPath := found.walPath
+	s.disk = &disk{cfg: cfg, guard: guard, mark: &s.mark, fence: fence{path: found.path(boltFile)}, bolt: bolt, walPath: walPath}
+	s.closers = append(s.closers, s.disk, &s.mark)
+	if err := removeLeft(walPath); err != nil {
 		return nil, fmt.Errorf("raftstore: %w", err)
 	}
-	walPath, err := WALPath(cfg.Dir)
-	if err != nil {
-		return nil, fmt.Errorf("raftstore: %w", err)
-	}
-	for _, part := range []string{walPath, filepath.Join(cfg.Dir, "manifests")} {
+	for _, part := range []string{walPath, found.path(manifestsDir)} {
 		if err := os.MkdirAll(part, 0o700); err != nil {
 			return nil, fmt.Errorf("raftstore: %w", err)
 		}
 	}
-	key, err := openKey(cfg.Dir, func() (bool, error) {
-		last, err := bolt.LastIndex()
-		_, serr := os.Stat(filepath.Join(walPath, metadb.FileName))
-		return last > 0 || serr == nil, err
-	})
+	key, err := openKey(cfg.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("raftstore: checksum key: %w", err)
 	}
@@ -148,17 +147,67 @@ func Open(cfg Config) (_ *Stores, err error) {
 	}
 	s.disk.key = key
 	if cfg.Backend == WAL {
-		if s.disk.wal, err = openWAL(walPath, cfg.SegmentBytes, cfg.Files, key); err != nil {
+		if s.disk.wal, err = s.disk.openWAL(walPath); err != nil {
 			return nil, fmt.Errorf("raftstore: open wal: %w", err)
 		}
 	}
 	if err := s.assemble(cfg, guard, s.disk, s.disk, key); err != nil {
 		return nil, err
 	}
-	if s.Manifests, err = OpenManifests(filepath.Join(cfg.Dir, "manifests")); err != nil {
+	if s.Vote.found {
+		s.disk.vote = s.Vote.rec.encode()
+	}
+	if s.Manifests, err = OpenManifests(found.path(manifestsDir)); err != nil {
 		return nil, err
 	}
+	last, err := s.disk.LastIndex()
+	if err == nil {
+		err = s.mark.open(cfg.Dir, last)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("raftstore: %w", err)
+	}
 	return s, nil
+}
+
+// prepare checks the small files of a directory, and then creates backendFile and raft.db if necessary.
+func prepare(cfg Config) (*layout, error) {
+	unlock, err := lockShared(cfg.Dir)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	l, err := readLayout(cfg, func(*layout, []byte, []byte) error { return nil })
+	if err != nil {
+		return nil, err
+	}
+	if l.backend == "" {
+		l.backend = cmp.Or(cfg.Backend, WAL)
+		if err := writeBackend(cfg.Dir, l.backend); err != nil {
+			return nil, err
+		}
+	}
+	records := map[string][]byte{}
+	if l.lostVote {
+		log := new(logSummary)
+		if err := l.scanSegments(log); err != nil {
+			return nil, err
+		}
+		in, err := l.judge(log, osFiles{})
+		if err != nil {
+			return nil, err
+		}
+		records[keyRecord] = (&voteRecord{term: in.State.Term}).encode()
+		if records[keyForgotten], err = os.ReadFile(l.path(incarnationFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("raftstore: %w", err)
+		}
+	}
+	if l.lostVote || !l.hasBolt {
+		if err := makeBolt(l.path(boltFile), records); err != nil {
+			return nil, fmt.Errorf("raftstore: create raft.db: %w", err)
+		}
+	}
+	return l, nil
 }
 
 // syncFound syncs the contents of a directory, and the directory's own name. When a process is
@@ -176,13 +225,10 @@ func syncFound(dir string) error {
 	})
 }
 
-// makeBolt creates a missing database under a temporary name, and renames it. bbolt writes its
+// makeBolt creates a database under a temporary name, and renames it. bbolt writes its
 // first pages one by one, and can't open a database that a crash left incomplete. bbolt doesn't
 // sync the file's name either; syncFound does.
-func makeBolt(path string) error {
-	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
+func makeBolt(path string, records map[string][]byte) error {
 	if err := os.RemoveAll(path + tempSuffix); err != nil {
 		return err
 	}
@@ -190,41 +236,28 @@ func makeBolt(path string) error {
 	if err != nil {
 		return err
 	}
-	if err := db.Close(); err != nil {
+	for key, value := range records {
+		err = errors.Join(err, db.Set([]byte(key), value))
+	}
+	if err := errors.Join(err, db.Close()); err != nil {
 		return err
 	}
 	return os.Rename(path+tempSuffix, path)
 }
 
-// checkBackend returns the backend of a directory. It returns an error if the log uses another
-// backend than the wanted one: raft would see an empty log, and forget what it has acknowledged.
-// If want is "", it accepts the existing backend, and uses WAL for a new directory.
-func checkBackend(dir string, want Backend) (Backend, error) {
-	path := filepath.Join(dir, "backend")
-	b, err := os.ReadFile(path)
-	if errors.Is(err, os.ErrNotExist) {
-		if want == "" {
-			want = WAL
-		}
-		if want != WAL && want != BoltDB {
-			return "", fmt.Errorf("raftstore: unknown log backend %q: use wal or boltdb", want)
-		}
-		if err := writeSynced(path+tempSuffix, []byte(want)); err != nil {
-			return "", err
-		}
-		if err := os.Rename(path+tempSuffix, path); err != nil {
-			return "", fmt.Errorf("raftstore: %w", err)
-		}
-		return want, syncDir(dir)
+// writeBackend records the backend of a new directory.
+func writeBackend(dir string, backend Backend) error {
+	if backend != WAL && backend != BoltDB {
+		return fmt.Errorf("raftstore: unknown log backend %q: use wal or boltdb", backend)
 	}
-	if err != nil {
-		return "", fmt.Errorf("raftstore: %w", err)
+	path := filepath.Join(dir, backendFile)
+	if err := writeSynced(path+tempSuffix, []byte(backend)); err != nil {
+		return err
 	}
-	is := Backend(b)
-	if is != WAL && is != BoltDB || want != "" && is != want {
-		return "", fmt.Errorf("%w: %s uses %q, requested was %q", ErrBackend, dir, b, want)
+	if err := os.Rename(path+tempSuffix, path); err != nil {
+		return fmt.Errorf("raftstore: %w", err)
 	}
-	return is, nil
+	return syncDir(dir)
 }
 
 // State summarises the contents of the stores, for the checks at startup.

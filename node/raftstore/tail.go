@@ -2,12 +2,14 @@ package raftstore
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
 	"io/fs"
+	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -18,26 +20,65 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// openWAL opens raft-wal's log. If files is nil, it uses the operating system's. size is the size
-// of a segment in bytes, or 0 for segmentSize.
-func openWAL(dir string, size int, files types.VFS, key Key) (_ *wal.WAL, err error) {
-	if size == 0 {
-		size = segmentSize
-	}
+// openWAL opens raft-wal's log in a directory.
+func (d *disk) openWAL(dir string) (_ *wal.WAL, err error) {
+	size, files := cmp.Or(d.cfg.SegmentBytes, segmentSize), d.cfg.Files
 	if files == nil {
 		files = uncachedFS{walfs.New()}
 	}
-	meta := new(metadb.BoltMetaDB)
+	meta := &fencedMeta{fence: fence{path: filepath.Join(dir, metadb.FileName)}, guard: d.guard}
 	defer func() {
 		if err != nil {
 			// raft-wal leaves the meta store open, and the next attempt would wait for its lock.
 			err = errors.Join(err, meta.Close())
 		}
 	}()
-	if err := mendTail(dir, size, meta, files, key); err != nil {
+	if err := mendTail(dir, size, meta, files, d.key); errors.Is(err, ErrDamaged) {
+		return nil, blame(dir, err)
+	} else if err != nil {
 		return nil, err
 	}
-	return wal.Open(dir, wal.WithSegmentSize(size), wal.WithMetaStore(meta), wal.WithSegmentFiler(segment.NewFiler(dir, files)))
+	return wal.Open(dir, wal.WithSegmentSize(size), wal.WithMetaStore(meta), wal.WithSegmentFiler(segment.NewFiler(dir, sizedFS{files})))
+}
+
+// sizedFS makes a segment's size durable before its first write. A short segment is then damaged.
+type sizedFS struct{ types.VFS }
+
+// Create implements types.VFS.
+func (s sizedFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
+	f, err := s.VFS.Create(dir, name, size)
+	if err != nil {
+		return nil, err
+	}
+	if err := f.Sync(); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// fencedMeta is raft-wal's meta store behind a fence.
+type fencedMeta struct {
+	metadb.BoltMetaDB
+	fence fence
+	guard *Guard
+}
+
+// CommitState implements types.MetaStore. Damage fails the guard, since raft-wal only logs the
+// errors of its own goroutine.
+func (m *fencedMeta) CommitState(state types.PersistentState) error {
+	err := m.fence.run(func() error { return m.BoltMetaDB.CommitState(state) })
+	if errors.Is(err, ErrDamaged) {
+		return m.guard.fail(err)
+	}
+	return err
+}
+
+// Close implements types.MetaStore.
+func (m *fencedMeta) Close() error {
+	if m.fence.broken.Load() {
+		return nil
+	}
+	return m.BoltMetaDB.Close()
 }
 
 // mendTail repairs the newest segment after a crash, so that raft-wal 0.4.2 can continue with it.
@@ -82,6 +123,14 @@ func mendTail(dir string, size int, meta types.MetaStore, files types.VFS, key K
 			return err
 		}
 	}
+	if limit := int64(info.SizeLimit); t.size < limit { // a crash came before the file had its size
+		if _, err := f.WriteAt([]byte{0}, limit-1); err != nil {
+			return err
+		}
+		if err := f.Sync(); err != nil {
+			return err
+		}
+	}
 	if t.indexStart == 0 {
 		return nil
 	}
@@ -99,6 +148,7 @@ type tail struct {
 	// end is the offset at which the last complete write ends, or 0 if there is none. used is the
 	// offset of the zeros at the end of the file, and at least end.
 	end, used int64
+	size      int64 // of the file
 	// last is the last index of the last complete write.
 	last uint64
 	// indexStart is the offset of the index if the segment is full, and otherwise 0.
@@ -149,7 +199,12 @@ func readTail(f types.ReadableFile, info types.SegmentInfo, key Key) (t tail, er
 	if err != nil {
 		return t, fmt.Errorf("read %s: %w", segment.FileName(info), err)
 	}
-	t.last = info.BaseIndex - 1
+	return findTail(b, used, info, key)
+}
+
+// findTail is readTail for the results of readFile.
+func findTail(b []byte, used int64, info types.SegmentInfo, key Key) (t tail, err error) {
+	t.last, t.size = info.BaseIndex-1, int64(len(b))
 	entries, indexStart := t.last, uint64(0)
 	for at := int64(fileHeader); ; {
 		kind, sum, _, next := frame(b, at)
@@ -208,15 +263,16 @@ func readFile(f io.ReaderAt) (b []byte, used int64, err error) {
 // readStored decodes an entry in raft-wal's format, and returns its mark. ok is false if the
 // bytes are not what was written.
 func readStored(key Key, body []byte) (index, after uint64, ok bool) {
-	defer func() {
-		if recover() != nil { // raft-wal's decoder panics if a number is too long
-			ok = false
-		}
-	}()
 	var l raft.Log
-	if new(wal.BinaryCodec).Decode(body, &l) != nil {
+	if !decodeStored(body, &l) {
 		return 0, 0, false
 	}
 	after, err := takeSum(key, l.Index, &l)
 	return l.Index, after, err == nil
+}
+
+// decodeStored decodes an entry in raft-wal's format, without checking it.
+func decodeStored(body []byte, l *raft.Log) (ok bool) {
+	defer func() { _ = recover() }() // raft-wal's decoder panics if a number is too long
+	return new(wal.BinaryCodec).Decode(body, l) == nil
 }

@@ -1,6 +1,8 @@
 package raftstore
 
 import (
+	"os"
+
 	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
 
@@ -29,4 +31,14 @@ type uncachedFile struct {
 func (f *uncachedFile) WriteAt(p []byte, offset int64) (int, error) {
 	f.trail.Release(f, offset)
 	return f.File.WriteAt(p, offset)
+}
+
+// openUncached opens a file for reading, and drops it from the operating system's cache. Reads
+// then show what is on the disk.
+func openUncached(path string) (*os.File, error) {
+	f, err := os.Open(path)
+	if err == nil {
+		new(pagecache.Trail).End(f)
+	}
+	return f, err
 }

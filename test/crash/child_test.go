@@ -68,7 +68,12 @@ func child(text string) (err error) {
 	if err := w.mend(); err != nil {
 		return err
 	}
-	for range w.Orders {
+	for i := range w.Orders {
+		if i == 20 {
+			if err := w.do(order{Op: "checksums"}, w.stores.EnableChecksums); err != nil {
+				return err
+			}
+		}
 		if err := w.one(); err != nil {
 			return err
 		}
@@ -91,7 +96,7 @@ func (w *worker) do(o order, f func() error) error {
 }
 
 func (w *worker) open() (err error) {
-	if w.stores, err = openStores(w.Dir, w.Backend, func(error) {}); err != nil {
+	if w.stores, err = raftstore.Open(storesConfig(w.Dir, w.Backend, func(error) {})); err != nil {
 		return err
 	}
 	if w.queue, err = openQueue(w.Dir); err != nil {
@@ -101,7 +106,7 @@ func (w *worker) open() (err error) {
 	if err != nil {
 		return err
 	}
-	w.first, w.last, w.term, w.manifest = st.FirstLog, st.LastLog, max(st.Term, 1), st.SnapshotIndex
+	w.first, w.last, w.term, w.manifest = st.FirstLog, st.LastLog, st.Term, st.SnapshotIndex
 	if w.pushed, err = w.queue.Append(); err != nil {
 		return err
 	}
@@ -132,18 +137,18 @@ func (w *worker) mend() error {
 // one does what comes next; raft does the like in the same order.
 func (w *worker) one() error {
 	switch dice := w.r.IntN(100); {
+	case w.term == 0:
+		return w.raiseTerm(1)
 	case dice < 55:
 		return w.append()
-	case dice < 61 && w.last > max(w.first, w.manifest)+4:
+	case dice < 61 && w.last > max(w.first, w.committed())+4:
 		return w.conflict()
 	case dice < 67 && w.last > w.manifest+2:
 		return w.snapshot()
 	case dice < 70:
 		return w.install()
 	case dice < 75:
-		w.term += 1 + w.r.Uint64N(3)
-		o := order{Op: "term", Term: w.term}
-		return w.do(o, func() error { return w.stores.Vote.SetUint64([]byte("CurrentTerm"), w.term) })
+		return w.raiseTerm(1 + w.r.Uint64N(3))
 	case dice < 82:
 		return w.vote()
 	case dice < 86:
@@ -154,6 +159,12 @@ func (w *worker) one() error {
 		w.acked += 1 + w.r.Uint64N(w.pushed-w.acked)
 		return w.do(order{Op: "ack", B: w.acked}, func() error { return w.queue.Ack(w.acked) })
 	}
+}
+
+// raiseTerm stores a new term. Raft does that before it stores anything of that term.
+func (w *worker) raiseTerm(by uint64) error {
+	w.term += by
+	return w.do(order{Op: "term", Term: w.term}, func() error { return w.stores.Vote.SetUint64([]byte("CurrentTerm"), w.term) })
 }
 
 func (w *worker) append() error {
@@ -170,15 +181,20 @@ func (w *worker) delete(lo, hi uint64) error {
 	return w.do(order{Op: "delete", A: lo, B: hi}, func() error { return w.stores.Log.DeleteRange(lo, hi) })
 }
 
+// committed returns the index up to which no conflict can occur.
+func (w *worker) committed() uint64 { return max(w.manifest, w.stores.Applied()) }
+
 // conflict drops the end of the log, of what is beyond the newest manifest, and another
 // leader's entries come instead.
 func (w *worker) conflict() error {
-	from := w.last - w.r.Uint64N(min(w.last-max(w.first, w.manifest), 40))
+	from := w.last - w.r.Uint64N(min(w.last-max(w.first, w.committed()), 40))
 	if err := w.delete(from, w.last); err != nil {
 		return err
 	}
 	w.last = from - 1
-	w.term++
+	if err := w.raiseTerm(1); err != nil {
+		return err
+	}
 	return w.append()
 }
 
@@ -189,6 +205,7 @@ func (w *worker) snapshot() error {
 	if err := w.stores.Log.GetLog(w.manifest, &l); err != nil {
 		return err
 	}
+	w.stores.SetApplied(w.manifest)
 	if err := w.take("take", w.manifest, l.Term, true); err != nil {
 		return err
 	}

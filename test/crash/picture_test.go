@@ -20,11 +20,11 @@ import (
 // segmentBytes makes logs and queues begin a new file every few writes.
 const segmentBytes = 32 << 10
 
-func openStores(dir string, backend raftstore.Backend, fatal func(error)) (*raftstore.Stores, error) {
-	return raftstore.Open(raftstore.Config{
+func storesConfig(dir string, backend raftstore.Backend, fatal func(error)) raftstore.Config {
+	return raftstore.Config{
 		Dir: filepath.Join(dir, "raft"), Backend: backend, SegmentBytes: segmentBytes,
 		WriteTimeout: time.Minute, Fatal: fatal,
-	})
+	}
 }
 
 func openQueue(dir string) (*outbox.Queue, error) {
@@ -33,7 +33,7 @@ func openQueue(dir string) (*outbox.Queue, error) {
 
 // order is one operation, as the child announces it: a line of its fields.
 type order struct {
-	Op string // open, append, delete, rewrite, term, vote, take, receive, confirm, push, ack
+	Op string // open, checksums, append, delete, rewrite, term, vote, take, receive, confirm, push, ack
 	// N names the operation within a test, for content that no other has.
 	N uint64
 	// A to B are indexes, or ids: of append and push those that are written, of delete
@@ -139,7 +139,15 @@ func (p *picture) with(o order) *picture {
 // It then goes on with them: a log that opens must take what comes next.
 func look(dir string, backend raftstore.Backend, before, after *picture) (_ *picture, err error) {
 	var failed error
-	s, err := openStores(dir, backend, func(err error) { failed = err })
+	cfg := storesConfig(dir, backend, func(err error) { failed = err })
+	inspected, err := raftstore.Inspect(cfg)
+	if err != nil {
+		return nil, fmt.Errorf("inspect: %w", err)
+	}
+	if len(inspected.Droppable) > 0 {
+		return nil, fmt.Errorf("inspect: %w", inspected.Droppable[0])
+	}
+	s, err := raftstore.Open(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("open: %w", err)
 	}
@@ -157,6 +165,9 @@ func look(dir string, backend raftstore.Backend, before, after *picture) (_ *pic
 	next.B = next.A + 2
 	if err := s.Log.StoreLogs(next.entries()); err != nil {
 		return nil, fmt.Errorf("the log takes nothing more: %w", err)
+	}
+	if st := inspected.State; st.Term != got.Vote.Term || st.LastLog != next.A-1 && (st.LastLog != 0 || st.SnapshotIndex == 0) {
+		return nil, fmt.Errorf("inspected %+v, but opened term %d and %s", st, got.Vote.Term, got.logText())
 	}
 	return got, nil
 }
