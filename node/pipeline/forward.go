@@ -70,7 +70,7 @@ func (p *Pipeline) forward(role *roleState, done func()) bool {
 	if err != nil {
 		p.cfg.Logger.Error("failed to encode a group of events", "events", len(items), "error", err)
 		for _, it := range items {
-			it.fail(&api.Error{Code: api.Internal, Message: fmt.Sprintf("failed to encode the event, which was not written: %v", err)})
+			it.fail(&api.Error{Code: api.Internal, Message: fmt.Sprintf("encode the event: %v", err)})
 		}
 		return false
 	}
@@ -141,10 +141,13 @@ func (p *Pipeline) carry(run context.Context, end context.CancelFunc, leader, me
 	}
 }
 
+// longRetry is the shortest wait that a follower leaves to its caller.
+const longRetry = time.Second
+
 // retriable reports whether to retry the event within its caller's deadline. If the leader asks
 // for a longer wait, the caller gets the error instead.
 func retriable(e *api.Error) bool {
-	return e.Code.Retryable() && e.RetryAfterMillis < time.Second.Milliseconds()
+	return e.Code.Retryable() && e.RetryAfterMillis < longRetry.Milliseconds()
 }
 
 // ServeAppend handles MethodAppend from a peer that the transport has identified as a member.

@@ -64,6 +64,7 @@ func (it *item) rank() int {
 // that names no entry becomes UnknownOutcome: an earlier attempt may have committed the event,
 // or may still do so.
 func (it *item) finish(ack server.Ack) {
+	ack.Err = Undecided(ack.Err)
 	if e, ok := ack.Err.(*api.Error); ok && it.open && !e.HasSequence && e.Code != api.UnknownOutcome {
 		ack = server.Ack{Err: &api.Error{
 			Code:             api.UnknownOutcome,

@@ -74,7 +74,7 @@ func (p *Pipeline) propose() bool {
 	if err != nil {
 		p.cfg.Logger.Error("failed to encode a command", "events", len(items), "error", err)
 		for _, it := range items {
-			it.fail(&api.Error{Code: api.Internal, Message: fmt.Sprintf("failed to encode the event, which was not written: %v", err)})
+			it.fail(&api.Error{Code: api.Internal, Message: fmt.Sprintf("encode the event: %v", err)})
 		}
 		if exclusive {
 			p.free(cap(p.slots) - 1)
