@@ -121,7 +121,7 @@ func (c *Client) authorize(ctx context.Context, a Action, call string) (Permit, 
 		Effect: api.EffectToProto(a.Effect), TtlSeconds: int64(a.TTL / time.Second),
 	}
 	// This can be repeated: the same call gets the same permit.
-	res, err := invoke(ctx, c.Reader, repeatable, (*endpoint).Authorize, req)
+	res, err := invoke(ctx, c.Reader, idempotent, (*endpoint).Authorize, req)
 	if err != nil {
 		return Permit{}, err
 	}

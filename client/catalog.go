@@ -40,7 +40,7 @@ func (r Reader) Kinds(ctx context.Context, prefix string) ([]Kind, error) {
 // removing a kind's gate requires a legislator's approval. Registering the same kind again has no
 // effect, so the call is retried if its outcome is unknown.
 func (c *Client) RegisterKind(ctx context.Context, name, gate, schema string) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, repeatable, (*endpoint).RegisterKind, &exonodev1.RegisterKindRequest{
+	return sequenceOf(invoke(ctx, c.Reader, idempotent, (*endpoint).RegisterKind, &exonodev1.RegisterKindRequest{
 		Kind: &exonodev1.Kind{Name: name, Gate: gate, Schema: schema},
 	}))
 }

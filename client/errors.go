@@ -225,6 +225,15 @@ func classify(e *api.Error) class {
 	}
 }
 
+// classifyWrite is classifyCall for a write that may be repeated. A failure of the node is no verdict
+// on the event, though older nodes report it as api.Internal.
+func classifyWrite(err error) class {
+	if api.CodeOf(err) == api.Internal {
+		return elsewhere
+	}
+	return classifyCall(err)
+}
+
 // didNothing reports that this attempt didn't write the event, and won't do so later.
 func didNothing(e *api.Error) bool {
 	return e.Code == api.NoLeader || e.Code == api.NotReady || e.Code == api.QueueFull

@@ -288,7 +288,7 @@ func (l *lane) answer(settled []*call, acks []framed.Ack, ep *endpoint) ([]*call
 		open := k.sent // an earlier attempt may have committed the event
 		k.sent = k.sent || failed == nil || !didNothing(failed)
 		if failed != nil {
-			switch classify(failed) {
+			switch classifyWrite(failed) {
 			case later:
 				l.hold = true
 				l.pause = max(l.pause, retryAfter(failed))
@@ -343,7 +343,7 @@ func (l *lane) ended(ep *endpoint, err error, tried []Attempt, served bool) int 
 	// expired, and the next stream gets a new one.
 	unauthorized := api.CodeOf(err) == api.Unauthorized
 	lost := misdirected(tried, len(l.c.endpoints))
-	refused := lost || classifyCall(err) == determinate && !(unauthorized && served)
+	refused := lost || classifyWrite(err) == determinate && !(unauthorized && served)
 	read := !isDial(err) && !unauthorized
 	l.mu.Lock()
 	unanswered := l.inflight.takeAll()

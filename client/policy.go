@@ -59,7 +59,7 @@ type Amendment struct {
 // amendment needs approval, the error is an [*api.Error] with the code api.Escalated, whose
 // Sequence identifies the request.
 func (c *Client) Amend(ctx context.Context, a Amendment) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, repeatable, (*endpoint).Amend, &exonodev1.AmendRequest{
+	return sequenceOf(invoke(ctx, c.Reader, idempotent, (*endpoint).Amend, &exonodev1.AmendRequest{
 		Id: a.ID, Policy: a.Document, FromRevision: a.From, Reason: a.Reason, Supersede: a.Supersede,
 	}))
 }

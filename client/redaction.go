@@ -28,7 +28,7 @@ type Redaction struct {
 // from the disks. Redacting the same entries again has no effect, so the call is retried if its
 // outcome is unknown.
 func (c *Client) Redact(ctx context.Context, reason string, seqs ...uint64) ([]Redaction, error) {
-	res, err := invoke(ctx, c.Reader, repeatable, (*endpoint).Redact, &exonodev1.RedactRequest{Sequences: seqs, Reason: reason})
+	res, err := invoke(ctx, c.Reader, idempotent, (*endpoint).Redact, &exonodev1.RedactRequest{Sequences: seqs, Reason: reason})
 	return listOf(res.GetRedactions(), err, func(p *exonodev1.Redaction) Redaction {
 		return Redaction{Target: p.GetTarget(), Sequence: p.GetSequence(), Kept: p.GetKept()}
 	})
@@ -84,14 +84,14 @@ func (c *Client) AddHold(ctx context.Context, h Hold) (id string, sequence uint6
 	if !h.To.IsZero() {
 		req.To = timestamppb.New(h.To)
 	}
-	sequence, err = sequenceOf(invoke(ctx, c.Reader, repeatable, (*endpoint).AddHold, &exonodev1.AddHoldRequest{Hold: req}))
+	sequence, err = sequenceOf(invoke(ctx, c.Reader, idempotent, (*endpoint).AddHold, &exonodev1.AddHoldRequest{Hold: req}))
 	return h.ID, sequence, err
 }
 
 // ReleaseHold releases a legal hold, and returns the sequence of the chain.release entry. The chain
 // records the reason. The caller needs the judge role.
 func (c *Client) ReleaseHold(ctx context.Context, id, reason string) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, repeatable, (*endpoint).ReleaseHold, &exonodev1.ReleaseHoldRequest{Id: id, Reason: reason}))
+	return sequenceOf(invoke(ctx, c.Reader, idempotent, (*endpoint).ReleaseHold, &exonodev1.ReleaseHoldRequest{Id: id, Reason: reason}))
 }
 
 // Holds returns the legal holds in force, sorted by id.

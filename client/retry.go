@@ -11,18 +11,22 @@ import (
 )
 
 // mode says whether a call may be repeated.
-type mode bool
+type mode uint8
 
 const (
-	once       mode = false
-	repeatable mode = true
+	once       mode = iota // a write that must not be repeated
+	repeatable             // a read
+	idempotent             // a write that takes effect once, however often it is repeated
 )
 
 // classify returns how to continue after a failed attempt. A call that may not be repeated is only
 // retried if the attempt certainly had no effect.
 func (m mode) classify(err error) class {
-	if m == repeatable {
+	switch m {
+	case repeatable:
 		return classifyCall(err)
+	case idempotent:
+		return classifyWrite(err)
 	}
 	if e, ok := errors.AsType[*api.Error](err); ok && didNothing(e) {
 		return classify(e)
@@ -75,7 +79,7 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 	tried := make([]Attempt, 0, n)
 	for failures := 0; ; {
 		ep := endpoints[at%n]
-		out, err := attempt(ctx, n > 1 && m == repeatable, ep, call)
+		out, err := attempt(ctx, n > 1 && m != once, ep, call)
 		if err == nil {
 			if r.only == nil && failures > 0 {
 				c.current.Store(uint32(at % n))
