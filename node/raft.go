@@ -17,6 +17,7 @@ import (
 
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/handover"
 	"github.com/exonode/exonode/internal/raftlog"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/pipeline"
@@ -66,6 +67,7 @@ type raftHost struct {
 	fsm     *raftFSM
 	stores  *raftstore.Stores
 	log     *raftstore.Overlap // the log of stores, as raft sees it; set by start
+	syncs   handover.Meter     // of that log
 	// attach starts a session of the transport.
 	attach func() (raftSession, error)
 	logger *slog.Logger
@@ -126,7 +128,7 @@ func (h *raftHost) start() error {
 	defer h.mu.Unlock()
 	log := h.stores.Log
 	if h.metrics != nil {
-		log = timedLog{log, h.metrics.syncs}
+		log = timedLog{log, h.metrics.syncs, &h.syncs}
 	}
 	h.log = raftstore.NewOverlap(log, h.replicates)
 	h.fsm.log = h.log

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/exonode/exonode/internal/handover"
 	"github.com/exonode/exonode/ledger"
 )
 
@@ -68,10 +69,15 @@ func certificate(cfg *tls.Config) *tls.Certificate {
 type timedLog struct {
 	raft.LogStore
 	seconds prometheus.Observer
+	recent  *handover.Meter
 }
 
 // StoreLogs implements raft.LogStore. Raft only calls StoreLog to bootstrap.
 func (l timedLog) StoreLogs(logs []*raft.Log) error {
-	defer prometheus.NewTimer(l.seconds).ObserveDuration()
-	return l.LogStore.StoreLogs(logs)
+	began := time.Now()
+	err := l.LogStore.StoreLogs(logs)
+	ended := time.Now()
+	l.seconds.Observe(ended.Sub(began).Seconds())
+	l.recent.Observe(ended, ended.Sub(began))
+	return err
 }
