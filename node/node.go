@@ -157,7 +157,7 @@ func (n *Node) connect() (err error) {
 		chainID: n.cfg.Cluster.Genesis.ChainID,
 	}
 	n.Acts = acts.New(acts.Config{
-		NodeID: n.id, Chain: n.reader, Pipeline: n.pipeline, Transport: trans, Leader: members.Leader,
+		NodeID: n.id, Chain: actChain{n.reader}, Pipeline: n.pipeline, Transport: trans, Leader: members.Leader,
 		Clock: n.faults.Now, Check: n.access.again, Refused: n.access.refusedAct,
 	})
 	plans := (&planner{
@@ -177,7 +177,7 @@ func (n *Node) connect() (err error) {
 	n.openForwarder()
 	n.leadership = &leadership{
 		process: p, store: store, host: host, members: members, pipeline: n.pipeline, clocks: n.clocks, checkpoints: checkpoints, planner: plans,
-		webhook: n.webhook, forwarder: n.forwarder,
+		webhook: n.webhook, forwarder: n.forwarder, slowDisk: newSlowDisk(plans, trans),
 	}
 	n.operator = &operator{
 		process: p, store: store, host: host, members: members, net: n.net, planner: plans, reader: n.reader,
