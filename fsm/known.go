@@ -127,24 +127,32 @@ func payloadOf(record *chain.Record) *fields.Reader {
 // comparePending compares a proposal with an event that waits for approval, by the digest in the
 // governance.escalate entry.
 func comparePending(p *Proposal, h *chain.Header, record *chain.Record) (Status, error) {
-	if record.Beside == nil {
+	approved, salt := gates.BasisOf(p.Verdict).Request == h.Sequence, p.Salt
+	switch {
+	case record.Beside != nil:
+		beside, err := chain.DecodeEnvelope(record.Beside)
+		if err != nil {
+			return 0, fmt.Errorf("envelope beside entry %d: %w", h.Sequence, err)
+		}
+		salt = &beside.Salt
+	case !approved || salt == nil:
 		return NotComparable, nil
-	}
-	beside, err := chain.DecodeEnvelope(record.Beside)
-	if err != nil {
-		return 0, fmt.Errorf("envelope beside entry %d: %w", h.Sequence, err)
+	default:
+		// A redaction closes a pending request, so this one is still to be applied. After a rebuild or a
+		// catch-up, its envelope can be gone already. The other nodes let the approved event in, and so must
+		// this one. The leader took the salt from that envelope.
 	}
 	m := payloadOf(record)
 	want := m.Text("digest")
 	event := p.Event
-	event.Salt, event.ClientKeyID = &beside.Salt, m.Text("client_key_id")
+	event.Salt, event.ClientKeyID = salt, m.Text("client_key_id")
 	if m.Err != nil {
 		return 0, fmt.Errorf("payload of entry %d: %w", h.Sequence, m.Err)
 	}
 	// The digest covers the extensions. If they differ only in what a retry sets anew, use those of
 	// the entry. An approved event is not a retry: it must be exactly the event that was submitted
 	// for approval.
-	if gates.BasisOf(p.Verdict).Request != h.Sequence && chain.SameExtensions(p.Extensions, h.Extensions) {
+	if !approved && chain.SameExtensions(p.Extensions, h.Extensions) {
 		event.Extensions = h.Extensions
 	}
 	digest, err := chain.EventDigest(h.ChainID, h.Epoch, &event)
