@@ -47,7 +47,7 @@ type FSM struct {
 	mu sync.Mutex
 	// saved describes the store's copy of the state.
 	saved saved
-	// older is set if an older build saved that copy; see Renew.
+	// older is set if an older build saved that copy; see Renew. It doesn't change once raft runs.
 	older bool
 	// target is what catch-up works towards, or nil.
 	target *target

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/cbor"
 )
@@ -13,7 +14,8 @@ import (
 //
 // Writing the whole state for each change would cost as much as everything that is registered,
 // pending or granted. It is written only when the entries since the last copy are several times as
-// large. The cost of a change therefore depends on the size of its entry.
+// large, and before each manifest. The cost of a change therefore depends on the size of its
+// entry.
 //
 // Before the chain has started, no entry records raft's configurations, so the state is written
 // with each of them.
@@ -42,8 +44,31 @@ func (f *FSM) save(s *state, entries uint64) ([]byte, error) {
 		return nil, err
 	}
 	f.saved = saved{size: len(encoded)}
-	b := make([]byte, 0, len(encoded)+24)
-	return cbor.AppendBytes(cbor.AppendUint(cbor.AppendArray(b, 2), entries), encoded), nil
+	return encodeSaved(encoded, entries), nil
+}
+
+func encodeSaved(state []byte, entries uint64) []byte {
+	b := make([]byte, 0, len(state)+24)
+	return cbor.AppendBytes(cbor.AppendUint(cbor.AppendArray(b, 2), entries), state)
+}
+
+// saveNow stores the applied state. A manifest follows, after which raft's log no longer has the earlier
+// entries. If a start had to fold them, it would fail for a damaged header that nothing local can restore.
+func (f *FSM) saveNow() error {
+	if f.older { // Renew holds mu, and saves the state itself
+		return nil
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	v := f.view.Load()
+	if v.meta.Head.Size == 0 {
+		return nil
+	}
+	state, err := f.save(&v.state, v.meta.Head.Size)
+	if err != nil {
+		return err
+	}
+	return f.cfg.Store.Commit(&Update{State: state, Applied: v.meta.Applied, AppliedTerm: v.meta.AppliedTerm, RaftEpoch: v.meta.RaftEpoch})
 }
 
 // decodeSaved decodes what save returned: the state, and how many of the store's entries are folded
@@ -87,13 +112,29 @@ func (f *FSM) loadState(saved []byte, size uint64) (state, error) {
 			if seq > entries && (seq-entries)%foldEvery == 0 {
 				f.cfg.Logger.Info("rebuilding the state", "entries", size, "folded", seq)
 			}
-			r, err := f.cfg.Store.Record(seq)
-			f.saved.since += bytesOf(&r)
+			r, err := f.readToFold(seq)
 			if !yield(r, err) || err != nil {
 				return
 			}
 		}
 	})
+}
+
+// readToFold returns what foldOn needs of an entry, and counts the entry's bytes. Outside workspace system,
+// that is only the header. A damaged payload therefore doesn't prevent a start.
+func (f *FSM) readToFold(seq uint64) (chain.Record, error) {
+	header, err := f.cfg.Staging.StagedHeader(seq)
+	if err != nil {
+		return chain.Record{}, err
+	}
+	h, err := chain.DecodeHeader(header)
+	if err == nil && h.Workspace != catalog.SystemWorkspace {
+		f.saved.since += len(header) + int(h.Envelope.Size)
+		return chain.Record{Sequence: seq, Header: header}, nil
+	}
+	r, err := f.cfg.Store.Record(seq)
+	f.saved.since += bytesOf(&r)
+	return r, err
 }
 
 // foldEvery is the number of entries between progress messages of loadState.

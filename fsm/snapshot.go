@@ -40,11 +40,11 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 		// log entries in between.
 		return nil, fmt.Errorf("fsm: snapshot of a halted node: %w", err)
 	}
-	return &snapshot{store: f.cfg.Store, chainID: f.cfg.ChainID, view: f.view.Load()}, nil
+	return &snapshot{fsm: f, chainID: f.cfg.ChainID, view: f.view.Load()}, nil
 }
 
 type snapshot struct {
-	store   Store
+	fsm     *FSM
 	chainID chain.ID
 	view    *View
 }
@@ -77,7 +77,10 @@ func (s *snapshot) manifest() (*Manifest, error) {
 // Persist implements raft.FSMSnapshot. Raft drops log entries once Persist returns, so it first
 // flushes their results.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
-	if err := s.store.Flush(); err != nil {
+	if err := s.fsm.saveNow(); err != nil {
+		return fmt.Errorf("fsm: save the state before a snapshot: %w", err)
+	}
+	if err := s.fsm.cfg.Store.Flush(); err != nil {
 		return fmt.Errorf("fsm: flush before a snapshot: %w", err)
 	}
 	m, err := s.manifest()

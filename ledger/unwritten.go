@@ -20,7 +20,8 @@ import (
 // and writes them.
 //
 // That only works for slots that the headers imply. Before any other slot is written or staged, all
-// that wait are written.
+// that wait are written. They are also written for an Update that has only the folded state, which precedes
+// each manifest. So Open derives slots only from headers that raft's log could restore.
 
 // slotsPerBatch keeps batches small. Pebble would flush its memtable for a large one.
 const slotsPerBatch = 1 << 12
@@ -64,7 +65,7 @@ func (u *unwritten) find(d *keyDigest) (chain.Slot, bool) {
 // commitSlots lets the slots of an Update wait, or adds them to its batch. Callers hold mu.
 func (s *Store) commitSlots(w *writer, update *chain.Update) error {
 	u, entries := &s.unwritten, update.Entries
-	if len(update.Slots) > 0 || w.alsoStaged {
+	if len(update.Slots) > 0 || w.alsoStaged || len(entries) == 0 && update.State != nil {
 		if err := s.writeSlots(); err != nil {
 			return err
 		}
