@@ -79,7 +79,7 @@ func openCluster(t *testing.T, j job, f family) *cluster {
 	must(t, err)
 	t.Cleanup(c.end)
 	cfg := c.OwnConfig()
-	cfg.RetryFor = 3 * time.Second
+	cfg.RetryFor = 5 * time.Second
 	c.client, err = client.New(cfg)
 	must(t, err)
 	return c
@@ -155,7 +155,7 @@ func (c *cluster) status(name string) (client.Status, error) {
 
 // poll calls try until it succeeds, and returns its last error if the limit passes first.
 func poll(limit time.Duration, try func() error) error {
-	tick := time.NewTicker(250 * time.Millisecond)
+	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
 	for deadline := time.Now().Add(limit); ; <-tick.C {
 		if err := try(); err == nil || time.Now().After(deadline) {

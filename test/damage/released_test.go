@@ -4,6 +4,7 @@ package damage
 
 import (
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -27,7 +28,7 @@ type release struct {
 }
 
 // TestReleased checks that the data directories of released commits open in full and gain their checksums.
-// After that, a node finds damage that its release would have missed.
+// After that, a node finds and repairs damage to a file that the release wrote.
 func TestReleased(t *testing.T) {
 	needTrials(t)
 	for _, r := range []release{
@@ -70,8 +71,12 @@ func (r release) run(t *testing.T, j job) {
 	s.remedy() // no node may record a repair
 
 	s.halt(false)
-	s.Blows = []blow{{s.victim, "keys/cosign.key", corrupt.Flip}}
-	_, err := corrupt.File(vfs.Default, filepath.Join(s.DataDir(s.victim), s.Blows[0].File), corrupt.Flip, rand.New(rand.NewPCG(1, 1)))
+	keys, err := fs.Glob(os.DirFS(s.DataDir(s.victim)), "keys/log-*.key")
+	if len(keys) == 0 {
+		t.Fatalf("%s doesn't have the log's key: %v", s.victim, err)
+	}
+	s.Blows = []blow{{s.victim, keys[0], corrupt.Flip}}
+	_, err = corrupt.File(vfs.Default, filepath.Join(s.DataDir(s.victim), keys[0]), corrupt.Flip, rand.New(rand.NewPCG(1, 1)))
 	must(t, err)
 	s.start(s.names()...)
 	r.check(s)

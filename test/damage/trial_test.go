@@ -190,10 +190,18 @@ func (s *scene) probe() {
 	}
 	_ = s.lead(s.victim)
 	count := len(s.truth.Sequences)
-	_ = s.submit(max(0, count-defaultEntries), count+newEvents)
+	_ = s.retry(count)
 	if s.Running(s.victim) {
 		_ = s.fatalIfWrong(s.find(s.on(s.victim), s.truth.acknowledged(), count-1))
 	}
+}
+
+// retry submits a random run of the first count events again, and the newest of them with some new ones.
+// A full list shows that no other event is missing, and exonode verify checks the whole index of IDs.
+func (s *scene) retry(count int) error {
+	const run = 200
+	from := s.rand.IntN(count)
+	return errors.Join(s.submit(from, min(from+run, count)), s.submit(max(0, count-run), count+newEvents))
 }
 
 // whole returns nil if all nodes are voters that serve, and the damaged ones have nothing left to repair.
@@ -224,7 +232,7 @@ func (s *scene) whole() error {
 func (s *scene) checkWhole() string {
 	s.await(s.victim+" to lead", func() error { return s.lead(s.victim) })
 	count := len(s.truth.Sequences)
-	s.await("answers to retries", func() error { return s.submit(0, count+newEvents) })
+	s.await("answers to retries", func() error { return s.retry(count) })
 	s.notify("next-release")
 	s.await("the archive", s.forwarded)
 	s.await("a final checkpoint", s.final)
