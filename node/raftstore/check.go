@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -8,7 +9,9 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
+	"github.com/hashicorp/raft-wal/types"
 )
 
 // checkBytes is roughly how much of boltdb's log Check reads while writes wait.
@@ -29,50 +32,47 @@ func (s *Stores) Check(ctx context.Context) error {
 	if s.Backend == BoltDB {
 		check = d.checkBolt
 	}
-	if err := check(ctx); err != nil {
+	first, err := check(ctx)
+	if err != nil {
 		return err
 	}
 	var in Inspection
-	err := d.paused(func(l *layout, first, last uint64) error {
-		// A manifest is durable before the log loses the entries that it replaces.
-		s.Manifests.mu.Lock()
-		defer s.Manifests.mu.Unlock()
-		if err := in.readManifests(s.Manifests, new(logSummary)); err != nil {
-			return err
-		}
-		if covered := in.State.SnapshotIndex; first > covered+1 || covered < s.Manifests.newest {
-			return damaged(s.Manifests.dir, "the newest manifest is missing")
-		}
-		s.mark.mu.Lock()
-		defer s.mark.mu.Unlock()
-		_, err := readMark(l.dir)
-		return in.drop(err)
-	})
-	if err == nil && len(in.Droppable) > 0 {
-		return in.Droppable[0]
+	if err := s.Manifests.check(&in, first); err != nil {
+		return err
 	}
-	return err
+	s.mark.mu.Lock()
+	defer s.mark.mu.Unlock()
+	_, err = readMark(d.cfg.Dir)
+	if err := in.drop(err); err != nil || len(in.Droppable) == 0 {
+		return err
+	}
+	return in.Droppable[0]
 }
 
-// paused checks the small files, and calls read while nothing changes the log or the vote.
-func (d *disk) paused(read func(l *layout, first, last uint64) error) error {
+// check reads all manifests. first is an index at which the log started earlier: a manifest is
+// durable before the log loses the entries that it replaces.
+func (m *Manifests) check(in *Inspection, first uint64) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err := in.readManifests(m, new(logSummary)); err != nil {
+		return err
+	}
+	if covered := in.State.SnapshotIndex; first > covered+1 || covered < m.newest {
+		return damaged(m.dir, "the newest manifest is missing")
+	}
+	return nil
+}
+
+// paused checks the small files, and calls read while nothing changes the log or the vote. It never
+// calls bbolt, which may not return from a damaged file.
+func (d *disk) paused(read func(*layout) error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	var first, last uint64
-	err := d.onLog(func() (err error) {
-		if d.wal != nil {
-			// This deletes nothing, but waits until raft-wal has started the next segment.
-			if err := d.wal.DeleteRange(math.MaxUint64, math.MaxUint64); err != nil {
-				return err
-			}
+	if d.wal != nil {
+		// This deletes nothing, but waits until raft-wal has started the next segment.
+		if err := d.wal.DeleteRange(math.MaxUint64, math.MaxUint64); err != nil {
+			return err
 		}
-		if first, err = d.log().FirstIndex(); err == nil {
-			last, err = d.log().LastIndex()
-		}
-		return err
-	})
-	if err != nil {
-		return err
 	}
 	l, err := readLayout(d.cfg, nil)
 	switch {
@@ -87,77 +87,83 @@ func (d *disk) paused(read func(l *layout, first, last uint64) error) error {
 	case d.vote != nil && string(l.vote.encode()) != string(d.vote):
 		return damaged(l.path(boltFile), "it doesn't contain the last vote")
 	}
-	return read(l, first, last)
+	return read(l)
 }
 
-// checkSegments checks the entries that raft-wal's log has now. Their bytes never change, and an
-// open file outlives its deletion, so writes needn't wait.
-func (d *disk) checkSegments(ctx context.Context) error {
+// checkSegments checks the entries that raft-wal's log has now, and returns the first index. Their
+// bytes never change, and an open file outlives its deletion, so writes needn't wait.
+func (d *disk) checkSegments(ctx context.Context) (first uint64, err error) {
 	var found *layout
 	var files []*os.File
-	err := d.paused(func(l *layout, first, last uint64) (err error) {
+	err = d.paused(func(l *layout) (err error) {
 		found = l
-		tail := &l.segments[len(l.segments)-1]
-		if tail.MaxIndex = last; last > 0 && l.segments[0].MinIndex != first {
-			return damaged(l.walPath, "the list of segments starts at index %d instead of %d", l.segments[0].MinIndex, first)
+		if first, err = d.wal.FirstIndex(); err != nil {
+			return err
 		}
-		files, err = l.openSegments()
+		if start := l.segments[0].MinIndex; first > 0 && start != first {
+			return damaged(filepath.Join(l.walPath, metadb.FileName), "its log starts at index %d instead of %d", start, first)
+		}
+		if l.segments[len(l.segments)-1].MaxIndex, err = d.wal.LastIndex(); err == nil {
+			files, err = l.openSegments()
+		}
 		return err
 	})
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer closeAll(files)
 	for i, info := range found.segments {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		path := filepath.Join(found.walPath, segment.FileName(info))
-		if files[i] == nil {
-			return damaged(path, "it is missing")
-		}
-		b, _, err := readFile(files[i])
-		if err != nil {
-			return blame(path, err)
-		}
-		if info.SealTime.IsZero() && len(b) < int(info.SizeLimit) {
-			return damaged(path, "it has %d of %d bytes", len(b), info.SizeLimit)
-		}
-		if err := found.scanSegment(b, info, new(logSummary)); err != nil {
-			return err
+		if err := cmp.Or(ctx.Err(), found.checkSegment(files[i], info)); err != nil {
+			return 0, err
 		}
 	}
-	return nil
+	return first, nil
 }
 
-// checkBolt checks boltdb's log in parts, since a write may reuse any page that it frees.
-func (d *disk) checkBolt(ctx context.Context) error {
-	for from, end := uint64(0), uint64(math.MaxUint64); from <= end; {
+func (l *layout) checkSegment(f *os.File, info types.SegmentInfo) error {
+	path := filepath.Join(l.walPath, segment.FileName(info))
+	if f == nil {
+		return damaged(path, "it is missing")
+	}
+	b, _, err := readFile(f)
+	if err != nil {
+		return blame(path, err)
+	}
+	if info.SealTime.IsZero() && len(b) < int(info.SizeLimit) {
+		return damaged(path, "it has %d of %d bytes", len(b), info.SizeLimit)
+	}
+	return l.scanSegment(b, info, new(logSummary))
+}
+
+// checkBolt checks boltdb's log in parts, since a write may reuse any page that it frees. It returns
+// the first index. Entries that are appended meanwhile may be left out.
+func (d *disk) checkBolt(ctx context.Context) (first uint64, err error) {
+	d.mark.mu.Lock()
+	end := d.mark.synced
+	d.mark.mu.Unlock()
+	for from := uint64(0); from <= end; {
 		if err := ctx.Err(); err != nil {
-			return err
+			return 0, err
 		}
-		err := d.paused(func(l *layout, _, last uint64) error {
-			log, size := &logSummary{path: l.path(boltFile)}, 0
-			end = min(end, last)
-			err := readBolt(log.path, boltBuckets, from == 0, func(r *boltReader) error {
+		log, size := &logSummary{path: d.fence.path}, 0
+		err := d.paused(func(l *layout) error {
+			return readBolt(log.path, boltBuckets, from == 0, func(r *boltReader) error {
 				if err := r.each(voteBucket, nil, func(_, _ []byte) error { return nil }); err != nil {
 					return err
 				}
 				return r.each(logBucket, binary.BigEndian.AppendUint64(nil, from), func(key, value []byte) error {
-					if size += len(value); size > checkBytes && log.last > 0 {
+					if size > checkBytes {
 						return errEnough
 					}
+					size += len(value)
 					return log.addBolt(l, key, value)
 				})
 			})
-			if from = end + 1; errors.Is(err, errEnough) {
-				from, err = log.last+1, nil
-			}
-			return err
 		})
-		if err != nil {
-			return err
+		if first = cmp.Or(first, log.first); !errors.Is(err, errEnough) {
+			return first, err
 		}
+		from = log.last + 1
 	}
-	return nil
+	return first, nil
 }

@@ -31,7 +31,7 @@ func blame(path string, err error) error {
 	var known *damage.Error
 	var errno syscall.Errno
 	switch {
-	case err == nil, errors.As(err, &known):
+	case err == nil, errors.Is(err, errEnough), errors.As(err, &known):
 		return err
 	case errors.Is(err, fs.ErrNotExist):
 		return damaged(path, "it is missing")
