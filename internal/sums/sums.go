@@ -1,0 +1,322 @@
+// Package sums keeps an inventory of a directory's small files, with their checksums. With it, a node
+// notices that such a file has changed or is missing, whatever the file's own format.
+//
+// The package doesn't decide what to do about damage. Package node does, and is its only caller.
+package sums
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+
+	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/smallfile"
+)
+
+// File is the name of the inventory's own file.
+const File = "SUMS"
+
+// maxSize is far above the size of any small file.
+const maxSize = 256 << 20
+
+// What a *damage.Error of this package says about a file.
+var (
+	ErrMissing = errors.New("it is missing")
+	ErrChanged = errors.New("it does not match its checksum")
+)
+
+// Inventory is the file system for the small files of one directory. Until it is in force, it only
+// passes calls on. From then on, it checks each read and records each change. Safe for concurrent use.
+//
+// A crash never looks like damage, because of the order of writes:
+//
+//   - A new file is listed after it was written. Adopt lists it if a crash came in between.
+//   - A file's next checksum is listed beside the current one before the file is replaced.
+//   - A file is struck off before it is removed.
+type Inventory struct {
+	durable.OS
+	dir   string
+	rules []Rule
+
+	mu sync.Mutex // guards listed, and serialises changes of the files
+	// listed is the content of File, by slash-separated name. It is nil until the inventory is in force.
+	listed map[string]entry
+}
+
+// Rule says that the files with a name belong in the inventory, and how damage to them is repaired.
+type Rule struct {
+	// Pattern is relative to the directory, in the syntax of path.Match.
+	Pattern string
+	Remedy  damage.Remedy
+}
+
+// New returns an inventory that isn't in force. It doesn't touch the disk.
+func New(dir string, rules []Rule) *Inventory { return &Inventory{dir: dir, rules: rules} }
+
+// Load reads the inventory's file, and puts it in force. If the file is missing or damaged, the error is a
+// *damage.Error.
+func (v *Inventory) Load() (err error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.listed, err = v.readListed()
+	return err
+}
+
+// Lists reports whether the inventory has a name.
+func (v *Inventory) Lists(name string) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	_, ok := v.listed[name]
+	return ok
+}
+
+// Expects reports whether a content matches the checksum that is listed for a name.
+func (v *Inventory) Expects(name string, content []byte) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	e, sum := v.listed[name], sumOf(content)
+	return sum == e.current || sum == e.other
+}
+
+func (v *Inventory) readListed() (map[string]entry, error) {
+	b, err := v.read(File, damage.Rejoin)
+	if err != nil {
+		return nil, err
+	}
+	listed, ok := decode(b)
+	if !ok {
+		return nil, &damage.Error{Path: v.path(File), Remedy: damage.Rejoin, Err: ErrChanged}
+	}
+	return listed, nil
+}
+
+// InForce reports whether the inventory checks and records files.
+func (v *Inventory) InForce() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.listed != nil
+}
+
+// Check reads the inventory and all listed files from the disk, and returns those that are damaged. It
+// changes nothing. Errors that say nothing about a file's content, such as missing permissions, end it.
+func (v *Inventory) Check() (found []*damage.Error, err error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.listed == nil {
+		return nil, nil
+	}
+	_, err = v.readListed()
+	errs := []error{err}
+	for _, name := range slices.Sorted(maps.Keys(v.listed)) {
+		_, err := v.readChecked(name)
+		errs = append(errs, err)
+	}
+	for _, err := range errs {
+		if d, ok := errors.AsType[*damage.Error](err); ok {
+			found = append(found, d)
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
+// Adopt puts the inventory in force, and lists the files that it lacks as they are, except the named ones.
+func (v *Inventory) Adopt(except ...string) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	next := make(map[string]entry)
+	maps.Copy(next, v.listed)
+	for _, r := range v.rules {
+		names, _ := fs.Glob(os.DirFS(v.dir), r.Pattern) // the patterns are constants
+		for _, name := range names {
+			if _, ok := next[name]; ok || slices.Contains(except, name) {
+				continue
+			}
+			b, err := v.read(name, r.Remedy)
+			if err != nil {
+				return err
+			}
+			next[name] = entry{sumOf(b), sumOf(b)}
+		}
+	}
+	if v.listed != nil && len(next) == len(v.listed) {
+		return nil
+	}
+	return v.store(next)
+}
+
+// Drop removes a damaged file, and then strikes it off. After a crash in between, it is found missing.
+func (v *Inventory) Drop(path string) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if _, err := durable.Remove(v.OS, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return v.strike(path)
+}
+
+// Change lets write replace a file by other means than this file system.
+func (v *Inventory) Change(path string, write func() error) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if err := v.strike(path); err != nil {
+		return err
+	}
+	if err := write(); err != nil {
+		return err
+	}
+	name, covered := v.covers(path)
+	if !covered {
+		return nil
+	}
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	return v.list(name, entry{sumOf(b), sumOf(b)})
+}
+
+// ReadFile implements durable.FS. If a listed file is damaged or missing, the error is a *damage.Error.
+func (v *Inventory) ReadFile(path string) ([]byte, error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	name, _ := v.covers(path)
+	if _, ok := v.listed[name]; !ok {
+		return os.ReadFile(path)
+	}
+	return v.readChecked(name)
+}
+
+// Rename implements durable.FS. If the inventory can't be written before a listed file is replaced, the
+// error wraps durable.ErrUnwritten.
+func (v *Inventory) Rename(from, to string) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	name, covered := v.covers(to)
+	if !covered {
+		return os.Rename(from, to)
+	}
+	b, err := os.ReadFile(from)
+	if err != nil {
+		return fmt.Errorf("%s %w: %w", to, durable.ErrUnwritten, err)
+	}
+	next := sumOf(b)
+	old, known := v.listed[name]
+	if known {
+		if err := v.list(name, entry{next, old.current}); err != nil {
+			return err
+		}
+	}
+	if err := os.Rename(from, to); err != nil {
+		if known {
+			v.listed[name] = entry{old.current, next}
+		}
+		return err
+	}
+	if known {
+		return nil
+	}
+	if err := v.SyncDir(filepath.Dir(to)); err != nil {
+		return err
+	}
+	if err := v.list(name, entry{next, next}); err != nil {
+		return fmt.Errorf("list %s: %v", name, err) //nolint:errorlint // the file has changed, so this must not wrap ErrUnwritten
+	}
+	return nil
+}
+
+// Remove implements durable.FS.
+func (v *Inventory) Remove(path string) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if err := v.strike(path); err != nil {
+		return err
+	}
+	return os.Remove(path)
+}
+
+func (v *Inventory) path(name string) string { return filepath.Join(v.dir, filepath.FromSlash(name)) }
+
+// covers returns a file's name in the inventory, and whether it must be listed. The caller holds mu.
+func (v *Inventory) covers(path string) (name string, ok bool) {
+	name, err := filepath.Rel(v.dir, path)
+	name = filepath.ToSlash(name)
+	return name, err == nil && v.listed != nil && v.remedy(name) != ""
+}
+
+// remedy returns the remedy for a name, or "" if no rule has it.
+func (v *Inventory) remedy(name string) damage.Remedy {
+	for _, r := range v.rules {
+		if ok, _ := filepath.Match(r.Pattern, name); ok {
+			return r.Remedy
+		}
+	}
+	return ""
+}
+
+// read reads a file that must exist.
+func (v *Inventory) read(name string, remedy damage.Remedy) ([]byte, error) {
+	b, err := smallfile.Read(v.path(name), maxSize)
+	switch _, large := errors.AsType[*smallfile.Error](err); {
+	case errors.Is(err, fs.ErrNotExist):
+		err = ErrMissing
+	case large:
+		err = ErrChanged
+	case !errors.Is(err, syscall.EIO):
+		return b, err
+	}
+	return nil, &damage.Error{Path: v.path(name), Remedy: remedy, Err: err}
+}
+
+// readChecked reads a listed file. The caller holds mu.
+func (v *Inventory) readChecked(name string) ([]byte, error) {
+	b, err := v.read(name, v.remedy(name))
+	if err != nil {
+		return nil, err
+	}
+	switch e := v.listed[name]; sumOf(b) {
+	case e.current:
+	case e.other:
+		v.listed[name] = entry{e.other, e.current} // a crash came before the file was replaced
+	default:
+		return nil, &damage.Error{Path: v.path(name), Remedy: v.remedy(name), Err: ErrChanged}
+	}
+	return b, nil
+}
+
+// list sets a file's entry. The caller holds mu.
+func (v *Inventory) list(name string, e entry) error {
+	next := maps.Clone(v.listed)
+	next[name] = e
+	return v.store(next)
+}
+
+// strike removes a file's entry, if it has one. The caller holds mu.
+func (v *Inventory) strike(path string) error {
+	name, _ := v.covers(path)
+	if _, ok := v.listed[name]; !ok {
+		return nil
+	}
+	next := maps.Clone(v.listed)
+	delete(next, name)
+	return v.store(next)
+}
+
+// store replaces the inventory's file. The caller holds mu.
+func (v *Inventory) store(next map[string]entry) error {
+	if err := durable.Replace(v.OS, v.path(File), encode(next)); err != nil {
+		return err
+	}
+	v.listed = next
+	return nil
+}
+
+var _ durable.FS = (*Inventory)(nil)
