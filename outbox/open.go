@@ -32,18 +32,26 @@ func Open(dir string, options Options) (*Queue, error) {
 	if err != nil {
 		return nil, fmt.Errorf("outbox: %w", err)
 	}
-	var files FS = osFS(dir)
-	if options.Wrap != nil {
-		files = options.Wrap(files)
-	}
-	q := &Queue{fs: files, unlock: unlock, options: options, writing: make(chan struct{}, 1), grown: make(chan struct{})}
+	q := &Queue{fs: options.files(dir), unlock: unlock, options: options, writing: make(chan struct{}, 1), grown: make(chan struct{})}
 	if err := q.recover(); err != nil {
-		for _, s := range q.segments {
-			q.retire(s.file)
-		}
+		q.retireAll()
 		return nil, errors.Join(err, unlock())
 	}
 	return q, nil
+}
+
+// files returns a queue's directory.
+func (o Options) files(dir string) FS {
+	if o.Wrap != nil {
+		return o.Wrap(osFS(dir))
+	}
+	return osFS(dir)
+}
+
+func (q *Queue) retireAll() {
+	for _, s := range q.segments {
+		q.retire(s.file)
+	}
 }
 
 // recover reads the directory and repairs what a crash left torn.
@@ -52,15 +60,9 @@ func (q *Queue) recover() error {
 	if err != nil {
 		return fmt.Errorf("outbox: %w", err)
 	}
-	var contents []parsed
-	for i, first := range firsts {
-		p, err := q.load(first, i == len(firsts)-1)
-		if err != nil {
-			return err
-		}
-		if p != nil {
-			contents = append(contents, *p)
-		}
+	contents, err := q.loadAll(firsts)
+	if err != nil {
+		return err
 	}
 	if len(contents) == 0 {
 		s, err := q.createSegment(1, 0)
@@ -69,9 +71,6 @@ func (q *Queue) recover() error {
 		}
 		q.segments = []*segment{s}
 		return nil
-	}
-	for _, p := range contents {
-		q.acked = max(q.acked, p.acked)
 	}
 	if err := q.index(contents); err != nil {
 		return err
@@ -101,6 +100,20 @@ func (q *Queue) list() ([]uint64, error) {
 	}
 	slices.Sort(firsts)
 	return firsts, nil
+}
+
+// loadAll loads the segments, and finds the last acknowledged item.
+func (q *Queue) loadAll(firsts []uint64) (contents []parsed, err error) {
+	for i, first := range firsts {
+		p, err := q.load(first, i == len(firsts)-1)
+		if err != nil {
+			return nil, err
+		}
+		if p != nil {
+			contents, q.acked = append(contents, *p), max(q.acked, p.acked)
+		}
+	}
+	return contents, nil
 }
 
 // load opens and reads a segment. If the newest segment has no complete header yet, load removes it

@@ -91,7 +91,7 @@ func recordCRC(id uint64, size uint32, data []byte) uint32 {
 }
 
 // CorruptError reports damage that no crash explains. Items after it can't be trusted. Restore the
-// directory, or move it away to start with an empty queue.
+// directory, or call Repair to keep the intact items.
 type CorruptError struct {
 	File   string
 	Offset int64
