@@ -49,12 +49,13 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 	n.checkpoints, err = checkpoints.Open(checkpoints.Config{
 		Identity: n.store.identity, Chain: n.cfg.Cluster.Genesis.ChainID,
 		Adopt: func(next *transport.Identity) error {
-			if err := next.Save(n.store.dir.sub("identity")); err != nil {
+			dir := n.store.dir.sub("identity")
+			if err := n.store.dir.files.Change(filepath.Join(dir, transport.KeyFile), func() error { return next.Save(dir) }); err != nil {
 				return err
 			}
 			return trans.SetIdentity(next)
 		},
-		Keys: n.store.dir.sub("keys"), Signed: n.store.dir.sub("signed"), FS: n.cfg.Platform.Signing,
+		Keys: n.store.dir.sub("keys"), Signed: n.store.dir.sub("signed"), FS: n.store.signingFiles(),
 		MLDSA: n.cfg.Checkpoints.MLDSA, Interval: n.cfg.Checkpoints.Interval,
 		Ledger: checkpoints.Ledger{
 			View: n.store.view, Tree: ledgerTree{ledger}, Grown: n.store.growth.beyond, Consistency: ledger.ConsistencyProof,
@@ -70,7 +71,7 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 		Witnesses: n.cfg.Checkpoints.Witnesses,
 		// Report a witness's redirect instead of following it.
 		HTTP:  &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
-		Write: n.journal.write, Now: n.faults.Now, Faults: n.faults, Log: n.log,
+		Write: n.journal.write, Forked: n.store.forked, Now: n.faults.Now, Faults: n.faults, Log: n.log,
 	})
 	if err != nil {
 		return err
@@ -103,7 +104,7 @@ func (n *notary) openWitness() error {
 	if len(cfg.WitnessLogs) == 0 {
 		return nil
 	}
-	memory, err := signing.OpenMemory(filepath.Join(n.store.dir.sub("signed"), "witness.json"), n.cfg.Platform.Signing)
+	memory, err := signing.OpenMemory(filepath.Join(n.store.dir.sub("signed"), "witness.json"), n.store.signingFiles())
 	if errors.Is(err, signing.ErrDamaged) {
 		return fmt.Errorf("%w; move only that file away and restart the node: the witness then creates a new key and logs it", err)
 	}
@@ -115,7 +116,7 @@ func (n *notary) openWitness() error {
 	if err != nil {
 		return err
 	}
-	key, err := signing.Ed25519Key(path, n.cfg.Platform.Signing)
+	key, err := signing.Ed25519Key(path, n.store.signingFiles())
 	if err != nil {
 		return err
 	}

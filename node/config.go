@@ -43,6 +43,7 @@ type Config struct {
 	Discovery Discovery
 	API       API
 	Storage   Storage
+	Repair    Repair
 	// Timing contains raft's timeouts; the zero value means LAN.
 	Timing Timing
 	Limits pipeline.Limits
@@ -51,7 +52,8 @@ type Config struct {
 	Receivers
 	Logger *slog.Logger
 	// Fatal must end the process at once. It is called if a store has failed. The disk's
-	// contents are unknown then, so an orderly shutdown would be wrong. Required.
+	// contents are unknown then, so an orderly shutdown would be wrong. If the error wraps
+	// ErrRestart, the node should be started again. Required.
 	Fatal func(error)
 	// Chaos enables fault injection through Node.Faults.
 	Chaos bool
@@ -157,7 +159,17 @@ type Storage struct {
 	SnapshotBytes, SnapshotLogs uint64
 }
 
+// Repair configures how the node finds and repairs damaged files.
+type Repair struct {
+	// Off makes the node change nothing about damage. It answers reads of damaged entries from a peer's
+	// copy, and ends with ErrDamaged if any other file is damaged.
+	Off bool
+	// ScrubInterval is the time between the background passes that read all files; 0 means a week.
+	ScrubInterval time.Duration
+}
+
 func (c *Config) setDefaults() {
+	c.Repair.ScrubInterval = cmp.Or(c.Repair.ScrubInterval, 7*24*time.Hour)
 	c.Storage.WriteTimeout = cmp.Or(c.Storage.WriteTimeout, 10*time.Second)
 	c.Storage.ApplyTimeout = cmp.Or(c.Storage.ApplyTimeout, 30*time.Second)
 	c.Storage.SnapshotBytes = cmp.Or(c.Storage.SnapshotBytes, 64<<20)
@@ -208,6 +220,7 @@ func (c *Config) validate() error {
 		{"--max-payload", int64(c.Limits.Payload), maxPayload},
 		{"--queue-events", int64(c.Limits.QueueEvents), math.MaxInt64},
 		{"--queue-bytes", int64(c.Limits.QueueBytes), math.MaxInt64},
+		{"--scrub-interval", int64(c.Repair.ScrubInterval), math.MaxInt64},
 		{"--write-timeout", int64(c.Storage.WriteTimeout), math.MaxInt64},
 	} {
 		if n.value < 0 || n.value > n.most {
@@ -258,7 +271,8 @@ func (c *Config) hash() (string, error) {
 		Webhook     bool                   `json:",omitempty"`
 		HoldRules   bool                   `json:",omitempty"`
 		Forward     []*forward.Destination `json:",omitempty"`
-	}{c.Cluster.Hash.String(), c.Listen, c.Discovery, c.API, c.API.TLS != nil, c.Storage, c.Timing, c.Limits, c.Checkpoints, c.Chaos, c.Webhook != nil, c.HoldRules, c.Forward})
+		Repair      Repair
+	}{c.Cluster.Hash.String(), c.Listen, c.Discovery, c.API, c.API.TLS != nil, c.Storage, c.Timing, c.Limits, c.Checkpoints, c.Chaos, c.Webhook != nil, c.HoldRules, c.Forward, c.Repair})
 	if err != nil {
 		return "", err
 	}

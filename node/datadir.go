@@ -14,13 +14,17 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/lockfile"
+	"github.com/exonode/exonode/internal/sums"
 	"github.com/exonode/exonode/node/raftstore"
 )
 
 // A data directory's FORMAT file has two lines: dataFormat with a number, and the genesis hash of the
 // directory's cluster. The number is the rules version that a build must support. It is 1 in directories
 // of version 0.1, and until a node has opened its ledger.
-const dataFormat = "exonode-data/"
+const (
+	formatFile = "FORMAT"
+	dataFormat = "exonode-data/"
+)
 
 // Errors about a data directory. Each comment says what the operator should do.
 var (
@@ -44,6 +48,11 @@ var (
 //
 //	FORMAT         format and genesis hash
 //	LOCK           locked while a process runs
+//	SUMS           the checksums of the small files (see smallFiles)
+//	peers.json     where the other members are
+//	repairs.json   recent repairs, and those that aren't in the chain yet
+//	damaged/       the previous state of a node that joins again, until it has caught up
+//	forked.txt     a final checkpoint that contradicts this node's chain
 //	recovery.json  the decisions of a recovery after quorum loss, while it is in progress
 //	restoring      marks a restore from a backup in progress; renamed to restored at its end
 //	purged.json    the newest redaction whose bytes have been removed from this disk
@@ -65,13 +74,29 @@ var (
 type dataDir struct {
 	path   string
 	unlock func() error
+	// files accesses the small files.
+	files *sums.Inventory
 }
+
+func newDataDir(path string) *dataDir { return &dataDir{path: path, files: newInventory(path)} }
 
 func (d *dataDir) sub(name string) string { return filepath.Join(d.path, name) }
 
 // openDataDir opens or creates the data directory of the cluster with the given genesis hash,
 // and locks it.
-func openDataDir(path, genesis string) (_ *dataDir, err error) {
+func openDataDir(path, genesis string) (*dataDir, error) {
+	d, err := lockDataDir(path, genesis)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.makeParts(); err != nil {
+		return nil, errors.Join(err, d.Close())
+	}
+	return d, nil
+}
+
+// lockDataDir is like openDataDir, but adds nothing to an existing directory except its lock.
+func lockDataDir(path, genesis string) (_ *dataDir, err error) {
 	if runtime.GOOS == "windows" {
 		return nil, errors.New("nodes don't run on Windows, which can't sync directories: use Linux, a container or WSL")
 	}
@@ -80,7 +105,7 @@ func openDataDir(path, genesis string) (_ *dataDir, err error) {
 			return nil, accessError(path, err)
 		}
 	}
-	d := &dataDir{path: path}
+	d := newDataDir(path)
 	// Check before writing anything: a directory that isn't ours must stay unchanged.
 	if _, err := d.inspect(genesis); err != nil {
 		return nil, err
@@ -93,12 +118,9 @@ func openDataDir(path, genesis string) (_ *dataDir, err error) {
 	// Check again: another process may have used the directory in the meantime.
 	fresh, err := d.inspect(genesis)
 	if err == nil && fresh {
-		if werr := writeFileSynced(d.sub("FORMAT"), []byte(dataFormat+"1\n"+genesis+"\n")); werr != nil {
+		if werr := writeFileSynced(d.sub(formatFile), []byte(dataFormat+"1\n"+genesis+"\n")); werr != nil {
 			err = accessError(path, werr)
 		}
-	}
-	if err == nil {
-		err = d.makeParts()
 	}
 	if err != nil {
 		return nil, errors.Join(err, d.unlock())
@@ -121,10 +143,13 @@ func (d *dataDir) makeParts() error {
 }
 
 // inspect reports whether the directory is new. It returns an error if the directory isn't for
-// this cluster.
+// this cluster. If FORMAT is damaged, the inventory tells, and the node repairs the file.
 func (d *dataDir) inspect(genesis string) (fresh bool, err error) {
-	format, err := os.ReadFile(d.sub("FORMAT"))
+	format, err := os.ReadFile(d.sub(formatFile))
+	listed := newDataDir(d.path)
 	switch {
+	case formatRules(format) <= gates.NewestRules && listed.loadSums() == nil && listed.intactFormat(genesis) != nil:
+		return false, nil
 	case errors.Is(err, fs.ErrNotExist):
 		return true, mustBeEmpty(d.path)
 	case err != nil:
@@ -172,18 +197,15 @@ func checkFormat(path, format, genesis string) error {
 // raiseFormat records that builds must support a rules version. It never lowers the number: after a
 // crash, the ledger may be behind it.
 func (d *dataDir) raiseFormat(rules uint64) error {
-	format, err := os.ReadFile(d.sub("FORMAT"))
+	format, err := d.files.ReadFile(d.sub(formatFile))
 	if err != nil {
 		return accessError(d.path, err)
 	}
-	number, rest, _ := strings.Cut(strings.TrimPrefix(string(format), dataFormat), "\n")
-	if has, _ := strconv.ParseUint(number, 10, 64); has >= rules {
+	if formatRules(format) >= rules {
 		return nil
 	}
-	if err := writeFileSynced(d.sub("FORMAT"), fmt.Appendf(nil, "%s%d\n%s", dataFormat, rules, rest)); err != nil {
-		return accessError(d.path, err)
-	}
-	return nil
+	_, rest, _ := strings.Cut(string(format), "\n")
+	return d.replace(formatFile, fmt.Appendf(nil, "%s%d\n%s", dataFormat, rules, rest))
 }
 
 // writeFileSynced writes a file that only its owner can read under a temporary name, syncs it and renames it.
@@ -231,11 +253,12 @@ func openStopped(path string) (*dataDir, error) {
 	return openDataDir(path, genesis)
 }
 
-// openRaft opens the raft stores of a stopped node. It returns nil if they were never created.
-func (d *dataDir) openRaft() (*raftstore.Stores, error) {
+// openRaft opens the raft stores of a stopped node. It returns nil if they were never created. With
+// forgetVote, it accepts a lost vote.
+func (d *dataDir) openRaft(forgetVote bool) (*raftstore.Stores, error) {
 	backend, err := raftBackend(d.sub("raft"))
 	if backend == "" {
 		return nil, err
 	}
-	return raftstore.Open(raftstore.Config{Dir: d.sub("raft"), Backend: backend, WriteTimeout: time.Minute, Fatal: func(error) {}})
+	return raftstore.Open(raftstore.Config{Dir: d.sub("raft"), Backend: backend, WriteTimeout: time.Minute, ForgetVote: forgetVote, Fatal: func(error) {}})
 }

@@ -32,8 +32,9 @@ func (n *network) enterCluster(ctx context.Context) error {
 	outcome := membership.FormationDecision{Step: membership.StepJoin}
 	// A node that crashed right after it first heard from its leader has raft state, so it must
 	// not form a cluster. But no member may contact it before it has asked who the members are.
-	// So it joins. A node that was prepared from a backup joins too.
-	if n.cfg.Discovery.Expect > 0 && !state.Exists() && !n.store.dir.has(restoredFile) {
+	// So it joins. A node that was prepared from a backup joins too, and so does one that has set
+	// its state aside.
+	if n.cfg.Discovery.Expect > 0 && !state.Exists() && !n.store.dir.has(restoredFile) && !n.store.dir.has(asideDir) {
 		n.waiting.Store("for " + plural.Of(n.cfg.Discovery.Expect, "node") + " to form the cluster")
 		outcome, err = membership.Form(ctx, membership.FormConfig{
 			Handler: n.handler, Candidates: n.candidates, Call: n.callJoin,
@@ -50,7 +51,7 @@ func (n *network) enterCluster(ctx context.Context) error {
 		n.members.pinAll(outcome.Members)
 		return n.host.start()
 	}
-	return n.join(ctx, outcome.Addrs)
+	return n.join(ctx, append(outcome.Addrs, n.store.dir.readPeers().Addrs...))
 }
 
 func nonce() (id chain.ID) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/lockfile"
@@ -55,28 +56,9 @@ func visitSeed(cluster *ClusterFile, self *transport.Identity, seed string, visi
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	if self == nil {
-		var key [ed25519.SeedSize]byte
-		rand.Read(key[:])
-		self = transport.NewIdentity(key)
-	}
-	incarnation, err := transport.NewIncarnation()
+	t, err := strangerTransport(cluster.Secret, cluster.Hash, self, nil)
 	if err != nil {
 		return err
-	}
-	// The transport needs a listener, but never accepts connections.
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return err
-	}
-	t, err := transport.New(transport.Config{
-		Identity: self, Incarnation: incarnation, Listener: listener,
-		Members: nobody{}, Resolve: func(string) (string, bool) { return "", false },
-		Secret: cluster.Secret, Genesis: cluster.Hash, Logger: slog.New(slog.DiscardHandler),
-		Rules: func() transport.Rules { return transport.Rules{Newest: gates.NewestRules} },
-	})
-	if err != nil {
-		return errors.Join(err, listener.Close())
 	}
 	defer func() { err = errors.Join(err, t.Close()) }()
 	host := where.Name
@@ -86,6 +68,33 @@ func visitSeed(cluster *ClusterFile, self *transport.Identity, seed string, visi
 	return visit(t, net.JoinHostPort(host, strconv.Itoa(int(where.Port))))
 }
 
+// strangerTransport returns a transport that only makes calls of the join class. If self is nil, it has a
+// temporary key. dial may be nil.
+func strangerTransport(secret transport.Secret, genesis chain.Hash, self *transport.Identity, dial func(context.Context, string) (net.Conn, error)) (*transport.Transport, error) {
+	if self == nil {
+		var key [ed25519.SeedSize]byte
+		rand.Read(key[:])
+		self = transport.NewIdentity(key)
+	}
+	incarnation, err := transport.NewIncarnation()
+	if err != nil {
+		return nil, err
+	}
+	return transport.New(transport.Config{
+		Identity: self, Incarnation: incarnation, Listener: deaf{}, Dial: dial,
+		Members: nobody{}, Resolve: func(string) (string, bool) { return "", false },
+		Secret: secret, Genesis: genesis, Logger: slog.New(slog.DiscardHandler),
+		Rules: func() transport.Rules { return transport.Rules{Newest: gates.NewestRules} },
+	})
+}
+
+// deaf is the listener of a transport that accepts no connections.
+type deaf struct{}
+
+func (deaf) Accept() (net.Conn, error) { return nil, net.ErrClosed }
+func (deaf) Close() error              { return nil }
+func (deaf) Addr() net.Addr            { return new(net.TCPAddr) }
+
 // CheckFresh returns an error if a node can't join with a data directory. The directory must be
 // missing or empty, or belong to the same cluster and contain no state yet. CheckFresh changes
 // nothing.
@@ -93,7 +102,7 @@ func CheckFresh(path, genesis string) error {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return tryCreate(path)
 	}
-	d := &dataDir{path: path}
+	d := newDataDir(path)
 	fresh, err := d.inspect(genesis)
 	if fresh || err != nil {
 		return err

@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/outbox"
@@ -59,6 +60,7 @@ type journal struct {
 	// boot identifies this run of the process in event IDs.
 	boot   string
 	outbox *outbox.Queue
+	dir    string // of the outbox
 	clock  func() time.Time
 	logger *slog.Logger
 }
@@ -67,7 +69,12 @@ type journal struct {
 // the node, this boot and the cause, so that an event that is delivered twice is committed
 // once.
 func (j *journal) write(kind, cause, subject string, payload any) error {
-	n := note{Kind: kind, ID: j.id(cause), Subject: subject, Time: j.clock().UnixNano()}
+	return j.put(kind, j.id(cause), subject, payload)
+}
+
+// put is like write, for an event with an ID of its own.
+func (j *journal) put(kind, id, subject string, payload any) error {
+	n := note{Kind: kind, ID: id, Subject: subject, Time: j.clock().UnixNano()}
 	var err error
 	if n.Payload, err = json.Marshal(payload); err == nil {
 		item, _ := json.Marshal(n) // strings and valid JSON always encode
@@ -76,7 +83,7 @@ func (j *journal) write(kind, cause, subject string, payload any) error {
 	if errors.Is(err, outbox.ErrFull) {
 		// The outbox fills up if there is no leader for a long time. The node must keep
 		// running: it may be the one that brings a leader back.
-		j.logger.Error("outbox full; dropped a node event", "kind", kind, "id", cause, "error", err)
+		j.logger.Error("outbox full; dropped a node event", "kind", kind, "id", id, "error", err)
 		return nil
 	}
 	if err != nil {
@@ -104,7 +111,7 @@ func (j *journal) drain(ctx context.Context, p *pipeline.Pipeline) error {
 	for {
 		items, err := j.outbox.Peek(drainBatch)
 		if err != nil {
-			return fmt.Errorf("read the outbox: %w", err)
+			return &damage.Error{Path: j.dir, Remedy: damage.Reset, Err: err}
 		}
 		if len(items) == 0 {
 			if !wait.On(ctx, j.outbox.Ready(0)) {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -16,6 +17,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/conns"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
 )
@@ -106,7 +108,7 @@ func (n *network) openMembership() error {
 	if err != nil {
 		return err
 	}
-	promises, err := membership.OpenPromises(n.store.dir.sub("formation"), n.cfg.Platform.Promises)
+	promises, err := membership.OpenPromises(n.store.dir.sub("formation"), cmp.Or[durable.FS](n.cfg.Platform.Promises, n.store.dir.files))
 	if err != nil {
 		return err
 	}

@@ -52,20 +52,41 @@ type Node struct {
 
 // New opens everything that the node uses on this machine: phases INIT, CONFIG and SERVICES,
 // and the listeners of NETWORK. The caller then calls Run.
-func New(cfg Config) (_ *Node, err error) {
+//
+// New repairs damaged files first, for which it may wait for the other nodes. If it can't, the error
+// wraps ErrDamaged.
+func New(cfg Config) (*Node, error) {
+	var known []*damage.Error
+	for {
+		n, err := open(cfg, known)
+		found := escalate(err, cfg.DataDir, known)
+		if found == nil {
+			return n, err
+		}
+		known = append(known, found)
+	}
+}
+
+// open is one attempt of New. known is the damage that earlier attempts have met.
+func open(cfg Config, known []*damage.Error) (_ *Node, err error) {
+	n := &Node{process: &process{started: time.Now(), board: damage.NewBoard()}}
+	n.store = &storage{process: n.process, reconfigured: make(chan struct{}, 1)}
+	if cfg.Fatal != nil {
+		cfg.Fatal = n.store.failed(cfg.Fatal)
+	}
 	cfg.setDefaults()
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	n := &Node{process: &process{cfg: cfg, log: cfg.Logger, started: time.Now(), board: damage.NewBoard()}}
-	n.store = &storage{process: n.process, reconfigured: make(chan struct{}, 1)}
+	n.cfg, n.log = cfg, cfg.Logger
 	n.waiting.Store("for the node to start")
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, n.close())
 		}
 	}()
-	for _, step := range []func() error{n.initialise, n.configure, n.openServices, n.connect} {
+	initialise := func() error { return n.initialise(known) }
+	for _, step := range []func() error{initialise, n.configure, n.openServices, n.connect} {
 		if err := step(); err != nil {
 			return nil, err
 		}
@@ -74,9 +95,9 @@ func New(cfg Config) (_ *Node, err error) {
 }
 
 // initialise runs phase INIT.
-func (n *Node) initialise() (err error) {
+func (n *Node) initialise(known []*damage.Error) (err error) {
 	n.enter(Init)
-	if err := n.store.openDir(); err != nil {
+	if err := n.store.openDir(known); err != nil {
 		return err
 	}
 	n.id = n.store.identity.NodeID()
@@ -92,7 +113,7 @@ func (n *Node) initialise() (err error) {
 	if n.store.outbox, err = outbox.Open(n.store.dir.sub("outbox"), n.cfg.Platform.outboxOptions()); err != nil {
 		return fmt.Errorf("open the outbox: %w", err)
 	}
-	n.journal = &journal{nodeID: n.id, boot: acts.CallID(), outbox: n.store.outbox, clock: n.faults.Now, logger: n.log}
+	n.journal = &journal{nodeID: n.id, boot: acts.CallID(), outbox: n.store.outbox, dir: n.store.dir.sub("outbox"), clock: n.faults.Now, logger: n.log}
 	return n.journal.record("init", "", catalog.BootInit{NodeID: n.id, Version: n.cfg.Version, Build: n.cfg.Build, GoVersion: runtime.Version()})
 }
 
@@ -169,6 +190,7 @@ func (n *Node) connect() (err error) {
 	}
 	checkpoints := n.notary.checkpoints
 	plans.checkpoints, n.net.planner = checkpoints, plans
+	serveReplacements(plans)
 	if err := n.net.openMembership(); err != nil {
 		return err
 	}
@@ -207,27 +229,28 @@ func (n *Node) Run(ctx context.Context) error {
 	background, stopBackground := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopBackground()
 	group, groupCtx := errgroup.WithContext(background)
-	run := func(name string, f func(context.Context) error) {
-		group.Go(func() error {
-			switch err := f(groupCtx); {
-			case err == nil || errors.Is(err, groupCtx.Err()):
-				return nil
-			case errors.Is(err, membership.ErrRemoved) || errors.Is(err, ErrOlderEpoch) || errors.Is(err, ErrRetiredKey):
-				return err // says everything
-			default:
-				return fmt.Errorf("%s: %w", name, err)
-			}
-		})
+	runIn := func(ctx context.Context) func(string, func(context.Context) error) {
+		return func(name string, f func(context.Context) error) {
+			group.Go(func() error { return n.ended(ctx, name, f(ctx)) })
+		}
 	}
+	// A forked node only reports its state. The rest of its work ends.
+	working, stopWork := n.untilFork(groupCtx)
+	defer stopWork()
+	run, work := runIn(groupCtx), runIn(working)
 	n.store.ledger.SetHealer(n.net.healer())
 	// The state machine must not wait for a peer's copy while the node stops.
 	context.AfterFunc(ctx, func() { n.store.ledger.SetHealer(ledger.Healer{}) })
+	context.AfterFunc(working, func() { n.store.ledger.SetHealer(ledger.Healer{}) })
 	n.enter(Network)
+	run("fork", n.stopOnFork)
+	work("scrub", n.store.runScrubs)
+	work("unrepaired", n.store.watchUnrepaired)
 	run("peer listener", n.net.trans.Run)
 	run("API", n.server.Run)
 	run("ledger", n.store.watchLedger)
 	run("disk space", n.net.condition.run)
-	run("catch-up", n.net.catchup.Run)
+	work("catch-up", n.net.catchup.Run)
 	run("address", n.net.runAddress)
 	run("discovery", func(ctx context.Context) error { return n.net.discovery.Run(ctx, n.net.discovered) })
 	pipelineCtx, stopPipeline := context.WithCancel(groupCtx)
@@ -237,7 +260,7 @@ func (n *Node) Run(ctx context.Context) error {
 
 	context.AfterFunc(groupCtx, cancel)
 	defer context.AfterFunc(n.operator.left, cancel)()
-	err := n.bootNetwork(ctx, run)
+	err := n.bootNetwork(ctx, work)
 	if err == nil {
 		<-ctx.Done()
 	}
@@ -246,6 +269,19 @@ func (n *Node) Run(ctx context.Context) error {
 		err = nil
 	}
 	return errors.Join(err, n.shutdown(stopPipeline, pipelineDone, stopBackground, group))
+}
+
+// ended returns the error with which a part's work ends the node, or nil. Damage is passed to Fatal.
+func (n *Node) ended(ctx context.Context, name string, err error) error {
+	switch {
+	case err == nil || errors.Is(err, ctx.Err()):
+		return nil
+	case errors.Is(err, membership.ErrRemoved) || errors.Is(err, ErrOlderEpoch) || errors.Is(err, ErrRetiredKey):
+		return err // says everything
+	case errors.As(err, new(*damage.Error)):
+		n.cfg.Fatal(err)
+	}
+	return fmt.Errorf("%s: %w", name, err)
 }
 
 // bootNetwork runs phase NETWORK from the point where all listeners accept connections, and
@@ -291,6 +327,10 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 			return ctx.Err()
 		}
 	}
+	if err := n.store.dropAside(); err != nil {
+		return err
+	}
+	run("repairs", n.store.recordRepairs)
 	n.tokens.Begin(time.Since(n.started))
 	n.enter(Ready)
 	head := n.store.head()

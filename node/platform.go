@@ -33,6 +33,8 @@ type Platform struct {
 	// Signing is the file system for the keys that sign checkpoints, and for the record of what
 	// they signed.
 	Signing durable.FS
+	// SetAside empties the replacements above, except Outbox, when a damaged node sets its state aside.
+	SetAside func() error
 	// Die ends the node where an injected fault crashes it. Its caller continues after Die
 	// returns, and must not affect anything any more.
 	Die func()
@@ -59,6 +61,9 @@ type Without struct {
 	// Clocks makes a leader stamp entries whatever the other clocks show.
 	Clocks bool
 }
+
+// replacesFiles reports whether small files are kept outside the data directory. It has no inventory then.
+func (p *Platform) replacesFiles() bool { return p.Promises != nil || p.Signing != nil }
 
 // listen opens a listener; what names it in errors.
 func (p *Platform) listen(what, addr string) (net.Listener, error) {

@@ -39,14 +39,15 @@ func (c Config) CheckData() (state DataState, err error) {
 	if _, err := os.Stat(c.DataDir); errors.Is(err, fs.ErrNotExist) {
 		return state, nil
 	}
-	d := &dataDir{path: c.DataDir}
+	d := newDataDir(c.DataDir)
 	if fresh, err := d.inspect(c.Cluster.Hash.String()); fresh || err != nil {
 		return state, err
 	}
 	if info, err := os.Stat(d.sub("raft/applied")); err == nil && info.Size() > 0 {
 		state.Used, state.Applied = true, info.ModTime()
 	}
-	_, secret, err := d.readSecret(c.Cluster.Secret)
+	_ = d.loadSums() // the node deals with damage
+	_, secret, _, err := d.readSecret(c.Cluster.Secret, withoutDamaged{d.files})
 	if err != nil {
 		return state, err
 	}
@@ -54,7 +55,7 @@ func (c Config) CheckData() (state DataState, err error) {
 	if err := d.checkUnlocked(); err != nil {
 		return state, err
 	}
-	if err := errors.Join(d.checkRestored(), d.checkRecovered()); err != nil {
+	if err := d.checkUsable(); err != nil {
 		return state, err
 	}
 	if state.Identity, err = transport.LoadIdentity(d.sub("identity")); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"sync"
 	"time"
 
@@ -27,7 +26,6 @@ type purge struct {
 	*process
 	store *storage
 	host  *raftHost
-	path  string
 	// poke requests an immediate check.
 	poke chan struct{}
 
@@ -39,6 +37,9 @@ type purge struct {
 	problem string
 	changed chan struct{} // closed and replaced after each attempt
 }
+
+// purgedFile records what is done.
+const purgedFile = "purged.json"
 
 // purged is the file's content, as JSON.
 type purged struct {
@@ -59,9 +60,9 @@ const (
 
 // openPurge reads what is already done.
 func openPurge(store *storage, host *raftHost) (*purge, error) {
-	path := store.dir.sub("purged.json")
-	p := &purge{process: store.process, store: store, host: host, path: path, poke: make(chan struct{}, 1), changed: make(chan struct{})}
-	b, err := os.ReadFile(path)
+	path := store.dir.sub(purgedFile)
+	p := &purge{process: store.process, store: store, host: host, poke: make(chan struct{}, 1), changed: make(chan struct{})}
+	b, err := store.dir.files.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, nil
 	}
@@ -73,11 +74,8 @@ func openPurge(store *storage, host *raftHost) (*purge, error) {
 		return p, nil // repeating the work is harmless
 	}
 	h, err := store.ledger.Header(last.Sequence)
-	if errors.Is(err, chain.ErrNotFound) || err == nil && chain.HeaderHash(h) != last.Hash {
+	if err != nil || chain.HeaderHash(h) != last.Hash {
 		return p, nil
-	}
-	if err != nil {
-		return nil, err
 	}
 	p.last, p.size = last, last.Sequence+1
 	return p, nil
@@ -148,8 +146,15 @@ func (p *purge) purgeNew(ctx context.Context) error {
 			last.Sequence, last.Hash = r.Sequence, chain.HeaderHash(r.Header)
 		}
 	}
+	if targets > 0 && p.board.State().Rejoining {
+		return errors.New("the node's previous state stays on its disk until it has caught up")
+	}
 	if targets > 0 {
 		began := time.Now()
+		// The ledger can't erase a payload whose place it has lost, until a peer has supplied that entry.
+		if count, first := p.store.ledger.Unrepaired(); count > 0 {
+			return fmt.Errorf("entry %d is damaged, and must be repaired first", first)
+		}
 		// Raft's log contains the events as they were submitted. Each is in an earlier command
 		// than its redaction.
 		if err := p.host.forget(ctx, meta.Applied); err != nil {
@@ -160,8 +165,8 @@ func (p *purge) purgeNew(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := writeFileSynced(p.path, b); err != nil {
-			return accessError(p.path, err)
+		if err := p.store.dir.replace(purgedFile, b); err != nil {
+			return err
 		}
 		p.log.Info("purged redacted payloads from disk", "entries", targets, "took", time.Since(began).Round(time.Millisecond))
 	}

@@ -9,12 +9,12 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/raftstore"
@@ -96,6 +96,8 @@ type survivor struct {
 	// disk.
 	decision recoveryDecision
 	begun    bool
+	// damaged has the damaged files that a recovery can do without.
+	damaged []*damage.Error
 }
 
 // recoveryFile contains the decision. It is in the data directory from before the first change
@@ -156,7 +158,7 @@ func openSurvivor(cfg RecoverConfig) (_ *survivor, err error) {
 	if s.dir, err = openStopped(cfg.DataDir); err != nil {
 		return nil, err
 	}
-	for _, step := range []func() error{s.dir.checkRestored, s.openStores, s.readDecision, s.openState, s.applyCommitted, s.decide} {
+	for _, step := range []func() error{s.dir.checkRestored, s.checkFiles, s.openStores, s.readDecision, s.openState, s.applyCommitted, s.decide} {
 		if err := step(); err != nil {
 			return nil, err
 		}
@@ -167,7 +169,7 @@ func openSurvivor(cfg RecoverConfig) (_ *survivor, err error) {
 // openStores opens raft's stores and the ledger. Both must exist.
 func (s *survivor) openStores() (err error) {
 	never := fmt.Errorf("%w: it was never part of a cluster", fsm.ErrNotRecoverable)
-	if s.stores, err = s.dir.openRaft(); s.stores == nil {
+	if s.stores, err = s.dir.openRaft(true); s.stores == nil {
 		return cmp.Or(err, never)
 	}
 	if s.identity, err = transport.LoadIdentity(s.dir.sub("identity")); err != nil {
@@ -308,6 +310,7 @@ func (s *survivor) recover() error {
 		do   func() error
 	}{
 		{"decide", s.keepDecision},
+		{"damage", s.dropDamaged},
 		{"key", s.keepLogKey},
 		{"seal", s.seal},
 		{"manifest", s.writeManifest},
@@ -352,7 +355,7 @@ func (s *survivor) keepLogKey() error {
 	if err != nil || !lacks || s.sealed() {
 		return err
 	}
-	return checkpoints.KeepLogKey(s.dir.sub("keys"), s.cfg.platform.Signing, ed25519.NewKeyFromSeed(s.decision.LogSeed))
+	return checkpoints.KeepLogKey(s.dir.sub("keys"), s.signingFiles(), ed25519.NewKeyFromSeed(s.decision.LogSeed))
 }
 
 // seal starts the new epoch in the ledger, and adds the events that may have been committed.
@@ -389,13 +392,15 @@ func (s *survivor) writeManifest() error {
 }
 
 func (s *survivor) replaceIncarnation() error {
-	return writeFileSynced(filepath.Join(s.dir.sub("raft"), transport.IncarnationFile), []byte(s.decision.Incarnation+"\n"))
+	return s.dir.replace("raft/"+transport.IncarnationFile, []byte(s.decision.Incarnation+"\n"))
 }
 
 // truncate drops raft's log, which ends before the manifest.
 func (s *survivor) truncate() error {
-	_, err := s.stores.Mend()
-	return err
+	if _, err := s.stores.Mend(); err != nil {
+		return err
+	}
+	return s.stores.ResetMark()
 }
 
 // finish removes the decision's file, so that the node can start again. If grants are left, it

@@ -95,7 +95,7 @@ func (s *survivor) applyCommitted() error {
 		err = s.apply(index, size)
 	}
 	if err == nil {
-		size, err = checkpoints.Signed(s.dir.sub("signed"), s.cfg.platform.Signing, s.fsm.View().Origin())
+		size, err = checkpoints.Signed(s.dir.sub("signed"), withoutDamaged{s.signingFiles()}, s.fsm.View().Origin())
 	}
 	if err == nil {
 		err = s.apply(0, size)

@@ -131,7 +131,7 @@ func (s *survivor) lacksLogKey() (bool, error) {
 	if g == nil {
 		return false, nil // the chain's first entries are not applied yet
 	}
-	_, err := checkpoints.ReadLogKey(s.dir.sub("keys"), s.cfg.platform.Signing, g.LogKey[:])
+	_, err := checkpoints.ReadLogKey(s.dir.sub("keys"), withoutDamaged{s.signingFiles()}, g.LogKey[:])
 	if errors.Is(err, fs.ErrNotExist) {
 		return true, nil
 	}

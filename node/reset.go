@@ -24,7 +24,7 @@ func ResetFormation(path string) (had bool, err error) {
 
 // hasRaftState reports whether the raft stores of a stopped node contain anything.
 func (d *dataDir) hasRaftState() (_ bool, err error) {
-	stores, err := d.openRaft()
+	stores, err := d.openRaft(false)
 	if stores == nil {
 		return false, err
 	}

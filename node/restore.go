@@ -142,7 +142,7 @@ func checkRestore(ctx context.Context, cfg *RestoreConfig) (genesis *fsm.Genesis
 	if behind := time.Unix(0, cfg.Head.Time).Sub(cfg.Now()); !cfg.Join && behind > maxRestoreSkew {
 		return nil, "", fmt.Errorf("%w: this machine's clock is %v behind the backup's newest entry, so the epoch may have been used: set the clock", ErrEpoch, behind.Round(time.Second))
 	}
-	d := &dataDir{path: cfg.DataDir}
+	d := newDataDir(cfg.DataDir)
 	switch begun, err := os.ReadFile(d.sub(restoringFile)); {
 	case errors.Is(err, fs.ErrNotExist):
 		return genesis, hash, d.checkUnused(hash, cfg.mark())

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"reflect"
 	"slices"
 	"sync"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/rotation"
 	"github.com/exonode/exonode/server"
@@ -25,6 +25,8 @@ const (
 	// reaches those that missed a rotation.
 	methodSecret = "secret"
 	secretFile   = "secret.json"
+	// lostSecret replaces the content of a damaged secretFile, until peers have supplied it.
+	lostSecret = "{}"
 	// exchangeFor limits how long a member may take to store a rotation.
 	exchangeFor = 5 * time.Second
 )
@@ -40,29 +42,32 @@ type secretKeeper struct {
 	mu      sync.Mutex // guards the fields below, and the file
 	state   rotation.State
 	inForce transport.Secret
+	// lost is set if this node has lost its state, and no quorum has answered since.
+	lost bool
 }
 
-// readSecret returns the directory's state of rotations, and the secret in force with a cluster file's.
-func (d *dataDir) readSecret(file transport.Secret) (state rotation.State, inForce transport.Secret, err error) {
-	b, err := os.ReadFile(d.sub(secretFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return state, file, nil
+// readSecret returns the directory's state of rotations, and the secret in force with a cluster file's. lost
+// reports whether the state was lost to damage.
+func (d *dataDir) readSecret(file transport.Secret, fsys durable.FS) (state rotation.State, inForce transport.Secret, lost bool, err error) {
+	b, err := fsys.ReadFile(d.sub(secretFile))
+	if errors.Is(err, fs.ErrNotExist) || string(b) == lostSecret {
+		return state, file, err == nil, nil
 	}
 	if err != nil {
-		return state, inForce, accessError(d.path, err)
+		return state, inForce, false, accessError(d.path, err)
 	}
 	if json.Unmarshal(b, &state) == nil {
 		if _, err := transport.ParseSecret(state.Secret); err == nil {
 			inForce, err = state.InForce(file)
-			return state, inForce, err
+			return state, inForce, false, err
 		}
 	}
-	return state, inForce, fmt.Errorf("%w: %s is damaged: delete it, and start the node with the newest cluster file", ErrDataMissing, d.sub(secretFile))
+	return state, inForce, false, fmt.Errorf("%w: %s is damaged: delete it, and start the node with the newest cluster file", ErrDataMissing, d.sub(secretFile))
 }
 
 func openSecret(n *network) (k *secretKeeper, err error) {
 	k = &secretKeeper{net: n, doubt: make(chan struct{}, 1)}
-	if k.state, k.inForce, err = n.store.dir.readSecret(n.cfg.Cluster.Secret); err != nil {
+	if k.state, k.inForce, k.lost, err = n.store.dir.readSecret(n.cfg.Cluster.Secret, n.store.dir.files); err != nil {
 		return nil, err
 	}
 	if !k.inForce.Equal(n.cfg.Cluster.Secret) {
@@ -87,7 +92,7 @@ func (k *secretKeeper) update(change func(rotation.State) (rotation.State, error
 	}
 	b, err := json.Marshal(next)
 	if err == nil {
-		err = writeFileSynced(k.net.store.dir.sub(secretFile), b)
+		err = k.net.store.dir.replace(secretFile, b)
 	}
 	if err != nil {
 		return k.state, fmt.Errorf("store the cluster's secret: %w", err)
@@ -137,7 +142,7 @@ func (k *secretKeeper) sync(ctx context.Context, hurry bool) (missing []string, 
 	ctx, cancel := context.WithTimeout(ctx, exchangeFor)
 	defer cancel()
 	k.mu.Lock()
-	mine := k.state
+	mine, lost := k.state, k.lost
 	k.mu.Unlock()
 	if mine.Secret != "" && !k.mayShare(mine) {
 		mine = rotation.State{}
@@ -146,6 +151,10 @@ func (k *secretKeeper) sync(ctx context.Context, hurry bool) (missing []string, 
 	needed := len(voters)/2 + 1 // among the other voters
 	if votes {
 		needed = (len(voters) + 1) / 2
+	}
+	if lost && len(voters) > 0 {
+		// A rotation may have counted this node, so one more of the others must answer in its place.
+		needed = min(needed+1, len(voters))
 	}
 	if hurry && needed == 0 {
 		return nil, true
@@ -171,6 +180,11 @@ func (k *secretKeeper) sync(ctx context.Context, hurry bool) (missing []string, 
 		})
 	}
 	wg.Wait()
+	if lost && needed <= 0 {
+		k.mu.Lock()
+		k.lost = false
+		k.mu.Unlock()
+	}
 	slices.Sort(missing)
 	return missing, needed <= 0
 }

@@ -14,7 +14,7 @@ import (
 // add is the value's Add.
 func sharing[T any](n *network, name string, add func(T) T) shared.Config[T] {
 	return shared.Config[T]{
-		Path: n.store.dir.sub(name + ".json"), Peers: n.members.others, Log: n.log,
+		Path: n.store.dir.sub(name + ".json"), FS: n.store.dir.files, Peers: n.members.others, Log: n.log,
 		Exchange: serve(n.trans, n.id, name, func(_ context.Context, theirs T) (T, error) { return add(theirs), nil }),
 	}
 }

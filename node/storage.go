@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/raftstore"
@@ -33,6 +34,9 @@ type storage struct {
 	ledger   *ledger.Store
 	recent   *recent
 	fsm      *fsm.FSM
+	repairs  *repairLog
+	// rebuild is set if open must rebuild the ledger's database.
+	rebuild bool
 
 	// growth and clock follow the applied entries.
 	growth *growth
@@ -55,15 +59,22 @@ func (s *storage) head() chain.Head { return s.fsm.View().Head() }
 // epoch returns the epoch of the entries that this node has applied.
 func (s *storage) epoch() uint64 { return s.fsm.View().Epoch() }
 
-// openDir locks the data directory, and loads the node's key and incarnation, or creates them in a new
-// directory.
-func (s *storage) openDir() (err error) {
-	if s.dir, err = openDataDir(s.cfg.DataDir, s.cfg.Cluster.Hash.String()); err != nil {
+// openDir locks the data directory, checks it and repairs it. It then loads the node's key and incarnation,
+// or creates them in a new directory. known is damage that an earlier attempt has met.
+func (s *storage) openDir(known []*damage.Error) (err error) {
+	if s.dir, err = lockDataDir(s.cfg.DataDir, s.cfg.Cluster.Hash.String()); err != nil {
 		return err
 	}
-	if err := errors.Join(s.dir.checkRestored(), s.dir.checkRecovered()); err != nil {
+	if err := s.dir.checkUsable(); err != nil {
 		return err
 	}
+	if err := s.repair(known); err != nil {
+		return err
+	}
+	if err := s.dir.makeParts(); err != nil {
+		return err
+	}
+	s.board.Update(func(b *damage.State) { b.Rejoining = s.dir.has(asideDir) })
 	if s.identity, err = loadOrCreate(s.dir.sub("identity"), transport.LoadIdentity, transport.CreateIdentity); err != nil {
 		return err
 	}
@@ -81,29 +92,39 @@ func loadOrCreate[T any](dir string, load, create func(string) (T, error)) (T, e
 	return v, err
 }
 
-// open opens raft's stores, the ledger and the state machine, and checks that they agree.
-func (s *storage) open() (err error) {
-	stores := raftstore.Config{
+// storesConfig returns the configuration of raft's stores, without injected faults.
+func (s *storage) storesConfig() raftstore.Config {
+	return raftstore.Config{
 		Dir: s.dir.sub("raft"), Backend: s.cfg.Storage.LogBackend,
 		WriteTimeout: s.cfg.Storage.WriteTimeout, Fatal: s.cfg.Fatal, Logger: s.log, Wrap: s.cfg.WrapStores, Model: s.cfg.Platform.Stores,
 	}
+}
+
+// open opens raft's stores, the ledger and the state machine, and checks that they agree.
+func (s *storage) open() (err error) {
+	stores := s.storesConfig()
 	s.faultyStores(&stores)
 	if s.stores, err = raftstore.Open(stores); err != nil {
 		return err
+	}
+	if s.rebuild {
+		if err := s.rebuildLedger(s.rebuildProgress()); err != nil {
+			return fmt.Errorf("rebuild the ledger: %w", err)
+		}
 	}
 	if err := s.openLedger(); err != nil {
 		return err
 	}
 	head := s.ledger.Meta().Head
-	s.growth, s.clock, s.recent = newGrowth(head.Size), newChainClock(head, s.faults.Now()), &recent{Store: s.ledger}
+	s.growth, s.clock, s.recent = newGrowth(head.Size), newChainClock(head, s.faults.Now()), &recent{Store: s.ledger.Patient()}
 	s.fsm, err = fsm.New(fsm.Config{
-		Store: s.recent, Staging: s.ledger, ChainID: s.cfg.Cluster.Genesis.ChainID, NodeID: s.id,
+		Store: s.recent, Staging: s.ledger.Patient(), ChainID: s.cfg.Cluster.Genesis.ChainID, NodeID: s.id,
 		Fatal: s.cfg.Fatal, Applied: s.applied, Logger: s.log,
 	})
 	if err != nil {
 		return err
 	}
-	if err := s.checkBoot(); err != nil {
+	if err := errors.Join(s.checkOwnID(), s.checkBoot()); err != nil {
 		return err
 	}
 	if err := s.renew(s.ledger.Migrate); err != nil {
@@ -112,16 +133,29 @@ func (s *storage) open() (err error) {
 	if err := s.ledger.Migrate(); err != nil { // if the state needed no renewal
 		return err
 	}
+	if s.dir.files.InForce() { // the ledger may be behind the directory's rules version
+		if err := s.dir.files.Adopt(); err != nil {
+			return accessError(s.dir.path, err)
+		}
+	}
 	return s.keepOlderOut(s.view())
+}
+
+// rebuildProgress returns a function that logs the progress of a rebuild: at its start, and every few seconds.
+func (s *storage) rebuildProgress() func(done, total uint64) {
+	var logged time.Time
+	return func(done, total uint64) {
+		if time.Since(logged) >= 2*time.Second {
+			logged = time.Now()
+			s.log.Info("rebuilding the ledger's indexes", "entries", done, "of", total)
+		}
+	}
 }
 
 // openLedger opens the ledger, or creates it if the node never had one. It returns an error if
 // the ledger is missing but raft's state exists.
 func (s *storage) openLedger() (err error) {
-	dir, options := s.dir.sub("ledger"), ledger.Options{Logger: s.log, Write: s.ledgerWrite()}
-	if s.cfg.Platform.Ledger != nil {
-		s.cfg.Platform.Ledger(&options)
-	}
+	dir, options := s.dir.sub("ledger"), s.ledgerOptions()
 	s.ledger, err = ledger.Open(dir, options)
 	if errors.Is(err, ledger.ErrNotExist) {
 		state, serr := s.stores.State()
@@ -183,7 +217,7 @@ func (s *storage) confirmPending() error {
 		if err != nil {
 			return err
 		}
-		if m.Applied == meta.Applied && m.RaftEpoch == meta.RaftEpoch && m.Head == meta.Head {
+		if describes(m, meta) {
 			s.log.Info("completing a snapshot installation that a crash interrupted", "index", p.Index)
 			if err := s.ledger.Flush(); err != nil {
 				return err
@@ -265,6 +299,9 @@ func (s *storage) runReconfigured(ctx context.Context, recheck func()) error {
 		recheck()
 		if err := s.ledger.Flush(); err != nil {
 			return fmt.Errorf("sync the members' addresses: %w", err)
+		}
+		if err := s.keepPeers(); err != nil {
+			s.log.Warn("failed to save the members' addresses", "error", err)
 		}
 	}
 	return nil

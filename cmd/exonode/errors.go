@@ -141,6 +141,7 @@ var known = []struct {
 	{syscall.ENOSPC, codeDiskFull, "free disk space (a node needs about 100 MB to start), and run the command again: no acknowledged event is lost"},
 	{syscall.EDQUOT, codeDiskFull, "raise the quota or free disk space (a node needs about 100 MB to start), and run the command again: no acknowledged event is lost"},
 	{syscall.EMFILE, codeFailed, "raise the limit on open files (ulimit -n, or LimitNOFILE in a systemd unit), and start again"},
+	{node.ErrForked, codeCorrupt, ""},
 	{node.ErrForeignData, codeForeignData, ""},
 	{node.ErrNewerData, codeNewerData, "use the exonode version that wrote the data, or a newer one; data cannot be downgraded"},
 	{gates.ErrNewerRules, codeNewerData, "upgrade exonode; `exonode status` shows the builds that the members run"},
@@ -148,6 +149,7 @@ var known = []struct {
 	{node.ErrDataInUse, codeDataInUse, ""},
 	{node.ErrDataAccess, codeDataAccess, "correct its permissions or owner, free disk space, or use another directory with --data"},
 	{node.ErrDataMissing, codeDataMissing, ""},
+	{node.ErrDamaged, codeCorrupt, ""},
 	{node.ErrClusterFile, codeClusterFile, ""},
 	{membership.ErrWrongSecret, codeWrongSecret, "copy the file again from a node of this cluster: its secret is wrong, or was rotated"},
 	{membership.ErrForeignCluster, codeOtherCluster, "correct --seeds, or use the other cluster's file: the seeds belong to it"},
@@ -320,6 +322,9 @@ var packageNames = sync.OnceValue(func() *regexp.Regexp {
 
 // hintOf says what to do about an error of another package.
 func hintOf(err error) string {
+	if errors.Is(err, node.ErrDamaged) {
+		return "" // its text has the remedy
+	}
 	if is[*ledger.CorruptError](err) {
 		return replaceDamaged
 	}

@@ -36,7 +36,8 @@ type serveFlags struct {
 	tlsCert, tlsKey                string
 	insecure, open                 bool
 	withoutToken                   string
-	holdRules                      bool
+	holdRules, noRepair            bool
+	scrubInterval                  time.Duration
 	publicLog                      bool
 	logBackend, timing             string
 	writeTimeout                   time.Duration
@@ -158,6 +159,8 @@ func (f *serveFlags) register(cmd *cobra.Command) {
 	flags.BoolVar(&f.insecure, "api-insecure", false, "serve the API in plaintext beyond loopback; exposes data and tokens")
 	flags.BoolVar(&f.open, "api-open", false, "serve the API of an open cluster beyond loopback; anyone there may do everything")
 	flags.BoolVar(&f.holdRules, "hold-rules", false, "keep the cluster at its rules version, so that an upgrade can be reversed; one node with this flag is enough")
+	flags.BoolVar(&f.noRepair, "no-repair", false, "leave damaged files as they are; the node exits unless only old entries are damaged")
+	flags.DurationVar(&f.scrubInterval, "scrub-interval", 7*24*time.Hour, "time between the background passes that check all files")
 	flags.BoolVar(&f.publicLog, "public-log", false, "serve checkpoints and tiles without a token; they contain all headers, but no payloads")
 	flags.StringVar(&f.withoutToken, "without-token", "", "`principal` for requests without a token, on loopback only; for development")
 	flags.StringVar(&f.logBackend, "raft-log", "", "store of Raft's log: wal or boltdb (default: the data directory's, or wal)")
@@ -197,7 +200,8 @@ func (f *serveFlags) check() error {
 		value int64
 	}{
 		{"max-payload", int64(f.maxPayload)}, {"queue-events", int64(f.queueEvents)}, {"queue-bytes", int64(f.queueBytes)},
-		{"write-timeout", int64(f.writeTimeout)}, {"checkpoint-interval", int64(f.checkpoints)}, {"snapshot-bytes", int64(min(f.snapshotBytes, 1))}, {"snapshot-logs", int64(min(f.snapshotEntries, 1))},
+		{"write-timeout", int64(f.writeTimeout)}, {"checkpoint-interval", int64(f.checkpoints)}, {"scrub-interval", int64(f.scrubInterval)},
+		{"snapshot-bytes", int64(min(f.snapshotBytes, 1))}, {"snapshot-logs", int64(min(f.snapshotEntries, 1))},
 	} {
 		if n.value <= 0 {
 			return usagef("--%s: want more than 0", n.flag)
@@ -217,11 +221,16 @@ func logStart(cfg node.Config) {
 }
 
 // fatal returns the function that ends the process after a store failed. Several goroutines may call
-// it: the first one logs the reason, and none of them continues.
+// it: the first one logs the reason, and none of them continues. If the node asks for it, the program
+// starts again in the same process, so that no supervisor is needed.
 func fatal(logger *slog.Logger, exit func(int)) func(error) {
 	var once sync.Once
 	return func(err error) {
 		once.Do(func() {
+			if errors.Is(err, node.ErrRestart) {
+				logger.Error("found a damaged file", "error", plainly(err))
+				err = errors.Join(err, execSelf())
+			}
 			text, hint := problem(err)
 			if hint == "" {
 				hint = "check the disk, and restart the node"
@@ -233,9 +242,18 @@ func fatal(logger *slog.Logger, exit func(int)) func(error) {
 	}
 }
 
+// execSelf replaces the process with a new run of the program. It returns only if that fails.
+func execSelf() error {
+	program, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	return syscall.Exec(program, os.Args, os.Environ())
+}
+
 // stored adds the exit status of a failed store to an error that comes from one.
 func stored(err error) error {
-	if hasAny(err, syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.EROFS) {
+	if hasAny(err, syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.EROFS, node.ErrDamaged, node.ErrForked) {
 		return &statusError{exitFatal, err}
 	}
 	return err
@@ -278,6 +296,7 @@ func (f *serveFlags) config(a *app, logger *slog.Logger) (node.Config, error) {
 		Checkpoints: node.Checkpoints{Off: f.noCheckpoints, Interval: f.checkpoints, MLDSA: f.mldsa, WitnessName: f.witnessName},
 		Limits:      pipeline.Limits{QueueEvents: f.queueEvents, QueueBytes: f.queueBytes, Payload: f.maxPayload},
 		HoldRules:   f.holdRules,
+		Repair:      node.Repair{Off: f.noRepair, ScrubInterval: f.scrubInterval},
 		Logger:      logger,
 		Fatal:       fatal(logger, os.Exit),
 	}

@@ -26,9 +26,14 @@ func logKeyPath(dir string, public []byte) string {
 }
 
 // ReadLogKey reads the log key with the given public half from a directory. The error wraps
-// fs.ErrNotExist if the node does not have it.
+// fs.ErrNotExist if the node does not have it, or the file contains another key.
 func ReadLogKey(dir string, fsys durable.FS, public []byte) (ed25519.PrivateKey, error) {
-	return signing.ReadEd25519Key(logKeyPath(dir, public), fsys)
+	path := logKeyPath(dir, public)
+	key, err := signing.ReadEd25519Key(path, fsys)
+	if err == nil && !bytes.Equal(key.Public().(ed25519.PublicKey), public) {
+		return nil, fmt.Errorf("%s contains another key: %w", path, fs.ErrNotExist)
+	}
+	return key, err
 }
 
 // KeepLogKey saves the log's current or next key. The key is on disk when it returns.
@@ -91,6 +96,12 @@ func (s *Service) key(view *fsm.View) ed25519.PrivateKey {
 	}
 	s.logKey = key
 	return key
+}
+
+// HasLogKey reports whether this node has the log's current key.
+func (s *Service) HasLogKey() bool {
+	view := s.cfg.View()
+	return view.Genesis() != nil && s.key(view) != nil
 }
 
 // fetchKey asks the members for the log's key, the leader first.

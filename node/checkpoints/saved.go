@@ -44,7 +44,7 @@ func (s *Service) restore(ctx context.Context) {
 		f, err = s.signedHere(note)
 	}
 	if err == nil {
-		err = s.holds(&note.Checkpoint)
+		err = s.holds(note)
 	}
 	if err != nil {
 		s.cfg.Log.Info("ignored the checkpoint saved by the previous run", "error", err)

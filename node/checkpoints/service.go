@@ -104,7 +104,9 @@ type Config struct {
 	HTTP      *http.Client
 	// Write queues an event about this node. It reaches the chain later.
 	Write func(kind, cause, subject string, payload any) error
-	Now   func() time.Time
+	// Forked, if not nil, is called whenever this node finds that its chain contradicts a final checkpoint.
+	Forked func(final []byte, why error)
+	Now    func() time.Time
 	// Faults can crash the node while it cosigns, in chaos tests. nil injects no faults.
 	Faults *faults.Set
 	Log    *slog.Logger
@@ -164,7 +166,7 @@ type Service struct {
 	// heard is when this node last asked the members for final checkpoints, or nil. against is a final
 	// checkpoint that this node's chain contradicts or has not reached yet, or nil.
 	heard   atomic.Pointer[time.Time]
-	against atomic.Pointer[checkpoint.Checkpoint]
+	against atomic.Pointer[checkpoint.Note]
 	written written
 
 	mu sync.Mutex // guards the fields below
@@ -320,6 +322,7 @@ func (s *Service) Run(ctx context.Context) error {
 			due = false
 		}
 		s.prepare(ctx)
+		_ = s.refuted(s.cfg.View().Origin()) // reports a fork once the chain is long enough to show it
 		if view := s.cfg.View(); view.Genesis() != nil && confirms(view, Voters(view)) {
 			asked = true
 		}

@@ -52,3 +52,23 @@ func Signed(dir string, fsys durable.FS, origin string) (size uint64, err error)
 	}
 	return size, nil
 }
+
+// SignedTrees returns the newest final tree that a stopped node has saved, and the last tree of that log
+// that it has cosigned. It leaves out what it can't read.
+func SignedTrees(dir string, fsys durable.FS) []signing.Head {
+	b, err := fsys.ReadFile(filepath.Join(dir, finalFile))
+	if err != nil {
+		return nil
+	}
+	note, err := checkpoint.ParseNote(b)
+	if err != nil {
+		return nil
+	}
+	trees := []signing.Head{{Size: note.Checkpoint.Size, Root: note.Checkpoint.Root}}
+	if m, err := openMemory(dir, cosignMemory, fsys); err == nil {
+		if head, ok := m.Last(note.Checkpoint.Origin); ok {
+			trees = append(trees, head)
+		}
+	}
+	return trees
+}

@@ -109,11 +109,11 @@ func (s *Service) receive(note *checkpoint.Note) error {
 	if !final && !signedByQuorum(note, before) {
 		return fmt.Errorf("%w: %d of %d voters, and too few of the previous voters", checkpoint.ErrQuorum, len(f.Signed), len(f.Voters))
 	}
-	if err := s.holds(&note.Checkpoint); err != nil {
+	if err := s.holds(note); err != nil {
 		if errors.Is(err, signing.ErrContradicts) {
-			s.against.Store(&note.Checkpoint)
+			s.against.Store(note)
 		} else {
-			s.against.CompareAndSwap(nil, &note.Checkpoint)
+			s.against.CompareAndSwap(nil, note)
 		}
 		return err
 	}
@@ -123,8 +123,9 @@ func (s *Service) receive(note *checkpoint.Note) error {
 	return nil
 }
 
-// holds returns an error unless this node's chain extends a final checkpoint.
-func (s *Service) holds(p *checkpoint.Checkpoint) error {
+// holds returns an error unless this node's chain extends a final checkpoint. It reports a fork.
+func (s *Service) holds(note *checkpoint.Note) error {
+	p := &note.Checkpoint
 	if have := s.cfg.Tree.Size(); have < p.Size {
 		return fmt.Errorf("%w: %d entries are final, this node has %d", signing.ErrBehind, p.Size, have)
 	}
@@ -132,18 +133,21 @@ func (s *Service) holds(p *checkpoint.Checkpoint) error {
 	if err != nil {
 		return err
 	}
-	if root != p.Root {
-		return fmt.Errorf("%w: %w: a final checkpoint of %d entries has root %v, this node's entries have %v",
-			signing.ErrContradicts, chain.ErrProof, p.Size, p.Root, root)
+	if root == p.Root {
+		return nil
 	}
-	return nil
+	why := fmt.Errorf("a final checkpoint of %d entries has root %v, this node's entries have %v", p.Size, p.Root, root)
+	if s.cfg.Forked != nil {
+		s.cfg.Forked(note.Bytes(), why)
+	}
+	return fmt.Errorf("%w: %w: %w", signing.ErrContradicts, chain.ErrProof, why)
 }
 
 // refuted returns an error if a quorum has signed a different chain. This node then cosigns
 // nothing.
 func (s *Service) refuted(origin string) error {
 	p := s.against.Load()
-	if p != nil && p.Origin == origin { // otherwise the cluster has been recovered since
+	if p != nil && p.Checkpoint.Origin == origin { // otherwise the cluster has been recovered since
 		if err := s.holds(p); err != nil {
 			return err
 		}

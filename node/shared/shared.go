@@ -9,7 +9,6 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
-	"os"
 	"reflect"
 	"sync"
 	"sync/atomic"
@@ -32,6 +31,8 @@ const (
 type Config[T any] struct {
 	// Path is the file, which holds the value as JSON.
 	Path string
+	// FS accesses the file. nil means the operating system's.
+	FS durable.FS
 	// Peers returns the node IDs of the other members.
 	Peers func() []string
 	// Voters returns the node IDs of the other voters, and whether this node is one. Only Agree needs it.
@@ -58,7 +59,7 @@ type Value[T any] struct {
 // merge must be commutative, associative and idempotent, and must not change its arguments.
 func Open[T any](cfg Config[T], merge func(a, b T) T) *Value[T] {
 	v := &Value[T]{cfg: cfg, merge: merge, changed: make(chan struct{}, 1), saved: new(T)}
-	b, err := os.ReadFile(cfg.Path)
+	b, err := durable.OrOS(cfg.FS).ReadFile(cfg.Path)
 	if err == nil {
 		err = json.Unmarshal(b, v.saved)
 	}
@@ -132,7 +133,7 @@ func (v *Value[T]) write() error {
 	}
 	b, err := json.Marshal(current)
 	if err == nil {
-		err = durable.Replace(durable.OS{}, v.cfg.Path, b)
+		err = durable.Replace(durable.OrOS(v.cfg.FS), v.cfg.Path, b)
 	}
 	if err == nil {
 		v.saved = current

@@ -1,0 +1,145 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/exonode/exonode/discovery"
+	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/transport"
+)
+
+// This file is the side of a damaged node that asks whether it may rejoin. The leader's side is in
+// replacement.go.
+
+// methodRejoin takes a rejoinRequest, and returns a rejoinAnswer. Damaged nodes call it over connections of
+// the join class, and members pass it on to the leader.
+const methodRejoin = "may-rejoin"
+
+// rejoinRequest describes the state that a damaged node would give up.
+type rejoinRequest struct {
+	// NodeID and Incarnation identify the member. Either is "" if its file is damaged.
+	NodeID      string `json:"node_id,omitempty"`
+	Incarnation string `json:"incarnation,omitempty"`
+	// Joining is set if the node has no raft state, and so may not be a member yet.
+	Joining bool `json:"joining,omitempty"`
+	// Trees are the trees that the node still knows its chain to contain.
+	Trees []signing.Head `json:"trees,omitempty"`
+}
+
+// rejoinAnswer is the leader's decision. The node may rejoin if Objection is "".
+type rejoinAnswer struct {
+	Objection string `json:"objection,omitempty"`
+	// Final is set if asking again is useless. Queued is set if the node only waits for its turn.
+	Final  bool `json:"final,omitempty"`
+	Queued bool `json:"queued,omitempty"`
+	// Members has the peer addresses of the other members.
+	Members []string `json:"members,omitempty"`
+}
+
+const (
+	// rejoinPatience is how long a damaged node waits for the other voters. They may be starting too.
+	rejoinPatience = 15 * time.Second
+	// rejoinCall limits one request, and rejoinEvery is the pause between rounds.
+	rejoinCall  = 5 * time.Second
+	rejoinEvery = 250 * time.Millisecond
+)
+
+// askToRejoin returns the addresses of the members once their leader agrees that this node may give up its
+// state. It changes nothing. The error is for the operator.
+func (s *storage) askToRejoin(seen *examination) ([]string, error) {
+	if err := s.dir.checkRoom(); err != nil {
+		return nil, err
+	}
+	_, secret, _, err := s.dir.readSecret(s.cfg.Cluster.Secret, withoutDamaged{s.dir.files})
+	if err != nil {
+		return nil, err
+	}
+	trans, err := strangerTransport(secret, s.cfg.Cluster.Hash, nil, s.cfg.Platform.Dial)
+	if err != nil {
+		return nil, err
+	}
+	defer trans.Close()
+	search, err := discovery.New(s.searchConfig(trans.NodeID()))
+	if err != nil {
+		return nil, err
+	}
+	defer spawn(context.Background(), func(ctx context.Context) { _ = search.Run(ctx, func(discovery.Event) {}) })() // it never fails
+	request, err := json.Marshal(rejoinRequest{NodeID: seen.nodeID, Incarnation: seen.incarnation, Joining: seen.joining, Trees: seen.trees})
+	if err != nil {
+		return nil, err
+	}
+	s.log.Warn("a file is damaged; asking the other nodes whether this one may join again", "error", seen.found[0])
+	best := rejoinAnswer{Objection: "no other node responds"}
+	for deadline := time.Now().Add(rejoinPatience); time.Now().Before(deadline); wait.For(context.Background(), rejoinEvery) {
+		addrs := slices.Clone(seen.peers.Addrs)
+		for _, c := range search.Candidates() {
+			addrs = append(addrs, c.Addr)
+		}
+		slices.Sort(addrs)
+		answer, ok := askMembers(trans, slices.Compact(addrs), request)
+		switch {
+		case !ok:
+			continue
+		case answer.Objection == "":
+			return answer.Members, nil
+		case answer.Final:
+			return nil, fmt.Errorf("%s; keep the data directory; %s", answer.Objection, replaceNode)
+		case answer.Queued:
+			if !best.Queued {
+				s.log.Info("waiting to join again", "reason", answer.Objection)
+			}
+			deadline = time.Now().Add(rejoinPatience)
+		}
+		best = answer
+	}
+	return nil, fmt.Errorf("this node can only join again with a quorum of the other voters, but %s: start them, and then this node; if they are lost, %s", best.Objection, withoutPeers)
+}
+
+// askMembers sends a request to all addresses at once, and returns the most decisive answer, if there is any.
+func askMembers(trans *transport.Transport, addrs []string, request []byte) (best rejoinAnswer, ok bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), rejoinCall)
+	defer cancel()
+	answers := make(chan *rejoinAnswer, len(addrs))
+	for _, addr := range addrs {
+		go func() { // ends with ctx
+			answer := new(rejoinAnswer)
+			reply, _, err := callAt(ctx, trans, addr, methodRejoin, request)
+			remote, responded := errors.AsType[*transport.RemoteError](err)
+			switch {
+			case responded && remote.Code == transport.CodeUnknownMethod:
+				answer.Objection = "the node at " + addr + " runs an older build"
+			case responded:
+				answer.Objection = "the node at " + addr + " says: " + remote.Message
+			case err != nil || json.Unmarshal(reply, answer) != nil:
+				answer = nil
+			}
+			answers <- answer
+		}()
+	}
+	for range addrs {
+		answer := <-answers
+		if answer == nil {
+			continue
+		}
+		if best, ok = *answer, true; best.Objection == "" || best.Final || best.Queued {
+			break
+		}
+	}
+	return best, ok
+}
+
+// searchConfig returns the settings with which a damaged node looks for members, under a temporary ID.
+func (s *storage) searchConfig(nodeID string) discovery.Config {
+	config := discovery.Config{Seeds: s.cfg.Discovery.Seeds, DefaultPort: DefaultPeerPort, Log: slog.New(slog.DiscardHandler)}
+	if peer, err := resolveBind(s.cfg.Listen.Peer); s.cfg.Discovery.MDNS && err == nil && peer.Port() != 0 {
+		config.MDNS = &discovery.MDNS{Genesis: s.cfg.Cluster.Hash, NodeID: nodeID, Protocol: 1, Port: peer.Port(), Wanted: func() bool { return true }}
+	}
+	return config
+}

@@ -1,0 +1,144 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/node/acts"
+)
+
+// repairsFile contains a repairState, as JSON. It exists once the node has found damage.
+const repairsFile = "repairs.json"
+
+// repairState is what a node must remember about repairs across restarts, and across a change of its ID.
+type repairState struct {
+	// Starts has the times of recent starts that had damage to repair.
+	Starts []time.Time `json:"starts,omitempty"`
+	// Found is the damage for which the previous run has restarted.
+	Found *catalog.ClusterRepair `json:"found,omitempty"`
+	// Unrecorded has the repairs that aren't in the outbox yet. Each is stored before its repair begins.
+	Unrecorded []repairRecord `json:"unrecorded,omitempty"`
+}
+
+// repairRecord is a future cluster.repair entry. Its ID makes a repeated delivery harmless.
+type repairRecord struct {
+	ID string `json:"id"`
+	catalog.ClusterRepair
+}
+
+// maxUnrecorded limits the repairs that wait, as they do without a leader or before gates.RepairRules.
+const maxUnrecorded = 1000
+
+// repairLog owns repairsFile, and turns repairs into entries. It is safe for concurrent use.
+type repairLog struct {
+	dir *dataDir
+	// added signals that Unrecorded has grown.
+	added chan struct{}
+
+	mu    sync.Mutex // guards state, and the file
+	state repairState
+}
+
+// readRepairLog reads the file. If it is damaged, the log is empty; the inventory reports that.
+func readRepairLog(dir *dataDir) (*repairLog, error) {
+	l := &repairLog{dir: dir, added: make(chan struct{}, 1)}
+	b, err := withoutDamaged{dir.files}.ReadFile(dir.sub(repairsFile))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return nil, accessError(dir.sub(repairsFile), err)
+	case json.Unmarshal(b, &l.state) != nil:
+		l.state = repairState{}
+	}
+	return l, nil
+}
+
+func (l *repairLog) get() repairState {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state
+}
+
+// update changes the state, and returns once it is durable. If that fails, the change still counts for this run.
+func (l *repairLog) update(change func(*repairState)) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.state.Unrecorded = slices.Clone(l.state.Unrecorded) // get has shared the slice
+	change(&l.state)
+	wait.Wake(l.added, struct{}{})
+	b, err := json.Marshal(l.state)
+	if err != nil {
+		return err
+	}
+	return l.dir.replace(repairsFile, b)
+}
+
+// add appends a repair, unless the same one already waits: a crash has interrupted it.
+func (s *repairState) add(r catalog.ClusterRepair) {
+	same := func(o repairRecord) bool { return o.ClusterRepair == r }
+	if len(s.Unrecorded) < maxUnrecorded && !slices.ContainsFunc(s.Unrecorded, same) {
+		s.Unrecorded = append(s.Unrecorded, repairRecord{"repair/" + acts.CallID(), r})
+	}
+}
+
+// maxFound limits the description of damage in an entry, in characters.
+const maxFound = 1000
+
+// describe returns the payload for the repair of some damage, without the node's ID.
+func (d *dataDir) describe(found *damage.Error) catalog.ClusterRepair {
+	return catalog.ClusterRepair{File: d.name(found.Path), Found: fmt.Sprintf("%.*s", maxFound, found.Err.Error()), Remedy: string(found.Remedy)}
+}
+
+// repaired records a repair that a running node has made.
+func (s *storage) repaired(r catalog.ClusterRepair) {
+	s.log.Warn("repaired damage; check the disk", "file", r.File, "found", r.Found, "remedy", r.Remedy)
+	s.post(r)
+	if err := s.repairs.update(func(state *repairState) { state.add(r) }); err != nil {
+		s.log.Error("failed to store the record of a repair", "error", err)
+	}
+}
+
+// post shows a repair in the node's status.
+func (s *storage) post(r catalog.ClusterRepair) {
+	s.board.Update(func(b *damage.State) {
+		b.Repairs++
+		b.LastRepair, b.LastRepairAt = fmt.Sprintf("%s: %s (%s)", r.File, r.Found, r.Remedy), s.faults.Now()
+	})
+}
+
+// recordRepairs moves repairs to the outbox, once the rules version permits their entries.
+func (s *storage) recordRepairs(ctx context.Context) error {
+	for view := s.view(); view.Rules() < gates.RepairRules; view = s.view() {
+		if len(s.repairs.get().Unrecorded) == 0 && !wait.On(ctx, s.repairs.added) || !wait.For(ctx, time.Second) {
+			return nil
+		}
+	}
+	for {
+		waiting := s.repairs.get().Unrecorded
+		if len(waiting) == 0 {
+			if !wait.On(ctx, s.repairs.added) {
+				return nil
+			}
+			continue
+		}
+		for _, r := range waiting {
+			r.NodeID = s.id
+			if err := s.journal.put(catalog.KindClusterRepair, r.ID, s.id, r.ClusterRepair); err != nil {
+				return err
+			}
+		}
+		if err := s.repairs.update(func(state *repairState) { state.Unrecorded = state.Unrecorded[len(waiting):] }); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,149 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/transport"
+)
+
+// replacements decides on the leader whether a damaged member may give up its state, and join again under
+// a new ID. The plan then replaces the old ID as it does for any node that comes back with an empty disk.
+//
+// Safety rests on the checks in decide, which each node passes by itself. Taking turns only limits the load,
+// and the number of missing copies. So a new leader needn't know whose turn it is.
+type replacements struct {
+	*planner
+
+	mu sync.Mutex // guards the fields below
+	// turn is the server that was last allowed to rejoin, and since says when.
+	turn  raft.ServerID
+	since time.Time
+}
+
+// turnFor is how long other damaged nodes wait for one that doesn't complete its replacement.
+const turnFor = 10 * time.Minute
+
+// serveReplacements answers methodRejoin.
+func serveReplacements(p *planner) {
+	r := &replacements{planner: p}
+	atLeader := serve(p.net.trans, p.id, methodRejoin, r.decide)
+	p.net.trans.Handle(transport.ClassJoin, methodRejoin, p.net.secret.guard(func(ctx context.Context, _ transport.Peer, b []byte) ([]byte, error) {
+		var request rejoinRequest
+		if err := json.Unmarshal(b, &request); err != nil {
+			return nil, err
+		}
+		leader := p.members.Leader()
+		if leader == "" {
+			return json.Marshal(rejoinAnswer{Objection: "they have no leader"})
+		}
+		answer, err := atLeader(ctx, leader, request)
+		if err != nil {
+			answer.Objection = "their leader does not respond: " + err.Error()
+		}
+		return json.Marshal(answer)
+	}))
+}
+
+// decide agrees if the other voters form a quorum, and have everything that the damaged node is known to have.
+func (r *replacements) decide(ctx context.Context, q rejoinRequest) (rejoinAnswer, error) {
+	ctx, cancel := context.WithTimeout(ctx, rejoinCall/2)
+	defer cancel()
+	object := func(final bool, format string, args ...any) (rejoinAnswer, error) {
+		return rejoinAnswer{Objection: fmt.Sprintf(format, args...), Final: final}, nil
+	}
+	// The damaged node doesn't run raft, so this barrier passes without it. Its leader has every
+	// committed entry, including those that the damaged node has acknowledged.
+	if !r.leads() || r.host.Barrier(rejoinCall/2) != nil {
+		return object(false, "they have no leader")
+	}
+	servers := r.members.configuration().Servers
+	at := slices.IndexFunc(servers, func(s raft.Server) bool {
+		id, incarnation, _ := strings.Cut(string(s.ID), ".")
+		return id == q.NodeID || incarnation == q.Incarnation
+	})
+	var old raft.Server
+	if at >= 0 {
+		old = servers[at]
+		q.NodeID = fsm.NodeID(string(old.ID))
+	}
+	switch {
+	case r.members.removed(q.NodeID):
+		return object(true, "this node was removed from the cluster")
+	case at < 0 && !q.Joining:
+		return object(true, "this node is not a member of the cluster that the other nodes form, so it may hold the only copy of its chain")
+	case at >= 0 && r.contact(old.ID) <= 0:
+		return object(false, "a node with this one's ID still responds to the leader")
+	}
+	if why, final := r.lacks(ctx, q); why != "" {
+		return object(final, "%s", why)
+	}
+	if other := r.takeTurn(old.ID); other != "" {
+		return rejoinAnswer{Objection: "node " + r.net.nameOf(other) + " is joining again, and only one node does so at a time", Queued: true}, nil
+	}
+	var answer rejoinAnswer
+	for _, m := range (clusterView{network: r.net}).Members() {
+		if m.NodeID != q.NodeID && m.PeerAddr != "" {
+			answer.Members = append(answer.Members, m.PeerAddr)
+		}
+	}
+	return answer, nil
+}
+
+// lacks says what the cluster would lose with the damaged node's state, or returns "". final is set if
+// waiting can't help.
+func (r *replacements) lacks(ctx context.Context, q rejoinRequest) (why string, final bool) {
+	size := r.store.head().Size
+	for _, tree := range q.Trees {
+		if tree.Size > size {
+			return fmt.Sprintf("this node had %d entries, and the cluster has %d, so it may hold the only copy of some", tree.Size, size), true
+		}
+		switch root, err := r.store.ledger.RootAt(tree.Size); {
+		case err != nil:
+			return "the leader cannot read its own tree: " + err.Error(), false
+		case root != tree.Root:
+			return fmt.Sprintf("this node's first %d entries differ from the cluster's, so it may hold the only copy of some", tree.Size), true
+		}
+	}
+	if count, first := r.store.ledger.Unrepaired(); count > 0 {
+		return fmt.Sprintf("they have no intact copy of entry %d", first), false
+	}
+	if r.cfg.Checkpoints.Off {
+		return "", false
+	}
+	if !r.checkpoints.HasLogKey() {
+		return "their leader lacks the log's key", false
+	}
+	// Otherwise the voters could not confirm the new node without the damaged node's keys.
+	if _, err := r.checkpoints.Await(ctx, size, false); err != nil {
+		return "they make no final checkpoints: " + r.checkpoints.Status().Problem, false
+	}
+	return "", false
+}
+
+// takeTurn makes it a server's turn, unless it is another's. It then returns that node's ID. A turn ends when
+// its server has been removed, or has come back after all.
+func (r *replacements) takeTurn(id raft.ServerID) (other string) {
+	if id == "" {
+		return "" // the node isn't a member yet
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	other = fsm.NodeID(string(r.turn))
+	if _, member := r.members.server(other); member && r.turn != id && r.contact(r.turn) > 0 && time.Since(r.since) < turnFor {
+		return other
+	}
+	if r.turn != id {
+		r.log.Warn("a member has damaged files, and will join again under a new ID", "member", r.net.nameOf(fsm.NodeID(string(id))))
+	}
+	r.turn, r.since = id, time.Now()
+	return ""
+}
