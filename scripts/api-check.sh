@@ -38,8 +38,11 @@ fi
 	grep -v '^Ignoring internal package' "$work/errors" >&2
 	exit 1
 }
-# A new RPC adds a method to the generated interfaces of its service.
-broken=$(sed -E '\#^- \./api/exonode/v1/exonodev1connect\.[[:alnum:]]+\.[[:alnum:]]+: added$#d' "$work/changes")
+# A new RPC adds a method to the generated interfaces of its service, and a new rules version raises
+# gates.NewestRules.
+broken=$(sed -E \
+	-e '\#^- \./api/exonode/v1/exonodev1connect\.[[:alnum:]]+\.[[:alnum:]]+: added$#d' \
+	-e '\#^- \./gates\.NewestRules: value changed #d' "$work/changes")
 if [ -n "$broken" ]; then
 	printf 'Incompatible changes to the Go API since %s (see CONTRIBUTING.md):\n%s\n' "${BASELINE:0:7}" "$broken" >&2
 	exit 1
