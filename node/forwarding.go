@@ -18,7 +18,7 @@ func (n *Node) openForwarder() {
 		return n.forwarder.Keep(theirs)
 	})
 	n.forwarder = forward.Open(shared.Config[forward.Positions]{
-		Path: n.store.dir.sub("positions.json"), Peers: n.net.members.others, Voters: n.net.members.otherVoters, Log: n.log,
+		Path: n.store.dir.sub("positions.json"), FS: n.store.dir.files, Peers: n.net.members.others, Voters: n.net.members.otherVoters, Log: n.log,
 		Exchange: func(ctx context.Context, nodeID string, mine forward.Positions) (forward.Positions, error) {
 			theirs, err := exchange(ctx, nodeID, mine)
 			if remote := new(transport.RemoteError); errors.As(err, &remote) && remote.Code == transport.CodeUnknownMethod {
