@@ -187,10 +187,13 @@ func (s *logSummary) add(index, term uint64) {
 	s.last, s.runs[len(s.runs)-1].last, s.maxTerm = index, index, max(s.maxTerm, term)
 }
 
+// msgpack is shared, since a new handle takes longer than decoding an entry.
+var msgpack codec.MsgpackHandle
+
 // addBolt checks and adds an entry as raft-boltdb stores it.
 func (s *logSummary) addBolt(l *layout, key, value []byte) error {
 	var entry raft.Log
-	if len(key) != 8 || codec.NewDecoderBytes(value, new(codec.MsgpackHandle)).Decode(&entry) != nil {
+	if len(key) != 8 || codec.NewDecoderBytes(value, &msgpack).Decode(&entry) != nil {
 		return damaged(s.path, "the entry after %d is unreadable", s.last)
 	}
 	index := binary.BigEndian.Uint64(key)
