@@ -1,0 +1,162 @@
+package node_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node"
+)
+
+// stoppedAlone returns a stopped cluster of one node, with an event that is final.
+func stoppedAlone(t *testing.T, ctx context.Context) *testNode {
+	t.Helper()
+	n := startCluster(t, gates.Development, 1, nil)[0]
+	seq, err := n.append(ctx, event("s", 1))
+	if err == nil {
+		_, err = n.FinalCheckpoint(ctx, seq+1, false)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.stop(t)
+	return n
+}
+
+// contentsOf returns the content of each file below a directory, by path.
+func contentsOf(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	files := make(map[string]string)
+	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		b, err := os.ReadFile(path)
+		files[path] = string(b)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+func overwrite(t *testing.T, n *testNode, name string) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(n.cfg.DataDir, name), []byte("damage"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// mustRefuse checks that a node doesn't start, says why, and changes no file.
+func mustRefuse(t *testing.T, cfg node.Config, sentinel error, texts ...string) {
+	t.Helper()
+	before := contentsOf(t, cfg.DataDir)
+	_, err := node.New(cfg)
+	if !errors.Is(err, sentinel) {
+		t.Fatalf("got %v, want %v", err, sentinel)
+	}
+	for _, text := range texts {
+		if !strings.Contains(err.Error(), text) {
+			t.Errorf("the error lacks %q: %v", text, err)
+		}
+	}
+	if !maps.Equal(before, contentsOf(t, cfg.DataDir)) {
+		t.Error("the refused start has changed the directory")
+	}
+}
+
+// awaitRepair waits until the chain records a repair of a file.
+func awaitRepair(t *testing.T, ctx context.Context, n *testNode, file string) catalog.ClusterRepair {
+	t.Helper()
+	for {
+		size := n.View().Head().Size
+		for r, err := range n.Scan(ctx, chain.Filter{Kind: catalog.KindClusterRepair}, 0, size, false) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			var repair catalog.ClusterRepair
+			if e, err := r.Decode(); err != nil || json.Unmarshal(e.Envelope.Payload, &repair) != nil {
+				t.Fatalf("entry %d can't be decoded: %v", r.Sequence, err)
+			}
+			if repair.File == file {
+				return repair
+			}
+		}
+		if err := n.AwaitSize(ctx, size+1); err != nil {
+			t.Fatalf("no repair of %s was recorded: %v", file, err)
+		}
+	}
+}
+
+// TestRepairLimits checks when a node leaves a file that it could repair: if repair is off, and if the disk
+// keeps failing.
+func TestRepairLimits(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	n := stoppedAlone(t, ctx)
+	overwrite(t, n, "FORMAT")
+	off := n.cfg
+	off.Storage.Repair.Off = true
+	mustRefuse(t, off, node.ErrDamaged, "FORMAT", "--no-repair")
+	for _, file := range []string{"FORMAT", "signed/final.txt", "signed/log.json", "raft/applied", "ledger/LEDGER"} {
+		overwrite(t, n, file)
+		n = n.again()
+		if r := awaitRepair(t, ctx, n, file); r.NodeID != n.NodeID() || r.Remedy == "rejoin" || r.Found == "" {
+			t.Errorf("the repair is recorded as %+v", r)
+		}
+		n.stop(t)
+	}
+	overwrite(t, n, "FORMAT")
+	mustRefuse(t, n.cfg, node.ErrDamaged, "keeps failing")
+}
+
+// TestLastCopy checks that a single node keeps the files that only a peer could replace, and that the remedy
+// which it names works.
+func TestLastCopy(t *testing.T) {
+	t.Parallel()
+	for _, pattern := range []string{"keys/log-*.key", "signed/cosign.json", "raft/incarnation", "raft/raft.db", "SUMS"} {
+		t.Run(pattern, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			n := stoppedAlone(t, ctx)
+			names, _ := fs.Glob(os.DirFS(n.cfg.DataDir), pattern)
+			overwrite(t, n, names[0])
+			mustRefuse(t, n.cfg, node.ErrDamaged, names[0], "exonode cluster recover")
+			if _, err := node.Recover(node.RecoverConfig{DataDir: n.cfg.DataDir}); err != nil {
+				t.Fatal(err)
+			}
+			n = n.again()
+			seq, err := n.append(ctx, event("s", 2))
+			if err == nil {
+				_, err = n.FinalCheckpoint(ctx, seq+1, false)
+			}
+			first := event("s", 1)
+			if _, lost := n.Lookup(ctx, chain.Key{Workspace: first.Workspace, Source: first.Source, ID: first.ID}); err != nil || lost != nil {
+				t.Errorf("after the recovery, a new event: %v; the old one: %v", err, lost)
+			}
+		})
+	}
+}
+
+// TestForkedDirectory checks that no node runs on the evidence of a fork, even to repair it.
+func TestForkedDirectory(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	n := stoppedAlone(t, ctx)
+	overwrite(t, n, "forked.txt")
+	overwrite(t, n, "signed/final.txt")
+	mustRefuse(t, n.cfg, node.ErrForked, "evidence")
+}
