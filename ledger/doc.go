@@ -47,8 +47,8 @@
 //
 // # Checks
 //
-// Open reads a bounded amount: the right edge of the tree, and the headers, envelopes, slots and
-// postings of the last 16 entries. After a crash, it also reads about 50,000 headers for their keys.
+// Open reads a bounded amount: the right edge of the tree, and the slots and postings
+// of the last 16 entries. After a crash, it also reads about 50,000 headers for their keys.
 // Verification of a stopped node's directory (Source) reads all
 // entries and full tiles, and its caller can look up each entry's key with Find. It then passes over
 // the indexes once. No slot or posting may point beyond the head, each index must have one posting per

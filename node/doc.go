@@ -16,7 +16,7 @@
 //
 // # Boot
 //
-// INIT opens and locks the data directory and finds out who the node is. CONFIG records the configuration.
+// INIT locks the data directory, checks and repairs it, and finds out who the node is. CONFIG records the configuration.
 // SERVICES opens the ledger, raft's stores and the state machine, and fails if they disagree. NETWORK listens,
 // finds the other nodes, forms or joins the cluster, and starts raft. The node is READY once it has applied
 // what the cluster had committed when it arrived. Each phase is recorded in the chain, by way of the outbox.
