@@ -28,6 +28,8 @@ type purge struct {
 	host  *raftHost
 	// poke requests an immediate check.
 	poke chan struct{}
+	// forgotten is the newest redaction whose event has left raft's log. Only run's goroutine uses it.
+	forgotten uint64
 
 	mu sync.Mutex // guards the fields below
 	// size is the number of entries searched so far. The redactions in them are done.
@@ -151,14 +153,17 @@ func (p *purge) purgeNew(ctx context.Context) error {
 	}
 	if targets > 0 {
 		began := time.Now()
+		// Raft's log contains the events as they were submitted. Each is in an earlier command
+		// than its redaction.
+		if p.forgotten != last.Sequence {
+			if err := p.host.forget(ctx, meta.Applied); err != nil {
+				return err
+			}
+			p.forgotten = last.Sequence
+		}
 		// The ledger can't erase a payload whose place it has lost, until a peer has supplied that entry.
 		if count, first := p.store.ledger.Unrepaired(); count > 0 {
 			return fmt.Errorf("entry %d is damaged, and must be repaired first", first)
-		}
-		// Raft's log contains the events as they were submitted. Each is in an earlier command
-		// than its redaction.
-		if err := p.host.forget(ctx, meta.Applied); err != nil {
-			return err
 		}
 		last.At = p.faults.Now()
 		b, err := json.Marshal(last)
