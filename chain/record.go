@@ -45,6 +45,9 @@ func (r *Record) Check() (Entry, error) {
 	return b.entries[0], nil
 }
 
+// RedactKind is the kind of the entries in workspace system that redact an earlier one.
+const RedactKind = kindRedact
+
 // Redacts returns the earlier entry that e redacts. ok is false if e isn't a redaction.
 func (e *Entry) Redacts() (target uint64, ok bool) {
 	h := &e.Header

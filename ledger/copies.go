@@ -26,7 +26,6 @@ const (
 // These names are part of the chain's format.
 const (
 	systemWorkspace = "system"
-	redactKind      = "chain.redact"
 	escalateKind    = "governance.escalate"
 )
 

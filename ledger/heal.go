@@ -321,7 +321,7 @@ func (u supplier) redacted(ctx context.Context, seq uint64) (bool, error) {
 	}
 	var targets []uint64
 	for _, entries := range [...]span{{later.from, done.from}, {done.to, later.to}} {
-		c := cursor{table: tableKind, value: redactKind, pos: entries.from, end: entries.to}
+		c := cursor{table: tableKind, value: chain.RedactKind, pos: entries.from, end: entries.to}
 		for ; !c.exhausted(); c.seqs = nil {
 			if _, err := s.fill(&c, u.view); err != nil {
 				return false, err

@@ -43,7 +43,6 @@ type Config struct {
 	Discovery Discovery
 	API       API
 	Storage   Storage
-	Repair    Repair
 	// Timing contains raft's timeouts; the zero value means LAN.
 	Timing Timing
 	Limits pipeline.Limits
@@ -144,7 +143,7 @@ type API struct {
 	Lab server.Lab `json:"-"`
 }
 
-// Storage configures raft's log and snapshots.
+// Storage configures raft's log, snapshots and repairs.
 type Storage struct {
 	// LogBackend is the backend of raft's log. "" means the one that the data directory was
 	// created with, or raftstore.WAL in a new directory.
@@ -157,6 +156,7 @@ type Storage struct {
 	// SnapshotBytes and SnapshotLogs are the size and the number of log entries that trigger a
 	// snapshot; 0 means 64 MiB and 16,384 entries.
 	SnapshotBytes, SnapshotLogs uint64
+	Repair                      Repair
 }
 
 // Repair configures how the node finds and repairs damaged files.
@@ -169,7 +169,7 @@ type Repair struct {
 }
 
 func (c *Config) setDefaults() {
-	c.Repair.ScrubInterval = cmp.Or(c.Repair.ScrubInterval, 7*24*time.Hour)
+	c.Storage.Repair.ScrubInterval = cmp.Or(c.Storage.Repair.ScrubInterval, 7*24*time.Hour)
 	c.Storage.WriteTimeout = cmp.Or(c.Storage.WriteTimeout, 10*time.Second)
 	c.Storage.ApplyTimeout = cmp.Or(c.Storage.ApplyTimeout, 30*time.Second)
 	c.Storage.SnapshotBytes = cmp.Or(c.Storage.SnapshotBytes, 64<<20)
@@ -220,7 +220,7 @@ func (c *Config) validate() error {
 		{"--max-payload", int64(c.Limits.Payload), maxPayload},
 		{"--queue-events", int64(c.Limits.QueueEvents), math.MaxInt64},
 		{"--queue-bytes", int64(c.Limits.QueueBytes), math.MaxInt64},
-		{"--scrub-interval", int64(c.Repair.ScrubInterval), math.MaxInt64},
+		{"--scrub-interval", int64(c.Storage.Repair.ScrubInterval), math.MaxInt64},
 		{"--write-timeout", int64(c.Storage.WriteTimeout), math.MaxInt64},
 	} {
 		if n.value < 0 || n.value > n.most {
@@ -271,8 +271,7 @@ func (c *Config) hash() (string, error) {
 		Webhook     bool                   `json:",omitempty"`
 		HoldRules   bool                   `json:",omitempty"`
 		Forward     []*forward.Destination `json:",omitempty"`
-		Repair      Repair
-	}{c.Cluster.Hash.String(), c.Listen, c.Discovery, c.API, c.API.TLS != nil, c.Storage, c.Timing, c.Limits, c.Checkpoints, c.Chaos, c.Webhook != nil, c.HoldRules, c.Forward, c.Repair})
+	}{c.Cluster.Hash.String(), c.Listen, c.Discovery, c.API, c.API.TLS != nil, c.Storage, c.Timing, c.Limits, c.Checkpoints, c.Chaos, c.Webhook != nil, c.HoldRules, c.Forward})
 	if err != nil {
 		return "", err
 	}

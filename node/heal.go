@@ -16,7 +16,7 @@ const copyPatience = 2 * time.Second
 
 // healer returns a healer that fetches damaged entries from the other members.
 func (n *network) healer() ledger.Healer {
-	return ledger.Healer{Peers: n.copySources, Rewrite: !n.cfg.Repair.Off, Repaired: func(d *damage.Error, from, to uint64) {
+	return ledger.Healer{Peers: n.copySources, Rewrite: !n.cfg.Storage.Repair.Off, Repaired: func(d *damage.Error, from, to uint64) {
 		r := n.store.dir.describe(d)
 		r.FromSeq, r.ToSeq = int64(from), int64(to-1)
 		n.store.repaired(r)

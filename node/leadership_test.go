@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/raftstore"
@@ -54,7 +55,7 @@ func TestOnlyTheLeaderAnswersForIt(t *testing.T) {
 		}
 	}
 	ask("before raft runs")
-	if _, err := (&network{host: f.host}).localStats(t.Context(), struct{}{}); err == nil {
+	if _, err := (&network{process: &process{board: damage.NewBoard()}, host: f.host}).localStats(t.Context(), struct{}{}); err == nil {
 		t.Error("statistics of a raft that does not run")
 	}
 	f.start()

@@ -189,6 +189,10 @@ type serverStats struct {
 
 // localStats reports this node's replication progress and clock to other members.
 func (n *network) localStats(context.Context, struct{}) (none serverStats, err error) {
+	r := n.host.get()
+	if r == nil && n.board.State().Forked == "" {
+		return none, &transport.RemoteError{Code: "not_ready", Message: "raft is not running"}
+	}
 	s := serverStats{
 		Applied: n.store.ledger.Meta().Applied, Entries: n.store.head().Size, Clock: n.faults.Now().UnixNano(),
 		Build: n.cfg.Build, Rules: gates.NewestRules, HoldsRules: n.cfg.HoldRules, Storage: n.condition.status(),
@@ -197,10 +201,6 @@ func (n *network) localStats(context.Context, struct{}) (none serverStats, err e
 		// Raft stops, or has never started. Without a term and an index, autopilot treats the node as unhealthy.
 		s.State, s.Contact = raft.Shutdown.String(), time.Since(n.started)
 		return s, nil
-	}
-	r := n.host.get()
-	if r == nil {
-		return none, &transport.RemoteError{Code: "not_ready", Message: "raft is not running"}
 	}
 	if s.Term, err = strconv.ParseUint(r.Stats()["last_log_term"], 10, 64); err != nil {
 		return none, err

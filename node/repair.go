@@ -58,7 +58,7 @@ func (s *storage) failed(fatal func(error)) func(error) {
 		case errors.Is(err, ledger.ErrFailingDisk):
 			err = fmt.Errorf("%w: %w; replace the disk; %s", ErrDamaged, err, replaceNode)
 		case !damaged || s.repairs == nil || s.board.State().Forked != "":
-		case s.cfg.Repair.Off:
+		case s.cfg.Storage.Repair.Off:
 			err = refusal([]*damage.Error{found}, repairIsOff)
 		default:
 			r := s.dir.describe(found)
@@ -142,7 +142,7 @@ func (s *storage) mayRepair(seen *examination, before repairState, starts int) e
 	switch {
 	case needsPeers && seen.peers.alone():
 		return refusal(found, "the cluster has no other node: "+withoutPeers)
-	case s.cfg.Repair.Off && len(seen.found) > 0:
+	case s.cfg.Storage.Repair.Off && len(seen.found) > 0:
 		return refusal(found, repairIsOff)
 	case starts >= maxRepairStarts:
 		return refusal(found, fmt.Sprintf("the disk keeps failing, with damage at %d other starts within a day: replace it; %s", starts, replaceNode))

@@ -23,7 +23,7 @@ const (
 // runScrubs reads all files in the background: after the start, then at the configured interval, and on request.
 func (s *storage) runScrubs(ctx context.Context) error {
 	for first := true; ; first = false {
-		pause := s.cfg.Repair.ScrubInterval
+		pause := s.cfg.Storage.Repair.ScrubInterval
 		switch err := s.scrub(ctx, first); {
 		case ctx.Err() != nil || s.ledger.Err() != nil: // watchLedger ends the node
 			return nil

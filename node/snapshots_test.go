@@ -23,6 +23,7 @@ func TestFailedSnapshots(t *testing.T) {
 	f.host.logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError}))
 	f.host.storage = Storage{SnapshotBytes: 1, SnapshotLogs: 1}
 	f.host.metrics = &metrics{
+		syncs:         prometheus.NewHistogram(prometheus.HistogramOpts{Name: "syncs"}),
 		snapshots:     prometheus.NewHistogram(prometheus.HistogramOpts{Name: "seconds"}),
 		snapshotBytes: prometheus.NewGauge(prometheus.GaugeOpts{Name: "bytes"}),
 	}

@@ -292,11 +292,11 @@ func (f *serveFlags) config(a *app, logger *slog.Logger) (node.Config, error) {
 		Storage: node.Storage{
 			LogBackend: raftstore.Backend(f.logBackend), WriteTimeout: f.writeTimeout,
 			SnapshotBytes: f.snapshotBytes, SnapshotLogs: f.snapshotEntries,
+			Repair: node.Repair{Off: f.noRepair, ScrubInterval: f.scrubInterval},
 		},
 		Checkpoints: node.Checkpoints{Off: f.noCheckpoints, Interval: f.checkpoints, MLDSA: f.mldsa, WitnessName: f.witnessName},
 		Limits:      pipeline.Limits{QueueEvents: f.queueEvents, QueueBytes: f.queueBytes, Payload: f.maxPayload},
 		HoldRules:   f.holdRules,
-		Repair:      node.Repair{Off: f.noRepair, ScrubInterval: f.scrubInterval},
 		Logger:      logger,
 		Fatal:       fatal(logger, os.Exit),
 	}

@@ -33,7 +33,7 @@ const promised = time.Minute
 type scene struct {
 	*cluster
 	trial
-	rand *rand.Rand
+	random *rand.Rand
 	// victim is the node with the damage under test.
 	victim string
 	// files has the fingerprint of each damaged node from before its last start.
@@ -47,12 +47,12 @@ type scene struct {
 // run damages the copy of the template in the job's directory, and checks what follows.
 func (tr trial) run(t *testing.T, j job) {
 	s := &scene{
-		cluster: openCluster(t, j, tr.Template.Family), trial: tr, rand: rand.New(rand.NewPCG(tr.Seed, 0)),
+		cluster: openCluster(t, j, tr.Template.Family), trial: tr, random: rand.New(rand.NewPCG(tr.Seed, 0)),
 		victim: tr.Blows[0].Node, files: make(map[string]map[string][2]int64), refused: make(map[string]bool),
 	}
 	must(t, readJSON(filepath.Join(j.Dir, truthFile), &s.truth))
 	for _, b := range tr.Blows {
-		what, err := corrupt.File(vfs.Default, filepath.Join(s.DataDir(b.Node), b.File), b.Kind, s.rand)
+		what, err := corrupt.File(vfs.Default, filepath.Join(s.DataDir(b.Node), b.File), b.Kind, s.random)
 		must(t, err)
 		t.Logf("%s of %s: %s", b.File, b.Node, what)
 		s.files[b.Node] = fingerprint(t, s.DataDir(b.Node))
@@ -140,7 +140,7 @@ func (s *scene) endure() string {
 	if len(s.running()) == 2 { // a quorum has every event
 		s.add(newEvents)
 		for _, name := range s.running() {
-			s.await("answers of "+name, func() error { return s.read(name, client.Linearizable, s.rand) })
+			s.await("answers of "+name, func() error { return s.read(name, client.Linearizable, s.random) })
 		}
 	}
 	if s.refused[s.victim] {
@@ -182,7 +182,7 @@ const newEvents = kinds
 func (s *scene) probe() {
 	for _, name := range s.running() {
 		if s.files[name] != nil {
-			_ = s.read(name, client.Stale, s.rand)
+			_ = s.read(name, client.Stale, s.random)
 		}
 	}
 	if 2*len(s.running()) < len(s.names()) {
@@ -200,7 +200,7 @@ func (s *scene) probe() {
 // A full list shows that no other event is missing, and exonode verify checks the whole index of IDs.
 func (s *scene) retry(count int) error {
 	const run = 200
-	from := s.rand.IntN(count)
+	from := s.random.IntN(count)
 	return errors.Join(s.submit(from, min(from+run, count)), s.submit(max(0, count-run), count+newEvents))
 }
 
@@ -239,7 +239,7 @@ func (s *scene) checkWhole() string {
 	for _, name := range s.names() {
 		s.await("answers of "+name, func() error {
 			if s.files[name] != nil {
-				return s.read(name, client.Linearizable, s.rand)
+				return s.read(name, client.Linearizable, s.random)
 			}
 			// The hash of the newest event covers all entries before it.
 			return s.fatalIfWrong(s.find(s.on(name), s.truth.acknowledged(), len(s.truth.Sequences)-1))
