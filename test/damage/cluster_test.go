@@ -187,8 +187,7 @@ func (c *cluster) lead(name string) error {
 	return err
 }
 
-// final returns nil if a final checkpoint on every running node covers all acknowledged events, and no
-// voter refuses to cosign.
+// final returns nil if a final checkpoint on every running node covers all acknowledged events.
 func (c *cluster) final() error {
 	for _, name := range c.running() {
 		s, err := c.status(name)
@@ -197,9 +196,6 @@ func (c *cluster) final() error {
 		}
 		if size := c.truth.acknowledged(); s.Checkpoint.Size < size || s.Head.Size < size {
 			return fmt.Errorf("%s has %d of %d entries, and the checkpoint %+v", name, s.Head.Size, size, s.Checkpoint)
-		}
-		if len(c.running()) == len(c.names()) && len(s.Checkpoint.Refusals) > 0 {
-			return fmt.Errorf("voters refuse to cosign: %v", s.Checkpoint.Refusals)
 		}
 	}
 	return nil

@@ -235,7 +235,15 @@ func (s *scene) checkWhole() string {
 	s.await("answers to retries", func() error { return s.retry(count) })
 	s.notify("next-release")
 	s.await("the archive", s.forwarded)
-	s.await("a final checkpoint", s.final)
+	s.await("every voter to cosign", func() error {
+		s.await("a final checkpoint", s.final)
+		st, err := s.status(s.victim)
+		if err == nil && len(st.Checkpoint.Refusals) > 0 {
+			s.add(1) // the refusals are those of the last round
+			err = fmt.Errorf("voters refuse: %v", st.Checkpoint.Refusals)
+		}
+		return err
+	})
 	for _, name := range s.names() {
 		s.await("answers of "+name, func() error {
 			if s.files[name] != nil {
