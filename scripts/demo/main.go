@@ -1,6 +1,6 @@
 // Command demo demonstrates a cluster. It starts three nodes on this machine, submits the history
-// of a git repository through all of them, kills the leader halfway, continues, and verifies the
-// chain on every node. `make demo` runs it.
+// of a git repository through all of them, kills the leader halfway, continues, damages an entry
+// that the node then repairs, and verifies the chain on every node. `make demo` runs it.
 package main
 
 import (
@@ -122,6 +122,9 @@ func (d *demo) run(ctx context.Context) (err error) {
 	}
 
 	if err := d.submitAll(ctx); err != nil {
+		return err
+	}
+	if err := d.repair(ctx); err != nil {
 		return err
 	}
 	if err := d.check(ctx, binary); err != nil {
