@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -58,7 +59,7 @@ type Config struct {
 	NoLatch bool
 	// Without lists guards of the node to leave out.
 	Without node.Without
-	// Dir is a directory for files that nodes write only once.
+	// Dir is a directory for the nodes' files that aren't simulated.
 	Dir string
 	// Log receives the nodes' logs. nil discards them.
 	Log io.Writer
@@ -118,6 +119,10 @@ type cluster struct {
 	shapes shapes
 	// decided counts approved, rejected and withdrawn requests.
 	decided [3]atomic.Int64
+	// patient is the machine with damage that isn't known to be repaired, or nil.
+	patient atomic.Pointer[machine]
+	// over is set at the end, when no node may start any more.
+	over atomic.Bool
 
 	mu       sync.Mutex // guards the fields below
 	machines []*machine
@@ -305,9 +310,16 @@ func (c *cluster) run(out *Outcome) {
 	if c.cfg.Steps != nil {
 		c.cfg.Steps(c)
 	} else {
+		var damage sync.WaitGroup
+		damage.Go(func() { c.suffer(c.damages()) })
 		c.suffer(c.schedule())
+		damage.Wait()
 	}
 	c.heal()
+	if !c.repaired(5 * time.Minute) {
+		c.problem("five minutes after everything was mended %s, and %s", c.unwhole(), cmp.Or(c.unmatched(), "all nodes vote"))
+		c.describe()
+	}
 	time.Sleep(3 * time.Second) // until operations that began under faults have ended
 	if !c.settled(2 * time.Minute) {
 		c.problem("two minutes after everything was mended the cluster is not well")
@@ -369,7 +381,10 @@ func (c *cluster) describe() {
 
 // down stops all nodes and waits for their goroutines.
 func (c *cluster) down() {
+	c.over.Store(true)
 	for _, m := range c.all() {
+		m.booting <- struct{}{} // waits for a node that is starting
+		<-m.booting
 		m.stop()
 	}
 	c.lives.Wait()

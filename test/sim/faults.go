@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/server"
 )
 
@@ -60,6 +62,7 @@ var kinds = []struct {
 	{"behind", 5, (*cluster).behind},
 	{"replace", 2, (*cluster).replace},
 	{"lost-disk", 2, (*cluster).loseDisk},
+	{corrupted, 0, (*cluster).corrupt}, // it has a schedule of its own
 }
 
 // Kinds returns the names of all kinds of faults.
@@ -71,7 +74,30 @@ func Kinds() []string {
 	return names
 }
 
-// schedule draws the faults of the configured seed.
+// drawFault draws a fault without a kind.
+func (c *cluster) drawFault(rng *rand.Rand, pace time.Duration) fault {
+	return fault{
+		after: time.Duration(rng.ExpFloat64() * float64(pace)), nodes: rng.Perm(size), count: 1 + rng.IntN(size-1),
+		length: min(time.Duration(rng.ExpFloat64()*float64(8*time.Second)), longest, c.cfg.Length), degree: rng.Float64(),
+		point: faults.Points()[rng.IntN(len(faults.Points()))],
+	}
+}
+
+// damages draws the damage of the configured seed. It is independent of the other faults, so a seed has
+// the same ones with and without it. A planted bug must be found without its help.
+func (c *cluster) damages() (all []fault) {
+	rng := rand.New(rand.NewPCG(c.cfg.Seed, 3))
+	for at := time.Duration(0); c.wants(corrupted) && c.cfg.Bug == ""; {
+		f := c.drawFault(rng, 8*c.cfg.Pace)
+		if f.kind, at = corrupted, at+f.after; at > c.cfg.Length {
+			break
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// schedule draws the other faults of the configured seed.
 func (c *cluster) schedule() []fault {
 	rng := rand.New(rand.NewPCG(c.cfg.Seed, 2))
 	total := 0
@@ -82,11 +108,7 @@ func (c *cluster) schedule() []fault {
 	}
 	var all []fault
 	for at := time.Duration(0); total > 0; {
-		f := fault{
-			after: time.Duration(rng.ExpFloat64() * float64(c.cfg.Pace)), nodes: rng.Perm(size), count: 1 + rng.IntN(size-1),
-			length: time.Duration(rng.ExpFloat64() * float64(8*time.Second)), degree: rng.Float64(),
-			point: faults.Points()[rng.IntN(len(faults.Points()))],
-		}
+		f := c.drawFault(rng, c.cfg.Pace)
 		draw := rng.IntN(total)
 		for _, k := range kinds {
 			if !c.wants(k.name) {
@@ -97,7 +119,6 @@ func (c *cluster) schedule() []fault {
 				break
 			}
 		}
-		f.length = min(f.length, longest, c.cfg.Length)
 		if at += f.after; at > c.cfg.Length {
 			break
 		}
@@ -135,9 +156,21 @@ func (c *cluster) heal() {
 	}
 }
 
-// start starts a machine's node if it is down.
+// start starts a machine's node if it is down. If the node can't repair its damage yet, start tries
+// again later, as a supervisor does.
 func (m *machine) start() {
-	if err := m.boot(); err != nil {
+	switch err := m.boot(); {
+	case errors.Is(err, node.ErrDamaged):
+		m.expectDamage(fmt.Sprint("refuses to start: ", err))
+		m.c.seen.add("repairs without a quorum")
+		m.mu.Lock()
+		m.last = err.Error()
+		m.mu.Unlock()
+		m.c.lives.Go(func() {
+			time.Sleep(3 * time.Second)
+			m.start()
+		})
+	case err != nil:
 		m.c.problem("%v", err)
 	}
 }
@@ -515,7 +548,7 @@ func (c *cluster) replace(f fault) {
 	c.mu.Lock()
 	full := len(c.machines) >= size+mostReplaced
 	c.mu.Unlock()
-	if _, ok := c.keyed(); full || !ok {
+	if _, ok := c.keyed(); full || !ok || c.patient.Load() != nil {
 		return
 	}
 	m := c.other(f)

@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/exonode/exonode/server"
@@ -14,7 +15,8 @@ func (m *machine) wipe() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.disk = newDisk(newSource(m.c.cfg.Seed, 1000*uint64(m.lives)+uint64(m.at)), m.c.cfg.Bug)
-	m.blank = true
+	m.ready = true
+	must(os.RemoveAll(m.dirOf(m.lives + 1)))
 }
 
 // loseDisk crashes a node, and restarts it with an empty disk, as a supervisor does. It does so
@@ -32,9 +34,16 @@ func (c *cluster) loseDisk(f fault) {
 	m.start()
 }
 
-// unwhole says why the voters aren't exactly the running nodes. It returns "" if they are: then any
-// single node may fail.
+// unwhole says why the cluster can't afford to lose a disk. It returns "" if any single node may fail.
 func (c *cluster) unwhole() string {
+	if m := c.patient.Load(); m != nil {
+		return m.name + " is damaged"
+	}
+	return c.unmatched()
+}
+
+// unmatched says why the voters aren't exactly the running nodes, or returns "".
+func (c *cluster) unmatched() string {
 	runs := make(map[string]bool)
 	for _, m := range c.members() {
 		if l := m.running(); l != nil {

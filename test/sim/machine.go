@@ -33,11 +33,13 @@ type machine struct {
 
 	// booting is full while a node starts, since several faults may try to start it.
 	booting chan struct{}
+	// damages counts how often its disk was damaged.
+	damages atomic.Int32
 
 	mu    sync.Mutex // guards the fields below; never held while time passes
 	disk  *disk
 	lives int
-	blank bool   // the disk is new, and the next node has no earlier data
+	ready bool   // the data directory of the next life is complete: it is new, or a crash has copied it
 	life  *life  // nil while it is down
 	gone  bool   // removed from the cluster, for good
 	last  string // why the previous life ended
@@ -71,25 +73,30 @@ type life struct {
 	plan faults.Plan
 }
 
+// dirOf returns the data directory of a life.
+func (m *machine) dirOf(life int) string {
+	return filepath.Join(m.c.dir, fmt.Sprintf("%s-%d", m.name, life))
+}
+
 // boot starts a node on the machine's disk.
 func (m *machine) boot() error {
 	m.booting <- struct{}{}
 	defer func() { <-m.booting }()
 	m.mu.Lock()
-	if m.life != nil || m.gone {
+	if m.life != nil || m.gone || m.c.over.Load() {
 		m.mu.Unlock()
 		return nil
 	}
 	m.lives++
 	l := &life{
-		m: m, disk: m.disk, dir: filepath.Join(m.c.dir, fmt.Sprintf("%s-%d", m.name, m.lives)), card: m.c.net.open(m.host),
+		m: m, disk: m.disk, dir: m.dirOf(m.lives), card: m.c.net.open(m.host),
 		over: make(chan struct{}), done: make(chan struct{}), dying: make(chan struct{}), released: make(chan struct{}),
 	}
-	before, blank := filepath.Join(m.c.dir, fmt.Sprintf("%s-%d", m.name, m.lives-1)), m.blank
-	m.blank = false
+	before, ready := m.dirOf(m.lives-1), m.ready
+	m.ready = false
 	m.mu.Unlock()
-	if m.lives > 1 && !blank {
-		if err := copyOnce(before, l.dir); err != nil {
+	if m.lives > 1 && !ready {
+		if err := copyDir(before, l.dir); err != nil {
 			return err
 		}
 	}
@@ -122,35 +129,31 @@ func (m *machine) boot() error {
 		case <-l.over:
 			close(l.released)
 		}
+		if fatal := l.fatal.Load(); fatal != nil && errors.Is(*fatal, node.ErrRestart) {
+			m.expectDamage(fmt.Sprint("restarts: ", *fatal))
+			m.c.seen.add("restarts for a repair")
+			m.start()
+		}
 	})
 	return nil
 }
 
-// copyOnce copies the files of a data directory that are written only once.
-func copyOnce(from, to string) error {
-	for _, part := range []string{"FORMAT", "identity", "keys", "raft"} {
-		err := filepath.WalkDir(filepath.Join(from, part), func(path string, d fs.DirEntry, err error) error {
-			if err != nil {
-				return err
-			}
-			target := filepath.Join(to, strings.TrimPrefix(path, from))
-			if d.IsDir() {
-				return os.MkdirAll(target, 0o700)
-			}
-			b, err := os.ReadFile(path)
-			if err == nil {
-				err = os.MkdirAll(filepath.Dir(target), 0o700)
-			}
-			if err == nil {
-				err = os.WriteFile(target, b, 0o600)
-			}
-			return err
-		})
+// copyDir copies the real files of a data directory, which disk doesn't simulate.
+func copyDir(from, to string) error {
+	return filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-	}
-	return nil
+		target := filepath.Join(to, strings.TrimPrefix(path, from))
+		if d.IsDir() {
+			return os.MkdirAll(target, 0o700)
+		}
+		b, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(target, b, 0o600)
+	})
 }
 
 // expect returns how many nodes form the cluster, or 0 for a node that joins later.
@@ -194,7 +197,7 @@ func (l *life) config(gossip *gossip) node.Config {
 			o.FS, o.CacheBytes, o.MemTableBytes = l.disk.files, 1<<20, 256<<10
 		},
 		Outbox: queueFiles{l.disk.files}, Promises: flat{l.disk.files, promiseDir}, Signing: flat{l.disk.files, signingDir},
-		Die: l.die, Without: m.c.cfg.Without,
+		Die: l.die, SetAside: l.setAside, Without: m.c.cfg.Without,
 	}
 	return cfg
 }
@@ -233,7 +236,8 @@ func (m *machine) crash(l *life) {
 		}
 		l.card.end()
 		m.mu.Lock()
-		m.disk, m.life = l.disk.crash(), nil
+		m.disk, m.life, m.ready = l.disk.crash(), nil, true
+		must(copyDir(l.dir, m.dirOf(m.lives+1)))
 		m.last = fmt.Sprintf("crashed at %v", m.c.now())
 		if fatal := l.fatal.Load(); fatal != nil {
 			m.last += fmt.Sprintf(": %v", *fatal)

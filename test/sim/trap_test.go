@@ -373,6 +373,7 @@ func unreadableSnapshot(c *cluster) {
 	c.burst(fault{})
 	c.burst(fault{})
 	time.Sleep(3 * time.Second) // until the second snapshot is taken, and none is due soon
+	l.m.damages.Add(1)
 	files := flat{l.disk.files, manifestDir}
 	names, err := files.ReadDir("")
 	must(err)

@@ -1,0 +1,42 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/exonode/exonode/internal/corrupt"
+)
+
+// TestDamage flips a bit in each target of a cluster of three, on running and crashed machines in turn.
+// The cluster must be whole again before the next damage.
+func TestDamage(t *testing.T) {
+	if *seeds != "" || testing.Short() {
+		t.Skip("TestSim runs, or the short tests")
+	}
+	t.Parallel()
+	o := Run(t, Config{Seed: 1, Nodes: 3, Dir: t.TempDir(), Whole: true, Silence: 30 * time.Second, Think: 2 * time.Second, Steps: func(c *cluster) {
+		rng := rand.New(rand.NewPCG(1, 1))
+		c.burst(fault{})
+		time.Sleep(3 * time.Second) // until there is a manifest
+		for i := range targets {
+			if why := c.becomeWhole(2 * time.Minute); why != "" {
+				c.problem("before damage to the %s, the cluster is not whole: %s", targets[i].name, why)
+				c.describe()
+				return
+			}
+			c.damage(fault{kind: corrupted}, c.all()[i%3], i, corrupt.Flip, i%2 == 1, rng)
+		}
+	}})
+	for _, p := range o.Problems {
+		t.Error(p)
+	}
+	for _, target := range targets {
+		if o.Passed["damaged "+target.name] != 1 {
+			t.Errorf("the %s were not damaged: %v", target.name, o.Passed)
+		}
+	}
+	if o.Passed["nodes rejoined"] == 0 {
+		t.Errorf("no node rejoined: %v", o.Passed)
+	}
+}
