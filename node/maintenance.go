@@ -56,6 +56,9 @@ func (m *maintenance) Scrub(ctx context.Context, caller server.Caller, nodeID st
 	return relay(ctx, m, caller, methodScrub, nodeID, m.scrub, struct{}{})
 }
 
+// RequestScrub asks the node to check all its files, and doesn't wait. Its status shows the progress.
+func (n *Node) RequestScrub() { n.board.RequestScrub() }
+
 // requestScrub serves methodScrub. A forked node's files are evidence, so it starts no scrub.
 func (m *maintenance) requestScrub(context.Context, struct{}) (*api.StorageStatus, error) {
 	before := m.net.condition.status()
