@@ -53,7 +53,7 @@ type healer struct {
 	turn atomic.Uint32
 }
 
-// healing is what a store knows about its damaged entries. The zero value is ready to use.
+// healing is what a store knows about its damaged entries.
 type healing struct {
 	healer atomic.Pointer[healer]
 	// hidden has the redacted envelopes that erase couldn't find. Changes need Store.mu.
@@ -61,8 +61,9 @@ type healing struct {
 	// indexerWaits is set if the indexer has ended for lack of a healer; guarded by Store.mu.
 	indexerWaits bool
 
-	// repairing is held during a repair. It guards repairs.
-	repairing sync.Mutex
+	// repairing is full during a repair, and guards repairs. A repair waits for peers, so a mutex would
+	// stop the clock of a simulation.
+	repairing chan struct{}
 	repairs   []repair
 
 	mu sync.Mutex // guards the fields below

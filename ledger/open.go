@@ -237,6 +237,7 @@ func openDB(root, name string, o Options, readOnly bool, check func() error) (_ 
 		files:    segments.Open(fs, fs.PathJoin(root, entriesDir)),
 	}
 	close(s.moved)
+	s.healing.repairing = make(chan struct{}, 1)
 	s.unwritten.generation = o.generation()
 	s.view.Store(&view{})
 	// A read-only store doesn't fail, so a goroutine that blocks would never be noticed. It panics

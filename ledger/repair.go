@@ -69,12 +69,12 @@ func (s *Store) runRepairs(h *healer) {
 // It returns a sequence after seq and these entries. The error says why some remain damaged.
 func (s *Store) repairAt(ctx context.Context, h *healer, seq uint64) (next uint64, err error) {
 	r := repairer{store: s, healer: h, left: span{seq, seq + 1}}
-	s.healing.repairing.Lock()
+	s.healing.repairing <- struct{}{}
 	if err = s.enter(); err == nil {
 		err = r.run(ctx)
 		s.leave()
 	}
-	s.healing.repairing.Unlock()
+	<-s.healing.repairing
 	for _, done := range r.done {
 		if h.Repaired != nil {
 			h.Repaired(done.damage, done.from, done.to)
