@@ -29,7 +29,7 @@ var (
 	trace   = flag.Bool("trace", false, "show faults and operations")
 )
 
-// TestSeeds simulates a few seeds for a short while: CI has a thousand.
+// TestSeeds simulates a few seeds for a short while. .ci/nightly simulates a thousand.
 func TestSeeds(t *testing.T) {
 	if *seeds != "" {
 		t.Skip("TestSim runs")
