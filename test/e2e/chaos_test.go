@@ -57,7 +57,8 @@ func TestChaosUp(t *testing.T) {
 	format := filepath.Join(dir, "n1", "FORMAT")
 	was, err := os.ReadFile(format)
 	must(t, err)
-	must(t, os.WriteFile(format, []byte("x"), 0o600))
+	// A node repairs a damaged FORMAT, but refuses one from a newer version.
+	must(t, os.WriteFile(format, []byte("exonode-data/1000\n"), 0o600))
 	if out, err := lab1("heal"); err == nil || !strings.Contains(out, "n1 does not answer; ") {
 		t.Errorf("healed with a node that can't start: %v\n%s", err, out)
 	}
