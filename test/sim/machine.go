@@ -227,22 +227,22 @@ func (l *life) alive() bool {
 	}
 }
 
-// crash ends a life at this moment. Once the bubble is idle, it disconnects the node and copies its
-// disk, from which the next life starts. What the old life still writes goes to the old disk.
+// crash ends a life at this moment. Once the bubble is idle, it copies the disk, from which the next
+// life starts, and disconnects the node. What the old life still writes goes to the old disk.
 func (m *machine) crash(l *life) {
 	m.c.quiet(func() {
 		if !l.alive() {
 			return
 		}
-		l.card.end()
 		m.mu.Lock()
+		defer m.mu.Unlock()
 		m.disk, m.life, m.ready = l.disk.crash(), nil, true
 		must(copyDir(l.dir, m.dirOf(m.lives+1)))
 		m.last = fmt.Sprintf("crashed at %v", m.c.now())
 		if fatal := l.fatal.Load(); fatal != nil {
 			m.last += fmt.Sprintf(": %v", *fatal)
 		}
-		m.mu.Unlock()
+		l.card.end() // the node wakes up, and ended waits for m.mu
 		l.once.Do(func() { close(l.over) })
 	})
 	l.bury()
@@ -261,11 +261,12 @@ func (l *life) bury() {
 
 // ended is called when a node's Run has returned.
 func (m *machine) ended(l *life) {
+	m.mu.Lock()
 	if !l.alive() {
+		m.mu.Unlock()
 		return // it had crashed
 	}
 	// The node stopped gracefully or failed. Its disk stays as it is, including unsynced writes.
-	m.mu.Lock()
 	if m.life == l {
 		m.life = nil
 	}
