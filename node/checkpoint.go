@@ -62,10 +62,8 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 			Records: func(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
 				return ledger.ScanContext(ctx, chain.Filter{}, from, to, false)
 			},
-			Recent: n.store.recent.since,
-			Recorded: func() iter.Seq2[chain.Record, error] {
-				return ledger.Scan(chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindChainCheckpoint}, 0, ledger.Meta().Head.Size, true)
-			},
+			Recent:   n.store.recent.since,
+			Recorded: n.recorded,
 		},
 		Cluster:   checkpoints.Cluster{Leading: leads, Leader: members.Leader, Members: members.others, Voter: members.Voter, Call: peerCaller{trans}.call},
 		Witnesses: n.cfg.Checkpoints.Witnesses,
@@ -87,6 +85,19 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 		})
 	}
 	return n.openWitness()
+}
+
+// recorded implements checkpoints.Ledger.Recorded. It ends at a damaged entry, which must not prevent the
+// start: only a running node can fetch it.
+func (n *notary) recorded() iter.Seq2[chain.Record, error] {
+	return func(yield func(chain.Record, error) bool) {
+		filter := chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindChainCheckpoint}
+		for r, err := range n.store.ledger.Scan(filter, 0, n.store.ledger.Meta().Head.Size, true) {
+			if ledger.IsEntryDamage(err) || !yield(r, err) {
+				return
+			}
+		}
+	}
 }
 
 // Checkpoint implements server.Checkpoints.

@@ -185,6 +185,9 @@ func (s *storage) examineLedger(e *examination, stores *raftstore.Inspection) er
 	}
 	e.add(stores.Droppable...)
 	state := stores.State
+	if !stores.Summed && state.Exists() && s.dir.files.InForce() {
+		e.add(&damage.Error{Path: s.dir.sub("raft/applied"), Remedy: damage.Reset, Err: errors.New("it is missing, or has lost its checksum")})
+	}
 	e.joining = !state.Exists() && len(e.trees) == 0
 	switch {
 	case errors.Is(err, ledger.ErrNotExist) && state.Exists():

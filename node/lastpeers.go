@@ -2,7 +2,7 @@ package node
 
 import (
 	"encoding/json"
-	"slices"
+	"reflect"
 
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
@@ -15,8 +15,10 @@ const peersFile = "peers.json"
 // lastPeers describes the cluster as a node last knew it. The zero value means that nothing is known.
 type lastPeers struct {
 	NodeID string `json:"node_id,omitempty"`
-	// Members is the number of members, including this node.
+	// Members and Voters are their numbers, including this node. Voter is set if it votes.
 	Members int      `json:"members,omitempty"`
+	Voters  int      `json:"voters,omitempty"`
+	Voter   bool     `json:"voter,omitempty"`
 	Addrs   []string `json:"addresses,omitempty"`
 }
 
@@ -45,14 +47,16 @@ func (s *storage) keepPeers() error {
 	servers := view.Configuration().Servers
 	p := lastPeers{Members: len(servers)}
 	for _, server := range servers {
+		if server.Voter {
+			p.Voters++
+		}
 		if id := fsm.NodeID(server.ID); id == s.id {
-			p.NodeID = id
+			p.NodeID, p.Voter = id, server.Voter
 		} else if n, _ := view.Node(id); n.PeerAddr != "" {
 			p.Addrs = append(p.Addrs, n.PeerAddr)
 		}
 	}
-	old := s.dir.readPeers()
-	if view.Rules() < gates.RepairRules || p.NodeID == "" || p.NodeID == old.NodeID && p.Members == old.Members && slices.Equal(p.Addrs, old.Addrs) {
+	if view.Rules() < gates.RepairRules || p.NodeID == "" || reflect.DeepEqual(p, s.dir.readPeers()) {
 		return nil
 	}
 	return s.dir.writePeers(p)

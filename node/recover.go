@@ -96,8 +96,8 @@ type survivor struct {
 	// disk.
 	decision recoveryDecision
 	begun    bool
-	// damaged has the damaged files that a recovery can do without.
-	damaged []*damage.Error
+	// damaged has the damaged files that the recovery drops, and accepted the damage that it accepts as it is.
+	damaged, accepted []*damage.Error
 }
 
 // recoveryFile contains the decision. It is in the data directory from before the first change

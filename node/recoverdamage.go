@@ -1,19 +1,23 @@
 package node
 
 import (
+	"errors"
+	"slices"
+
 	"github.com/exonode/exonode/internal/damage"
-	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/sums"
+	"github.com/exonode/exonode/node/raftstore"
 	"github.com/exonode/exonode/transport"
 )
 
-// This file lets a recovery continue from a directory with damaged small files. A node without peers can't
-// repair them, but a new epoch can do without most: it has a new incarnation, and may have new keys.
+// This file lets a recovery continue from a directory with damaged files. A node without peers can't repair
+// them, but a new epoch can do without most: it has a new incarnation, and may have new keys. The plan names
+// all such damage, and the chain records it.
 
-// checkFiles finds the damaged small files. It returns an error if the recovery needs one of them.
+// checkFiles finds the damage. It returns an error if the recovery needs a damaged small file.
 func (s *survivor) checkFiles() error {
-	if s.cfg.platform.replacesFiles() {
-		return nil
+	if backend, err := raftBackend(s.dir.sub("raft")); backend == "" || s.cfg.platform.replacesFiles() {
+		return err // openStores refuses a directory without raft's state
 	}
 	var seen examination
 	if err := seen.note(s.dir.loadSums()); err != nil {
@@ -30,32 +34,58 @@ func (s *survivor) checkFiles() error {
 		}
 	}
 	s.damaged = seen.found
+	if s.dir.has(forkedFile) { // recovering is how an operator chooses the chain of a forked node
+		s.damaged = append(s.damaged, &damage.Error{Path: s.dir.sub(forkedFile), Err: ErrForked})
+	}
+	if s.dir.has(recoveryFile) {
+		return nil // raft's stores are being changed
+	}
+	_, err = raftstore.Inspect(raftstore.Config{Dir: s.dir.sub("raft")})
+	if d, ok := errors.AsType[*damage.Error](err); ok {
+		s.accepted = append(s.accepted, d) // unless the stores can't be opened
+	}
 	return nil
 }
 
-// dropDamaged removes those files, and stores the records of these repairs for the node's next start. If
-// the inventory itself was damaged, the new one lists the files as they are. Recovering is also how an
-// operator chooses the chain of a forked node.
-func (s *survivor) dropDamaged() (err error) {
-	if _, err := durable.Remove(durable.OS{}, s.dir.sub(forkedFile)); err != nil || len(s.damaged) == 0 {
-		return err
+// describeDamage returns RecoveryPlan.Damage.
+func (s *survivor) describeDamage() (lines []string) {
+	for _, d := range slices.Concat(s.accepted, s.damaged) {
+		line := s.dir.name(d.Path) + ": " + d.Err.Error()
+		switch {
+		case slices.Contains(s.accepted, d):
+			line += "; if raft's log has lost its end, acknowledged events are lost with it, so prefer another node"
+		case d.Path == s.dir.sub(secretFile):
+			line += "; the secret in the cluster file will be in force, even if it was retired, so start the node with the newest file"
+		}
+		lines = append(lines, line)
 	}
+	return lines
+}
+
+// dropDamaged removes the damaged files, and stores the records of all damage for the node's next start. If
+// the inventory itself was damaged, the new one lists the files as they are. The node is alone from now on.
+func (s *survivor) dropDamaged() (err error) {
 	if s.repairs, err = readRepairLog(s.dir); err != nil {
 		return err
 	}
-	err = s.repairs.update(func(state *repairState) {
-		for _, d := range s.damaged {
-			state.add(s.dir.describe(&damage.Error{Path: d.Path, Remedy: damage.Reset, Err: d.Err}))
-		}
-	})
+	if found := slices.Concat(s.accepted, s.damaged); len(found) > 0 {
+		err = s.repairs.update(func(state *repairState) {
+			for _, d := range found {
+				state.add(s.dir.describe(&damage.Error{Path: d.Path, Remedy: damage.Reset, Err: d.Err}))
+			}
+		})
+	}
 	for _, d := range s.damaged {
 		if err == nil && d.Path != s.dir.sub(repairsFile) {
 			err = s.dir.files.Drop(d.Path)
 		}
+		if err == nil && d.Path == s.dir.sub(sums.File) {
+			err = s.dir.files.Adopt()
+		}
 	}
-	s.damaged = nil
-	if err != nil {
+	s.damaged, s.accepted = nil, nil
+	if err != nil || !s.dir.files.InForce() {
 		return err
 	}
-	return s.dir.files.Adopt()
+	return s.dir.writePeers(lastPeers{NodeID: s.identity.NodeID(), Members: 1, Voters: 1, Voter: true})
 }

@@ -55,6 +55,8 @@ type RecoveryPlan struct {
 	// Commands.
 	Grants     []gates.Regrant `json:"grants,omitempty"`
 	GrantEpoch uint64          `json:"grant_epoch,omitempty"`
+	// Damage describes the damaged files that the recovery accepts, and what is lost with them.
+	Damage []string `json:"damage,omitempty"`
 	// Resumed is set if this recovery completes an interrupted attempt. The reason and the grants
 	// of that attempt apply.
 	Resumed bool `json:"resumed,omitempty"`
@@ -82,6 +84,7 @@ func (s *survivor) plan() (RecoveryPlan, error) {
 	p := RecoveryPlan{
 		NodeID: self, Entries: v.Head().Size, Hash: v.Head().Hash, Applied: v.Meta().Applied,
 		LastTerm: s.decision.Term, LastIndex: s.decision.Index - 1, Epoch: s.decision.Epoch, Lost: []LostNode{}, Resumed: s.begun,
+		Damage: s.describeDamage(),
 	}
 	if p.Grants = s.decision.Grants; s.decision.GrantLater {
 		p.GrantEpoch = p.Epoch + 1

@@ -41,6 +41,8 @@ type rejoinAnswer struct {
 	Queued bool `json:"queued,omitempty"`
 	// Members has the peer addresses of the other members.
 	Members []string `json:"members,omitempty"`
+	// Tree is the cluster's tree, which has every entry that the node has acknowledged.
+	Tree signing.Head `json:"tree,omitzero"`
 }
 
 const (
@@ -51,10 +53,10 @@ const (
 	rejoinEvery = 250 * time.Millisecond
 )
 
-// askToRejoin returns the addresses of the members once their leader agrees that this node may give up its
+// askToRejoin returns the leader's answer once it agrees that this node may give up its
 // state. It changes nothing. The error is for the operator.
-func (s *storage) askToRejoin(seen *examination) ([]string, error) {
-	if err := s.dir.checkRoom(); err != nil {
+func (s *storage) askToRejoin(seen *examination) (*rejoinAnswer, error) {
+	if err := s.dir.checkMovable(); err != nil {
 		return nil, err
 	}
 	_, secret, _, err := s.dir.readSecret(s.cfg.Cluster.Secret, withoutDamaged{s.dir.files})
@@ -88,7 +90,7 @@ func (s *storage) askToRejoin(seen *examination) ([]string, error) {
 		case !ok:
 			continue
 		case answer.Objection == "":
-			return answer.Members, nil
+			return &answer, nil
 		case answer.Final:
 			return nil, fmt.Errorf("%s; keep the data directory; %s", answer.Objection, replaceNode)
 		case answer.Queued:

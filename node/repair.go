@@ -39,6 +39,8 @@ const (
 	// withoutPeers is for damage that only other nodes could have repaired.
 	withoutPeers = "keep the data directory, and restore a backup (`exonode restore`); " +
 		"if neither the ledger, raft's log nor the node's key is damaged, `exonode cluster recover` continues from this directory instead"
+	noOtherNode = "the cluster has no other node: " + withoutPeers
+	repairIsOff = "automatic repair is off: start the node without --no-repair"
 )
 
 // refusal returns the error of a node that leaves damage as it is.
@@ -60,17 +62,17 @@ func (s *storage) failed(fatal func(error)) func(error) {
 		case !damaged || s.repairs == nil || s.board.State().Forked != "":
 		case s.cfg.Storage.Repair.Off:
 			err = refusal([]*damage.Error{found}, repairIsOff)
+		case found.Remedy == damage.Rejoin && s.dir.readPeers().alone():
+			err = refusal([]*damage.Error{found}, noOtherNode)
 		default:
 			r := s.dir.describe(found)
-			if serr := s.repairs.update(func(state *repairState) { state.Found = cmp.Or(state.Found, &r) }); serr == nil {
+			if serr := s.repairs.update(func(state *repairState) { state.Found = cmp.Or(state.Found, &r) }); serr == nil && s.phase.Load() != Stopping {
 				err = fmt.Errorf("%w: %w", ErrRestart, err)
 			}
 		}
 		fatal(err)
 	}
 }
-
-const repairIsOff = "automatic repair is off: start the node without --no-repair; or, " + replaceNode
 
 // repair checks the locked directory, and applies the remedies for its damage, except that it leaves a
 // rebuild of the ledger to open. known is damage that an earlier attempt to start has met. If the error
@@ -91,9 +93,9 @@ func (s *storage) repair(known []*damage.Error) (err error) {
 	if err := s.mayRepair(seen, before, len(starts)); err != nil {
 		return err
 	}
-	var members []string
+	var leave *rejoinAnswer
 	if seen.needs(damage.Rejoin) {
-		if members, err = s.askToRejoin(seen); err != nil {
+		if leave, err = s.askToRejoin(seen); err != nil {
 			return refusal(seen.found, err.Error())
 		}
 	}
@@ -104,10 +106,19 @@ func (s *storage) repair(known []*damage.Error) (err error) {
 		}
 	}
 	err = s.repairs.update(func(state *repairState) {
-		state.Starts, state.Found = append(starts, time.Now()), nil
+		if before.Found != nil || len(before.Unrecorded) == 0 { // otherwise this start only retries a repair
+			state.Starts = append(starts, time.Now())
+		}
+		state.Found = nil
+		if leave != nil {
+			if !s.dir.has(asideDir) {
+				state.Aside = nil
+			}
+			state.Aside = append(state.Aside, leave.Tree)
+		}
 		for _, found := range seen.found {
 			r := s.dir.describe(found)
-			if seen.needs(damage.Rejoin) && !smallFileNamed(r.File).stays && !s.inOutbox(found) {
+			if leave != nil && !smallFileNamed(r.File).stays && !s.inOutbox(found) {
 				r.Remedy, r.PreviousNodeID = string(damage.Rejoin), seen.nodeID
 			}
 			s.log.Warn("repairing damage; check the disk", "file", r.File, "found", r.Found, "remedy", r.Remedy)
@@ -123,8 +134,8 @@ func (s *storage) repair(known []*damage.Error) (err error) {
 			return fmt.Errorf("repair %s: %w", found.Path, err)
 		}
 	}
-	if seen.needs(damage.Rejoin) {
-		return s.setAside(members)
+	if leave != nil {
+		return s.setAside(leave.Members)
 	}
 	return nil
 }
@@ -136,16 +147,19 @@ func (s *storage) mayRepair(seen *examination, before repairState, starts int) e
 	if len(found) == 0 { // the previous run saw damage that this start doesn't
 		found = []*damage.Error{s.dir.foundBefore(before.Found)}
 	}
-	needsPeers := slices.ContainsFunc(seen.found, func(d *damage.Error) bool {
-		return d.Remedy == damage.Rejoin || smallFileNamed(s.dir.name(d.Path)).needsPeers
-	})
+	voters := 0 // that the repairs need, including this node
+	for _, d := range seen.found {
+		voters = max(voters, smallFileNamed(s.dir.name(d.Path)).voters)
+	}
 	switch {
-	case needsPeers && seen.peers.alone():
-		return refusal(found, "the cluster has no other node: "+withoutPeers)
+	case (voters > 0 || seen.needs(damage.Rejoin)) && seen.peers.alone():
+		return refusal(found, noOtherNode)
+	case seen.peers.Voter && seen.peers.Voters < voters:
+		return refusal(found, "the cluster has too few other voters to repair that: "+withoutPeers)
 	case s.cfg.Storage.Repair.Off && len(seen.found) > 0:
 		return refusal(found, repairIsOff)
-	case starts >= maxRepairStarts:
-		return refusal(found, fmt.Sprintf("the disk keeps failing, with damage at %d other starts within a day: replace it; %s", starts, replaceNode))
+	case starts >= maxRepairStarts && (before.Found != nil || len(before.Unrecorded) == 0):
+		return refusal(found, fmt.Sprintf("the disk keeps failing, with damage at %d other starts within a day: move the data directory to another disk, and delete %s there to allow more repairs", starts, repairsFile))
 	}
 	return nil
 }

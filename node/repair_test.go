@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -112,6 +113,11 @@ func TestRepairLimits(t *testing.T) {
 	mustRefuse(t, off, node.ErrDamaged, "FORMAT", "--no-repair")
 	for _, file := range []string{"FORMAT", "signed/final.txt", "signed/log.json", "raft/applied", "ledger/LEDGER"} {
 		overwrite(t, n, file)
+		if file == "raft/applied" { // a missing file is damage too
+			if err := os.Remove(filepath.Join(n.cfg.DataDir, file)); err != nil {
+				t.Fatal(err)
+			}
+		}
 		n = n.again()
 		if r := awaitRepair(t, ctx, n, file); r.NodeID != n.NodeID() || r.Remedy == "rejoin" || r.Found == "" {
 			t.Errorf("the repair is recorded as %+v", r)
@@ -134,10 +140,12 @@ func TestLastCopy(t *testing.T) {
 			names, _ := fs.Glob(os.DirFS(n.cfg.DataDir), pattern)
 			overwrite(t, n, names[0])
 			mustRefuse(t, n.cfg, node.ErrDamaged, names[0], "exonode cluster recover")
-			if _, err := node.Recover(node.RecoverConfig{DataDir: n.cfg.DataDir}); err != nil {
-				t.Fatal(err)
+			plan, err := node.Recover(node.RecoverConfig{DataDir: n.cfg.DataDir})
+			if err != nil || len(plan.Damage) != 1 || !strings.HasPrefix(plan.Damage[0], names[0]) {
+				t.Fatalf("the recovery names the damage %q: %v", plan.Damage, err)
 			}
 			n = n.again()
+			awaitRepair(t, ctx, n, names[0])
 			seq, err := n.append(ctx, event("s", 2))
 			if err == nil {
 				_, err = n.FinalCheckpoint(ctx, seq+1, false)
@@ -159,4 +167,50 @@ func TestForkedDirectory(t *testing.T) {
 	overwrite(t, n, "forked.txt")
 	overwrite(t, n, "signed/final.txt")
 	mustRefuse(t, n.cfg, node.ErrForked, "evidence")
+}
+
+// TestTwoVoters checks that a node keeps its cosigning keys if no quorum of others could confirm new ones.
+func TestTwoVoters(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	nodes := startCluster(t, gates.Development, 2, nil)
+	seq, err := nodes[0].append(ctx, event("s", 1))
+	if err == nil {
+		_, err = nodes[0].FinalCheckpoint(ctx, seq+1, false)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodes[0].stop(t)
+	overwrite(t, nodes[0], "signed/cosign.json")
+	mustRefuse(t, nodes[0].cfg, node.ErrDamaged, "too few other voters")
+}
+
+// TestAsideIsKept checks that a node deletes the state that it has set aside only if its chain contains the
+// tree that the cluster had then.
+func TestAsideIsKept(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for _, contained := range []bool{true, false} {
+		n := stoppedAlone(t, ctx)
+		head, _ := n.Head(ctx)
+		if !contained {
+			head.Root[0] ^= 1
+		}
+		root, _ := json.Marshal(head.Root)
+		aside := filepath.Join(n.cfg.DataDir, "damaged", "1")
+		err := errors.Join(os.MkdirAll(aside, 0o700),
+			os.WriteFile(filepath.Join(n.cfg.DataDir, "repairs.json"), fmt.Appendf(nil, `{"aside":[{"size":%d,"root":%s}]}`, head.Size, root), 0o600))
+		if err != nil {
+			t.Fatal(err)
+		}
+		overwrite(t, n, "signed/final.txt")
+		n = n.again()
+		awaitRepair(t, ctx, n, "signed/final.txt") // the node decides before it records repairs
+		if _, err := os.Stat(aside); errors.Is(err, fs.ErrNotExist) != contained {
+			t.Errorf("the chain contains the tree: %t; the directory: %v", contained, err)
+		}
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/acts"
+	"github.com/exonode/exonode/node/signing"
 )
 
 // repairsFile contains a repairState, as JSON. It exists once the node has found damage.
@@ -26,6 +27,9 @@ type repairState struct {
 	Starts []time.Time `json:"starts,omitempty"`
 	// Found is the damage for which the previous run has restarted.
 	Found *catalog.ClusterRepair `json:"found,omitempty"`
+	// Aside has the cluster's tree at each time that the node set its state aside. That state is deleted only
+	// once the node's chain contains these trees.
+	Aside []signing.Head `json:"aside,omitempty"`
 	// Unrecorded has the repairs that aren't in the outbox yet. Each is stored before its repair begins.
 	Unrecorded []repairRecord `json:"unrecorded,omitempty"`
 }

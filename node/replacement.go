@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/node/signing"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -89,7 +90,8 @@ func (r *replacements) decide(ctx context.Context, q rejoinRequest) (rejoinAnswe
 	if other := r.takeTurn(old.ID); other != "" {
 		return rejoinAnswer{Objection: "node " + r.net.nameOf(other) + " is joining again, and only one node does so at a time", Queued: true}, nil
 	}
-	var answer rejoinAnswer
+	meta := r.store.ledger.Meta()
+	answer := rejoinAnswer{Tree: signing.Head{Size: meta.Head.Size, Root: meta.Root}}
 	for _, m := range (clusterView{network: r.net}).Members() {
 		if m.NodeID != q.NodeID && m.PeerAddr != "" {
 			answer.Members = append(answer.Members, m.PeerAddr)

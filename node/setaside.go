@@ -6,13 +6,16 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/sums"
 	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node/signing"
 )
 
 // asideDir has the previous state of a node that rejoins, until it has caught up. It has a numbered
@@ -27,8 +30,14 @@ const (
 // The outbox stays too, since it may have the only copy of some events.
 var ownParts = []string{"identity", "raft", "ledger", "keys", "signed", "formation"}
 
-// checkRoom returns an error if the disk can't hold a second copy of the ledger.
-func (d *dataDir) checkRoom() error {
+// checkMovable returns an error if the node's state can't be moved, or the disk can't hold a second copy of
+// the ledger.
+func (d *dataDir) checkMovable() error {
+	for _, part := range ownParts {
+		if onOtherDevices(d.path, d.sub(part)) {
+			return fmt.Errorf("the node cannot set %s aside, which is on another file system: %s", d.sub(part), replaceNode)
+		}
+	}
 	need := uint64(0)
 	_ = filepath.WalkDir(d.sub("ledger"), func(_ string, e fs.DirEntry, err error) error { // it may be missing
 		if err == nil {
@@ -123,9 +132,22 @@ func (d *dataDir) moveAside(name string) error {
 	return errors.Join(durable.SyncDir(filepath.Dir(to)), durable.SyncDir(filepath.Dir(from)))
 }
 
-// dropAside deletes the previous state of a node that has caught up. Redactions don't reach these files.
+// dropAside deletes the previous state of a node that has caught up, since redactions don't reach it. It keeps
+// that state if the cluster has lost entries meanwhile, as after a restore.
 func (s *storage) dropAside() error {
 	if !s.dir.has(asideDir) {
+		return nil
+	}
+	defer s.board.Update(func(b *damage.State) { b.Rejoining = false })
+	trees := s.repairs.get().Aside
+	lacks := func(tree signing.Head) bool {
+		root, err := s.ledger.RootAt(tree.Size)
+		return err != nil || root != tree.Root
+	}
+	if len(trees) == 0 || slices.ContainsFunc(trees, lacks) {
+		const hint = "it may hold the only copy of some events, and redactions don't reach it: move it to a safe place"
+		s.log.Error("kept the state that was set aside, since this chain may not contain its entries", "directory", s.dir.sub(asideDir), "hint", hint)
+		s.post(catalog.ClusterRepair{File: asideDir, Found: hint, Remedy: string(damage.Rejoin)})
 		return nil
 	}
 	if err := s.ledger.Flush(); err != nil {
@@ -134,7 +156,6 @@ func (s *storage) dropAside() error {
 	if err := errors.Join(os.RemoveAll(s.dir.sub(asideDir)), durable.SyncDir(s.dir.path)); err != nil {
 		return accessError(s.dir.sub(asideDir), err)
 	}
-	s.board.Update(func(b *damage.State) { b.Rejoining = false })
 	s.log.Info("caught up, and deleted the state that was set aside")
-	return nil
+	return s.repairs.update(func(state *repairState) { state.Aside = nil })
 }

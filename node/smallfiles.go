@@ -20,8 +20,9 @@ import (
 type smallFile struct {
 	pattern string
 	remedy  damage.Remedy
-	// needsPeers is set if a node can only do without the file with the help of other members.
-	needsPeers bool
+	// voters is how many voters the cluster must have, if a node can only do without the file with their help.
+	// One other node can supply a file, but only a quorum of others can confirm new cosigning keys.
+	voters int
 	// stays is set if the file doesn't belong to the node's ID, and so stays when the node rejoins.
 	stays bool
 }
@@ -35,15 +36,16 @@ var smallFiles = []smallFile{
 	{pattern: "raft/sum.key", remedy: damage.Rejoin},
 	{pattern: "keys/witness.key", remedy: damage.Reset, stays: true},
 	{pattern: "signed/witness.json", remedy: damage.Reset, stays: true},
-	{pattern: "keys/*.key", remedy: damage.Reset, needsPeers: true},
-	{pattern: "signed/cosign.json", remedy: damage.Reset, needsPeers: true},
+	{pattern: "keys/log-*.key", remedy: damage.Reset, voters: 2},
+	{pattern: "keys/*.key", remedy: damage.Reset, voters: 3},
+	{pattern: "signed/cosign.json", remedy: damage.Reset, voters: 3},
 	{pattern: "signed/log.json", remedy: damage.Reset},
 	{pattern: "signed/final.txt", remedy: damage.Reset},
 	{pattern: "signed/judged-*[0-9]", remedy: damage.Reset},
 	{pattern: "formation/promise.json", remedy: damage.Reset},
 	{pattern: purgedFile, remedy: damage.Reset},
 	{pattern: restoredFile, remedy: damage.Reset},
-	{pattern: secretFile, remedy: damage.Reset, needsPeers: true, stays: true},
+	{pattern: secretFile, remedy: damage.Reset, voters: 2, stays: true},
 	{pattern: "tokens.json", remedy: damage.Reset, stays: true},
 	{pattern: "webhook.json", remedy: damage.Reset, stays: true},
 	{pattern: "positions.json", remedy: damage.Reset, stays: true},

@@ -134,7 +134,7 @@ func (s *storage) open() (err error) {
 		return err
 	}
 	if s.dir.files.InForce() { // the ledger may be behind the directory's rules version
-		if err := s.dir.files.Adopt(); err != nil {
+		if err := errors.Join(s.stores.EnableChecksums(), s.dir.files.Adopt()); err != nil {
 			return accessError(s.dir.path, err)
 		}
 	}
@@ -332,15 +332,18 @@ func (s *storage) recoveredBy() (string, error) {
 	if !ok {
 		return "", nil
 	}
+	var header []byte
 	slot, ok, err := s.ledger.Find(key)
+	if err == nil && ok {
+		header, err = s.ledger.Header(slot.Sequence)
+	}
+	if ledger.IsEntryDamage(err) {
+		return "", nil // that must not prevent the start, after which a peer supplies the entry
+	}
 	if err != nil || !ok {
 		return "", err
 	}
-	r, err := s.ledger.Record(slot.Sequence)
-	if err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("%d/%.16s", view.Epoch(), chain.HeaderHash(r.Header)), nil
+	return fmt.Sprintf("%d/%.16s", view.Epoch(), chain.HeaderHash(header)), nil
 }
 
 // newest calls visit with the payloads of type P in workspace system below a sequence, newest first, until

@@ -209,6 +209,9 @@ func (v *recoveryView) print(p *page) {
 	if v.NewLogKey {
 		p.printf("log key   a new one: this node never received the log's key\n")
 	}
+	for _, d := range v.Damage {
+		p.printf("damaged   %s\n", d)
+	}
 	for _, g := range v.Grants {
 		p.printf("grant     %s, with a new token and key\n", grantText(g))
 	}

@@ -25,6 +25,8 @@ type Inspection struct {
 	Pending  []Manifest
 	// Applied is the index that the node applied last. After a power failure, it may be lower.
 	Applied uint64
+	// Summed is set if the mark exists, and has the form that EnableChecksums gives it.
+	Summed bool
 	// Droppable has the damaged files that the stores don't need. The caller must remove them
 	// before Open. Their remedy is damage.Reset.
 	Droppable []*damage.Error
@@ -67,7 +69,7 @@ func Inspect(cfg Config) (*Inspection, error) {
 	if err := in.drop(err); err != nil {
 		return nil, err
 	}
-	in.Applied = mark.applied
+	in.Applied, in.Summed = mark.applied, mark.summed
 	if log.last == 0 && in.State.SnapshotIndex > 0 {
 		log.path = cfg.Dir // a manifest may be missing instead
 	}
