@@ -134,8 +134,8 @@ e2e: ## run the long scripts, and test clusters of processes that are killed, pa
 e2e-limits: ## run the process tests that limit pauses and rates; a busy machine can fail them
 	$(INMEM) $(GOTEST) -count=1 -timeout 20m -run '$(E2E_LIMITS)' ./test/e2e
 
-e2e-long: ## run the long process tests, with a million entries
-	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 20m -v -run Million ./test/e2e
+e2e-long: ## run the long process tests, with a million entries, with a slow disk, and from the last release
+	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 40m -v -run 'Million|SlowLeaderDisk|UpgradeFromRelease' ./test/e2e
 
 console-test: build ## drive the web console in Chromium against real clusters (ARGS="-shots=DIR" saves screenshots)
 	cd test/console && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 20m . -args -binary=$(CURDIR)/$(BIN) $(ARGS)
