@@ -33,6 +33,7 @@ func TestEquivocation(t *testing.T) {
 	c.cli(0, "n1", "export", "--tiles", tiles)
 
 	c.forge("n1", head.Size-5, false)
+	c.start("n1")
 	c.final("n1", c.appendOne("after").Sequence+1)
 	if said := watch(1); !strings.Contains(said, "(equivocation)") {
 		t.Errorf("the monitor says\n%s", said)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/ledger/segments"
 )
@@ -69,17 +70,19 @@ func TestDamagedHistory(t *testing.T) {
 	c.final("n3", c.appendOne("first").Sequence+1)
 	logs := filepath.Join(c.Dir(), "logs.txt")
 	must(t, os.WriteFile(logs, []byte(c.policy("n1", "n2", "n3").String()), 0o600))
-	args = []string{"--witness-logs", logs}
+	witness := []string{"--witness-logs", logs}
+	args = witness
 	c.stop("n3")
 	c.start("n3")
 	for _, file := range []string{"witness.json", "log.json", "cosign.json"} {
 		c.stop("n3")
 		path := filepath.Join(c.DataDir("n3"), "signed", file)
 		must(t, os.WriteFile(path, append(contents(t, path), '}'), 0o600))
-		must(t, c.Start("n3"))
-		c.ends("n3", 1, file, "is damaged, so this node's signing history is lost")
-		must(t, os.Remove(path))
+		args = append(witness, "--no-repair")
+		c.refuses("n3", file, "does not match its checksum", "start the node without --no-repair")
+		args = witness
 		c.start("n3")
+		c.repaired("n3", "signed/"+file, damage.Reset)
 	}
 	c.logged("n3", "created a new witness key")
 	c.logged("n3", "signing history is missing or stale")
@@ -93,7 +96,8 @@ func TestDamagedHistory(t *testing.T) {
 
 func TestDamagedLedger(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, lab.Config{})
+	var args []string
+	c := startCluster(t, lab.Config{NodeArgs: func(lab.Node) []string { return args }})
 	c.pump("bulk", 20, 10)
 	c.checkIdentical()
 	c.stop("n3")
@@ -104,14 +108,16 @@ func TestDamagedLedger(t *testing.T) {
 	last := uint64(len(records) - 1)
 	must(t, ledgertest.Tamper(vfs.Default, d.ledger(), last, func(e *segments.Entry) { e[segments.Header][len(e[segments.Header])/2] ^= 1 }))
 	c.contains(c.says(1, "verify", "--data", d.dir), "first bad", fmt.Sprint("entry ", last))
-	must(t, c.Start("n3"))
-	c.ends("n3", 1, "(corrupt)")
+	args = []string{"--no-repair"}
+	c.refuses("n3", "(corrupt)", "start the node without --no-repair")
 	c.says(0, "export", "--data", d.dir, "--to", fmt.Sprint(last), "--out", filepath.Join(c.Dir(), "rest.jsonl"))
 
-	c.cli(0, "n1", "cluster", "remove", "n3", "--yes")
-	must(t, os.Rename(d.dir, d.dir+".damaged"))
+	// Raft's log still has the entry, so the node keeps its ID.
+	args = nil
 	c.start("n3")
+	c.repaired("n3", "ledger", damage.Rebuild)
 	c.checkIdentical()
+	c.checkDisks()
 }
 
 func TestAllDisksLost(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -22,6 +22,8 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/sums"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/signing"
 )
@@ -207,8 +209,8 @@ func TestClockAhead(t *testing.T) {
 	}
 }
 
-// TestForkedStore replaces a node's store with a forked chain whose hashes are all valid. The node
-// must get no cosignatures as a leader, and give none as a follower.
+// TestForkedStore replaces a node's store with a forked chain whose hashes are all valid. The node must
+// cosign nothing, stop serving, make the status fail, and refuse to start again. The others continue.
 func TestForkedStore(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{Nodes: 3})
@@ -216,24 +218,80 @@ func TestForkedStore(t *testing.T) {
 	head, err := c.client.Head(c.ctx)
 	must(t, err)
 	c.final("n1", head.Size)
-	c.forge("n3", head.Size-5, true)
+	at := head.Size - 5
+	c.forge("n3", at, true)
+	must(t, c.Start("n3"))
+	c.await("n3 to learn of its fork", func(ctx context.Context) (bool, error) { return c.forked(ctx, "n3") })
 
-	ack := c.appendOne("follows")
-	note := c.final("n1", ack.Sequence+1)
-	forger := c.ids["n3"]
+	note := c.final("n1", c.appendOne("without n3").Sequence+1)
 	for _, s := range note.Signatures {
-		if strings.Contains(s.Name, forger) {
+		if strings.Contains(s.Name, c.ids["n3"]) {
 			t.Errorf("the forked node cosigned the cluster's checkpoint")
 		}
 	}
-	c.lead("n3", "n1", "n2", "n3")
-	for range 2 {
-		// The sequence and hash that the forked leader returns don't matter here.
-		ack = c.appendOne("leads")
+	c.logged("n3", "contradicts a final checkpoint; it stops serving")
+	c.fenced("n3")
+	for _, name := range []string{"n1", "n3"} {
+		c.contains(c.cli(1, name, "status"), "has stopped serving because its chain has forked", "a final checkpoint of")
 	}
-	s := c.notFinal("n3", ack.Sequence)
+	c.stop("n3")
+	c.refuses("n3", "contradicts a final checkpoint", "forked.txt", "the data directory is evidence")
+
+	// The remedy: keep the directory, and join with an empty one.
+	evidence := c.DataDir("n3") + ".forked"
+	must(t, os.Rename(c.DataDir("n3"), evidence))
+	c.says(0, "export", "--data", evidence, "--to", fmt.Sprint(at+1), "--out", evidence+".jsonl")
+	c.contains(string(contents(t, evidence+".jsonl")), `"forged":true`)
+	c.start("n3")
+	c.replaced("n3")
+	c.checkIdentical()
+}
+
+// forked reports whether a node knows that its chain has forked.
+func (c *cluster) forked(ctx context.Context, name string) (bool, error) {
+	v, err := c.tryMetric(ctx, name, "exonode_forked")
+	return v == 1, err
+}
+
+// fenced checks that a node refuses reads and writes.
+func (c *cluster) fenced(name string) {
+	c.t.Helper()
+	for _, route := range []string{"GET /readyz", "GET /v1/entries", "GET /v1/entries/1/receipt", "POST /v1/events"} {
+		method, path, _ := strings.Cut(route, " ")
+		req, err := http.NewRequestWithContext(c.ctx, method, "http://"+c.addr(name)+path, nil)
+		must(c.t, err)
+		resp, err := http.DefaultClient.Do(req)
+		must(c.t, err)
+		body, err := io.ReadAll(resp.Body)
+		must(c.t, errors.Join(err, resp.Body.Close()))
+		if resp.StatusCode != http.StatusServiceUnavailable || !bytes.Contains(body, []byte("has stopped serving")) {
+			c.t.Errorf("%s answers %s with %s: %s", name, route, resp.Status, body)
+		}
+	}
+}
+
+// TestForkedLeader lets a forked node lead. No node has a final checkpoint left that would show it the
+// fork. It must still get no cosignatures, because the other voters remember what they have signed.
+func TestForkedLeader(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, lab.Config{Nodes: 3})
+	c.pump("honest", 40, 50)
+	head, err := c.client.Head(c.ctx)
+	must(t, err)
+	c.final("n1", head.Size)
+	c.forge("n3", head.Size-5, true)
+	c.final("n1", c.appendOne("signed by both").Sequence+1)
+	for _, name := range []string{"n1", "n2"} {
+		c.stop(name)
+		c.forget(name, "final.txt")
+	}
+	c.start("n2", "n3") // with n1, the honest nodes could make a new final checkpoint
+	c.lead("n3", "n2", "n3")
+	c.start("n1")
+
+	s := c.notFinal("n3", c.appendOne("leads").Sequence)
 	c.contradicted(s, "n1", "n2")
-	for _, name := range []string{"n1", "n2", "n3"} {
+	for _, name := range []string{"n1", "n2"} {
 		c.logged(name, "refused to sign a checkpoint")
 		c.logged(name, "contradicts an earlier signature")
 	}
@@ -244,8 +302,9 @@ func TestForkedStore(t *testing.T) {
 // never away, shows it the checkpoint that was final.
 func TestForkedWhileAway(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, lab.Config{Nodes: 3, Args: []string{"--snapshot-logs", "16"}})
-	c.final("n1", c.appendOne("first").Sequence+1)
+	args := make(map[string][]string)
+	c := startCluster(t, lab.Config{Nodes: 3, Args: []string{"--snapshot-logs", "16"}, NodeArgs: func(n lab.Node) []string { return args[n.Name] }})
+	origin := c.final("n1", c.appendOne("first").Sequence+1).Checkpoint.Origin
 	c.kill("n1")
 	bulk := func(source string) { // until raft's log no longer has what n1 lacks
 		c.pump(source, 18*(1<<20)/bulkSize, bulkSize)
@@ -257,16 +316,37 @@ func TestForkedWhileAway(t *testing.T) {
 	head, err := c.client.Head(c.ctx)
 	must(t, err)
 	c.final("n2", head.Size)
-	c.forge("n3", head.Size-5, true)
+	at := head.Size - 5
+	c.forge("n3", at, true)
+	// While no leader proposes checkpoints, n3 doesn't learn of its fork.
+	args["n2"], args["n3"] = []string{"--no-checkpoints"}, []string{"--no-checkpoints"}
+	c.stop("n2")
+	c.start("n2", "n3")
 	c.lead("n3", "n2", "n3")
 	bulk("forged")
 	c.truncated(c.lastIndex("n1")) // otherwise n1 would get the missing entries from the log, which are honest
 	c.start("n1")
-	ack := c.appendOne("last")
-	s := c.notFinal("n3", ack.Sequence)
-	c.contradicted(s, "n1", "n2")
-	said, _ := exec.CommandContext(c.ctx, exonode, "status", "--addr", c.addr("n3")).CombinedOutput() // its exit status changes if the problem lasts
-	c.contains(string(said), "contradicts an earlier signature", "a final checkpoint of")
+	c.holds(c.appendOne("last"))
+
+	delete(args, "n2")
+	c.stop("n2")
+	c.start("n2")
+	c.final("n2", head.Size)
+	// As the leader, n1 would have a quorum for the fork with n3.
+	c.await("n1 to learn of its fork", func(ctx context.Context) (bool, error) {
+		if forked, err := c.forked(ctx, "n1"); forked {
+			return true, err
+		}
+		return false, c.client.Transfer(ctx, c.ids["n1"])
+	})
+	c.fenced("n1")
+	c.contains(c.cli(1, "n1", "status"), "has stopped serving because its chain has forked", "a final checkpoint of")
+	c.stop("n1")
+	memory, err := signing.OpenMemory(filepath.Join(c.DataDir("n1"), "signed", "cosign.json"), nil)
+	must(t, err)
+	if last, _ := memory.Last(origin); last.Size > at {
+		t.Errorf("n1 has cosigned %d entries, and the fork is at entry %d", last.Size, at)
+	}
 }
 
 // contradicted checks that the nodes refused to sign a checkpoint because it contradicts what they
@@ -280,7 +360,19 @@ func (c *cluster) contradicted(s client.CheckpointStatus, names ...string) {
 	}
 }
 
-// forge restarts a node with a fork of its chain. It also makes the node remember that it signed
+// forget removes files from signed/ of a stopped node, and from its checksums, so that they don't count as damaged.
+func (c *cluster) forget(name, pattern string) {
+	c.t.Helper()
+	files := sums.New(c.DataDir(name), []sums.Rule{{Pattern: "signed/*", Remedy: damage.Reset}})
+	must(c.t, files.Load())
+	paths, err := filepath.Glob(filepath.Join(c.DataDir(name), "signed", pattern))
+	must(c.t, err)
+	for _, path := range paths {
+		must(c.t, files.Remove(path))
+	}
+}
+
+// forge stops a node, and gives it a fork of its chain. It also makes the node remember that it signed
 // the fork, as a thorough attacker would.
 func (c *cluster) forge(name string, at uint64, checkpoints bool) {
 	c.t.Helper()
@@ -288,8 +380,7 @@ func (c *cluster) forge(name string, at uint64, checkpoints bool) {
 	c.stop(name)
 	forged, signed := filepath.Join(c.DataDir(name), "ledger"), filepath.Join(c.DataDir(name), "signed")
 	fork(c.t, forged, at, checkpoints)
-	must(c.t, os.RemoveAll(signed))
-	must(c.t, os.Mkdir(signed, 0o700))
+	c.forget(name, "*")
 	l, err := ledger.Open(forged, ledger.Options{})
 	must(c.t, err)
 	size := l.Meta().Head.Size
@@ -299,7 +390,6 @@ func (c *cluster) forge(name string, at uint64, checkpoints bool) {
 	memory, err := signing.OpenMemory(filepath.Join(signed, "cosign.json"), nil)
 	must(c.t, err)
 	must(c.t, memory.Advance(origin, signing.Head{Size: size, Root: root}, nil))
-	c.start(name)
 }
 
 // fork rebuilds the ledger of a stopped node: it changes the payload of one entry, and appends all

@@ -13,10 +13,11 @@ import (
 )
 
 // TestDamagedLog changes a byte of an event that a killed node has in raft's log alone:
-// verification finds it, and the node does not start. The others go on.
+// verification finds it. The node does not start with --no-repair, and otherwise joins again.
 func TestDamagedLog(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, lab.Config{})
+	var args []string
+	c := startCluster(t, lab.Config{NodeArgs: func(lab.Node) []string { return args }})
 	victim := ""
 	for _, name := range c.running() {
 		if name != c.leader() {
@@ -44,13 +45,14 @@ func TestDamagedLog(t *testing.T) {
 	if out, err := verify(); err == nil || !strings.Contains(out, "damaged") {
 		t.Errorf("after a byte was changed: %v\n%s", err, out)
 	}
-	must(t, c.Start(victim))
-	ended := <-c.Ended()
-	if ended.Name != victim || !strings.Contains(tail(c.LogFile(victim), 5), "damaged on disk") {
-		t.Errorf("%s ended (%v), and says:\n%s", ended.Name, ended.Err, tail(c.LogFile(victim), 5))
-	}
+	args = []string{"--no-repair"}
+	c.refuses(victim, "raft/wal", "start the node without --no-repair")
 	_, err := c.client.Append(c.ctx, testEvent("damaged-log", 3))
 	must(t, err)
+
+	args = nil
+	c.rejoins(victim, "raft/wal")
+	c.checkIdentical()
 }
 
 // flipInLog changes a bit of the last event's source in a node's raft log, where bit is
