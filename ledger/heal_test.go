@@ -419,7 +419,7 @@ func TestScrubFindsDamagedDatabase(t *testing.T) {
 	ok(t, err)
 	for _, name := range names {
 		for _, kind := range rot.Kinds {
-			if name == "LOCK" || strings.HasSuffix(name, ".log") || kind != rot.Remove && !strings.HasSuffix(name, ".sst") {
+			if name == "LOCK" || strings.HasSuffix(name, ".log") || kind != rot.Remove && !strings.HasSuffix(name, ".sst") && !strings.HasPrefix(name, "MANIFEST") {
 				continue
 			}
 			t.Run(fmt.Sprint(name, " ", kind), func(t *testing.T) {

@@ -5,18 +5,23 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/wait"
 )
 
-// files checks that the database's files exist, and the checksums of all blocks in its tables.
+// files checks that the database's files exist and would open, and the checksums of all blocks in its tables.
 func (c *scrub) files() error {
 	s := c.store
 	if err := s.reading(s.checkFileNames); err != nil {
+		return err
+	}
+	if err := c.manifest(); err != nil {
 		return err
 	}
 	tables, err := s.liveTables()
@@ -55,6 +60,52 @@ func (c *scrub) files() error {
 		}
 	}
 	return nil
+}
+
+// lookAgain is the pause before a file that Pebble may be writing is read again.
+const lookAgain = 200 * time.Millisecond
+
+// manifest checks the files that Pebble only reads when it opens the database. It may be changing them, so
+// only damage that three looks agree on counts.
+func (c *scrub) manifest() error {
+	s := c.store
+	var previous string
+	for same := 1; ; same++ {
+		var found *damage.Error
+		err := s.reading(func() error {
+			found, _ = errors.AsType[*damage.Error](checkOpenFiles(s.fs, s.path(dbDir))) // other errors come from replaced files
+			return nil
+		})
+		if err != nil || found == nil {
+			return err
+		}
+		if found.Error() != previous {
+			same, previous = 1, found.Error()
+		}
+		if same == 3 {
+			return s.fail(found)
+		}
+		if !wait.For(c.ctx, lookAgain) {
+			return c.ctx.Err()
+		}
+	}
+}
+
+// checkOpenFiles is checkFiles for an open database. Pebble began its MANIFEST after the last crash, so
+// all its records must be readable.
+func checkOpenFiles(fs vfs.FS, dir string) error {
+	if _, err := checkFiles(fs, dir); err != nil {
+		return err
+	}
+	desc, err := pebble.Peek(dir, fs)
+	if err != nil {
+		return err
+	}
+	m, err := readManifest(fs, desc.ManifestFilename)
+	if err == nil && m.torn {
+		return damaged(m.path, corrupt("database", nil, "a record of its manifest cannot be read"))
+	}
+	return err
 }
 
 func (s *Store) liveTables() (tables []pebble.SSTableInfo, err error) {
