@@ -77,12 +77,22 @@ func TestDamagedHistory(t *testing.T) {
 	for _, file := range []string{"witness.json", "log.json", "cosign.json"} {
 		c.stop("n3")
 		path := filepath.Join(c.DataDir("n3"), "signed", file)
-		must(t, os.WriteFile(path, append(contents(t, path), '}'), 0o600))
+		damaged := append(contents(t, path), '}')
+		must(t, os.WriteFile(path, damaged, 0o600))
 		args = append(witness, "--no-repair")
 		c.refuses("n3", file, "does not match its checksum", "start the node without --no-repair")
 		args = witness
 		c.start("n3")
 		c.repaired("n3", "signed/"+file, damage.Reset)
+
+		// Below rules version 5, the file has no checksum. The operator then has to remove it.
+		c.stop("n3")
+		c.forget("n3", file)
+		must(t, os.WriteFile(path, damaged, 0o600))
+		must(t, c.Start("n3"))
+		c.ends("n3", 1, file, "is damaged, so this node's signing history is lost")
+		c.forget("n3", file)
+		c.start("n3")
 	}
 	c.logged("n3", "created a new witness key")
 	c.logged("n3", "signing history is missing or stale")

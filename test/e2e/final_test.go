@@ -209,9 +209,9 @@ func TestClockAhead(t *testing.T) {
 	}
 }
 
-// TestForkedStore replaces a node's store with a forked chain whose hashes are all valid. The node must
+// TestForkedFollower replaces a node's store with a forked chain whose hashes are all valid. The node must
 // cosign nothing, stop serving, make the status fail, and refuse to start again. The others continue.
-func TestForkedStore(t *testing.T) {
+func TestForkedFollower(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{Nodes: 3})
 	c.pump("honest", 40, 50)
@@ -270,9 +270,9 @@ func (c *cluster) fenced(name string) {
 	}
 }
 
-// TestForkedLeader lets a forked node lead. No node has a final checkpoint left that would show it the
+// TestForkedStore lets a forked node lead. No node has a final checkpoint left that would show it the
 // fork. It must still get no cosignatures, because the other voters remember what they have signed.
-func TestForkedLeader(t *testing.T) {
+func TestForkedStore(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{Nodes: 3})
 	c.pump("honest", 40, 50)
@@ -339,8 +339,9 @@ func TestForkedWhileAway(t *testing.T) {
 		}
 		return false, c.client.Transfer(ctx, c.ids["n1"])
 	})
+	c.logged("n1", "contradicts a final checkpoint; it stops serving")
 	c.fenced("n1")
-	c.contains(c.cli(1, "n1", "status"), "has stopped serving because its chain has forked", "a final checkpoint of")
+	c.contains(c.cli(1, "n1", "status"), "The chain has forked", "has stopped serving because its chain has forked", "a final checkpoint of")
 	c.stop("n1")
 	memory, err := signing.OpenMemory(filepath.Join(c.DataDir("n1"), "signed", "cosign.json"), nil)
 	must(t, err)
