@@ -173,7 +173,7 @@ crash: ## simulate power failures below raft's stores, with CRASHES=20 seeds (ne
 
 damage: SEED = 1
 damage: ## damage the files of nodes in seeded trials (TRIALS=100 SEED=1)
-	$(INMEM) $(GOTEST) -count=1 -timeout 0 ./test/damage -args -trials=$(TRIALS) -seed=$(SEED)
+	$(INMEM) $(GOTEST) -count=1 -timeout 0 ./test/damage -args -trials=$(TRIALS) -seed=$(SEED) $(ARGS)
 
 netns: ## test hosts in network namespaces with real multicast (needs root, iproute2 and iptables; ARGS="-run NAME")
 	$(GOTEST) -tags netns -count=1 -timeout 15m $(ARGS) ./test/netns
