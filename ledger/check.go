@@ -190,7 +190,7 @@ type derivedTiles struct {
 
 // ReadTile implements chain.TileReader.
 func (r derivedTiles) ReadTile(level int, index uint64, width int) ([]byte, error) {
-	tile, err := edgeTiles{store: r.store, view: r.view}.ReadTile(level, index, width)
+	tile, err := edgeTiles(r).ReadTile(level, index, width)
 	if !isCorrupt(err) || width < chain.TileWidth {
 		return tile, err
 	}

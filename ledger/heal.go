@@ -118,6 +118,9 @@ func (g *healing) replace(h *healer) {
 	}
 }
 
+// Unerased returns the number of redacted envelopes that stay on disk until their entries are repaired.
+func (s *Store) Unerased() int { return len(s.healing.unerased()) }
+
 func (g *healing) unerased() places {
 	if p := g.hidden.Load(); p != nil {
 		return *p

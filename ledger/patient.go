@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"errors"
 	"time"
 
 	"github.com/exonode/exonode/chain"
@@ -35,15 +36,23 @@ func (p Patient) FindAll(keys []chain.Key, slots []chain.Slot) error {
 	return err
 }
 
+// lackingPatience is how long the state machine waits for an envelope that the peers no longer have.
+const lackingPatience = 10 * time.Second
+
 func patiently[T any](s *Store, read func() (T, error)) (T, error) {
 	result, err := read()
 	if err == nil {
 		return result, nil
 	}
-	for end := time.Now().Add(applyPatience); IsEntryDamage(err); result, err = read() {
+	for began := time.Now(); IsEntryDamage(err); result, err = read() {
+		path := s.fs.PathJoin(s.path(entriesDir), damagedFile(err))
+		if errors.Is(err, errLacking) && time.Since(began) > lackingPatience {
+			// The peers have redacted the envelope since, so this node can't apply its own log.
+			return result, &damage.Error{Path: path, Remedy: damage.Rejoin, Err: err}
+		}
 		h := s.healing.healer.Load()
-		if h == nil || len(h.Peers()) == 0 || time.Now().After(end) {
-			return result, &damage.Error{Path: s.fs.PathJoin(s.path(entriesDir), damagedFile(err)), Remedy: damage.Fetch, Err: err}
+		if h == nil || len(h.Peers()) == 0 || time.Since(began) > applyPatience {
+			return result, &damage.Error{Path: path, Remedy: damage.Fetch, Err: err}
 		}
 		wait.For(h.ctx, firstRepairPause)
 	}

@@ -45,7 +45,7 @@ type notary struct {
 
 // open opens the service that signs and cosigns checkpoints, and serves its calls from other members.
 func (n *notary) open(trans *transport.Transport, members *members, leads func() bool) (err error) {
-	ledger := n.store.ledger
+	damaged, ledger := ledger.IsEntryDamage, n.store.ledger
 	n.checkpoints, err = checkpoints.Open(checkpoints.Config{
 		Identity: n.store.identity, Chain: n.cfg.Cluster.Genesis.ChainID,
 		Adopt: func(next *transport.Identity) error {
@@ -63,7 +63,7 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 				return ledger.ScanContext(ctx, chain.Filter{}, from, to, false)
 			},
 			Recent:   n.store.recent.since,
-			Recorded: n.recorded,
+			Recorded: n.recorded, Damaged: damaged,
 		},
 		Cluster:   checkpoints.Cluster{Leading: leads, Leader: members.Leader, Members: members.others, Voter: members.Voter, Call: peerCaller{trans}.call},
 		Witnesses: n.cfg.Checkpoints.Witnesses,

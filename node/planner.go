@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
@@ -83,7 +84,8 @@ func (p *planner) begin(ctx context.Context) error {
 		}
 		return failed == nil && len(noted) < servers
 	})
-	if err := cmp.Or(err, failed); err != nil {
+	// A damaged entry must not keep this node from leading. At worst, a state is recorded again.
+	if err := cmp.Or(err, failed); err != nil && !ledger.IsEntryDamage(err) {
 		return err
 	}
 	p.mu.Lock()

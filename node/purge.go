@@ -162,8 +162,8 @@ func (p *purge) purgeNew(ctx context.Context) error {
 			p.forgotten = last.Sequence
 		}
 		// The ledger can't erase a payload whose place it has lost, until a peer has supplied that entry.
-		if count, first := p.store.ledger.Unrepaired(); count > 0 {
-			return fmt.Errorf("entry %d is damaged, and must be repaired first", first)
+		if p.store.ledger.Unerased() > 0 {
+			return errors.New("a redacted entry is damaged, and must be repaired first")
 		}
 		last.At = p.faults.Now()
 		b, err := json.Marshal(last)

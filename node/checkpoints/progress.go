@@ -45,6 +45,9 @@ func (p *replayer) earlier() (*fsm.Replay, chain.Head) {
 // continues from next.
 func (p *replayer) resume(earlier *fsm.Replay, at chain.Head, next uint64) uint64 {
 	head, err := p.head(at.Size)
+	for p.awaitRepair(err) {
+		head, err = p.head(at.Size)
+	}
 	if err == nil && head != at {
 		err = fmt.Errorf("entry %d has changed", at.Size-1)
 	}

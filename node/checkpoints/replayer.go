@@ -38,6 +38,7 @@ type replayer struct {
 	// the number of new entries after which it is rewritten.
 	kept, every uint64
 	replay      *fsm.Replay
+	stopped     <-chan struct{} // closed when run must end
 
 	mu    sync.Mutex // guards the fields below
 	size  uint64     // this many entries are valid
@@ -53,13 +54,34 @@ func newReplayer(cfg *Config) *replayer {
 
 // begin makes the replayer continue with a replay.
 func (p *replayer) begin(replay *fsm.Replay) {
-	replay.RootAt = p.cfg.Tree.RootAt
+	replay.RootAt = func(size uint64) (chain.Hash, error) {
+		root, err := p.cfg.Tree.RootAt(size)
+		for p.awaitRepair(err) {
+			root, err = p.cfg.Tree.RootAt(size)
+		}
+		return root, err
+	}
 	p.replay = replay
+}
+
+// awaitRepair reports whether a read should be repeated, after a pause, because it met a damaged entry. That
+// says nothing about the chain: a peer may still supply the entry.
+func (p *replayer) awaitRepair(err error) bool {
+	if err == nil || p.cfg.Damaged == nil || !p.cfg.Damaged(err) {
+		return false
+	}
+	select {
+	case <-p.stopped:
+		return false
+	case <-time.After(time.Second):
+		return true
+	}
 }
 
 // run verifies existing and new entries. It continues from the saved progress once the ledger
 // has that many entries: a crash may have cut the ledger's end, which raft's log restores.
 func (p *replayer) run(ctx context.Context) {
+	p.stopped = ctx.Done()
 	next := uint64(0)
 	earlier, at := p.earlier()
 	for {
@@ -117,13 +139,16 @@ func (p *replayer) entries(ctx context.Context, from, to uint64) iter.Seq2[*Rece
 				}
 			}
 		}
-		if from >= to {
-			return
-		}
 		var stored Recent
-		for r, err := range p.cfg.Records(ctx, from, to) {
-			if stored.Record = r; !yield(&stored, err) {
-				return
+		for again := from < to; again; {
+			again = false
+			for r, err := range p.cfg.Records(ctx, from, to) {
+				if again = p.awaitRepair(err); again {
+					break
+				}
+				if stored.Record, from = r, from+1; !yield(&stored, err) {
+					return
+				}
 			}
 		}
 	}

@@ -332,3 +332,39 @@ func TestRecordedOfAnotherChain(t *testing.T) {
 		stop()
 	})
 }
+
+// TestDamagedRead checks that a read which meets a damaged entry is repeated, and isn't taken for an invalid
+// entry: the node would never cosign again.
+func TestDamagedRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		c.grow(10)
+		ledger := newPrefix(c.members["n1"].entries())
+		damaged, failures := errors.New("damaged"), 3
+		records := func(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
+			return func(yield func(chain.Record, error) bool) {
+				for r := range ledger.records(ctx, from, to) {
+					if r.Sequence == 5 && failures > 0 {
+						failures--
+						yield(chain.Record{}, damaged)
+						return
+					}
+					if !yield(r, nil) {
+						return
+					}
+				}
+			}
+		}
+		p := newReplayer(&Config{
+			Signed: "signed", FS: &files{m: map[string][]byte{}}, Now: time.Now, Log: slog.New(slog.DiscardHandler),
+			Ledger: Ledger{Tree: ledger, Records: records, Grown: ledger.grown, Damaged: func(err error) bool { return errors.Is(err, damaged) }},
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		go p.run(ctx)
+		p.await(ctx, ledger.Size())
+		if err := p.upto(ledger.Size()); err != nil || failures > 0 {
+			t.Errorf("%d failures are left, and the chain isn't verified: %v", failures, err)
+		}
+	})
+}

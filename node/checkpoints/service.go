@@ -122,6 +122,8 @@ type Ledger struct {
 	// Recent, if not nil, returns some entries from seq on if they are still in memory, or else nil.
 	// Envelopes outside workspace system may be missing. The caller doesn't change the entries.
 	Recent func(seq uint64) []Recent
+	// Damaged, if not nil, reports whether a read failed because of a damaged entry, and may succeed later.
+	Damaged func(error) bool
 	// Recorded returns the chain.checkpoint entries, newest first.
 	Recorded func() iter.Seq2[chain.Record, error]
 	// Grown returns a channel that is closed once there are more than size entries.
