@@ -291,7 +291,12 @@ func TestWaitsForGoodCopy(t *testing.T) {
 		if n, first := p.Unrepaired(); n != 1 || first != 7 {
 			t.Errorf("%d entries from %d on are unrepaired", n, first)
 		}
-		time.AfterFunc(time.Minute, func() { back.Store(true) })
+		// The state machine gives up on an envelope that the peer keeps lacking.
+		_, err = p.Patient().Record(7)
+		if d, _ := errors.AsType[*damage.Error](err); d == nil || d.Remedy != damage.Rejoin {
+			t.Errorf("got %v, want the remedy rejoin", err)
+		}
+		time.AfterFunc(lackingPatience/2, func() { back.Store(true) })
 		_, err = p.Patient().Record(7)
 		ok(t, err)
 		<-time.After(lastRepairPause)

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"path/filepath"
 	"testing"
@@ -43,9 +44,17 @@ func TestDamageEndsLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	ended := make(chan error, 8)
-	cfg.Fatal = func(err error) { ended <- err }
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	cfg.Fatal = func(err error) { // the caller would retry for ever, since the process doesn't end
+		cancel()
+		select {
+		case ended <- err:
+		default:
+		}
+	}
 	n = start(t, cfg)
-	if _, err := n.append(t.Context(), events[0]); err == nil {
+	if _, err := n.append(ctx, events[0]); err == nil {
 		t.Fatal("the event of a damaged entry was acknowledged")
 	}
 	select {

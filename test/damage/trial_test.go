@@ -103,6 +103,14 @@ func (s *scene) heal() {
 	})
 }
 
+// losesCosigners reports whether each damaged node must draw new cosigning keys. With two of three, no
+// quorum is left to confirm them, which RELIABILITY.md states as a limit.
+func (s *scene) losesCosigners() bool {
+	return !slices.ContainsFunc(s.Blows, func(b blow) bool {
+		return !strings.Contains(b.File, "/cosign") && !strings.HasPrefix(b.File, "keys/ml-dsa")
+	})
+}
+
 // endure runs a cluster that may not be able to repair itself, and checks that it serves nothing wrong. It
 // returns the victim's outcome, or "" if the cluster is whole.
 func (s *scene) endure() string {
@@ -125,6 +133,13 @@ func (s *scene) endure() string {
 		}
 		s.heal()
 		return ""
+	}
+	if s.Setting == both && s.losesCosigners() { // nothing becomes final, but events are still committed
+		s.add(newEvents)
+		for _, name := range s.running() {
+			s.await("answers of "+name, func() error { return s.read(name, client.Linearizable, s.random) })
+		}
+		return contained
 	}
 	if s.Setting == both && len(s.refused) == 0 {
 		s.watch("the cluster to be whole", func() error {
