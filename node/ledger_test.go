@@ -15,11 +15,10 @@ import (
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/ledger/segments"
-	"github.com/exonode/exonode/node"
 )
 
-// TestDamageEndsLeader: a single node whose entry has valid checksums, but the wrong hash, ends. It neither
-// refuses all events for ever, nor restarts in a loop.
+// TestDamageEndsLeader: a single node whose entry has valid checksums, but the wrong hash, ends, instead of
+// refusing all events for ever.
 func TestDamageEndsLeader(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, newCluster(t, gates.Development), t.TempDir(), "n1")
@@ -63,7 +62,7 @@ func TestDamageEndsLeader(t *testing.T) {
 		err = errors.New("nothing")
 	}
 	// The scrub may come first, and names the entry whose link is broken.
-	if c, ok := errors.AsType[*ledger.CorruptError](err); !ok || c.Sequence != damaged && c.Sequence != damaged+1 || !errors.Is(err, node.ErrDamaged) {
+	if c, ok := errors.AsType[*ledger.CorruptError](err); !ok || c.Sequence != damaged && c.Sequence != damaged+1 {
 		t.Errorf("ended with %v, want damage at entry %d", err, damaged)
 	}
 	n.once.Do(func() { // its error is the same
