@@ -26,7 +26,7 @@ const File = "SUMS"
 // maxSize is far above the size of any small file.
 const maxSize = 256 << 20
 
-// What a *damage.Error of this package says about a file.
+// A *damage.Error of this package wraps one of these errors, unless the disk reported an I/O error.
 var (
 	ErrMissing = errors.New("it is missing")
 	ErrChanged = errors.New("it does not match its checksum")

@@ -332,7 +332,7 @@ func TestForkedWhileAway(t *testing.T) {
 	c.stop("n2")
 	c.start("n2")
 	c.final("n2", head.Size)
-	// As the leader, n1 would have a quorum for the fork with n3.
+	// If n1 led, it and n3 would form a quorum for the fork.
 	c.await("n1 to learn of its fork", func(ctx context.Context) (bool, error) {
 		if forked, err := c.forked(ctx, "n1"); forked {
 			return true, err

@@ -18,7 +18,7 @@ func TestDamage(t *testing.T) {
 	o := Run(t, Config{Seed: 1, Nodes: 3, Dir: t.TempDir(), Whole: true, Silence: 30 * time.Second, Think: 2 * time.Second, Steps: func(c *cluster) {
 		rng := rand.New(rand.NewPCG(1, 1))
 		c.burst(fault{})
-		time.Sleep(3 * time.Second) // until there is a manifest
+		time.Sleep(3 * time.Second) // virtual time, in which each node writes a manifest
 		for i := range targets {
 			if why := c.becomeWhole(2 * time.Minute); why != "" {
 				c.problem("before damage to the %s, the cluster is not whole: %s", targets[i].name, why)

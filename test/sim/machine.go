@@ -228,7 +228,7 @@ func (l *life) alive() bool {
 }
 
 // crash ends a life at this moment. Once the bubble is idle, it copies the disk, from which the next
-// life starts, and disconnects the node. What the old life still writes goes to the old disk.
+// life starts, and disconnects the node. Late writes of the old life go to the old disk.
 func (m *machine) crash(l *life) {
 	m.c.quiet(func() {
 		if !l.alive() {
