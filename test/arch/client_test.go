@@ -1,7 +1,6 @@
 package arch
 
 import (
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -14,11 +13,7 @@ const maxClientPackages = 86
 // TestClientIsLight checks the number of packages that client needs, and names the heavy ones that
 // it must not need.
 func TestClientIsLight(t *testing.T) {
-	out, err := exec.Command("go", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", module+"client").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	packages := strings.Fields(string(out))
+	packages := goList(t, nil, "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", module+"client")
 	if len(packages) > maxClientPackages || len(packages) < 10 {
 		t.Errorf("client needs %d packages outside the standard library, at most %d are allowed:\n%s",
 			len(packages), maxClientPackages, strings.Join(packages, "\n"))

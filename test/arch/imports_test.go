@@ -1,11 +1,7 @@
-// Package arch holds the rules about the whole tree: who may import whom.
+// Package arch tests rules about the whole tree, such as which package may import which.
 package arch
 
 import (
-	"encoding/json"
-	"errors"
-	"io"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -13,187 +9,122 @@ import (
 
 const module = "github.com/exonode/exonode/"
 
-// may says which top-level packages a top-level package may import, besides
-// itself and what those may import. What is missing here may import nothing of
-// ours. docs/ARCHITECTURE.md says what each package is for.
+// may orders the packages. A package may import those in its rule, and whatever they may import.
+// A rule also covers the folders below it that have none, but each package under internal/ needs
+// its own. docs/ARCHITECTURE.md says what each package is for.
 var may = map[string][]string{
-	"cmd":      {"node", "client", "chaos", "bench", "audit", "bridge"},
-	"scripts":  {"client", "chaos"},
+	// Programs and tests
+	"test":     {"cmd", "scripts", "client/clienttest", "internal/property"},
+	"cmd":      {"node", "bench", "audit", "bridge"},
+	"scripts":  {"chaos"},
 	"examples": {"client"},
-	"bench":    {"client", "chaos"},
-	"node":     {"fsm", "ledger", "transport", "discovery", "membership", "server", "outbox", "faults"},
-	"server":   {"api", "fsm", "internal/framed"},
-	"client":   {"api", "chain", "catalog", "outbox", "internal/framed"},
-	"bridge":   {"client", "server"},
-	"audit":    {"client", "fsm", "internal"},
-	// It runs a node, so client itself must not need it.
+
+	// Clients and tools
+	"bench":             {"chaos"},
+	"chaos":             {"client", "faults", "internal/corrupt", "internal/wait", "internal/yamldoc"},
+	"audit":             {"client", "fsm"},
+	"bridge":            {"client", "server"},
 	"client/clienttest": {"client", "node"},
-	"api":               {"chain"},
-	"chaos":             {"client", "faults"},
-	"fsm":               {"chain", "gates", "catalog", "internal"},
-	"ledger":            {"chain"},
-	"gates":             {"chain", "catalog", "internal"},
-	"membership":        {"chain"},
-	"transport":         {"chain"},
-	"chain":             {"internal"},
-	"catalog":           nil,
-	"discovery":         {"internal"},
-	"outbox":            {"internal"},
-	"faults":            {"internal"},
-	"internal":          nil,
-	// It belongs to the API, but is not for other programs to import.
+	"client/web/wasm":   {"chain", "internal/plaintext"},
+	"client":            {"catalog", "outbox", "internal/auditrun", "internal/backoff", "internal/framed", "internal/smallfile"},
+
+	// A node
+	"node": {
+		"server", "ledger", "transport", "discovery", "membership", "outbox", "faults",
+		"internal/certfile", "internal/handover", "internal/idtoken", "internal/logtail", "internal/sums",
+	},
+	"server":     {"fsm", "internal/conns", "internal/framed", "internal/latency", "internal/repeats", "internal/wording"},
+	"fsm":        {"gates", "internal/backoff"},
+	"ledger":     {"chain", "internal/backoff", "internal/conns", "internal/damage", "internal/durable", "internal/pagecache", "internal/wait"},
+	"membership": {"chain", "internal/backoff", "internal/conns", "internal/durable", "internal/raftlog", "internal/wait"},
+	"transport":  {"chain", "internal/backoff", "internal/conns", "internal/durable", "internal/smallfile"},
+	"discovery":  {"internal/backoff"},
+	"faults":     {"internal/backoff"},
+	"outbox":     {"internal/durable", "internal/lockfile"},
+
+	// Formats and rules
 	"internal/framed": {"api"},
-	// Tests may use everything.
-	"test": {"cmd", "bench", "scripts", "client/clienttest"},
+	"api":             {"chain", "internal/diskspace", "internal/plaintext"},
+	"gates":           {"chain", "catalog", "internal/codec", "internal/yamldoc"},
+	"chain":           {"internal/eddsa", "internal/lanes", "internal/plural"},
+	"catalog":         nil,
+
+	// Helpers
+	"internal/auditrun":  nil,
+	"internal/backoff":   nil,
+	"internal/certfile":  {"internal/smallfile"},
+	"internal/codec":     nil,
+	"internal/conns":     nil,
+	"internal/corrupt":   {"internal/durable"},
+	"internal/damage":    nil,
+	"internal/diskspace": {"internal/plural"},
+	"internal/durable":   nil,
+	"internal/eddsa":     nil,
+	"internal/handover":  nil,
+	"internal/idtoken":   nil,
+	"internal/lanes":     nil,
+	"internal/latency":   nil,
+	"internal/lockfile":  nil,
+	"internal/logtail":   nil,
+	"internal/pagecache": nil,
+	"internal/plaintext": nil,
+	"internal/plural":    nil,
+	"internal/property":  nil,
+	"internal/raftlog":   {"internal/repeats"},
+	"internal/repeats":   nil,
+	"internal/smallfile": {"internal/plaintext"},
+	"internal/sums":      {"internal/damage", "internal/durable", "internal/smallfile"},
+	"internal/wait":      nil,
+	"internal/wording":   {"internal/plural"},
+	"internal/yamldoc":   nil,
 }
 
-// foreign says which top-level packages alone may import a dependency.
+// foreign restricts a dependency to some rules of may, and to test. "x/..." stands for x and the
+// rules below it.
 var foreign = map[string][]string{
-	"google.golang.org/protobuf":          {"api", "server", "client", "internal/framed"},
 	"cel.dev/cel-go":                      {"gates"},
 	"connectrpc.com":                      {"api", "server", "client", "bench"},
-	"github.com/hashicorp/raft":           {"fsm", "node", "transport", "membership", "bench", "internal"},
-	"github.com/hashicorp/memberlist":     {"membership"},
-	"github.com/cockroachdb/pebble":       {"ledger", "internal"},
-	"github.com/spf13/cobra":              {"cmd"},
-	"github.com/hashicorp/raft-wal":       {"node", "bench"},
-	"github.com/hashicorp/raft-boltdb":    {"node"},
-	"github.com/prometheus/client_golang": {"server", "node"},
-	"go.opentelemetry.io":                 {"server", "node", "cmd"},
 	"github.com/anishathalye/porcupine":   {"chaos"},
+	"github.com/cockroachdb/pebble":       {"ledger", "internal/corrupt"},
+	"github.com/coreos/go-oidc":           {"internal/idtoken"},
 	"github.com/google/pprof":             {"bench"},
+	"github.com/hashicorp/memberlist":     {"membership"},
+	"github.com/hashicorp/raft":           {"fsm", "node/...", "transport", "membership", "bench", "internal/raftlog"},
+	"github.com/hashicorp/raft-boltdb":    {"node"},
+	"github.com/hashicorp/raft-wal":       {"node", "bench"},
+	"github.com/prometheus/client_golang": {"server", "node/..."},
 	"github.com/robfig/cron":              {"cmd"},
-	"github.com/coreos/go-oidc":           {"internal"},
-	"golang.org/x/oauth2":                 {"internal"},
+	"github.com/spf13/cobra":              {"cmd"},
+	"go.opentelemetry.io":                 {"server", "node/...", "cmd"},
+	"golang.org/x/oauth2":                 {"internal/idtoken"},
 	"golang.org/x/tools":                  {"audit", "scripts"},
+	"google.golang.org/protobuf":          {"api", "server", "client", "internal/framed"},
 }
 
-// pure packages are functions of their arguments: no clock, no randomness, no
-// I/O, and they compile to WebAssembly.
-var pure = []string{"chain", "gates"}
+// pure packages are functions of their arguments: no clock, no randomness and no I/O. They compile
+// to WebAssembly, and import nothing in impure.
+var (
+	pure   = []string{"chain", "gates", "internal/codec", "internal/eddsa", "internal/lanes", "internal/plural"}
+	impure = []string{"os", "net", "net/http", "math/rand", "math/rand/v2", "crypto/rand", "syscall", "os/exec", "io/ioutil"}
+)
 
-var impure = []string{"os", "net", "net/http", "math/rand", "math/rand/v2", "crypto/rand", "syscall", "os/exec", "io/ioutil"}
-
-type listed struct {
-	ImportPath string
-	Imports    []string
-}
-
-func packages(t *testing.T) []listed {
-	t.Helper()
-	cmd := exec.Command("go", "list", "-pgo=off", "-json=ImportPath,Imports", module+"...")
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	var all []listed
-	for d := json.NewDecoder(out); ; {
-		var p listed
-		err := d.Decode(&p)
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, p)
-	}
-	if err := cmd.Wait(); err != nil {
-		t.Fatal(err)
-	}
-	if len(all) < 20 {
-		t.Fatalf("go list names %d packages: something is wrong", len(all))
-	}
-	return all
-}
-
-// top returns the top-level directory of one of our packages.
-func top(path string) (string, bool) {
-	rest, ok := strings.CutPrefix(path, module)
-	if !ok {
-		return "", false
-	}
-	if _, apart := may[rest]; apart {
-		return rest, true
-	}
-	dir, _, _ := strings.Cut(rest, "/")
-	return dir, true
-}
-
-// reach is everything that a top-level package may import of ours.
-func reach(from string) map[string]bool {
-	seen := map[string]bool{from: true}
-	queue := []string{from}
-	for len(queue) > 0 {
-		for _, next := range may[queue[0]] {
-			if !seen[next] {
-				seen[next] = true
-				queue = append(queue, next)
-			}
-		}
-		queue = queue[1:]
-	}
-	return seen
-}
+var ourRules = rules{may: may, foreign: foreign, pure: pure}
 
 func TestImports(t *testing.T) {
-	for _, p := range packages(t) {
-		from, _ := top(p.ImportPath)
-		allowed := reach(from)
-		for _, imported := range p.Imports {
-			if to, ours := top(imported); ours && !allowed[to] {
-				t.Errorf("%s imports %s: %s may import %v", p.ImportPath, imported, from, may[from])
-			}
-			for dependency, users := range foreign {
-				if (imported == dependency || strings.HasPrefix(imported, dependency+"/")) && from != "test" && !slices.Contains(users, from) {
-					t.Errorf("%s imports %s, which is for %v alone", p.ImportPath, imported, users)
-				}
-			}
-		}
+	for _, problem := range ourRules.check(readImports(t)) {
+		t.Error(problem)
 	}
 }
 
-// TestBrowser holds what is for browsers, which the other tests don't see since it is built
-// for them alone, to the chain.
+// TestBrowser checks that the verifier for browsers has no network code, even through a dependency.
 func TestBrowser(t *testing.T) {
-	cmd := exec.Command("go", "list", "-deps", module+"client/web/wasm")
-	cmd.Env = append(cmd.Environ(), "GOOS=js", "GOARCH=wasm")
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatal(err)
+	deps := goList(t, []string{"GOOS=js", "GOARCH=wasm"}, "-deps", module+"client/web/wasm")
+	if !slices.Contains(deps, module+"chain") {
+		t.Errorf("client/web/wasm doesn't need chain, only:\n%s", strings.Join(deps, "\n"))
 	}
-	var chain int
-	for path := range strings.FieldsSeq(string(out)) {
-		to, ours := top(path)
-		switch {
-		case to == "chain":
-			chain++
-		case to == "internal":
-		case ours && path != module+"client/web/wasm":
-			t.Errorf("client/web/wasm needs %s: it may import chain alone", path)
-		case slices.Contains([]string{"net", "net/http"}, path):
-			t.Errorf("client/web/wasm needs %s: exonode.js fetches", path)
-		}
-	}
-	if chain == 0 {
-		t.Error("client/web/wasm needs no package of chain: something is wrong")
-	}
-}
-
-func TestPure(t *testing.T) {
-	for _, p := range packages(t) {
-		from, _ := top(p.ImportPath)
-		isPure := slices.Contains(pure, from) && !strings.Contains(p.ImportPath, "/internal/")
-		if !isPure && !strings.HasSuffix(p.ImportPath, "/internal/codec") {
-			continue
-		}
-		for _, imported := range p.Imports {
-			if slices.Contains(impure, imported) {
-				t.Errorf("%s imports %s, and is to be pure", p.ImportPath, imported)
-			}
+	for _, path := range []string{"net", "net/http"} {
+		if slices.Contains(deps, path) {
+			t.Errorf("client/web/wasm needs %s: leave fetching to exonode.js", path)
 		}
 	}
 }
