@@ -13,6 +13,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/backoff"
 	"github.com/exonode/exonode/internal/codec"
 )
 
@@ -117,7 +118,7 @@ func (c *Catchup) Prefetch(ctx context.Context, head chain.Head) error {
 // Run works towards each target until ctx ends. If the store fails, Run halts the state machine and
 // returns the error.
 func (c *Catchup) Run(ctx context.Context) error {
-	pause := firstPause
+	pauses := backoff.Delays{First: firstPause, Max: lastPause}
 	var again <-chan time.Time
 	var reached uint64 // the most entries that were ever staged
 	for {
@@ -130,8 +131,10 @@ func (c *Catchup) Run(ctx context.Context) error {
 		err := c.attempt(ctx)
 		if c.at.Size > reached {
 			// The next peer may have the entry that this one has lost.
-			pause, reached = firstPause, c.at.Size
+			pauses.Reset()
+			reached = c.at.Size
 		}
+		pause := pauses.Next()
 		var fatal *fatalError
 		switch {
 		case errors.As(err, &fatal):
@@ -140,7 +143,8 @@ func (c *Catchup) Run(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err == nil:
-			pause, again = firstPause, nil
+			pauses.Reset()
+			again = nil
 			continue
 		case errors.Is(err, ErrDiverged):
 			c.logger.Error("fetched entries do not match the manifest's chain; will retry", "error", err)
@@ -149,7 +153,6 @@ func (c *Catchup) Run(ctx context.Context) error {
 		}
 		c.failure.Store(&err)
 		again = time.After(pause)
-		pause = min(2*pause, lastPause)
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // logFS is the file system as Pebble sees it. It changes how Pebble writes its logs.
@@ -36,7 +38,7 @@ func (f logFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, er
 	case strings.HasPrefix(f.PathBase(name), "MANIFEST"):
 		// Pebble syncs the directory only after it has also created the marker that names this file. A
 		// power failure could keep the marker alone, and the database would no longer open.
-		if err := syncDir(f.FS, f.PathDir(name)); err != nil {
+		if err := durable.SyncDirWith(f.FS.OpenDir, f.PathDir(name)); err != nil {
 			return nil, errors.Join(err, file.Close())
 		}
 	}

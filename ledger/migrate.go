@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -83,7 +84,7 @@ func (s *Store) migrate() error {
 	}
 	if err != nil {
 		// Free the disk. The next attempt starts over, since MIGRATION is gone.
-		if s.files.Close() == nil && s.fs.Remove(s.path(migrationFile)) == nil && syncDir(s.fs, s.dir) == nil {
+		if s.files.Close() == nil && s.fs.Remove(s.path(migrationFile)) == nil && durable.SyncDirWith(s.fs.OpenDir, s.dir) == nil {
 			_ = s.fs.RemoveAll(s.path(entriesDir)) // the next attempt cuts what remains
 		}
 		return fmt.Errorf("copy the entries into the new format, which needs room for a second copy (the ledger is unchanged): %w", err)
@@ -207,5 +208,5 @@ func (s *Store) deleteRows(moving bool) error {
 	if err := s.fs.Remove(s.path(migrationFile)); err != nil {
 		return err
 	}
-	return syncDir(s.fs, s.dir)
+	return durable.SyncDirWith(s.fs.OpenDir, s.dir)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/ledger/segments"
 )
@@ -107,7 +108,7 @@ func TestMigrationCrashes(t *testing.T) {
 		formats[format(t, disk)]++
 		s := migrated(t, disk, want)
 		ok(t, s.Promote(nil, 99, 1, 0), s.Close(), verify(t, disk))
-		ok(t, syncDir(disk, "ledger/db")) // Pebble doesn't sync deletions
+		ok(t, durable.SyncDirWith(disk.OpenDir, "ledger/db")) // Pebble doesn't sync deletions
 		if found := withSecret(t, disk); len(found) > 0 {
 			t.Errorf("crash %d: a redacted payload is still in %v", i, found)
 		}
@@ -132,7 +133,7 @@ func TestMigrationWhileMoving(t *testing.T) {
 	w.delete(appendTable(nil, stagingSpace, tableState))
 	ok(t, w.apply(s.db, pebble.Sync), s.Close(), verify(t, disk))
 	want[10][segments.Envelope] = nil
-	ok(t, migrated(t, disk, want).Close(), verify(t, disk), syncDir(disk, "ledger/db"))
+	ok(t, migrated(t, disk, want).Close(), verify(t, disk), durable.SyncDirWith(disk.OpenDir, "ledger/db"))
 	if found := withSecret(t, disk); len(found) > 0 {
 		t.Errorf("a redacted payload is still in %v", found)
 	}

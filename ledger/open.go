@@ -19,6 +19,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -365,7 +366,7 @@ func replaceFile(fs vfs.FS, dir, name string, content []byte) error {
 	if err := fs.Rename(name+".tmp", name); err != nil {
 		return err
 	}
-	return syncDir(fs, dir)
+	return durable.SyncDirWith(fs.OpenDir, dir)
 }
 
 func readFile(fs vfs.FS, name string) ([]byte, error) {
@@ -386,13 +387,5 @@ func mkdirSynced(fs vfs.FS, dir string) error {
 	if err := fs.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	return syncDir(fs, fs.PathDir(dir))
-}
-
-func syncDir(fs vfs.FS, dir string) error {
-	d, err := fs.OpenDir(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return durable.SyncDirWith(fs.OpenDir, fs.PathDir(dir))
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -83,7 +84,7 @@ func rebuild(dir string, o Options, f Folder, progress func(uint64)) error {
 		if _, missing := fs.Stat(old); missing != nil {
 			return errors.Join(err, emptyDir(fs, next)) // the directory shows that this is a ledger
 		}
-		return errors.Join(err, fs.RemoveAll(next), syncDir(fs, dir))
+		return errors.Join(err, fs.RemoveAll(next), durable.SyncDirWith(fs.OpenDir, dir))
 	}
 	if err := mkdirSynced(fs, fs.PathJoin(dir, entriesDir)); err != nil {
 		return err
@@ -99,7 +100,7 @@ func rebuild(dir string, o Options, f Folder, progress func(uint64)) error {
 	if err := fs.Rename(next, old); err != nil {
 		return err
 	}
-	return syncDir(fs, dir)
+	return durable.SyncDirWith(fs.OpenDir, dir)
 }
 
 // checkRebuildable returns an error unless dir is missing, or has a ledger with segments that isn't in use.
@@ -130,7 +131,7 @@ func emptyDir(fs vfs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	return syncDir(fs, dir)
+	return durable.SyncDirWith(fs.OpenDir, dir)
 }
 
 // derive writes the rows of the entries up to f's target into a new database. It bypasses Commit, which

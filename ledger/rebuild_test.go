@@ -22,6 +22,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	disks "github.com/exonode/exonode/internal/corrupt"
 	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/ledger/segments"
 )
@@ -207,7 +208,7 @@ func TestDamagedDatabase(t *testing.T) {
 				}
 			}
 			disk := copyDisk(intact)
-			ok(t, disk.RemoveAll("ledger/db"), syncDir(disk, "ledger"))
+			ok(t, disk.RemoveAll("ledger/db"), durable.SyncDirWith(disk.OpenDir, "ledger"))
 			if p.try(t, disk, want, "no database") == nil {
 				t.Error("a missing database is no damage")
 			}
@@ -292,7 +293,7 @@ func TestCrashWhileRebuilding(t *testing.T) {
 	long(t)
 	p := newPast(t)
 	disk, want := p.disks["closed"], p.metas[20]
-	ok(t, disk.Remove("ledger/"+formatFile), syncDir(disk, "ledger"))
+	ok(t, disk.Remove("ledger/"+formatFile), durable.SyncDirWith(disk.OpenDir, "ledger"))
 	crashes := crashesOf(disk, rand.New(rand.NewPCG(1, 1)), 3, func(o Options) {
 		ok(t, Rebuild("ledger", o, plainFolder{target: want}, func(uint64) {}))
 	})

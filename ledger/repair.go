@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/exonode/exonode/internal/backoff"
 	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/ledger/segments"
 )
@@ -33,7 +34,8 @@ type repair struct {
 
 // runRepairs repairs the noted entries until the healer is removed.
 func (s *Store) runRepairs(h *healer) {
-	for pause := firstRepairPause; h.ctx.Err() == nil && s.Err() == nil; {
+	pauses := backoff.Delays{First: firstRepairPause, Max: lastRepairPause}
+	for h.ctx.Err() == nil && s.Err() == nil {
 		var failure error
 		for seq := uint64(0); h.ctx.Err() == nil; {
 			run, ok := s.healing.overlap(span{seq, ^uint64(0)})
@@ -50,12 +52,12 @@ func (s *Store) runRepairs(h *healer) {
 		}
 		var again <-chan time.Time
 		if count, first := s.Unrepaired(); count == 0 {
-			pause = firstRepairPause
+			pauses.Reset()
 		} else {
 			if failure != nil && h.ctx.Err() == nil {
 				s.log.Warn("failed to repair damaged entries; will retry", "entries", count, "first", first, "error", failure)
 			}
-			again, pause = time.After(pause), min(2*pause, lastRepairPause)
+			again = time.After(pauses.Next())
 		}
 		select {
 		case <-h.ctx.Done():

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"slices"
 	"time"
+
+	"github.com/exonode/exonode/internal/backoff"
 )
 
 // dials spaces out the attempts to reach addresses that don't answer. It isn't safe
@@ -16,10 +18,10 @@ type dials struct {
 }
 
 type dial struct {
-	delay time.Duration
-	next  time.Time
-	last  string // last logged error
-	never bool
+	failures int
+	next     time.Time
+	last     string // last logged error
+	never    bool
 }
 
 // due returns the addresses to contact now, without duplicates.
@@ -48,8 +50,9 @@ func (d *dials) done(addr string, err error, now time.Time, log *slog.Logger) {
 		*s = dial{}
 		return
 	}
-	s.delay = min(max(2*s.delay, formEvery), dialMax)
-	s.next = now.Add(s.delay/2 + time.Duration(d.rand()*float64(s.delay)/2))
+	delay := backoff.Delay(formEvery, dialMax, s.failures)
+	s.failures++
+	s.next = now.Add(delay/2 + time.Duration(d.rand()*float64(delay)/2))
 	if text := err.Error(); text != s.last && !errors.Is(err, context.Canceled) {
 		log.Info("no Exonode peer at a candidate address", "address", addr, "error", err)
 		s.last = text

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/exonode/exonode/internal/backoff"
 )
 
 // minBackoff is the wait after the first failure to reach a peer. It doubles with each further
@@ -116,7 +118,7 @@ type backoffKey struct {
 	peer  string // node ID, or the address if that is unknown
 }
 
-type backoff struct {
+type backoffState struct {
 	failures int
 	until    time.Time
 	err      error
@@ -125,7 +127,7 @@ type backoff struct {
 // backoffs records which peers couldn't be reached.
 type backoffs struct {
 	mu sync.Mutex // guards m
-	m  map[backoffKey]backoff
+	m  map[backoffKey]backoffState
 }
 
 // wait returns an error if it is too early for another attempt.
@@ -149,8 +151,8 @@ func (b *backoffs) failed(key backoffKey, err error, limit time.Duration) {
 		}
 	}
 	state := b.m[key]
-	wait := min(limit, minBackoff<<min(state.failures, 10))
-	b.m[key] = backoff{failures: state.failures + 1, until: now.Add(wait), err: err}
+	wait := backoff.Delay(minBackoff, limit, min(state.failures, 10))
+	b.m[key] = backoffState{failures: state.failures + 1, until: now.Add(wait), err: err}
 }
 
 // clear forgets the failures of a node that has shown a sign of life.

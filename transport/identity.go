@@ -148,7 +148,7 @@ func LoadIdentity(dir string) (*Identity, error) {
 	id.nodeID = id.keys.NodeID()
 	// A crash may have interrupted Save before its sync. Once peers know this key, the previous one must
 	// not come back.
-	if err := syncDir(dir); err != nil {
+	if err := durable.SyncDir(dir); err != nil {
 		return nil, fmt.Errorf("transport: load identity: %w", err)
 	}
 	return id, nil
@@ -267,16 +267,5 @@ func createFile(dir, name string, content []byte) (err error) {
 	if err := os.Link(f.Name(), path); err != nil {
 		return err
 	}
-	return syncDir(dir)
-}
-
-func syncDir(dir string) error {
-	if runtime.GOOS == "windows" {
-		return nil // a directory can't be synced there
-	}
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return durable.SyncDir(dir)
 }

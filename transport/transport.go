@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/exonode/exonode/internal/backoff"
 	"github.com/exonode/exonode/internal/conns"
 )
 
@@ -62,7 +63,7 @@ func New(cfg Config) (*Transport, error) {
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.handlers.m = make(map[handlerKey]Handler)
 	t.callers.m = make(map[callerKey]*caller)
-	t.backoffs.m = make(map[backoffKey]backoff)
+	t.backoffs.m = make(map[backoffKey]backoffState)
 	return t, nil
 }
 
@@ -91,19 +92,18 @@ func (t *Transport) Run(ctx context.Context) error {
 
 // accept accepts connections until the listener is closed.
 func (t *Transport) accept() error {
-	const maxDelay = time.Second
-	var delay time.Duration
+	delays := backoff.Delays{First: 5 * time.Millisecond, Max: time.Second}
 	for {
 		raw, err := t.cfg.Listener.Accept()
 		switch {
 		case err == nil:
-			delay = 0
+			delays.Reset()
 		case t.ctx.Err() != nil:
 			return nil
 		case errors.Is(err, net.ErrClosed):
 			return fmt.Errorf("transport: accept: %w", err)
 		default: // temporary, such as a lack of file descriptors
-			delay = min(max(2*delay, 5*time.Millisecond), maxDelay)
+			delay := delays.Next()
 			t.cfg.Logger.Warn("failed to accept a connection; will retry", "error", err, "retry_in", delay)
 			select {
 			case <-time.After(delay):

@@ -3,10 +3,26 @@ package backoff
 import (
 	"context"
 	"errors"
+	"math"
 	"testing"
 	"testing/synctest"
 	"time"
 )
+
+// TestDoubling compares Delay, and Delays without jitter, with repeated doubling.
+func TestDoubling(t *testing.T) {
+	for _, first := range []time.Duration{0, 1, 3, 25 * time.Millisecond, time.Minute} {
+		for _, limit := range []time.Duration{0, 7, time.Second, math.MaxInt64 / 2} {
+			delays, want := Delays{First: first, Max: limit}, min(first, limit)
+			for n := range 100 {
+				if got, next := Delay(first, limit, n), delays.Next(); got != want || next != want {
+					t.Fatalf("from %v to %v, step %d: Delay is %v and Next %v, want %v", first, limit, n, got, next, want)
+				}
+				want = min(2*want, limit)
+			}
+		}
+	}
+}
 
 func TestDelays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -13,6 +13,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // Kind is a way to damage a file.
@@ -58,7 +60,7 @@ func File(fs vfs.FS, path string, kind Kind, r *rand.Rand) (what string, err err
 		if err := fs.Remove(path); err != nil {
 			return "", err
 		}
-		return "removed the file", syncDir(fs, fs.PathDir(path))
+		return "removed the file", durable.SyncDirWith(fs.OpenDir, fs.PathDir(path))
 	}
 	f, err := fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -120,15 +122,7 @@ func truncate(fs vfs.FS, path string, f vfs.File, size int64) error {
 		return err
 	}
 	_, err = io.Copy(short, io.NewSectionReader(f, 0, size))
-	return errors.Join(err, short.Sync(), short.Close(), syncDir(fs, fs.PathDir(path)))
-}
-
-func syncDir(fs vfs.FS, dir string) error {
-	d, err := fs.OpenDir(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return errors.Join(err, short.Sync(), short.Close(), durable.SyncDirWith(fs.OpenDir, fs.PathDir(path)))
 }
 
 // Files returns the sorted names of all regular files below dir. They are relative to dir, with forward

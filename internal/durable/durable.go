@@ -1,5 +1,6 @@
 // Package durable replaces and removes small files so that the change survives a crash. The node's
-// packages use it for keys, promises and other state outside the ledger and raft's log.
+// packages use it for keys, promises and other state outside the ledger and raft's log. It also
+// syncs directories, on any file system.
 package durable
 
 import (
@@ -83,13 +84,4 @@ func WriteFile(name string, data []byte) error {
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())
-}
-
-// SyncDir makes the creations, renames and removals in a directory durable.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

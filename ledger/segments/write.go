@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/pagecache"
 )
 
@@ -285,13 +286,7 @@ func (f *Files) change(k file, seq uint64, edit func(vfs.File) error) error {
 	return errors.Join(err, w.Close())
 }
 
-func (f *Files) syncDir() error {
-	d, err := f.fs.OpenDir(f.dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
+func (f *Files) syncDir() error { return durable.SyncDirWith(f.fs.OpenDir, f.dir) }
 
 // Close closes the files. It doesn't sync them.
 func (f *Files) Close() error { return f.Reopen() }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/internal/corrupt"
+	"github.com/exonode/exonode/internal/durable"
 )
 
 const (
@@ -198,7 +199,7 @@ func (l *life) setAside() error {
 		must(d.files.RemoveAll(dir))
 		d.makeDir(dir)
 	}
-	return errors.Join(d.files.RemoveAll(l.dir+"/ledger"), syncDir(d.files, l.dir))
+	return errors.Join(d.files.RemoveAll(l.dir+"/ledger"), durable.SyncDirWith(d.files.OpenDir, l.dir))
 }
 
 // expectDamage reports a problem if a machine that was never damaged acts as if it had been. A crash must

@@ -73,7 +73,7 @@ func (d *disk) makeDir(dir string) {
 	must(d.files.MkdirAll(dir, 0o700))
 	for dir != "/" {
 		dir = path.Dir(dir)
-		must(syncDir(d.files, dir))
+		must(durable.SyncDirWith(d.files.OpenDir, dir))
 	}
 }
 
@@ -85,8 +85,8 @@ func (d *disk) moveLedger(from, to string) {
 		return
 	}
 	must(d.files.Rename(from+"/ledger", to+"/ledger"))
-	must(syncDir(d.files, to))
-	must(syncDir(d.files, from))
+	must(durable.SyncDirWith(d.files.OpenDir, to))
+	must(durable.SyncDirWith(d.files.OpenDir, from))
 }
 
 // must is for what can't fail in memory.
@@ -318,15 +318,7 @@ func (f flat) Rename(from, to string) error {
 
 func (f flat) Remove(name string) error { return f.fs.Remove(f.name(name)) }
 
-func (f flat) SyncDir(string) error { return syncDir(f.fs, f.dir) }
-
-func syncDir(fs *vfs.MemFS, name string) error {
-	dir, err := fs.OpenDir(name)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
-}
+func (f flat) SyncDir(string) error { return durable.SyncDirWith(f.fs.OpenDir, f.dir) }
 
 // queueFiles are the files of an outbox.
 type queueFiles struct{ fs *vfs.MemFS }
@@ -353,7 +345,7 @@ func (q queueFiles) Open(name string, create bool) (outbox.File, int64, error) {
 
 func (q queueFiles) Remove(name string) error { return q.fs.Remove(q.name(name)) }
 func (q queueFiles) List() ([]string, error)  { return q.fs.List(outboxDir) }
-func (q queueFiles) Sync() error              { return syncDir(q.fs, outboxDir) }
+func (q queueFiles) Sync() error              { return durable.SyncDirWith(q.fs.OpenDir, outboxDir) }
 
 // queueFile is one of them.
 type queueFile struct {
@@ -375,7 +367,7 @@ func (f *queueFile) Truncate(size int64) error {
 	if _, err := next.Write(b); err != nil {
 		return err
 	}
-	if err := errors.Join(next.Sync(), f.fs.Rename(f.name+".cut", f.name), syncDir(f.fs, outboxDir), f.File.Close()); err != nil {
+	if err := errors.Join(next.Sync(), f.fs.Rename(f.name+".cut", f.name), durable.SyncDirWith(f.fs.OpenDir, outboxDir), f.File.Close()); err != nil {
 		return err
 	}
 	f.File, err = next, nil
