@@ -9,7 +9,7 @@ import (
 
 // TestRules audits the auditor: without any one of its rules, the result for the test module differs.
 func TestRules(t *testing.T) {
-	cfg := Config{Dir: "testdata/shop"}
+	cfg := Config{Dir: shop(t)}
 	m, err := load(t.Context(), &cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +65,7 @@ func TestRules(t *testing.T) {
 
 // TestCancel checks that an analysis can be ended at any time.
 func TestCancel(t *testing.T) {
-	m, err := load(t.Context(), &Config{Dir: "testdata/shop"})
+	m, err := load(t.Context(), &Config{Dir: shop(t)})
 	if err != nil {
 		t.Fatal(err)
 	}

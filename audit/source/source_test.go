@@ -19,6 +19,17 @@ import (
 // says how many lines further up the change is.
 var mark = regexp.MustCompile(`// (gap|exempt|recorded)(?::(-\d+))?(?: ([a-z.]+))?$`)
 
+// shop copies the test module, and completes its stand-in for Exonode with a go.mod. That file isn't
+// in testdata, since a second module with our path misleads tools that resolve imports.
+func shop(t *testing.T) string {
+	t.Helper()
+	dir := write(t, map[string]string{"exonode/go.mod": "module github.com/exonode/exonode\n\ngo 1.25\n"})
+	if err := os.CopyFS(dir, os.DirFS("testdata/shop")); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
 // expected reads the marks of a module.
 func expected(t *testing.T, root string) []string {
 	t.Helper()
@@ -66,11 +77,12 @@ func found(res *Result) []string {
 }
 
 func TestShop(t *testing.T) {
-	res, err := Analyse(t.Context(), Config{Dir: "testdata/shop"})
+	dir := shop(t)
+	res, err := Analyse(t.Context(), Config{Dir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := gocmp.Diff(expected(t, "testdata/shop"), found(res)); diff != "" {
+	if diff := gocmp.Diff(expected(t, dir), found(res)); diff != "" {
 		t.Errorf("want -, got +:\n%s", diff)
 	}
 	for _, p := range res.Problems {

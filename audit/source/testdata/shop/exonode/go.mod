@@ -1,3 +1,0 @@
-module github.com/exonode/exonode
-
-go 1.25
