@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/server"
 )
@@ -99,26 +100,26 @@ func (a *access) founded() bool { return !a.view().Gates().Open() }
 
 // Identify implements server.Access. If it returns an error, the Caller still says whose token
 // was tried, and how.
-func (a *access) Identify(shown server.Secret) (server.Caller, error) {
+func (a *access) Identify(shown nodeapi.Secret) (nodeapi.Caller, error) {
 	if a.open {
-		return server.Caller{Principal: "local"}, nil
+		return nodeapi.Caller{Principal: "local"}, nil
 	}
 	if !a.founded() {
-		return server.Caller{}, &api.Error{
+		return nodeapi.Caller{}, &api.Error{
 			Code: api.NotReady, Message: "this node can't check tokens yet: it is waiting " + a.waiting(),
 			Hint: "start all nodes with the same cluster file, and check that they find each other (--seeds or --mdns)", RetryAfterMillis: 200,
 		}
 	}
 	if shown == "" && a.anonymous != "" {
-		return server.Caller{Principal: a.anonymous, Credential: "none"}, nil
+		return nodeapi.Caller{Principal: a.anonymous, Credential: "none"}, nil
 	}
 	method, what, hint := "token", "token", "ask an operator for a token: `exonode token issue`"
 	var known gates.Token
-	refuse := func(why, hint string) (server.Caller, error) {
+	refuse := func(why, hint string) (nodeapi.Caller, error) {
 		if p := a.view().Gates().Policy(); p != nil && len(p.SignIn) > 0 && method == "token" {
 			hint = "run `exonode login`, or " + hint
 		}
-		return server.Caller{Principal: known.Principal, Credential: method}, &api.Error{Code: api.Unauthorized, Message: why, Hint: hint}
+		return nodeapi.Caller{Principal: known.Principal, Credential: method}, &api.Error{Code: api.Unauthorized, Message: why, Hint: hint}
 	}
 	if shown == "" {
 		return refuse("the request has no token", "set --token-file or EXONODE_TOKEN, or send the HTTP header `Authorization: Bearer TOKEN`; `exonode init --principals` writes tokens to credentials/; otherwise, ask an operator for one")
@@ -146,7 +147,7 @@ func (a *access) Identify(shown server.Secret) (server.Caller, error) {
 		return refuse("the certificate has expired or is not valid yet", "renew the certificate; if it keeps its key, you need not register it again")
 	}
 	a.used(known, now)
-	return server.Caller{Principal: known.Principal, Credential: method + ":" + id, Token: shown}, nil
+	return nodeapi.Caller{Principal: known.Principal, Credential: method + ":" + id, Token: shown}, nil
 }
 
 // SplitToken returns the parts of a token, exo_<id>_<secret>.
@@ -157,7 +158,7 @@ func SplitToken(token string) (id, secret string, ok bool) {
 }
 
 // Refused implements server.Access.
-func (a *access) Refused(caller server.Caller, remote string, err error) error {
+func (a *access) Refused(caller nodeapi.Caller, remote string, err error) error {
 	e := api.AsError(err)
 	if e.Code != api.Unauthorized {
 		return err
@@ -181,7 +182,7 @@ func (a *access) Refused(caller server.Caller, remote string, err error) error {
 
 // Rejected implements server.Access. The first count is written at once, and later ones are added up and
 // written every minute. Codes are few, so senders can't flood the chain.
-func (a *access) Rejected(caller server.Caller, protocol string, code api.Code, count int) {
+func (a *access) Rejected(caller nodeapi.Caller, protocol string, code api.Code, count int) {
 	a.noteMany(attempt{kind: catalog.KindAuthDecision, principal: caller.Principal, method: protocol, resource: "records", reason: string(code)}, count)
 }
 
@@ -305,7 +306,7 @@ func (a *access) flush() {
 // again checks the caller of a forwarded action by its token or certificate, on the leader.
 // Nodes are never callers. For a certificate, the leader relies on the forwarding member to
 // have checked that the caller holds the key.
-func (a *access) again(caller server.Caller, shown server.Secret) error {
+func (a *access) again(caller nodeapi.Caller, shown nodeapi.Secret) error {
 	known, err := a.Identify(shown)
 	if err != nil {
 		return err
@@ -317,7 +318,7 @@ func (a *access) again(caller server.Caller, shown server.Secret) error {
 }
 
 // refusedAct records that a caller tried something that it is not allowed to do.
-func (a *access) refusedAct(caller server.Caller, kind, subject string, err error) {
+func (a *access) refusedAct(caller nodeapi.Caller, kind, subject string, err error) {
 	e := api.AsError(err)
 	switch {
 	case a.open, e == nil, e.HasSequence, e.Code == api.GateDenied, e.Code.Retryable(), e.Code == api.DeadlineExceeded, e.Code == api.Canceled:
@@ -327,7 +328,7 @@ func (a *access) refusedAct(caller server.Caller, kind, subject string, err erro
 }
 
 // did records an action that a node performed for a caller, if no entry names the caller.
-func (a *access) did(caller server.Caller, what, subject string) {
+func (a *access) did(caller nodeapi.Caller, what, subject string) {
 	if !a.open {
 		a.noteSoon(attempt{kind: catalog.KindAuthDecision, principal: caller.Principal, method: what, resource: subject, reason: "done", allowed: true})
 	}

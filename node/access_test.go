@@ -20,9 +20,9 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
 const (
@@ -106,14 +106,14 @@ func newWatched(t *testing.T, logged []string, more ...gates.FirstToken) *watche
 func TestIdentify(t *testing.T) {
 	w := newWatched(t, nil)
 	caller, err := w.Identify(goodToken)
-	if want := (server.Caller{Principal: "olga", Credential: "token:goodtoken", Token: goodToken}); err != nil || caller != want {
+	if want := (nodeapi.Caller{Principal: "olga", Credential: "token:goodtoken", Token: goodToken}); err != nil || caller != want {
 		t.Errorf("%+v, %v", caller, err)
 	}
 	if _, err := w.Identify(lateToken); err != nil {
 		t.Error(err)
 	}
 	w.now = w.now.Add(time.Hour)
-	for name, token := range map[string]server.Secret{
+	for name, token := range map[string]nodeapi.Secret{
 		"none": "", "no token": "olga", "expired": lateToken, "unknown": "exo_notthere1_00112233445566778899aabbccddeeff",
 		"another's secret": "exo_goodtoken_ffeeddccbbaa99887766554433221100", "short": "exo_goodtoken_00",
 	} {
@@ -141,7 +141,7 @@ func TestRejectedRecordsAreCounted(t *testing.T) {
 		}
 		w.records = nil
 	}
-	olga := server.Caller{Principal: "olga"}
+	olga := nodeapi.Caller{Principal: "olga"}
 	w.Rejected(olga, "otlp", api.BadField, 5)
 	w.Rejected(olga, "otlp", api.UnknownKind, 1)
 	w.Rejected(olga, "otlp", api.BadField, 3)
@@ -154,14 +154,14 @@ func TestRejectedRecordsAreCounted(t *testing.T) {
 }
 
 // certified returns a certificate for a key that is valid for one hour from the given time.
-func certified(t *testing.T, key ed25519.PrivateKey, from time.Time) server.Secret {
+func certified(t *testing.T, key ed25519.PrivateKey, from time.Time) nodeapi.Secret {
 	t.Helper()
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: from, NotAfter: from.Add(time.Hour)}
 	der, err := x509.CreateCertificate(nil, template, template, key.Public(), key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return server.Secret(der)
+	return nodeapi.Secret(der)
 }
 
 // TestIdentifyCertificate checks that a certificate's key identifies the caller, as long as the
@@ -181,10 +181,10 @@ func TestIdentifyCertificate(t *testing.T) {
 	}
 	tokens[1].Expires = began.Add(time.Minute).UnixNano()
 	w := newWatched(t, nil, tokens[:2]...)
-	olga := server.Caller{Principal: "olga", Credential: "mtls:" + tokens[0].ID}
+	olga := nodeapi.Caller{Principal: "olga", Credential: "mtls:" + tokens[0].ID}
 	w.now = began.Add(time.Minute)
 	for name, test := range map[string]struct {
-		shown server.Secret
+		shown nodeapi.Secret
 		want  string // part of the error; "" if it is accepted
 	}{
 		"registered":     {certified(t, keys[0], began), ""},
@@ -197,7 +197,7 @@ func TestIdentifyCertificate(t *testing.T) {
 		caller, err := w.Identify(test.shown)
 		again := w.again(olga, test.shown)
 		if test.want == "" {
-			if want := (server.Caller{Principal: "olga", Credential: olga.Credential, Token: test.shown}); err != nil || again != nil || caller != want {
+			if want := (nodeapi.Caller{Principal: "olga", Credential: olga.Credential, Token: test.shown}); err != nil || again != nil || caller != want {
 				t.Errorf("%s: %+v, %v, %v", name, caller, err, again)
 			}
 			continue
@@ -206,10 +206,10 @@ func TestIdentifyCertificate(t *testing.T) {
 			t.Errorf("%s: %+v, %v, %v", name, caller, err, again)
 		}
 	}
-	if err := w.again(server.Caller{Principal: "jane", Credential: olga.Credential}, certified(t, keys[0], began)); api.CodeOf(err) != api.Unauthorized {
+	if err := w.again(nodeapi.Caller{Principal: "jane", Credential: olga.Credential}, certified(t, keys[0], began)); api.CodeOf(err) != api.Unauthorized {
 		t.Errorf("another's name: %v", err)
 	}
-	if err := w.Refused(server.Caller{Credential: "mtls"}, "192.0.2.1", &api.Error{Code: api.Unauthorized}); err == nil || !strings.Contains(w.records[0], `"method":"mtls"`) {
+	if err := w.Refused(nodeapi.Caller{Credential: "mtls"}, "192.0.2.1", &api.Error{Code: api.Unauthorized}); err == nil || !strings.Contains(w.records[0], `"method":"mtls"`) {
 		t.Errorf("%v; recorded %s", err, w.records)
 	}
 }
@@ -218,17 +218,17 @@ func TestIdentifyCertificate(t *testing.T) {
 // or as a node.
 func TestLeaderAsksAgain(t *testing.T) {
 	w := newWatched(t, nil)
-	olga := server.Caller{Principal: "olga", Credential: "token:goodtoken"}
+	olga := nodeapi.Caller{Principal: "olga", Credential: "token:goodtoken"}
 	if err := w.again(olga, goodToken); err != nil {
 		t.Error(err)
 	}
 	for name, test := range map[string]struct {
-		caller server.Caller
-		token  server.Secret
+		caller nodeapi.Caller
+		token  nodeapi.Secret
 	}{
 		"no token":      {olga, ""},
-		"another name":  {server.Caller{Principal: "jane", Credential: "token:goodtoken"}, goodToken},
-		"a node":        {server.Caller{Principal: fsm.NodePrincipal("n2")}, ""},
+		"another name":  {nodeapi.Caller{Principal: "jane", Credential: "token:goodtoken"}, goodToken},
+		"a node":        {nodeapi.Caller{Principal: fsm.NodePrincipal("n2")}, ""},
 		"another token": {olga, lateToken},
 	} {
 		if err := w.again(test.caller, test.token); api.CodeOf(err) != api.Unauthorized {
@@ -236,10 +236,10 @@ func TestLeaderAsksAgain(t *testing.T) {
 		}
 	}
 	open := &access{open: true}
-	if err := open.again(server.Caller{Principal: "local"}, ""); err != nil {
+	if err := open.again(nodeapi.Caller{Principal: "local"}, ""); err != nil {
 		t.Errorf("in an open chain: %v", err)
 	}
-	if err := open.again(server.Caller{Principal: fsm.NodePrincipal("n1")}, ""); api.CodeOf(err) != api.Unauthorized {
+	if err := open.again(nodeapi.Caller{Principal: fsm.NodePrincipal("n1")}, ""); api.CodeOf(err) != api.Unauthorized {
 		t.Errorf("a node, in an open chain: %v", err)
 	}
 }
@@ -250,7 +250,7 @@ func TestAttemptsAreFolded(t *testing.T) {
 	w := newWatched(t, nil)
 	refused := &api.Error{Code: api.Unauthorized, Message: "no"}
 	for i := range 150 {
-		err := w.Refused(server.Caller{Credential: "token"}, "192.0.2.1", refused)
+		err := w.Refused(nodeapi.Caller{Credential: "token"}, "192.0.2.1", refused)
 		if want := api.Unauthorized; i < maxRefused && api.CodeOf(err) != want {
 			t.Fatalf("request %d: %v", i, err)
 		} else if i >= maxRefused && api.CodeOf(err) != api.QueueFull {
@@ -260,7 +260,7 @@ func TestAttemptsAreFolded(t *testing.T) {
 	if _, err := w.Identify(goodToken); err != nil {
 		t.Errorf("a good token is held up: %v", err)
 	}
-	if err := w.Refused(server.Caller{Credential: "token"}, "192.0.2.2", refused); err != refused {
+	if err := w.Refused(nodeapi.Caller{Credential: "token"}, "192.0.2.2", refused); err != refused {
 		t.Errorf("another host is told to wait: %v", err)
 	}
 	w.flush()
@@ -274,11 +274,11 @@ func TestAttemptsAreFolded(t *testing.T) {
 	}
 	w.records = nil
 	for i := range 1000 {
-		w.refusedAct(server.Caller{Principal: "olga"}, catalog.KindAuthGrant, fmt.Sprint(i), refused)
+		w.refusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthGrant, fmt.Sprint(i), refused)
 	}
 	// Attempts by another method or principal are still recorded separately.
-	w.refusedAct(server.Caller{Principal: "olga"}, catalog.KindAuthRevoke, "judge", refused)
-	w.refusedAct(server.Caller{Principal: "jane"}, catalog.KindAuthGrant, "jane", refused)
+	w.refusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthRevoke, "judge", refused)
+	w.refusedAct(nodeapi.Caller{Principal: "jane"}, catalog.KindAuthGrant, "jane", refused)
 	w.denied(pipeline.Denial{Principal: "olga", Workspace: "payments", Kind: "tool.execute", Gate: "tool.execute", Reasons: "tool.rate"})
 	w.denied(pipeline.Denial{Principal: "olga"})
 	w.flush()
@@ -298,13 +298,13 @@ func TestAttemptsAreFolded(t *testing.T) {
 		t.Errorf("%d records, the last %s", len(w.records), w.records[len(w.records)-1])
 	}
 	w.records = nil
-	w.refusedAct(server.Caller{Principal: "olga"}, catalog.KindAuthGrant, "x", &api.Error{Code: api.Escalated, HasSequence: true})
-	w.refusedAct(server.Caller{Principal: "olga"}, catalog.KindAuthGrant, "x", &api.Error{Code: api.NoLeader})
-	w.refusedAct(server.Caller{Principal: "olga"}, catalog.KindGovernancePermit, "x", &api.Error{Code: api.GateDenied})
+	w.refusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthGrant, "x", &api.Error{Code: api.Escalated, HasSequence: true})
+	w.refusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthGrant, "x", &api.Error{Code: api.NoLeader})
+	w.refusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindGovernancePermit, "x", &api.Error{Code: api.GateDenied})
 	if len(w.records) != 0 {
 		t.Errorf("recorded %s", w.records)
 	}
-	w.did(server.Caller{Principal: "olga"}, catalog.KindClusterTransfer, "n2")
+	w.did(nodeapi.Caller{Principal: "olga"}, catalog.KindClusterTransfer, "n2")
 	w.flush()
 	if want := []string{`auth.decision {"principal":"olga","method":"cluster.transfer","resource":"n2","allowed":true,"reason":"done"}`}; !slices.Equal(w.records, want) {
 		t.Errorf("recorded %s, want %s", w.records, want)

@@ -16,7 +16,7 @@ func (c actChain) Slot(key chain.Key) (chain.Slot, bool, error) {
 	return slot, used, pipeline.Undecided(err)
 }
 
-// Record implements server.Reader.
+// Record implements nodeapi.Reader.
 func (c actChain) Record(ctx context.Context, seq uint64) (chain.Record, error) {
 	record, err := c.reader.Record(ctx, seq)
 	return record, pipeline.Undecided(err)

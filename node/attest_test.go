@@ -13,8 +13,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/server"
 )
 
 // TestAttestation: an entry says which node saw the certificate of its principal, where that is
@@ -46,10 +46,10 @@ func TestAttestation(t *testing.T) {
 	nodes := startCluster(t, gates.Development, 3, func(c *node.Config) { c.Cluster = cluster })
 	lead := leader(t, ctx, nodes)
 	for i, n := range nodes {
-		if _, err := n.Await(ctx, server.Consistency{}); err != nil {
+		if _, err := n.Await(ctx, nodeapi.Consistency{}); err != nil {
 			t.Fatal(err)
 		}
-		caller, err := n.Identify(server.Secret(certificate))
+		caller, err := n.Identify(nodeapi.Secret(certificate))
 		if err != nil {
 			t.Fatal(err)
 		}

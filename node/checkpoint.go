@@ -20,15 +20,15 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/signing"
-	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
 )
 
-// notary connects package checkpoints to the node. It implements server.Checkpoints and server.Witness, and
+// notary connects package checkpoints to the node. It implements nodeapi.Checkpoints and nodeapi.Witness, and
 // rotates the log's key.
 type notary struct {
 	*process
@@ -100,7 +100,7 @@ func (n *notary) recorded() iter.Seq2[chain.Record, error] {
 	}
 }
 
-// Checkpoint implements server.Checkpoints.
+// Checkpoint implements nodeapi.Checkpoints.
 func (n *notary) Checkpoint(context.Context) ([]byte, error) {
 	if f := n.checkpoints.Final(); f != nil {
 		return f.Bytes, nil
@@ -146,10 +146,10 @@ func (n *notary) openWitness() error {
 	return nil
 }
 
-// AddCheckpoint implements server.Witness.
-func (n *notary) AddCheckpoint(body []byte) (server.WitnessAnswer, bool) {
+// AddCheckpoint implements nodeapi.Witness.
+func (n *notary) AddCheckpoint(body []byte) (nodeapi.WitnessAnswer, bool) {
 	if n.witness == nil {
-		return server.WitnessAnswer{}, false
+		return nodeapi.WitnessAnswer{}, false
 	}
 	answer := checkpoints.AnswerWitness(n.witness, body)
 	if answer.Status == http.StatusInternalServerError {
@@ -161,10 +161,10 @@ func (n *notary) AddCheckpoint(body []byte) (server.WitnessAnswer, bool) {
 // finalPatience limits the wait for a checkpoint if the caller has no deadline.
 const finalPatience = 30 * time.Second
 
-// FinalCheckpoint implements server.Checkpoints.
-func (n *notary) FinalCheckpoint(ctx context.Context, size uint64, witnessed bool) (server.Checkpoint, error) {
+// FinalCheckpoint implements nodeapi.Checkpoints.
+func (n *notary) FinalCheckpoint(ctx context.Context, size uint64, witnessed bool) (nodeapi.Checkpoint, error) {
 	if p := n.cfg.Checkpoints.Witnesses; witnessed && (p == nil || p.Quorum == checkpoint.NoQuorum) {
-		return server.Checkpoint{}, &api.Error{
+		return nodeapi.Checkpoint{}, &api.Error{
 			Code: api.Precondition, Message: "no quorum of outside witnesses is configured on this node",
 			Hint: "start every node with `exonode serve --witnesses FILE`; the file must set a `quorum` other than none",
 		}
@@ -177,11 +177,11 @@ func (n *notary) FinalCheckpoint(ctx context.Context, size uint64, witnessed boo
 		f, err = n.checkpoints.Await(waiting, size, witnessed)
 	}
 	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
-		return server.Checkpoint{}, err
+		return nodeapi.Checkpoint{}, err
 	}
 	if err != nil {
 		if have := n.store.head().Size; size > have {
-			return server.Checkpoint{}, &api.Error{
+			return nodeapi.Checkpoint{}, &api.Error{
 				Code: api.NotFinal, RetryAfterMillis: 1000,
 				Message: fmt.Sprintf("this node has %d entries, so no checkpoint can cover %d entries yet", have, size),
 				Hint:    "retry when the chain has grown; `exonode head` shows its size",
@@ -201,13 +201,13 @@ func (n *notary) FinalCheckpoint(ctx context.Context, size uint64, witnessed boo
 		if s.Problem != "" {
 			message += ": " + s.Problem
 		}
-		return server.Checkpoint{}, &api.Error{
+		return nodeapi.Checkpoint{}, &api.Error{
 			Code: api.NotFinal, Message: message, RetryAfterMillis: 1000,
 			Hint: "run `exonode status` to see which nodes do not cosign, and why; committed entries are safe",
 		}
 	}
 	c := &f.Note.Checkpoint
-	return server.Checkpoint{Note: f.Bytes, Size: c.Size, Root: c.Root}, nil
+	return nodeapi.Checkpoint{Note: f.Bytes, Size: c.Size, Root: c.Root}, nil
 }
 
 // trusts reports whether a checkpoint satisfies the current trust policy. It was final, but the
@@ -234,7 +234,7 @@ func patience(ctx context.Context) time.Duration {
 	return left - min(left/10, time.Second)
 }
 
-// TrustPolicy implements server.Checkpoints.
+// TrustPolicy implements nodeapi.Checkpoints.
 func (n *notary) TrustPolicy(context.Context) (string, error) {
 	view := n.store.view()
 	if view.Genesis() == nil {
@@ -252,14 +252,14 @@ func (n *notary) TrustPolicy(context.Context) (string, error) {
 	return p.String(), nil
 }
 
-// RotateLogKey implements server.Operator. The caller may not reach the leader, as behind a load balancer.
-func (n *notary) RotateLogKey(ctx context.Context, caller server.Caller) ([]byte, error) {
+// RotateLogKey implements nodeapi.Operator. The caller may not reach the leader, as behind a load balancer.
+func (n *notary) RotateLogKey(ctx context.Context, caller nodeapi.Caller) ([]byte, error) {
 	return n.rotateAtLeader(ctx, caller, struct{}{})
 }
 
 // rotateAndConfirm returns once a checkpoint in the chain confirms the new key, so that readers can follow, or
 // when the wait takes too long.
-func (n *notary) rotateAndConfirm(ctx context.Context, caller server.Caller, _ struct{}) ([]byte, error) {
+func (n *notary) rotateAndConfirm(ctx context.Context, caller nodeapi.Caller, _ struct{}) ([]byte, error) {
 	key, err := n.rotate(ctx, caller)
 	if err != nil {
 		return nil, err
@@ -274,14 +274,14 @@ func (n *notary) rotateAndConfirm(ctx context.Context, caller server.Caller, _ s
 }
 
 // rotate replaces the log's signing key. Only one rotation runs at a time.
-func (n *notary) rotate(ctx context.Context, caller server.Caller) ([]byte, error) {
+func (n *notary) rotate(ctx context.Context, caller nodeapi.Caller) ([]byte, error) {
 	n.rotating.Lock()
 	defer n.rotating.Unlock()
 	entry, err := n.checkpoints.Rotate(ctx)
 	if err != nil {
 		return nil, &api.Error{Code: api.Precondition, Message: err.Error(), Hint: "retry while a quorum of the voters is running"}
 	}
-	if _, err := n.acts.SealHere(ctx, caller, server.Act{ID: "rotate/" + entry.NewKey, Payload: entry}); err != nil {
+	if _, err := n.acts.SealHere(ctx, caller, nodeapi.Act{ID: "rotate/" + entry.NewKey, Payload: entry}); err != nil {
 		return nil, err
 	}
 	return hex.DecodeString(entry.NewKey)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
-	"github.com/exonode/exonode/server"
 )
 
 // docketEvery is the interval at which the leader checks for waiting periods and deadlines that
@@ -29,10 +29,10 @@ func (l *leadership) runDocket(ctx context.Context) {
 				l.log.Warn("failed to commit an approved event; will retry", "request", seq, "error", err)
 			}
 		}
-		var late []server.Act
+		var late []nodeapi.Act
 		overdue := func(seq uint64, payload any) {
 			id := l.journal.id(fmt.Sprintf("%s/%d", catalog.KindOf(payload), seq))
-			late = append(late, server.Act{ID: id, Payload: payload})
+			late = append(late, nodeapi.Act{ID: id, Payload: payload})
 		}
 		for _, seq := range due.Expired {
 			overdue(seq, catalog.GovernanceExpire{

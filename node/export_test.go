@@ -4,12 +4,12 @@ import (
 	"context"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/transport"
 )
 
 // RotateSecret is server.Maintenance's.
-func (n *Node) RotateSecret(ctx context.Context, caller server.Caller, current, next server.Secret) ([]string, error) {
+func (n *Node) RotateSecret(ctx context.Context, caller nodeapi.Caller, current, next nodeapi.Secret) ([]string, error) {
 	return (&maintenance{operator: n.operator}).RotateSecret(ctx, caller, current, next)
 }
 
@@ -28,7 +28,9 @@ func (n *Node) Leads() bool { return n.host.get().leads() }
 func (n *Node) TransferLeadership() error { return n.host.get().LeadershipTransfer().Error() }
 
 // Identify returns whose a token is, as the node's API does.
-func (n *Node) Identify(token server.Secret) (server.Caller, error) { return n.access.Identify(token) }
+func (n *Node) Identify(token nodeapi.Secret) (nodeapi.Caller, error) {
+	return n.access.Identify(token)
+}
 
 // FirstLog is where raft's log begins.
 func (n *Node) FirstLog() (uint64, error) { return n.store.stores.Log.FirstIndex() }

@@ -16,10 +16,10 @@ import (
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/conns"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/repeats"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/membership"
-	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -214,7 +214,7 @@ func (n *network) nameOf(id string) string {
 }
 
 // describe adds what gossip and the chain know about a member.
-func (n *network) describe(m *server.Member) {
+func (n *network) describe(m *nodeapi.Member) {
 	m.Name, m.Gossip = n.nameOf(m.NodeID), "unknown"
 	if m.NodeID == n.id {
 		m.Name, m.PeerAddr, m.APIAddr = n.cfg.Name, n.handler.Self().PeerAddr, n.APIAddr()

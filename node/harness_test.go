@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
@@ -144,8 +145,8 @@ func startCluster(t testing.TB, env gates.Environment, n int, change func(*node.
 	return nodes
 }
 
-func (n *testNode) submit(ctx context.Context, events ...chain.Event) ([]server.Ack, error) {
-	pending, err := n.Submit(ctx, server.Caller{Principal: "local"}, events)
+func (n *testNode) submit(ctx context.Context, events ...chain.Event) ([]nodeapi.Ack, error) {
+	pending, err := n.Submit(ctx, nodeapi.Caller{Principal: "local"}, events)
 	if err != nil {
 		return nil, err
 	}
@@ -180,7 +181,7 @@ func leader(t testing.TB, ctx context.Context, nodes []*testNode) *testNode {
 	t.Helper()
 	for {
 		// A linearizable read succeeds once there is a leader.
-		if _, err := nodes[0].Await(ctx, server.Consistency{}); err != nil {
+		if _, err := nodes[0].Await(ctx, nodeapi.Consistency{}); err != nil {
 			t.Fatal(err)
 		}
 		for _, n := range nodes {
@@ -194,7 +195,7 @@ func leader(t testing.TB, ctx context.Context, nodes []*testNode) *testNode {
 // sameChains fails unless all nodes have the same entries, byte for byte.
 func sameChains(t testing.TB, ctx context.Context, nodes []*testNode) {
 	t.Helper()
-	size, err := nodes[0].Await(ctx, server.Consistency{})
+	size, err := nodes[0].Await(ctx, nodeapi.Consistency{})
 	if err != nil {
 		t.Fatal(err)
 	}

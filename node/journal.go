@@ -17,10 +17,10 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/outbox"
-	"github.com/exonode/exonode/server"
 )
 
 // sourceNode is the source of the events that a node records about itself.
@@ -164,13 +164,13 @@ func (j *journal) deliver(ctx context.Context, p *pipeline.Pipeline, items []out
 }
 
 // retriable reports whether an event may still commit if it is submitted again.
-func retriable(ack server.Ack) bool {
+func retriable(ack nodeapi.Ack) bool {
 	e, ok := errors.AsType[*api.Error](ack.Err)
 	return !ok || slices.Contains([]api.Code{api.NoLeader, api.NotReady, api.UnknownOutcome, api.QueueFull, api.DeadlineExceeded}, e.Code)
 }
 
 // submit submits events of workspace system, and waits for their results.
-func submit(ctx context.Context, p *pipeline.Pipeline, proposals []fsm.Proposal) ([]server.Ack, error) {
+func submit(ctx context.Context, p *pipeline.Pipeline, proposals []fsm.Proposal) ([]nodeapi.Ack, error) {
 	pending, err := p.SubmitActs(proposals)
 	if err != nil {
 		return nil, err
@@ -179,7 +179,7 @@ func submit(ctx context.Context, p *pipeline.Pipeline, proposals []fsm.Proposal)
 }
 
 // commit commits events of this node without the outbox, on the leader. It returns the first error.
-func (j *journal) commit(ctx context.Context, p *pipeline.Pipeline, state gates.State, events ...server.Act) error {
+func (j *journal) commit(ctx context.Context, p *pipeline.Pipeline, state gates.State, events ...nodeapi.Act) error {
 	var proposals []fsm.Proposal
 	for _, e := range events {
 		b, err := json.Marshal(e.Payload)

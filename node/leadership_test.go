@@ -8,10 +8,10 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/server"
 )
 
 // TestRequestsEndWithWhoWaits: what an operator was told has failed is not done an
@@ -50,7 +50,7 @@ func TestOnlyTheLeaderAnswersForIt(t *testing.T) {
 		if err := p.admit(ctx, membership.Member{NodeID: "n4", ServerID: "n4.d", PeerAddr: "a:1"}); !errors.Is(err, membership.ErrUnavailable) {
 			t.Errorf("%s: admit: %v", when, err)
 		}
-		if _, err := p.remove(ctx, server.Caller{}, "n4"); api.CodeOf(err) != api.NoLeader {
+		if _, err := p.remove(ctx, nodeapi.Caller{}, "n4"); api.CodeOf(err) != api.NoLeader {
 			t.Errorf("%s: remove: %v", when, err)
 		}
 	}

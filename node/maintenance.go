@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // Calls between members on behalf of an operator.
@@ -41,18 +41,18 @@ func newMaintenance(o *operator, metrics prometheus.Gatherer) *maintenance {
 }
 
 // Debug implements server.Maintenance.
-func (m *maintenance) Debug(ctx context.Context, caller server.Caller, nodeID string, cpu time.Duration) (map[string][]byte, error) {
+func (m *maintenance) Debug(ctx context.Context, caller nodeapi.Caller, nodeID string, cpu time.Duration) (map[string][]byte, error) {
 	return relay(ctx, m, caller, methodDebug, nodeID, m.debug, cpu)
 }
 
 // SetLogLevel implements server.Maintenance.
-func (m *maintenance) SetLogLevel(ctx context.Context, caller server.Caller, nodeID string, level slog.Level) error {
+func (m *maintenance) SetLogLevel(ctx context.Context, caller nodeapi.Caller, nodeID string, level slog.Level) error {
 	_, err := relay(ctx, m, caller, methodLogLevel+" "+level.String(), nodeID, m.logLevel, level)
 	return err
 }
 
 // Scrub implements server.Scrubber.
-func (m *maintenance) Scrub(ctx context.Context, caller server.Caller, nodeID string) (*api.StorageStatus, error) {
+func (m *maintenance) Scrub(ctx context.Context, caller nodeapi.Caller, nodeID string) (*api.StorageStatus, error) {
 	return relay(ctx, m, caller, methodScrub, nodeID, m.scrub, struct{}{})
 }
 
@@ -69,7 +69,7 @@ func (m *maintenance) requestScrub(context.Context, struct{}) (*api.StorageStatu
 }
 
 // relay calls a member for an operator, and records that it did.
-func relay[Q, A any](ctx context.Context, m *maintenance, caller server.Caller, what, nodeID string, call memberCall[Q, A], request Q) (none A, err error) {
+func relay[Q, A any](ctx context.Context, m *maintenance, caller nodeapi.Caller, what, nodeID string, call memberCall[Q, A], request Q) (none A, err error) {
 	nodeID = cmp.Or(nodeID, m.id)
 	if err := m.checkMember(nodeID); err != nil {
 		return none, err

@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/conns"
 	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
@@ -320,7 +321,7 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	}
 	n.waiting.Store("for a leader, and to apply the committed entries")
 	for {
-		if _, err := n.Await(ctx, server.Consistency{Level: server.Linearizable}); err == nil {
+		if _, err := n.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable}); err == nil {
 			break
 		}
 		if ctx.Err() != nil {
@@ -339,13 +340,13 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	})
 }
 
-// Submit implements server.Writer.
-func (n *Node) Submit(ctx context.Context, caller server.Caller, events []chain.Event) (server.Pending, error) {
+// Submit implements nodeapi.Writer.
+func (n *Node) Submit(ctx context.Context, caller nodeapi.Caller, events []chain.Event) (nodeapi.Pending, error) {
 	return n.pipeline.Submit(ctx, caller, events)
 }
 
-// TokenUse implements server.Tokens.
-func (n *Node) TokenUse(ctx context.Context) (map[string]server.TokenUse, error) {
+// TokenUse implements nodeapi.Tokens.
+func (n *Node) TokenUse(ctx context.Context) (map[string]nodeapi.TokenUse, error) {
 	return n.tokens.TokenUse(ctx)
 }
 

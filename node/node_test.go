@@ -13,9 +13,9 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/server"
 )
 
 // TestLeadersChange writes and reads on all nodes while leadership changes through transfers
@@ -65,7 +65,7 @@ func TestLeadersChange(t *testing.T) {
 		wg.Go(func() {
 			for working.Err() == nil {
 				before := acknowledged.Load()
-				size, err := current[i].Load().Await(working, server.Consistency{})
+				size, err := current[i].Load().Await(working, nodeapi.Consistency{})
 				if err != nil {
 					continue // it is being restarted
 				}
@@ -80,7 +80,7 @@ func TestLeadersChange(t *testing.T) {
 		enough := acknowledged.Load() + 100
 		l := leader(t, ctx, nodes)
 		if round%2 == 0 {
-			if err := l.Transfer(ctx, server.Caller{Principal: "local"}, ""); err != nil {
+			if err := l.Transfer(ctx, nodeapi.Caller{Principal: "local"}, ""); err != nil {
 				t.Logf("transfer: %v", err) // another node already leads
 			}
 		} else {
@@ -121,7 +121,7 @@ func TestLeadersChange(t *testing.T) {
 			total++
 		}
 	}
-	size, err := nodes[0].Await(ctx, server.Consistency{})
+	size, err := nodes[0].Await(ctx, nodeapi.Consistency{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -221,7 +221,7 @@ func index(nodes []*testNode, n *testNode) int {
 // size returns the chain's length, from a linearizable read.
 func size(t *testing.T, ctx context.Context, n *testNode) uint64 {
 	t.Helper()
-	size, err := n.Await(ctx, server.Consistency{})
+	size, err := n.Await(ctx, nodeapi.Consistency{})
 	if err != nil {
 		t.Fatal(err)
 	}

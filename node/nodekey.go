@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
-	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -48,7 +48,7 @@ func (m *maintenance) rotateOwnKeys(_ context.Context, n int) (p keyProgress, er
 
 // RotateNodeKey implements server.Maintenance. An earlier rotation finishes first, and doesn't count: its
 // keys may be the ones that leaked.
-func (m *maintenance) RotateNodeKey(ctx context.Context, caller server.Caller, nodeID string) error {
+func (m *maintenance) RotateNodeKey(ctx context.Context, caller nodeapi.Caller, nodeID string) error {
 	nodeID = cmp.Or(nodeID, m.id)
 	if err := m.checkMember(nodeID); err != nil {
 		return err

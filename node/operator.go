@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
@@ -21,10 +22,9 @@ import (
 	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/tokenuse"
-	"github.com/exonode/exonode/server"
 )
 
-// operator implements server.Operator, except for the log's key. It reports the state of the other parts, and
+// operator implements nodeapi.Operator, except for the log's key. It reports the state of the other parts, and
 // owns this node's departure from the cluster.
 type operator struct {
 	*process
@@ -69,14 +69,14 @@ func apiError(err error) error {
 // methodTransfer is the call by which a node asks the leader to transfer leadership.
 const methodTransfer = "transfer"
 
-// Transfer implements server.Operator. The caller may not reach the leader, as behind a load balancer.
-func (o *operator) Transfer(ctx context.Context, caller server.Caller, nodeID string) error {
+// Transfer implements nodeapi.Operator. The caller may not reach the leader, as behind a load balancer.
+func (o *operator) Transfer(ctx context.Context, caller nodeapi.Caller, nodeID string) error {
 	_, err := o.transfer(ctx, caller, nodeID)
 	return err
 }
 
 // transferHere serves methodTransfer.
-func (o *operator) transferHere(_ context.Context, caller server.Caller, nodeID string) (none struct{}, err error) {
+func (o *operator) transferHere(_ context.Context, caller nodeapi.Caller, nodeID string) (none struct{}, err error) {
 	r := o.host.get()
 	if !r.leads() {
 		return none, &api.Error{Code: api.Precondition, Message: "the leader has just changed", Hint: "retry"}
@@ -92,20 +92,20 @@ func (o *operator) transferHere(_ context.Context, caller server.Caller, nodeID 
 	return none, nil
 }
 
-// Status implements server.Operator.
-func (o *operator) Status(context.Context) (server.Status, error) {
+// Status implements nodeapi.Operator.
+func (o *operator) Status(context.Context) (nodeapi.Status, error) {
 	head, err := o.reader.Head(context.Background())
 	if err != nil {
-		return server.Status{}, err
+		return nodeapi.Status{}, err
 	}
 	phase, _ := o.phase.Load().(Phase)
-	s := server.Status{
+	s := nodeapi.Status{
 		NodeID: o.id, Version: o.cfg.Version, Phase: string(phase),
 		Chain: o.cfg.Cluster.Genesis.ChainID, Head: head, Started: o.started,
 		QueueLength: o.pipeline.QueueLen(), AppliedIndex: o.store.ledger.Meta().Applied, State: "none",
 	}
 	if have, want, ok := o.net.catchup.Progress(); ok {
-		s.CatchUp = &server.Progress{Have: have, Want: want}
+		s.CatchUp = &nodeapi.Progress{Have: have, Want: want}
 	}
 	if r := o.host.get(); r != nil {
 		s.State, s.Term = r.State().String(), r.CurrentTerm()
@@ -132,11 +132,11 @@ func (o *operator) Status(context.Context) (server.Status, error) {
 }
 
 // memberList combines raft's configuration with gossip.
-func (o *operator) memberList(leader string) []server.Member {
-	var out []server.Member
+func (o *operator) memberList(leader string) []nodeapi.Member {
+	var out []nodeapi.Member
 	seen := make(map[string]bool)
 	for _, s := range o.members.configuration().Servers {
-		m := server.Member{NodeID: fsm.NodeID(string(s.ID)), ServerID: string(s.ID), Suffrage: "voter", LastContact: o.planner.contact(s.ID)}
+		m := nodeapi.Member{NodeID: fsm.NodeID(string(s.ID)), ServerID: string(s.ID), Suffrage: "voter", LastContact: o.planner.contact(s.ID)}
 		m.Removing = o.members.removed(m.NodeID)
 		if s.Suffrage != raft.Voter {
 			m.Suffrage = "nonvoter"
@@ -148,7 +148,7 @@ func (o *operator) memberList(leader string) []server.Member {
 	}
 	for _, g := range o.net.gossip.Members() {
 		if !seen[g.NodeID] {
-			m := server.Member{NodeID: g.NodeID, Suffrage: "none", LastContact: -1}
+			m := nodeapi.Member{NodeID: g.NodeID, Suffrage: "none", LastContact: -1}
 			o.net.describe(&m)
 			out = append(out, m)
 		}
@@ -159,7 +159,7 @@ func (o *operator) memberList(leader string) []server.Member {
 // askFor limits how long a query waits for the other members.
 const askFor = time.Second
 
-// Ready implements server.Operator.
+// Ready implements nodeapi.Operator.
 func (o *operator) Ready() error {
 	if how := o.board.State().Forked; how != "" {
 		return &api.Error{Code: api.NotReady, Message: "the node's chain has forked: " + how, Hint: "use another node, and run `exonode status`"}
@@ -183,8 +183,8 @@ func (o *operator) Ready() error {
 	}
 }
 
-// AskMembers implements server.Operator.
-func (o *operator) AskMembers(ctx context.Context, status *server.Status) {
+// AskMembers implements nodeapi.Operator.
+func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -204,20 +204,20 @@ func (o *operator) AskMembers(ctx context.Context, status *server.Status) {
 	wg.Wait()
 }
 
-// Purged implements server.Operator.
-func (o *operator) Purged(ctx context.Context, sequence uint64) ([]server.MemberPurge, error) {
+// Purged implements nodeapi.Operator.
+func (o *operator) Purged(ctx context.Context, sequence uint64) ([]nodeapi.MemberPurge, error) {
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
-	members := slices.DeleteFunc(o.memberList(""), func(m server.Member) bool { return m.Suffrage == "none" })
+	members := slices.DeleteFunc(o.memberList(""), func(m nodeapi.Member) bool { return m.Suffrage == "none" })
 	if len(members) == 0 {
 		return nil, &api.Error{Code: api.NotReady, Message: "this node does not have the list of members yet", RetryAfterMillis: 200}
 	}
-	answers := make([]server.MemberPurge, len(members))
+	answers := make([]nodeapi.MemberPurge, len(members))
 	var wg sync.WaitGroup
 	for i, m := range members {
 		wg.Go(func() {
 			s, err := o.purged(ctx, m.NodeID, sequence)
-			answers[i] = server.MemberPurge{NodeID: m.NodeID, Name: m.Name, Answers: err == nil, Gone: s.Gone, Problem: s.Problem}
+			answers[i] = nodeapi.MemberPurge{NodeID: m.NodeID, Name: m.Name, Answers: err == nil, Gone: s.Gone, Problem: s.Problem}
 		})
 	}
 	wg.Wait()

@@ -10,8 +10,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/server"
 )
 
 // TestTokensEndByTheChain: a node whose clock is wrong takes no token that is over, and refuses
@@ -35,7 +35,7 @@ func TestTokensEndByTheChain(t *testing.T) {
 	nodes := startCluster(t, gates.Development, 2, func(c *node.Config) { c.Cluster, c.Chaos = cluster, true })
 	leader(t, ctx, nodes)
 	for _, n := range nodes {
-		if _, err := n.Await(ctx, server.Consistency{}); err != nil {
+		if _, err := n.Await(ctx, nodeapi.Consistency{}); err != nil {
 			t.Fatal(err)
 		}
 		if n.Leads() {
@@ -45,10 +45,10 @@ func TestTokensEndByTheChain(t *testing.T) {
 			if err := n.Faults().Apply(faults.Plan{Clock: faults.Clock{Offset: faults.Duration(offset)}}); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := n.Identify(server.Secret("exo_overtoken_" + secret)); api.CodeOf(err) != api.Unauthorized {
+			if _, err := n.Identify(nodeapi.Secret("exo_overtoken_" + secret)); api.CodeOf(err) != api.Unauthorized {
 				t.Errorf("a token that is over, by a clock that is off by %v: %v", offset, err)
 			}
-			if _, err := n.Identify(server.Secret("exo_goodtoken_" + secret)); err != nil {
+			if _, err := n.Identify(nodeapi.Secret("exo_goodtoken_" + secret)); err != nil {
 				t.Errorf("a good token, by a clock that is off by %v: %v", offset, err)
 			}
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
@@ -25,7 +26,6 @@ import (
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/clocks"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
 // planner changes the members while this node leads. It gathers what membership.Plan needs, carries out the
@@ -253,7 +253,7 @@ func (p *planner) sealChange(ctx context.Context, a membership.Action) error {
 	default:
 		return fmt.Errorf("no event kind for %q", a.Record)
 	}
-	return p.journal.commit(ctx, p.pipeline, p.store.view().Gates(), server.Act{ID: p.journal.id("change/" + acts.CallID()), Payload: payload})
+	return p.journal.commit(ctx, p.pipeline, p.store.view().Gates(), nodeapi.Act{ID: p.journal.id("change/" + acts.CallID()), Payload: payload})
 }
 
 // sealPeer commits the entry for a joining node, on the leader. Each incarnation gets one
@@ -267,7 +267,7 @@ func (p *planner) sealPeer(ctx context.Context, m membership.Member) error {
 		return err
 	case !known:
 		g := p.net.heard(m.NodeID).Meta
-		err = p.journal.commit(ctx, p.pipeline, p.store.view().Gates(), server.Act{ID: id, Payload: catalog.ClusterPeerAdd{
+		err = p.journal.commit(ctx, p.pipeline, p.store.view().Gates(), nodeapi.Act{ID: id, Payload: catalog.ClusterPeerAdd{
 			NodeID: m.NodeID, ServerID: m.ServerID, Name: cmp.Or(g.Name, short(m.NodeID)), Platform: runtime.GOOS + "/" + runtime.GOARCH,
 			PeerAddr: m.PeerAddr, APIAddr: g.APIAddr,
 		}})

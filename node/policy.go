@@ -7,29 +7,29 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
 // policyKinds are the kinds whose entries put a policy in force.
 var policyKinds = [...]string{catalog.KindGovernanceAmend, catalog.KindGovernanceSupersede, catalog.KindGovernanceGenesis}
 
-// PolicyAt implements server.Reader. The chain contains every policy, so a past one can be
+// PolicyAt implements nodeapi.Reader. The chain contains every policy, so a past one can be
 // read without folding the entries again.
-func (r *reader) PolicyAt(ctx context.Context, size uint64) (server.Policy, error) {
+func (r *reader) PolicyAt(ctx context.Context, size uint64) (nodeapi.Policy, error) {
 	var newest *chain.Record
 	from := uint64(0)
 	for _, kind := range policyKinds {
 		for rec, err := range r.Scan(ctx, chain.Filter{Workspace: pipeline.SystemWorkspace, Kind: kind}, from, size, true) {
 			if err != nil {
-				return server.Policy{}, err
+				return nodeapi.Policy{}, err
 			}
 			newest, from = &rec, rec.Sequence+1
 			break
 		}
 	}
 	if newest == nil {
-		return server.Policy{}, &api.Error{Code: api.NotFound, Field: "at", Message: "no policy was in force yet", Hint: "use entry 2 or a later one: entry 2, governance.genesis, contains the first policy"}
+		return nodeapi.Policy{}, &api.Error{Code: api.NotFound, Field: "at", Message: "no policy was in force yet", Hint: "use entry 2 or a later one: entry 2, governance.genesis, contains the first policy"}
 	}
 	// All policyKinds have these fields, except that the first policy has no revision.
 	p := struct {
@@ -37,5 +37,5 @@ func (r *reader) PolicyAt(ctx context.Context, size uint64) (server.Policy, erro
 		ToRevision uint64          `json:"to_revision"`
 	}{ToRevision: 1}
 	err := decodePayload(newest, &p)
-	return server.Policy{Document: p.Policy, Hash: chain.PolicyHash(p.Policy), Revision: p.ToRevision, Sequence: newest.Sequence}, err
+	return nodeapi.Policy{Document: p.Policy, Hash: chain.PolicyHash(p.Policy), Revision: p.ToRevision, Sequence: newest.Sequence}, err
 }

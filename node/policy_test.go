@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // TestAmend amends a cluster's policy through a follower. The amendment takes effect at once if
@@ -24,14 +24,14 @@ func TestAmend(t *testing.T) {
 	nodes := startCluster(t, gates.Development, 3, nil)
 	lead := leader(t, ctx, nodes)
 	n := nodes[slices.IndexFunc(nodes, func(n *testNode) bool { return n != lead })]
-	caller := server.Caller{Principal: "local"}
+	caller := nodeapi.Caller{Principal: "local"}
 	amend := func(id string, from uint64, p *gates.Policy, supersede bool) (uint64, error) {
 		t.Helper()
-		return n.Amend(ctx, caller, server.Amendment{ID: id, Document: p.Encode(), From: from, Reason: "test", Supersede: supersede})
+		return n.Amend(ctx, caller, nodeapi.Amendment{ID: id, Document: p.Encode(), From: from, Reason: "test", Supersede: supersede})
 	}
-	inForce := func(want *gates.Policy, revision uint64) server.Policy {
+	inForce := func(want *gates.Policy, revision uint64) nodeapi.Policy {
 		t.Helper()
-		size, err := n.Await(ctx, server.Consistency{})
+		size, err := n.Await(ctx, nodeapi.Consistency{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -91,7 +91,7 @@ func TestAmend(t *testing.T) {
 		requests[id] = e.Sequence
 	}
 	inForce(&strict, 2)
-	if _, decided, err := n.Decide(ctx, caller, server.Decision{Request: requests["three"], Approve: true}); err != nil || !decided {
+	if _, decided, err := n.Decide(ctx, caller, nodeapi.Decision{Request: requests["three"], Approve: true}); err != nil || !decided {
 		t.Fatalf("approval: decided %t, %v", decided, err)
 	}
 	inForce(&other, 3)
@@ -124,7 +124,7 @@ func TestAmendWhileOthersWait(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	n := leader(t, ctx, startCluster(t, gates.Development, 1, nil))
-	caller := server.Caller{Principal: "local"}
+	caller := nodeapi.Caller{Principal: "local"}
 	policy, err := gates.BuiltIn(gates.Development)
 	if err != nil {
 		t.Fatal(err)
@@ -137,7 +137,7 @@ func TestAmendWhileOthersWait(t *testing.T) {
 		t.Helper()
 		policy.SortGovernment()
 		revision++
-		if _, err := n.Amend(ctx, caller, server.Amendment{ID: fmt.Sprint(revision), Document: policy.Encode(), From: revision, Reason: "test"}); err != nil {
+		if _, err := n.Amend(ctx, caller, nodeapi.Amendment{ID: fmt.Sprint(revision), Document: policy.Encode(), From: revision, Reason: "test"}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -152,7 +152,7 @@ func TestAmendWhileOthersWait(t *testing.T) {
 	if err != nil || api.CodeOf(acks[0].Err) != api.Escalated {
 		t.Fatalf("%+v, %v", acks, err)
 	}
-	if _, decided, err := n.Decide(ctx, caller, server.Decision{Request: api.AsError(acks[0].Err).Sequence, Approve: true}); err != nil || decided {
+	if _, decided, err := n.Decide(ctx, caller, nodeapi.Decision{Request: api.AsError(acks[0].Err).Sequence, Approve: true}); err != nil || decided {
 		t.Fatalf("decided %t, %v", decided, err)
 	}
 	stands := func(when, state string, void bool) {

@@ -20,12 +20,12 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/server"
 )
 
-var local = server.Caller{Principal: "local"}
+var local = nodeapi.Caller{Principal: "local"}
 
 // inFiles reports whether any file in a directory contains the given bytes.
 func inFiles(t *testing.T, dir string, what []byte) (found bool) {
@@ -49,9 +49,9 @@ func inFiles(t *testing.T, dir string, what []byte) (found bool) {
 
 // purged waits until the cluster's only node reports that a redacted payload is gone from its
 // disk, or why it isn't.
-func (n *testNode) purged(t *testing.T, ctx context.Context, sequence uint64) server.MemberPurge {
+func (n *testNode) purged(t *testing.T, ctx context.Context, sequence uint64) nodeapi.MemberPurge {
 	t.Helper()
-	if _, err := n.Await(ctx, server.Consistency{}); err != nil { // until it leads
+	if _, err := n.Await(ctx, nodeapi.Consistency{}); err != nil { // until it leads
 		t.Fatal(err)
 	}
 	for {
@@ -113,7 +113,7 @@ func TestPurgeWhileSentAgain(t *testing.T) {
 }
 
 // redactApproved redacts an entry, and approves every request that this requires.
-func redactApproved(t *testing.T, ctx context.Context, n *testNode, target uint64) []server.Redaction {
+func redactApproved(t *testing.T, ctx context.Context, n *testNode, target uint64) []nodeapi.Redaction {
 	t.Helper()
 	for {
 		done, err := n.Redact(ctx, local, []uint64{target}, "a test")
@@ -123,7 +123,7 @@ func redactApproved(t *testing.T, ctx context.Context, n *testNode, target uint6
 		if api.CodeOf(err) != api.Escalated {
 			t.Fatal(err)
 		}
-		if _, _, err := n.Decide(ctx, local, server.Decision{Request: api.AsError(err).Sequence, Approve: true}); err != nil {
+		if _, _, err := n.Decide(ctx, local, nodeapi.Decision{Request: api.AsError(err).Sequence, Approve: true}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -153,13 +153,13 @@ func TestRedactionOfRequest(t *testing.T) {
 			t.Fatal(err)
 		}
 		redaction := api.AsError(err).Sequence
-		if _, decided, err := n.Decide(ctx, local, server.Decision{Request: request, Approve: true}); err != nil || decided {
+		if _, decided, err := n.Decide(ctx, local, nodeapi.Decision{Request: request, Approve: true}); err != nil || decided {
 			t.Fatalf("decided %t, %v", decided, err)
 		}
 		if d := n.requests(); len(d) != 2 || d[0].State != "stayed" {
 			t.Fatalf("%+v", d)
 		}
-		if _, _, err := n.Decide(ctx, local, server.Decision{Request: redaction, Approve: approve, Reason: "a test"}); err != nil {
+		if _, _, err := n.Decide(ctx, local, nodeapi.Decision{Request: redaction, Approve: approve, Reason: "a test"}); err != nil {
 			t.Fatal(err)
 		}
 		if !approve {
@@ -189,7 +189,7 @@ func allPurged(t *testing.T, ctx context.Context, n *testNode, sequence uint64) 
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !slices.ContainsFunc(members, func(m server.MemberPurge) bool { return m.Gone.IsZero() }) {
+		if !slices.ContainsFunc(members, func(m nodeapi.MemberPurge) bool { return m.Gone.IsZero() }) {
 			return
 		}
 	}
@@ -338,7 +338,7 @@ func TestRedactApproved(t *testing.T) {
 			t.Fatal(err)
 		}
 		request = api.AsError(err).Sequence
-		if _, decided, err := n.Decide(ctx, local, server.Decision{Request: request, Approve: true}); err != nil || !decided {
+		if _, decided, err := n.Decide(ctx, local, nodeapi.Decision{Request: request, Approve: true}); err != nil || !decided {
 			t.Fatalf("decided %t, %v", decided, err)
 		}
 		if sealed, err = n.append(ctx, e); err != nil {
@@ -376,7 +376,7 @@ func TestRedactionWaits(t *testing.T) {
 	e.Kind, e.Payload, e.DeclaredEffect = "tool.register", []byte(`{"tool_name":"t"}`), &chain.Effect{6000}
 	decide := func(request uint64) {
 		t.Helper()
-		if _, decided, err := n.Decide(ctx, local, server.Decision{Request: request, Approve: true}); err != nil || !decided {
+		if _, decided, err := n.Decide(ctx, local, nodeapi.Decision{Request: request, Approve: true}); err != nil || !decided {
 			t.Fatalf("request %d: decided %t, %v", request, decided, err)
 		}
 	}
@@ -492,14 +492,14 @@ func TestRedactPermitted(t *testing.T) {
 	for name, kind := range map[string]string{"at once": "tool.execute", "with a warning": "tool.deploy", "approved": "tool.register"} {
 		approved := name == "approved"
 		command, data := rand.Text(), rand.Text()
-		a := server.Authorization{
+		a := nodeapi.Authorization{
 			ID: name, Workspace: "default", Source: "permitted", Kind: kind, Subject: "s", TTL: time.Hour,
 			Command: []string{"run", command}, Data: fmt.Sprintf(`{"tool_name":%q}`, data),
 		}
 		a.ArgsHash = catalog.ArgsHash(a.Command, a.Data)
 		permit, expires, err := n.Authorize(ctx, local, a)
 		if e := api.AsError(err); approved && api.CodeOf(err) == api.Escalated {
-			if _, _, err := n.Decide(ctx, local, server.Decision{Request: e.Sequence, Approve: true}); err != nil {
+			if _, _, err := n.Decide(ctx, local, nodeapi.Decision{Request: e.Sequence, Approve: true}); err != nil {
 				t.Fatal(err)
 			}
 			permit, expires, err = n.Authorize(ctx, local, a)

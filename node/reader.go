@@ -11,10 +11,10 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
 // growth tells readers when the chain grows.
@@ -78,9 +78,9 @@ type chainStore interface {
 	ReadTile(level int, index uint64, width int) ([]byte, error)
 }
 
-// reader implements server.Reader over the ledger.
+// reader implements nodeapi.Reader over the ledger.
 type reader struct {
-	server.Prover
+	nodeapi.Prover
 	store    chainStore
 	growth   *growth
 	pipeline *pipeline.Pipeline
@@ -89,12 +89,12 @@ type reader struct {
 	chainID  chain.ID
 }
 
-// readError is like server.StoreError, but lets the caller retry if an entry is damaged.
+// readError is like nodeapi.StoreError, but lets the caller retry if an entry is damaged.
 func readError(err error) error {
 	if ledger.IsEntryDamage(err) {
 		return &api.Error{Code: api.NotReady, Message: err.Error(), Hint: "retry, or use another node", RetryAfterMillis: 200}
 	}
-	return server.StoreError(err)
+	return nodeapi.StoreError(err)
 }
 
 // proofError converts the error of a proof if an entry is damaged. The server converts all others.
@@ -105,28 +105,28 @@ func proofError(err error) error {
 	return err
 }
 
-// InclusionProof implements server.Prover.
+// InclusionProof implements nodeapi.Prover.
 func (r *reader) InclusionProof(seq, size uint64) ([]chain.Hash, error) {
 	proof, err := r.Prover.InclusionProof(seq, size)
 	return proof, proofError(err)
 }
 
-// ConsistencyProof implements server.Prover.
+// ConsistencyProof implements nodeapi.Prover.
 func (r *reader) ConsistencyProof(from, to uint64) ([]chain.Hash, error) {
 	proof, err := r.Prover.ConsistencyProof(from, to)
 	return proof, proofError(err)
 }
 
-// RootAt implements server.Prover.
+// RootAt implements nodeapi.Prover.
 func (r *reader) RootAt(size uint64) (chain.Hash, error) {
 	root, err := r.Prover.RootAt(size)
 	return root, proofError(err)
 }
 
-// View implements server.Reader.
+// View implements nodeapi.Reader.
 func (r *reader) View() *fsm.View { return r.view() }
 
-// Now implements server.Reader.
+// Now implements nodeapi.Reader.
 func (r *reader) Now() time.Time { return r.clock.Now() }
 
 // AwaitSize implements acts.Chain.
@@ -138,17 +138,17 @@ func (r *reader) Slot(key chain.Key) (chain.Slot, bool, error) {
 	return slot, ok, readError(err)
 }
 
-// Await implements server.Reader.
-func (r *reader) Await(ctx context.Context, c server.Consistency) (uint64, error) {
+// Await implements nodeapi.Reader.
+func (r *reader) Await(ctx context.Context, c nodeapi.Consistency) (uint64, error) {
 	need := uint64(0)
 	switch c.Level {
-	case server.Linearizable:
+	case nodeapi.Linearizable:
 		size, err := r.pipeline.ReadIndex(ctx)
 		if err != nil {
 			return 0, err
 		}
 		need = size
-	case server.Session:
+	case nodeapi.Session:
 		need = c.Sequence + 1
 	}
 	if err := r.growth.await(ctx, need); err != nil {
@@ -165,13 +165,13 @@ func (r *reader) Await(ctx context.Context, c server.Consistency) (uint64, error
 	return r.store.Meta().Head.Size, nil
 }
 
-// Head implements server.Reader.
-func (r *reader) Head(context.Context) (server.Head, error) {
+// Head implements nodeapi.Reader.
+func (r *reader) Head(context.Context) (nodeapi.Head, error) {
 	m := r.store.Meta()
-	return server.Head{Head: m.Head, Root: m.Root, Chain: r.chainID, Epoch: r.view().Epoch()}, nil
+	return nodeapi.Head{Head: m.Head, Root: m.Root, Chain: r.chainID, Epoch: r.view().Epoch()}, nil
 }
 
-// Record implements server.Reader.
+// Record implements nodeapi.Reader.
 func (r *reader) Record(_ context.Context, seq uint64) (chain.Record, error) {
 	rec, err := r.store.Record(seq)
 	if errors.Is(err, chain.ErrNotFound) {
@@ -183,27 +183,27 @@ func (r *reader) Record(_ context.Context, seq uint64) (chain.Record, error) {
 	return rec, readError(err)
 }
 
-// Lookup implements server.Reader.
-func (r *reader) Lookup(_ context.Context, key chain.Key) (server.Lookup, error) {
+// Lookup implements nodeapi.Reader.
+func (r *reader) Lookup(_ context.Context, key chain.Key) (nodeapi.Lookup, error) {
 	slot, ok, err := r.Slot(key)
 	if err != nil {
-		return server.Lookup{}, err
+		return nodeapi.Lookup{}, err
 	}
 	if !ok {
-		return server.Lookup{}, &api.Error{
+		return nodeapi.Lookup{}, &api.Error{
 			Code:    api.NotFound,
 			Message: fmt.Sprintf("no event has id %q, source %q and workspace %q", key.ID, key.Source, key.Workspace),
 		}
 	}
-	return server.Lookup{State: slot.State.String(), Sequence: slot.Sequence}, nil
+	return nodeapi.Lookup{State: slot.State.String(), Sequence: slot.Sequence}, nil
 }
 
-// Scan implements server.Reader.
+// Scan implements nodeapi.Reader.
 func (r *reader) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
 		for rec, err := range r.store.ScanContext(ctx, f, from, to, reverse) {
 			if i, ok := errors.AsType[*ledger.Interrupted](err); ok {
-				err = &server.Interrupted{Next: i.Next, Err: i.Err}
+				err = &nodeapi.Interrupted{Next: i.Next, Err: i.Err}
 			}
 			if !yield(rec, readError(err)) || err != nil {
 				return
@@ -212,19 +212,19 @@ func (r *reader) Scan(ctx context.Context, f chain.Filter, from, to uint64, reve
 	}
 }
 
-// Grown implements server.Reader.
+// Grown implements nodeapi.Reader.
 func (r *reader) Grown(size uint64) <-chan struct{} { return r.growth.beyond(size) }
 
-// TreeSize implements server.Tiles.
+// TreeSize implements nodeapi.Tiles.
 func (r *reader) TreeSize(context.Context) (uint64, error) { return r.store.Meta().Head.Size, nil }
 
-// ReadTile implements server.Tiles.
+// ReadTile implements nodeapi.Tiles.
 func (r *reader) ReadTile(_ context.Context, level int, index uint64, width int) ([]byte, error) {
 	tile, err := r.store.ReadTile(level, index, width)
 	return tile, readError(err)
 }
 
-// Headers implements server.Tiles.
+// Headers implements nodeapi.Tiles.
 func (r *reader) Headers(ctx context.Context, from, to uint64) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		for rec, err := range r.Scan(ctx, chain.Filter{}, from, to, false) {

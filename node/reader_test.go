@@ -11,8 +11,8 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/ledger/ledgertest"
-	"github.com/exonode/exonode/server"
 )
 
 func closed(c <-chan struct{}) bool {
@@ -91,13 +91,13 @@ func TestReaderSaysWhy(t *testing.T) {
 		r := reader{store: store{Memory: memory}, growth: newGrowth(3)}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if size, err := r.Await(ctx, server.Consistency{Level: server.Session, Sequence: 2}); size != 3 || err != nil {
+		if size, err := r.Await(ctx, nodeapi.Consistency{Level: nodeapi.Session, Sequence: 2}); size != 3 || err != nil {
 			t.Errorf("entry 2 of 3: %d, %v", size, err)
 		}
-		if size, err := r.Await(ctx, server.Consistency{Level: server.Stale}); size != 3 || err != nil {
+		if size, err := r.Await(ctx, nodeapi.Consistency{Level: nodeapi.Stale}); size != 3 || err != nil {
 			t.Errorf("stale: %d, %v", size, err)
 		}
-		_, behind := r.Await(ctx, server.Consistency{Level: server.Session, Sequence: 3})
+		_, behind := r.Await(ctx, nodeapi.Consistency{Level: nodeapi.Session, Sequence: 3})
 		_, missing := r.Record(ctx, 3)
 		_, unknown := r.Lookup(ctx, chain.Key{Workspace: "w", Source: "s", ID: "i"})
 		for _, test := range []struct {
@@ -115,13 +115,13 @@ func TestReaderSaysWhy(t *testing.T) {
 		}
 		gone, leave := context.WithCancel(t.Context())
 		leave()
-		if _, err := r.Await(gone, server.Consistency{Level: server.Session, Sequence: 3}); !errors.Is(err, context.Canceled) {
+		if _, err := r.Await(gone, nodeapi.Consistency{Level: nodeapi.Session, Sequence: 3}); !errors.Is(err, context.Canceled) {
 			t.Errorf("a caller that left: %v", err)
 		}
-		if err := server.StoreError(errors.New("disk")); codeOf(err) != api.Internal {
+		if err := nodeapi.StoreError(errors.New("disk")); codeOf(err) != api.Internal {
 			t.Errorf("a store's error: %v", err)
 		}
-		if err := server.StoreError(context.DeadlineExceeded); !errors.Is(err, context.DeadlineExceeded) {
+		if err := nodeapi.StoreError(context.DeadlineExceeded); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("a deadline: %v", err)
 		}
 	})

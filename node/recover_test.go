@@ -19,10 +19,10 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/server"
 )
 
 // onDisk has the ledger of a node stand on a file system that can crash.
@@ -78,7 +78,7 @@ func loseQuorum(t *testing.T, ctx context.Context, backend raftstore.Backend) *l
 		}
 		l.events = append(l.events, e)
 	}
-	size, err := nodes[2].Await(ctx, server.Consistency{})
+	size, err := nodes[2].Await(ctx, nodeapi.Consistency{})
 	if err == nil {
 		err = nodes[2].AwaitSize(ctx, size)
 	}

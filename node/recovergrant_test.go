@@ -14,13 +14,13 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
 )
 
 // regrant returns a grant with a new key, and its token.
-func regrant(t *testing.T, tokenID string, role gates.Role) ([]gates.Regrant, server.Secret) {
+func regrant(t *testing.T, tokenID string, role gates.Role) ([]gates.Regrant, nodeapi.Secret) {
 	t.Helper()
 	public, _, err := ed25519.GenerateKey(nil)
 	if err != nil {
@@ -30,7 +30,7 @@ func regrant(t *testing.T, tokenID string, role gates.Role) ([]gates.Regrant, se
 	return []gates.Regrant{{
 		Principal: "nina", Roles: []gates.Role{role}, TokenID: tokenID,
 		TokenHash: fmt.Sprintf("%x", gates.TokenHash(tokenID, secret)), PublicKey: fmt.Sprintf("%x", public),
-	}}, server.Secret("exo_" + tokenID + "_" + secret)
+	}}, nodeapi.Secret("exo_" + tokenID + "_" + secret)
 }
 
 // lockedOut returns a stopped node of a cluster whose only operator has no token. Its raft log ends

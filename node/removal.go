@@ -9,18 +9,18 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
 // methodRemove is the call by which a node asks the leader to remove a node.
 const methodRemove = "remove"
 
-// Remove implements server.Operator.
-func (o *operator) Remove(ctx context.Context, caller server.Caller, nodeID string) error {
+// Remove implements nodeapi.Operator.
+func (o *operator) Remove(ctx context.Context, caller nodeapi.Caller, nodeID string) error {
 	for {
 		_, err := o.remove(ctx, caller, nodeID)
 		if api.CodeOf(err) != api.NoLeader {
@@ -43,8 +43,8 @@ func lastMoment(ctx context.Context) bool {
 	return ok && time.Until(deadline) < 500*time.Millisecond
 }
 
-// Leave implements server.Operator.
-func (o *operator) Leave(ctx context.Context, caller server.Caller) error {
+// Leave implements nodeapi.Operator.
+func (o *operator) Leave(ctx context.Context, caller nodeapi.Caller) error {
 	o.leaving.Add(1)
 	if err := o.Remove(ctx, caller, o.id); err != nil {
 		if api.CodeOf(err) == api.Escalated {
@@ -85,7 +85,7 @@ func (o *operator) runExpulsion(ctx context.Context) error {
 // remove removes a node on behalf of a caller, and waits until the node is out of the
 // configuration. It runs on the leader. The entry comes first: once it is committed, by this
 // call or by the last approval, any leader carries out the removal (see membership.Plan).
-func (p *planner) remove(ctx context.Context, caller server.Caller, nodeID string) (none struct{}, err error) {
+func (p *planner) remove(ctx context.Context, caller nodeapi.Caller, nodeID string) (none struct{}, err error) {
 	if !p.leads() {
 		return none, apiError(errNotLeader)
 	}
@@ -122,7 +122,7 @@ func (p *planner) remove(ctx context.Context, caller server.Caller, nodeID strin
 
 // sealRemoval records the removal of a node. If the removal requires approval, the error names
 // the request. Further callers get the same request.
-func (p *planner) sealRemoval(ctx context.Context, caller server.Caller, nodeID string) error {
+func (p *planner) sealRemoval(ctx context.Context, caller nodeapi.Caller, nodeID string) error {
 	if err := membership.MayRemove(p.planInput(), nodeID); err != nil {
 		return apiError(err)
 	}
@@ -131,7 +131,7 @@ func (p *planner) sealRemoval(ctx context.Context, caller server.Caller, nodeID 
 			return acts.WaitsFor("the removal", r.Sequence)
 		}
 	}
-	_, err := p.acts.SealHere(ctx, caller, server.Act{
+	_, err := p.acts.SealHere(ctx, caller, nodeapi.Act{
 		ID: "remove/" + nodeID + "/" + acts.CallID(), Payload: catalog.ClusterPeerRemove{NodeID: nodeID, Name: p.net.nameOf(nodeID)},
 	})
 	if api.CodeOf(err) == api.Escalated {

@@ -10,8 +10,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/server"
 )
 
 // TestEmergencyDeclaredAgain: as after a lost answer, there is one emergency for an event, and one
@@ -20,14 +20,14 @@ func TestEmergencyDeclaredAgain(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	n := startCluster(t, gates.Production, 1, nil)[0]
-	caller := server.Caller{Principal: "local"}
+	caller := nodeapi.Caller{Principal: "local"}
 	event := chain.Event{
 		Workspace: "app", Source: "test", ID: "urgent", Kind: "agent.kill", Payload: []byte(`{"agent_id":"a","pid":1,"signal":"KILL","reason":"r"}`), ContentType: "application/json",
 		DeclaredEffect: &chain.Effect{6000}, Salt: &[chain.SaltSize]byte{1},
 	}
 	declare := func(e chain.Event) (uint64, string) {
 		t.Helper()
-		seq, review, err := n.DeclareEmergency(ctx, caller, server.Emergency{Event: e, Reason: "fire", Review: time.Hour})
+		seq, review, err := n.DeclareEmergency(ctx, caller, nodeapi.Emergency{Event: e, Reason: "fire", Review: time.Hour})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,7 +48,7 @@ func TestEmergencyDeclaredAgain(t *testing.T) {
 	if d := n.View().Gates(); len(d.Reviews()) != 2 || len(d.Permits()) != 2 || d.Permits()[1].Sequence != second {
 		t.Errorf("reviews %+v, permits %+v", d.Reviews(), d.Permits())
 	}
-	submit := func(e chain.Event) server.Ack {
+	submit := func(e chain.Event) nodeapi.Ack {
 		t.Helper()
 		pending, err := n.Submit(ctx, caller, []chain.Event{e})
 		if err != nil {
@@ -82,7 +82,7 @@ func TestEmergencyDeclaredAgain(t *testing.T) {
 	// What waits already could be approved, too, and be done twice.
 	event.ID = "waiting"
 	request := submit(event).Sequence
-	_, _, err := n.DeclareEmergency(ctx, caller, server.Emergency{Event: event, Reason: "fire", Review: time.Hour})
+	_, _, err := n.DeclareEmergency(ctx, caller, nodeapi.Emergency{Event: event, Reason: "fire", Review: time.Hour})
 	if e := api.AsError(err); e == nil || e.Sequence != request || !strings.Contains(e.Hint, fmt.Sprintf("exonode request withdraw %d`", request)) {
 		t.Errorf("for an event that waits: %+v", e)
 	}
@@ -95,9 +95,9 @@ func TestPermitsLastAsAsked(t *testing.T) {
 	ctx := t.Context()
 	nodes := startCluster(t, gates.Production, 2, func(c *node.Config) { c.Chaos = true })
 	leader(t, ctx, nodes)
-	caller := server.Caller{Principal: "local"}
+	caller := nodeapi.Caller{Principal: "local"}
 	for _, n := range nodes {
-		if _, err := n.Await(ctx, server.Consistency{}); err != nil {
+		if _, err := n.Await(ctx, nodeapi.Consistency{}); err != nil {
 			t.Fatal(err)
 		}
 		if n.Leads() {
@@ -113,7 +113,7 @@ func TestPermitsLastAsAsked(t *testing.T) {
 			if err := n.Faults().Apply(faults.Plan{Clock: faults.Clock{Offset: faults.Duration(offset)}}); err != nil {
 				t.Fatal(err)
 			}
-			_, expires, err := n.Authorize(ctx, caller, server.Authorization{
+			_, expires, err := n.Authorize(ctx, caller, nodeapi.Authorization{
 				Workspace: "app", Source: "test", Kind: "tool.execute", ArgsHash: fmt.Sprintf("%064d", i), TTL: time.Hour,
 			})
 			if err != nil {
@@ -124,7 +124,7 @@ func TestPermitsLastAsAsked(t *testing.T) {
 				Workspace: "app", Source: "test", ID: fmt.Sprint("urgent-", i), Kind: "agent.kill", ContentType: "application/json",
 				Payload: []byte(`{"agent_id":"a","pid":1,"signal":"KILL","reason":"r"}`), DeclaredEffect: &chain.Effect{6000}, Salt: &[chain.SaltSize]byte{1},
 			}
-			if _, _, err := n.DeclareEmergency(ctx, caller, server.Emergency{Event: event, Reason: "fire", Review: time.Hour}); err != nil {
+			if _, _, err := n.DeclareEmergency(ctx, caller, nodeapi.Emergency{Event: event, Reason: "fire", Review: time.Hour}); err != nil {
 				t.Fatal(err)
 			}
 			d := n.View().Gates()
@@ -144,14 +144,14 @@ func TestPermitOfOneCall(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	nodes := startCluster(t, gates.Production, 3, nil)
-	caller := server.Caller{Principal: "local"}
-	pattern := server.Authorization{Workspace: "app", Source: "test", Kind: "order.*", TTL: time.Hour}
+	caller := nodeapi.Caller{Principal: "local"}
+	pattern := nodeapi.Authorization{Workspace: "app", Source: "test", Kind: "order.*", TTL: time.Hour}
 	if _, _, err := nodes[0].Authorize(ctx, caller, pattern); !strings.Contains(fmt.Sprint(err), "is not a valid kind") {
 		t.Errorf("a permit for a pattern: %v", err)
 	}
 	for id, effect := range map[string]*chain.Effect{"granted": nil, "waiting": {6000}} {
-		ask := func(n *testNode, change func(*server.Authorization)) (uint64, error) {
-			a := server.Authorization{ID: id, Workspace: "app", Source: "test", Kind: "agent.kill", Subject: "a", Call: "first", Effect: effect, TTL: time.Hour}
+		ask := func(n *testNode, change func(*nodeapi.Authorization)) (uint64, error) {
+			a := nodeapi.Authorization{ID: id, Workspace: "app", Source: "test", Kind: "agent.kill", Subject: "a", Call: "first", Effect: effect, TTL: time.Hour}
 			change(&a)
 			p, _, err := n.Authorize(ctx, caller, a)
 			if e := api.AsError(err); e != nil {
@@ -159,7 +159,7 @@ func TestPermitOfOneCall(t *testing.T) {
 			}
 			return p.Sequence, nil
 		}
-		same := func(*server.Authorization) {}
+		same := func(*nodeapi.Authorization) {}
 		first, err := ask(nodes[0], same)
 		if want := map[bool]api.Code{true: "", false: api.Escalated}[effect == nil]; first == 0 || api.CodeOf(err) != want {
 			t.Fatalf("%s: entry %d, %v", id, first, err)
@@ -168,10 +168,10 @@ func TestPermitOfOneCall(t *testing.T) {
 			if again, e := ask(n, same); again != first || api.CodeOf(e) != api.CodeOf(err) {
 				t.Errorf("%s: node %d has the call's own entry %d, %v", id, i, again, e)
 			}
-			if seq, e := ask(n, func(a *server.Authorization) { a.Call = "second" }); seq != first || api.CodeOf(e) != api.Taken {
+			if seq, e := ask(n, func(a *nodeapi.Authorization) { a.Call = "second" }); seq != first || api.CodeOf(e) != api.Taken {
 				t.Errorf("%s: node %d has for another call entry %d, %v", id, i, seq, e)
 			}
-			if seq, e := ask(n, func(a *server.Authorization) { a.Subject = "b" }); seq != first || api.CodeOf(e) != api.Conflict {
+			if seq, e := ask(n, func(a *nodeapi.Authorization) { a.Subject = "b" }); seq != first || api.CodeOf(e) != api.Conflict {
 				t.Errorf("%s: node %d has for another operation entry %d, %v", id, i, seq, e)
 			}
 		}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/server"
 )
 
 // Rotations of the log's key that are asked for at once come one after the other.
@@ -18,7 +18,7 @@ func TestRotationsAtOnce(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	n := startCluster(t, gates.Development, 1, nil)[0]
-	if _, err := n.Await(ctx, server.Consistency{Level: server.Linearizable}); err != nil { // until it leads
+	if _, err := n.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable}); err != nil { // until it leads
 		t.Fatal(err)
 	}
 	var asking sync.WaitGroup

@@ -7,8 +7,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
-	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -17,7 +17,7 @@ import (
 func (l *leadership) runRules(ctx context.Context) {
 	for l.store.view().Rules() < gates.NewestRules {
 		if version := l.agreedRules(ctx); version > l.store.view().Rules() {
-			act := server.Act{ID: l.journal.id(fmt.Sprintf("rules/%d", version)), Payload: catalog.ClusterRules{Version: int64(version)}}
+			act := nodeapi.Act{ID: l.journal.id(fmt.Sprintf("rules/%d", version)), Payload: catalog.ClusterRules{Version: int64(version)}}
 			if err := l.journal.commit(ctx, l.pipeline, l.store.view().Gates(), act); err == nil {
 				l.log.Info("raised the rules version; older builds can no longer run in this cluster", "rules", version)
 			} else if ctx.Err() == nil {

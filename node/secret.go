@@ -14,9 +14,9 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/rotation"
-	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -224,7 +224,7 @@ func (k *secretKeeper) guard(h transport.Handler) transport.Handler {
 
 // RotateSecret implements server.Maintenance. It requires the current secret, since the new one admits nodes:
 // the operator's role alone must not give access to the whole chain.
-func (m *maintenance) RotateSecret(ctx context.Context, caller server.Caller, current, next server.Secret) (missing []string, err error) {
+func (m *maintenance) RotateSecret(ctx context.Context, caller nodeapi.Caller, current, next nodeapi.Secret) (missing []string, err error) {
 	from, errCurrent := transport.ParseSecret(string(current))
 	to, errNext := transport.ParseSecret(string(next))
 	if errCurrent != nil || errNext != nil {
@@ -236,7 +236,7 @@ func (m *maintenance) RotateSecret(ctx context.Context, caller server.Caller, cu
 		return nil, &api.Error{Code: api.Precondition, Message: "the secret was not rotated: this node can't reach a quorum of the voters", Hint: retry}
 	}
 	// This node, too, may have missed a removal.
-	if _, err := m.reader.Await(ctx, server.Consistency{Level: server.Linearizable}); err != nil {
+	if _, err := m.reader.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable}); err != nil {
 		return nil, &api.Error{Code: api.Precondition, Message: "the secret was not rotated: this node has no leader, or is catching up", Hint: "retry"}
 	}
 	end := k.end()

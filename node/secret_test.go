@@ -10,8 +10,8 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/rotation"
-	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -35,7 +35,7 @@ func TestLaggingMemberKeepsSecret(t *testing.T) {
 	third, err := transport.NewSecret()
 	must(err)
 	rotate := func() error {
-		_, err := nodes[1].RotateSecret(ctx, local, server.Secret(second.Reveal()), server.Secret(third.Reveal()))
+		_, err := nodes[1].RotateSecret(ctx, local, nodeapi.Secret(second.Reveal()), nodeapi.Secret(third.Reveal()))
 		return err
 	}
 

@@ -10,8 +10,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/membership"
-	"github.com/exonode/exonode/server"
 )
 
 // TestFinalAfterRemovals: however many voters go, one after the other and at once, those who
@@ -20,7 +20,7 @@ func TestFinalAfterRemovals(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	nodes := startCluster(t, gates.Development, 3, nil)
-	last, caller := nodes[0], server.Caller{Principal: "local"}
+	last, caller := nodes[0], nodeapi.Caller{Principal: "local"}
 	for i, n := range nodes[1:] {
 		if _, err := last.FinalCheckpoint(ctx, 1, false); err != nil {
 			t.Fatal(err)
@@ -56,7 +56,7 @@ func TestRemovedAtOnce(t *testing.T) {
 	var calls sync.WaitGroup
 	errs := make([]error, len(nodes))
 	for i, n := range nodes {
-		calls.Go(func() { errs[i] = n.Remove(ctx, server.Caller{Principal: "local"}, n.NodeID()) })
+		calls.Go(func() { errs[i] = n.Remove(ctx, nodeapi.Caller{Principal: "local"}, n.NodeID()) })
 	}
 	calls.Wait()
 	stays, goes := nodes[0], nodes[1]
@@ -111,7 +111,7 @@ func TestRemovalWithoutCheckpoints(t *testing.T) {
 	if goes == stays {
 		goes = nodes[1]
 	}
-	if err := stays.Remove(ctx, server.Caller{Principal: "local"}, goes.NodeID()); err != nil {
+	if err := stays.Remove(ctx, nodeapi.Caller{Principal: "local"}, goes.NodeID()); err != nil {
 		t.Fatal(err)
 	}
 	goes.once.Do(func() {

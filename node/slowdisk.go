@@ -15,8 +15,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/handover"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
-	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -206,7 +206,7 @@ func (d *slowDisk) recordSuccession(ctx context.Context, term uint64) {
 	if s == nil || s.Term+1 != term {
 		return
 	}
-	act := server.Act{ID: d.journal.id(fmt.Sprintf("transfer/%d", term)), Payload: catalog.ClusterTransfer{FromNode: s.From, ToNode: d.id}}
+	act := nodeapi.Act{ID: d.journal.id(fmt.Sprintf("transfer/%d", term)), Payload: catalog.ClusterTransfer{FromNode: s.From, ToNode: d.id}}
 	if err := d.journal.commit(ctx, d.pipeline, d.store.view().Gates(), act); err != nil && ctx.Err() == nil {
 		d.log.Warn("failed to record a transfer of leadership", "error", err)
 	}

@@ -5,12 +5,12 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/ledger/ledgertest"
-	"github.com/exonode/exonode/server"
 )
 
-var _ server.Tiles = (*reader)(nil)
+var _ nodeapi.Tiles = (*reader)(nil)
 
 // TestReaderTiles: headers and tiles of a stored ledger make the root that it says.
 func TestReaderTiles(t *testing.T) {

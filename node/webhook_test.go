@@ -14,9 +14,9 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/webhook"
-	"github.com/exonode/exonode/server"
 )
 
 // TestWebhook checks that a request is announced without its payload, and that the next leader reports its end.
@@ -71,7 +71,7 @@ func TestWebhook(t *testing.T) {
 
 	first.stop(t)
 	second := leader(t, ctx, slices.DeleteFunc(nodes, func(n *testNode) bool { return n == first }))
-	entry, err := second.Withdraw(ctx, server.Caller{Principal: "local"}, request, "a mistake")
+	entry, err := second.Withdraw(ctx, nodeapi.Caller{Principal: "local"}, request, "a mistake")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,10 +2,8 @@ package server
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
 	"strings"
@@ -62,32 +60,6 @@ func (open) Open() bool                                       { return true }
 func (open) Identify(Secret) (Caller, error)                  { return Caller{Principal: "local"}, nil }
 func (open) Rejected(Caller, string, api.Code, int)           {}
 func (open) Shown(string, []byte, func(*chain.Header) string) {}
-
-// Secret is a caller's credential: the text of a token, or the client certificate (DER) of its TLS
-// connection. It is hidden in logs and JSON; code that forwards it must convert it to a string.
-type Secret string
-
-// Certificate returns s as a certificate, or nil if it isn't one. A certificate proves nothing by itself:
-// accept it only from a TLS handshake, or from a node that had the handshake.
-func (s Secret) Certificate() *x509.Certificate {
-	c, err := x509.ParseCertificate([]byte(s))
-	if err != nil {
-		return nil
-	}
-	return c
-}
-
-// String implements fmt.Stringer.
-func (Secret) String() string { return "[secret]" }
-
-// Format implements fmt.Formatter, for all verbs.
-func (Secret) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte("[secret]")) }
-
-// LogValue implements slog.LogValuer.
-func (Secret) LogValue() slog.Value { return slog.StringValue("[secret]") }
-
-// MarshalText implements encoding.TextMarshaler.
-func (Secret) MarshalText() ([]byte, error) { return []byte("[secret]"), nil }
 
 // need is what a procedure or route requires of its caller.
 type need struct {

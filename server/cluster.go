@@ -6,12 +6,13 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // Status implements exonodev1connect.ClusterServiceHandler.
 func (s *service) Status(ctx context.Context, req *exonodev1.StatusRequest) (*exonodev1.StatusResponse, error) {
 	status, err := s.status(ctx, req.GetAskMembers())
-	out := statusToProto(status)
+	out := nodeapi.StatusToProto(status)
 	if s.node.governs(callerOf(ctx).Principal) { // as for ListPrincipals
 		for _, t := range status.ForgottenTokens {
 			out.ForgottenTokens = append(out.ForgottenTokens, &exonodev1.ForgottenToken{Id: t.ID, Principal: t.Principal})
@@ -36,7 +37,7 @@ func (s *service) status(ctx context.Context, ask bool) (Status, error) {
 // Members implements exonodev1connect.ClusterServiceHandler.
 func (s *service) Members(ctx context.Context, _ *exonodev1.MembersRequest) (*exonodev1.MembersResponse, error) {
 	status, err := s.node.Status(ctx)
-	return &exonodev1.MembersResponse{Members: membersToProto(status.Members)}, err
+	return &exonodev1.MembersResponse{Members: nodeapi.MembersToProto(status.Members)}, err
 }
 
 // Remove implements exonodev1connect.ClusterServiceHandler.

@@ -10,6 +10,7 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // await waits for the consistency that a request needs.
@@ -80,7 +81,7 @@ func (s *service) Head(ctx context.Context, req *exonodev1.HeadRequest) (*exonod
 		return nil, err
 	}
 	head, err := s.node.Head(ctx)
-	return &exonodev1.HeadResponse{Head: headToProto(head)}, err
+	return &exonodev1.HeadResponse{Head: nodeapi.HeadToProto(head)}, err
 }
 
 // GetInclusionProof implements exonodev1connect.LedgerServiceHandler.

@@ -10,6 +10,7 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // maxRedactions bounds one request, because its entries commit together.
@@ -44,9 +45,7 @@ func (s *service) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) 
 	}
 	resp := new(exonodev1.GetPurgeResponse)
 	for _, m := range members {
-		resp.Members = append(resp.Members, &exonodev1.MemberPurge{
-			NodeId: m.NodeID, Name: m.Name, Answers: m.Answers, Gone: optionalTime(m.Gone), Problem: m.Problem,
-		})
+		resp.Members = append(resp.Members, nodeapi.PurgeToProto(m))
 	}
 	return resp, nil
 }

@@ -11,17 +11,6 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// SignedIn describes a new session; see exonode.v1.SignInResponse.
-type SignedIn struct {
-	// Token is set only by the node that the caller talks to.
-	Token              Secret `json:"-"`
-	TokenID, Principal string
-	Teams              []string
-	Expires            int64
-	Sequence           uint64
-	Warning            string
-}
-
 // ListProviders implements exonodev1connect.SignInServiceHandler. It omits the items for CI jobs, since anyone may
 // call it.
 func (s *service) ListProviders(ctx context.Context, _ *exonodev1.ListProvidersRequest) (*exonodev1.ListProvidersResponse, error) {

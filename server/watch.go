@@ -8,6 +8,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 const (
@@ -173,7 +174,7 @@ func (w *watch) heartbeat(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m := &exonodev1.WatchResponse{NextSequence: w.next, Head: headToProto(head), Searches: true}
+	m := &exonodev1.WatchResponse{NextSequence: w.next, Head: nodeapi.HeadToProto(head), Searches: true}
 	if g, ok := w.node.(*guarded); ok {
 		// A watch without matching entries must end with its token too.
 		if err := g.recheck(callerOf(ctx)); err != nil {

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"math"
 	"net/http"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
 )
 
@@ -147,22 +145,6 @@ func entryJSON(p *exonodev1.Entry) (view.Entry, error) {
 		return view.Entry{}, err
 	}
 	return d.JSON(), nil
-}
-
-// MarshalJSON returns the plain JSON form of a head.
-func (h Head) MarshalJSON() ([]byte, error) {
-	at := ""
-	if h.Size > 0 {
-		at = view.Time(h.Time)
-	}
-	return json.Marshal(struct {
-		Size  uint64     `json:"size"`
-		Hash  chain.Hash `json:"hash"`
-		Time  string     `json:"time,omitempty"`
-		Root  chain.Hash `json:"root"`
-		Chain chain.ID   `json:"chain"`
-		Epoch uint64     `json:"epoch"`
-	}{h.Size, h.Hash, at, h.Root, h.Chain, h.Epoch})
 }
 
 func (s *service) getHead(r *http.Request) (any, error) {

@@ -10,11 +10,11 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
-// RegisterKind implements server.Acts.
-func (a *Acts) RegisterKind(ctx context.Context, caller server.Caller, name, gate string, schema []byte) (uint64, error) {
+// RegisterKind implements nodeapi.Acts.
+func (a *Acts) RegisterKind(ctx context.Context, caller nodeapi.Caller, name, gate string, schema []byte) (uint64, error) {
 	schema, err := json.Marshal(json.RawMessage(schema)) // as the entry will have it
 	if err != nil {
 		return 0, &api.Error{Code: api.BadField, Field: "schema", Message: "the schema is not valid JSON", Hint: "use a JSON Schema, such as {\"type\":\"object\"}"}
@@ -32,19 +32,19 @@ func (a *Acts) RegisterKind(ctx context.Context, caller server.Caller, name, gat
 			return slot.Sequence, err
 		}
 	}
-	return a.changeKind(ctx, caller, name, server.Act{
+	return a.changeKind(ctx, caller, name, nodeapi.Act{
 		ID:      fmt.Sprintf("register/%s/%d", name, set.Version(name)+1),
 		Payload: catalog.CatalogRegister{Kind: name, Gate: gate, Schema: catalog.Object(schema)},
 	})
 }
 
-// RetireKind implements server.Acts.
-func (a *Acts) RetireKind(ctx context.Context, caller server.Caller, name, reason string) (uint64, error) {
+// RetireKind implements nodeapi.Acts.
+func (a *Acts) RetireKind(ctx context.Context, caller nodeapi.Caller, name, reason string) (uint64, error) {
 	_, last, err := a.registered(ctx, name)
 	if err != nil {
 		return 0, err
 	}
-	return a.changeKind(ctx, caller, name, server.Act{
+	return a.changeKind(ctx, caller, name, nodeapi.Act{
 		ID: fmt.Sprintf("retire/%s/%d", name, last.Version), Payload: catalog.CatalogRetire{Kind: name, Reason: reason},
 	})
 }
@@ -63,7 +63,7 @@ func (a *Acts) registered(ctx context.Context, name string) (set catalog.Set, la
 
 // changeKind seals a change whose ID contains the kind and its version. A change that is sent twice is
 // therefore made once, and two different changes conflict.
-func (a *Acts) changeKind(ctx context.Context, caller server.Caller, name string, act server.Act) (uint64, error) {
+func (a *Acts) changeKind(ctx context.Context, caller nodeapi.Caller, name string, act nodeapi.Act) (uint64, error) {
 	id, slot, err := a.attempt(sourceCatalog, act.ID)
 	if err != nil {
 		return 0, err

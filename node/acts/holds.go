@@ -10,19 +10,19 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
-// AddHold implements server.Acts. An ID belongs to one hold forever, so that a call that is resent
+// AddHold implements nodeapi.Acts. An ID belongs to one hold forever, so that a call that is resent
 // after the release does not restore the hold.
-func (a *Acts) AddHold(ctx context.Context, caller server.Caller, h catalog.ChainHold) (uint64, error) {
+func (a *Acts) AddHold(ctx context.Context, caller nodeapi.Caller, h catalog.ChainHold) (uint64, error) {
 	id, slot, active, err := a.hold(ctx, "hold/", h.HoldID)
 	switch {
 	case err != nil:
 		return 0, err
 	case slot.State != chain.SlotSealed:
 		h.Scope = scope(&h)
-		ack, err := a.seal(ctx, caller, sourceRedaction, server.Act{ID: id, Payload: h})
+		ack, err := a.seal(ctx, caller, sourceRedaction, nodeapi.Act{ID: id, Payload: h})
 		if api.CodeOf(err) == api.Conflict && ctx.Err() == nil { // another call has just used the ID
 			return a.AddHold(ctx, caller, h)
 		}
@@ -35,8 +35,8 @@ func (a *Acts) AddHold(ctx context.Context, caller server.Caller, h catalog.Chai
 	return slot.Sequence, nil
 }
 
-// ReleaseHold implements server.Acts.
-func (a *Acts) ReleaseHold(ctx context.Context, caller server.Caller, holdID, reason string) (uint64, error) {
+// ReleaseHold implements nodeapi.Acts.
+func (a *Acts) ReleaseHold(ctx context.Context, caller nodeapi.Caller, holdID, reason string) (uint64, error) {
 	id, slot, active, err := a.hold(ctx, "release/", holdID)
 	if err != nil || slot.State == chain.SlotSealed {
 		return slot.Sequence, err
@@ -47,7 +47,7 @@ func (a *Acts) ReleaseHold(ctx context.Context, caller server.Caller, holdID, re
 			Code: api.NotFound, Field: "id", Message: fmt.Sprintf("there is no active hold %q", holdID), Hint: "run `exonode hold list` to see the active holds",
 		})
 	}
-	ack, err := a.seal(ctx, caller, sourceRedaction, server.Act{ID: id, Payload: release})
+	ack, err := a.seal(ctx, caller, sourceRedaction, nodeapi.Act{ID: id, Payload: release})
 	if api.CodeOf(err) == api.Conflict { // another call has just released the hold
 		return api.AsError(err).Sequence, nil
 	}

@@ -7,7 +7,7 @@ import (
 	"errors"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -15,12 +15,12 @@ import (
 const codeAPI = "api"
 
 // Operation is something that the leader does for a caller.
-type Operation[Q, A any] func(context.Context, server.Caller, Q) (A, error)
+type Operation[Q, A any] func(context.Context, nodeapi.Caller, Q) (A, error)
 
 // asked is a member's request to the leader on behalf of a caller. The token has its own field
 // because the JSON of a caller omits it.
 type asked struct {
-	Caller  server.Caller   `json:"caller"`
+	Caller  nodeapi.Caller  `json:"caller"`
 	Token   []byte          `json:"token,omitempty"`
 	Request json.RawMessage `json:"request"`
 }
@@ -33,7 +33,7 @@ func AtLeader[Q, A any](a *Acts, method string, do Operation[Q, A]) Operation[Q,
 }
 
 // atLeader is AtLeader with another check of forwarded callers.
-func atLeader[Q, A any](a *Acts, method string, check func(server.Caller, server.Secret) error, do Operation[Q, A]) Operation[Q, A] {
+func atLeader[Q, A any](a *Acts, method string, check func(nodeapi.Caller, nodeapi.Secret) error, do Operation[Q, A]) Operation[Q, A] {
 	a.cfg.Transport.Handle(transport.ClassCall, method, func(ctx context.Context, from transport.Peer, b []byte) ([]byte, error) {
 		var q asked
 		var request Q
@@ -41,7 +41,7 @@ func atLeader[Q, A any](a *Acts, method string, check func(server.Caller, server
 			return nil, err
 		}
 		q.Caller.Via = from.NodeID
-		if err := check(q.Caller, server.Secret(q.Token)); err != nil {
+		if err := check(q.Caller, nodeapi.Secret(q.Token)); err != nil {
 			return nil, toRemote(err)
 		}
 		answer, err := do(ctx, q.Caller, request)
@@ -50,7 +50,7 @@ func atLeader[Q, A any](a *Acts, method string, check func(server.Caller, server
 		}
 		return json.Marshal(answer)
 	})
-	return func(ctx context.Context, caller server.Caller, request Q) (answer A, err error) {
+	return func(ctx context.Context, caller nodeapi.Caller, request Q) (answer A, err error) {
 		text, err := json.Marshal(request)
 		if err == nil {
 			err = api.CheckSecrets(string(text)) // the chain keeps the text forever

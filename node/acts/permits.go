@@ -10,11 +10,11 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
-// Authorize implements server.Acts.
-func (a *Acts) Authorize(ctx context.Context, caller server.Caller, q server.Authorization) (ack server.Ack, expires int64, err error) {
+// Authorize implements nodeapi.Acts.
+func (a *Acts) Authorize(ctx context.Context, caller nodeapi.Caller, q nodeapi.Authorization) (ack nodeapi.Ack, expires int64, err error) {
 	if !gates.ValidWorkspace(q.Workspace) {
 		return ack, 0, &api.Error{Code: api.BadField, Field: "workspace", Message: fmt.Sprintf("%.80q is not a valid workspace name", q.Workspace), Hint: "use the workspace of the event that will report the operation"}
 	}
@@ -39,7 +39,7 @@ func (a *Acts) Authorize(ctx context.Context, caller server.Caller, q server.Aut
 		return a.authorized(ctx, slot, q)
 	}
 	expires = a.chain.Now().Add(q.TTL).UnixNano()
-	ack, err = a.Seal(ctx, caller, server.Act{
+	ack, err = a.Seal(ctx, caller, nodeapi.Act{
 		ID: key.ID, Effect: q.Effect,
 		Payload: catalog.GovernancePermit{
 			Gate: gate, Action: q.Kind, Actor: caller.Principal, Effect: gates.AppendEffect(nil, effect, false), PolicyRevision: int64(state.Revision()),
@@ -56,7 +56,7 @@ func (a *Acts) Authorize(ctx context.Context, caller server.Caller, q server.Aut
 }
 
 // authorized returns the answer for an ID that was used before.
-func (a *Acts) authorized(ctx context.Context, slot chain.Slot, q server.Authorization) (none server.Ack, expires int64, err error) {
+func (a *Acts) authorized(ctx context.Context, slot chain.Slot, q nodeapi.Authorization) (none nodeapi.Ack, expires int64, err error) {
 	seq := slot.Sequence
 	if err := a.chain.AwaitSize(ctx, seq+1); err != nil { // the store has the entry slightly earlier than the view
 		return none, 0, err
@@ -92,14 +92,14 @@ func (a *Acts) authorized(ctx context.Context, slot chain.Slot, q server.Authori
 	}
 	for _, p := range a.chain.View().Gates().Permits() {
 		if p.Sequence == seq {
-			return server.Ack{Sequence: seq, Duplicate: true, Verdict: e.Header.Verdict}, p.Expires, nil
+			return nodeapi.Ack{Sequence: seq, Duplicate: true, Verdict: e.Header.Verdict}, p.Expires, nil
 		}
 	}
 	return none, 0, errorAt(seq, api.Taken, "the permit was already used, or a suspension ended it", "use a new id to perform the operation again")
 }
 
-// DeclareEmergency implements server.Acts.
-func (a *Acts) DeclareEmergency(ctx context.Context, caller server.Caller, e server.Emergency) (uint64, string, error) {
+// DeclareEmergency implements nodeapi.Acts.
+func (a *Acts) DeclareEmergency(ctx context.Context, caller nodeapi.Caller, e nodeapi.Emergency) (uint64, string, error) {
 	view, err := a.current(ctx)
 	if err != nil {
 		return 0, "", err
@@ -141,7 +141,7 @@ func (a *Acts) DeclareEmergency(ctx context.Context, caller server.Caller, e ser
 		id += fmt.Sprintf("-%d", before.Sequence)
 	}
 	name := cmp.Or(review.ID, id)
-	ack, err := a.Seal(ctx, caller, server.Act{ID: id, Payload: catalog.ChainEmergency{
+	ack, err := a.Seal(ctx, caller, nodeapi.Act{ID: id, Payload: catalog.ChainEmergency{
 		Operation: ev.Kind, Reason: e.Reason, ReviewID: name, ReviewDeadline: a.chain.Now().Add(e.Review).UnixNano(),
 		Workspace: key.Workspace, Source: key.Source, ID: key.ID, Kind: ev.Kind, Digest: digest.String(),
 	}})
@@ -155,9 +155,9 @@ func (a *Acts) DeclareEmergency(ctx context.Context, caller server.Caller, e ser
 	return ack.Sequence, name, err
 }
 
-// CloseReview implements server.Acts.
-func (a *Acts) CloseReview(ctx context.Context, caller server.Caller, id, verdict, reason string) (uint64, error) {
-	ack, err := a.Seal(ctx, caller, server.Act{ID: "close/" + id + "/" + CallID(), Payload: catalog.GovernanceReviewClose{
+// CloseReview implements nodeapi.Acts.
+func (a *Acts) CloseReview(ctx context.Context, caller nodeapi.Caller, id, verdict, reason string) (uint64, error) {
+	ack, err := a.Seal(ctx, caller, nodeapi.Act{ID: "close/" + id + "/" + CallID(), Payload: catalog.GovernanceReviewClose{
 		ReviewID: id, Verdict: verdict, Reviewer: caller.Principal, Reason: reason,
 	}})
 	return ack.Sequence, err

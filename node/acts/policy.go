@@ -8,13 +8,13 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
-// Amend implements server.Acts. If an amendment can't take effect, it is refused before
+// Amend implements nodeapi.Acts. If an amendment can't take effect, it is refused before
 // anyone is asked to approve it.
-func (a *Acts) Amend(ctx context.Context, caller server.Caller, m server.Amendment) (uint64, error) {
+func (a *Acts) Amend(ctx context.Context, caller nodeapi.Caller, m nodeapi.Amendment) (uint64, error) {
 	view, err := a.current(ctx) // this node must have the revision that the caller amends
 	if err != nil {
 		return 0, err
@@ -24,7 +24,7 @@ func (a *Acts) Amend(ctx context.Context, caller server.Caller, m server.Amendme
 		return 0, &api.Error{Code: api.BadField, Field: "policy", Message: err.Error(), Hint: "run `exonode policy check FILE -o json` to convert the document to its canonical form"}
 	}
 	p.KindsWait = true // older clients don't know this field
-	state, act := view.Gates(), server.Act{ID: m.ID}
+	state, act := view.Gates(), nodeapi.Act{ID: m.ID}
 	if m.Supersede {
 		s := state.SupersedePayload(&p, m.Reason)
 		s.FromRevision, s.ToRevision = int64(m.From), int64(m.From)+1

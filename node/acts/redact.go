@@ -13,17 +13,17 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
-// Redact implements server.Acts. It checks all redactions before it commits the first one.
-func (a *Acts) Redact(ctx context.Context, caller server.Caller, seqs []uint64, reason string) ([]server.Redaction, error) {
+// Redact implements nodeapi.Acts. It checks all redactions before it commits the first one.
+func (a *Acts) Redact(ctx context.Context, caller nodeapi.Caller, seqs []uint64, reason string) ([]nodeapi.Redaction, error) {
 	view, err := a.current(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var done []server.Redaction
-	var todo []server.Act
+	var done []nodeapi.Redaction
+	var todo []nodeapi.Act
 	var waiting []uint64 // requests for redactions
 	targets, seen := slices.Clone(seqs), make(map[uint64]bool)
 	for i := 0; i < len(targets); i++ {
@@ -51,9 +51,9 @@ func (a *Acts) Redact(ctx context.Context, caller server.Caller, seqs []uint64, 
 			if err = cmp.Or(err, a.chain.AwaitSize(ctx, slot.Sequence+1)); err != nil {
 				return nil, err
 			}
-			done = append(done, server.Redaction{Target: target, Sequence: slot.Sequence, Kept: kept})
+			done = append(done, nodeapi.Redaction{Target: target, Sequence: slot.Sequence, Kept: kept})
 		default:
-			act := server.Act{ID: id, Payload: catalog.ChainRedact{
+			act := nodeapi.Act{ID: id, Payload: catalog.ChainRedact{
 				TargetSeq: int64(target), PayloadHash: hash.String(), Reason: reason, Method: "delete",
 			}}
 			if err := refusal(view.Redactable(h)); err != nil {

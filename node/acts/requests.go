@@ -14,12 +14,12 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/facts"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // request returns the pending request that a caller decides with a payload of some type. If it is not
 // pending, the attempt is recorded.
-func (a *Acts) request(ctx context.Context, caller server.Caller, payload any, seq uint64) (*fsm.View, gates.Request, error) {
+func (a *Acts) request(ctx context.Context, caller nodeapi.Caller, payload any, seq uint64) (*fsm.View, gates.Request, error) {
 	view, err := a.current(ctx)
 	r, ok := view.Gates().Request(seq)
 	if err != nil || ok {
@@ -32,8 +32,8 @@ func (a *Acts) request(ctx context.Context, caller server.Caller, payload any, s
 	return view, r, a.refuse(caller, payload, fmt.Sprint(seq), err)
 }
 
-// Decide implements server.Acts.
-func (a *Acts) Decide(ctx context.Context, caller server.Caller, d server.Decision) (uint64, bool, error) {
+// Decide implements nodeapi.Acts.
+func (a *Acts) Decide(ctx context.Context, caller nodeapi.Caller, d nodeapi.Decision) (uint64, bool, error) {
 	word, kind := gates.Reject, any(catalog.GovernanceReject{})
 	if d.Approve {
 		word, kind = gates.Approve, catalog.GovernanceApprove{}
@@ -49,7 +49,7 @@ func (a *Acts) Decide(ctx context.Context, caller server.Caller, d server.Decisi
 		}
 	}
 	// An approval has the payload of a rejection, since approvers can give a reason too.
-	ack, err := a.Seal(ctx, caller, server.Act{ID: word + "/" + id + "/" + CallID(), Kind: catalog.KindOf(kind), Payload: catalog.GovernanceReject{
+	ack, err := a.Seal(ctx, caller, nodeapi.Act{ID: word + "/" + id + "/" + CallID(), Kind: catalog.KindOf(kind), Payload: catalog.GovernanceReject{
 		RequestID: id, Approver: caller.Principal, Branch: d.Branch, Reason: d.Reason,
 		RequestSeq: int64(r.Sequence), RequestHash: hex.EncodeToString(r.Hash[:]), Digest: r.Digest,
 		PolicyHash: hex.EncodeToString(policy[:]), Decision: word, ExpiresAt: r.Expires,
@@ -62,13 +62,13 @@ func (a *Acts) Decide(ctx context.Context, caller server.Caller, d server.Decisi
 	return ack.Sequence, !waits, nil
 }
 
-// Withdraw implements server.Acts.
-func (a *Acts) Withdraw(ctx context.Context, caller server.Caller, seq uint64, reason string) (uint64, error) {
+// Withdraw implements nodeapi.Acts.
+func (a *Acts) Withdraw(ctx context.Context, caller nodeapi.Caller, seq uint64, reason string) (uint64, error) {
 	return a.end(ctx, caller, "withdraw", seq, catalog.GovernanceWithdraw{RequestID: fmt.Sprint(seq), RequestSeq: int64(seq), Reason: reason})
 }
 
-// Veto implements server.Acts.
-func (a *Acts) Veto(ctx context.Context, caller server.Caller, seq uint64, reason string) (uint64, bool, error) {
+// Veto implements nodeapi.Acts.
+func (a *Acts) Veto(ctx context.Context, caller nodeapi.Caller, seq uint64, reason string) (uint64, bool, error) {
 	veto, err := a.end(ctx, caller, "veto", seq, catalog.GovernanceVeto{Target: fmt.Sprint(seq), Judge: caller.Principal, Reason: reason})
 	if api.CodeOf(err) == api.Escalated {
 		return api.AsError(err).Sequence, false, nil // the veto's own request blocks the other one until it is decided
@@ -77,11 +77,11 @@ func (a *Acts) Veto(ctx context.Context, caller server.Caller, seq uint64, reaso
 }
 
 // end seals an act that ends a pending request.
-func (a *Acts) end(ctx context.Context, caller server.Caller, verb string, seq uint64, payload any) (uint64, error) {
+func (a *Acts) end(ctx context.Context, caller nodeapi.Caller, verb string, seq uint64, payload any) (uint64, error) {
 	if _, _, err := a.request(ctx, caller, payload, seq); err != nil {
 		return 0, err
 	}
-	ack, err := a.Seal(ctx, caller, server.Act{ID: fmt.Sprintf("%s/%d/%s", verb, seq, CallID()), Payload: payload})
+	ack, err := a.Seal(ctx, caller, nodeapi.Act{ID: fmt.Sprintf("%s/%d/%s", verb, seq, CallID()), Payload: payload})
 	return ack.Sequence, err
 }
 
@@ -90,11 +90,11 @@ func isRequest(h *chain.Header) bool {
 	return h.Workspace == catalog.SystemWorkspace && h.Kind == catalog.KindGovernanceEscalate
 }
 
-// Ended implements server.Acts.
+// Ended implements nodeapi.Acts.
 func (a *Acts) Ended(ctx context.Context, request uint64) (r gates.Request, how string, err error) {
 	e, err := a.entry(ctx, request)
 	if api.CodeOf(err) == api.NotFound || err == nil && !isRequest(&e.Header) {
-		err = server.NoRequest(request)
+		err = nodeapi.NoRequest(request)
 	}
 	if err != nil {
 		return r, "", err
@@ -105,7 +105,7 @@ func (a *Acts) Ended(ctx context.Context, request uint64) (r gates.Request, how 
 	}
 	slot, _, err := a.chain.Slot(chain.Key{Workspace: asked.Workspace, Source: asked.Source, ID: asked.ID})
 	if err != nil || slot.State == chain.SlotPending { // the request was opened just now
-		return r, "", cmp.Or(err, server.NoRequest(request))
+		return r, "", cmp.Or(err, nodeapi.NoRequest(request))
 	}
 	how, err = a.became(ctx, slot, &asked)
 	return gates.Request{

@@ -23,8 +23,8 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/idtoken"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -38,7 +38,7 @@ const (
 // Chain is this node's copy of the chain. Its methods are safe for concurrent use, and their errors are
 // *api.Error or context errors.
 type Chain interface {
-	server.Reader
+	nodeapi.Reader
 	// Slot returns the outcome of the event with a key, and whether there is one.
 	Slot(chain.Key) (chain.Slot, bool, error)
 	// AwaitSize returns once View covers size entries.
@@ -56,18 +56,18 @@ type Config struct {
 	// Clock is the node's own clock, by which it stamps entries while it leads.
 	Clock func() time.Time
 	// Check returns an error unless a forwarded caller's token identifies it.
-	Check func(server.Caller, server.Secret) error
+	Check func(nodeapi.Caller, nodeapi.Secret) error
 	// Refused records a refused act, unless err is nil or has an entry of its own.
-	Refused func(caller server.Caller, kind, subject string, err error)
+	Refused func(caller nodeapi.Caller, kind, subject string, err error)
 }
 
-// Acts implements server.Acts. It is safe for concurrent use.
+// Acts implements nodeapi.Acts. It is safe for concurrent use.
 type Acts struct {
 	cfg     Config
 	chain   Chain
-	forward Operation[batch, server.Ack]
+	forward Operation[batch, nodeapi.Ack]
 
-	signIn   Operation[signIn, server.SignedIn]
+	signIn   Operation[signIn, nodeapi.SignedIn]
 	verifier idtoken.Verifier
 }
 
@@ -75,7 +75,7 @@ type Acts struct {
 func New(cfg Config) *Acts {
 	a := &Acts{cfg: cfg, chain: cfg.Chain}
 	a.forward = AtLeader(a, "seal", a.commit)
-	a.signIn = atLeader(a, "sign-in", func(server.Caller, server.Secret) error { return nil }, a.startSession) // it has no caller yet
+	a.signIn = atLeader(a, "sign-in", func(nodeapi.Caller, nodeapi.Secret) error { return nil }, a.startSession) // it has no caller yet
 	return a
 }
 
@@ -93,7 +93,7 @@ type encoded struct {
 	Effect  *chain.Effect   `json:"effect,omitempty"`
 }
 
-func (a *Acts) encode(source string, acts ...server.Act) (batch, error) {
+func (a *Acts) encode(source string, acts ...nodeapi.Act) (batch, error) {
 	b, state := batch{Source: source}, a.chain.View().Gates()
 	for _, act := range acts {
 		kind := cmp.Or(act.Kind, catalog.KindOf(act.Payload))
@@ -106,16 +106,16 @@ func (a *Acts) encode(source string, acts ...server.Act) (batch, error) {
 	return b, nil
 }
 
-// Seal implements server.Acts.
-func (a *Acts) Seal(ctx context.Context, caller server.Caller, act server.Act) (server.Ack, error) {
+// Seal implements nodeapi.Acts.
+func (a *Acts) Seal(ctx context.Context, caller nodeapi.Caller, act nodeapi.Act) (nodeapi.Ack, error) {
 	return a.seal(ctx, caller, sourceAPI, act)
 }
 
 // SealHere is like Seal, for acts that only the leader can prepare. It fails if this node does not lead.
-func (a *Acts) SealHere(ctx context.Context, caller server.Caller, act server.Act) (server.Ack, error) {
+func (a *Acts) SealHere(ctx context.Context, caller nodeapi.Caller, act nodeapi.Act) (nodeapi.Ack, error) {
 	b, err := a.encode(sourceAPI, act)
 	if err != nil {
-		return server.Ack{}, err
+		return nodeapi.Ack{}, err
 	}
 	return a.commit(ctx, caller, b)
 }
@@ -123,10 +123,10 @@ func (a *Acts) SealHere(ctx context.Context, caller server.Caller, act server.Ac
 // seal has the leader commit acts, and retries while no leader is reachable. It returns the result of the first
 // refused act, or else of the last act. This node has applied the result's entry by then, so that the caller can
 // use it at once.
-func (a *Acts) seal(ctx context.Context, caller server.Caller, source string, acts ...server.Act) (server.Ack, error) {
+func (a *Acts) seal(ctx context.Context, caller nodeapi.Caller, source string, acts ...nodeapi.Act) (nodeapi.Ack, error) {
 	b, err := a.encode(source, acts...)
 	if err != nil {
-		return server.Ack{}, err
+		return nodeapi.Ack{}, err
 	}
 	for {
 		ack, err := a.forward(ctx, caller, b)
@@ -148,7 +148,7 @@ func (a *Acts) seal(ctx context.Context, caller server.Caller, source string, ac
 }
 
 // commit submits acts on the leader, and records a refusal. Every act takes this path.
-func (a *Acts) commit(ctx context.Context, caller server.Caller, b batch) (ack server.Ack, err error) {
+func (a *Acts) commit(ctx context.Context, caller nodeapi.Caller, b batch) (ack nodeapi.Ack, err error) {
 	if !slices.Contains([]string{sourceAPI, sourceCatalog, sourceRedaction}, b.Source) {
 		return ack, fmt.Errorf("acts cannot have source %q", b.Source)
 	}
@@ -207,14 +207,14 @@ func refusal(err error) error {
 }
 
 // refuse records that an act with a payload's type was refused before it was sealed, and returns err.
-func (a *Acts) refuse(caller server.Caller, payload any, subject string, err error) error {
+func (a *Acts) refuse(caller nodeapi.Caller, payload any, subject string, err error) error {
 	a.cfg.Refused(caller, catalog.KindOf(payload), subject, err)
 	return err
 }
 
 // current returns a view that covers every entry acknowledged so far.
 func (a *Acts) current(ctx context.Context) (*fsm.View, error) {
-	_, err := a.chain.Await(ctx, server.Consistency{Level: server.Linearizable})
+	_, err := a.chain.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable})
 	return a.chain.View(), err
 }
 

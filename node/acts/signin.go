@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/idtoken"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // providerTimeout limits the wait for a provider. Clients give up on an attempt after five seconds, and would
@@ -27,38 +27,38 @@ type signIn struct {
 	TokenHash [32]byte `json:"token_hash"`
 }
 
-// SignIn implements server.Acts.
-func (a *Acts) SignIn(ctx context.Context, idToken server.Secret) (server.SignedIn, error) {
+// SignIn implements nodeapi.Acts.
+func (a *Acts) SignIn(ctx context.Context, idToken nodeapi.Secret) (nodeapi.SignedIn, error) {
 	if _, err := idtoken.Issuer(string(idToken)); err != nil { // spares the leader
-		return server.SignedIn{}, notSignedIn(err)
+		return nodeapi.SignedIn{}, notSignedIn(err)
 	}
 	id, secret := strings.ToLower(rand.Text()[:16]), strings.ToLower(rand.Text()+rand.Text())
-	in, err := a.signIn(ctx, server.Caller{}, signIn{string(idToken), id, gates.TokenHash(id, secret)})
+	in, err := a.signIn(ctx, nodeapi.Caller{}, signIn{string(idToken), id, gates.TokenHash(id, secret)})
 	if err != nil {
-		return server.SignedIn{}, err
+		return nodeapi.SignedIn{}, err
 	}
-	in.Token = server.Secret("exo_" + id + "_" + secret)
+	in.Token = nodeapi.Secret("exo_" + id + "_" + secret)
 	return in, a.chain.AwaitSize(ctx, in.Sequence+1)
 }
 
 // startSession runs on the leader. It verifies the ID token, and records the session in the leader's name.
-func (a *Acts) startSession(ctx context.Context, _ server.Caller, q signIn) (server.SignedIn, error) {
+func (a *Acts) startSession(ctx context.Context, _ nodeapi.Caller, q signIn) (nodeapi.SignedIn, error) {
 	view, err := a.current(ctx) // a new leader may not have applied the newest policy yet
 	if err != nil {
-		return server.SignedIn{}, err
+		return nodeapi.SignedIn{}, err
 	}
 	state := view.Gates()
 	if state.Open() {
-		return server.SignedIn{}, refusal(gates.ErrOpen)
+		return nodeapi.SignedIn{}, refusal(gates.ErrOpen)
 	}
 	who, err := a.identify(ctx, state.Policy(), q.IDToken)
 	if ctx.Err() != nil {
-		return server.SignedIn{}, ctx.Err()
+		return nodeapi.SignedIn{}, ctx.Err()
 	}
 	if err != nil {
-		return server.SignedIn{}, notSignedIn(err)
+		return nodeapi.SignedIn{}, notSignedIn(err)
 	}
-	in := server.SignedIn{TokenID: q.TokenID, Principal: who.Principal, Teams: who.Teams}
+	in := nodeapi.SignedIn{TokenID: q.TokenID, Principal: who.Principal, Teams: who.Teams}
 	if t, ok := state.IssuedToken(who.Principal); ok && len(who.Teams) > 0 {
 		in.Teams, in.Warning = nil, fmt.Sprintf(
 			"this session does not add you to team %s, because %s issued token %s to %s and may have a copy: run `exonode token revoke %[3]s`, and sign in again",
@@ -67,7 +67,7 @@ func (a *Acts) startSession(ctx context.Context, _ server.Caller, q signIn) (ser
 	if len(who.Item.Teams) > 0 && len(who.Teams) == 0 {
 		in.Warning = fmt.Sprintf("this session adds you to no team: the ID token's claim %q has no group that the policy maps to one", who.Item.GroupsIn())
 	}
-	ack, err := a.SealHere(ctx, server.Caller{Principal: fsm.NodePrincipal(a.cfg.NodeID)}, server.Act{Payload: catalog.GovernanceSignIn{
+	ack, err := a.SealHere(ctx, nodeapi.Caller{Principal: fsm.NodePrincipal(a.cfg.NodeID)}, nodeapi.Act{Payload: catalog.GovernanceSignIn{
 		Issuer: who.Item.Issuer, Subject: who.Subject, Item: fmt.Sprintf("%x", who.Item.Hash()), Principal: who.Principal,
 		Teams: append([]string{}, in.Teams...), TokenID: q.TokenID, TokenHash: fmt.Sprintf("%x", q.TokenHash), TTLSecs: int64(who.Item.TTL / time.Second),
 	}})

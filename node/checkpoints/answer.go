@@ -7,12 +7,12 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/tlogwitness"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/signing"
-	"github.com/exonode/exonode/server"
 )
 
 // AnswerWitness answers a request to cosign, according to c2sp.org/tlog-witness.
-func AnswerWitness(w *signing.Witness, body []byte) server.WitnessAnswer {
+func AnswerWitness(w *signing.Witness, body []byte) nodeapi.WitnessAnswer {
 	r, err := tlogwitness.Parse(body)
 	if err != nil {
 		return refusal(http.StatusBadRequest, err)
@@ -21,9 +21,9 @@ func AnswerWitness(w *signing.Witness, body []byte) server.WitnessAnswer {
 	var size *signing.SizeError
 	switch {
 	case err == nil:
-		return server.WitnessAnswer{Status: http.StatusOK, ContentType: "text/plain; charset=utf-8", Body: lines(signatures)}
+		return nodeapi.WitnessAnswer{Status: http.StatusOK, ContentType: "text/plain; charset=utf-8", Body: lines(signatures)}
 	case errors.As(err, &size):
-		return server.WitnessAnswer{Status: http.StatusConflict, ContentType: tlogwitness.SizeType, Body: fmt.Appendln(nil, size.Size)}
+		return nodeapi.WitnessAnswer{Status: http.StatusConflict, ContentType: tlogwitness.SizeType, Body: fmt.Appendln(nil, size.Size)}
 	case errors.Is(err, signing.ErrUnknownLog):
 		return refusal(http.StatusNotFound, err)
 	case errors.Is(err, signing.ErrNotTheLog):
@@ -38,6 +38,6 @@ func AnswerWitness(w *signing.Witness, body []byte) server.WitnessAnswer {
 	return refusal(http.StatusInternalServerError, err)
 }
 
-func refusal(status int, err error) server.WitnessAnswer {
-	return server.WitnessAnswer{Status: status, ContentType: "text/plain; charset=utf-8", Body: fmt.Appendln(nil, err)}
+func refusal(status int, err error) nodeapi.WitnessAnswer {
+	return nodeapi.WitnessAnswer{Status: status, ContentType: "text/plain; charset=utf-8", Body: fmt.Appendln(nil, err)}
 }

@@ -20,9 +20,9 @@ import (
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/signing"
-	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -215,7 +215,7 @@ type Final struct {
 // Status describes the newest checkpoints, and what prevents newer ones.
 type Status struct {
 	// Refusals and Witnesses are set only if this node leads.
-	server.CheckpointStatus
+	nodeapi.CheckpointStatus
 	// Since is when the problem began, if this node leads.
 	Since time.Time
 }

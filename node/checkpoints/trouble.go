@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/signing"
-	"github.com/exonode/exonode/server"
 )
 
 // trouble remembers why this node makes or signs no checkpoint, and logs changes.
@@ -32,7 +32,7 @@ type trouble struct {
 func (t *trouble) status() Status {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return Status{server.CheckpointStatus{Problem: t.problem, Refusals: maps.Clone(t.refusals), Witnesses: make(map[string]string)}, t.since}
+	return Status{nodeapi.CheckpointStatus{Problem: t.problem, Refusals: maps.Clone(t.refusals), Witnesses: make(map[string]string)}, t.since}
 }
 
 // cosigned ends a refusal.

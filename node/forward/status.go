@@ -5,11 +5,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // Status is the state of a destination on this node.
-type Status = server.Destination
+type Status = nodeapi.Destination
 
 // Status returns the state of all destinations.
 func (f *Forwarder) Status() (all []Status) {

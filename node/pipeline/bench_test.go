@@ -13,8 +13,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
 // instantLog takes every command and says at once that all of it was appended:
@@ -93,7 +93,7 @@ func BenchmarkSubmit(b *testing.B) {
 			for range callers {
 				writing.Go(func() {
 					for n := next.Add(1); n <= int64(b.N); n = next.Add(1) {
-						pending, err := p.Submit(ctx, server.Caller{Principal: "local"}, []chain.Event{{
+						pending, err := p.Submit(ctx, nodeapi.Caller{Principal: "local"}, []chain.Event{{
 							Workspace: "w", Source: "urn:bench", ID: strconv.FormatInt(n, 10), Kind: "agent.spawn", Payload: payload,
 						}})
 						if err != nil {

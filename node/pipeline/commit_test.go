@@ -12,8 +12,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
 func TestLeaderCommitsInOrder(t *testing.T) {
@@ -22,7 +22,7 @@ func TestLeaderCommitsInOrder(t *testing.T) {
 		p, stop := start(g, new(mesh), "n1", pipeline.Limits{CommandBytes: 2000})
 		defer stop()
 		p.SetRole(pipeline.Role{Leading: true})
-		var pendings []server.Pending
+		var pendings []nodeapi.Pending
 		for i := range 500 {
 			pending, err := p.Submit(t.Context(), local, []chain.Event{event(i)})
 			if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // MethodAppendAs is MethodAppend with the callers' tokens. A leader trusts a node only about the
@@ -26,7 +26,7 @@ const MethodAppendAs = "append-as"
 
 // appendTokens appends the tokens of items, each once. If there are none, it appends nothing.
 func appendTokens(b []byte, items []*item) []byte {
-	var tokens []server.Secret
+	var tokens []nodeapi.Secret
 	which := make([]uint64, len(items))
 	for i, it := range items {
 		if it.token == "" {
@@ -63,7 +63,7 @@ func cut(b []byte) (part, rest []byte, err error) {
 }
 
 // readTokens returns the tokens of n events, with "" for an event that has none.
-func readTokens(part []byte, n int) ([]server.Secret, error) {
+func readTokens(part []byte, n int) ([]nodeapi.Secret, error) {
 	number := func(limit int) int {
 		v, size := binary.Uvarint(part)
 		if size <= 0 || v > uint64(limit) {
@@ -73,15 +73,15 @@ func readTokens(part []byte, n int) ([]server.Secret, error) {
 		part = part[size:]
 		return int(v)
 	}
-	list := make([]server.Secret, max(0, number(n)))
+	list := make([]nodeapi.Secret, max(0, number(n)))
 	for i := range list {
 		size := number(len(part))
 		if size < 0 || size > len(part) {
 			return nil, errTokens
 		}
-		list[i], part = server.Secret(part[:size]), part[size:]
+		list[i], part = nodeapi.Secret(part[:size]), part[size:]
 	}
-	tokens := make([]server.Secret, n)
+	tokens := make([]nodeapi.Secret, n)
 	for i := range tokens {
 		switch at := number(len(list)); {
 		case at < 0:
@@ -109,7 +109,7 @@ func (p *Pipeline) ServeAppendAs(ctx context.Context, peer string, request []byt
 }
 
 // vouchAgain checks a caller's token again: a stream may outlive its token.
-func (p *Pipeline) vouchAgain(caller server.Caller) func(int, *item) *api.Error {
+func (p *Pipeline) vouchAgain(caller nodeapi.Caller) func(int, *item) *api.Error {
 	var err error
 	if caller.Token != "" && p.cfg.Identify != nil {
 		_, err = p.cfg.Identify(caller.Token)
@@ -123,12 +123,12 @@ func (p *Pipeline) vouchAgain(caller server.Caller) func(int, *item) *api.Error 
 // vouch returns a check of the principals in a peer's events. The peer's word is enough for its
 // own events. All others need the token of their principal. In an open chain, every caller is
 // "local", and there are no tokens.
-func (p *Pipeline) vouch(peer string, tokens []server.Secret) func(int, *item) *api.Error {
+func (p *Pipeline) vouch(peer string, tokens []nodeapi.Secret) func(int, *item) *api.Error {
 	type answer struct {
-		caller server.Caller
+		caller nodeapi.Caller
 		err    error
 	}
-	known := make(map[server.Secret]answer)
+	known := make(map[nodeapi.Secret]answer)
 	return func(i int, it *item) *api.Error {
 		e := &it.proposal
 		e.Attestation = attestation(e.Credential, peer)

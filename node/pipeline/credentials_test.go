@@ -14,8 +14,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
 // town returns a group whose chain has an operator, and sven, who submits to workspace
@@ -36,15 +36,15 @@ func town(t *testing.T) *group {
 }
 
 // identify takes a token for its principal's name.
-func identify(token server.Secret) (server.Caller, error) {
+func identify(token nodeapi.Secret) (nodeapi.Caller, error) {
 	if token == "" || token == "revoked" {
-		return server.Caller{}, &api.Error{Code: api.Unauthorized, Message: "not let in"}
+		return nodeapi.Caller{}, &api.Error{Code: api.Unauthorized, Message: "not let in"}
 	}
-	return server.Caller{Principal: string(token), Credential: "token", Token: token}, nil
+	return nodeapi.Caller{Principal: string(token), Credential: "token", Token: token}, nil
 }
 
-func as(principal, token string) server.Caller {
-	return server.Caller{Principal: principal, Credential: "token", Token: server.Secret(token)}
+func as(principal, token string) nodeapi.Caller {
+	return nodeapi.Caller{Principal: principal, Credential: "token", Token: nodeapi.Secret(token)}
 }
 
 // TestLeaderIdentifies: what a follower forwards is of who shows it, and may do it.
@@ -62,7 +62,7 @@ func TestLeaderIdentifies(t *testing.T) {
 		elsewhere.Workspace = "other"
 		for i, test := range []struct {
 			name   string
-			caller server.Caller
+			caller nodeapi.Caller
 			event  chain.Event
 			want   api.Code
 		}{

@@ -12,8 +12,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
 // few leave room for little.
@@ -58,7 +58,7 @@ func TestEmergencyOvertakes(t *testing.T) {
 				flood(leader)
 
 				urgent, declaration := fire(t, g)
-				answer := func(pending server.Pending, err error) server.Ack {
+				answer := func(pending nodeapi.Pending, err error) nodeapi.Ack {
 					t.Helper()
 					if err != nil {
 						t.Fatal(err)

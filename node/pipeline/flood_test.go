@@ -14,8 +14,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
 // TestDifferingDenials: who is denied one thing after the other can't bury an attempt under
@@ -30,9 +30,9 @@ func TestDifferingDenials(t *testing.T) {
 		defer stopFollower()
 		p.SetRole(pipeline.Role{Leading: true})
 		follower.SetRole(pipeline.Role{Leader: "n1"})
-		does := func(p *pipeline.Pipeline, principal, workspace string, risk uint16) server.Ack {
+		does := func(p *pipeline.Pipeline, principal, workspace string, risk uint16) nodeapi.Ack {
 			t.Helper()
-			pending, err := p.Submit(t.Context(), server.Caller{Principal: principal}, []chain.Event{{
+			pending, err := p.Submit(t.Context(), nodeapi.Caller{Principal: principal}, []chain.Event{{
 				Workspace: workspace, Source: "test", ID: fmt.Sprint(principal, workspace, risk), Kind: "tool.register",
 				Payload: []byte(`{"tool_name":"t"}`), DeclaredEffect: &chain.Effect{risk},
 			}})
@@ -71,7 +71,7 @@ func TestDifferingDenials(t *testing.T) {
 		if ack := does(p, "mallory", "w7", 10_000); code(ack.Err) != api.NotComparable {
 			t.Errorf("what is on record, again: %+v", ack)
 		}
-		pending, err := p.Submit(t.Context(), server.Caller{Principal: "mallory"}, []chain.Event{event(0)})
+		pending, err := p.Submit(t.Context(), nodeapi.Caller{Principal: "mallory"}, []chain.Event{event(0)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -174,7 +174,7 @@ func TestDeniedPermits(t *testing.T) {
 		p, stop := start(g, new(mesh), "n1", pipeline.Limits{})
 		defer stop()
 		p.SetRole(pipeline.Role{Leading: true})
-		ask := func(id, workspace string, risk uint16) server.Ack {
+		ask := func(id, workspace string, risk uint16) nodeapi.Ack {
 			t.Helper()
 			asked := g.permit("local", id, workspace)
 			asked.DeclaredEffect = &chain.Effect{risk}
@@ -269,7 +269,7 @@ func TestEscalationFlood(t *testing.T) {
 			defer g.mu.Unlock()
 			return g.count
 		}
-		eve := server.Caller{Principal: "eve"}
+		eve := nodeapi.Caller{Principal: "eve"}
 		events := make([]chain.Event, 1000)
 		for i := range events {
 			events[i] = event(i)
@@ -347,7 +347,7 @@ func TestEscalationsTravelWithOthers(t *testing.T) {
 		g.mu.Lock()
 		g.fate = func(int) fate { return waits }
 		g.mu.Unlock()
-		var all []server.Pending
+		var all []nodeapi.Pending
 		for i := range 4 {
 			pending, err := p.Submit(t.Context(), local, []chain.Event{event(i)})
 			if i%2 == 1 {

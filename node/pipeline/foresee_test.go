@@ -10,8 +10,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
 // atMost returns a group whose policy lets each principal execute so many tools an hour.
@@ -67,7 +67,7 @@ func TestRatesCountWhatIsInFlight(t *testing.T) {
 		defer stop()
 		p.SetRole(pipeline.Role{Leading: true})
 		g.fate = func(int) fate { return waits }
-		var all []server.Pending
+		var all []nodeapi.Pending
 		for i := range 12 {
 			pending, err := p.Submit(t.Context(), local, []chain.Event{tool(fmt.Sprint(i))})
 			if err != nil {

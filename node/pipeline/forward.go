@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // ErrNotLeading is the error of a forwarded call if this node is not the leader. The call had no
@@ -117,7 +117,7 @@ func (p *Pipeline) carry(run context.Context, end context.CancelFunc, leader, me
 	ctx, cancel := context.WithTimeout(run, p.cfg.Limits.Forward)
 	defer cancel()
 	reply, err := p.cfg.Peer.Call(ctx, leader, method, request)
-	var acks []server.Ack
+	var acks []nodeapi.Ack
 	if err == nil {
 		acks, err = decodeAcks(reply, len(items))
 	}
@@ -169,7 +169,7 @@ func (p *Pipeline) serveAppend(ctx context.Context, peer string, at place, encod
 		return nil, errors.New("forwarded group is not a batch")
 	}
 	batch := command.Batch
-	shown := make([]server.Secret, len(batch.Events))
+	shown := make([]nodeapi.Secret, len(batch.Events))
 	if tokens != nil {
 		var err error
 		if shown, err = readTokens(tokens, len(batch.Events)); err != nil {
@@ -187,7 +187,7 @@ func (p *Pipeline) serveAppend(ctx context.Context, peer string, at place, encod
 	if pushErr != nil {
 		var full *api.Error
 		if errors.As(pushErr, &full) {
-			acks := make([]server.Ack, len(batch.Events))
+			acks := make([]nodeapi.Ack, len(batch.Events))
 			for i := range acks {
 				acks[i].Err = full
 			}
@@ -206,7 +206,7 @@ func (p *Pipeline) serveAppend(ctx context.Context, peer string, at place, encod
 // is in workspace system, names the peer as its principal, and is of a kind that any node may
 // write. If this node stops leading, the peer forwards the events again: the next leader would
 // not take this node's word for them.
-func (p *Pipeline) accept(peer string, events []fsm.Proposal, shown []server.Secret) (*Pending, error) {
+func (p *Pipeline) accept(peer string, events []fsm.Proposal, shown []nodeapi.Secret) (*Pending, error) {
 	return p.enqueue(context.Background(), itemsOf(events), origin{
 		internal: func(e *fsm.Proposal) bool {
 			return e.Workspace == SystemWorkspace && e.Principal == fsm.NodePrincipal(peer) && gates.ActOf(e.Workspace, e.Kind).By&gates.AnyNode != 0

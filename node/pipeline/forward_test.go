@@ -10,8 +10,8 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
 func TestFollowerForwards(t *testing.T) {
@@ -41,7 +41,7 @@ func TestFollowerForwards(t *testing.T) {
 				defer stopFollower()
 				leader.SetRole(pipeline.Role{Leading: true})
 				follower.SetRole(pipeline.Role{Leader: "n1"})
-				var pendings []server.Pending
+				var pendings []nodeapi.Pending
 				for i := range 200 {
 					pending, err := follower.Submit(t.Context(), local, []chain.Event{event(i)})
 					if err != nil {

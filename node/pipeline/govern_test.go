@@ -15,8 +15,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
 // TestGovernanceTravelsAlone registers a kind between events that use it: each
@@ -60,7 +60,7 @@ func TestGovernanceTravelsAlone(t *testing.T) {
 			g.mu.Unlock()
 			g.release()
 		}
-		for i, pending := range []server.Pending{first, register, second} {
+		for i, pending := range []nodeapi.Pending{first, register, second} {
 			acks, err := pending.Wait(t.Context())
 			if err != nil || acks[0].Err != nil {
 				t.Fatalf("%d: %+v, %v", i, acks, err)
@@ -148,11 +148,11 @@ func TestRefusedAtOnce(t *testing.T) {
 }
 
 // seal has a node write an event to workspace system.
-func seal(ctx context.Context, p *pipeline.Pipeline, principal, id string) server.Ack {
+func seal(ctx context.Context, p *pipeline.Pipeline, principal, id string) nodeapi.Ack {
 	return sealKind(ctx, p, catalog.KindMeshDisconnect, `{"node_id":"x","address":"","reason":""}`, principal, id)
 }
 
-func sealKind(ctx context.Context, p *pipeline.Pipeline, kind, payload, principal, id string) server.Ack {
+func sealKind(ctx context.Context, p *pipeline.Pipeline, kind, payload, principal, id string) nodeapi.Ack {
 	pending, err := p.SubmitActs([]fsm.Proposal{{
 		Event: chain.Event{
 			Workspace: "system", Source: "test", ID: id, Kind: kind,
@@ -161,11 +161,11 @@ func sealKind(ctx context.Context, p *pipeline.Pipeline, kind, payload, principa
 		Principal: principal,
 	}})
 	if err != nil {
-		return server.Ack{Err: err}
+		return nodeapi.Ack{Err: err}
 	}
 	acks, err := pending.Wait(ctx)
 	if err != nil {
-		return server.Ack{Err: err}
+		return nodeapi.Ack{Err: err}
 	}
 	return acks[0]
 }
@@ -207,7 +207,7 @@ func TestSystemEventsFromPeers(t *testing.T) {
 		if a := seal(t.Context(), follower, fsm.NodePrincipal("n2"), "own"); a.Err != nil {
 			t.Errorf("as itself: %v", a.Err)
 		}
-		remove := func(p *pipeline.Pipeline, by string) server.Ack {
+		remove := func(p *pipeline.Pipeline, by string) nodeapi.Ack {
 			return sealKind(t.Context(), p, catalog.KindClusterPeerRemove, `{"node_id":"x","name":"x"}`, fsm.NodePrincipal(by), "removal")
 		}
 		if a := remove(follower, "n2"); code(a.Err) != api.NoLeader {
@@ -362,7 +362,7 @@ func TestRulesChangeWhileItWaits(t *testing.T) {
 		}
 		g.fate = func(int) fate { return commits }
 		g.release()
-		waitAll(t, []server.Pending{register})
+		waitAll(t, []nodeapi.Pending{register})
 		acks, err := pending.Wait(t.Context())
 		if err != nil || code(acks[0].Err) != api.PayloadInvalid || acks[1].Err != nil {
 			t.Fatalf("got %+v, %v", acks, err)

@@ -18,9 +18,9 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
 // group is a raft log with a real state machine, shared by the pipelines of a test's nodes. fate
@@ -175,7 +175,7 @@ type mesh struct {
 	// silent is a node that receives calls but never responds.
 	silent string
 	// identify returns the caller that a token belongs to. If it is nil, every peer is trusted.
-	identify func(server.Secret) (server.Caller, error)
+	identify func(nodeapi.Secret) (nodeapi.Caller, error)
 }
 
 type meshPeer struct {
@@ -257,7 +257,7 @@ func startWith(g *group, m *mesh, id string, change func(*pipeline.Config)) (p *
 	}
 }
 
-var local = server.Caller{Principal: "local"}
+var local = nodeapi.Caller{Principal: "local"}
 
 func event(i int) chain.Event {
 	return chain.Event{
@@ -267,7 +267,7 @@ func event(i int) chain.Event {
 }
 
 // submit submits events, and waits for their results.
-func submit(ctx context.Context, p *pipeline.Pipeline, events ...chain.Event) ([]server.Ack, error) {
+func submit(ctx context.Context, p *pipeline.Pipeline, events ...chain.Event) ([]nodeapi.Ack, error) {
 	pending, err := p.Submit(ctx, local, events)
 	if err != nil {
 		return nil, err

@@ -12,8 +12,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
 // soon is well below Limits.Forward, and above a few pauses.
@@ -25,9 +25,9 @@ func (m *mesh) setSilent(id string) {
 	m.silent = id
 }
 
-func submitAll(t *testing.T, p *pipeline.Pipeline, from, to int) []server.Pending {
+func submitAll(t *testing.T, p *pipeline.Pipeline, from, to int) []nodeapi.Pending {
 	t.Helper()
-	var pendings []server.Pending
+	var pendings []nodeapi.Pending
 	for i := from; i < to; i++ {
 		pending, err := p.Submit(t.Context(), local, []chain.Event{event(i)})
 		if err != nil {
@@ -38,7 +38,7 @@ func submitAll(t *testing.T, p *pipeline.Pipeline, from, to int) []server.Pendin
 	return pendings
 }
 
-func waitAll(t *testing.T, pendings []server.Pending) {
+func waitAll(t *testing.T, pendings []nodeapi.Pending) {
 	t.Helper()
 	for i, pending := range pendings {
 		acks, err := pending.Wait(t.Context())
@@ -190,7 +190,7 @@ func TestForwardedEventsGoBack(t *testing.T) {
 				p.SetRole(pipeline.Role{Leader: "n1"})
 				type outcome struct {
 					id  string
-					ack server.Ack
+					ack nodeapi.Ack
 				}
 				got := make(chan outcome, 2)
 				go func() { got <- outcome{"own", seal(t.Context(), p, fsm.NodePrincipal("n2"), "own")} }()

@@ -9,7 +9,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // An item's progress.
@@ -35,7 +35,7 @@ type item struct {
 	// urgent: the event declares an emergency, or is the one that an emergency was declared for.
 	urgent bool
 	// token is the caller's token, for the leader to check. It is never recorded.
-	token server.Secret
+	token nodeapi.Secret
 	// request is the approved request that lets the event in, or 0.
 	request uint64
 	// admitted: the event was checked against the folded state of revision.
@@ -63,10 +63,10 @@ func (it *item) rank() int {
 // finish records the item's outcome. Later calls have no effect. If the item is open, an error
 // that names no entry becomes UnknownOutcome: an earlier attempt may have committed the event,
 // or may still do so.
-func (it *item) finish(ack server.Ack) {
+func (it *item) finish(ack nodeapi.Ack) {
 	ack.Err = Undecided(ack.Err)
 	if e, ok := ack.Err.(*api.Error); ok && it.open && !e.HasSequence && e.Code != api.UnknownOutcome {
-		ack = server.Ack{Err: &api.Error{
+		ack = nodeapi.Ack{Err: &api.Error{
 			Code:             api.UnknownOutcome,
 			Message:          "the event was rejected now, but an earlier attempt may have committed it: " + e.Message,
 			Hint:             "check the event with `exonode lookup`",
@@ -84,12 +84,12 @@ func (it *item) finish(ack server.Ack) {
 	}
 }
 
-func (it *item) fail(err *api.Error) { it.finish(server.Ack{Err: err}) }
+func (it *item) fail(err *api.Error) { it.finish(nodeapi.Ack{Err: err}) }
 
-// Pending is a submission in progress. It implements server.Pending.
+// Pending is a submission in progress. It implements nodeapi.Pending.
 type Pending struct {
 	items []item
-	acks  []server.Ack
+	acks  []nodeapi.Ack
 	left  atomic.Int32
 	done  chan struct{}
 	once  sync.Once
@@ -99,31 +99,31 @@ type Pending struct {
 	alone func() *api.Error
 }
 
-// Wait implements server.Pending. If ctx is cancelled, Wait returns ctx's error alone. If ctx
+// Wait implements nodeapi.Pending. If ctx is cancelled, Wait returns ctx's error alone. If ctx
 // times out, the error is nil, and each undecided event gets its own:
 //
 // - api.NoLeader, if the event was never sent, which it then never will be;
 // - api.NotReady instead, if this node has not joined its cluster yet;
 // - api.UnknownOutcome, if the event was sent.
-func (p *Pending) Wait(ctx context.Context) ([]server.Ack, error) {
+func (p *Pending) Wait(ctx context.Context) ([]nodeapi.Ack, error) {
 	select {
 	case <-p.done:
 		return p.acks, nil
 	case <-ctx.Done():
 	}
-	acks := make([]server.Ack, len(p.items))
+	acks := make([]nodeapi.Ack, len(p.items))
 	given := 0
 	for i := range p.items {
 		it := &p.items[i]
 		switch {
 		case it.state.CompareAndSwap(queued, cancelled):
-			acks[i] = server.Ack{Err: p.alone()}
+			acks[i] = nodeapi.Ack{Err: p.alone()}
 			given++
 		case it.state.Load() == decided:
 			acks[i] = p.acks[i]
 		default:
 			it.gone.Store(true)
-			acks[i] = server.Ack{Err: errUnknown}
+			acks[i] = nodeapi.Ack{Err: errUnknown}
 			given++
 		}
 	}
@@ -134,7 +134,7 @@ func (p *Pending) Wait(ctx context.Context) ([]server.Ack, error) {
 	return acks, nil
 }
 
-var _ server.Pending = (*Pending)(nil)
+var _ nodeapi.Pending = (*Pending)(nil)
 
 var (
 	errNoLeader = &api.Error{

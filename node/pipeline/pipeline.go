@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // Log is the leader's interface to raft. Package node implements it.
@@ -92,7 +92,7 @@ type Config struct {
 	Steady func() bool
 	// Identify returns the caller that a token belongs to. It checks the events that peers
 	// forward. If it is nil, the peers are trusted.
-	Identify func(server.Secret) (server.Caller, error)
+	Identify func(nodeapi.Secret) (nodeapi.Caller, error)
 	Limits   Limits
 	Logger   *slog.Logger
 }
@@ -249,7 +249,7 @@ func (p *Pipeline) SetRole(r Role) {
 }
 
 // Proposed returns the proposal of a caller's event.
-func Proposed(caller server.Caller, e *chain.Event) fsm.Proposal {
+func Proposed(caller nodeapi.Caller, e *chain.Event) fsm.Proposal {
 	return fsm.Proposal{
 		Event: *e, Principal: caller.Principal, Credential: caller.Credential,
 		Attestation: attestation(caller.Credential, caller.Via),
@@ -258,7 +258,7 @@ func Proposed(caller server.Caller, e *chain.Event) fsm.Proposal {
 
 // Weigh returns the verdict that an event would get if it were submitted now, or nil if its kind
 // has no gate. It returns an error if the event would not be accepted. It queues nothing.
-func (p *Pipeline) Weigh(caller server.Caller, e *chain.Event) (*chain.Verdict, error) {
+func (p *Pipeline) Weigh(caller nodeapi.Caller, e *chain.Event) (*chain.Verdict, error) {
 	it := item{proposal: Proposed(caller, e)}
 	if err := p.check(&it); err != nil {
 		return nil, err
@@ -275,8 +275,8 @@ func (p *Pipeline) Weigh(caller server.Caller, e *chain.Event) (*chain.Verdict, 
 	return view.Evaluate(&it.proposal, p.cfg.Clock().UnixNano()), nil
 }
 
-// Submit implements server.Writer.
-func (p *Pipeline) Submit(ctx context.Context, caller server.Caller, events []chain.Event) (server.Pending, error) {
+// Submit implements nodeapi.Writer.
+func (p *Pipeline) Submit(ctx context.Context, caller nodeapi.Caller, events []chain.Event) (nodeapi.Pending, error) {
 	items := make([]item, len(events))
 	for i := range events {
 		items[i].proposal = Proposed(caller, &events[i])
@@ -290,7 +290,7 @@ func (p *Pipeline) Submit(ctx context.Context, caller server.Caller, events []ch
 // SubmitActs queues events that a node itself writes to workspace system. Any node may write some
 // kinds in its own name. All other events need the leader: on other nodes, they fail with
 // api.NoLeader.
-func (p *Pipeline) SubmitActs(proposals []fsm.Proposal) (server.Pending, error) {
+func (p *Pipeline) SubmitActs(proposals []fsm.Proposal) (nodeapi.Pending, error) {
 	return p.enqueue(context.Background(), itemsOf(proposals), origin{
 		internal: func(*fsm.Proposal) bool { return true },
 		bound: func(e *fsm.Proposal) bool {
@@ -324,7 +324,7 @@ type origin struct {
 func (p *Pipeline) enqueue(ctx context.Context, items []item, from origin) (*Pending, error) {
 	pending := &Pending{
 		items:  items,
-		acks:   make([]server.Ack, len(items)),
+		acks:   make([]nodeapi.Ack, len(items)),
 		done:   make(chan struct{}),
 		forget: p.queue.forget,
 		alone:  p.noLeader,

@@ -16,7 +16,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/facts"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // command is a command in raft's hands.
@@ -243,8 +243,8 @@ func (p *Pipeline) answer(c command, result *fsm.BatchResult) {
 
 // ackOf converts a result of the state machine to an acknowledgement of the API. This is the only
 // place that does.
-func ackOf(p *fsm.Proposal, r *fsm.Result) server.Ack {
-	ack := server.Ack{Sequence: r.Sequence, Hash: r.Hash, Time: r.Time, Verdict: r.Verdict}
+func ackOf(p *fsm.Proposal, r *fsm.Result) nodeapi.Ack {
+	ack := nodeapi.Ack{Sequence: r.Sequence, Hash: r.Hash, Time: r.Time, Verdict: r.Verdict}
 	about := func(code api.Code, message, hint string) *api.Error {
 		return &api.Error{Code: code, Message: message, Hint: hint, Sequence: r.Sequence, HasSequence: true}
 	}

@@ -5,13 +5,13 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // Release proposes the event of an approved request. The leader calls it after the waiting
 // period, or if an earlier leader did not get to it. The state machine commits the event once,
 // even if several leaders propose it.
-func (p *Pipeline) Release(request uint64) (server.Pending, error) {
+func (p *Pipeline) Release(request uint64) (nodeapi.Pending, error) {
 	it, err := p.requested(request)
 	if err != nil {
 		return nil, err
@@ -32,7 +32,7 @@ func (p *Pipeline) requested(request uint64) (*item, error) {
 	if err != nil {
 		return nil, err
 	}
-	pending := &Pending{items: make([]item, 1), acks: make([]server.Ack, 1), done: make(chan struct{}), forget: p.queue.forget, alone: p.noLeader}
+	pending := &Pending{items: make([]item, 1), acks: make([]nodeapi.Ack, 1), done: make(chan struct{}), forget: p.queue.forget, alone: p.noLeader}
 	pending.left.Store(1)
 	it := &pending.items[0]
 	it.proposal, it.pending, it.request = proposal, pending, request

@@ -16,8 +16,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
 // decide returns a decision by the only principal of an open chain, who needs no key.
@@ -46,7 +46,7 @@ func (g *group) decide(request uint64, decision string) fsm.Proposal {
 	}
 }
 
-func (g *group) submitAct(p *pipeline.Pipeline, proposal fsm.Proposal) server.Ack {
+func (g *group) submitAct(p *pipeline.Pipeline, proposal fsm.Proposal) nodeapi.Ack {
 	g.t.Helper()
 	pending, err := p.SubmitActs([]fsm.Proposal{proposal})
 	if err != nil {
@@ -221,7 +221,7 @@ func TestApprovedInVain(t *testing.T) {
 		p, stop := start(g, new(mesh), "n1", pipeline.Limits{})
 		defer stop()
 		p.SetRole(pipeline.Role{Leading: true})
-		act := func(id, kind string, payload any) server.Ack {
+		act := func(id, kind string, payload any) nodeapi.Ack {
 			t.Helper()
 			b, err := json.Marshal(payload)
 			if err != nil {

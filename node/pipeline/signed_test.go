@@ -12,14 +12,14 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 )
 
 // TestClientSignatures: who names a registered key of its own has signed with it.
 func TestClientSignatures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ann := server.Caller{Principal: "ann"}
+		ann := nodeapi.Caller{Principal: "ann"}
 		key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 		public := [32]byte(key.Public().(ed25519.PublicKey))
 		raw := func(v any) []json.RawMessage {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // FuzzTokens: what a peer sends breaks nothing, and what is read is what was written.
@@ -14,7 +14,7 @@ func FuzzTokens(f *testing.F) {
 	f.Add("a", "", "b", []byte{1, 1, 'a', 1, 0, 2})
 	f.Add("exo_a_b", "exo_a_b", "exo_c_d", []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1})
 	f.Fuzz(func(t *testing.T, a, b, c string, forged []byte) {
-		want := []server.Secret{server.Secret(a), server.Secret(b), server.Secret(c)}
+		want := []nodeapi.Secret{nodeapi.Secret(a), nodeapi.Secret(b), nodeapi.Secret(c)}
 		items := make([]*item, len(want))
 		for i := range want {
 			items[i] = &item{token: want[i]}

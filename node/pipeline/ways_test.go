@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/server/otlp"
@@ -31,7 +32,7 @@ type piped struct {
 	p *pipeline.Pipeline
 }
 
-func (n piped) Submit(ctx context.Context, caller server.Caller, events []chain.Event) (server.Pending, error) {
+func (n piped) Submit(ctx context.Context, caller nodeapi.Caller, events []chain.Event) (nodeapi.Pending, error) {
 	return n.p.Submit(ctx, caller, events)
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/cbor"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // Acks travel between nodes as a CBOR array of maps:
@@ -16,7 +16,7 @@ import (
 // and the error as a map: 0 code, 1 message, 2 hint, 3 field, 4 retry after in
 // ms, 5 sequence (present: has one). Empty fields are absent.
 
-func encodeAcks(acks []server.Ack) ([]byte, error) {
+func encodeAcks(acks []nodeapi.Ack) ([]byte, error) {
 	b := cbor.AppendArray(make([]byte, 0, 64*len(acks)), len(acks))
 	for i := range acks {
 		var err error
@@ -27,7 +27,7 @@ func encodeAcks(acks []server.Ack) ([]byte, error) {
 	return b, nil
 }
 
-func appendAck(b []byte, a *server.Ack) ([]byte, error) {
+func appendAck(b []byte, a *nodeapi.Ack) ([]byte, error) {
 	e, isAPI := a.Err.(*api.Error)
 	if a.Err != nil && !isAPI {
 		e = &api.Error{Code: api.Internal, Message: a.Err.Error()}
@@ -88,12 +88,12 @@ func appendError(b []byte, e *api.Error) []byte {
 }
 
 // decodeAcks reads exactly want acks.
-func decodeAcks(b []byte, want int) ([]server.Ack, error) {
+func decodeAcks(b []byte, want int) ([]nodeapi.Ack, error) {
 	r := cbor.NewReader(b)
 	if n := r.Array(); r.Err() == nil && n != want {
 		return nil, fmt.Errorf("pipeline: %d acks for %d events", n, want)
 	}
-	acks := make([]server.Ack, want)
+	acks := make([]nodeapi.Ack, want)
 	for i := range acks {
 		if err := readAck(&r, &acks[i]); err != nil {
 			return nil, err
@@ -105,7 +105,7 @@ func decodeAcks(b []byte, want int) ([]server.Ack, error) {
 	return acks, nil
 }
 
-func readAck(r *cbor.Reader, a *server.Ack) error {
+func readAck(r *cbor.Reader, a *nodeapi.Ack) error {
 	fields := r.Map()
 	for fields.Next() {
 		switch fields.Key() {

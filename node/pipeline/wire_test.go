@@ -6,11 +6,11 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
-func someAcks() []server.Ack {
-	return []server.Ack{
+func someAcks() []nodeapi.Ack {
+	return []nodeapi.Ack{
 		{Sequence: 7, Hash: chain.Hash{1, 2}, Time: 99},
 		{Sequence: 8, Hash: chain.Hash{3}, Time: 100, Duplicate: true, Verdict: &chain.Verdict{
 			Gate: "tool", Decision: chain.Warn, Revision: 3, PolicyHash: chain.Hash{9}, Profile: "p", Reasons: []string{"r1", "r2"},
@@ -44,7 +44,7 @@ func TestAcksTravel(t *testing.T) {
 	}
 }
 
-func mustEncode(t *testing.T, acks []server.Ack) []byte {
+func mustEncode(t *testing.T, acks []nodeapi.Ack) []byte {
 	t.Helper()
 	b, err := encodeAcks(acks)
 	if err != nil {
@@ -62,7 +62,7 @@ func FuzzAcks(f *testing.F) {
 			f.Fatal(err)
 		}
 		f.Add(b, uint16(i+1))
-		if b, err = encodeAcks([]server.Ack{ack}); err != nil {
+		if b, err = encodeAcks([]nodeapi.Ack{ack}); err != nil {
 			f.Fatal(err)
 		}
 		f.Add(b, uint16(1))

@@ -9,11 +9,11 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // caller is whom the node takes local callers for.
-var caller = server.Caller{Principal: "local"}
+var caller = nodeapi.Caller{Principal: "local"}
 
 // Refuse makes policy deny events of some kinds, and permits for them, until the next change.
 func (n *Node) Refuse(ctx context.Context, kinds ...string) error { return n.amend(ctx, kinds, false) }
@@ -92,7 +92,7 @@ func (n *Node) amend(ctx context.Context, kinds []string, unknown bool) error {
 	if err != nil {
 		return err
 	}
-	size, err := running.Await(ctx, server.Consistency{})
+	size, err := running.Await(ctx, nodeapi.Consistency{})
 	if err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (n *Node) amend(ctx context.Context, kinds []string, unknown bool) error {
 	if string(old.Document) == string(document) {
 		return nil
 	}
-	_, err = running.Amend(ctx, caller, server.Amendment{
+	_, err = running.Amend(ctx, caller, nodeapi.Amendment{
 		ID: fmt.Sprintf("single-%d", old.Revision), Document: document, From: old.Revision, Reason: "a test needs it",
 	})
 	return err

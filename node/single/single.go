@@ -17,9 +17,9 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -107,7 +107,7 @@ func (n *Node) Start(ctx context.Context) error {
 	running, cancel := context.WithCancel(context.Background())
 	n.node, n.cancel, n.ended = started, cancel, make(chan error, 1)
 	go func(ended chan<- error) { ended <- started.Run(running) }(n.ended) // stop joins it
-	if _, err := started.Await(ctx, server.Consistency{}); err != nil {
+	if _, err := started.Await(ctx, nodeapi.Consistency{}); err != nil {
 		return errors.Join(fmt.Errorf("start the private ledger: %w", err), n.stop())
 	}
 	return nil
@@ -182,7 +182,7 @@ func (n *Node) Kinds(ctx context.Context) (map[string]int, error) {
 	if err != nil {
 		return nil, err
 	}
-	size, err := running.Await(ctx, server.Consistency{})
+	size, err := running.Await(ctx, nodeapi.Consistency{})
 	if err != nil {
 		return nil, err
 	}

@@ -6,13 +6,13 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // submit submits an event and returns the code of its refusal, or "".
 func submit(t *testing.T, n *Node, kind, id string) api.Code {
 	t.Helper()
-	p, err := n.node.Submit(t.Context(), server.Caller{Principal: "local"}, []chain.Event{
+	p, err := n.node.Submit(t.Context(), nodeapi.Caller{Principal: "local"}, []chain.Event{
 		{Workspace: "default", Source: "test", ID: id, Kind: kind, Payload: []byte(`{"id":"1"}`)},
 	})
 	if err != nil {

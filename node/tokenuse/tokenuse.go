@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/shared"
-	"github.com/exonode/exonode/server"
 )
 
 const (
@@ -98,14 +98,14 @@ func (r Record) last(token *gates.Token) int64 {
 	return 0
 }
 
-// TokenUse implements server.Tokens.
-func (t *Tracker) TokenUse(ctx context.Context) (map[string]server.TokenUse, error) {
+// TokenUse implements nodeapi.Tokens.
+func (t *Tracker) TokenUse(ctx context.Context) (map[string]nodeapi.TokenUse, error) {
 	t.Sync(ctx)
-	record, all := t.Get(), make(map[string]server.TokenUse)
+	record, all := t.Get(), make(map[string]nodeapi.TokenUse)
 	since := cmp.Or(record.Since, t.chain.Now().UnixNano())
 	tokens, _ := t.chain.Tokens()
 	for _, token := range tokens {
-		u := server.TokenUse{Last: record.last(&token)}
+		u := nodeapi.TokenUse{Last: record.last(&token)}
 		if u.Last == 0 {
 			issued, err := t.chain.TimeOf(token.Sequence)
 			if err != nil {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/shared"
-	"github.com/exonode/exonode/server"
 )
 
 const day = 24 * time.Hour
@@ -62,7 +62,7 @@ func wantForgotten(t *testing.T, tracker *Tracker, want ...string) {
 	}
 }
 
-func wantUse(t *testing.T, tracker *Tracker, id string, want server.TokenUse) {
+func wantUse(t *testing.T, tracker *Tracker, id string, want nodeapi.TokenUse) {
 	t.Helper()
 	if all, err := tracker.TokenUse(t.Context()); err != nil || all[id] != want {
 		t.Errorf("use of %s: %+v, %v; want %+v", id, all[id], err, want)
@@ -99,8 +99,8 @@ func TestUpgrade(t *testing.T) {
 	c.pass(365 * day)
 	a := start(t, c, nil)
 	c.issue("new", 0)
-	wantUse(t, a, "old", server.TokenUse{UnknownBefore: c.now.UnixNano()})
-	wantUse(t, a, "new", server.TokenUse{})
+	wantUse(t, a, "old", nodeapi.TokenUse{UnknownBefore: c.now.UnixNano()})
+	wantUse(t, a, "new", nodeapi.TokenUse{})
 	c.pass(89 * day)
 	wantForgotten(t, a)
 	c.pass(day)
@@ -115,14 +115,14 @@ func TestLastUse(t *testing.T) {
 	a.Note(cert, c.now)
 	c.pass(resolution - time.Second)
 	a.Note(cert, c.now)
-	wantUse(t, b, "cert", server.TokenUse{Last: first.UnixNano()})
+	wantUse(t, b, "cert", nodeapi.TokenUse{Last: first.UnixNano()})
 	c.pass(time.Second)
 	a.Note(cert, c.now)
-	wantUse(t, b, "cert", server.TokenUse{Last: c.now.UnixNano()})
+	wantUse(t, b, "cert", nodeapi.TokenUse{Last: c.now.UnixNano()})
 
 	c.tokens = nil
 	c.issue("cert", 0) // registered again
-	wantUse(t, b, "cert", server.TokenUse{})
+	wantUse(t, b, "cert", nodeapi.TokenUse{})
 
 	c.tokens = nil
 	kept := a.Add(Record{Tokens: map[string]use{"ahead": {Issued: 99, At: 1}}}).Tokens

@@ -39,7 +39,7 @@ head: # Some heads have a hash that is in no chain.
   checkers: [heads]
   edits:
   - in: node
-    find: "return server.Head{Head: m.Head,"
+    find: "return nodeapi.Head{Head: m.Head,"
     before: |
       if planted("head") && m.Head.Size%8 == 7 { m.Head.Hash[0]++ }
 
@@ -57,7 +57,7 @@ lost_ack: # The leader acknowledges some events before Raft has them, and drops 
             continue
           }
           head := p.cfg.Head()
-          it.finish(server.Ack{Sequence: head.Size, Hash: head.Hash, Time: head.Time, Verdict: it.proposal.Verdict})
+          it.finish(nodeapi.Ack{Sequence: head.Size, Hash: head.Hash, Time: head.Time, Verdict: it.proposal.Verdict})
           if planted("reorder") {
             it.open = true
             plantedLater(func() { p.queue.restore([]*item{it}) })

@@ -1,11 +1,9 @@
-package server
+package nodeapi
 
 import (
 	"context"
-	"fmt"
 	"time"
 
-	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
@@ -98,11 +96,6 @@ type Emergency struct {
 	Review time.Duration
 }
 
-// NoRequest returns the error for a request that doesn't exist, or that the caller may not see.
-func NoRequest(request uint64) error {
-	return &api.Error{Code: api.NotFound, Message: fmt.Sprintf("no pending request %d, or you may not see it", request), Hint: "only its submitter and the roles that decide see it: use their token (--token-file)"}
-}
-
 // Amendment proposes a new policy; see exonode.v1.AmendRequest.
 type Amendment struct {
 	ID        string
@@ -120,14 +113,13 @@ type Redaction struct {
 	Kept uint64
 }
 
-// required returns an error if a field of a request is empty.
-func required[T comparable](field string, value T, hint string) error {
-	if value != *new(T) {
-		return nil
-	}
-	return &api.Error{Code: api.BadField, Field: field, Message: field + " is required", Hint: hint}
-}
-
-func requiredReason(reason string) error {
-	return required("reason", reason, "give the reason for the record")
+// SignedIn describes a new session; see exonode.v1.SignInResponse.
+type SignedIn struct {
+	// Token is set only by the node that the caller talks to.
+	Token              Secret `json:"-"`
+	TokenID, Principal string
+	Teams              []string
+	Expires            int64
+	Sequence           uint64
+	Warning            string
 }

@@ -1,4 +1,4 @@
-package server
+package nodeapi
 
 import (
 	"context"
@@ -31,4 +31,9 @@ func StoreError(err error) error {
 		return err
 	}
 	return &api.Error{Code: api.Internal, Message: err.Error(), Hint: "check the node's log; once it has stopped, `exonode verify --data DIR` checks its disk"}
+}
+
+// NoRequest returns the error for a request that doesn't exist, or that the caller may not see.
+func NoRequest(request uint64) error {
+	return &api.Error{Code: api.NotFound, Message: fmt.Sprintf("no pending request %d, or you may not see it", request), Hint: "only its submitter and the roles that decide see it: use their token (--token-file)"}
 }

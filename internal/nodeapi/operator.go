@@ -1,0 +1,47 @@
+package nodeapi
+
+import (
+	"context"
+	"time"
+
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+)
+
+// Operator shows and changes the cluster.
+type Operator interface {
+	Status(ctx context.Context) (Status, error)
+	// AskMembers adds the state that each member reports, and the leader's state of checkpoints. It skips
+	// members that don't respond quickly.
+	AskMembers(ctx context.Context, s *Status)
+	// Remove permanently removes a node from the cluster, on behalf of a caller. A leader that removes itself
+	// transfers leadership first. If approval is required, the error has the code api.Escalated and names the
+	// request, and the node is removed once it is approved.
+	Remove(ctx context.Context, caller Caller, nodeID string) error
+	// Leave removes this node, which then stops.
+	Leave(ctx context.Context, caller Caller) error
+	// Transfer transfers leadership to a node. "" selects the best one.
+	Transfer(ctx context.Context, caller Caller, nodeID string) error
+	// RotateLogKey replaces the log's signing key, on behalf of a caller, and returns the new public key.
+	// Approval works as for Remove.
+	RotateLogKey(ctx context.Context, caller Caller) ([]byte, error)
+	// Purged asks all members whether they have deleted from their disks the payloads that were redacted up
+	// to an entry.
+	Purged(ctx context.Context, sequence uint64) ([]MemberPurge, error)
+	// Ready returns nil if the node serves, and otherwise an error that says why not.
+	Ready() error
+}
+
+// MemberPurge is a member's progress in deleting payloads from its disk.
+type MemberPurge struct {
+	NodeID, Name string
+	// Answers is false if the member is unreachable or doesn't know the call.
+	Answers bool
+	// Gone is a time at which the payloads were gone, or zero if they still exist.
+	Gone    time.Time
+	Problem string
+}
+
+// PurgeToProto returns m as a message.
+func PurgeToProto(m MemberPurge) *exonodev1.MemberPurge {
+	return &exonodev1.MemberPurge{NodeId: m.NodeID, Name: m.Name, Answers: m.Answers, Gone: optionalTime(m.Gone), Problem: m.Problem}
+}

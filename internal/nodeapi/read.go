@@ -1,0 +1,109 @@
+package nodeapi
+
+import (
+	"context"
+	"encoding/json"
+	"iter"
+	"time"
+
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/fsm"
+)
+
+// Consistency is how current a read must be.
+type Consistency struct {
+	Level Level
+	// Sequence is the entry that a Session read must see.
+	Sequence uint64
+}
+
+// Level is a read's consistency level.
+type Level uint8
+
+// The levels.
+const (
+	Linearizable Level = iota // sees every event acknowledged before the read began
+	Session                   // sees at least Consistency.Sequence
+	Stale                     // whatever this node has
+)
+
+// Head is a node's newest entry with the root of the tree.
+type Head struct {
+	chain.Head
+	Root  chain.Hash
+	Chain chain.ID
+	Epoch uint64
+}
+
+// MarshalJSON returns the plain JSON form of a head.
+func (h Head) MarshalJSON() ([]byte, error) {
+	at := ""
+	if h.Size > 0 {
+		at = view.Time(h.Time)
+	}
+	return json.Marshal(struct {
+		Size  uint64     `json:"size"`
+		Hash  chain.Hash `json:"hash"`
+		Time  string     `json:"time,omitempty"`
+		Root  chain.Hash `json:"root"`
+		Chain chain.ID   `json:"chain"`
+		Epoch uint64     `json:"epoch"`
+	}{h.Size, h.Hash, at, h.Root, h.Chain, h.Epoch})
+}
+
+// HeadToProto returns h as a message.
+func HeadToProto(h Head) *exonodev1.ChainHead {
+	return &exonodev1.ChainHead{
+		Size:         h.Size,
+		Hash:         h.Hash[:],
+		TimeUnixNano: h.Time,
+		Root:         h.Root[:],
+		ChainId:      h.Chain.String(),
+		Epoch:        h.Epoch,
+	}
+}
+
+// Lookup is the outcome of the event with a key.
+type Lookup struct {
+	// State is "sealed", "denied", "pending" or "closed".
+	State    string
+	Sequence uint64
+}
+
+// Reader reads the local chain. Call Await first for the consistency that you need.
+type Reader interface {
+	// Await returns the chain's size once reads below it satisfy c.
+	Await(ctx context.Context, c Consistency) (size uint64, err error)
+	// View returns the folded state, and Now the chain's time, by which credentials and permits expire.
+	View() *fsm.View
+	Now() time.Time
+	// PolicyAt returns the policy after the first size entries of the chain. The chain must have them.
+	PolicyAt(ctx context.Context, size uint64) (Policy, error)
+	Head(ctx context.Context) (Head, error)
+	// Record returns api.NotFound beyond the head.
+	Record(ctx context.Context, seq uint64) (chain.Record, error)
+	Lookup(ctx context.Context, key chain.Key) (Lookup, error)
+	// Scan yields matching entries of [from, to) in order. If reverse is set, it starts at to-1.
+	Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error]
+	// Grown returns a channel that closes once the chain has more than size entries.
+	Grown(size uint64) <-chan struct{}
+}
+
+// Prover reads the Merkle tree of the local chain. Sizes must not exceed the chain's. Proofs have the order of
+// RFC 6962. Errors are those of the store.
+type Prover interface {
+	InclusionProof(seq, size uint64) ([]chain.Hash, error)
+	ConsistencyProof(from, to uint64) ([]chain.Hash, error)
+	RootAt(size uint64) (chain.Hash, error)
+}
+
+// Policy is a policy of the chain.
+type Policy struct {
+	// Document is the canonical form.
+	Document []byte
+	Hash     chain.Hash
+	// Revision counts the chain's policies from 1. Sequence is the entry that put this one in force.
+	Revision, Sequence uint64
+}

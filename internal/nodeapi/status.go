@@ -1,0 +1,192 @@
+package nodeapi
+
+import (
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/exonode/exonode/api"
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+)
+
+// Status is a node's view of the cluster. GET /v1/status returns it as JSON.
+type Status struct {
+	NodeID  string `json:"node_id"`
+	Version string `json:"version"`
+	Phase   string `json:"phase"`
+	// Ready and NotReady are the result of Operator.Ready. The server sets them.
+	Ready        bool      `json:"ready"`
+	NotReady     string    `json:"not_ready,omitempty"`
+	State        string    `json:"state"`            // Leader, Follower, Candidate, Shutdown
+	Leader       string    `json:"leader,omitempty"` // node id, or "" if none is known
+	Term         uint64    `json:"term"`
+	CommitIndex  uint64    `json:"commit_index"`
+	AppliedIndex uint64    `json:"applied_index"`
+	Head         Head      `json:"head"`
+	QueueLength  int       `json:"queue_length"`
+	Started      time.Time `json:"started,omitzero"`
+	Members      []Member  `json:"members"`
+	// Storage is the state of the node's files and disk, or nil.
+	Storage *api.StorageStatus `json:"storage,omitempty"`
+
+	Chain        chain.ID         `json:"-"`
+	LastLogIndex uint64           `json:"-"`
+	CatchUp      *Progress        `json:"-"` // nil unless the node is catching up
+	Checkpoint   CheckpointStatus `json:"-"`
+	// ClockAhead is how far the node's clock is ahead of a quorum's, negative if it is behind; nil
+	// if it has not compared them yet.
+	ClockAhead *time.Duration `json:"-"`
+	// Warning is a problem that an operator must solve, or "".
+	Warning string `json:"-"`
+	// SnapshotProblem says why the node can't take a snapshot, or is "".
+	SnapshotProblem string `json:"-"`
+	// Rules is the rules version in force.
+	Rules uint64 `json:"-"`
+	// Joined is set if the node has joined a running cluster since its start.
+	Joined bool `json:"-"`
+	// Open is set if the cluster has no principals and the node serves it beyond this machine.
+	Open bool `json:"-"`
+	// ForgottenTokens never expire, and were not used for 90 days. AskMembers sets them.
+	ForgottenTokens []gates.Token `json:"-"`
+	// Destinations receive entries while the node leads.
+	Destinations []Destination `json:"-"`
+}
+
+// Destination is the state of a receiver of entries. Its message in exonode.proto explains the fields.
+type Destination struct {
+	Name, Target, Settings string
+	Sending                bool
+	Next, Behind           uint64
+	Lag                    time.Duration
+	Problem                string
+	// These count entries and attempts since the node started, for metrics.
+	Sent, Shortened, Failures uint64
+}
+
+// Progress is a number of entries out of a total.
+type Progress struct{ Have, Want uint64 }
+
+// Member is a server of the raft configuration, or a gossip member outside it (Suffrage "none").
+type Member struct {
+	NodeID   string `json:"node_id"`
+	ServerID string `json:"-"`
+	Name     string `json:"name,omitempty"`
+	PeerAddr string `json:"peer_addr,omitempty"`
+	APIAddr  string `json:"api_addr,omitempty"`
+	Suffrage string `json:"suffrage"`         // voter, nonvoter, none
+	Gossip   string `json:"gossip,omitempty"` // alive, suspect, dead, left, unknown
+	Leader   bool   `json:"leader"`
+	// LastContact is the time since the leader last heard from the member. It is negative if unknown; only the
+	// leader knows it.
+	LastContact time.Duration `json:"-"`
+	Applied     uint64        `json:"-"`
+	Version     string        `json:"version,omitempty"`
+	// Removing is set if the member's removal is committed but not complete. Until then, it takes part.
+	Removing bool `json:"-"`
+	// State and Entries are reported by the member. They are "" and 0 if it wasn't asked or didn't respond.
+	State   string `json:"-"`
+	Entries uint64 `json:"-"`
+	// The member also reports its program's revision, the newest rules version that it supports, and whether
+	// it holds the version in force.
+	Build      string `json:"-"`
+	Rules      uint64 `json:"-"`
+	HoldsRules bool   `json:"-"`
+	// Storage is the state of its files and disk. It is nil if the member didn't report it.
+	Storage *api.StorageStatus `json:"-"`
+}
+
+// CheckpointStatus is the state of checkpoints.
+type CheckpointStatus struct {
+	Size     uint64 // of the newest final one
+	At       time.Time
+	Cosigned int
+	Problem  string            // why nothing newer is final
+	Refusals map[string]string // by node id
+	// Witnessed is the size of the newest checkpoint with a quorum of outside witnesses. Witnesses
+	// contains the errors of the witnesses that don't cosign, by name.
+	Witnessed uint64
+	Witnesses map[string]string
+}
+
+// StatusToProto returns s as a message. It omits ForgottenTokens, which only some callers may see.
+func StatusToProto(s Status) *exonodev1.StatusResponse {
+	p := &exonodev1.StatusResponse{
+		NodeId:       s.NodeID,
+		Version:      s.Version,
+		Phase:        s.Phase,
+		Rules:        s.Rules,
+		Leader:       s.Leader,
+		State:        s.State,
+		Term:         s.Term,
+		CommitIndex:  s.CommitIndex,
+		AppliedIndex: s.AppliedIndex,
+		LastLogIndex: s.LastLogIndex,
+		Head:         HeadToProto(s.Head),
+		QueueLength:  uint64(max(s.QueueLength, 0)),
+		Members:      MembersToProto(s.Members),
+		Ready:        s.Ready,
+		NotReady:     s.NotReady,
+		Started:      optionalTime(s.Started),
+		Storage:      api.StorageToProto(s.Storage),
+	}
+	if s.ClockAhead != nil {
+		p.ClockAhead = durationpb.New(*s.ClockAhead)
+	}
+	p.Warning, p.SnapshotProblem, p.Open = s.Warning, s.SnapshotProblem, s.Open
+	for _, d := range s.Destinations {
+		p.Destinations = append(p.Destinations, &exonodev1.Destination{
+			Name: d.Name, Target: d.Target, Settings: d.Settings,
+			Sending: d.Sending, NextSequence: d.Next, Behind: d.Behind, Lag: durationpb.New(d.Lag), Problem: d.Problem,
+		})
+	}
+	c := &s.Checkpoint
+	p.Checkpoint = &exonodev1.CheckpointStatus{
+		FinalSize: c.Size, Cosigned: uint32(c.Cosigned), Problem: c.Problem, Refusals: c.Refusals,
+		WitnessedSize: c.Witnessed, Witnesses: c.Witnesses, FinalAt: optionalTime(c.At),
+	}
+	if s.CatchUp != nil {
+		p.CatchUp = &exonodev1.Progress{Have: s.CatchUp.Have, Want: s.CatchUp.Want}
+	}
+	return p
+}
+
+// MembersToProto returns members as messages.
+func MembersToProto(list []Member) []*exonodev1.Member {
+	out := make([]*exonodev1.Member, len(list))
+	for i, m := range list {
+		out[i] = &exonodev1.Member{
+			NodeId:     m.NodeID,
+			ServerId:   m.ServerID,
+			Name:       m.Name,
+			PeerAddr:   m.PeerAddr,
+			ApiAddr:    m.APIAddr,
+			Suffrage:   exonodev1.Suffrage(exonodev1.Suffrage_value["SUFFRAGE_"+strings.ToUpper(m.Suffrage)]),
+			Gossip:     m.Gossip,
+			Leader:     m.Leader,
+			Applied:    m.Applied,
+			Version:    m.Version,
+			State:      m.State,
+			Entries:    m.Entries,
+			Removing:   m.Removing,
+			Build:      m.Build,
+			Rules:      m.Rules,
+			HoldsRules: m.HoldsRules,
+			Storage:    api.StorageToProto(m.Storage),
+		}
+		if m.LastContact >= 0 {
+			out[i].LastContact = durationpb.New(m.LastContact)
+		}
+	}
+	return out
+}
+
+func optionalTime(t time.Time) *timestamppb.Timestamp {
+	if t.IsZero() {
+		return nil
+	}
+	return timestamppb.New(t)
+}

@@ -1,0 +1,37 @@
+package nodeapi
+
+import (
+	"context"
+
+	"github.com/exonode/exonode/chain"
+)
+
+// Writer submits events.
+type Writer interface {
+	// Submit checks events, queues them in order, and returns without waiting for consensus. Events of
+	// consecutive calls commit in order, unless they are retried. The caller must not change events
+	// afterwards. If the queue is full, the error is api.QueueFull. An event that is refused gets its error
+	// in its Ack, and doesn't affect the rest.
+	Submit(ctx context.Context, caller Caller, events []chain.Event) (Pending, error)
+}
+
+// Pending is the result of a Submit.
+type Pending interface {
+	// Wait returns one Ack per event, in order, once all have a result. If ctx ends first, it returns the
+	// error of ctx, and the events may still commit. Call it only once.
+	Wait(ctx context.Context) ([]Ack, error)
+}
+
+// Ack is the result of one event.
+type Ack struct {
+	// Sequence, Hash and Time belong to the event's entry, or to the governance entry that denied it or
+	// records its request. In the latter cases, Err is set.
+	Sequence  uint64
+	Hash      chain.Hash
+	Time      int64
+	Duplicate bool
+	// Verdict is nil if no gate was evaluated.
+	Verdict *chain.Verdict
+	// Err is an *api.Error if the event isn't in the chain as it was sent.
+	Err error
+}
