@@ -2,9 +2,7 @@ package client
 
 import (
 	"fmt"
-	"time"
 
-	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 )
 
@@ -88,96 +86,6 @@ type Entry struct {
 	// Envelope is nil if it was redacted. Only `exonode verify`, which sees the whole chain, can
 	// check that the redaction is legitimate.
 	Envelope *chain.Envelope
-}
-
-// Status is one node's view of itself and of the cluster.
-type Status struct {
-	// Address is that of the node that answered.
-	Address                string
-	NodeID, Version, Phase string
-	Leader                 string // node id; "" if no leader is known
-	State                  string // Leader, Follower, Candidate, Shutdown
-	Term                   uint64
-	CommitIndex            uint64
-	AppliedIndex           uint64
-	LastLogIndex           uint64
-	Head                   Head
-	CatchUp                *Progress // nil if it is not catching up
-	QueueLength            uint64
-	Started                time.Time
-	Members                []Member
-	Ready                  bool
-	NotReady               string // what it waits for
-	Checkpoint             CheckpointStatus
-	// ClockAhead is how far the node's clock is ahead of a quorum's; it is negative if the clock is
-	// behind, and nil if the node has not compared the clocks yet.
-	ClockAhead *time.Duration
-	Warning    string // a problem that needs an operator; "" if there is none
-	Rules      uint64 // the rules version in force; 0 from nodes of version 0.1
-	// Destinations receive entries while the node leads.
-	Destinations []Destination
-	// Storage is the state of the node's files and disk. It is nil if the node's build doesn't report it.
-	Storage *api.StorageStatus
-}
-
-// Destination is a receiver to which the cluster forwards entries.
-type Destination struct {
-	Name, Target string
-	// Sending is set on the leader. The fields below are only meaningful then.
-	Sending bool
-	// All matching entries before Next were delivered. Behind is the number of later entries, whether or
-	// not they match, and Lag is the age of the oldest.
-	Next, Behind uint64
-	Lag          time.Duration
-	Problem      string // why the last attempt failed; "" if it succeeded
-}
-
-// CheckpointStatus is a node's view of the log's checkpoints.
-type CheckpointStatus struct {
-	// Size is the tree size of the newest final checkpoint, or 0. At is when the node received it.
-	// Cosigned is the number of voters that cosigned it.
-	Size     uint64
-	At       time.Time
-	Cosigned uint32
-	// Problem is why no newer checkpoint becomes final, or "". On the leader, Refusals has the
-	// voters' reasons by node ID.
-	Problem  string
-	Refusals map[string]string
-	// Witnessed is the size of the newest checkpoint that a quorum of outside witnesses cosigned.
-	// On the leader, Witnesses has the reasons of those that don't cosign, by name.
-	Witnessed uint64
-	Witnesses map[string]string
-}
-
-// Progress is how many of the wanted entries a node has.
-type Progress struct{ Have, Want uint64 }
-
-// Member is a server of the cluster, or a node that only gossips with it (Suffrage "none").
-type Member struct {
-	NodeID, ServerID, Name string
-	PeerAddr, APIAddr      string
-	Suffrage               string // voter, nonvoter, none
-	Gossip                 string // alive, suspect, dead, left, unknown
-	Leader                 bool
-	// LastContact is the time since the leader last heard from the member. It is negative if
-	// unknown.
-	LastContact time.Duration
-	Applied     uint64
-	Version     string
-	// Removing reports that the member's removal is committed, but not carried out yet. Until then
-	// the member takes part as before.
-	Removing bool
-	// State and Entries are reported by the member itself, if ClusterStatus was called and the
-	// member answered. Otherwise they are "" and 0.
-	State   string
-	Entries uint64
-	// The member also reports its program's revision, the newest rules version that it supports, and
-	// whether it keeps the leader from raising the version in force.
-	Build      string
-	Rules      uint64
-	HoldsRules bool
-	// Storage is the state of its files and disk. It is nil if the member didn't report it.
-	Storage *api.StorageStatus
 }
 
 // Lookup is the outcome of an event.

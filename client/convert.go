@@ -46,60 +46,6 @@ func fromHead(m *exonodev1.ChainHead) (Head, error) {
 	return h, setHash(&h.Root, m.GetRoot(), "a head's root")
 }
 
-func fromStatus(m *exonodev1.StatusResponse, address string) Status {
-	s := Status{
-		Address: address,
-		NodeID:  m.GetNodeId(), Version: m.GetVersion(), Phase: m.GetPhase(),
-		Leader: m.GetLeader(), State: m.GetState(), Term: m.GetTerm(),
-		CommitIndex: m.GetCommitIndex(), AppliedIndex: m.GetAppliedIndex(), LastLogIndex: m.GetLastLogIndex(),
-		QueueLength: m.GetQueueLength(), Started: timeOf(m.GetStarted()), Warning: m.GetWarning(),
-		Members: convert(m.GetMembers(), fromMember),
-		Ready:   m.GetReady(), NotReady: m.GetNotReady(), Rules: m.GetRules(), Storage: api.StorageFromProto(m.GetStorage()),
-	}
-	for _, d := range m.GetDestinations() {
-		s.Destinations = append(s.Destinations, Destination{
-			Name: d.GetName(), Target: d.GetTarget(), Sending: d.GetSending(),
-			Next: d.GetNextSequence(), Behind: d.GetBehind(), Lag: d.GetLag().AsDuration(), Problem: d.GetProblem(),
-		})
-	}
-	if h, err := fromHead(m.GetHead()); err == nil {
-		s.Head = h
-	}
-	if p := m.GetCatchUp(); p != nil {
-		s.CatchUp = &Progress{Have: p.GetHave(), Want: p.GetWant()}
-	}
-	if d := m.GetClockAhead(); d != nil {
-		s.ClockAhead = new(d.AsDuration())
-	}
-	if c := m.GetCheckpoint(); c != nil {
-		s.Checkpoint = CheckpointStatus{Size: c.GetFinalSize(), Cosigned: c.GetCosigned(), Problem: c.GetProblem(), Refusals: c.GetRefusals(), Witnessed: c.GetWitnessedSize(), Witnesses: c.GetWitnesses()}
-		s.Checkpoint.At = timeOf(c.GetFinalAt())
-	}
-	return s
-}
-
-var suffrages = map[exonodev1.Suffrage]string{
-	exonodev1.Suffrage_SUFFRAGE_VOTER:    "voter",
-	exonodev1.Suffrage_SUFFRAGE_NONVOTER: "nonvoter",
-	exonodev1.Suffrage_SUFFRAGE_NONE:     "none",
-}
-
-func fromMember(m *exonodev1.Member) Member {
-	out := Member{
-		NodeID: m.GetNodeId(), ServerID: m.GetServerId(), Name: m.GetName(),
-		PeerAddr: m.GetPeerAddr(), APIAddr: m.GetApiAddr(),
-		Suffrage: suffrages[m.GetSuffrage()], Gossip: m.GetGossip(), Leader: m.GetLeader(),
-		LastContact: -1,
-		Applied:     m.GetApplied(), Version: m.GetVersion(),
-		State: m.GetState(), Entries: m.GetEntries(), Removing: m.GetRemoving(),
-		Build: m.GetBuild(), Rules: m.GetRules(), HoldsRules: m.GetHoldsRules(), Storage: api.StorageFromProto(m.GetStorage()),
-	}
-	if d := m.GetLastContact(); d != nil {
-		out.LastContact = d.AsDuration()
-	}
-	return out
-}
-
 // convert applies f to each message.
 func convert[M, T any](messages []M, f func(M) T) []T {
 	out := make([]T, len(messages))

@@ -16,7 +16,6 @@ import (
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/conns"
-	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/repeats"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/membership"
@@ -211,28 +210,6 @@ func findGossiped(all []membership.GossipMember, id string) membership.GossipMem
 func (n *network) nameOf(id string) string {
 	rec, _ := n.store.view().Node(id)
 	return cmp.Or(rec.Name, n.heard(id).Meta.Name, short(id))
-}
-
-// describe adds what gossip and the chain know about a member.
-func (n *network) describe(m *nodeapi.Member) {
-	m.Name, m.Gossip = n.nameOf(m.NodeID), "unknown"
-	if m.NodeID == n.id {
-		m.Name, m.PeerAddr, m.APIAddr = n.cfg.Name, n.handler.Self().PeerAddr, n.APIAddr()
-		m.Gossip, m.Version, m.Applied = "alive", n.cfg.Version, n.store.ledger.Meta().Applied
-		return
-	}
-	if rec, ok := n.store.view().Node(m.NodeID); ok {
-		m.PeerAddr, m.APIAddr = rec.PeerAddr, rec.APIAddr
-	}
-	if g := n.heard(m.NodeID); g.NodeID != "" {
-		m.Gossip, m.Version = string(g.State), g.Meta.Version
-		m.PeerAddr, m.APIAddr = g.Meta.PeerAddr, g.Meta.APIAddr
-		// The chain's record may have been written before the name was known.
-		m.Name = cmp.Or(g.Meta.Name, m.Name)
-	}
-	if addr, ok := n.members.resolve(m.NodeID); ok { // gossip is the last to learn that a node moved
-		m.PeerAddr = addr
-	}
 }
 
 // refusedPeer is called when the transport refuses a connection. The peer may belong to a

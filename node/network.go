@@ -6,16 +6,11 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"strconv"
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
-	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/conns"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/membership"
@@ -167,50 +162,6 @@ const (
 	methodAdmit = "admit"
 	methodStats = "stats"
 )
-
-// serverStats is a node's replication progress and clock.
-type serverStats struct {
-	Contact     time.Duration
-	Term, Index uint64
-	Applied     uint64
-	// State and Entries are for display.
-	State   string
-	Entries uint64
-	// Clock is the time on the node's clock, in Unix nanoseconds.
-	Clock int64
-	// Build is the revision of the node's program, and Rules the newest rules version that it supports.
-	// HoldsRules is Config.HoldRules.
-	Build      string
-	Rules      uint64
-	HoldsRules bool
-	// Storage is nil from builds that don't report it.
-	Storage *api.StorageStatus
-}
-
-// localStats reports this node's replication progress and clock to other members.
-func (n *network) localStats(context.Context, struct{}) (none serverStats, err error) {
-	r := n.host.get()
-	if r == nil && n.board.State().Forked == "" {
-		return none, &transport.RemoteError{Code: "not_ready", Message: "raft is not running"}
-	}
-	s := serverStats{
-		Applied: n.store.ledger.Meta().Applied, Entries: n.store.head().Size, Clock: n.faults.Now().UnixNano(),
-		Build: n.cfg.Build, Rules: gates.NewestRules, HoldsRules: n.cfg.HoldRules, Storage: n.condition.status(),
-	}
-	if s.Storage.Forked != "" {
-		// Raft stops, or has never started. Without a term and an index, autopilot treats the node as unhealthy.
-		s.State, s.Contact = raft.Shutdown.String(), time.Since(n.started)
-		return s, nil
-	}
-	if s.Term, err = strconv.ParseUint(r.Stats()["last_log_term"], 10, 64); err != nil {
-		return none, err
-	}
-	if r.State() != raft.Leader {
-		s.Contact = time.Since(r.LastContact())
-	}
-	s.Index, s.State = r.LastIndex(), r.State().String()
-	return s, nil
-}
 
 // askClock implements clocks.Config.Ask.
 func (n *network) askClock(ctx context.Context, nodeID string) (time.Time, error) {

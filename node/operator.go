@@ -9,11 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
@@ -92,70 +89,6 @@ func (o *operator) transferHere(_ context.Context, caller nodeapi.Caller, nodeID
 	return none, nil
 }
 
-// Status implements nodeapi.Operator.
-func (o *operator) Status(context.Context) (nodeapi.Status, error) {
-	head, err := o.reader.Head(context.Background())
-	if err != nil {
-		return nodeapi.Status{}, err
-	}
-	phase, _ := o.phase.Load().(Phase)
-	s := nodeapi.Status{
-		NodeID: o.id, Version: o.cfg.Version, Phase: string(phase),
-		Chain: o.cfg.Cluster.Genesis.ChainID, Head: head, Started: o.started,
-		QueueLength: o.pipeline.QueueLen(), AppliedIndex: o.store.ledger.Meta().Applied, State: "none",
-	}
-	if have, want, ok := o.net.catchup.Progress(); ok {
-		s.CatchUp = &nodeapi.Progress{Have: have, Want: want}
-	}
-	if r := o.host.get(); r != nil {
-		s.State, s.Term = r.State().String(), r.CurrentTerm()
-		s.CommitIndex, s.LastLogIndex = o.host.log.Synced(r.CommitIndex()), r.LastIndex()
-		s.Leader = o.members.Leader()
-	}
-	s.Members = o.memberList(s.Leader)
-	checkpoints := o.checkpoints.Status()
-	s.Checkpoint = checkpoints.CheckpointStatus
-	if ahead, ok := o.clocks.Ahead(); ok {
-		s.ClockAhead = &ahead
-	}
-	s.Warning = o.net.warning()
-	if why := checkpoints.Stalled(); s.Warning == "" && why != "" && o.planner.leads() {
-		s.Warning = "nothing has become final for over a minute, so lost voters can't be replaced: " + why +
-			`; see "When something fails" in docs/OPERATIONS.md, or "When a clock was ahead"`
-	}
-	s.Rules = o.store.view().Rules()
-	s.Destinations = o.forwarder.Status()
-	s.Storage = o.net.condition.status()
-	s.Joined = o.net.joined.Load()
-	s.SnapshotProblem, s.Open = o.host.failed.problem(), o.cfg.Exposed()
-	return s, nil
-}
-
-// memberList combines raft's configuration with gossip.
-func (o *operator) memberList(leader string) []nodeapi.Member {
-	var out []nodeapi.Member
-	seen := make(map[string]bool)
-	for _, s := range o.members.configuration().Servers {
-		m := nodeapi.Member{NodeID: fsm.NodeID(string(s.ID)), ServerID: string(s.ID), Suffrage: "voter", LastContact: o.planner.contact(s.ID)}
-		m.Removing = o.members.removed(m.NodeID)
-		if s.Suffrage != raft.Voter {
-			m.Suffrage = "nonvoter"
-		}
-		m.Leader = m.NodeID == leader
-		o.net.describe(&m)
-		seen[m.NodeID] = true
-		out = append(out, m)
-	}
-	for _, g := range o.net.gossip.Members() {
-		if !seen[g.NodeID] {
-			m := nodeapi.Member{NodeID: g.NodeID, Suffrage: "none", LastContact: -1}
-			o.net.describe(&m)
-			out = append(out, m)
-		}
-	}
-	return out
-}
-
 // askFor limits how long a query waits for the other members.
 const askFor = time.Second
 
@@ -181,27 +114,6 @@ func (o *operator) Ready() error {
 		Message:          fmt.Sprintf("waiting %s (phase %s)", o.waiting.Load(), o.phase.Load()),
 		RetryAfterMillis: 500,
 	}
-}
-
-// AskMembers implements nodeapi.Operator.
-func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
-	ctx, cancel := context.WithTimeout(ctx, askFor)
-	defer cancel()
-	var wg sync.WaitGroup
-	wg.Go(func() { status.Checkpoint = o.checkpoints.Explained(ctx).CheckpointStatus })
-	if !o.access.open {
-		wg.Go(func() { status.ForgottenTokens = o.tokens.Forgotten(ctx) })
-	}
-	for i := range status.Members {
-		m := &status.Members[i]
-		wg.Go(func() {
-			if s, err := o.net.stats(ctx, m.NodeID, struct{}{}); err == nil {
-				m.State, m.Applied, m.Entries = s.State, s.Applied, s.Entries
-				m.Build, m.Rules, m.HoldsRules, m.Storage = s.Build, s.Rules, s.HoldsRules, s.Storage
-			}
-		})
-	}
-	wg.Wait()
 }
 
 // Purged implements nodeapi.Operator.

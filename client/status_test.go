@@ -1,0 +1,123 @@
+package client
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/exonode/exonode/internal/nodeapi"
+)
+
+// The node's status, its message and the client's status are all promised, so they remain three types.
+// This test fills the first, and checks that no field of any of them is forgotten in a conversion.
+func TestStatusReachesClient(t *testing.T) {
+	var sent nodeapi.Status
+	fillFields(reflect.ValueOf(&sent).Elem(), new(int))
+	sent.Members[0].Suffrage = "nonvoter"
+	sent.ForgottenTokens = nil // the server adds them, depending on the caller
+
+	message := nodeapi.StatusToProto(sent)
+	if got, want := unsetFields(message.ProtoReflect()), []string{"exonode.v1.StatusResponse.forgotten_tokens"}; !slices.Equal(got, want) {
+		t.Errorf("the message lacks %v, want only %v", got, want)
+	}
+
+	want, got := map[string]string{".Address": "a:1"}, map[string]string{}
+	listFields(want, "", reflect.ValueOf(sent))
+	listFields(got, "", reflect.ValueOf(fromStatus(message, "a:1")))
+	for _, path := range []string{
+		// These stay in the node.
+		".Chain", ".Joined", ".Destinations.Sent", ".Destinations.Shortened", ".Destinations.Failures",
+		// Package api/health reads these from the message.
+		".SnapshotProblem", ".Open", ".Destinations.Settings",
+	} {
+		delete(want, path)
+	}
+	all := maps.Clone(want)
+	maps.Copy(all, got)
+	for _, path := range slices.Sorted(maps.Keys(all)) {
+		if got[path] != want[path] {
+			t.Errorf("Status%s is %q in the client, and %q in the node", path, got[path], want[path])
+		}
+	}
+}
+
+// fillFields gives each field below v a value other than zero. n counts them, so that they differ.
+func fillFields(v reflect.Value, n *int) {
+	*n++
+	switch v.Kind() {
+	case reflect.Bool:
+		v.SetBool(true)
+	case reflect.String:
+		v.SetString(fmt.Sprint("text ", *n))
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		fillFields(v.Elem(), n)
+	case reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		fallthrough
+	case reflect.Array:
+		fillFields(v.Index(0), n)
+	case reflect.Map:
+		key, value := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+		fillFields(key, n)
+		fillFields(value, n)
+		v.Set(reflect.MakeMap(v.Type()))
+		v.SetMapIndex(key, value)
+	case reflect.Struct:
+		if at, ok := v.Addr().Interface().(*time.Time); ok {
+			*at = time.Unix(int64(*n), 0).UTC()
+			return
+		}
+		for field, value := range v.Fields() {
+			if field.IsExported() {
+				fillFields(value, n)
+			}
+		}
+	default:
+		v.Set(reflect.ValueOf(*n).Convert(v.Type()))
+	}
+}
+
+// listFields adds the values below v to out, by their paths. Slices have at most one element.
+func listFields(out map[string]string, path string, v reflect.Value) {
+	switch {
+	case v.Kind() == reflect.Pointer && !v.IsNil():
+		listFields(out, path, v.Elem())
+	case v.Kind() == reflect.Slice:
+		for i := range v.Len() {
+			listFields(out, path, v.Index(i))
+		}
+	case v.Kind() == reflect.Struct && v.Type() != reflect.TypeFor[time.Time]():
+		for field, value := range v.Fields() {
+			if field.Anonymous {
+				listFields(out, path, value)
+			} else {
+				listFields(out, path+"."+field.Name, value)
+			}
+		}
+	default:
+		out[path] = fmt.Sprint(v)
+	}
+}
+
+// unsetFields returns the names of the fields that are not set in m, or in the API's messages below it.
+func unsetFields(m protoreflect.Message) (names []string) {
+	fields := m.Descriptor().Fields()
+	for i := range fields.Len() {
+		switch f := fields.Get(i); {
+		case !m.Has(f):
+			names = append(names, string(f.FullName()))
+		case f.IsMap() || f.Message() == nil || f.Message().ParentFile().Package() != f.ParentFile().Package():
+		case f.IsList():
+			names = append(names, unsetFields(m.Get(f).List().Get(0).Message())...)
+		default:
+			names = append(names, unsetFields(m.Get(f).Message())...)
+		}
+	}
+	return names
+}

@@ -1,0 +1,174 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/transport"
+)
+
+// Status implements nodeapi.Operator.
+func (o *operator) Status(context.Context) (nodeapi.Status, error) {
+	head, err := o.reader.Head(context.Background())
+	if err != nil {
+		return nodeapi.Status{}, err
+	}
+	phase, _ := o.phase.Load().(Phase)
+	s := nodeapi.Status{
+		NodeID: o.id, Version: o.cfg.Version, Phase: string(phase),
+		Chain: o.cfg.Cluster.Genesis.ChainID, Head: head, Started: o.started,
+		QueueLength: o.pipeline.QueueLen(), AppliedIndex: o.store.ledger.Meta().Applied, State: "none",
+	}
+	if have, want, ok := o.net.catchup.Progress(); ok {
+		s.CatchUp = &nodeapi.Progress{Have: have, Want: want}
+	}
+	if r := o.host.get(); r != nil {
+		s.State, s.Term = r.State().String(), r.CurrentTerm()
+		s.CommitIndex, s.LastLogIndex = o.host.log.Synced(r.CommitIndex()), r.LastIndex()
+		s.Leader = o.members.Leader()
+	}
+	s.Members = o.memberList(s.Leader)
+	checkpoints := o.checkpoints.Status()
+	s.Checkpoint = checkpoints.CheckpointStatus
+	if ahead, ok := o.clocks.Ahead(); ok {
+		s.ClockAhead = &ahead
+	}
+	s.Warning = o.net.warning()
+	if why := checkpoints.Stalled(); s.Warning == "" && why != "" && o.planner.leads() {
+		s.Warning = "nothing has become final for over a minute, so lost voters can't be replaced: " + why +
+			`; see "When something fails" in docs/OPERATIONS.md, or "When a clock was ahead"`
+	}
+	s.Rules = o.store.view().Rules()
+	s.Destinations = o.forwarder.Status()
+	s.Storage = o.net.condition.status()
+	s.Joined = o.net.joined.Load()
+	s.SnapshotProblem, s.Open = o.host.failed.problem(), o.cfg.Exposed()
+	return s, nil
+}
+
+// memberList combines raft's configuration with gossip.
+func (o *operator) memberList(leader string) []nodeapi.Member {
+	var out []nodeapi.Member
+	seen := make(map[string]bool)
+	for _, s := range o.members.configuration().Servers {
+		m := nodeapi.Member{NodeID: fsm.NodeID(string(s.ID)), ServerID: string(s.ID), Suffrage: "voter", LastContact: o.planner.contact(s.ID)}
+		m.Removing = o.members.removed(m.NodeID)
+		if s.Suffrage != raft.Voter {
+			m.Suffrage = "nonvoter"
+		}
+		m.Leader = m.NodeID == leader
+		o.net.describe(&m)
+		seen[m.NodeID] = true
+		out = append(out, m)
+	}
+	for _, g := range o.net.gossip.Members() {
+		if !seen[g.NodeID] {
+			m := nodeapi.Member{NodeID: g.NodeID, Suffrage: "none", LastContact: -1}
+			o.net.describe(&m)
+			out = append(out, m)
+		}
+	}
+	return out
+}
+
+// describe adds what gossip and the chain know about a member.
+func (n *network) describe(m *nodeapi.Member) {
+	m.Name, m.Gossip = n.nameOf(m.NodeID), "unknown"
+	if m.NodeID == n.id {
+		m.Name, m.PeerAddr, m.APIAddr = n.cfg.Name, n.handler.Self().PeerAddr, n.APIAddr()
+		m.Gossip, m.Version, m.Applied = "alive", n.cfg.Version, n.store.ledger.Meta().Applied
+		return
+	}
+	if rec, ok := n.store.view().Node(m.NodeID); ok {
+		m.PeerAddr, m.APIAddr = rec.PeerAddr, rec.APIAddr
+	}
+	if g := n.heard(m.NodeID); g.NodeID != "" {
+		m.Gossip, m.Version = string(g.State), g.Meta.Version
+		m.PeerAddr, m.APIAddr = g.Meta.PeerAddr, g.Meta.APIAddr
+		// The chain's record may have been written before the name was known.
+		m.Name = cmp.Or(g.Meta.Name, m.Name)
+	}
+	if addr, ok := n.members.resolve(m.NodeID); ok { // gossip is the last to learn that a node moved
+		m.PeerAddr = addr
+	}
+}
+
+// AskMembers implements nodeapi.Operator.
+func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
+	ctx, cancel := context.WithTimeout(ctx, askFor)
+	defer cancel()
+	var wg sync.WaitGroup
+	wg.Go(func() { status.Checkpoint = o.checkpoints.Explained(ctx).CheckpointStatus })
+	if !o.access.open {
+		wg.Go(func() { status.ForgottenTokens = o.tokens.Forgotten(ctx) })
+	}
+	for i := range status.Members {
+		m := &status.Members[i]
+		wg.Go(func() {
+			if s, err := o.net.stats(ctx, m.NodeID, struct{}{}); err == nil {
+				s.copyTo(m)
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// serverStats is a node's replication progress and clock. Members send it to each other as JSON, so its
+// field names are part of the peer protocol.
+type serverStats struct {
+	Contact     time.Duration
+	Term, Index uint64
+	Applied     uint64
+	// State and Entries are for display.
+	State   string
+	Entries uint64
+	// Clock is the time on the node's clock, in Unix nanoseconds.
+	Clock int64
+	// Build is the revision of the node's program, and Rules the newest rules version that it supports.
+	// HoldsRules is Config.HoldRules.
+	Build      string
+	Rules      uint64
+	HoldsRules bool
+	// Storage is nil from builds that don't report it.
+	Storage *api.StorageStatus
+}
+
+// copyTo adds what a member reports about itself to its status.
+func (s serverStats) copyTo(m *nodeapi.Member) {
+	m.State, m.Applied, m.Entries = s.State, s.Applied, s.Entries
+	m.Build, m.Rules, m.HoldsRules, m.Storage = s.Build, s.Rules, s.HoldsRules, s.Storage
+}
+
+// localStats reports this node's replication progress and clock to other members.
+func (n *network) localStats(context.Context, struct{}) (none serverStats, err error) {
+	r := n.host.get()
+	if r == nil && n.board.State().Forked == "" {
+		return none, &transport.RemoteError{Code: "not_ready", Message: "raft is not running"}
+	}
+	s := serverStats{
+		Applied: n.store.ledger.Meta().Applied, Entries: n.store.head().Size, Clock: n.faults.Now().UnixNano(),
+		Build: n.cfg.Build, Rules: gates.NewestRules, HoldsRules: n.cfg.HoldRules, Storage: n.condition.status(),
+	}
+	if s.Storage.Forked != "" {
+		// Raft stops, or has never started. Without a term and an index, autopilot treats the node as unhealthy.
+		s.State, s.Contact = raft.Shutdown.String(), time.Since(n.started)
+		return s, nil
+	}
+	if s.Term, err = strconv.ParseUint(r.Stats()["last_log_term"], 10, 64); err != nil {
+		return none, err
+	}
+	if r.State() != raft.Leader {
+		s.Contact = time.Since(r.LastContact())
+	}
+	s.Index, s.State = r.LastIndex(), r.State().String()
+	return s, nil
+}
