@@ -54,13 +54,13 @@ func (h *Hold) Covers(workspace, source, kind string, time int64) bool {
 }
 
 // LegalHolds returns the active holds, sorted by ID. Callers must not change them.
-func (s State) LegalHolds() []Hold { return s.holds }
+func (s State) LegalHolds() []Hold { return s.legalHolds }
 
 // Held returns a hold that covers an entry, or nil; see Hold.Covers.
 func (s State) Held(workspace, source, kind string, time int64) *Hold {
-	for i := range s.holds {
-		if s.holds[i].Covers(workspace, source, kind, time) {
-			return &s.holds[i]
+	for i := range s.legalHolds {
+		if s.legalHolds[i].Covers(workspace, source, kind, time) {
+			return &s.legalHolds[i]
 		}
 	}
 	return nil
@@ -81,16 +81,16 @@ func foldHold(s *State, f *Fact) error {
 	if err := h.check(); err != nil {
 		return err
 	}
-	at, found := slices.BinarySearchFunc(s.holds, h.ID, compareHold)
+	at, found := slices.BinarySearchFunc(s.legalHolds, h.ID, compareHold)
 	switch {
 	case found:
 		return fmt.Errorf("hold %q already exists", h.ID)
-	case len(s.holds) == MaxHolds:
+	case len(s.legalHolds) == MaxHolds:
 		return fmt.Errorf("%w: %d active holds; ask a judge to release some", ErrFull, MaxHolds)
-	case len(s.holds) >= MaxOperatorsHolds && !s.Holds(f.Principal, Judge, "", "", ""):
-		return fmt.Errorf("%w: %d active holds; ask a judge to release some, or to place this one", ErrFull, len(s.holds))
+	case len(s.legalHolds) >= MaxOperatorsHolds && !s.Holds(f.Principal, Judge, "", "", ""):
+		return fmt.Errorf("%w: %d active holds; ask a judge to release some, or to place this one", ErrFull, len(s.legalHolds))
 	}
-	s.holds = slices.Insert(slices.Clone(s.holds), at, h)
+	s.legalHolds = slices.Insert(slices.Clone(s.legalHolds), at, h)
 	return nil
 }
 
@@ -99,11 +99,11 @@ func foldRelease(s *State, f *Fact) error {
 	if f.Err != nil {
 		return f.Err
 	}
-	at, found := slices.BinarySearchFunc(s.holds, id, compareHold)
+	at, found := slices.BinarySearchFunc(s.legalHolds, id, compareHold)
 	if !found {
 		return fmt.Errorf("there is no active hold %q", id)
 	}
-	s.holds = slices.Delete(slices.Clone(s.holds), at, at+1)
+	s.legalHolds = slices.Delete(slices.Clone(s.legalHolds), at, at+1)
 	return nil
 }
 

@@ -2,18 +2,18 @@ package gates
 
 import "slices"
 
-// Ahead says which entries have timestamps of a clock that was ahead. It comes from the
+// Ahead identifies the entries that were stamped by a clock that ran ahead. It comes from the
 // recovery that sets the time back.
 type Ahead struct {
-	// From is the first of these entries. All later ones up to the recovery belong to them.
+	// From is the first of these entries. They include all later ones up to the recovery.
 	From uint64
 	// By is how far the time goes back, in nanoseconds. It is 0 if the time doesn't go back.
 	By int64
 }
 
-// Back returns the state after the time has gone back to now. Deadlines that these entries set
-// move back by the same amount, so their periods stay as long as they were. What has ended in
-// the meantime doesn't resume. Rules start to count anew.
+// Back returns the state after the time has gone back to now. Deadlines that these entries set move
+// back by the same amount, so their periods stay as long as they were. Periods that have ended in
+// the meantime don't resume. The rules' counts restart from zero.
 func (s State) Back(a Ahead, now int64) State {
 	if a.By == 0 {
 		return s
@@ -50,7 +50,7 @@ func (s State) Back(a Ahead, now int64) State {
 	for i := range p.suspensions {
 		deadline(&p.suspensions[i].Until, p.suspensions[i].Sequence)
 	}
-	s.tally = s.tally.anew(minuteOf(now))
+	s.tally = s.tally.reset(minuteOf(now))
 	return s
 }
 
@@ -64,9 +64,9 @@ func cloneAll[E any](list []*E) []*E {
 	return list
 }
 
-// anew returns a tally that counts from a minute on. It still knows which principals have
-// come to which gate.
-func (t tally) anew(minute int64) tally {
+// reset returns a tally whose counts restart from zero at the given minute. It still records which
+// principals have used which gates, if the rules need that.
+func (t tally) reset(minute int64) tally {
 	next, empty := tally{keep: t.keep, now: minute, shards: new(shards)}, true
 	for at := range next.shards.list {
 		var known []*counter

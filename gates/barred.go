@@ -6,32 +6,34 @@ import (
 	"time"
 )
 
-// Barred returns an error that wraps ErrSuspended and names the end, if only a suspension keeps
-// a principal from using a role for a workspace, kind and source. It returns nil if the
-// principal can use the role, or does not have it.
+// Barred checks whether a suspension is all that keeps a principal from using a role for a
+// workspace, kind and source. If so, the error wraps ErrSuspended and says when the suspension
+// ends. Barred returns nil if the principal can use the role, or does not have it.
 func (s State) Barred(principal string, role Role, workspace, kind, source string) error {
-	free := s
-	free.people.suspensions = nil
-	if s.Holds(principal, role, workspace, kind, source) || !free.Holds(principal, role, workspace, kind, source) {
+	unsuspended := s
+	unsuspended.people.suspensions = nil
+	if s.Holds(principal, role, workspace, kind, source) || !unsuspended.Holds(principal, role, workspace, kind, source) {
 		return nil
 	}
 	return s.Stopped(principal, workspace, kind)
 }
 
-// Stopped returns an error that wraps ErrSuspended and names the end, if a principal is
-// suspended from a kind in a workspace, regardless of its roles. "" stands for all.
+// Stopped checks whether a principal is suspended from a kind in a workspace, regardless of its
+// roles. "" stands for all. If so, the error wraps ErrSuspended and says when the suspension ends.
 func (s State) Stopped(principal, workspace, kind string) error {
 	gate := s.GateIn(workspace, kind)
-	return s.longest(func(x *Suspension) bool { return x.stops(principal, workspace, gate) })
+	return s.suspensionError(func(x *Suspension) bool { return x.stops(principal, workspace, gate) })
 }
 
-// Curbed is Stopped for any suspension, whatever it covers.
+// Curbed checks whether a principal has any active suspension, whatever its scope. If so, the error
+// wraps ErrSuspended and describes the suspension that ends last.
 func (s State) Curbed(principal string) error {
-	return s.longest(func(x *Suspension) bool { return x.Principal == principal })
+	return s.suspensionError(func(x *Suspension) bool { return x.Principal == principal })
 }
 
-// longest returns an error that names the selected active suspension that ends last, or nil.
-func (s State) longest(selected func(*Suspension) bool) error {
+// suspensionError returns an error that describes the selected active suspension that ends last, or
+// nil if there is none.
+func (s State) suspensionError(selected func(*Suspension) bool) error {
 	var last Suspension
 	for _, x := range s.people.suspensions {
 		longer := last.Principal == "" || last.Until != 0 && (x.Until == 0 || x.Until > last.Until)

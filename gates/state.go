@@ -25,11 +25,11 @@ type State struct {
 	people   // grants, keys, tokens and suspensions
 	docket   // pending requests, permits and reviews
 	// tally is what the policy's rules need to know about earlier events.
-	tally    tally
-	holds    []Hold    // sorted by ID; never modified in place
-	sessions []session // oldest first; never modified in place
-	revision uint64
-	raised   uint64 // the rules version, or 0 while it is FirstRules
+	tally      tally
+	legalHolds []Hold    // sorted by ID; never modified in place
+	sessions   []session // oldest first; never modified in place
+	revision   uint64
+	raised     uint64 // the rules version, or 0 while it is FirstRules
 }
 
 // NewState returns the state of the empty chain.

@@ -50,7 +50,7 @@ func (s *State) code(c *codec.Coder) {
 	c.Section(2, len(s.people.grants) > 0, s.people.code)
 	c.Section(3, !s.tally.empty(), s.tally.code)
 	c.Section(4, s.amendments.count > 0, s.amendments.code)
-	c.Section(5, len(s.holds) > 0, s.codeHolds)
+	c.Section(5, len(s.legalHolds) > 0, s.codeHolds)
 	c.Section(6, s.docket.hasFacts(), s.docket.codeFacts)
 	c.Section(7, slices.ContainsFunc(s.people.grants, Grant.temporary), s.people.codeExpiries)
 	c.Section(8, slices.ContainsFunc(s.people.keys, func(k Key) bool { return k.Vouched }), s.people.codeVouched)
@@ -217,7 +217,7 @@ func (x *Suspension) code(c *codec.Coder) {
 func (a *amendments) code(c *codec.Coder) { c.Uint63(&a.count, &a.last) }
 
 func (s *State) codeHolds(c *codec.Coder) {
-	codec.Sorted(c, &s.holds, MaxHolds, func(a, b Hold) int { return cmp.Compare(a.ID, b.ID) }, (*Hold).code)
+	codec.Sorted(c, &s.legalHolds, MaxHolds, func(a, b Hold) int { return cmp.Compare(a.ID, b.ID) }, (*Hold).code)
 }
 
 func (h *Hold) code(c *codec.Coder) {
