@@ -57,8 +57,8 @@ type Catchup struct {
 	fold progress
 	// stateSize is the size of the last staged state in bytes.
 	stateSize int
-	// unexplained counts consecutive failures of explain.
-	unexplained int
+	// failedSearches counts consecutive failures of findRedactions.
+	failedSearches int
 	// stray is the staged head to which a peer's next entry last failed to link.
 	stray chain.Head
 }
@@ -160,8 +160,8 @@ func (c *Catchup) Run(ctx context.Context) error {
 func (c *Catchup) attempt(ctx context.Context) error {
 	for {
 		to, err := c.position()
-		if errors.Is(err, errUnexplained) {
-			if err := c.explain(ctx); err != nil {
+		if errors.Is(err, errMissingEnvelopes) {
+			if err := c.findRedactions(ctx); err != nil {
 				return err
 			}
 			continue
@@ -253,7 +253,7 @@ func (c *Catchup) there(t *target) (bool, error) {
 			if err := c.resume(staged); err != nil {
 				return false, err
 			}
-			return false, errUnexplained
+			return false, errMissingEnvelopes
 		}
 		return false, nil
 	}

@@ -10,34 +10,35 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// errUnexplained means that all entries are staged, but some arrived without an envelope, and no
-// entry up to the manifest's head redacts them.
-var errUnexplained = errors.New("fsm: envelopes are missing")
+// errMissingEnvelopes means that all entries are staged, but some arrived without an envelope, and
+// no entry up to the manifest's head redacts them.
+var errMissingEnvelopes = errors.New("fsm: envelopes are missing")
 
-// maxUnexplained is how often explain may fail before catch-up starts again. A single failure is
-// harmless: the peer may not have applied a redaction yet.
-const maxUnexplained = 3
+// maxFailedSearches is how often findRedactions may fail before catch-up starts again. A single
+// failure is harmless: the peer may not have applied a redaction yet.
+const maxFailedSearches = 3
 
-// explain looks beyond the manifest's head for redactions of the entries that arrived without an
-// envelope. If the peers redacted them since, no node can provide the envelopes any more. The
-// entries that explain reads must link to the manifest's head. If none of them redacts the missing
-// envelopes, the peer withheld these, and explain drops the entries that it sent.
-func (c *Catchup) explain(ctx context.Context) error {
-	missing, err := c.redactedBeyond(ctx)
+// findRedactions looks beyond the manifest's head for redactions of the entries that arrived
+// without an envelope. If the peers have redacted them since, no node can provide the envelopes any
+// more. The entries that it reads must link to the manifest's head. If none of them redacts the
+// missing envelopes, the peer withheld these, and findRedactions drops the entries that the peer
+// sent.
+func (c *Catchup) findRedactions(ctx context.Context) error {
+	missing, err := c.scanBeyondHead(ctx)
 	if err != nil {
-		c.unexplained++
+		c.failedSearches++
 		err = fmt.Errorf("fsm: entry %d and %d more are missing their envelopes, but no entry redacts them: %w",
 			missing[0], len(missing)-1, err)
-		if c.unexplained < maxUnexplained {
+		if c.failedSearches < maxFailedSearches {
 			return err
 		}
-		c.unexplained = 0
+		c.failedSearches = 0
 		if err := c.locked(c.fsm.cfg.Staging.DropStaging); err != nil {
 			return &fatalError{fmt.Errorf("fsm: drop staging: %w", err)}
 		}
 		return fmt.Errorf("%w: %w", ErrDiverged, err)
 	}
-	c.unexplained = 0
+	c.failedSearches = 0
 	fold := progress{state: c.fold.state}
 	encoded, err := fold.encode()
 	if err != nil {
@@ -60,9 +61,10 @@ func (c *Catchup) explain(ctx context.Context) error {
 	return err
 }
 
-// redactedBeyond reads entries after the staged head until all missing envelopes are redacted.
-// Otherwise it returns the entries that are not, and the error that ended the search.
-func (c *Catchup) redactedBeyond(ctx context.Context) ([]uint64, error) {
+// scanBeyondHead reads entries after the staged head until it has found a redaction for each
+// missing envelope. If it can't, it returns the entries that still lack one, and the error that
+// ended the search.
+func (c *Catchup) scanBeyondHead(ctx context.Context) ([]uint64, error) {
 	head, epoch, missing := c.at, c.fold.state.epoch, slices.Clone(c.fold.missing)
 	for {
 		to := head.Size + fetchEntries
