@@ -40,21 +40,21 @@ const (
 
 var native = binary.NativeEndian
 
-// errEnough ends a walk early.
-var errEnough = errors.New("enough was read")
+// errStopWalk ends a walk early.
+var errStopWalk = errors.New("enough was read")
 
-// readBolt checks a database that has exactly the given buckets, and passes it to read. Unless
-// read skips keys, every page must be accounted for.
+// readBolt checks a database that has exactly the given buckets, and passes it to read. If whole is
+// set, read must visit all keys, and every page must be accounted for.
 func readBolt(path string, buckets []string, whole bool, read func(*boltReader) error) error {
 	f, err := openUncached(path)
 	if err != nil {
-		return blame(path, err)
+		return asDamage(path, err)
 	}
 	defer f.Close()
 	r := &boltReader{file: f, buckets: map[string][]byte{}}
 	root, err := r.readMeta()
 	if err != nil {
-		return blame(path, err)
+		return asDamage(path, err)
 	}
 	var names []string
 	err = r.walk(root, 1, nil, func(name, bucket []byte) error {
@@ -70,7 +70,7 @@ func readBolt(path string, buckets []string, whole bool, read func(*boltReader) 
 	if lost := slices.Index(r.seen, false); err == nil && whole && lost >= 0 {
 		err = r.damaged("page %d is neither used nor free", lost)
 	}
-	return blame(path, err)
+	return asDamage(path, err)
 }
 
 func (r *boltReader) damaged(format string, args ...any) error {
@@ -168,7 +168,7 @@ func (r *boltReader) each(bucket string, from []byte, visit func(key, value []by
 	return r.walk(r.buckets[bucket], 0, from, visit)
 }
 
-// walk is each for a bucket whose elements must have the given flags.
+// walk is like each, for a bucket whose elements must have the given flags.
 func (r *boltReader) walk(bucket []byte, flags uint32, from []byte, visit func(key, value []byte) error) error {
 	var previous []byte
 	var descend func(p, first []byte) error

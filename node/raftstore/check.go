@@ -43,7 +43,7 @@ func (s *Stores) Check(ctx context.Context) error {
 	s.mark.mu.Lock()
 	defer s.mark.mu.Unlock()
 	_, err = readMark(d.cfg.Dir)
-	if err := in.drop(err); err != nil || len(in.Droppable) == 0 {
+	if err := in.addDroppable(err); err != nil || len(in.Droppable) == 0 {
 		return err
 	}
 	return in.Droppable[0]
@@ -63,9 +63,9 @@ func (m *Manifests) check(in *Inspection, first uint64) error {
 	return nil
 }
 
-// paused checks the small files, and calls read while nothing changes the log or the vote. It never
-// calls bbolt, which may not return from a damaged file.
-func (d *disk) paused(read func(*layout) error) error {
+// whilePaused checks the small files, and calls read while nothing changes the log or the vote. It
+// never calls bbolt, which may not return from a damaged file.
+func (d *disk) whilePaused(read func(*layout) error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.wal != nil {
@@ -95,7 +95,7 @@ func (d *disk) paused(read func(*layout) error) error {
 func (d *disk) checkSegments(ctx context.Context) (first uint64, err error) {
 	var found *layout
 	var files []*os.File
-	err = d.paused(func(l *layout) (err error) {
+	err = d.whilePaused(func(l *layout) (err error) {
 		found = l
 		if first, err = d.wal.FirstIndex(); err != nil {
 			return err
@@ -127,7 +127,7 @@ func (l *layout) checkSegment(f *os.File, info types.SegmentInfo) error {
 	}
 	b, _, err := readFile(f)
 	if err != nil {
-		return blame(path, err)
+		return asDamage(path, err)
 	}
 	if info.SealTime.IsZero() && len(b) < int(info.SizeLimit) {
 		return damaged(path, "it has %d of %d bytes", len(b), info.SizeLimit)
@@ -146,21 +146,21 @@ func (d *disk) checkBolt(ctx context.Context) (first uint64, err error) {
 			return 0, err
 		}
 		log, size := &logSummary{path: d.fence.path}, 0
-		err := d.paused(func(l *layout) error {
+		err := d.whilePaused(func(l *layout) error {
 			return readBolt(log.path, boltBuckets, from == 0, func(r *boltReader) error {
 				if err := r.each(voteBucket, nil, func(_, _ []byte) error { return nil }); err != nil {
 					return err
 				}
 				return r.each(logBucket, binary.BigEndian.AppendUint64(nil, from), func(key, value []byte) error {
 					if size > checkBytes {
-						return errEnough
+						return errStopWalk
 					}
 					size += len(value)
 					return log.addBolt(l, key, value)
 				})
 			})
 		})
-		if first = cmp.Or(first, log.first); !errors.Is(err, errEnough) {
+		if first = cmp.Or(first, log.first); !errors.Is(err, errStopWalk) {
 			return first, err
 		}
 		from = log.last + 1

@@ -25,13 +25,13 @@ func damaged(path, format string, args ...any) error {
 	return &damage.Error{Path: path, Remedy: damage.Rejoin, Err: finding{fmt.Errorf(format, args...)}}
 }
 
-// blame turns an error from reading a file that must exist into damage, unless the cause lies
+// asDamage turns an error from reading a file that must exist into damage, unless the cause lies
 // elsewhere: in permissions, for example, or in a closed store.
-func blame(path string, err error) error {
+func asDamage(path string, err error) error {
 	var known *damage.Error
 	var errno syscall.Errno
 	switch {
-	case err == nil, errors.Is(err, errEnough), errors.As(err, &known):
+	case err == nil, errors.Is(err, errStopWalk), errors.As(err, &known):
 		return err
 	case errors.Is(err, fs.ErrNotExist):
 		return damaged(path, "it is missing")
@@ -46,8 +46,8 @@ func blame(path string, err error) error {
 	return damaged(path, "%w", err)
 }
 
-// fence surrounds the calls to an open bbolt database. bbolt maps its file into memory, so damage
-// causes a panic or a memory fault.
+// fence turns panics in calls to an open bbolt database into errors. bbolt maps its file into
+// memory, so damage causes a panic or a memory fault.
 type fence struct {
 	path string
 	// broken is set after a panic. bbolt may then hold its locks for ever, so it must not be closed.

@@ -24,7 +24,7 @@ type disk struct {
 	key   Key
 	guard *Guard
 	mark  *mark
-	fence fence // of bolt
+	fence fence // protects calls to bolt
 	// deletes counts calls of DeleteRange.
 	deletes atomic.Uint64
 
@@ -76,9 +76,9 @@ func otherWAL(path string) string {
 	return filepath.Join(filepath.Dir(path), other)
 }
 
-// removeLeft removes the files of an unfinished rewrite, given the path of the current log. The
-// directory must be locked.
-func removeLeft(path string) error {
+// removeLeftovers removes the files of an unfinished rewrite, given the path of the current log.
+// The directory must be locked.
+func removeLeftovers(path string) error {
 	dir := filepath.Dir(path)
 	for _, left := range []string{otherWAL(path), filepath.Join(dir, walNameFile+tempSuffix), filepath.Join(dir, boltFile+tempSuffix)} {
 		if err := os.RemoveAll(left); err != nil {
@@ -104,15 +104,15 @@ func (d *disk) onLog(call func() error) error {
 	return d.fence.run(call)
 }
 
-// useLog is onLog for a caller that doesn't hold mu.
+// useLog is like onLog, but takes mu itself.
 func (d *disk) useLog(call func() error) error {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return d.onLog(call)
 }
 
-// use runs a call to bolt.
-func (d *disk) use(call func() error) error {
+// useBolt takes mu, and runs a call to bolt.
+func (d *disk) useBolt(call func() error) error {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return d.fence.run(call)
@@ -146,7 +146,7 @@ func (s *Stores) Rewrite() error {
 	}
 	for {
 		err := s.rewrite(s.disk)
-		if errors.Is(err, errChanged) {
+		if errors.Is(err, errTruncated) {
 			continue
 		}
 		if errors.Is(err, ErrDamaged) {
@@ -159,11 +159,11 @@ func (s *Stores) Rewrite() error {
 	}
 }
 
-// errChanged: entries were deleted while they were being copied.
-var errChanged = errors.New("the log was truncated concurrently")
+// errTruncated means that entries were deleted while they were being copied.
+var errTruncated = errors.New("the log was truncated concurrently")
 
 func (s *Stores) rewrite(d *disk) error {
-	if err := removeLeft(d.walPath); err != nil {
+	if err := removeLeftovers(d.walPath); err != nil {
 		return err
 	}
 	next, err := d.openNext()
@@ -175,25 +175,25 @@ func (s *Stores) rewrite(d *disk) error {
 	if err != nil {
 		return errors.Join(err, next.Close())
 	}
-	if err := s.exchange(d, next, deletes, copied); err != nil {
+	if err := s.switchLog(d, next, deletes, copied); err != nil {
 		return errors.Join(err, next.Close())
 	}
-	return removeLeft(d.walPath)
+	return removeLeftovers(d.walPath)
 }
 
-// next is a new log that will replace the current one.
-type next struct {
+// nextLog is a new log that will replace the current one.
+type nextLog struct {
 	raft.LogStore
 	io.Closer
 	replace func() error // the commit point; the caller holds d.mu
 }
 
-// exchange copies the newest entries, and replaces the current log.
-func (s *Stores) exchange(d *disk, n *next, deletes, copied uint64) error {
+// switchLog copies the newest entries, and replaces the current log.
+func (s *Stores) switchLog(d *disk, n *nextLog, deletes, copied uint64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.deletes.Load() != deletes {
-		return errChanged
+		return errTruncated
 	}
 	err := d.onLog(func() error {
 		_, err := d.copyLog(n, d.log(), copied)
@@ -206,7 +206,7 @@ func (s *Stores) exchange(d *disk, n *next, deletes, copied uint64) error {
 }
 
 // openNext creates an empty log beside the current one.
-func (d *disk) openNext() (*next, error) {
+func (d *disk) openNext() (*nextLog, error) {
 	if d.wal == nil {
 		return d.nextBolt()
 	}
@@ -218,7 +218,7 @@ func (d *disk) openNext() (*next, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &next{w, w, func() error {
+	return &nextLog{w, w, func() error {
 		name := filepath.Join(d.cfg.Dir, walNameFile)
 		// The files of the new log are synced, but not all of their names are.
 		if err := errors.Join(syncDir(path), syncDir(d.cfg.Dir), writeSynced(name+tempSuffix, []byte(filepath.Base(path)))); err != nil {
@@ -235,13 +235,13 @@ func (d *disk) openNext() (*next, error) {
 
 // nextBolt creates a database that replace renames. Both files are locked at that time, so no
 // other process can open the database in between.
-func (d *disk) nextBolt() (*next, error) {
+func (d *disk) nextBolt() (*nextLog, error) {
 	path := filepath.Join(d.cfg.Dir, boltFile)
 	db, err := openBolt(path + tempSuffix)
 	if err != nil {
 		return nil, err
 	}
-	return &next{db, db, func() error {
+	return &nextLog{db, db, func() error {
 		var err error
 		if d.vote != nil {
 			err = db.Set([]byte(keyRecord), d.vote)
@@ -280,7 +280,7 @@ func (d *disk) copyLog(to, from raft.LogStore, after uint64) (last uint64, err e
 			continue // boltdb's log has a gap after a snapshot install
 		}
 		if err != nil {
-			return after, blame(d.cfg.Dir, err)
+			return after, asDamage(d.cfg.Dir, err)
 		}
 		logs, size = append(logs, l), size+len(l.Data)
 		if size < copyBytes && i < last {
@@ -319,7 +319,7 @@ func (d *disk) StoreLogs(logs []*raft.Log) error {
 	return d.useLog(func() error {
 		err := d.log().StoreLogs(logs)
 		if err == nil && len(logs) > 0 {
-			d.mark.appended(logs[len(logs)-1].Index)
+			d.mark.afterAppend(logs[len(logs)-1].Index)
 		}
 		return err
 	})
@@ -328,7 +328,7 @@ func (d *disk) StoreLogs(logs []*raft.Log) error {
 // DeleteRange implements raft.LogStore.
 func (d *disk) DeleteRange(lo, hi uint64) error {
 	return d.useLog(func() error {
-		if err := d.mark.deleting(lo, hi); err != nil {
+		if err := d.mark.beforeDelete(lo, hi); err != nil {
 			return err
 		}
 		defer d.deletes.Add(1) // a copy that began earlier contains too many entries
@@ -346,7 +346,7 @@ func (d *disk) IsMonotonic() bool {
 
 // Set implements raft.StableStore. Vote only sets keyRecord.
 func (d *disk) Set(key, val []byte) error {
-	return d.use(func() error {
+	return d.useBolt(func() error {
 		d.vote = val
 		return d.bolt.Set(key, val)
 	})
@@ -354,18 +354,18 @@ func (d *disk) Set(key, val []byte) error {
 
 // Get implements raft.StableStore.
 func (d *disk) Get(key []byte) (val []byte, err error) {
-	err = d.use(func() error { val, err = d.bolt.Get(key); return err })
+	err = d.useBolt(func() error { val, err = d.bolt.Get(key); return err })
 	return val, err
 }
 
 // SetUint64 implements raft.StableStore.
 func (d *disk) SetUint64(key []byte, val uint64) error {
-	return d.use(func() error { return d.bolt.SetUint64(key, val) })
+	return d.useBolt(func() error { return d.bolt.SetUint64(key, val) })
 }
 
 // GetUint64 implements raft.StableStore.
 func (d *disk) GetUint64(key []byte) (val uint64, err error) {
-	err = d.use(func() error { val, err = d.bolt.GetUint64(key); return err })
+	err = d.useBolt(func() error { val, err = d.bolt.GetUint64(key); return err })
 	return val, err
 }
 

@@ -32,7 +32,7 @@ func hasMarker(t *testing.T, dir string) (found bool) {
 	return found
 }
 
-// withDeleted returns stores of which entry 5 had the marker, and entries 11 to 20 are left.
+// withDeleted returns stores with entries 11 to 20. The deleted entry 5 contained the marker.
 func withDeleted(t *testing.T, dir string, backend raftstore.Backend) *raftstore.Stores {
 	t.Helper()
 	s, err := openDir(t, dir, backend)
@@ -72,7 +72,7 @@ func TestRewrite(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
 			s := withDeleted(t, dir, backend)
-			// Raft goes on meanwhile.
+			// Raft keeps writing during the rewrite.
 			appended := make(chan error)
 			go func() {
 				var err error
@@ -100,7 +100,7 @@ func TestRewrite(t *testing.T) {
 			}
 			defer s.Close()
 			wantLog(t, s, 40)
-			// And where nothing is left of the log.
+			// Rewriting an empty log works too.
 			if err := errors.Join(s.Log.DeleteRange(11, 40), s.Rewrite(), s.Log.StoreLog(&raft.Log{Index: 41, Term: 1})); err != nil {
 				t.Fatal(err)
 			}
@@ -118,7 +118,7 @@ func TestRewriteCrash(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		backend raftstore.Backend
-		rewrite bool // one that was whole came before
+		rewrite bool // a complete rewrite precedes the crash
 		crash   func(path func(string) string) error
 	}{
 		"new log half written":           {raftstore.WAL, false, func(path func(string) string) error { return leave(path, "wal2") }},
@@ -159,9 +159,9 @@ func TestRewriteCrash(t *testing.T) {
 	}
 }
 
-// TestRewriteWhileCut deletes entries while they are copied: what is left in the end is
-// what the log had.
-func TestRewriteWhileCut(t *testing.T) {
+// TestRewriteDuringTruncation deletes entries while a rewrite copies them. The rewritten log must not
+// contain the deleted entries.
+func TestRewriteDuringTruncation(t *testing.T) {
 	for _, backend := range []raftstore.Backend{raftstore.WAL, raftstore.BoltDB} {
 		t.Run(string(backend), func(t *testing.T) {
 			t.Parallel()
@@ -169,7 +169,7 @@ func TestRewriteWhileCut(t *testing.T) {
 			cut := make(chan error)
 			go func() {
 				var err error
-				for round := range byte(10) { // as a follower does whose leader has other entries
+				for round := range byte(10) { // like a follower whose entries conflict with its leader's
 					logs := entries(16, 20, 1)
 					logs[4].Data = []byte{round}
 					err = errors.Join(err, s.Log.DeleteRange(16, 20), s.Log.StoreLogs(logs))

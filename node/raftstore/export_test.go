@@ -1,7 +1,7 @@
 package raftstore
 
-// FrameEnds returns where raft-wal's frames end in a segment, in bytes, and those of
-// them that end a write.
+// FrameEnds returns the offsets at which raft-wal's frames end in a segment. writes has only those
+// that end a write.
 func FrameEnds(b []byte) (all, writes []int64) {
 	for at := int64(fileHeader); ; {
 		kind, _, _, next := frame(b, at)

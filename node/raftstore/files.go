@@ -12,31 +12,29 @@ import (
 	"github.com/exonode/exonode/internal/durable"
 )
 
-// Files is what Manifests needs of a file system; names are paths. Methods are called
-// one at a time.
+// Files is the file system that Manifests uses. Names are paths. Methods are called one at a time.
 type Files interface {
 	durable.FS
 	// ReadDir returns the names in a directory, sorted.
 	ReadDir(dir string) ([]string, error)
 }
 
-// Model stands in for everything in Config.Dir, in a simulation of crashes: only the
-// mark is kept in the directory. A write that has returned survives a crash, as with the
-// backends.
+// Model replaces the files in Config.Dir in a simulation of crashes. Only the mark stays in the
+// directory. As with the real backends, a write that has returned survives a crash.
 type Model struct {
 	Log    raft.LogStore
 	Stable raft.StableStore
 	Files  Files
-	// Dead is called where a write has failed, after Config.Fatal, which would have
-	// ended a process; raft panics where it goes on. Dead returns once nobody hears
-	// of the node any more; the write then counts as done.
+	// Dead is called after a write has failed and Config.Fatal has returned. It stands in for the end
+	// of the process, since raft would panic if it continued. Dead returns once the node is
+	// disconnected. The write then counts as done.
 	Dead func()
 	// NoLatch makes the guard return a failure and forget it, without calling Config.Fatal or Dead.
-	// It shows what the latch is for. Overlap still remembers its own failures.
+	// Simulations use it to show why the latch is needed. Overlap still remembers its own failures.
 	NoLatch bool
 }
 
-// osFiles are the operating system's.
+// osFiles implements Files with the operating system's file system.
 type osFiles struct{ durable.OS }
 
 func (osFiles) ReadDir(dir string) ([]string, error) {
@@ -92,7 +90,7 @@ func openModel(cfg Config) (*Stores, error) {
 	return s, nil
 }
 
-// assemble puts the layers over the backends, or over their models.
+// assemble wraps the backends, or their models, in the guard, the cache and Vote.
 func (s *Stores) assemble(cfg Config, guard *Guard, logs raft.LogStore, terms raft.StableStore, key Key) (err error) {
 	if cfg.Wrap != nil {
 		logs, terms = cfg.Wrap(logs, terms)

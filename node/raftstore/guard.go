@@ -158,7 +158,7 @@ func (l *Log) GetLog(index uint64, log *raft.Log) error {
 	if err == nil || err == raft.ErrLogNotFound { //nolint:errorlint // the exact error
 		return err
 	}
-	return l.guard.fail(fmt.Errorf("read the raft log: %w", blame(l.dir, err)))
+	return l.guard.fail(fmt.Errorf("read the raft log: %w", asDamage(l.dir, err)))
 }
 
 // StoreLog implements raft.LogStore.

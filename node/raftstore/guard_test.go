@@ -14,7 +14,7 @@ import (
 // slowLog is a log store whose writes hang, or fail.
 type slowLog struct {
 	*raft.InmemStore
-	hang chan struct{} // nil does not hang
+	hang chan struct{} // if nil, writes don't hang
 	fail error
 }
 
@@ -52,8 +52,7 @@ func TestGuardHungDisk(t *testing.T) {
 		if err := <-failures; !errors.Is(err, raftstore.ErrFailed) {
 			t.Fatalf("told of %v", err)
 		}
-		// While the write hangs, and once it has landed late, nothing more is
-		// written, and nothing is read as if it had been in time.
+		// Both while the write hangs and after it completes late, all further reads and writes must fail.
 		if err := log.StoreLog(&raft.Log{Index: 2}); !errors.Is(err, raftstore.ErrFailed) {
 			t.Errorf("second write: %v", err)
 		}

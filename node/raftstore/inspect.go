@@ -58,7 +58,7 @@ func Inspect(cfg Config) (*Inspection, error) {
 	if err := l.scanSegments(log); err != nil {
 		return nil, err
 	}
-	in, err := l.judge(log, osFiles{})
+	in, err := l.crossCheck(log, osFiles{})
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +66,7 @@ func Inspect(cfg Config) (*Inspection, error) {
 		return nil, damaged(l.path(manifestsDir), "it is missing")
 	}
 	mark, err := readMark(cfg.Dir)
-	if err := in.drop(err); err != nil {
+	if err := in.addDroppable(err); err != nil {
 		return nil, err
 	}
 	in.Applied, in.Summed = mark.applied, mark.summed
@@ -91,8 +91,8 @@ func (in *Inspection) installing() bool {
 	})
 }
 
-// drop adds damage to Droppable. It returns any other error.
-func (in *Inspection) drop(err error) error {
+// addDroppable adds damage to Droppable. It returns any other error.
+func (in *Inspection) addDroppable(err error) error {
 	var d *damage.Error
 	if !errors.As(err, &d) {
 		return err
@@ -101,8 +101,8 @@ func (in *Inspection) drop(err error) error {
 	return nil
 }
 
-// judge reads the manifests, and checks that they agree with the log and the vote.
-func (l *layout) judge(log *logSummary, files Files) (*Inspection, error) {
+// crossCheck reads the manifests, and checks that they agree with the log and the vote.
+func (l *layout) crossCheck(log *logSummary, files Files) (*Inspection, error) {
 	in := &Inspection{State: State{FirstLog: log.first, LastLog: log.last, Term: l.vote.term}}
 	if err := in.readManifests(&Manifests{dir: l.path(manifestsDir), files: files}, log); err != nil {
 		return nil, err
@@ -118,8 +118,8 @@ func (l *layout) judge(log *logSummary, files Files) (*Inspection, error) {
 	}
 	if !log.fits(st.SnapshotIndex, st.SnapshotTerm) {
 		st.FirstLog, st.LastLog = 0, 0
-	} else if log.unbroken > st.SnapshotIndex+1 {
-		return nil, damaged(l.dir, "entries %d to %d are neither in raft's log nor in a manifest", st.SnapshotIndex+1, log.unbroken-1)
+	} else if log.contiguousFrom > st.SnapshotIndex+1 {
+		return nil, damaged(l.dir, "entries %d to %d are neither in raft's log nor in a manifest", st.SnapshotIndex+1, log.contiguousFrom-1)
 	}
 	return in, nil
 }
@@ -129,7 +129,7 @@ func (l *layout) judge(log *logSummary, files Files) (*Inspection, error) {
 func (in *Inspection) readManifests(m *Manifests, log *logSummary) error {
 	names, err := m.files.ReadDir(m.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return blame(m.dir, err)
+		return asDamage(m.dir, err)
 	}
 	var newest error // the damage of a manifest that is newer than in.Manifest
 	for _, name := range slices.Backward(names) {
@@ -138,7 +138,7 @@ func (in *Inspection) readManifests(m *Manifests, log *logSummary) error {
 			continue
 		}
 		meta, data, err := m.read(name)
-		err = blame(filepath.Join(m.dir, name), err)
+		err = asDamage(filepath.Join(m.dir, name), err)
 		switch {
 		case err != nil:
 			if suffix == listedSuffix && in.Manifest == nil {
@@ -148,7 +148,7 @@ func (in *Inspection) readManifests(m *Manifests, log *logSummary) error {
 				}
 				newest = cmp.Or(newest, err)
 			}
-			if err := in.drop(err); err != nil {
+			if err := in.addDroppable(err); err != nil {
 				return err
 			}
 		case suffix == pendingSuffix:
@@ -158,7 +158,7 @@ func (in *Inspection) readManifests(m *Manifests, log *logSummary) error {
 			in.State.SnapshotIndex, in.State.SnapshotTerm = meta.Index, meta.Term
 		}
 	}
-	if st := in.State; log.unbroken > st.SnapshotIndex+1 || !log.fits(st.SnapshotIndex, st.SnapshotTerm) {
+	if st := in.State; log.contiguousFrom > st.SnapshotIndex+1 || !log.fits(st.SnapshotIndex, st.SnapshotTerm) {
 		return newest
 	}
 	return nil
@@ -169,10 +169,10 @@ type logSummary struct {
 	// path is the file that contains the log's end.
 	path                 string
 	first, last, maxTerm uint64
-	// unbroken is the index from which no entry is missing. In boltdb, an earlier version left a
-	// gap after an install.
-	unbroken uint64
-	runs     []termRun
+	// contiguousFrom is the index from which no entry is missing. In boltdb, an earlier version left
+	// a gap after an install.
+	contiguousFrom uint64
+	runs           []termRun
 }
 
 // termRun is a range of entries with the same term.
@@ -181,9 +181,9 @@ type termRun struct{ first, last, term uint64 }
 // add adds an entry after the previous ones.
 func (s *logSummary) add(index, term uint64) {
 	if s.first == 0 || index != s.last+1 {
-		s.first, s.unbroken = cmp.Or(s.first, index), index
+		s.first, s.contiguousFrom = cmp.Or(s.first, index), index
 	}
-	if s.unbroken == index || s.runs[len(s.runs)-1].term != term {
+	if s.contiguousFrom == index || s.runs[len(s.runs)-1].term != term {
 		s.runs = append(s.runs, termRun{first: index, term: term})
 	}
 	s.last, s.runs[len(s.runs)-1].last, s.maxTerm = index, index, max(s.maxTerm, term)
@@ -199,7 +199,7 @@ func (s *logSummary) addBolt(l *layout, key, value []byte) error {
 		return damaged(s.path, "the entry after %d is unreadable", s.last)
 	}
 	index := binary.BigEndian.Uint64(key)
-	if _, err := takeSum(l.key, index, &entry); err != nil && s.first == 0 {
+	if _, err := verifyAndStrip(l.key, index, &entry); err != nil && s.first == 0 {
 		return damaged(l.dir, "the first entry in %s fails its checksum, or %s is wrong", boltFile, keyFile)
 	} else if err != nil {
 		return damaged(s.path, "entry %d fails its checksum", index)
@@ -228,27 +228,27 @@ func inspectModel(cfg Config) (*Inspection, error) {
 	l, log := &layout{dir: cfg.Dir}, new(logSummary)
 	vote, err := OpenVote(cfg.Model.Stable)
 	if err != nil {
-		return nil, blame(l.path(boltFile), err)
+		return nil, asDamage(l.path(boltFile), err)
 	}
 	l.vote, l.hasVote = vote.rec, vote.found
 	first, err := cfg.Model.Log.FirstIndex()
 	last, lastErr := cfg.Model.Log.LastIndex()
 	if err := errors.Join(err, lastErr); err != nil {
-		return nil, blame(cfg.Dir, err)
+		return nil, asDamage(cfg.Dir, err)
 	}
 	for i := max(first, 1); i <= last; i++ {
 		var entry raft.Log
 		if err := ReadLog(cfg.Model.Log, Key{}, i, &entry); err == nil {
 			log.add(i, entry.Term)
 		} else if !errors.Is(err, raft.ErrLogNotFound) {
-			return nil, blame(cfg.Dir, err)
+			return nil, asDamage(cfg.Dir, err)
 		}
 	}
-	in, err := l.judge(log, cfg.Model.Files)
+	in, err := l.crossCheck(log, cfg.Model.Files)
 	if err != nil {
 		return nil, err
 	}
 	mark, err := readMark(cfg.Dir)
 	in.Applied = mark.applied
-	return in, in.drop(err)
+	return in, in.addDroppable(err)
 }

@@ -34,7 +34,7 @@ const (
 
 var boltBuckets = []string{voteBucket, logBucket}
 
-// layout is what the small files of a directory say.
+// layout holds the contents of a directory's small files.
 //
 // A first start makes its files durable in this order: backend, raft.db, the directories with
 // sum.key, wal-meta.db, and then anything else. So a missing file is damage if a later one exists.
@@ -44,7 +44,7 @@ type layout struct {
 	key     Key
 	vote    voteRecord
 	// hasBolt and hasVote say whether raft.db and its record exist. lostVote is set instead if
-	// Config.ForgetVote has excused damage.
+	// Config.ForgetVote has allowed a missing or damaged raft.db.
 	hasBolt, hasVote, lostVote bool
 	// used is set if a start has completed.
 	used bool
@@ -86,10 +86,10 @@ func readLayout(cfg Config, visit func(l *layout, key, value []byte) error) (*la
 	l.used = len(manifests) > 0 || l.exists(markFile, walNameFile)
 	var keyErr error
 	if l.key, keyErr = LoadKey(l.dir); keyErr != nil && !errors.Is(keyErr, fs.ErrNotExist) {
-		return nil, blame(l.path(keyFile), keyErr)
+		return nil, asDamage(l.path(keyFile), keyErr)
 	}
 	if keyErr != nil && (l.used || l.exists(filepath.Join(walDirs[0], metadb.FileName))) {
-		return nil, blame(l.path(keyFile), keyErr)
+		return nil, asDamage(l.path(keyFile), keyErr)
 	}
 	err := l.readVote(cfg.ForgetVote, visit)
 	if cfg.ForgetVote && l.backend == WAL && errors.Is(err, ErrDamaged) {
@@ -99,12 +99,12 @@ func readLayout(cfg Config, visit func(l *layout, key, value []byte) error) (*la
 		return nil, err
 	}
 	if keyErr != nil && l.used {
-		return nil, blame(l.path(keyFile), keyErr)
+		return nil, asDamage(l.path(keyFile), keyErr)
 	}
 	return l, l.readSegmentList()
 }
 
-// readBackend refuses another backend than the wanted one: raft would see an empty log, and
+// readBackend refuses any backend other than the wanted one: raft would see an empty log, and
 // forget what it has acknowledged.
 func (l *layout) readBackend(want Backend) error {
 	path := l.path(backendFile)
@@ -114,7 +114,7 @@ func (l *layout) readBackend(want Backend) error {
 	case errors.Is(err, fs.ErrNotExist) && !l.exists(boltFile, manifestsDir, walDirs[0], walDirs[1]):
 		return nil
 	case err != nil:
-		return blame(path, err)
+		return asDamage(path, err)
 	case l.backend != WAL && l.backend != BoltDB:
 		return damaged(path, "it names no backend")
 	case l.backend == BoltDB && l.exists(walNameFile, filepath.Join(walDirs[0], metadb.FileName)):
@@ -161,7 +161,7 @@ func (l *layout) readVote(forget bool, visit func(l *layout, key, value []byte) 
 // readSegmentList finds raft-wal's log, and reads its meta store.
 func (l *layout) readSegmentList() (err error) {
 	if l.walPath, err = WALPath(l.dir); err != nil || l.backend != WAL {
-		return blame(l.path(walNameFile), err)
+		return asDamage(l.path(walNameFile), err)
 	}
 	name := filepath.Base(l.walPath)
 	if other := filepath.Base(otherWAL(l.walPath)); !l.exists(name) && l.exists(other) {
@@ -172,7 +172,7 @@ func (l *layout) readSegmentList() (err error) {
 		return nil
 	}
 	if err != nil {
-		return blame(l.walPath, err)
+		return asDamage(l.walPath, err)
 	}
 	files = slices.DeleteFunc(files, func(f fs.DirEntry) bool { return filepath.Ext(f.Name()) != ".wal" })
 	l.used = l.used || len(files) > 0
@@ -196,5 +196,5 @@ func (l *layout) readSegmentList() (err error) {
 		return err
 	}
 	l.segments = state.Segments
-	return blame(path, checkSegmentList(state, files))
+	return asDamage(path, checkSegmentList(state, files))
 }

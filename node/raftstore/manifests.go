@@ -170,13 +170,13 @@ func (m *Manifests) Confirm(id string) error {
 	if err := m.files.SyncDir(m.dir); err != nil {
 		return err
 	}
-	return m.reap()
+	return m.prune()
 }
 
-// reap removes all but the newest keepManifests listed manifests. It also removes damaged ones,
+// prune removes all but the newest keepManifests listed manifests. It also removes damaged ones,
 // except the newest, and pending ones that are older than the newest listed one. The caller holds
 // m.mu.
-func (m *Manifests) reap() error {
+func (m *Manifests) prune() error {
 	names, err := m.files.ReadDir(m.dir)
 	if err != nil {
 		return fmt.Errorf("raftstore: delete old manifests: %w", err)
@@ -294,7 +294,7 @@ func (s *sink) Close() error {
 	if err := m.files.SyncDir(m.dir); err != nil {
 		return err
 	}
-	return m.reap()
+	return m.prune()
 }
 
 var (

@@ -54,7 +54,7 @@ func readMark(dir string) (progress, error) {
 	case errors.Is(err, fs.ErrNotExist), err == nil && len(b) == 0:
 		return progress{}, nil
 	case err != nil:
-		return progress{}, blame(path, err)
+		return progress{}, asDamage(path, err)
 	case len(b) == plainMark:
 		return progress{applied: binary.BigEndian.Uint64(b)}, nil
 	case len(b) != summedMark:
@@ -74,8 +74,8 @@ type mark struct {
 	file *os.File // nil if the mark is only in memory
 }
 
-// open reads the mark, or creates it. last is the log's last index, which must be synced. A
-// damaged mark starts again.
+// open reads the mark, or creates it. last is the log's last index, which must be synced. A damaged
+// mark is discarded.
 func (m *mark) open(dir string, last uint64) (err error) {
 	flags := os.O_CREATE | os.O_WRONLY
 	if m.progress, err = readMark(dir); errors.Is(err, ErrDamaged) {
@@ -97,8 +97,8 @@ func (m *mark) write() error {
 	return err
 }
 
-// appended records the log's last index after a sync.
-func (m *mark) appended(last uint64) {
+// afterAppend records the log's last index after a sync.
+func (m *mark) afterAppend(last uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.synced = last; m.summed {
@@ -106,9 +106,9 @@ func (m *mark) appended(last uint64) {
 	}
 }
 
-// deleting must return nil before entries are deleted. If the log loses its end, it lowers the
-// mark durably. A mark beyond the log's end stays: it is evidence of damage.
-func (m *mark) deleting(lo, hi uint64) error {
+// beforeDelete must succeed before entries are deleted. If they include the log's end, it lowers
+// the mark durably. A mark beyond the log's end stays: it is evidence of damage.
+func (m *mark) beforeDelete(lo, hi uint64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.synced == 0 || m.synced < lo || m.synced > hi {
@@ -154,8 +154,8 @@ func (s *Stores) Applied() uint64 {
 	return s.mark.applied
 }
 
-// SetApplied records that the node has applied an index. A higher one stays: after it was killed,
-// a node applies the entries that its ledger lost again.
+// SetApplied records that the node has applied an index. It never lowers the mark, since a node
+// that was killed reapplies the entries that its ledger lost.
 func (s *Stores) SetApplied(index uint64) {
 	s.mark.mu.Lock()
 	defer s.mark.mu.Unlock()
@@ -165,9 +165,9 @@ func (s *Stores) SetApplied(index uint64) {
 	}
 }
 
-// EnableChecksums gives the mark a checksum, and makes it follow the log's end. Builds that lack
-// rules 5 can't read it then. It may be called again, and while raft runs. After an error, the
-// stores must not be used.
+// EnableChecksums gives the mark a checksum, and makes it follow the log's end. Builds that don't
+// support rules version 5 can't read it afterwards. It may be called again, and while raft runs.
+// After an error, the stores must not be used.
 func (s *Stores) EnableChecksums() error {
 	s.mark.mu.Lock()
 	defer s.mark.mu.Unlock()

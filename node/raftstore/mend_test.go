@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/node/raftstore"
 )
 
-// entries are log entries [from, to] of a term.
+// entries returns the log entries [from, to], with the given term.
 func entries(from, to, term uint64) (logs []*raft.Log) {
 	for i := from; i <= to; i++ {
 		logs = append(logs, &raft.Log{Index: i, Term: term, Data: []byte("entry")})
@@ -21,13 +21,13 @@ func entries(from, to, term uint64) (logs []*raft.Log) {
 	return logs
 }
 
-// TestMend: a log stays unless it ends before the manifest, or has another entry
-// at its index. The manifest is of index 100 and term 3.
+// TestMend checks that a log is kept unless it ends before the manifest, or has a different entry
+// at the manifest's index. The manifest has index 100 and term 3.
 func TestMend(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		logs    []*raft.Log
-		only    raftstore.Backend // where not ""
+		only    raftstore.Backend // if set, the only backend to test
 		dropped bool
 	}{
 		{name: "empty"},
@@ -91,7 +91,7 @@ func TestMend(t *testing.T) {
 
 var errCrash = errors.New("crash")
 
-// crashing lets so many writes pass, then none.
+// crashing allows a number of writes, and fails all later ones.
 type crashing struct {
 	raft.LogStore
 	raft.StableStore
@@ -115,8 +115,8 @@ func (c *crashing) Set(k, v []byte) error {
 	return c.write(func() error { return c.StableStore.Set(k, v) })
 }
 
-// TestBootstrapCrash crashes at every write of a bootstrap: the cluster was never
-// begun, or it goes on.
+// TestBootstrapCrash crashes at every write of a bootstrap. Afterwards, either the stores are
+// unused, or the cluster can continue.
 func TestBootstrapCrash(t *testing.T) {
 	conf := raft.Configuration{Servers: []raft.Server{{ID: "a.1", Address: "a"}}}
 	for writes, begun := range []bool{false, true, true} {
@@ -157,7 +157,7 @@ func TestBootstrapCrash(t *testing.T) {
 	}
 }
 
-// TestBackendCrash: the file that names the backend comes whole, or not at all.
+// TestBackendCrash checks that the file that names the backend is written atomically.
 func TestBackendCrash(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "backend.tmp"), []byte("bo"), 0o600); err != nil {

@@ -130,7 +130,7 @@ func Open(cfg Config) (_ *Stores, err error) {
 	walPath := found.walPath
 	s.disk = &disk{cfg: cfg, guard: guard, mark: &s.mark, fence: fence{path: found.path(boltFile)}, bolt: bolt, walPath: walPath}
 	s.closers = append(s.closers, s.disk, &s.mark)
-	if err := removeLeft(walPath); err != nil {
+	if err := removeLeftovers(walPath); err != nil {
 		return nil, fmt.Errorf("raftstore: %w", err)
 	}
 	for _, part := range []string{walPath, found.path(manifestsDir)} {
@@ -142,7 +142,7 @@ func Open(cfg Config) (_ *Stores, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("raftstore: checksum key: %w", err)
 	}
-	if err := syncFound(cfg.Dir); err != nil {
+	if err := syncTree(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("raftstore: %w", err)
 	}
 	s.disk.key = key
@@ -193,7 +193,7 @@ func prepare(cfg Config) (*layout, error) {
 		if err := l.scanSegments(log); err != nil {
 			return nil, err
 		}
-		in, err := l.judge(log, osFiles{})
+		in, err := l.crossCheck(log, osFiles{})
 		if err != nil {
 			return nil, err
 		}
@@ -210,10 +210,10 @@ func prepare(cfg Config) (*layout, error) {
 	return l, nil
 }
 
-// syncFound syncs the contents of a directory, and the directory's own name. When a process is
+// syncTree syncs the contents of a directory, and the directory's own name. When a process is
 // killed, some of its writes may be in the kernel's cache but not on disk. The next process reads
-// them. From then on a vote or an entry counts, so a power failure must not undo it.
-func syncFound(dir string) error {
+// them. It then relies on that vote or entry, so a power failure must not undo it.
+func syncTree(dir string) error {
 	if err := syncDir(filepath.Dir(dir)); err != nil {
 		return err
 	}
@@ -225,9 +225,9 @@ func syncFound(dir string) error {
 	})
 }
 
-// makeBolt creates a database under a temporary name, and renames it. bbolt writes its
-// first pages one by one, and can't open a database that a crash left incomplete. bbolt doesn't
-// sync the file's name either; syncFound does.
+// makeBolt creates a database under a temporary name, and renames it. bbolt writes its first pages
+// one by one, and can't open a database that a crash left incomplete. bbolt doesn't sync the file's
+// name either; syncTree does.
 func makeBolt(path string, records map[string][]byte) error {
 	if err := os.RemoveAll(path + tempSuffix); err != nil {
 		return err

@@ -84,7 +84,7 @@ func TestStores(t *testing.T) {
 			if st, err := s.State(); err != nil || st.LastLog != 0 {
 				t.Errorf("emptied log: %+v, %v", st, err)
 			}
-			// After an install the log goes on beyond the manifest.
+			// After an install the log continues beyond the manifest.
 			if err := s.Log.StoreLog(&raft.Log{Index: 401, Term: 3}); err != nil {
 				t.Errorf("append after emptying: %v", err)
 			}
@@ -104,7 +104,7 @@ func TestOtherBackendRefused(t *testing.T) {
 	}
 }
 
-// take writes a manifest; local ones are the node's own.
+// take writes a manifest. If local is set, the node took the snapshot itself.
 func take(t *testing.T, m *raftstore.Manifests, index uint64, local bool) string {
 	t.Helper()
 	conf := raft.Configuration{Servers: []raft.Server{{ID: "a.1", Address: "a"}}}

@@ -21,21 +21,21 @@ import (
 // them nor called them committed, and it can't lead that term again.
 type Overlap struct {
 	raft.LogStore
-	leads func() bool
+	isLeader func() bool
 
 	mu      sync.Mutex // guards the fields below
 	written sync.Cond
 	// waiting has the accepted entries that aren't synced yet, in order. While there are any, one
 	// goroutine runs write.
 	waiting []*raft.Log
-	// err is the error of a write in the background. Its entries wait for ever.
+	// err is the error of a write in the background. Its entries are never synced.
 	err error
 }
 
-// NewOverlap wraps a log. Syncs overlap while leads returns true. It must return false
-// unless this node is the leader.
-func NewOverlap(under raft.LogStore, leads func() bool) *Overlap {
-	o := &Overlap{LogStore: under, leads: leads}
+// NewOverlap wraps a log. Syncs overlap while isLeader returns true. It must return false unless
+// this node is the leader.
+func NewOverlap(under raft.LogStore, isLeader func() bool) *Overlap {
+	o := &Overlap{LogStore: under, isLeader: isLeader}
 	o.written.L = &o.mu
 	return o
 }
@@ -46,7 +46,7 @@ func (o *Overlap) StoreLog(log *raft.Log) error { return o.StoreLogs([]*raft.Log
 // StoreLogs implements raft.LogStore. Only one goroutine may call it at a time.
 func (o *Overlap) StoreLogs(logs []*raft.Log) error {
 	// Other kinds of entries take effect inside raft, without the state machine.
-	if !o.leads() || slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type != raft.LogCommand }) {
+	if !o.isLeader() || slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type != raft.LogCommand }) {
 		if err := o.Flush(); err != nil {
 			return err
 		}
@@ -100,7 +100,7 @@ func (o *Overlap) Err() error {
 	return o.err
 }
 
-// Flush is Await for all entries.
+// Flush waits until all entries are synced; see Await.
 func (o *Overlap) Flush() error { return o.Await(math.MaxUint64) }
 
 // Synced lowers an index to that of the last synced entry, if it is higher.

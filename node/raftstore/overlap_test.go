@@ -10,7 +10,8 @@ import (
 	"github.com/exonode/exonode/node/raftstore"
 )
 
-// TestOverlapWaits checks which calls wait for the sync of a leader's command, and which see the command before.
+// TestOverlapWaits checks which calls wait for the sync of a leader's command, and which see the
+// command before it is synced.
 func TestOverlapWaits(t *testing.T) {
 	type call func(o *raftstore.Overlap, leads *bool) error
 	store := func(kind raft.LogType, leading bool) call {

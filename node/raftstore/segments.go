@@ -53,7 +53,7 @@ func (l *layout) openSegments() (files []*os.File, err error) {
 		f, err := openUncached(path)
 		if err != nil && !(info.SealTime.IsZero() && errors.Is(err, fs.ErrNotExist)) {
 			closeAll(files)
-			return nil, blame(path, err)
+			return nil, asDamage(path, err)
 		}
 		files = append(files, f)
 	}
@@ -80,12 +80,12 @@ func (l *layout) scanSegments(log *logSummary) error {
 		}
 		b, used, err := readFile(files[i])
 		if err != nil {
-			return blame(log.path, err)
+			return asDamage(log.path, err)
 		}
 		if info.SealTime.IsZero() {
 			t, err := findTail(b, used, info, l.key)
 			if err != nil {
-				return blame(log.path, err)
+				return asDamage(log.path, err)
 			}
 			// A segment has its full size before its first write. If a crash prevented that, an
 			// older build let the file grow with each write.
@@ -129,7 +129,7 @@ func (l *layout) scanSegment(b []byte, info types.SegmentInfo, log *logSummary) 
 				if !decodeStored(body, &entry) || entry.Index != index {
 					return damaged(path, "entry %d is unreadable", index)
 				}
-				if _, err := takeSum(l.key, index, &entry); err != nil { // the write's checksum needs no key
+				if _, err := verifyAndStrip(l.key, index, &entry); err != nil { // the write's checksum needs no key
 					return damaged(l.path(keyFile), "it doesn't match the checksum of entry %d", index)
 				}
 				if info.MinIndex <= index && index <= info.MaxIndex {

@@ -9,30 +9,30 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Every log entry is stored with a checksum over all of it. Neither raft-wal, which looks
-// at its own only where it recovers the end of the log, nor boltdb checks what it reads;
-// and what a disk has changed in an entry that is not applied yet would be applied by this
-// node alone, which then goes on with another chain than the others.
+// Every log entry is stored with a checksum over the whole entry, because neither backend checks
+// what it reads. raft-wal only verifies its own checksums when it recovers the end of the log. If a
+// disk changed an unapplied entry, this node alone would apply the change, and its chain would
+// fork.
 //
-// The checksum stands behind the entry's Extensions, which raft itself does not use:
+// The checksum is appended to the entry's Extensions, which raft itself does not use:
 //
 //	extensions | after u64 | CRC-32C u32
 //
-// after is the index that the entry's own write follows: all up to it was synced before
-// any of that write was begun (readTail says what for). The checksum covers the
-// directory's key (8 bytes), index u64, term u64, type u8, length of the data u64, data,
-// extensions, after; numbers are big-endian. What the log gives back has lost both again.
+// after is the last index before the write that contains the entry. All entries up to it were
+// synced before that write began; readTail relies on this. The checksum covers the directory's key
+// (8 bytes), index u64, term u64, type u8, length of the data u64, data, extensions and after.
+// Numbers are big-endian. Reads remove both after and the checksum.
 
-// ErrDamaged is wrapped where a stored log entry is not what was written. The node must
-// not go on: it is taken out of the cluster, and joins again with an empty directory.
+// ErrDamaged means that a stored log entry differs from what was written. The node must not
+// continue: it is removed from the cluster, and joins again with an empty directory.
 var ErrDamaged = errors.New("raft's log is damaged on disk")
 
 const (
-	markSize = 8
-	sumSize  = 4
+	afterSize = 8
+	sumSize   = 4
 )
 
-// logSum is the checksum of an entry, whose extensions end with its mark.
+// logSum returns the checksum of an entry whose extensions end with the field after.
 func logSum(key Key, l *raft.Log) uint32 {
 	var b [25]byte
 	binary.BigEndian.PutUint64(b[:], l.Index)
@@ -44,29 +44,30 @@ func logSum(key Key, l *raft.Log) uint32 {
 	return crc32.Update(sum, castagnoli, l.Extensions)
 }
 
-// withSums returns entries, which are one write, as they are stored. They share their
-// data with logs, which raft goes on using.
+// withSums returns the entries of one write in their stored form. The results share their data with
+// logs, which raft continues to use.
 func withSums(key Key, logs []*raft.Log) []*raft.Log {
 	stored, out := make([]raft.Log, len(logs)), make([]*raft.Log, len(logs))
 	for i, l := range logs {
 		s := &stored[i]
 		*s, out[i] = *l, s
-		s.Extensions = append(make([]byte, 0, len(l.Extensions)+markSize+sumSize), l.Extensions...)
+		s.Extensions = append(make([]byte, 0, len(l.Extensions)+afterSize+sumSize), l.Extensions...)
 		s.Extensions = binary.BigEndian.AppendUint64(s.Extensions, logs[0].Index-1)
 		s.Extensions = binary.BigEndian.AppendUint32(s.Extensions, logSum(key, s))
 	}
 	return out
 }
 
-// takeSum checks a stored entry and makes it what raft wrote. It returns the mark.
-func takeSum(key Key, index uint64, l *raft.Log) (after uint64, err error) {
-	n := len(l.Extensions) - sumSize - markSize
+// verifyAndStrip checks a stored entry, and removes the fields that withSums appended. It returns
+// the field after.
+func verifyAndStrip(key Key, index uint64, l *raft.Log) (after uint64, err error) {
+	n := len(l.Extensions) - sumSize - afterSize
 	if n < 0 {
 		return 0, fmt.Errorf("%w: entry %d has no checksum", ErrDamaged, index)
 	}
 	after = binary.BigEndian.Uint64(l.Extensions[n:])
-	want := binary.BigEndian.Uint32(l.Extensions[n+markSize:])
-	l.Extensions = l.Extensions[:n+markSize]
+	want := binary.BigEndian.Uint32(l.Extensions[n+afterSize:])
+	l.Extensions = l.Extensions[:n+afterSize]
 	if got := logSum(key, l); l.Index != index || got != want {
 		return 0, fmt.Errorf("%w: entry %d fails its checksum", ErrDamaged, index)
 	}
@@ -77,12 +78,11 @@ func takeSum(key Key, index uint64, l *raft.Log) (after uint64, err error) {
 	return after, nil
 }
 
-// ReadLog reads an entry of a stopped node's log, as Log.GetLog does, with the key of its
-// directory. The error is
-// raft.ErrLogNotFound itself where there is none.
+// ReadLog reads an entry from a stopped node's log, like Log.GetLog. key is the key of the log's
+// directory. If the entry is missing, the error is raft.ErrLogNotFound itself.
 func ReadLog(under raft.LogStore, key Key, index uint64, log *raft.Log) (err error) {
 	defer func() {
-		// Both backends do, where they meet bytes that they never write.
+		// Both backends panic on bytes that they would never write.
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%w: entry %d: %v", ErrDamaged, index, p)
 		}
@@ -90,6 +90,6 @@ func ReadLog(under raft.LogStore, key Key, index uint64, log *raft.Log) (err err
 	if err := under.GetLog(index, log); err != nil {
 		return err
 	}
-	_, err = takeSum(key, index, log)
+	_, err = verifyAndStrip(key, index, log)
 	return err
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/exonode/exonode/node/raftstore"
 )
 
-// TestDamagedEntry changes what the store beneath gives back, in every field: the log
-// refuses it, says so once, and is read no more.
+// TestDamagedEntry changes each field of an entry that the underlying store returns. The log must
+// reject the entry, report the failure once, and refuse further reads.
 func TestDamagedEntry(t *testing.T) {
 	entry := func() *raft.Log {
 		return &raft.Log{Index: 7, Term: 3, Type: raft.LogCommand, Data: []byte("an event"), Extensions: []byte("ext")}
@@ -48,7 +48,7 @@ func TestDamagedEntry(t *testing.T) {
 			stored.Data, stored.Extensions = bytes.Clone(stored.Data), bytes.Clone(stored.Extensions)
 			damage(&stored)
 			at := stored.Index
-			stored.Index = 7 // where the store keeps it
+			stored.Index = 7 // the index under which the store keeps it
 			if err := under.StoreLog(&stored); err != nil {
 				t.Fatal(err)
 			}
@@ -71,13 +71,14 @@ func TestDamagedEntry(t *testing.T) {
 	}
 }
 
-// panicky is a store that meets bytes which it never writes.
+// panicky is a store that panics, as the backends do on bytes that they would never write.
 type panicky struct{ *raft.InmemStore }
 
 func (panicky) GetLog(uint64, *raft.Log) error { panic("slice bounds out of range") }
 func (panicky) LastIndex() (uint64, error)     { panic("index out of range") }
 
-// TestPanickyStore: where a backend panics on what it reads, that is damage, and latches.
+// TestPanickyStore checks that a backend's panic during a read counts as damage, and that the guard
+// latches it.
 func TestPanickyStore(t *testing.T) {
 	for name, read := range map[string]func(*raftstore.Log) error{
 		"entry": func(l *raftstore.Log) error { return l.GetLog(1, new(raft.Log)) },

@@ -34,14 +34,14 @@ func (d *disk) openWAL(dir string) (_ *wal.WAL, err error) {
 		}
 	}()
 	if err := mendTail(dir, size, meta, files, d.key); errors.Is(err, ErrDamaged) {
-		return nil, blame(dir, err)
+		return nil, asDamage(dir, err)
 	} else if err != nil {
 		return nil, err
 	}
 	return wal.Open(dir, wal.WithSegmentSize(size), wal.WithMetaStore(meta), wal.WithSegmentFiler(segment.NewFiler(dir, sizedFS{files})))
 }
 
-// sizedFS makes a segment's size durable before its first write. A short segment is then damaged.
+// sizedFS makes a segment's size durable before its first write. So a short segment is evidence of damage.
 type sizedFS struct{ types.VFS }
 
 // Create implements types.VFS.
@@ -191,9 +191,9 @@ func frame(b []byte, at int64) (kind uint8, sum uint32, body []byte, next int64)
 	return segment.FrameInvalid, 0, nil, 0
 }
 
-// readTail finds the last complete write of a segment. It may be followed by parts of a torn
-// write, whose entries all say that they follow the last complete one. If an entry says that it
-// follows a later one, a write is missing that was synced before.
+// readTail finds the last complete write of a segment. Parts of a torn write may follow it. In
+// those entries, the field after is the last index of the complete write. A higher value means that
+// a synced write is missing.
 func readTail(f types.ReadableFile, info types.SegmentInfo, key Key) (t tail, err error) {
 	b, used, err := readFile(f)
 	if err != nil {
@@ -260,14 +260,14 @@ func readFile(f io.ReaderAt) (b []byte, used int64, err error) {
 	return b, used, err
 }
 
-// readStored decodes an entry in raft-wal's format, and returns its mark. ok is false if the
-// bytes are not what was written.
+// readStored decodes an entry in raft-wal's format, and returns its index and the field after. ok
+// is false if the bytes are not what was written.
 func readStored(key Key, body []byte) (index, after uint64, ok bool) {
 	var l raft.Log
 	if !decodeStored(body, &l) {
 		return 0, 0, false
 	}
-	after, err := takeSum(key, l.Index, &l)
+	after, err := verifyAndStrip(key, l.Index, &l)
 	return l.Index, after, err == nil
 }
 

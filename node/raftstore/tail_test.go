@@ -47,7 +47,7 @@ func smallLog(t *testing.T, fill func(*raftstore.Stores)) (dir, segment string, 
 	return dir, segment, used
 }
 
-// fillLog is smallLog in a directory.
+// fillLog is like smallLog, for a given directory.
 func fillLog(t *testing.T, dir string, fill func(*raftstore.Stores)) (segment string, used []byte) {
 	t.Helper()
 	s, err := openSmall(dir)
@@ -67,7 +67,7 @@ func fillLog(t *testing.T, dir string, fill func(*raftstore.Stores)) (segment st
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Don't cut by the zeros that fill the segment: the last checksum may end with one, too.
+	// Don't just trim the segment's trailing zeros: the last checksum may end with a zero too.
 	ends, _ := raftstore.FrameEnds(b)
 	if len(ends) == 0 {
 		t.Fatal("the segment has no frames")
@@ -111,9 +111,9 @@ func lastIndex(t *testing.T, dir string) (last uint64, err error) {
 	return last, nil
 }
 
-// TestDamagedTail changes each byte of a log that was written in five writes. In all but
-// the last it is damage; what is changed in the last can't be told from a write that was
-// torn, and that write is gone whole.
+// TestDamagedTail changes each byte of a log with five writes. A change in the first four is
+// reported as damage. A change in the last one looks like a torn write, so that whole write is
+// dropped.
 func TestDamagedTail(t *testing.T) {
 	dir, segment, used := smallLog(t, func(s *raftstore.Stores) {
 		for _, sizes := range [][]int{{40}, {10, 0, 77}, {8}, {30, 30}, {64, 9}} {
@@ -157,12 +157,12 @@ type inMemory struct{ *bytes.Reader }
 
 func (inMemory) Close() error { return nil }
 
-// TestTornOverTorn: what an earlier crash left of a write lies just where a later one
-// that was torn in its middle ends. raft-wal then takes the later one for whole.
+// TestTornOverTorn tears a write in its middle, and places the remains of an earlier torn write
+// exactly at its end. On its own, raft-wal would accept the later write as complete.
 func TestTornOverTorn(t *testing.T) {
 	sizes := []int{2000, 200}
-	// The earlier write goes on with an entry at the very place where the later ends:
-	// its first two are together eight bytes longer, which is the later one's commit.
+	// The earlier write's third entry starts exactly where the later write ends. Its first two
+	// entries are eight bytes longer in total, which is the size of the later write's commit frame.
 	earlier := []int{2000, 208, 100}
 	_, _, old := smallLog(t, func(s *raftstore.Stores) {
 		appendSizes(t, s, 1, 100)
@@ -171,7 +171,7 @@ func TestTornOverTorn(t *testing.T) {
 	_, oldWrites := raftstore.FrameEnds(old)
 
 	dir, segment, _ := smallLog(t, func(s *raftstore.Stores) { appendSizes(t, s, 1, 100) })
-	// The earlier write, of which the first sector is lost.
+	// The earlier write loses its first sector.
 	patch(t, segment, oldWrites[0]+512, old[oldWrites[0]+512:])
 	s, err := openSmall(dir)
 	if err != nil {
@@ -181,15 +181,15 @@ func TestTornOverTorn(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	// The later one, of which a sector in its middle is lost.
+	// The later write loses a sector in its middle.
 	patch(t, segment, oldWrites[0]+1024, make([]byte, 512))
 	if last, err := lastIndex(t, dir); err != nil || last != 1 {
 		t.Errorf("up to %d, %v; want 1", last, err)
 	}
 }
 
-// TestFullSegment crashes after the write that fills a segment, whole or torn, and
-// before anything was done about it.
+// TestFullSegment crashes after the write that fills a segment, complete or torn, and before the
+// meta store records that the segment is full.
 func TestFullSegment(t *testing.T) {
 	for _, torn := range []bool{false, true} {
 		dir, want := t.TempDir(), uint64(4)
@@ -239,9 +239,9 @@ func TestFullSegment(t *testing.T) {
 	}
 }
 
-// TestPayloadLooksLikeLog: a client's payload holds a whole frame of an entry far ahead, at
-// every alignment, and the write that it is in is torn. It is a torn write all the same,
-// as long as the client does not know the directory's key.
+// TestPayloadLooksLikeLog tears a write whose payload contains the complete frame of a much later
+// entry, at every alignment. This must still count as a torn write, unless the client knows the
+// directory's key.
 func TestPayloadLooksLikeLog(t *testing.T) {
 	theirs, _, used := smallLog(t, func(s *raftstore.Stores) {
 		if err := s.Log.StoreLogs([]*raft.Log{{Index: 1_000_001, Term: 9, Data: []byte("x")}}); err != nil {
@@ -284,7 +284,7 @@ func TestPayloadLooksLikeLog(t *testing.T) {
 	}
 }
 
-// TestKeyIsMissing: without the key the log can't be told from a damaged one.
+// TestKeyIsMissing covers a log without its key, which can't be distinguished from a damaged log.
 func TestKeyIsMissing(t *testing.T) {
 	for _, backend := range []raftstore.Backend{raftstore.WAL, raftstore.BoltDB} {
 		t.Run(string(backend), func(t *testing.T) {

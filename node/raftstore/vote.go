@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The keys that raft uses (raft.go:27), and the one that all three become.
+// The three keys that raft uses (raft.go:27), and the key of the record that stores them together.
 const (
 	keyCurrentTerm  = "CurrentTerm"
 	keyLastVoteTerm = "LastVoteTerm"
@@ -24,22 +24,20 @@ var errNotFound = errors.New("not found")
 // Vote is a raft.StableStore that keeps raft's three values in one record of
 // another stable store, so that they change together.
 //
-// Raft stores a vote in two calls, the term of the vote and then the candidate
-// (raft.go:2130). Vote holds the first back until the second comes: between
-// the two nothing is written, and a crash there is a vote that was never cast.
-// The current term is written at once. Safe for concurrent use, though raft
+// Raft stores a vote in two calls: first its term, then the candidate (raft.go:2130). Vote keeps
+// the term in memory until the candidate arrives. After a crash between the calls, the vote was
+// never cast. The current term is written at once. Vote is safe for concurrent use, though raft
 // calls it from one goroutine.
 type Vote struct {
 	under raft.StableStore
-	// writing is a lock, full while held: it serialises writes, and its holder
-	// alone uses held. It is a channel since it is held during I/O, and who waits
-	// for a channel is blocked in the eyes of testing/synctest.
+	// writing is a lock that contains a token while it is held. It serialises writes, and guards
+	// pendingTerm. It is held during I/O, so it is a channel: testing/synctest counts a goroutine
+	// that waits for a channel as blocked, but not one that waits for a mutex.
 	writing chan struct{}
-	// held is a vote's term that waits for its candidate; 0 is none.
-	held uint64
+	// pendingTerm is the term of a vote whose candidate hasn't arrived yet, or 0.
+	pendingTerm uint64
 
-	// mu guards the fields below. It is never held during I/O: a vote that takes
-	// its time must not keep others from what is known.
+	// mu guards the fields below. It is never held during I/O, so that a slow write doesn't block readers.
 	mu    sync.Mutex
 	rec   voteRecord
 	found bool
@@ -49,7 +47,7 @@ type Vote struct {
 //
 //	term u64 | vote term u64 | candidate length u16 | candidate | CRC-32C u32
 //
-// big-endian; the checksum covers all before it.
+// Numbers are big-endian. The checksum covers all preceding bytes.
 type voteRecord struct {
 	term, voteTerm uint64
 	candidate      []byte
@@ -101,7 +99,7 @@ func OpenVote(under raft.StableStore) (*Vote, error) {
 	return v, nil
 }
 
-// Term returns the current term; 0 where none was stored.
+// Term returns the current term, or 0 if none was stored.
 func (v *Vote) Term() uint64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -115,7 +113,7 @@ func (v *Vote) current() voteRecord {
 	return v.rec
 }
 
-// write stores next; its return is the commit point. writing is held.
+// write stores next, which is committed when write returns. The caller holds writing.
 func (v *Vote) write(next voteRecord) error {
 	if err := v.under.Set([]byte(keyRecord), next.encode()); err != nil {
 		return fmt.Errorf("raftstore: write vote: %w", err)
@@ -134,14 +132,15 @@ func (v *Vote) SetUint64(key []byte, val uint64) error {
 	case keyCurrentTerm:
 		next := v.current()
 		if val < next.term {
-			// Raft handles heartbeats beside its own goroutine, and one that was overtaken by a vote
-			// for a newer term would take that back. Raft panics now, and the node starts anew.
+			// Raft handles heartbeats outside its main goroutine. If a vote for a newer term has
+			// overtaken a heartbeat, the heartbeat would undo that term. This error makes raft panic, and
+			// the node restarts.
 			return fmt.Errorf("raftstore: term %d after term %d", val, next.term)
 		}
 		next.term = val
 		return v.write(next)
 	case keyLastVoteTerm:
-		v.held = val
+		v.pendingTerm = val
 		return nil
 	}
 	return fmt.Errorf("raftstore: unknown stable key %q", key)
@@ -154,18 +153,18 @@ func (v *Vote) Set(key, val []byte) error {
 	if string(key) != keyLastVoteCand {
 		return fmt.Errorf("raftstore: unknown stable key %q", key)
 	}
-	if v.held == 0 {
+	if v.pendingTerm == 0 {
 		return errors.New("raftstore: a vote's candidate without its term")
 	}
 	if len(val) > 1<<16-1 {
 		return fmt.Errorf("raftstore: candidate has %d bytes, limit 65535", len(val))
 	}
 	next := v.current()
-	next.voteTerm, next.candidate = v.held, append([]byte(nil), val...)
+	next.voteTerm, next.candidate = v.pendingTerm, append([]byte(nil), val...)
 	if err := v.write(next); err != nil {
 		return err
 	}
-	v.held = 0
+	v.pendingTerm = 0
 	return nil
 }
 

@@ -73,8 +73,8 @@ func state(t *testing.T, v *raftstore.Vote) (term, voteTerm uint64, candidate st
 	return get("CurrentTerm"), get("LastVoteTerm"), string(c)
 }
 
-// TestVoteCrash crashes at every write of a sequence of terms and votes: what
-// is read back is always a vote that was cast whole.
+// TestVoteCrash crashes at every write of a sequence of terms and votes. The store must always
+// return a complete vote.
 func TestVoteCrash(t *testing.T) {
 	type step struct {
 		key string
@@ -162,7 +162,7 @@ func FuzzVoteRecord(f *testing.F) {
 			if err != nil {
 				return
 			}
-			// What opens is written back the same.
+			// A record that opens must be written back unchanged.
 			term, _, _ := state(t, v)
 			if err := v.SetUint64([]byte("CurrentTerm"), term); err != nil {
 				t.Fatal(err)
@@ -185,8 +185,8 @@ func (h hungStable) Set(key, val []byte) error {
 	return h.InmemStore.Set(key, val)
 }
 
-// TestVoteHangs: while a vote is written, what is known of the one before is told. A
-// node whose disk hangs answers others as long as it lives.
+// TestVoteHangs checks that readers get the previous vote while a write hangs. So a node with a
+// hung disk keeps answering its peers until it exits.
 func TestVoteHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		under := hungStable{raft.NewInmemStore(), make(chan struct{}, 1)}

@@ -13,8 +13,7 @@ import (
 	"github.com/exonode/exonode/node/raftstore"
 )
 
-// writes is a plain stable store, as raft-boltdb is one: each call writes one value. It
-// records its writes.
+// writes is a plain stable store like raft-boltdb: each call writes one value. It records its writes.
 type writes struct {
 	data map[string][]byte
 	log  []write
@@ -51,18 +50,19 @@ func (w *writes) GetUint64(k []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(v), nil
 }
 
-// election is one that a node with a vote was asked in, and crashed before it answered.
+// election describes a node that has voted before, gets a vote request, and crashes before it answers.
 type election struct {
 	name string
-	// term, and that of its vote for n3, and of its last log entry, 2, before.
+	// These are the terms before the request: the node's current term, that of its vote for n3, and
+	// that of its last log entry (index 2).
 	term, voted, entry uint64
-	// asked is n2's request, which it wanted to grant; then comes probe, and must
-	// not be granted.
+	// asked is n2's request, which the node was about to grant. probe arrives after the crash, and
+	// must be refused.
 	asked, probe *raft.RequestVoteRequest
 	harm         string
 }
 
-// ask is a vote request of a candidate, whose log ends with last of lastTerm.
+// ask returns the vote request of a candidate whose log ends at index last, in term lastTerm.
 func ask(candidate string, term, last, lastTerm uint64) *raft.RequestVoteRequest {
 	return &raft.RequestVoteRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(candidate), Addr: []byte(candidate)},
@@ -72,19 +72,19 @@ func ask(candidate string, term, last, lastTerm uint64) *raft.RequestVoteRequest
 
 var elections = []election{
 	{
-		// n2 led term 5, by the votes of itself and n3, and entry 2 is on n1 and n2.
+		// n2 led term 5 with its own vote and n3's. Entry 2 is on n1 and n2.
 		name: "log", term: 5, voted: 4, entry: 5, asked: ask("n2", 6, 2, 5), probe: ask("n3", 6, 1, 1),
 		harm: "a vote for a candidate that lacks what is acknowledged",
 	},
 	{
-		// What n2 asked in term 4 comes late.
+		// n2's request from term 4 arrives late.
 		name: "twice", term: 4, voted: 4, entry: 4, asked: ask("n2", 6, 2, 4), probe: ask("n2", 4, 2, 4),
 		harm: "a second vote in term 4",
 	},
 }
 
-// grants starts n1 of three over a store, hands it a request and returns its answer.
-// Its log has two entries, of term 1 and of the given.
+// grants starts n1, one of three voters, on a store, and reports whether it grants a request. Its
+// log has two entries: the first has term 1, and the second the term in entry.
 func grants(t *testing.T, entry uint64, stable raft.StableStore, req *raft.RequestVoteRequest) bool {
 	t.Helper()
 	conf := raft.DefaultConfig()
@@ -117,9 +117,9 @@ func grants(t *testing.T, entry uint64, stable raft.StableStore, req *raft.Reque
 	return resp.Granted
 }
 
-// crashes has n1 vote in an election, and crash before it answers, with every part of
-// what it wrote for it on disk; it returns after how many of those it then grants the
-// probe. With ordered, only beginnings are on disk.
+// crashes makes n1 vote and crash before it answers, once for each subset of its writes that may
+// have reached the disk. It returns the number of crashes after which n1 grants the probe, and the
+// total. If ordered is set, it only tries prefixes of the writes.
 func (e election) crashes(t *testing.T, ordered bool, open func(*writes) raft.StableStore) (bad, all int) {
 	t.Helper()
 	disk := &writes{data: make(map[string][]byte)}
@@ -155,8 +155,8 @@ func (e election) crashes(t *testing.T, ordered bool, open func(*writes) raft.St
 	return bad, all
 }
 
-// TestTrapVoteWithoutTerm: raft writes a vote and its term in three calls. After a crash
-// between them, over a plain store it gives votes that it must not give: over ours, none.
+// TestTrapVoteWithoutTerm crashes between the three calls in which raft writes a vote and its term.
+// With a plain store, raft then grants votes that it must refuse. With Vote, it never does.
 func TestTrapVoteWithoutTerm(t *testing.T) {
 	plain := func(w *writes) raft.StableStore { return w }
 	ours := func(w *writes) raft.StableStore {
