@@ -111,7 +111,7 @@ func (t *Transport) runCaller(key callerKey, k *caller, to PeerRef) {
 		t.callers.mu.Unlock()
 	}
 	var target raft.ServerID
-	if !key.class.proven() {
+	if !key.class.provesSecret() {
 		target, _ = t.cfg.Members.Member(to.NodeID) // if there is none, dial returns the error
 	}
 	c, err := t.dial(t.ctx, key.class, to, target)
@@ -167,10 +167,10 @@ func (k *caller) call(ctx context.Context, method string, request []byte) ([]byt
 		return r.payload, r.err
 	}
 	// Best effort, without waiting: the peer may well be gone.
-	gone, cancel := context.WithCancel(context.Background())
+	cancelled, cancel := context.WithCancel(context.Background())
 	cancel()
 	cancelFrame := callFrame{typ: frameCancel, number: number}
-	_ = k.w.add(gone, cancelFrame.append)
+	_ = k.w.add(cancelled, cancelFrame.append)
 	return nil, fmt.Errorf("transport: call %s to %s: %w", method, k.c.peer.NodeID, ctx.Err())
 }
 
@@ -190,7 +190,7 @@ func (k *caller) waiting() int {
 	return len(k.calls)
 }
 
-// end fails all calls.
+// end fails all waiting calls, and refuses new ones.
 func (k *caller) end() {
 	k.mu.Lock()
 	defer k.mu.Unlock()

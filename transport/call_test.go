@@ -44,7 +44,7 @@ func TestCallReachesHandler(t *testing.T) {
 	}
 }
 
-func TestJoinFindsOutWhomItReached(t *testing.T) {
+func TestJoinIdentifiesPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.start(t, "a"), w.start(t, "b") // neither is a member of a cluster
@@ -131,7 +131,7 @@ func TestCallsAreMultiplexed(t *testing.T) {
 		arrived.Add(n)
 		b.Handle(transport.ClassCall, "meet", func(_ context.Context, _ transport.Peer, req []byte) ([]byte, error) {
 			arrived.Done()
-			arrived.Wait() // answers only once all are here
+			arrived.Wait() // answers only after all calls have arrived
 			return req, nil
 		})
 		var wg sync.WaitGroup
@@ -150,7 +150,7 @@ func TestCallsAreMultiplexed(t *testing.T) {
 	})
 }
 
-func TestBusyPeerSaysSo(t *testing.T) {
+func TestBusyPeerReturnsCodeBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newWorld(t).pair(t, func(c *transport.Config) { c.Limits.Handlers = 2 })
 		release := make(chan struct{})
@@ -194,10 +194,10 @@ func TestLargeCallsPassBothWays(t *testing.T) {
 	})
 }
 
-// TestHalfOpenPeerIsFoundOut checks that a caller detects a peer that accepts data but stays
+// TestHalfOpenPeerIsDetected checks that a caller detects a peer that accepts data but stays
 // silent, like a stopped process or a cut cable. It must not take until the caller's deadline, and
 // the caller must recover.
-func TestHalfOpenPeerIsFoundOut(t *testing.T) {
+func TestHalfOpenPeerIsDetected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		a, b := w.pair(t)

@@ -113,10 +113,10 @@ func (s *callServer) read(wg *sync.WaitGroup) error {
 	}
 }
 
-// begin starts the handler of a request, or answers why it can't.
+// begin starts the handler of a request, or replies with the reason why it can't.
 func (s *callServer) begin(f callFrame, size int, wg *sync.WaitGroup) error {
-	if err := s.t.allowed(s.c.peer); err != nil {
-		s.t.refused(s.c.peer, err)
+	if err := s.t.checkPeer(s.c.peer); err != nil {
+		s.t.reportRefusal(s.c.peer, err)
 		return err
 	}
 	refuse := func(code, message string) error {

@@ -17,7 +17,7 @@ import (
 	"github.com/exonode/exonode/transport"
 )
 
-// words is a state machine that keeps what it is given.
+// words is a state machine that records its commands.
 type words struct {
 	mu  sync.Mutex
 	all []string
@@ -60,7 +60,7 @@ func (s wordsSnapshot) Persist(sink raft.SnapshotSink) error {
 
 func (wordsSnapshot) Release() {}
 
-// server is a node with a raft over its transport.
+// server is a node that runs raft over its transport.
 type server struct {
 	*node
 	store *raft.InmemStore
@@ -71,7 +71,7 @@ type server struct {
 	raft  *raft.Raft
 }
 
-// liveMembers is Members over a raft, as package node makes it.
+// liveMembers implements Members with raft's configuration, as package node does.
 type liveMembers struct {
 	pinned raft.Configuration
 	mu     sync.Mutex
@@ -176,8 +176,7 @@ func cluster(tb testing.TB, w *world, n int) []*server {
 	return servers
 }
 
-// newServer starts a node that answers for pinned members until its raft knows
-// better.
+// newServer starts a node that accepts the pinned members until its raft has a configuration.
 func newServer(tb testing.TB, w *world, host string, pinned raft.Configuration) *server {
 	live := &liveMembers{pinned: pinned}
 	s := &server{store: raft.NewInmemStore(), snaps: raft.NewInmemSnapshotStore(), live: live, log: io.Discard}
@@ -185,7 +184,7 @@ func newServer(tb testing.TB, w *world, host string, pinned raft.Configuration) 
 	return s
 }
 
-// within waits, in the bubble's time, until what is true.
+// within waits until a condition holds, for at most d of the bubble's time. what describes the condition.
 func within(tb testing.TB, d time.Duration, what string, true func() bool) {
 	tb.Helper()
 	for end := time.Now().Add(d); ; time.Sleep(10 * time.Millisecond) {
@@ -295,9 +294,8 @@ func TestRaftSurvivesPartitions(t *testing.T) {
 	})
 }
 
-// TestPreVoteIsOn: a follower that was cut off comes back without having
-// raised its term, so nobody loses the leadership. Without pre-vote its term
-// rises with every election that it holds alone.
+// TestPreVoteIsOn checks that an isolated follower returns without a higher term, so the leader
+// keeps leading. Without pre-vote, each of the follower's failed elections would raise its term.
 func TestPreVoteIsOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -322,8 +320,7 @@ func TestPreVoteIsOn(t *testing.T) {
 	})
 }
 
-// TestRaftRestartsInPlace: raft stops and starts over the same transport, and
-// what it missed meanwhile comes by snapshot.
+// TestRaftRestartsInPlace stops raft and restarts it on the same transport. It must catch up from a snapshot.
 func TestRaftRestartsInPlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		servers := cluster(t, newWorld(t), 3)
@@ -353,9 +350,9 @@ func TestRaftRestartsInPlace(t *testing.T) {
 	})
 }
 
-// TestRaftTakesInANewServer: a node that knows nobody's configuration yet pins
-// the members that its join told it of.
-func TestRaftTakesInANewServer(t *testing.T) {
+// TestRaftAddsNewServer checks that a node without a configuration accepts the members that it
+// pinned when it joined.
+func TestRaftAddsNewServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		servers := cluster(t, w, 3)

@@ -295,7 +295,7 @@ type hello struct {
 // welcome is the acceptor's answer.
 type welcome struct {
 	status status
-	rules  Rules // zero unless the dialer has proven who it is
+	rules  Rules // zero unless the dialer is authenticated
 	proof  []byte
 }
 

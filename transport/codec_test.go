@@ -17,14 +17,14 @@ import (
 
 var update = flag.Bool("update", false, "rewrite golden files")
 
-// goldenHeader is of a node whose names are as long as real ones.
+// goldenHeader has an ID and an address of realistic length.
 var goldenHeader = raft.RPCHeader{
 	ProtocolVersion: 3,
 	ID:              []byte("naaaaaaaaaaaaaaaaaaaaaaaaa.0123456789abcdef"),
 	Addr:            []byte("naaaaaaaaaaaaaaaaaaaaaaaaa"),
 }
 
-// samples are one message of each kind with every field set, and with none.
+// samples returns messages of each kind, both with every field set and with none.
 func samples() (requests []raft.WithRPCHeader, responses map[kind][]any) {
 	h, leader := goldenHeader, goldenHeader.Addr
 	at := time.Date(2031, 2, 3, 4, 5, 6, 789, time.UTC)
@@ -75,7 +75,7 @@ func newResponse(k kind) any {
 	}
 }
 
-// TestGoldenMessages fixes the encoding, and that it round-trips.
+// TestGoldenMessages pins the encoding, and checks that it round-trips.
 func TestGoldenMessages(t *testing.T) {
 	var out strings.Builder
 	requests, responses := samples()
@@ -163,8 +163,7 @@ func golden(t *testing.T, name, got string) {
 	}
 }
 
-// TestProofVectors fixes the ids, keys, proofs and tags that old and new nodes
-// must agree about.
+// TestProofVectors pins the IDs, keys, proofs and tags on which old and new nodes must agree.
 func TestProofVectors(t *testing.T) {
 	var out strings.Builder
 	id := NewIdentity([32]byte{1, 2, 3})
@@ -180,8 +179,8 @@ func TestProofVectors(t *testing.T) {
 	golden(t, "proofs.txt", out.String())
 }
 
-// TestProofBindsEverything: no field can change, nor a byte move from one to
-// the next, without another proof.
+// TestProofBindsEverything checks that the proof changes if any field changes, or if a byte moves
+// from one field to the next.
 func TestProofBindsEverything(t *testing.T) {
 	base := session{exporter: make([]byte, exporterSize), class: ClassJoin, dialer: "nab", acceptor: "nc"}
 	key := make([]byte, 32)
@@ -208,7 +207,7 @@ func TestProofBindsEverything(t *testing.T) {
 	}
 }
 
-// TestDecodersAreStrict: the other ways to write the same values are refused.
+// TestDecodersAreStrict checks that non-canonical encodings of the same values are rejected.
 func TestDecodersAreStrict(t *testing.T) {
 	vote := func(edit func([]byte) []byte) []byte {
 		b, err := appendRequest(nil, &raft.RequestVoteRequest{})

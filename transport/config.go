@@ -33,8 +33,8 @@ const (
 	ClassJoin Class = "exonode-join/1"
 )
 
-// proven reports whether connections of class c exchange join proofs.
-func (c Class) proven() bool { return c == ClassFetch || c == ClassJoin }
+// provesSecret reports whether both ends of a connection of class c prove that they know the secret.
+func (c Class) provesSecret() bool { return c == ClassFetch || c == ClassJoin }
 
 func (c Class) valid() bool {
 	return c == ClassRaft || c == ClassCall || c == ClassFetch || c == ClassJoin
@@ -62,8 +62,8 @@ type Members interface {
 // InstallGuard gets every InstallSnapshot before raft does. data yields the snapshot, which has
 // req.Size bytes. If handled is true, resp is the answer and raft never sees the request. Otherwise
 // raft reads replay, which must yield all the bytes again. An error goes to the leader, which tries
-// again. Once the guard has read data, it may take its time: ctx ends with the session, or when the
-// time until the leader gives up is only just enough for raft.
+// again. After reading data, the guard may run until ctx ends. That happens when the session ends,
+// or just early enough for raft to answer before the leader gives up.
 type InstallGuard func(ctx context.Context, req *raft.InstallSnapshotRequest, data io.Reader) (handled bool, replay io.Reader, resp *raft.InstallSnapshotResponse, err error)
 
 // Config contains a Transport's settings. Identity, Listener, Members, Resolve, Secret and Logger
@@ -86,8 +86,8 @@ type Config struct {
 	// Missed, if not nil, is called if a node can't be reached at the address that Resolve
 	// returned. It must not block.
 	Missed func(nodeID, addr string)
-	// Secret and Genesis, which is the hash of the genesis document, are what join and fetch
-	// connections prove.
+	// Join and fetch connections prove knowledge of Secret and of Genesis, which is the hash of the
+	// genesis document.
 	Secret  Secret
 	Genesis [32]byte
 	// InstallGuard may be nil.

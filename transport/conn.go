@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// writeChunk is how much one write deadline covers.
+	// writeChunk is the number of bytes that one write deadline covers.
 	writeChunk = 64 << 10
 	// readBuffer is the size of a connection's read buffer.
 	readBuffer = 64 << 10
@@ -18,23 +18,23 @@ const (
 	keepBuffer = 1 << 20
 )
 
-// conn is a connection whose peer is known. It has one reader and one writer
-// at a time; fail may be called by anyone.
+// conn is a connection to an identified peer. It has one reader and one writer at a time. Any
+// goroutine may call fail.
 type conn struct {
 	net.Conn          // TLS, inside Config.Conn's wrapper
-	raw      net.Conn // what TLS runs over
+	raw      net.Conn // the connection below TLS
 	peer     Peer
 	inbound  bool
 	limits   *Limits
 	stats    *classCounters
 
 	br *bufio.Reader
-	// lastRead is when bytes last came, in Unix nanoseconds.
+	// lastRead is when bytes last arrived, in Unix nanoseconds.
 	lastRead atomic.Int64
 
 	done chan struct{} // closed by the first fail
 	once sync.Once
-	err  error // why; written before done is closed
+	err  error // the reason; written before done is closed
 }
 
 func newConn(c, raw net.Conn, peer Peer, inbound bool, limits *Limits, stats *classCounters) *conn {
@@ -49,19 +49,19 @@ func (c *conn) fail(err error) {
 	c.once.Do(func() {
 		c.err = err
 		close(c.done)
-		// Beneath TLS first: a goroutine that is blocked in a TLS write
-		// holds the lock that TLS's own Close wants for its goodbye.
+		// Close the raw connection first. A goroutine that is blocked in a TLS write holds the lock
+		// that TLS's Close needs to send its alert.
 		_ = c.raw.Close()
-		_ = c.Conn.Close() // lets a wrapper end
+		_ = c.Conn.Close() // lets a wrapper clean up
 	})
 }
 
-// settle lifts the handshake's deadlines, of which a wrapper has its own.
-func (c *conn) settle() error {
+// clearDeadlines removes the handshake's deadlines from both the raw connection and the wrapper.
+func (c *conn) clearDeadlines() error {
 	return errors.Join(c.raw.SetDeadline(time.Time{}), c.SetDeadline(time.Time{}))
 }
 
-// failed returns why the connection is closed, nil while it is open.
+// failed returns the reason why the connection was closed, or nil while it is open.
 func (c *conn) failed() error {
 	select {
 	case <-c.done:
@@ -71,9 +71,8 @@ func (c *conn) failed() error {
 	}
 }
 
-// write writes b in chunks, each under a deadline of its own, so that a slow
-// link has time for a large message and a dead one does not. After an error
-// the connection is closed.
+// write writes b in chunks, each with its own deadline. So a slow link has time for a large
+// message, but a dead link fails early. After an error, the connection is closed.
 func (c *conn) write(b []byte) error {
 	for len(b) > 0 {
 		n := min(len(b), writeChunk)
@@ -88,7 +87,7 @@ func (c *conn) write(b []byte) error {
 	return nil
 }
 
-// countingReader reads for conn.br.
+// countingReader is the source of conn.br. It counts the bytes read, and updates lastRead.
 type countingReader struct{ c *conn }
 
 func (r countingReader) Read(p []byte) (int, error) {

@@ -8,10 +8,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Tests that a deposed leader, and what it alone wrote, leave the others' log as it is, where raft by
-// itself would not.
+// These tests check that a deposed leader's uncommitted entries never affect other nodes' logs.
+// Raft alone doesn't guarantee that.
 
-// follower is the raft of a test, as it is to be.
+// follower is a Role with the state and term that a test sets.
 type follower struct {
 	state raft.RaftState
 	term  uint64
@@ -20,9 +20,10 @@ type follower struct {
 func (f *follower) State() raft.RaftState { return f.state }
 func (f *follower) CurrentTerm() uint64   { return f.term }
 
-// TestNewLeadersGoToRaft: heartbeats overtake where raft follows their leader already. Others change its
-// term and its state, which only its own goroutine may.
-func TestNewLeadersGoToRaft(t *testing.T) {
+// TestNewLeadersSkipFastPath checks that heartbeats only take the fast path if raft already follows
+// their leader. Other heartbeats change raft's term and state, which only its main goroutine may
+// do.
+func TestNewLeadersSkipFastPath(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, a, b, client, server := rpcPair(t)
 		var itself, beside int
@@ -43,7 +44,8 @@ func TestNewLeadersGoToRaft(t *testing.T) {
 	})
 }
 
-// TestDeposedLeaderSendsNoEntries: what a leader put together while its term ended may be of two logs.
+// TestDeposedLeaderSendsNoEntries checks that an append is not sent if its term has ended. It might
+// mix entries from two logs.
 func TestDeposedLeaderSendsNoEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, a, b, client, server := rpcPair(t)
@@ -54,7 +56,7 @@ func TestDeposedLeaderSendsNoEntries(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer p.Close()
-		for _, term := range []uint64{3, 4} { // the request is of term 3
+		for _, term := range []uint64{3, 4} { // the request has term 3
 			client.Watch(&follower{raft.Leader, term})
 			err := client.AppendEntries(b.ServerID(), b.raftAddr(), appendRequest(a), new(raft.AppendEntriesResponse))
 			_, perr := p.AppendEntries(appendRequest(a), new(raft.AppendEntriesResponse))
@@ -69,10 +71,10 @@ func TestDeposedLeaderSendsNoEntries(t *testing.T) {
 	})
 }
 
-// TestUncommittedEndStaysOut: a leader has committed more than it compared with a follower, as where
-// it asks again after a pause. What the follower's log has there may be of a leader before it: it is
-// not committed, and raft 1.7.3 takes it for that.
-func TestUncommittedEndStaysOut(t *testing.T) {
+// TestUncomparedEntriesAreNotCommitted covers a leader whose commit index is beyond the entries that it has
+// compared with a follower, as when it retries after a pause. The follower may have uncommitted
+// entries from an earlier leader there, which raft 1.7.3 alone would commit.
+func TestUncomparedEntriesAreNotCommitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		leader, follower := newServer(t, w, "n0", raft.Configuration{}), newServer(t, w, "n1", raft.Configuration{})

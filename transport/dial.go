@@ -51,8 +51,8 @@ func (t *Transport) dialOnce(ctx context.Context, class Class, to PeerRef, targe
 	}
 	if to.NodeID != "" {
 		// These will be the peer's properties if it proves its identity.
-		if err := t.allowed(Peer{NodeID: to.NodeID, ServerID: target, Class: class}); err != nil {
-			return nil, ofPeer(err)
+		if err := t.checkPeer(Peer{NodeID: to.NodeID, ServerID: target, Class: class}); err != nil {
+			return nil, asPeerError(err)
 		}
 	}
 	addr, missed := to.Addr, func() {}
@@ -75,9 +75,9 @@ func (t *Transport) dialOnce(ctx context.Context, class Class, to PeerRef, targe
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	defer stop()
 	cert := t.cert.Load()
-	c, s, err := t.secure(ctx, raw, false, class, to.NodeID)
-	if err == nil && t.retired(c.peer) { // before the welcome, in which it could claim anything
-		err = ofPeer(ErrRetiredKey)
+	c, s, err := t.handshakeTLS(ctx, raw, false, class, to.NodeID)
+	if err == nil && t.retired(c.peer) { // before the welcome, in which a retired key could claim anything
+		err = asPeerError(ErrRetiredKey)
 		c.fail(err)
 	}
 	if err != nil {
@@ -85,8 +85,8 @@ func (t *Transport) dialOnce(ctx context.Context, class Class, to PeerRef, targe
 		_ = raw.Close()
 		return nil, err
 	}
-	if err = t.introduce(c, s, target); err == nil {
-		err = ofPeer(t.register(c))
+	if err = t.sendHello(c, s, target); err == nil {
+		err = asPeerError(t.register(c))
 	}
 	if errors.Is(err, ErrRetiredKey) && cert != t.cert.Load() {
 		err = ErrNotReady // this node rotated its key during the handshake
@@ -99,11 +99,11 @@ func (t *Transport) dialOnce(ctx context.Context, class Class, to PeerRef, targe
 	return c, nil
 }
 
-// ofPeer converts the reason why the dialer itself rejects a peer. ErrRemoved means that the dialer
-// was removed for good, and only its peer may say so. If the peer is the removed one, the error
-// must be another: a node would otherwise shut down because it had rejected a removed member.
-// The same goes for ErrRetiredKey.
-func ofPeer(err error) error {
+// asPeerError converts the error with which the dialer itself rejects a peer. ErrRemoved means that
+// the dialer was removed for good, and only its peer may say so. If the peer is the removed node,
+// the dialer needs a different error. Otherwise it would shut down after rejecting a removed
+// member. The same goes for ErrRetiredKey.
+func asPeerError(err error) error {
 	if errors.Is(err, ErrRemoved) {
 		return fmt.Errorf("%w: the peer was removed from it", ErrNotMember)
 	}

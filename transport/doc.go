@@ -1,31 +1,28 @@
-// Package transport carries everything that the nodes of one cluster say to
-// each other over TCP: raft's RPCs, calls (forwarded requests), range fetches,
-// and the calls of formation and join. One listener serves all four; the TLS
-// application protocol says which class a connection is of.
+// Package transport carries the traffic between the nodes of a cluster, except gossip: raft's RPCs,
+// calls (forwarded requests), range fetches, and the calls for forming and joining. One listener
+// serves all four classes. The TLS application protocol gives a connection's class.
 //
-// Who is at the other end is settled before a byte of payload is read. Every
-// node has its own Ed25519 key, and its node id is a hash of that key, so the
-// TLS 1.3 handshake (both ways, self-signed) proves the id. After a rotation,
-// the certificate links the new key to the first one. What the id may do
-// is asked of Members, which package node implements over raft's latest
-// configuration: raft RPCs and calls are for members alone; fetch and join
-// connections prove knowledge of the cluster's secret instead, bound to that
-// one TLS session. A dialer states the id that it expects; only a join may
-// find out whom it reached.
+// The peer is authenticated before any payload is read. Every node has its own Ed25519 key, and its
+// node ID is a hash of that key. So the mutual TLS 1.3 handshake proves the ID, with self-signed
+// certificates. After a rotation, the certificate links the new key to the first one. A dialer
+// states the ID that it expects; only a join may accept any node.
 //
-// After the handshake a connection of any class exchanges two frames, and is
-// then used one way: the dialer asks, the acceptor answers.
+// Members, which package node implements with raft's latest configuration, decides what a peer may
+// do. Only members may send raft's RPCs and calls. Fetch and join connections instead prove that
+// they know the cluster's secret, with a proof that is bound to their TLS session.
+//
+// After the handshake, the two ends exchange one frame each, in every class. From then on, only the
+// dialer sends requests, and the acceptor answers them.
 //
 //	dialer                                    acceptor
-//	  hello {version, own server id,
-//	         target server id, tag, proof}  →
-//	                                        ←  welcome {version, status, proof}
+//	  hello {version, rules, own server ID,
+//	         target server ID, tag, proof}  →
+//	                                        ←  welcome {version, status, proof, rules}
 //
-// Tag and proof are empty on raft and call connections. Frames of all kinds
-// are a big-endian uint32 length and that many bytes; the length does not
-// count itself.
+// Tag and proof are empty on raft and call connections. Every frame is a big-endian uint32 length
+// followed by that many bytes. The length excludes its own four bytes.
 //
-// The package decides nothing about membership, holds no state but its
-// connections, and knows neither entries nor commands: payloads of calls are
-// opaque to it. Package node constructs it and is its only caller.
+// The package makes no decisions about membership, and holds no state except its connections. It
+// knows nothing about entries or commands: the payloads of calls are opaque. Package node
+// constructs it and is its only caller.
 package transport

@@ -21,7 +21,7 @@ var (
 )
 
 // These errors say why a connection couldn't be established. All of them except ErrNotReady,
-// ErrBusy and ErrBackoff last until somebody changes something.
+// ErrBusy and ErrBackoff persist until their cause is fixed.
 var (
 	// ErrWrongSecret: the peer has the same genesis hash but another secret. Check the cluster file
 	// of the newer node.
@@ -71,7 +71,7 @@ type RemoteError struct {
 func (e *RemoteError) Error() string { return fmt.Sprintf("%s: %s", e.Code, e.Message) }
 
 // Is implements errors.Is. If the caller's deadline has passed at the peer, it has passed here too,
-// or is about to. Which of the two ends a call is chance.
+// or is about to. Either deadline may end the call first.
 func (e *RemoteError) Is(target error) bool {
 	return e.Code == CodeDeadline && target == context.DeadlineExceeded
 }

@@ -9,18 +9,17 @@ import (
 	"math/bits"
 )
 
-// errEncoding is the one error of all decoders here: bytes that no encoder of
-// this package writes.
+// errEncoding is the only error of this package's decoders. It means that no encoder writes these bytes.
 var errEncoding = errors.New("malformed message")
 
 // frameHeader is the size of a frame's length prefix.
 const frameHeader = 4
 
-// frameStep is how much of a frame is allocated before its bytes have come.
+// frameStep is the most memory that is allocated for a frame before any of its body has arrived.
 const frameStep = 1 << 20
 
-// beginFrame reserves a length prefix at the end of b; endFrame(b, len(b)
-// before) fills it in.
+// beginFrame reserves a length prefix at the end of b. To fill it in, call endFrame with the length
+// that b had before.
 func beginFrame(b []byte) []byte { return append(b, 0, 0, 0, 0) }
 
 func endFrame(b []byte, start int) []byte {
@@ -28,7 +27,7 @@ func endFrame(b []byte, start int) []byte {
 	return b
 }
 
-// readFrame reads one frame of at most limit bytes into memory of its own.
+// readFrame reads one frame of at most limit bytes into a new buffer.
 func readFrame(r *bufio.Reader, limit int) ([]byte, error) {
 	head, err := r.Peek(frameHeader)
 	if err != nil {
@@ -52,7 +51,7 @@ func readFrame(r *bufio.Reader, limit int) ([]byte, error) {
 		if have == size {
 			return b, nil
 		}
-		// Double, so that a length alone makes nobody allocate.
+		// Grow by doubling, so that a claimed length alone can't cause a large allocation.
 		grown := make([]byte, min(size, 2*have))
 		copy(grown, b)
 		b = grown
@@ -71,9 +70,9 @@ func appendBool(b []byte, v bool) []byte {
 	return append(b, 0)
 }
 
-// decoder reads what the append functions wrote and refuses all else: numbers
-// in more bytes than they need, booleans other than 0 and 1, lengths beyond the
-// end. After the first error every method returns zero.
+// decoder reads what the append functions wrote, and rejects anything else: numbers that are longer
+// than necessary, booleans other than 0 and 1, and lengths beyond the end. After the first error,
+// every method returns zero.
 type decoder struct {
 	b   []byte
 	err error
@@ -117,7 +116,7 @@ func (d *decoder) bool() bool {
 	return v == 1
 }
 
-// bytes returns a slice of the decoder's own memory; nil where it is empty.
+// bytes returns a byte string that shares the decoder's memory, or nil if the string is empty.
 func (d *decoder) bytes() []byte {
 	n := d.uvarint()
 	if n > uint64(len(d.b)) {
@@ -132,14 +131,14 @@ func (d *decoder) bytes() []byte {
 	return v
 }
 
-// rest returns all that is left.
+// rest returns the remaining bytes.
 func (d *decoder) rest() []byte {
 	v := d.b
 	d.b = nil
 	return v
 }
 
-// done returns the first error, or one where bytes are left.
+// done returns the first error. Trailing bytes are an error too.
 func (d *decoder) done() error {
 	if d.err == nil && len(d.b) != 0 {
 		d.fail()

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// The frames of a call connection. Each starts with one byte type and an
-// unsigned varint, the number of the call that the dialer chose (0 in pings
-// and pongs). What follows:
+// frameType is the first byte of each frame on a call connection. Next comes the call's number as
+// an unsigned varint, which the dialer chooses (0 in pings and pongs). The rest depends on the
+// type:
 //
 //	request  u time left in microseconds (0: none), x method, payload
 //	answer   payload
@@ -27,18 +27,16 @@ const (
 	framePong    frameType = 6 // acceptor
 )
 
-// frameOverhead is the most bytes of a frame besides a payload: type, number,
-// time, method.
+// frameOverhead is the maximum size of a request without its payload: type, number, time and method.
 const frameOverhead = 1 + binary.MaxVarintLen64 + binary.MaxVarintLen64 + 2 + maxMethod
 
-// maxMethod is the most bytes of a method's name, and maxText of a failure's
-// code or message.
+// maxMethod limits a method's name, and maxText a failure's code or message, in bytes.
 const (
 	maxMethod = 128
 	maxText   = 4096
 )
 
-// callFrame is a decoded frame; which fields count depends on the type.
+// callFrame is a decoded frame. Its type determines which fields are used.
 type callFrame struct {
 	typ     frameType
 	number  uint64

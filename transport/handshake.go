@@ -15,18 +15,16 @@ import (
 	"github.com/exonode/exonode/chain/succession"
 )
 
-// tlsConfig is the part of the TLS configuration that both ends share. expect
-// is the node id that the peer must prove; "" takes any. The handshake stores the
-// peer's keys in keys.
+// tlsConfig returns the part of the TLS configuration that both ends share. expect is the node ID
+// that the peer must prove; "" accepts any. The handshake stores the peer's keys in keys.
 func (t *Transport) tlsConfig(expect string, keys *succession.Keys) *tls.Config {
 	return &tls.Config{
 		Certificates: []tls.Certificate{*t.cert.Load()},
 		MinVersion:   tls.VersionTLS13,
-		// Ids are pinned below; names, dates and issuers mean nothing.
+		// VerifyConnection pins node IDs, so names, dates and issuers don't matter.
 		InsecureSkipVerify: true,
 		ClientAuth:         tls.RequireAnyClientCert,
-		// VerifyConnection, unlike VerifyPeerCertificate, also runs on a
-		// resumed session; and there are none to resume.
+		// Sessions are never resumed. Even if one were, VerifyConnection would run, unlike VerifyPeerCertificate.
 		SessionTicketsDisabled:      true,
 		DynamicRecordSizingDisabled: true,
 		VerifyConnection: func(cs tls.ConnectionState) (err error) {
@@ -56,9 +54,9 @@ func peerKeys(cs tls.ConnectionState) (none succession.Keys, err error) {
 	return certifiedKeys(cs.PeerCertificates[0])
 }
 
-// secure runs the TLS handshake over raw and wraps the outcome: from here on
-// both ends are known. Raw carries a deadline until the welcome has passed.
-func (t *Transport) secure(ctx context.Context, raw net.Conn, inbound bool, class Class, expect string) (*conn, *session, error) {
+// handshakeTLS runs the TLS handshake over raw, and wraps the result. Afterwards, both ends know
+// each other's ID. raw keeps a deadline until the welcome has been exchanged.
+func (t *Transport) handshakeTLS(ctx context.Context, raw net.Conn, inbound bool, class Class, expect string) (*conn, *session, error) {
 	if err := raw.SetDeadline(time.Now().Add(t.cfg.Limits.Handshake)); err != nil {
 		return nil, nil, err
 	}
@@ -91,17 +89,16 @@ func (t *Transport) secure(ctx context.Context, raw net.Conn, inbound bool, clas
 	}
 	peer := Peer{NodeID: nodeID, PublicKey: keys.Current(), Class: class, Addr: raw.RemoteAddr().String(), keys: keys, joinKey: t.joinKey.Load()}
 	c := newConn(wrapped, raw, peer, inbound, &t.cfg.Limits, t.counters.class(class))
-	// Beneath the wrapper's eyes the deadline still stands; it needs its
-	// own, since it may hold back what passes it.
+	// The deadline on raw still applies. The wrapper needs its own, since it may hold back data.
 	_ = c.SetDeadline(time.Now().Add(t.cfg.Limits.Handshake))
 	return c, s, nil
 }
 
-// introduce is the dialer's side of hello and welcome.
-func (t *Transport) introduce(c *conn, s *session, target raft.ServerID) error {
+// sendHello is the dialer's side of the exchange: it sends the hello, and checks the welcome.
+func (t *Transport) sendHello(c *conn, s *session, target raft.ServerID) error {
 	h := hello{rules: t.rules(), server: t.ServerID(), target: target}
-	if s.class.proven() {
-		h.target = "" // nodes find each other here before ids are settled
+	if s.class.provesSecret() {
+		h.target = "" // nodes use these classes before they know each other's server IDs
 		h.tag, h.proof = s.tag(), s.proof(*c.peer.joinKey, roleDialer)
 	} else {
 		c.peer.ServerID = target
@@ -121,33 +118,33 @@ func (t *Transport) introduce(c *conn, s *session, target raft.ServerID) error {
 		return fmt.Errorf("%w: welcome: %w", ErrProtocol, err)
 	}
 	err = w.status.err()
-	proven := !s.class.proven() || hmac.Equal(w.proof, s.proof(*c.peer.joinKey, roleAcceptor))
+	proven := !s.class.provesSecret() || hmac.Equal(w.proof, s.proof(*c.peer.joinKey, roleAcceptor))
 	switch {
 	case !proven && (err == nil || errors.Is(err, ErrRemoved)):
-		// It took our proof and has none: it does not have the secret. That
-		// we were removed, which is for ever, only a member may say.
+		// The acceptor sent no valid proof, so it doesn't have the secret. Removal is permanent, so
+		// only a member may report it.
 		return ErrWrongSecret
 	case proven && errors.Is(err, ErrVersion):
 		return cmp.Or(t.checkRules(s.class, w.rules), err)
 	case err != nil:
 		return err
 	}
-	return c.settle()
+	return c.clearDeadlines()
 }
 
-// receive is the acceptor's side: it reads the hello, registers the connection
-// and answers. A refusal is answered too and then returned.
-func (t *Transport) receive(c *conn, s *session) error {
+// answerHello is the acceptor's side of the exchange: it reads the hello, registers the connection,
+// and sends the welcome. If it refuses the dialer, it sends the reason and then returns it.
+func (t *Transport) answerHello(c *conn, s *session) error {
 	frame, err := readFrame(c.br, helloLimit)
 	if err != nil {
 		return err
 	}
 	if err := checkVersion(frame); err != nil {
-		return errors.Join(err, t.welcome(c, welcome{status: statusBadHello}))
+		return errors.Join(err, t.sendWelcome(c, welcome{status: statusBadHello}))
 	}
 	h, err := decodeHello(frame)
 	if err != nil {
-		return errors.Join(fmt.Errorf("%w: hello: %w", ErrProtocol, err), t.welcome(c, welcome{status: statusBadHello}))
+		return errors.Join(fmt.Errorf("%w: hello: %w", ErrProtocol, err), t.sendWelcome(c, welcome{status: statusBadHello}))
 	}
 	w := welcome{status: statusOK}
 	if err = t.admit(c, s, h); err != nil {
@@ -157,29 +154,29 @@ func (t *Transport) receive(c *conn, s *session) error {
 	if known {
 		w.rules = t.rules()
 	}
-	if s.class.proven() && (known || errors.Is(err, ErrRemoved)) {
-		w.proof = s.proof(*c.peer.joinKey, roleAcceptor) // to one that has proven it
+	if s.class.provesSecret() && (known || errors.Is(err, ErrRemoved)) {
+		w.proof = s.proof(*c.peer.joinKey, roleAcceptor) // only for a dialer that has proven the secret
 	}
 	if err != nil {
-		_ = t.welcome(c, w) // the refusal is the error to report
+		_ = t.sendWelcome(c, w) // the refusal is the error to report
 		return err
 	}
-	if err := t.welcome(c, w); err != nil {
+	if err := t.sendWelcome(c, w); err != nil {
 		return err
 	}
-	return c.settle()
+	return c.clearDeadlines()
 }
 
-func (t *Transport) welcome(c *conn, w welcome) error {
+func (t *Transport) sendWelcome(c *conn, w welcome) error {
 	_, err := c.Conn.Write(endFrame(w.append(beginFrame(nil)), 0))
 	return err
 }
 
-// admit decides over a hello, and registers the connection where it is let in.
-// The order matters: until a stranger has proven the secret it learns nothing
-// about the cluster but its own standing.
+// admit checks a hello, and registers the connection if it is accepted. The order of the checks
+// matters: until a stranger has proven the secret, it must learn nothing about the cluster except
+// its own status.
 func (t *Transport) admit(c *conn, s *session, h hello) error {
-	if s.class.proven() {
+	if s.class.provesSecret() {
 		if !hmac.Equal(h.tag, s.tag()) {
 			return ErrForeignCluster
 		}
@@ -189,13 +186,13 @@ func (t *Transport) admit(c *conn, s *session, h hello) error {
 	} else {
 		c.peer.ServerID = h.server
 	}
-	if err := t.allowed(c.peer); err != nil {
+	if err := t.checkPeer(c.peer); err != nil {
 		return err
 	}
 	if err := t.checkRules(s.class, h.rules); err != nil {
 		return err
 	}
-	if !s.class.proven() && h.target != t.ServerID() {
+	if !s.class.provesSecret() && h.target != t.ServerID() {
 		return ErrWrongServer
 	}
 	if s.class == ClassRaft && t.attached() == nil {
@@ -204,13 +201,13 @@ func (t *Transport) admit(c *conn, s *session, h hello) error {
 	return t.register(c)
 }
 
-// allowed says whether the peer of a connection may (still) use it. It is the
-// one place that asks Members who is who.
-func (t *Transport) allowed(p Peer) error {
+// checkPeer returns an error if a peer may not use its connection, or may no longer use it. All
+// checks of membership go through it.
+func (t *Transport) checkPeer(p Peer) error {
 	if t.retired(p) {
 		return ErrRetiredKey
 	}
-	if p.Class.proven() {
+	if p.Class.provesSecret() {
 		if p.joinKey != nil && p.joinKey != t.joinKey.Load() {
 			return ErrWrongSecret
 		}

@@ -13,10 +13,10 @@ import (
 	"github.com/exonode/exonode/transport/transporttest"
 )
 
-// incarnation is what every node of these tests has unless it says otherwise.
+// incarnation is the default incarnation of the nodes in these tests.
 const incarnation = "0123456789abcdef"
 
-// world is a network and what its nodes agree on.
+// world is a network, with the settings that its nodes share.
 type world struct {
 	net     *transporttest.Network
 	secret  transport.Secret
@@ -110,7 +110,7 @@ type node struct {
 
 func (n *node) ref() transport.PeerRef { return transport.PeerRef{NodeID: n.NodeID(), Addr: n.host} }
 
-// refusals returns what the node was told of refused connections.
+// refusals returns the reasons that the node passed to Config.Refused.
 func (n *node) refusals() []error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -174,7 +174,7 @@ func (n *node) run(tb testing.TB) {
 	})
 }
 
-// pair starts two nodes that are members to each other.
+// pair starts two nodes that are members of the same cluster.
 func (w *world) pair(tb testing.TB, change ...func(*transport.Config)) (a, b *node) {
 	tb.Helper()
 	a, b = w.start(tb, "a", change...), w.start(tb, "b", change...)
@@ -183,7 +183,7 @@ func (w *world) pair(tb testing.TB, change ...func(*transport.Config)) (a, b *no
 	return a, b
 }
 
-// echo registers a method that answers with what it is asked.
+// echo registers a method that returns its request.
 func (n *node) echo(class transport.Class) {
 	n.Handle(class, "echo", func(_ context.Context, _ transport.Peer, b []byte) ([]byte, error) { return b, nil })
 }

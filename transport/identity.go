@@ -54,7 +54,7 @@ func NewIdentity(seed [ed25519.SeedSize]byte) *Identity {
 	return &Identity{key: key, keys: keys, nodeID: keys.NodeID()}
 }
 
-func drawIdentity() *Identity {
+func randomIdentity() *Identity {
 	var seed [ed25519.SeedSize]byte
 	rand.Read(seed[:])
 	return NewIdentity(seed)
@@ -62,7 +62,7 @@ func drawIdentity() *Identity {
 
 // Next returns an identity with a new key and the same node ID. Save it before using it.
 func (id *Identity) Next() (_ *Identity, err error) {
-	next := drawIdentity()
+	next := randomIdentity()
 	next.nodeID = id.nodeID
 	if next.keys, err = id.keys.Extend(id.key, next.PublicKey()); err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ func (id *Identity) encode() ([]byte, error) {
 // PKCS #8 and PEM, with mode 0600. If it exists, the error is fs.ErrExist. When CreateIdentity
 // returns, the file and its directory entry are on disk. A crash before that leaves no KeyFile.
 func CreateIdentity(dir string) (*Identity, error) {
-	id := drawIdentity()
+	id := randomIdentity()
 	text, err := id.encode()
 	if err != nil {
 		return nil, fmt.Errorf("transport: create identity: %w", err)
@@ -110,7 +110,7 @@ func CreateIdentity(dir string) (*Identity, error) {
 }
 
 // LoadIdentity reads the identity that CreateIdentity or Save stored in dir. If there is none, the
-// error is fs.ErrNotExist. A key that others than the owner can read is an error too.
+// error is fs.ErrNotExist. It is also an error if anyone but the owner can read the key.
 func LoadIdentity(dir string) (*Identity, error) {
 	path := filepath.Join(dir, KeyFile)
 	info, err := os.Stat(path)

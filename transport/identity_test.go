@@ -17,7 +17,7 @@ import (
 	"github.com/exonode/exonode/transport"
 )
 
-func TestIdentityIsKept(t *testing.T) {
+func TestIdentityPersists(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := transport.LoadIdentity(dir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("load from an empty directory: %v", err)
@@ -77,7 +77,7 @@ func TestDamagedKeyIsRefused(t *testing.T) {
 	}
 }
 
-func TestIncarnationIsKept(t *testing.T) {
+func TestIncarnationPersists(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := transport.LoadIncarnation(dir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("load from an empty directory: %v", err)

@@ -7,10 +7,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// maxInFlight is how many appends of a pipeline may wait for their answers. For
-// commands of 128 KiB more gains nothing (BenchmarkPipeline); of small ones it
-// only queues at the follower what would otherwise travel in fewer, larger
-// appends (hashicorp/raft pull request 541).
+// maxInFlight is the maximum number of unanswered appends per pipeline. With commands of 128 KiB, a
+// higher limit gains nothing (BenchmarkPipeline). With small commands, it only queues appends at
+// the follower that would otherwise be merged into fewer, larger ones (hashicorp/raft pull request
+// 541).
 const maxInFlight = 4
 
 // pipeline implements raft.AppendPipeline over a connection of its own.
@@ -38,8 +38,7 @@ func (r *RaftTransport) AppendEntriesPipeline(id raft.ServerID, target raft.Serv
 	}, nil
 }
 
-// AppendEntries implements raft.AppendPipeline. It waits while as many appends
-// as may be are in flight.
+// AppendEntries implements raft.AppendPipeline. It blocks while maxInFlight appends are in flight.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	if err := p.r.checkTerm(req); err != nil {
 		return nil, err
@@ -70,8 +69,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 // appends.
 func (p *pipeline) finish(f *appendFuture, err error) {
 	if err != nil {
-		// Raft looks at the response alone, and takes what is not a
-		// success for the pipeline's end.
+		// Raft only checks the response, and ends the pipeline unless it reports success.
 		*f.resp = raft.AppendEntriesResponse{}
 	}
 	f.err = err

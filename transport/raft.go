@@ -37,9 +37,9 @@ type RaftTransport struct {
 	ctx    context.Context // ends with the session
 	cancel context.CancelFunc
 
-	consumer chan raft.RPC
-	beat     atomic.Pointer[func(raft.RPC)]
-	role     atomic.Pointer[Role]
+	consumer    chan raft.RPC
+	onHeartbeat atomic.Pointer[func(raft.RPC)]
+	role        atomic.Pointer[Role]
 
 	mu   sync.Mutex // guards idle
 	idle map[raft.ServerID][]*raftConn
@@ -100,7 +100,7 @@ func (r *RaftTransport) EncodePeer(_ raft.ServerID, addr raft.ServerAddress) []b
 func (r *RaftTransport) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAddress(b) }
 
 // SetHeartbeatHandler implements raft.Transport.
-func (r *RaftTransport) SetHeartbeatHandler(f func(raft.RPC)) { r.beat.Store(&f) }
+func (r *RaftTransport) SetHeartbeatHandler(f func(raft.RPC)) { r.onHeartbeat.Store(&f) }
 
 // Watch sets the raft instance of the session. Until then, no heartbeat overtakes appends.
 func (r *RaftTransport) Watch(role Role) { r.role.Store(&role) }
@@ -148,10 +148,10 @@ const appendRetry = 50 * time.Millisecond
 // double its pause with every failure, up to ten seconds, and nothing ends that pause early. A peer
 // that comes back would wait that long for its first entries.
 func (r *RaftTransport) appendEntries(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	give := time.Now().Add(r.t.cfg.Limits.RPC)
+	deadline := time.Now().Add(r.t.cfg.Limits.RPC)
 	for {
 		err := r.roundTrip(id, target, kindAppend, req, resp, r.t.cfg.Limits.RPC)
-		if !errors.Is(err, ErrUnreachable) || errors.Is(err, ErrClosed) || time.Until(give) < appendRetry {
+		if !errors.Is(err, ErrUnreachable) || errors.Is(err, ErrClosed) || time.Until(deadline) < appendRetry {
 			return err
 		}
 		timer := time.NewTimer(appendRetry)
@@ -227,22 +227,22 @@ func (w chunkWriter) Write(p []byte) (int, error) {
 // roundTrip sends one RPC over a connection that no other RPC uses at the same time, and waits for
 // the answer.
 func (r *RaftTransport) roundTrip(id raft.ServerID, target raft.ServerAddress, k kind, req, resp any, timeout time.Duration) error {
-	c, err := r.take(id, target)
+	c, err := r.getConn(id, target)
 	if err != nil {
 		return err
 	}
 	w := newWait(k, resp, timeout)
 	if err := c.send(req, w); err != nil {
-		r.give(id, c)
+		r.putConn(id, c)
 		return err
 	}
 	err = <-w.done
-	r.give(id, c)
+	r.putConn(id, c)
 	return err
 }
 
-// take returns an idle connection to a server, or a new one.
-func (r *RaftTransport) take(id raft.ServerID, target raft.ServerAddress) (*raftConn, error) {
+// getConn returns an idle connection to a server, or a new one.
+func (r *RaftTransport) getConn(id raft.ServerID, target raft.ServerAddress) (*raftConn, error) {
 	r.mu.Lock()
 	for conns := r.idle[id]; len(conns) > 0; conns = r.idle[id] {
 		c := conns[len(conns)-1]
@@ -258,8 +258,8 @@ func (r *RaftTransport) take(id raft.ServerID, target raft.ServerAddress) (*raft
 	return r.dial(id, target)
 }
 
-// give returns a connection for reuse.
-func (r *RaftTransport) give(id raft.ServerID, c *raftConn) {
+// putConn keeps a connection for reuse, or closes it if enough are idle.
+func (r *RaftTransport) putConn(id raft.ServerID, c *raftConn) {
 	if c.failed() != nil {
 		return
 	}
@@ -303,17 +303,17 @@ func (r *RaftTransport) run(id raft.ServerID, c *raftConn) {
 	r.t.unregister(c.conn)
 	unanswered := c.end()
 	if len(unanswered) > 0 && errors.Is(c.err, os.ErrDeadlineExceeded) {
-		r.silent(id, unanswered[0].sent) // before the RPCs fail, so that a retry gets a new connection
+		r.closeSilent(id, unanswered[0].sent) // before the RPCs fail, so that a retry gets a new connection
 	}
 	for _, w := range unanswered {
 		w.finish(fmt.Errorf("transport: RPC to %s: %w: %w", c.peer.NodeID, ErrInterrupted, c.err))
 	}
 }
 
-// silent closes the idle connections on which a server has sent nothing since it left a request
-// unanswered. If packets of old connections get lost, as after a firewall restarts, appends would
-// otherwise try these connections one after another, each for as long as an RPC may take.
-func (r *RaftTransport) silent(id raft.ServerID, since time.Time) {
+// closeSilent closes the idle connections on which a server has sent nothing since it left a
+// request unanswered. If packets of old connections get lost, as after a firewall restarts, appends
+// would otherwise try these connections one after another, each for as long as an RPC may take.
+func (r *RaftTransport) closeSilent(id raft.ServerID, since time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.idle[id] = slices.DeleteFunc(r.idle[id], func(c *raftConn) bool {
@@ -399,7 +399,7 @@ func (c *raftConn) receive() {
 			c.fail(err)
 			return
 		}
-		w := c.answered()
+		w := c.popPending()
 		if w == nil {
 			c.fail(fmt.Errorf("%w: a response without a request", ErrProtocol))
 			return
@@ -413,8 +413,8 @@ func (c *raftConn) receive() {
 	}
 }
 
-// answered removes the oldest RPC from the queue and returns it, or nil if there is none.
-func (c *raftConn) answered() *rpcWait {
+// popPending removes the oldest RPC from the queue and returns it, or nil if there is none.
+func (c *raftConn) popPending() *rpcWait {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.pending) == 0 {

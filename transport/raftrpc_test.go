@@ -17,8 +17,7 @@ import (
 	"github.com/exonode/exonode/transport"
 )
 
-// rpcPair are two members with raft sessions and no rafts: the test plays raft
-// on b.
+// rpcPair returns two members with raft sessions but no raft instances. The test acts as b's raft.
 func rpcPair(t *testing.T, change ...func(*transport.Config)) (w *world, a, b *node, client, server *transport.RaftTransport) {
 	t.Helper()
 	w = newWorld(t)
@@ -29,8 +28,7 @@ func rpcPair(t *testing.T, change ...func(*transport.Config)) (w *world, a, b *n
 
 func (n *node) raftAddr() raft.ServerAddress { return raft.ServerAddress(n.NodeID()) }
 
-// serve answers each RPC that b's raft would get with what f says, until the
-// test ends.
+// serve answers each RPC for b's raft with the result of f, until the test ends.
 func serve(t *testing.T, r *transport.RaftTransport, f func(raft.RPC) (any, error)) {
 	t.Helper()
 	stop := make(chan struct{})
@@ -128,7 +126,7 @@ func TestRaftErrorsArrive(t *testing.T) {
 	})
 }
 
-// TestClaimsAreChecked: a member may speak for itself alone.
+// TestClaimsAreChecked checks that a member can't send RPCs in another member's name.
 func TestClaimsAreChecked(t *testing.T) {
 	other := identity("other").NodeID()
 	for name, forge := range map[string]func(*raft.AppendEntriesRequest){
@@ -224,8 +222,7 @@ func TestTimeoutNowOnlyFromLeaderToVoter(t *testing.T) {
 	}
 }
 
-// TestHeartbeatsOvertake: raft is stuck over an append, and heartbeats are
-// answered.
+// TestHeartbeatsOvertake checks that heartbeats are answered while raft is blocked on an append.
 func TestHeartbeatsOvertake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, a, b, client, server := rpcPair(t)
@@ -263,7 +260,7 @@ func TestHeartbeatsOvertake(t *testing.T) {
 	})
 }
 
-// A silent peer costs an RPC its deadline and no more.
+// An RPC to a silent peer fails at its deadline, and no later.
 func TestRPCToSilentPeerEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a, b, client, server := rpcPair(t)
@@ -285,8 +282,8 @@ func TestRPCToSilentPeerEnds(t *testing.T) {
 	})
 }
 
-// Raft pauses longer with every append that fails; one that waits reaches the
-// peer as soon as it is back.
+// Raft backs off further after each failed append. An append that waits instead reaches the peer as
+// soon as it is back.
 func TestAppendWaitsForThePeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a, b, client, server := rpcPair(t)
@@ -298,7 +295,7 @@ func TestAppendWaitsForThePeer(t *testing.T) {
 		if d := time.Since(start); err != nil || d < 6*time.Second || d > 9*time.Second {
 			t.Errorf("%v after %v", err, d)
 		}
-		// It does not hold up the end of the session.
+		// A waiting append doesn't delay the end of the session.
 		w.net.Isolate("a", "b")
 		start = time.Now()
 		time.AfterFunc(time.Second, func() { _ = client.Close() })
@@ -346,8 +343,8 @@ func TestPipelineKeepsOrder(t *testing.T) {
 	})
 }
 
-// A follower that stops answering: appends block once a few are in flight, then
-// the pipeline fails as raft expects: futures whose responses are no success.
+// If a follower stops answering, appends block once a few are in flight. The pipeline then fails as
+// raft expects: its futures have unsuccessful responses.
 func TestPipelineToSilentPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, a, b, client, _ := rpcPair(t)
@@ -379,8 +376,9 @@ func TestPipelineToSilentPeer(t *testing.T) {
 	})
 }
 
-// All connections of a leader to a follower die at once, and new ones work: appends do not try
-// the old ones one after another. What is under way has its own time: the follower may be slow.
+// If all of a leader's connections to a follower die at once and new ones work, appends must not
+// try the old ones in turn. RPCs in progress keep their own deadlines, since the follower may just
+// be slow.
 func TestOldConnectionsEndTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var old oldConns
@@ -407,7 +405,7 @@ func TestOldConnectionsEndTogether(t *testing.T) {
 		}
 
 		old.cut()
-		time.Sleep(time.Second) // in the bubble: nothing was heard since
+		time.Sleep(time.Second) // in the bubble: the connections stay silent
 		start := time.Now()
 		slow := make(chan error, 1)
 		go func() { slow <- send(appendRequest(a)) }()
@@ -545,7 +543,7 @@ func TestOneSessionAtATime(t *testing.T) {
 		if err := client.AppendEntries(b.ServerID(), b.raftAddr(), appendRequest(a), new(raft.AppendEntriesResponse)); err != nil {
 			t.Errorf("after the restart: %v", err)
 		}
-		_ = server.Close() // the old one's, which must not end the new one
+		_ = server.Close() // closing the old session again must not end the new one
 		if err := client.AppendEntries(b.ServerID(), b.raftAddr(), appendRequest(a), new(raft.AppendEntriesResponse)); err != nil {
 			t.Errorf("after a late close: %v", err)
 		}

@@ -16,7 +16,7 @@ import (
 const answerQueue = 16
 
 // raftServer serves an accepted raft connection. One goroutine reads requests and passes them to
-// raft in order. Another one runs answer, which writes the responses in that order.
+// raft in order. Another one runs writeAnswers, which writes the responses in that order.
 type raftServer struct {
 	t       *Transport
 	r       *RaftTransport
@@ -39,7 +39,7 @@ func (t *Transport) serveRaft(c *conn) error {
 	}
 	s := &raftServer{t: t, r: r, c: c, answers: make(chan answer, answerQueue)}
 	var writing sync.WaitGroup
-	writing.Go(func() { c.fail(s.answer()) })
+	writing.Go(func() { c.fail(s.writeAnswers()) })
 	c.fail(s.read())
 	close(s.answers)
 	writing.Wait()
@@ -66,7 +66,7 @@ func (s *raftServer) read() error {
 // handle checks an RPC and passes it to raft.
 func (s *raftServer) handle(k kind, req raft.WithRPCHeader) error {
 	if err := s.authorize(req); err != nil {
-		s.t.refused(s.c.peer, err)
+		s.t.reportRefusal(s.c.peer, err)
 		return err
 	}
 	resp := make(chan raft.RPCResponse, 1)
@@ -76,28 +76,28 @@ func (s *raftServer) handle(k kind, req raft.WithRPCHeader) error {
 	case *raft.InstallSnapshotRequest:
 		return s.install(req, rpc, a, resp)
 	case *raft.TimeoutNowRequest:
-		if err := s.mayTakeOver(); err != nil {
-			s.t.refused(s.c.peer, err)
+		if err := s.checkTimeoutNow(); err != nil {
+			s.t.reportRefusal(s.c.peer, err)
 			resp <- raft.RPCResponse{Error: err}
-			return s.owe(a)
+			return s.queueAnswer(a)
 		}
 	case *raft.AppendEntriesRequest:
-		if beat := s.r.beat.Load(); beat != nil && isHeartbeat(req) && s.r.follows(req.Term) {
-			(*beat)(rpc)
-			return s.owe(a)
+		if onHeartbeat := s.r.onHeartbeat.Load(); onHeartbeat != nil && isHeartbeat(req) && s.r.follows(req.Term) {
+			(*onHeartbeat)(rpc)
+			return s.queueAnswer(a)
 		}
-		commitCompared(req)
+		limitCommitIndex(req)
 	}
 	if err := s.dispatch(rpc); err != nil {
 		return err
 	}
-	return s.owe(a)
+	return s.queueAnswer(a)
 }
 
-// commitCompared limits the commit index to entries that the leader has compared. Raft 1.7.3 lets a
-// follower commit to the end of its own log (raft.go:1567). That log may contain entries from
+// limitCommitIndex limits the commit index to entries that the leader has compared. Raft 1.7.3 lets
+// a follower commit to the end of its own log (raft.go:1567). That log may contain entries from
 // another leader that were never committed. The next append commits the rest.
-func commitCompared(req *raft.AppendEntriesRequest) {
+func limitCommitIndex(req *raft.AppendEntriesRequest) {
 	compared := req.PrevLogEntry
 	if n := len(req.Entries); n > 0 {
 		compared = req.Entries[n-1].Index
@@ -109,7 +109,7 @@ func commitCompared(req *raft.AppendEntriesRequest) {
 // connection.
 func (s *raftServer) authorize(req raft.WithRPCHeader) error {
 	peer := s.c.peer
-	if err := s.t.allowed(peer); err != nil {
+	if err := s.t.checkPeer(peer); err != nil {
 		return err
 	}
 	h := req.GetRPCHeader()
@@ -129,8 +129,8 @@ func (s *raftServer) authorize(req raft.WithRPCHeader) error {
 	return nil
 }
 
-// mayTakeOver returns an error unless the peer may tell this node to stand for election.
-func (s *raftServer) mayTakeOver() error {
+// checkTimeoutNow returns an error unless the peer may tell this node to stand for election.
+func (s *raftServer) checkTimeoutNow() error {
 	if leader := s.t.cfg.Members.Leader(); leader != s.c.peer.NodeID {
 		return fmt.Errorf("transport: timeout-now from %s, which is not the leader", s.c.peer.NodeID)
 	}
@@ -165,8 +165,8 @@ func (s *raftServer) dispatch(rpc raft.RPC) error {
 	}
 }
 
-// owe queues an expected answer for the writer.
-func (s *raftServer) owe(a answer) error {
+// queueAnswer queues an expected answer for the writer.
+func (s *raftServer) queueAnswer(a answer) error {
 	select {
 	case s.answers <- a:
 		s.c.stats.served.Add(1)
@@ -197,7 +197,7 @@ func (s *raftServer) install(req *raft.InstallSnapshotRequest, rpc raft.RPC, a a
 			} else {
 				resp <- raft.RPCResponse{Response: answer}
 			}
-			return errors.Join(drain(data), s.owe(a))
+			return errors.Join(drain(data), s.queueAnswer(a))
 		}
 		rpc.Reader = replay
 	}
@@ -209,7 +209,7 @@ func (s *raftServer) install(req *raft.InstallSnapshotRequest, rpc raft.RPC, a a
 	select {
 	case answered := <-resp:
 		resp <- answered // put it back for the writer
-		return errors.Join(drain(data), s.owe(a))
+		return errors.Join(drain(data), s.queueAnswer(a))
 	case <-timer.C:
 		return errors.New("transport: snapshot installation timed out")
 	case <-s.c.done:
@@ -243,9 +243,9 @@ func drain(data *snapshotData) error {
 	return err
 }
 
-// answer writes responses in the order of their requests. It buffers a response only while the next
-// one is ready too.
-func (s *raftServer) answer() error {
+// writeAnswers writes responses in the order of their requests. It buffers a response only while
+// the next one is ready too.
+func (s *raftServer) writeAnswers() error {
 	var buf []byte
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()

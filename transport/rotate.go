@@ -23,4 +23,4 @@ func (t *Transport) SetSecret(s Secret) {
 
 // Allowed returns an error if the caller of a Handler may no longer use its connection, for example because the
 // secret that it has proven was replaced.
-func (t *Transport) Allowed(p Peer) error { return t.allowed(p) }
+func (t *Transport) Allowed(p Peer) error { return t.checkPeer(p) }

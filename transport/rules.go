@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// Rules is what a node tells its peers about rules versions when they connect. It is zero for a
-// caller that applies no log, and so suits every version.
+// Rules holds the rules versions that a node reports to its peers when they connect. It is zero for
+// a caller that applies no log, and so suits every version.
 type Rules struct {
 	// InForce is the version in force, as far as the node has applied the chain. Newest is the newest
 	// version that its build supports.
@@ -32,7 +32,7 @@ func (t *Transport) checkRules(class Class, peer Rules) error {
 	switch own := t.rules(); {
 	case own == Rules{} || peer == Rules{}:
 	case peer.InForce > own.Newest:
-		if !class.proven() && t.cfg.Outdated != nil {
+		if !class.provesSecret() && t.cfg.Outdated != nil {
 			t.cfg.Outdated(peer.InForce)
 		}
 		return fmt.Errorf("%w: this build is too old: it supports rules up to version %d, but version %d is in force", ErrVersion, own.Newest, peer.InForce)

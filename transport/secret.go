@@ -38,20 +38,18 @@ const (
 	exporterLabel = "EXPORTER-exonode-join-proof"
 )
 
-// Secret is a cluster's secret: 32 random bytes that every node has. It gives
-// the gossip key and the proof of a join, and nothing more. Its formatted and
-// logged forms are redacted; Reveal is the only way to its text. The zero
-// Secret is no secret and is refused by New.
+// Secret is a cluster's secret: 32 random bytes that every node has. It is only used to derive the
+// gossip key, the join proofs and its own fingerprint. Formatting or logging it gives a
+// placeholder; only Reveal returns its text. New rejects the zero Secret.
 type Secret struct {
-	// key is a function so that fmt, which may not call the methods of an
-	// unexported field and looks behind a pointer, prints an address at
-	// worst.
+	// key is a function so that fmt prints at most an address. fmt can't call the methods of a Secret
+	// in an unexported field, and would follow a pointer.
 	key func() []byte
 }
 
 func secretOf(raw []byte) Secret { return Secret{key: func() []byte { return raw }} }
 
-// NewSecret draws a secret.
+// NewSecret generates a random secret.
 func NewSecret() (Secret, error) {
 	raw := make([]byte, secretSize)
 	if _, err := rand.Read(raw); err != nil {
@@ -60,7 +58,7 @@ func NewSecret() (Secret, error) {
 	return secretOf(raw), nil
 }
 
-// ParseSecret reads the text that Reveal returns. Its error does not quote it.
+// ParseSecret parses the text that Reveal returns. Its error never quotes the text.
 func ParseSecret(text string) (Secret, error) {
 	digits, ok := strings.CutPrefix(text, secretPrefix)
 	raw, err := base32Lower.DecodeString(digits)
@@ -73,7 +71,7 @@ func ParseSecret(text string) (Secret, error) {
 // Reveal returns the secret's text, for the cluster file.
 func (s Secret) Reveal() string { return secretPrefix + base32Lower.EncodeToString(s.key()) }
 
-// IsZero reports whether s is no secret.
+// IsZero reports whether s is the zero Secret, which has no key.
 func (s Secret) IsZero() bool { return s.key == nil }
 
 // GossipKey returns the 32-byte key that encrypts gossip (AES-256).
@@ -94,15 +92,15 @@ func (s Secret) derive(context string) []byte {
 	return out
 }
 
-// session is what both ends of a join or fetch connection know alike.
+// session holds the values that both ends of a join or fetch connection share.
 type session struct {
-	exporter         []byte // keying material of this TLS session alone
+	exporter         []byte // keying material that is unique to this TLS session
 	class            Class
-	dialer, acceptor string // node ids, as the handshake proved them
+	dialer, acceptor string // node IDs, as the handshake proved them
 	genesis          [32]byte
 }
 
-// role is which end a proof is of, so that neither can be echoed.
+// role says which end made a proof, so that neither end can echo the other's.
 type role byte
 
 const (
@@ -110,8 +108,8 @@ const (
 	roleAcceptor role = 2
 )
 
-// proof is the HMAC-SHA256 under the join key over: role, exporter (32 bytes),
-// genesis hash (32 bytes), and class and both node ids, each after its length
+// proof returns an HMAC-SHA256 with the join key. It covers the role, the exporter (32 bytes), the
+// genesis hash (32 bytes), the class and both node IDs. Each of the last three follows its length
 // as a big-endian uint16.
 func (s session) proof(joinKey []byte, r role) []byte {
 	mac := hmac.New(sha256.New, joinKey)
@@ -127,9 +125,9 @@ func (s session) proof(joinKey []byte, r role) []byte {
 	return mac.Sum(nil)
 }
 
-// tag says which cluster the dialer is of, to those alone who know that
-// cluster's genesis hash: a hash of it with this session's material. It tells
-// "foreign cluster" from "wrong secret" without naming the cluster.
+// tag returns a hash of the genesis hash and this session's keying material. Only a peer that knows
+// the genesis hash can recognise the dialer's cluster from it. So the acceptor can tell a foreign
+// cluster from a wrong secret, and the cluster is never named.
 func (s session) tag() []byte {
 	out := make([]byte, tagSize)
 	blake3.DeriveKey(contextTag, append(s.genesis[:], s.exporter...), out)

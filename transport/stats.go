@@ -11,14 +11,13 @@ type Stats struct {
 	// Classes holds the counters of each class, in the order raft, call,
 	// fetch, join.
 	Classes []ClassStats
-	// RTT is the smoothed round trip of raft heartbeats by peer's node id.
+	// RTT is the smoothed round-trip time of raft's heartbeats, by the peer's node ID.
 	RTT map[string]time.Duration
-	// Connections is how many are open now, both ways.
+	// Connections is the number of open connections, inbound and outbound.
 	Connections int
-	// Overload counts connections dropped unseen because too many were in
-	// their handshake.
+	// Overload counts connections that were dropped at once, because too many handshakes were in progress.
 	Overload uint64
-	// Handshakes counts TLS handshakes that failed, as a stranger's do.
+	// Handshakes counts failed TLS handshakes, such as those of strangers.
 	Handshakes uint64
 }
 
@@ -26,10 +25,10 @@ type Stats struct {
 type ClassStats struct {
 	Class             Class
 	BytesIn, BytesOut uint64
-	// Sent counts RPCs or calls sent, Served those answered.
+	// Sent counts the RPCs or calls that this node sent, and Served those that it answered.
 	Sent, Served uint64
-	// Dialed, DialFailed and Accepted count connections; Refused those
-	// turned away once their peer was known.
+	// Dialed, DialFailed and Accepted count connections. Refused counts those that were rejected
+	// after their peer was identified.
 	Dialed, DialFailed, Accepted, Refused uint64
 }
 
@@ -38,7 +37,7 @@ type classCounters struct {
 	dialed, dialFailed, accepted, refused atomic.Uint64
 }
 
-// counters are all that Stats reports.
+// counters holds the counters that Stats reports.
 type counters struct {
 	raft, call, fetch, join classCounters
 	overload, handshakes    atomic.Uint64
@@ -58,8 +57,7 @@ func (c *counters) class(class Class) *classCounters {
 	}
 }
 
-// observeRTT folds a round trip into the peer's average, weighing it an eighth
-// as RFC 6298 does.
+// observeRTT adds a round trip to the peer's moving average, with a weight of 1/8 as in RFC 6298.
 func (c *counters) observeRTT(nodeID string, d time.Duration) {
 	v, ok := c.rtt.Load(nodeID)
 	if !ok {
@@ -69,10 +67,10 @@ func (c *counters) observeRTT(nodeID string, d time.Duration) {
 	if old := avg.Load(); old != 0 {
 		d = time.Duration(old) + (d-time.Duration(old))/8
 	}
-	avg.Store(int64(d)) // one heartbeat goroutine a peer; a lost update is harmless
+	avg.Store(int64(d)) // one heartbeat goroutine per peer; a lost update is harmless
 }
 
-// Stats returns the counters as they are now.
+// Stats returns the current counters.
 func (t *Transport) Stats() Stats {
 	s := Stats{
 		RTT:        make(map[string]time.Duration),

@@ -22,7 +22,7 @@ import (
 	"github.com/exonode/exonode/transport"
 )
 
-// outcomes are what a stranger and the node that it calls hear.
+// outcomes holds the errors that a stranger and the node that it calls get.
 type outcomes struct{ dialer, acceptor error }
 
 // TestStrangersAreRefused: each stranger tries every class; none reaches a
@@ -32,8 +32,8 @@ func TestStrangersAreRefused(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		setup  func(t *testing.T, w *world, n *node) *node
-		member outcomes // in the classes of members
-		proven outcomes // in the classes that prove the secret; zero: let in
+		member outcomes // in the classes that only members may use
+		proven outcomes // in the classes that prove the secret; zero means accepted
 	}{
 		{
 			name:   "unknown key",
@@ -130,7 +130,7 @@ func TestStrangersAreRefused(t *testing.T) {
 				}
 				s := tc.setup(t, w, n)
 				if _, ok := s.members.Member(n.NodeID()); !ok {
-					s.members.add(n) // the stranger's own scruples don't count
+					s.members.add(n) // so that the stranger's own check doesn't stop the dial
 				}
 				target, _ := s.members.Member(n.NodeID())
 				check := func(class transport.Class, got error, want outcomes) {
@@ -138,7 +138,7 @@ func TestStrangersAreRefused(t *testing.T) {
 					if !errors.Is(got, want.dialer) || !errors.Is(got, transport.ErrUnreachable) {
 						t.Errorf("%s: the stranger hears %v", class, got)
 					}
-					synctest.Wait() // it is told after the stranger
+					synctest.Wait() // the node reports the refusal after the stranger gets it
 					refusals := n.refusals()
 					if len(refusals) == 0 || !errors.Is(refusals[len(refusals)-1], want.acceptor) {
 						t.Errorf("%s: the node hears %v", class, refusals)
@@ -175,13 +175,13 @@ func TestStrangersAreRefused(t *testing.T) {
 	}
 }
 
-// older is a connection whose first frames, each way, are of the version before.
+// older is a connection whose first frame in each direction has the previous version.
 type older struct {
 	net.Conn
 	read int
 }
 
-const versionAt = 4 // behind the frame's length
+const versionAt = 4 // after the frame's length
 
 func (o *older) Write(b []byte) (int, error) {
 	b = bytes.Clone(b)
@@ -198,7 +198,7 @@ func (o *older) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// attach starts a raft session for the test's time.
+// attach starts a raft session that lasts until the test ends.
 func attach(tb testing.TB, n *node) *transport.RaftTransport {
 	tb.Helper()
 	r, err := n.AttachRaft()
@@ -209,7 +209,7 @@ func attach(tb testing.TB, n *node) *transport.RaftTransport {
 	return r
 }
 
-// The dialer has its own doubts about whom it reaches.
+// The dialer also checks the peer that it reaches.
 func TestDialerRefuses(t *testing.T) {
 	for _, tc := range []struct {
 		name string
@@ -265,7 +265,7 @@ func TestDialerRefuses(t *testing.T) {
 	}
 }
 
-// rawTLS dials host beneath the transport's own dialer.
+// rawTLS dials host directly, without the transport's dialer.
 func rawTLS(t *testing.T, w *world, host string, cfg *tls.Config) *tls.Conn {
 	t.Helper()
 	raw, err := w.net.Dialer("raw")(context.Background(), host)
@@ -352,9 +352,8 @@ func TestMalformedStrangers(t *testing.T) {
 	}
 }
 
-// A rogue acceptor that has no secret can't pass for a node: it sends the
-// dialer's own proof back. Nor can it tell the dialer that it was removed, for
-// which a node would give up.
+// An acceptor without the secret can't pose as a node by echoing the dialer's proof. Nor can it
+// tell the dialer that it was removed, which would make a node shut down.
 func TestRogueAcceptor(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -486,7 +485,7 @@ func TestRemovalClosesConnections(t *testing.T) {
 	})
 }
 
-// Without Recheck, each call is still asked about.
+// Even without Recheck, membership is checked for each call.
 func TestEachCallIsAuthorized(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newWorld(t).pair(t)
@@ -501,8 +500,8 @@ func TestEachCallIsAuthorized(t *testing.T) {
 	})
 }
 
-// fickle knows a node once, and then no more: it was removed between the
-// admission of its connection and its registration, where Recheck sees it.
+// fickle reports a node as a member only once. That simulates a removal after a connection's
+// admission, but before its registration makes it visible to Recheck.
 type fickle struct {
 	*members
 	nodeID string

@@ -48,8 +48,7 @@ func tcpPair(tb testing.TB) (a, b *node) {
 	return a, b
 }
 
-// TestOverTCP runs calls of all sizes over real sockets, and leaves nothing
-// behind.
+// TestOverTCP runs calls of all sizes over real sockets, and checks for leaks.
 func TestOverTCP(t *testing.T) {
 	t.Cleanup(func() { goleak.VerifyNone(t) })
 	a, b := tcpPair(t)
@@ -95,7 +94,7 @@ func TestOverTCP(t *testing.T) {
 
 func attachTCP(tb testing.TB, n *node) *transport.RaftTransport { return attach(tb, n) }
 
-// BenchmarkCalls: calls of 256 bytes over loopback TLS, by callers at a time.
+// BenchmarkCalls measures calls of 256 bytes over loopback TLS, by number of concurrent callers.
 func BenchmarkCalls(b *testing.B) {
 	for _, callers := range []int{1, 64, 1024} {
 		b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) {
@@ -127,8 +126,8 @@ func BenchmarkCalls(b *testing.B) {
 	}
 }
 
-// BenchmarkPipeline: pipelined appends of one log each over loopback TLS to a
-// raft that answers at once.
+// BenchmarkPipeline measures pipelined appends of one entry each over loopback TLS, to a raft that
+// answers at once.
 func BenchmarkPipeline(b *testing.B) {
 	for _, size := range []int{256, 128 << 10} {
 		b.Run(fmt.Sprintf("log=%d", size), func(b *testing.B) {

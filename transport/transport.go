@@ -128,7 +128,7 @@ func (t *Transport) accept() error {
 
 // serve runs an accepted connection until it ends.
 func (t *Transport) serve(raw net.Conn) {
-	c, err := t.welcomeIn(raw)
+	c, err := t.handshakeInbound(raw)
 	<-t.pending
 	if err != nil {
 		_ = raw.Close()
@@ -144,20 +144,20 @@ func (t *Transport) serve(raw net.Conn) {
 	t.cfg.Logger.Debug("connection ended", "peer", c.peer.NodeID, "class", string(c.peer.Class), "reason", err)
 }
 
-// welcomeIn performs the handshake of an accepted connection.
-func (t *Transport) welcomeIn(raw net.Conn) (*conn, error) {
+// handshakeInbound performs the handshake of an accepted connection.
+func (t *Transport) handshakeInbound(raw net.Conn) (*conn, error) {
 	stop := context.AfterFunc(t.ctx, func() { _ = raw.Close() })
 	defer stop()
-	c, s, err := t.secure(t.ctx, raw, true, "", "")
+	c, s, err := t.handshakeTLS(t.ctx, raw, true, "", "")
 	if err != nil {
 		t.counters.handshakes.Add(1)
 		t.cfg.Logger.Debug("handshake failed", "remote", raw.RemoteAddr().String(), "error", err)
 		return nil, err
 	}
-	if err := t.receive(c, s); err != nil {
+	if err := t.answerHello(c, s); err != nil {
 		c.fail(err)
 		t.unregister(c)
-		t.refused(c.peer, err)
+		t.reportRefusal(c.peer, err)
 		return nil, err
 	}
 	if held, ok := raw.(*conns.Conn); ok {
@@ -168,8 +168,8 @@ func (t *Transport) welcomeIn(raw net.Conn) (*conn, error) {
 	return c, nil
 }
 
-// refused reports a refused peer.
-func (t *Transport) refused(p Peer, reason error) {
+// reportRefusal counts and logs a refused peer, and calls Config.Refused.
+func (t *Transport) reportRefusal(p Peer, reason error) {
 	t.counters.class(p.Class).refused.Add(1)
 	t.cfg.Logger.Debug("peer refused", "peer", p.NodeID, "class", string(p.Class), "remote", p.Addr, "reason", reason)
 	if t.cfg.Refused != nil {
@@ -186,8 +186,8 @@ func (t *Transport) Close() error {
 }
 
 // shutdown closes the transport in this order. First, no new goroutine or connection can start.
-// Then blocked reads and writes fail, so that a handler that is told to stop can't still answer
-// that it did. Then everything that waits on ctx gives up: handlers, dials, handshakes and raft
+// Then blocked reads and writes fail, so that a cancelled handler can't send its cancellation as an
+// answer. Then everything that waits on ctx gives up: handlers, dials, handshakes and raft
 // sessions. Last, the listener closes.
 func (t *Transport) shutdown() {
 	t.mu.Lock()
@@ -231,7 +231,7 @@ func (t *Transport) register(c *conn) error {
 	t.conns[c] = struct{}{}
 	t.mu.Unlock()
 	// Members may have changed, and Recheck may have run, since the peer was last checked.
-	return t.allowed(c.peer)
+	return t.checkPeer(c.peer)
 }
 
 func (t *Transport) unregister(c *conn) {
@@ -260,7 +260,7 @@ func (t *Transport) closeWhere(reason error, match func(*conn) bool) {
 // longer allowed. Call it after the configuration has changed.
 func (t *Transport) Recheck() {
 	t.closeWhere(errRotated, func(c *conn) bool { return t.retired(c.peer) })
-	t.closeWhere(ErrNotMember, func(c *conn) bool { return t.allowed(c.peer) != nil })
+	t.closeWhere(ErrNotMember, func(c *conn) bool { return t.checkPeer(c.peer) != nil })
 }
 
 // attached returns the raft session, or nil if there is none.

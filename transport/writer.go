@@ -5,28 +5,26 @@ import (
 	"sync"
 )
 
-// maxQueued is how many bytes may wait to be written on a connection before
-// those who add more have to wait.
+// maxQueued is the number of unwritten bytes per connection at which add blocks.
 const maxQueued = 4 << 20
 
-// frameWriter writes the frames of many goroutines on one connection: while one
-// write is under way the next one's frames collect, so that many small frames
-// cost one write.
+// frameWriter writes the frames of many goroutines to one connection. Frames that arrive during a
+// write are batched into the next, so that many small frames cost one write.
 type frameWriter struct {
 	c    *conn
 	wake chan struct{} // holds a token while buf may be non-empty
 
 	mu   sync.Mutex // guards the fields below
 	buf  []byte
-	room chan struct{} // closed when buf is taken; nil while nobody waits
+	room chan struct{} // closed when flush takes buf; nil while no goroutine waits
 }
 
 func newFrameWriter(c *conn) *frameWriter {
 	return &frameWriter{c: c, wake: make(chan struct{}, 1)}
 }
 
-// add queues a frame, which encode appends (without length) to what it is
-// given. An error means that nothing was queued.
+// add queues a frame. encode appends the frame, without its length, to the given buffer. An error
+// means that nothing was queued.
 func (w *frameWriter) add(ctx context.Context, encode func([]byte) []byte) error {
 	w.mu.Lock()
 	for len(w.buf) >= maxQueued {
@@ -58,8 +56,8 @@ func (w *frameWriter) add(ctx context.Context, encode func([]byte) []byte) error
 	return nil
 }
 
-// flush writes what is queued, and what is queued meanwhile. Spare is memory
-// for the next frames; it returns memory for the next flush.
+// flush writes frames until the queue is empty. It uses spare as the buffer for new frames, and
+// returns a buffer for the next call.
 func (w *frameWriter) flush(spare []byte) ([]byte, error) {
 	for {
 		w.mu.Lock()

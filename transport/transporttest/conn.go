@@ -12,12 +12,12 @@ type stream struct {
 	link   *link
 	chunks []chunk
 	size   int
-	closed bool  // by its writer: end of file after the chunks
-	err    error // reset: at once, for reader and writer
-	event  event // of any change
+	closed bool  // by its writer; the reader gets EOF after the chunks
+	err    error // set by a reset; fails reads and writes at once
+	event  event // fires on any change
 }
 
-// chunk is what one Write sent.
+// chunk holds the bytes of one Write.
 type chunk struct {
 	b   []byte
 	due time.Time
@@ -33,7 +33,7 @@ type end struct {
 	closed        bool
 
 	readDeadline, writeDeadline time.Time
-	deadlines                   event // of a change of either, and of Close
+	deadlines                   event // fires when a deadline changes, and on Close
 }
 
 func (e *end) LocalAddr() net.Addr  { return addr(e.local) }
@@ -44,7 +44,7 @@ func (e *end) Read(p []byte) (int, error) {
 		e.n.mu.Lock()
 		now := time.Now()
 		s := e.in
-		var due time.Time // when to look again
+		var due time.Time // when the next chunk arrives
 		switch {
 		case e.closed:
 			e.n.mu.Unlock()
@@ -109,7 +109,7 @@ func (e *end) Write(p []byte) (int, error) {
 			return written, s.err
 		case e.peer.closed && !s.link.cut:
 			e.n.mu.Unlock()
-			return written, errReset // nobody will read it
+			return written, errReset // the peer has closed its end
 		}
 		if m := min(bufferSize-s.size, len(p)); m > 0 {
 			s.chunks = append(s.chunks, chunk{append([]byte(nil), p[:m]...), now.Add(s.link.delay)})
@@ -133,8 +133,8 @@ func (e *end) Write(p []byte) (int, error) {
 	}
 }
 
-// Close ends the connection here at once; the peer reads the end of file after
-// what was sent, once the link lets it through.
+// Close closes this end at once. The peer reads the data already sent and then EOF, as soon as the
+// link delivers them.
 func (e *end) Close() error {
 	e.n.mu.Lock()
 	defer e.n.mu.Unlock()
@@ -185,7 +185,7 @@ func (e *end) deadline(set func()) error {
 
 func expired(deadline, now time.Time) bool { return !deadline.IsZero() && !deadline.After(now) }
 
-// timer fires at the earlier of two times that are not zero.
+// timer returns a timer that fires at the earlier of two times. It ignores zero times.
 func timer(now, a, b time.Time) *time.Timer {
 	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
 		a = b

@@ -1,8 +1,7 @@
-// Package transporttest is a network in memory for tests and simulations of
-// package transport: listeners, dialers and connections with deadlines, whose
-// directed links can be cut, slowed and reset. Nothing in it touches a socket
-// or a real clock of its own, so a whole cluster over it runs inside one
-// testing/synctest bubble. It is for tests alone; no product code imports it.
+// Package transporttest is an in-memory network for tests and simulations of package transport. It
+// has listeners, dialers and connections with deadlines. Each direction of a link can be cut or
+// slowed, and connections can be reset. It uses no sockets and no clock of its own, so a whole
+// cluster can run inside one testing/synctest bubble. Production code must not import it.
 package transporttest
 
 import (
@@ -18,8 +17,7 @@ import (
 // writers wait, as a socket's buffers would.
 const bufferSize = 256 << 10
 
-// Network connects hosts, which are named by their one address. All methods
-// are safe for concurrent use.
+// Network connects hosts, each of which has one address as its name. All methods are safe for concurrent use.
 type Network struct {
 	mu        sync.Mutex // guards all state of the network and its connections
 	listeners map[string]*listener
@@ -30,15 +28,14 @@ type Network struct {
 // direction is one way between two hosts.
 type direction struct{ from, to string }
 
-// link is the state of one direction; made on first use and never replaced.
+// link is the state of one direction. It is created on first use, and never replaced.
 type link struct {
 	cut   bool
 	delay time.Duration
-	event event // of a change
+	event event // fires on any change
 }
 
-// event wakes all who wait for it, as a condition variable that one can select
-// on. Guarded by Network.mu.
+// event wakes all its waiters, like a condition variable that works in a select. Network.mu guards it.
 type event struct{ ch chan struct{} }
 
 func (e *event) wait() <-chan struct{} {
@@ -55,7 +52,7 @@ func (e *event) fire() {
 	}
 }
 
-// New returns a network without hosts, on which every link is whole.
+// New returns a network with no hosts and no cut links.
 func New() *Network {
 	return &Network{
 		listeners: make(map[string]*listener),
@@ -64,15 +61,14 @@ func New() *Network {
 	}
 }
 
-// Cut stops what from sends to to: bytes wait (also those under way), new
-// connections in either direction do not come to be, and nobody is told, as
-// with a pulled cable. Heal delivers what waited.
+// Cut blocks traffic in one direction without any error, like a pulled cable. Bytes are held back,
+// including those in transit, and dials in either direction hang. Heal delivers the held bytes.
 func (n *Network) Cut(from, to string) { n.set(from, to, func(l *link) { l.cut = true }) }
 
 // Heal undoes Cut.
 func (n *Network) Heal(from, to string) { n.set(from, to, func(l *link) { l.cut = false }) }
 
-// Isolate cuts every link from and to host that others are given for.
+// Isolate cuts the links between host and each of the others, in both directions.
 func (n *Network) Isolate(host string, others ...string) {
 	for _, other := range others {
 		n.Cut(host, other)
@@ -88,12 +84,12 @@ func (n *Network) Join(host string, others ...string) {
 	}
 }
 
-// Delay makes everything that from sends to to from now on arrive d later.
+// Delay adds a latency of d to all later writes in one direction.
 func (n *Network) Delay(from, to string, d time.Duration) {
 	n.set(from, to, func(l *link) { l.delay = d })
 }
 
-// Reset breaks all connections of host at both ends, as its crash does.
+// Reset breaks all connections of host at both ends, as if it had crashed.
 func (n *Network) Reset(host string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -222,7 +218,7 @@ func (l *listener) Close() error {
 		defer l.n.mu.Unlock()
 		close(l.done)
 		delete(l.n.listeners, l.host)
-		for { // what nobody will accept
+		for { // reset the connections that were never accepted
 			select {
 			case c := <-l.backlog:
 				c.reset()

@@ -34,7 +34,7 @@ func connect(tb testing.TB, n *transporttest.Network) (a, b net.Conn) {
 	return a, b
 }
 
-// TestConn: the connections behave as net.Conn says.
+// TestConn checks that connections meet the contract of net.Conn.
 func TestConn(t *testing.T) {
 	nettest.TestConn(t, func() (c1, c2 net.Conn, stop func(), err error) {
 		c1, c2 = connect(t, transporttest.New())
@@ -70,7 +70,7 @@ func TestCutHoldsOneDirection(t *testing.T) {
 			t.Errorf("read over the cut: %v", err)
 		}
 		_ = b.SetReadDeadline(time.Time{})
-		_ = a.Close() // and so is the end of file
+		_ = a.Close() // the cut holds back EOF too
 		time.AfterFunc(time.Hour, func() { n.Heal("a", "b") })
 		start := time.Now()
 		read(t, b, "held")
