@@ -1,5 +1,5 @@
-// Package auditrun is how the processes that `exonode audit run` starts report to it: by lines in a
-// file that the environment names. Without it, nothing is reported.
+// Package auditrun lets the processes that `exonode audit run` starts report to it. They append
+// lines to a file that an environment variable names. Without that variable, nothing is reported.
 package auditrun
 
 import (
@@ -28,7 +28,7 @@ const (
 
 // Note is one report. The fields that don't apply are empty.
 type Note struct {
-	// Kind is that of an event or permit.
+	// Kind is the kind of an event or permit.
 	Kind string `json:"kind,omitempty"`
 	// Entries is how many entries of the kind a ledger of the tests received.
 	Entries int `json:"entries,omitempty"`
@@ -48,7 +48,7 @@ type Change struct {
 	Test string `json:"test"`
 	File string `json:"file"`
 	Line int    `json:"line"`
-	// Kinds are those of which there should be an entry, such as "a.b or a.c"; "" is any.
+	// Kinds names the kinds of entry that were expected, such as "a.b or a.c". "" means any kind.
 	Kinds string `json:"kinds,omitempty"`
 	// Refused reports that policy denied these kinds.
 	Refused bool `json:"refused,omitempty"`
@@ -69,8 +69,8 @@ var counted sync.Map
 // Count notes that the entries of the node at an address are counted, so that clients needn't do it.
 func Count(address string) { counted.Store(address, true) }
 
-// Counted reports whether somebody counts the entries of the node at an address: Count was called, or it is the
-// private ledger of `exonode audit run`.
+// Counted reports whether the entries of the node at an address are already counted: either Count
+// was called for it, or it is the private ledger of `exonode audit run`.
 func Counted(address string) bool {
 	_, ok := counted.Load(address)
 	return ok || address == os.Getenv("EXONODE_ADDR")

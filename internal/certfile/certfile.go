@@ -24,7 +24,7 @@ type Pair struct {
 
 	mu      sync.Mutex // guards the fields below
 	current *tls.Certificate
-	read    [sha256.Size]byte // hash of the files' content at the last check
+	digest  [sha256.Size]byte // hash of the files' content at the last check
 	checked time.Time
 }
 
@@ -34,7 +34,7 @@ type Pair struct {
 func Load(cert, key string, changed func(c *tls.Certificate, err error)) (*Pair, error) {
 	p := &Pair{cert: cert, key: key, changed: changed, checked: time.Now()}
 	var err error
-	p.current, p.read, err = p.load()
+	p.current, p.digest, err = p.load()
 	return p, err
 }
 
@@ -47,15 +47,15 @@ func (p *Pair) load() (*tls.Certificate, [sha256.Size]byte, error) {
 	if err != nil {
 		return nil, sha256.Sum256([]byte(err.Error())), err
 	}
-	read := sha256.Sum256(bytes.Join([][]byte{cert, key}, []byte{0}))
-	if read == p.read {
-		return nil, read, nil
+	digest := sha256.Sum256(bytes.Join([][]byte{cert, key}, []byte{0}))
+	if digest == p.digest {
+		return nil, digest, nil
 	}
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
-		return nil, read, fmt.Errorf("%s and %s: %w", p.cert, p.key, err)
+		return nil, digest, fmt.Errorf("%s and %s: %w", p.cert, p.key, err)
 	}
-	return &pair, read, nil
+	return &pair, digest, nil
 }
 
 // Check reads the files now.
@@ -67,11 +67,11 @@ func (p *Pair) Check() {
 
 func (p *Pair) check() {
 	p.checked = time.Now()
-	next, read, err := p.load()
-	if read == p.read {
+	next, digest, err := p.load()
+	if digest == p.digest {
 		return
 	}
-	p.read = read
+	p.digest = digest
 	if err == nil {
 		p.current = next
 	}

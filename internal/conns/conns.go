@@ -13,47 +13,47 @@ import (
 // writeChunk is the number of bytes that one write deadline covers.
 const writeChunk = 64 << 10
 
-// Pool holds a limited number of connections. If all places are taken, a new connection waits until
-// another one has been quiet for the pool's patience, and replaces it. Safe for concurrent use.
+// Pool holds a limited number of connections. If it is full, a new connection waits until another
+// one has been idle for the pool's patience, and then evicts it. Safe for concurrent use.
 type Pool struct {
-	most     int
-	patience time.Duration
-	write    time.Duration
-	full     func()
+	limit        int
+	patience     time.Duration
+	writeTimeout time.Duration
+	onFull       func()
 
-	mu      sync.Mutex // guards the fields below, and those of connections
-	told    time.Time  // when full was last called
-	open    map[*Conn]struct{}
-	closed  bool
-	changed chan struct{} // closed and replaced when a place or a quiet connection may be available
+	mu         sync.Mutex // guards the fields below, and those of connections
+	lastOnFull time.Time  // when onFull was last called
+	open       map[*Conn]struct{}
+	closed     bool
+	changed    chan struct{} // closed and replaced when a slot or an idle connection may be available
 }
 
-// NewPool returns a pool of at most that many connections. patience must be long enough for an
-// honest client to send something. full is called at most once a minute while the pool is full, and
+// NewPool returns a pool of at most limit connections. patience must be long enough for an honest
+// client to send something. onFull is called at most once per minute while the pool is full, and
 // must not block.
-func NewPool(most int, patience time.Duration, full func()) *Pool {
-	return &Pool{most: max(most, 1), patience: patience, full: full, open: make(map[*Conn]struct{}), changed: make(chan struct{})}
+func NewPool(limit int, patience time.Duration, onFull func()) *Pool {
+	return &Pool{limit: max(limit, 1), patience: patience, onFull: onFull, open: make(map[*Conn]struct{}), changed: make(chan struct{})}
 }
 
 // LimitWrites makes every write of up to 64 KiB fail if it takes longer than d. Call it before the
 // first connection is added.
-func (p *Pool) LimitWrites(d time.Duration) { p.write = d }
+func (p *Pool) LimitWrites(d time.Duration) { p.writeTimeout = d }
 
-// Conn is a connection that takes a place in a pool until it is closed.
+// Conn is a connection that occupies a slot in a pool until it is closed.
 type Conn struct {
 	net.Conn
 	pool *Pool
 
 	used bool // it served a request
-	// free is when another connection may take this one's place. Zero means never.
-	free time.Time
+	// evictAt is the time from which the pool may evict this connection. Zero means never.
+	evictAt time.Time
 }
 
-// Add adds a connection to the pool, and waits for a place if necessary. Once the pool is closed,
-// it closes the connection and returns nil.
+// Add adds a connection to the pool, and waits for a slot if necessary. Once the pool is closed, it
+// closes the connection and returns nil.
 func (p *Pool) Add(c net.Conn) *Conn {
 	for {
-		held, wait, changed := p.try(c)
+		held, wait, changed := p.tryAdd(c)
 		if held != nil {
 			return held
 		}
@@ -70,44 +70,44 @@ func (p *Pool) Add(c net.Conn) *Conn {
 	}
 }
 
-// try adds a connection if there is a place, or if it can make one. Otherwise it returns the
-// maximum time to wait, and a channel that is closed when something changes. The channel is nil if
-// the pool is closed.
-func (p *Pool) try(c net.Conn) (held *Conn, wait time.Duration, changed <-chan struct{}) {
+// tryAdd adds a connection if a slot is free, or if it can evict another connection. Otherwise it
+// returns the maximum time to wait, and a channel that is closed when something changes. The
+// channel is nil if the pool is closed.
+func (p *Pool) tryAdd(c net.Conn) (held *Conn, wait time.Duration, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
 		return nil, 0, nil
 	}
 	now := time.Now()
-	if len(p.open) >= p.most {
-		if now.Sub(p.told) >= time.Minute {
-			p.told = now
-			p.full()
+	if len(p.open) >= p.limit {
+		if now.Sub(p.lastOnFull) >= time.Minute {
+			p.lastOnFull = now
+			p.onFull()
 		}
-		victim := p.quietest()
+		victim := p.nextVictim()
 		if victim == nil {
 			return nil, time.Minute, p.changed
 		}
-		if left := victim.free.Sub(now); left > 0 {
+		if left := victim.evictAt.Sub(now); left > 0 {
 			return nil, left, p.changed
 		}
 		delete(p.open, victim)
 		_ = victim.Conn.Close() // its user gets an error from the next read
 	}
-	held = &Conn{Conn: c, pool: p, free: now.Add(p.patience)}
+	held = &Conn{Conn: c, pool: p, evictAt: now.Add(p.patience)}
 	p.open[held] = struct{}{}
 	return held, 0, nil
 }
 
-// quietest returns the connection to close first, or nil if all are busy. It prefers connections
-// that never carried a request, then those that have been quiet for longest. The caller holds mu.
-func (p *Pool) quietest() *Conn {
+// nextVictim returns the connection to evict first, or nil if all are busy. It prefers connections
+// that never carried a request, then those that have been idle for longest. The caller holds mu.
+func (p *Pool) nextVictim() *Conn {
 	var first *Conn
 	for c := range p.open {
 		switch {
-		case c.free.IsZero():
-		case first == nil, first.used && !c.used, first.used == c.used && c.free.Before(first.free):
+		case c.evictAt.IsZero():
+		case first == nil, first.used && !c.used, first.used == c.used && c.evictAt.Before(first.evictAt):
 			first = c
 		}
 	}
@@ -127,34 +127,34 @@ func (p *Pool) Close() {
 	p.notify()
 }
 
-// Busy sets whether a connection is in use. A busy connection keeps its place.
+// Busy sets whether a connection is in use. A busy connection is never evicted.
 func (c *Conn) Busy(busy bool) {
 	if busy {
-		c.release(0)
+		c.evictAfter(0)
 	} else {
-		c.release(c.pool.patience)
+		c.evictAfter(c.pool.patience)
 	}
 }
 
-// Await marks a connection whose request waits for data from the client. The connection may lose
-// its place if nothing arrives within limit. Busy(true) ends that.
-func (c *Conn) Await(limit time.Duration) { c.release(limit) }
+// Await marks a connection whose request waits for data from the client. The connection may be
+// evicted if nothing arrives within limit. Busy(true) ends that.
+func (c *Conn) Await(limit time.Duration) { c.evictAfter(limit) }
 
-// release lets another connection take the place after some time. 0 means never.
-func (c *Conn) release(after time.Duration) {
+// evictAfter lets the pool evict the connection after a delay. 0 means never.
+func (c *Conn) evictAfter(after time.Duration) {
 	c.pool.mu.Lock()
 	defer c.pool.mu.Unlock()
 	c.used = true
-	if c.free = (time.Time{}); after == 0 {
+	if c.evictAt = (time.Time{}); after == 0 {
 		return
 	}
-	c.free = time.Now().Add(after)
-	if len(c.pool.open) >= c.pool.most {
+	c.evictAt = time.Now().Add(after)
+	if len(c.pool.open) >= c.pool.limit {
 		c.pool.notify()
 	}
 }
 
-// Close closes the connection and frees its place.
+// Close closes the connection and frees its slot.
 func (c *Conn) Close() error {
 	c.pool.mu.Lock()
 	if _, open := c.pool.open[c]; open {
@@ -175,11 +175,11 @@ func (c *Conn) CloseWrite() error {
 
 // Write implements net.Conn.
 func (c *Conn) Write(b []byte) (n int, err error) {
-	if c.pool.write == 0 {
+	if c.pool.writeTimeout == 0 {
 		return c.Conn.Write(b)
 	}
 	for {
-		_ = c.SetWriteDeadline(time.Now().Add(c.pool.write)) // the write reports a closed connection
+		_ = c.SetWriteDeadline(time.Now().Add(c.pool.writeTimeout)) // the write reports a closed connection
 		m, err := c.Conn.Write(b[n:min(n+writeChunk, len(b))])
 		if n += m; err != nil || n == len(b) {
 			return n, err

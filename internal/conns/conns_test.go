@@ -68,7 +68,7 @@ func TestSlowReaders(t *testing.T) {
 		read := make(chan int)
 		go func() {
 			n, buf := 0, make([]byte, 32<<10)
-			for range 10 { // slow, but it reads
+			for range 10 { // a slow reader that still makes progress
 				m, _ := io.ReadFull(a, buf)
 				n += m
 				time.Sleep(400 * time.Millisecond)

@@ -33,14 +33,16 @@ type Scrub struct {
 
 // Board is where the parts of a node post its State. It is safe for concurrent use.
 type Board struct {
-	mu     sync.Mutex // guards state
-	state  State
-	forked chan struct{}
-	wanted chan struct{}
+	mu            sync.Mutex // guards state
+	state         State
+	forked        chan struct{}
+	scrubRequests chan struct{}
 }
 
 // NewBoard returns the board of a node without damage.
-func NewBoard() *Board { return &Board{forked: make(chan struct{}), wanted: make(chan struct{}, 1)} }
+func NewBoard() *Board {
+	return &Board{forked: make(chan struct{}), scrubRequests: make(chan struct{}, 1)}
+}
 
 // State returns the current state.
 func (b *Board) State() State {
@@ -66,10 +68,10 @@ func (b *Board) Forked() <-chan struct{} { return b.forked }
 // RequestScrub asks for a pass that begins after this call.
 func (b *Board) RequestScrub() {
 	select {
-	case b.wanted <- struct{}{}:
+	case b.scrubRequests <- struct{}{}:
 	default:
 	}
 }
 
 // ScrubRequests delivers the requests for a pass. Several requests may arrive as one.
-func (b *Board) ScrubRequests() <-chan struct{} { return b.wanted }
+func (b *Board) ScrubRequests() <-chan struct{} { return b.scrubRequests }

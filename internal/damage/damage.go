@@ -26,12 +26,12 @@ type Error struct {
 	Path string
 	// Remedy is the mildest one that can repair the damage.
 	Remedy Remedy
-	// Err says what was found. Its text is recorded in the chain, so it must not quote a payload or a key.
+	// Err describes the damage. Its text is recorded in the chain, so it must not quote a payload or a key.
 	Err error
 }
 
 // Error implements error.
 func (e *Error) Error() string { return fmt.Sprintf("%s is damaged: %v", e.Path, e.Err) }
 
-// Unwrap returns what was found.
+// Unwrap returns Err.
 func (e *Error) Unwrap() error { return e.Err }

@@ -1,5 +1,5 @@
-// Package eddsa knows the Ed25519 public keys with which everybody can sign. Whatever takes a
-// public key into a chain or a policy asks it.
+// Package eddsa detects Ed25519 public keys of small order, for which anyone can forge signatures.
+// Code that accepts a public key into a chain or a policy calls it.
 package eddsa
 
 import (
@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// smallOrder are the points whose order divides 8, as they are encoded, without the last bit, which
-// says whether x is odd. Two of them are encoded a second time, by a y that is not reduced. They are those of
-// ge25519_has_small_order in libsodium.
+// smallOrder lists the encodings of the points whose order divides 8, without the last bit, which
+// says whether x is odd. Two points have a second encoding, in which y is not reduced. The list
+// matches ge25519_has_small_order in libsodium.
 var smallOrder = [...][ed25519.PublicKeySize]byte{
 	{},  // y = 0, of order 4
 	{1}, // y = 1, the neutral element
@@ -35,8 +35,8 @@ func below2to255(n byte) (b [ed25519.PublicKeySize]byte) {
 	return b
 }
 
-// Keyless reports whether a public key is of small order: signatures of it, such as one and the same
-// for each eighth message at least, need no private key.
+// Keyless reports whether a public key has small order. Signing for such a key needs no private
+// key: on average, one constant signature is valid for at least one message in eight.
 func Keyless(public []byte) bool {
 	if len(public) != ed25519.PublicKeySize {
 		return false

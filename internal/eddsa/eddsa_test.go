@@ -10,7 +10,8 @@ import (
 	"github.com/exonode/exonode/internal/eddsa"
 )
 
-// TestKeyless: a constant signs for each key of small order, which are all that there are.
+// TestKeyless checks that Keyless detects every encoding of a small-order key, and that a constant
+// signature is valid for each of them.
 func TestKeyless(t *testing.T) {
 	forgeable := func(public []byte) bool {
 		signature := make([]byte, ed25519.SignatureSize)
@@ -43,8 +44,8 @@ func TestKeyless(t *testing.T) {
 	}
 }
 
-// small returns each y below 2^255 of a point on the curve -x² + y² = 1 + dx²y² whose order
-// divides 8, little-endian: doubled, one of order 8 has y = 0, so that y² = -x².
+// small returns the y of each point whose order divides 8 on the curve -x² + y² = 1 + dx²y², in
+// every little-endian encoding below 2^255. Doubling a point of order 8 gives y = 0, so y² = -x².
 func small(t *testing.T) (list [][]byte) {
 	t.Helper()
 	one := big.NewInt(1)

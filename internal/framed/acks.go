@@ -45,7 +45,7 @@ const ackSize = 1 + 8 + 8 + len(chain.Hash{})
 
 // AppendAcks appends the payload of a message.
 func AppendAcks(b []byte, acks []Ack) (_ []byte, err error) {
-	var model *chain.Verdict
+	var lastFull *chain.Verdict
 	for i := range acks {
 		a, flags := &acks[i], len(b)
 		b = binary.BigEndian.AppendUint64(append(b, 0), a.Sequence)
@@ -55,15 +55,15 @@ func AppendAcks(b []byte, acks []Ack) (_ []byte, err error) {
 		}
 		switch {
 		case a.Verdict == nil:
-		case model != nil && alike(model, a.Verdict):
+		case lastFull != nil && equalExceptCounts(lastFull, a.Verdict):
 			b[flags] |= otherCounts
 			for _, c := range a.Verdict.Counts {
 				b = binary.AppendUvarint(b, c.Value)
 			}
 		default:
 			b[flags] |= fullVerdict
-			model = a.Verdict
-			if b, err = appendMessage(b, api.VerdictToProto(model)); err != nil {
+			lastFull = a.Verdict
+			if b, err = appendMessage(b, api.VerdictToProto(lastFull)); err != nil {
 				return nil, err
 			}
 		}
@@ -82,8 +82,8 @@ func appendMessage(b []byte, m proto.Message) ([]byte, error) {
 	return protowire.AppendBytes(b, encoded), err
 }
 
-// alike reports whether two verdicts differ at most in the values of their counts.
-func alike(a, b *chain.Verdict) bool {
+// equalExceptCounts reports whether two verdicts differ at most in the values of their counts.
+func equalExceptCounts(a, b *chain.Verdict) bool {
 	return a.Gate == b.Gate && a.Decision == b.Decision && a.Revision == b.Revision && a.PolicyHash == b.PolicyHash &&
 		a.Effective == b.Effective && a.Profile == b.Profile && a.Request == b.Request && a.Permit == b.Permit && a.Emergency == b.Emergency &&
 		(a.Declared == b.Declared || a.Declared != nil && b.Declared != nil && *a.Declared == *b.Declared) &&
@@ -105,8 +105,8 @@ func ReadAcks(acks []Ack, payload []byte) ([]Ack, error) {
 }
 
 type ackReader struct {
-	rest  []byte
-	model *chain.Verdict // the last full verdict
+	rest     []byte
+	lastFull *chain.Verdict // the last full verdict
 }
 
 var errShort = errors.New("unexpected end")
@@ -142,15 +142,15 @@ func (r *ackReader) fullVerdict() (_ *chain.Verdict, err error) {
 	if err := r.message(m); err != nil {
 		return nil, err
 	}
-	r.model, err = api.VerdictFromProto(m)
-	return r.model, err
+	r.lastFull, err = api.VerdictFromProto(m)
+	return r.lastFull, err
 }
 
 func (r *ackReader) otherCounts() (*chain.Verdict, error) {
-	if r.model == nil {
+	if r.lastFull == nil {
 		return nil, errors.New("counts without a verdict")
 	}
-	v := *r.model
+	v := *r.lastFull
 	v.Rules, v.Counts, v.Reasons = slices.Clone(v.Rules), slices.Clone(v.Counts), slices.Clone(v.Reasons)
 	if v.Declared != nil {
 		v.Declared = new(*v.Declared)

@@ -33,7 +33,7 @@ const (
 	// linger is how long Finish waits for the other end to close.
 	linger     = time.Second
 	headerSize = 5
-	// chunk is how much memory a payload gets before its bytes have arrived.
+	// chunk is the most memory that Receive allocates for bytes that haven't arrived yet.
 	chunk = 64 << 10
 )
 
@@ -66,23 +66,23 @@ type Conn struct {
 	closed           chan struct{}
 }
 
-// New takes over a connection. ahead has the bytes that were read beyond the HTTP message, and patience
-// limits the wait for each further one. The caller must run KeepAlive, and call Close.
-func New(conn net.Conn, ahead *bufio.Reader, patience time.Duration) *Conn {
+// New takes over a connection. buffered holds the bytes that were read beyond the HTTP message, and
+// patience limits the wait for each further byte. The caller must run KeepAlive, and call Close.
+func New(conn net.Conn, buffered *bufio.Reader, patience time.Duration) *Conn {
 	c := &Conn{conn: conn, reading: make(chan struct{}, 1), writing: make(chan struct{}, 1), closed: make(chan struct{})}
-	early, _ := ahead.Peek(ahead.Buffered()) // can't fail
-	c.in = bufio.NewReaderSize(io.MultiReader(bytes.NewReader(early), patient{c, patience}), 16<<10)
+	early, _ := buffered.Peek(buffered.Buffered()) // can't fail
+	c.in = bufio.NewReaderSize(io.MultiReader(bytes.NewReader(early), timeoutReader{c, patience}), 16<<10)
 	return c
 }
 
-// patient reads from the connection, with a time limit.
-type patient struct {
+// timeoutReader reads from the connection, with a time limit per read.
+type timeoutReader struct {
 	c     *Conn
 	limit time.Duration
 }
 
 // Read implements io.Reader.
-func (p patient) Read(b []byte) (int, error) {
+func (p timeoutReader) Read(b []byte) (int, error) {
 	_ = p.c.conn.SetReadDeadline(time.Now().Add(p.limit)) // the read reports a closed connection
 	select {
 	case <-p.c.closed: // some connections close by setting a deadline, which was just replaced

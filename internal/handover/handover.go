@@ -15,7 +15,8 @@ const (
 	logMargin    = 20 * time.Millisecond
 	ledgerMargin = 60 * time.Millisecond // a sync of the ledger is several writes
 
-	// A leader hands over once it was much slower at minChecks consecutive checks, which span patience.
+	// A leader hands over once it has been much slower at minChecks or more consecutive checks, which
+	// together span at least patience.
 	minChecks = 3
 	patience  = 2500 * time.Millisecond
 )
@@ -50,7 +51,7 @@ type Peer struct {
 	Syncs Syncs
 	// Applied is the last raft index that it has applied.
 	Applied uint64
-	// Fit reports whether it could lead, apart from its disk.
+	// Fit reports whether the peer is able to lead, regardless of its disk's speed.
 	Fit bool
 }
 

@@ -75,7 +75,7 @@ func TestWithdrawnKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	current.Add(1)
-	if _, err := v.Verify(t.Context(), old, issuer, now.Add(keepFor)); err == nil {
+	if _, err := v.Verify(t.Context(), old, issuer, now.Add(keyCacheTime)); err == nil {
 		t.Error("the withdrawn key is still accepted")
 	}
 }

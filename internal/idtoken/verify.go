@@ -17,9 +17,9 @@ import (
 // MaxSize is the maximum size of an ID token in bytes.
 const MaxSize = 64 << 10
 
-// keepFor is how long a provider's keys are cached. A withdrawn key stays valid for that long at most. A new key is
-// fetched as soon as a token uses it.
-const keepFor = 5 * time.Minute
+// keyCacheTime is how long a provider's keys are cached. A withdrawn key stays valid for that long
+// at most. A new key is fetched as soon as a token uses it.
+const keyCacheTime = 5 * time.Minute
 
 // Claims are a token's claims as text. A list has one value per element. Nested objects have none.
 type Claims map[string][]string
@@ -85,7 +85,7 @@ func (v *Verifier) provider(ctx context.Context, issuer string, now time.Time) (
 	v.mu.Lock()
 	c, ok := v.providers[issuer]
 	v.mu.Unlock()
-	if ok && now.Sub(c.at).Abs() < keepFor {
+	if ok && now.Sub(c.at).Abs() < keyCacheTime {
 		return c.provider, nil
 	}
 	p, err := discover(ctx, issuer) // without the lock, so that a slow provider doesn't delay the others

@@ -12,7 +12,7 @@ const testContext = "a context for tests that is longer than one block, which ha
 
 var testKey = [32]byte{0: 1, 5: 0x80, 17: 3, 31: 0xff}
 
-// compare checks both modes with every kernel that this processor can run against the library.
+// compare checks both modes against the library, with every kernel that this processor can run.
 func compare(t *testing.T, inputs [][]byte) {
 	t.Helper()
 	keyed, err := blake3.NewKeyed(testKey[:])
@@ -46,8 +46,8 @@ func random(source *rand.ChaCha8, size int) []byte {
 	return b
 }
 
-// TestEveryLength covers all lengths up to more than two chunks: beside similar ones, and beside
-// any others.
+// TestEveryLength covers all lengths up to more than two chunks, in groups with similar lengths and
+// in groups with mixed lengths.
 func TestEveryLength(t *testing.T) {
 	source := rand.NewChaCha8([32]byte{})
 	var inputs [][]byte

@@ -1,8 +1,8 @@
-// Package lockfile keeps a directory for one process at a time, and within that for one user.
-// outbox and client/monitor lock theirs with it.
+// Package lockfile gives one owner at a time an exclusive lock, both across processes and within a
+// process. Nodes, outboxes and monitors, among others, lock their directories with it.
 package lockfile
 
 import "errors"
 
-// ErrLocked is wrapped where somebody has the lock.
+// ErrLocked means that another owner holds the lock.
 var ErrLocked = errors.New("somebody else uses it")

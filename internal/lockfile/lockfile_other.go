@@ -4,5 +4,5 @@ package lockfile
 
 import "errors"
 
-// Lock is not to be had here.
+// Lock returns errors.ErrUnsupported, since this platform has no file locks.
 func Lock(string) (func() error, error) { return nil, errors.ErrUnsupported }

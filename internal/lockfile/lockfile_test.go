@@ -10,7 +10,7 @@ import (
 
 func TestLock(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "lock")
-	for range 2 { // also once it is free again
+	for range 2 { // the second round locks it after an unlock
 		unlock, err := lockfile.Lock(path)
 		if err != nil {
 			t.Fatal(err)

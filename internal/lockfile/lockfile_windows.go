@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Lock takes a lock file, which it makes, and which the kernel frees should the process
-// die. It returns how to free it. The error wraps ErrLocked where somebody has it.
+// Lock creates and locks a file, and returns a function that unlocks it. The kernel unlocks it if
+// the process dies. The error wraps ErrLocked if the file is already locked.
 func Lock(path string) (func() error, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package pagecache keeps files that only grow from filling the operating system's cache. Their writes
+// Package pagecache stops append-only files from filling the operating system's cache. Their writes
 // then reuse the same memory, which is much cheaper than new memory in a virtual machine. Releasing
 // pages is only advice: reads still work, and fill the cache again.
 package pagecache

@@ -87,12 +87,12 @@ func Text(b []byte, name string) ([]byte, error) {
 	if problem := Problem(text); problem != "" {
 		return nil, fmt.Errorf("%s %s", name, problem)
 	}
-	return pasted(lines(text)), nil
+	return cleanPEM(unixNewlines(text)), nil
 }
 
-// pasted returns a PEM file without the indentation, quotes and escaped line endings that a key
+// cleanPEM returns a PEM file without the indentation, quotes and escaped line endings that a key
 // gets in YAML, JSON or a shell script. It returns any other text unchanged.
-func pasted(b []byte) []byte {
+func cleanPEM(b []byte) []byte {
 	const around = " \t\n\"',"
 	if !bytes.HasPrefix(bytes.TrimLeft(b, around), []byte("-----BEGIN ")) {
 		return b
@@ -106,8 +106,8 @@ func pasted(b []byte) []byte {
 	return out
 }
 
-// lines replaces the line endings of Windows (CRLF) and old Macs (CR) with LF.
-func lines(b []byte) []byte {
+// unixNewlines replaces the line endings of Windows (CRLF) and old Macs (CR) with LF.
+func unixNewlines(b []byte) []byte {
 	return bytes.ReplaceAll(bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
 }
 
@@ -115,19 +115,19 @@ func lines(b []byte) []byte {
 func JSONError(err error, text []byte) error {
 	at := int64(len(text))
 	var syntax *json.SyntaxError
-	var other *json.UnmarshalTypeError
+	var wrongType *json.UnmarshalTypeError
 	switch {
 	case errors.As(err, &syntax):
 		at = min(at, syntax.Offset)
 		err = errors.New(Syntax(syntax))
-	case errors.As(err, &other):
-		at = min(at, other.Offset)
+	case errors.As(err, &wrongType):
+		at = min(at, wrongType.Offset)
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
 		return errors.New("it ends early")
 	default:
 		return err
 	}
-	return fmt.Errorf("line %d: %w", line(text, max(int(at)-1, 0)), err)
+	return fmt.Errorf("line %d: %w", lineAt(text, max(int(at)-1, 0)), err)
 }
 
 // Syntax describes an error in JSON. encoding/json names only the first byte of a typographic quote, as 'â'.
@@ -176,7 +176,7 @@ func hex4(digits []byte) rune {
 // make: a byte order mark, CRLF, and blank lines or a missing newline at the end. This is safe,
 // since signatures are checked against the returned text.
 func Signed(b []byte) []byte {
-	b = lines(bytes.TrimPrefix(b, []byte("\ufeff")))
+	b = unixNewlines(bytes.TrimPrefix(b, []byte("\ufeff")))
 	if b = bytes.TrimRight(b, " \t\n"); len(b) > 0 {
 		b = append(b[:len(b):len(b)], '\n')
 	}
@@ -219,16 +219,16 @@ func Problem(b []byte) string {
 	case most > len(b)/4 && min(nul[0], nul[1]) == 0:
 		return "looks like UTF-16 without a byte order mark: save it as UTF-8"
 	case most > 0:
-		return fmt.Sprintf("is not text: line %d has a NUL byte", line(b, bytes.IndexByte(b, 0)))
+		return fmt.Sprintf("is not text: line %d has a NUL byte", lineAt(b, bytes.IndexByte(b, 0)))
 	}
 	for at := 0; at < len(b); {
 		r, size := utf8.DecodeRune(b[at:])
 		if r == utf8.RuneError && size == 1 {
-			return fmt.Sprintf("is not UTF-8 (line %d looks like Latin-1 or Windows-1252): save it as UTF-8", line(b, at))
+			return fmt.Sprintf("is not UTF-8 (line %d looks like Latin-1 or Windows-1252): save it as UTF-8", lineAt(b, at))
 		}
 		at += size
 	}
 	return ""
 }
 
-func line(b []byte, at int) int { return 1 + bytes.Count(b[:at], []byte{'\n'}) }
+func lineAt(b []byte, at int) int { return 1 + bytes.Count(b[:at], []byte{'\n'}) }

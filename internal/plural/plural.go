@@ -1,4 +1,4 @@
-// Package plural writes counts of things.
+// Package plural formats counts with their nouns.
 package plural
 
 import (
@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Of returns a number with what it counts, such as "1 entry" or "2 entries". It knows only the
+// Of returns a number followed by its noun, such as "1 entry" or "2 entries". It knows only the
 // regular plurals in -s and, after a consonant, -ies.
 func Of[N int | int64 | uint32 | uint64](n N, thing string) string {
 	if n == 1 {
@@ -27,7 +27,7 @@ func Grouped[N int | uint64](n N) string {
 	return s
 }
 
-// Long is Of with a Grouped number, such as "1,200 entries".
+// Long is like Of, but groups the number's thousands, as in "1,200 entries".
 func Long[N int | uint64](n N, thing string) string {
 	return strings.Replace(Of(n, thing), fmt.Sprint(n), Grouped(n), 1)
 }

@@ -48,15 +48,15 @@ type report struct {
 	verbose bool
 }
 
-// howTo matches rapid's instructions for repeating a failure.
-var howTo = regexp.MustCompile(`\nTo (?:try to )?reproduce, specify .*?(-rapid\.seed=\d+).*`)
+// reproduceHint matches rapid's instructions for repeating a failure.
+var reproduceHint = regexp.MustCompile(`\nTo (?:try to )?reproduce, specify .*?(-rapid\.seed=\d+).*`)
 
 // Errorf implements rapid.TB. Rapid passes everything that it knows about a failure. It then runs
 // the test once more, which logs the test's own messages.
 func (r *report) Errorf(format string, args ...any) {
 	r.Helper()
 	text := strings.TrimSuffix(fmt.Sprintf(format, args...), "Failed test output:")
-	if at := howTo.FindStringSubmatchIndex(text); at != nil {
+	if at := reproduceHint.FindStringSubmatchIndex(text); at != nil {
 		message, seed, trace := text[:at[0]], text[at[2]:at[3]], strings.TrimSpace(text[at[1]:])
 		text = fmt.Sprintf("%s\nTo reproduce: go test %s -run '^%s$' %s\n%s",
 			shorten(message), testedPackage(), strings.ReplaceAll(r.Name(), "/", "$/^"), seed, trace)

@@ -39,8 +39,8 @@ func (s *sink) Accept(_ string, from hclog.Level, msg string, args ...any) {
 	}
 	attrs, peer := make([]slog.Attr, 0, len(args)/2+1), ""
 	for i := 0; i+1 < len(args); i += 2 {
-		a := slog.Any(fmt.Sprint(args[i]), value(args[i+1]))
-		a.Key = key(a)
+		a := slog.Any(fmt.Sprint(args[i]), attrValue(args[i+1]))
+		a.Key = attrKey(a)
 		if a.Key == "peer" || a.Key == "server-id" {
 			peer = a.Value.String()
 		}
@@ -49,9 +49,9 @@ func (s *sink) Accept(_ string, from hclog.Level, msg string, args ...any) {
 	s.repeats.Log(s.log, msg+"\x00"+peer, level, s.prefix+msg, attrs...)
 }
 
-// key renames the keys that every log line of a node has already, and "from" if it is an index: it
-// usually is a peer.
-func key(a slog.Attr) string {
+// attrKey renames the keys that every log line of a node already has. It also renames "from" if the
+// value is an index, since that key usually names a peer.
+func attrKey(a slog.Attr) string {
 	switch a.Key {
 	case slog.TimeKey, slog.LevelKey, slog.MessageKey, "node":
 		return "raft_" + a.Key
@@ -63,8 +63,8 @@ func key(a slog.Attr) string {
 	return a.Key
 }
 
-// value turns raft's own types into text. Raft names a peer by its ID, its address or both.
-func value(v any) any {
+// attrValue turns raft's own types into text. Raft names a peer by its ID, its address or both.
+func attrValue(v any) any {
 	switch v := v.(type) {
 	case hclog.Format:
 		if len(v) == 0 {

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// every is the time between two lines with the same key.
-	every = time.Minute
+	// interval is the minimum time between two full-level lines with the same key.
+	interval = time.Minute
 	// maxKeys bounds memory, since keys can come from the network.
 	maxKeys = 1024
 )
@@ -47,7 +47,7 @@ func (f *Filter) due(key string) (repeats int, due bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	l, now := f.lines[key], time.Now()
-	if l != nil && now.Sub(l.logged) < every {
+	if l != nil && now.Sub(l.logged) < interval {
 		l.repeats++
 		return 0, false
 	}

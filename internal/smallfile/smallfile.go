@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/internal/plaintext"
 )
 
-// These are the limits for files without a limit of their own.
+// These are the default size limits, in bytes.
 const (
 	// Secret is for keys, tokens and certificates.
 	Secret = 1 << 20

@@ -39,7 +39,7 @@ var (
 //
 //   - A new file is listed after it was written. Adopt lists it if a crash came in between.
 //   - A file's next checksum is listed beside the current one before the file is replaced.
-//   - A file is struck off before it is removed.
+//   - A file is unlisted before it is removed.
 type Inventory struct {
 	durable.OS
 	dir   string
@@ -128,7 +128,8 @@ func (v *Inventory) Check() (found []*damage.Error, err error) {
 	return found, nil
 }
 
-// Adopt puts the inventory in force, and lists the files that it lacks as they are, except the named ones.
+// Adopt puts the inventory in force, and lists all unlisted files with their current content,
+// except the named ones.
 func (v *Inventory) Adopt(except ...string) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -153,21 +154,21 @@ func (v *Inventory) Adopt(except ...string) error {
 	return v.store(next)
 }
 
-// Drop removes a damaged file, and then strikes it off. After a crash in between, it is found missing.
+// Drop removes a damaged file, and then unlists it. After a crash in between, Check reports it as missing.
 func (v *Inventory) Drop(path string) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if _, err := durable.Remove(v.OS, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return v.strike(path)
+	return v.unlist(path)
 }
 
-// Change lets write replace a file by other means than this file system.
+// Change calls write, which replaces a file without using this file system, and then lists the new content.
 func (v *Inventory) Change(path string, write func() error) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if err := v.strike(path); err != nil {
+	if err := v.unlist(path); err != nil {
 		return err
 	}
 	if err := write(); err != nil {
@@ -237,7 +238,7 @@ func (v *Inventory) Rename(from, to string) error {
 func (v *Inventory) Remove(path string) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if err := v.strike(path); err != nil {
+	if err := v.unlist(path); err != nil {
 		return err
 	}
 	return os.Remove(path)
@@ -299,8 +300,8 @@ func (v *Inventory) list(name string, e entry) error {
 	return v.store(next)
 }
 
-// strike removes a file's entry, if it has one. The caller holds mu.
-func (v *Inventory) strike(path string) error {
+// unlist removes a file's entry, if it has one. The caller holds mu.
+func (v *Inventory) unlist(path string) error {
 	name, _ := v.covers(path)
 	if _, ok := v.listed[name]; !ok {
 		return nil

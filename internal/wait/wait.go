@@ -1,4 +1,4 @@
-// Package wait pauses for as long as a context lasts, and wakes goroutines that wait.
+// Package wait provides waits that a context can cancel, and wakes waiting goroutines.
 package wait
 
 import (
@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// For pauses for a time. It returns false if ctx ends first.
+// For sleeps for d. It returns false if ctx ends first.
 func For(ctx context.Context, d time.Duration) bool { return On(ctx, time.After(d)) }
 
 // On receives from a channel, and discards the value. It returns false if ctx ends first.

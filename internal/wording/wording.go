@@ -13,7 +13,7 @@ import (
 
 // Needs is what a request still lacks.
 type Needs struct {
-	// Missing is the least number of further approvals.
+	// Missing is the minimum number of further approvals.
 	Missing int
 	// An approver needs one of Roles, and each of Branches must approve.
 	Roles, Branches []string
@@ -80,8 +80,8 @@ func Names(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
 }
 
-// Approve returns the command with which a principal approves a request. Its files are named as by
-// `exonode init`. Without a principal, it names no files.
+// Approve returns the command with which a principal approves a request. It uses the file names
+// that `exonode init` chooses. Without a principal, it names no files.
 func Approve(request uint64, principal string) string {
 	command := fmt.Sprintf("exonode request approve %d", request)
 	if principal == "" {
@@ -113,12 +113,13 @@ func Visible(s string) string {
 	return b.String()
 }
 
-// hidden includes letters and marks without a glyph, such as the Hangul filler.
+// hidden reports whether a character is unprintable. That includes letters and marks without a
+// glyph, such as the Hangul filler.
 func hidden(r rune) bool {
 	return !unicode.IsPrint(r) || r > unicode.MaxLatin1 && unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector)
 }
 
-// Command returns a program and its arguments as a shell reads them.
+// Command returns a program and its arguments, quoted for a shell.
 func Command(args []string) string {
 	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%+,-./:=@_"
 	words := make([]string, len(args))

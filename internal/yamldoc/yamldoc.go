@@ -33,16 +33,16 @@ func Parse(text []byte) (*yaml.Node, error) {
 	}
 	switch err := d.Decode(new(yaml.Node)); {
 	case errors.Is(err, io.EOF):
-		return doc.Content[0], negated(doc.Content[0], strings.Split(string(text), "\n"))
+		return doc.Content[0], checkNegations(doc.Content[0], strings.Split(string(text), "\n"))
 	case err != nil:
 		return nil, Explain(err, text)
 	}
 	return nil, ErrMore
 }
 
-// negated returns an error if an unquoted value starts with "! ". YAML takes that for an empty tag and
-// drops it, which would invert a condition.
-func negated(n *yaml.Node, lines []string) error {
+// checkNegations returns an error if an unquoted value starts with "! ". YAML takes that for an
+// empty tag and drops it, which would invert a condition.
+func checkNegations(n *yaml.Node, lines []string) error {
 	if n.Kind == yaml.ScalarNode && n.Line <= len(lines) {
 		line := []rune(strings.TrimPrefix(lines[n.Line-1], "\ufeff"))
 		if at := n.Column - 1; at+1 < len(line) && line[at] == '!' && unicode.IsSpace(line[at+1]) {
@@ -50,16 +50,16 @@ func negated(n *yaml.Node, lines []string) error {
 		}
 	}
 	for _, child := range n.Content {
-		if err := negated(child, lines); err != nil {
+		if err := checkNegations(child, lines); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// culprits lists common mistakes for which the yaml package reports something else. Each pattern
+// commonMistakes lists mistakes for which the yaml package reports a misleading error. Each pattern
 // matches the beginning of the mistake.
-var culprits = []struct {
+var commonMistakes = []struct {
 	pattern *regexp.Regexp
 	problem string
 }{
@@ -73,20 +73,21 @@ var culprits = []struct {
 
 // Explain rewrites an error of the yaml package in plain English.
 func Explain(err error, text []byte) error {
-	for _, c := range culprits {
+	for _, c := range commonMistakes {
 		if at := c.pattern.FindIndex(text); at != nil {
 			return fmt.Errorf("line %d %s", 1+bytes.Count(bytes.TrimRight(text[:at[1]], "\r\n"), []byte{'\n'}), c.problem)
 		}
 	}
 	message := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "yaml: "), "unmarshal errors:\n  ")
-	return errors.New(otherType.ReplaceAllStringFunc(message, explainType))
+	return errors.New(wrongType.ReplaceAllStringFunc(message, explainType))
 }
 
-// otherType matches the error for a value that doesn't fit its Go type: "cannot unmarshal !!int `30` into time.Duration".
-var otherType = regexp.MustCompile("cannot unmarshal !!\\w+( `[^`]*`)? into (\\S+)")
+// wrongType matches the error for a value that doesn't fit its Go type: "cannot unmarshal !!int
+// `30` into time.Duration".
+var wrongType = regexp.MustCompile("cannot unmarshal !!\\w+( `[^`]*`)? into (\\S+)")
 
 func explainType(text string) string {
-	m := otherType.FindStringSubmatch(text)
+	m := wrongType.FindStringSubmatch(text)
 	want := map[string]string{
 		"time.Duration": "a duration, such as 30s", "int": "a whole number", "uint64": "a whole number", "float64": "a number",
 		"bool": "true or false", "string": "text", "[]string": "a list",
