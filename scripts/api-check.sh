@@ -20,7 +20,7 @@ if ! git cat-file -e "$BASELINE^{commit}" 2>/dev/null; then
 fi
 [ -x "$tools/apidiff" ] || GOBIN=$tools GOFLAGS=-mod=mod CGO_ENABLED=0 go install "golang.org/x/exp/cmd/apidiff@$APIDIFF"
 
-if [ ! -f "$baseline" ]; then
+if [ ! -f "$baseline" ] || [ ! -f "$baseline.server" ]; then
 	mkdir "$work/old"
 	git archive "$BASELINE" | tar -xC "$work/old"
 	(
@@ -29,20 +29,36 @@ if [ ! -f "$baseline" ]; then
 		rm -r scripts test
 		go list -f '{{if eq .Name "main"}}{{.Dir}}{{end}}' ./... | while read -r dir; do rm "$dir"/*.go; done
 		"$tools/apidiff" -m -w "$baseline.$$" "$module"
+		"$tools/apidiff" -w "$baseline.server.$$" "$module/server"
 	)
+	mv "$baseline.server.$$" "$baseline.server"
 	mv "$baseline.$$" "$baseline"
 fi
 
-# apidiff exits with 0 even if it finds incompatible changes.
-"$tools/apidiff" -m -incompatible "$baseline" "$module" >"$work/changes" 2>"$work/errors" || {
-	grep -v '^Ignoring internal package' "$work/errors" >&2
-	exit 1
+# changes prints the incompatible changes. apidiff exits with 0 even if it finds some.
+changes() {
+	"$tools/apidiff" -incompatible "$@" 2>"$work/errors" || {
+		grep -v '^Ignoring internal package' "$work/errors" >&2
+		exit 1
+	}
 }
-# A new RPC adds a method to the generated interfaces of its service, and a new rules version raises
-# gates.NewestRules.
-broken=$(sed -E \
-	-e '\#^- \./api/exonode/v1/exonodev1connect\.[[:alnum:]]+\.[[:alnum:]]+: added$#d' \
-	-e '\#^- \./gates\.NewestRules: value changed #d' "$work/changes")
+changes -m "$baseline" "$module" >"$work/module"
+changes -allow-internal "$baseline.server" "$module/internal/nodeapi" >"$work/moved"
+
+broken=$(
+	# A new RPC adds a method to the generated interfaces of its service, and a new rules version raises
+	# gates.NewestRules.
+	#
+	# Some types of package server are aliases of those in internal/nodeapi, and apidiff doesn't follow an
+	# alias into another package. So a change counts only if it remains without the two packages' names.
+	sed -E \
+		-e '\#^- \./api/exonode/v1/exonodev1connect\.[[:alnum:]]+\.[[:alnum:]]+: added$#d' \
+		-e '\#^- \./gates\.NewestRules: value changed #d' \
+		-e "s#$module/(server|internal/nodeapi)\\.##g" -e '/: changed from (.+) to \1$/d' "$work/module"
+	# The second comparison checks the fields and methods of those types. Names that stayed in server
+	# appear as removed, and were checked above.
+	sed -E -e '/^- [[:alnum:]_]+: removed$/d' -e 's#^- #- ./server.#' "$work/moved"
+)
 if [ -n "$broken" ]; then
 	printf 'Incompatible changes to the Go API since %s (see CONTRIBUTING.md):\n%s\n' "${BASELINE:0:7}" "$broken" >&2
 	exit 1
