@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/verifier"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/raftstore"
@@ -39,7 +40,7 @@ type RestoreConfig struct {
 	DataDir string
 	// LogBackend may be "" for the default, or for that of an earlier attempt.
 	LogBackend raftstore.Backend
-	// Source is a verified chain from entry 0 up to Head.
+	// Source has the chain from entry 0 up to Head. It is read several times.
 	Source chain.Source
 	Head   chain.Head
 	// Join prepares a node that joins the restored cluster. Otherwise, the node founds it.
@@ -79,7 +80,9 @@ func CheckRestore(ctx context.Context, cfg RestoreConfig) error {
 	return err
 }
 
-// Restore builds the data directory of a new node from a backup.
+// Restore builds the data directory of a new node from a backup. It first verifies the chain as
+// `exonode verify` does. If an entry is bad, it changes nothing, and the error wraps a
+// [*chain.BadEntryError].
 //
 // The founder gives up all earlier nodes, and begins a new epoch with a new key for the log. Like the
 // first epoch of a ledger, its number follows from the clock. So, if clocks are right, it is later than
@@ -93,6 +96,9 @@ func Restore(ctx context.Context, cfg RestoreConfig) (_ Restored, err error) {
 	genesis, hash, err := checkRestore(ctx, &cfg)
 	if err != nil {
 		return Restored{}, err
+	}
+	if err := verifier.Require(ctx, cfg.Source, cfg.Head); err != nil {
+		return Restored{}, fmt.Errorf("restore %s: %w", cfg.DataDir, err)
 	}
 	r := &restoring{storage: &storage{process: &process{cfg: Config{DataDir: cfg.DataDir}, log: slog.New(slog.DiscardHandler)}}, cfg: cfg, genesis: genesis}
 	defer func() { err = errors.Join(err, r.close()) }()

@@ -9,14 +9,16 @@ import (
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/verifier"
 )
 
-// collector verifies the chain, and sorts the period's entries into lists. Its memory depends on
-// what is open at a time, not on the number of entries.
+// collector observes the chain's verification, and sorts the period's entries into lists. Its memory
+// depends on what is open at a time, not on the number of entries.
 type collector struct {
 	*Input
 	period
-	replay *fsm.Replay
+	state  verifier.State
+	before gates.State // before the current entry, if it governs
 	lists  *lists
 	checks map[string]*Check
 	by     map[string]uint64 // changes by how they were decided
@@ -39,7 +41,7 @@ type collector struct {
 
 func newCollector(in *Input, p period, out Output) (*collector, error) {
 	c := &collector{
-		Input: in, period: p, checks: make(map[string]*Check), draws: make(map[string]*draw), by: make(map[string]uint64), replay: fsm.NewReplay(),
+		Input: in, period: p, checks: make(map[string]*Check), draws: make(map[string]*draw), by: make(map[string]uint64),
 		permits: make(map[uint64]permit), deleted: make(map[uint64]int64), queues: make(queues),
 	}
 	if in.Covered > p.size {
@@ -58,13 +60,10 @@ func newCollector(in *Input, p period, out Output) (*collector, error) {
 
 // collect verifies the chain and writes the lists.
 func (c *collector) collect(ctx context.Context) error {
-	c.replay.Wrong = func(seq uint64, _ error) {
-		c.except(checkDecisions, seq, c.last.Time, "the decision does not follow from the rules in force; `exonode verify` says why")
-	}
 	err := c.read(func(r *export.Reader) error {
-		report, err := export.Verify(ctx, r, chain.VerifyOptions{Check: c.entry, Progress: c.Progress})
-		c.last = report.Head
-		return err
+		result, _ := verifier.Verify(ctx, verifier.Chain{Source: r}, verifier.Observer{Before: c.prepare, After: c.entry, Progress: c.Progress})
+		c.last = result.Head
+		return result.Err()
 	})
 	if err != nil {
 		return err
@@ -73,31 +72,35 @@ func (c *collector) collect(ctx context.Context) error {
 	return c.lists.err
 }
 
-// entry processes the next verified entry.
-func (c *collector) entry(e *chain.Entry) error {
-	h := &e.Header
-	if h.Sequence == c.end {
+// governs reports whether an entry can change what is open, or depends on it.
+func governs(h *chain.Header) bool {
+	return h.Workspace == catalog.SystemWorkspace || h.Verdict != nil && h.Verdict.Request+h.Verdict.Permit+h.Verdict.Emergency > 0
+}
+
+// prepare keeps what the report needs of the state before an entry.
+func (c *collector) prepare(e *chain.Entry, state verifier.State) {
+	c.state, c.before = state, gates.State{}
+	if e.Header.Sequence == c.end {
 		c.periodEnds()
 	}
-	system := h.Workspace == catalog.SystemWorkspace
-	governs := system || h.Verdict != nil && h.Verdict.Request+h.Verdict.Permit+h.Verdict.Emergency > 0
-	var before gates.State
-	if governs {
-		before = c.replay.View().Gates()
+	if governs(&e.Header) {
+		c.before = state.View().Gates()
 	}
+}
+
+// entry processes the next verified entry.
+func (c *collector) entry(e *chain.Entry, state verifier.State) error {
+	h := &e.Header
 	previous := c.last.Time
-	c.last.Time = h.Time // for Wrong
-	if err := c.replay.Check(e); err != nil {
-		return err
-	}
-	d := c.decide(h.Verdict, before)
-	if governs {
-		c.govern(e, &d, before, c.replay.View())
+	c.last.Time = h.Time
+	d := c.decide(h.Verdict, c.before)
+	if governs(h) {
+		c.govern(e, &d, c.before, state.View())
 	}
 	c.queued(e)
 	if h.Sequence+1 == c.Covered {
 		var err error
-		if c.signers, err = signersOf(c.Checkpoint, c.replay.View()); err != nil {
+		if c.signers, err = signersOf(c.Checkpoint, state.View()); err != nil {
 			return err
 		}
 	}
@@ -110,7 +113,7 @@ func (c *collector) entry(e *chain.Entry) error {
 		if g := (gap{previous, h.Time, h.Sequence}); h.Sequence > c.first && g.length() >= outage {
 			c.silence = g
 		}
-		c.list(e, &d, system)
+		c.list(e, &d, h.Workspace == catalog.SystemWorkspace)
 	}
 	return c.lists.err
 }

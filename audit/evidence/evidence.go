@@ -88,8 +88,10 @@ func (p *Parameters) Check() error {
 	return fmt.Errorf("%w: %s", ErrParameters, problem)
 }
 
-// Write verifies the chain, and writes the report. If the chain is bad, the error is that of
-// [export.Verify], and the output is incomplete.
+// Write verifies the chain as `exonode verify` does, and writes the report. If an entry is bad, the error
+// is a [*chain.BadEntryError] for the first one. After any error, the output is incomplete.
+//
+// A chain with more than a million entries needs 24 bytes per entry in the temporary directory.
 func Write(ctx context.Context, in Input, out Output) (*Report, error) {
 	if err := in.Check(); err != nil {
 		return nil, err

@@ -91,7 +91,7 @@ func (c *collector) redacted(e *chain.Entry, target uint64) {
 
 // periodEnds keeps what the report says as of the end of the period.
 func (c *collector) periodEnds() {
-	c.atEnd = c.replay.View().Gates()
+	c.atEnd = c.state.View().Gates()
 	for _, r := range c.atEnd.Requests() {
 		how := granted(r.Sequence, c.atEnd)
 		c.lists.request(r, &how, "pending at the end of the period", nil)

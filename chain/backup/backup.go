@@ -3,8 +3,8 @@
 // checkpoint that covers it. Unlike an export, a part can be written to a stream while the chain
 // grows. docs/FORMAT.md describes the bytes.
 //
-// The caller opens, syncs and closes the files. Verification of the chain itself belongs in package
-// chain: a [Series] is a [chain.Source].
+// The caller opens, syncs and closes the files. This package doesn't verify the chain itself: pass a
+// [Series], which is a [chain.Source], to a verifier.
 package backup
 
 import "errors"

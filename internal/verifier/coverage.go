@@ -1,0 +1,19 @@
+package verifier
+
+import "errors"
+
+// ErrUncovered is the problem of the first entry that no trusted checkpoint covers.
+var ErrUncovered = errors.New("no checkpoint that satisfies the policy covers this entry and those after it")
+
+// Cover records that a trusted checkpoint covers the first signed entries, as checkpoints.Follow finds
+// it. A valid chain alone proves little: anyone can create one. With full, an entry that isn't covered is
+// a problem. Cover leaves an invalid chain's result unchanged, whoever signed the chain.
+func (r *Result) Cover(signed uint64, full bool) {
+	if r.Err() != nil {
+		return
+	}
+	covered := min(signed, r.Head.Size) // a node's chain may have grown
+	if r.Covered = &covered; full && covered < r.Head.Size {
+		r.found(&covered, PartCoverage, ErrUncovered)
+	}
+}

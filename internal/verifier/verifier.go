@@ -1,0 +1,136 @@
+// Package verifier decides whether a chain is valid. It combines all checks: those of package chain
+// (encodings, links, times, redactions, the tree), the replay of governance, the schemas of payloads,
+// and the uniqueness of IDs.
+//
+// Every command and function that vouches for a chain calls this package, so all of them reject the same
+// chains. It prints nothing, and writes no file of its own except a temporary one for a long chain's IDs.
+package verifier
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/export"
+	"github.com/exonode/exonode/fsm"
+)
+
+// Chain is a chain to verify, with what its store says about it. Only Source is required.
+type Chain struct {
+	// Source has the entries from 0 on. Only an *export.Reader may begin later.
+	Source chain.Source
+	// Head and Root are the expected end of the chain.
+	Head *chain.Head
+	Root *chain.Hash
+	// Tiles are the stored tiles.
+	Tiles chain.TileReader
+	// Lookup is the stored index of keys. Comparing each entry with it also reveals repeated IDs.
+	Lookup func(chain.Key) (chain.Slot, bool, error)
+}
+
+// Observer follows a verification, and can't weaken it. Its functions may be nil. They run on the
+// calling goroutine, and an entry is only valid during the call.
+//
+// Before and After get the entries in order, until the first problem is found. Repeated IDs and missing
+// payloads are only found at the end, so discard all that was observed unless the chain is valid.
+type Observer struct {
+	// Before is called before an entry is replayed, and After once it has passed. An error from After
+	// ends the verification, and doesn't count against the chain.
+	Before   func(*chain.Entry, State)
+	After    func(*chain.Entry, State) error
+	Progress func(chain.Progress)
+}
+
+// State is the folded state of the entries that were replayed so far. It stays empty if the chain
+// doesn't begin with entry 0.
+type State interface{ View() *fsm.View }
+
+// Verify verifies a chain, in bounded memory. It continues after problems that leave the later entries
+// meaningful, such as a wrong verdict.
+//
+// The result is never nil, and lists the chain's problems. An error means that verification could not
+// finish: it comes from reading, from ctx or from the observer, or wraps ErrTemporary.
+func Verify(ctx context.Context, c Chain, o Observer) (*Result, error) {
+	return verify(ctx, c, o, idsInMemory)
+}
+
+// verify is Verify with a limit on the IDs in memory.
+func verify(ctx context.Context, c Chain, o Observer, mostIDs int) (*Result, error) {
+	r := &Result{source: c.Source}
+	p := &pass{Observer: o, result: r, audit: fsm.NewAudit(), ids: newUsedIDs(mostIDs)}
+	defer p.ids.close()
+	p.audit.Lookup = c.Lookup
+	p.audit.Wrong = func(seq uint64, err error) { r.found(&seq, chain.PartCheck, err) }
+
+	options := chain.VerifyOptions{Head: c.Head, Root: c.Root, Tiles: c.Tiles, Check: p.entry, Progress: o.Progress}
+	var err error
+	if file, ok := c.Source.(*export.Reader); ok {
+		r.From = file.Info().From
+		r.VerifyReport, err = export.Verify(ctx, file, options)
+	} else {
+		r.VerifyReport, err = chain.Verify(ctx, c.Source, options)
+	}
+	return r, p.finish(err)
+}
+
+// pass is a verification in progress.
+type pass struct {
+	Observer
+	result *Result
+	audit  *fsm.Audit
+	ids    *usedIDs
+	// failed is an error that isn't the chain's fault. chain.Verify blames the entry for any error.
+	failed error
+}
+
+// entry checks an entry that has passed the checks of package chain.
+func (p *pass) entry(e *chain.Entry) error {
+	r := p.result
+	r.noteRecovery(e)
+	if p.audit.Lookup == nil || !r.Replayed() { // otherwise, the replay looks up the IDs
+		own, about, err := fsm.UsesOf(e)
+		if err != nil {
+			return err
+		}
+		if p.failed = p.ids.note(own, about, e.Header.Sequence); p.failed != nil {
+			return p.failed
+		}
+	}
+	if p.Before != nil && len(r.Problems) == 0 {
+		p.Before(e, p.audit)
+	}
+	if r.Replayed() {
+		if err := p.audit.Check(e); err != nil {
+			return err
+		}
+	}
+	if p.After != nil && len(r.Problems) == 0 {
+		p.failed = p.After(e, p.audit)
+	}
+	return p.failed
+}
+
+// finish completes the result. ended is the error that ended the pass, or nil. finish returns it
+// unless it is a problem of the chain.
+func (p *pass) finish(ended error) error {
+	r := p.result
+	r.Replay = p.audit.Report()
+	r.Payloads, r.UnknownPayloads = p.audit.Payloads()
+	unsorted := p.ids.twice(func(first, again uint64) {
+		r.found(&again, chain.PartCheck, fmt.Errorf("its event has the workspace, source and id of entry %d", first))
+	})
+	switch bad, isBad := errors.AsType[*chain.BadEntryError](ended); {
+	case p.failed != nil:
+		r.unfinished = p.failed
+	case isBad:
+		r.found(&bad.Sequence, bad.Part, bad.Err)
+	case errors.Is(ended, export.ErrFormat), errors.Is(ended, export.ErrOrder):
+		r.found(nil, PartExport, ended)
+	default:
+		r.unfinished = ended
+	}
+	r.unfinished = cmp.Or(r.unfinished, unsorted)
+	return r.unfinished
+}
