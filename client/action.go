@@ -210,7 +210,7 @@ func (c *Client) giveUp(ctx context.Context, request uint64, cause error) error 
 // will be. Until then it calls told with the request, and again after each change; told may be nil.
 // If no node answers, it keeps asking until ctx ends.
 func (r Reader) AwaitDecision(ctx context.Context, request uint64, told func(Request)) error {
-	pace := backoff{rand: r.c.cfg.Rand}
+	pace := pacer{rand: r.c.cfg.Rand}
 	var last Request
 	for {
 		now, err := r.Request(ctx, request)

@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/plural"
 	"github.com/exonode/exonode/outbox"
 )
@@ -199,7 +200,7 @@ type parcel struct {
 
 // run delivers events until ctx ends or the queue fails.
 func (d *Durable) run(ctx context.Context) error {
-	pace := backoff{rand: d.c.cfg.Rand}
+	pace := pacer{rand: d.c.cfg.Rand}
 	for {
 		err := d.deliver(ctx, &pace)
 		if ctx.Err() != nil {
@@ -227,7 +228,7 @@ func (d *Durable) update(change func()) {
 
 // deliver takes items from the front of the queue until an error occurs. Items are acknowledged in
 // order, so the first item without an acknowledgement is then at the front again.
-func (d *Durable) deliver(ctx context.Context, pace *backoff) error {
+func (d *Durable) deliver(ctx context.Context, pace *pacer) error {
 	var window []parcel
 	defer func() {
 		for _, p := range window {
@@ -371,5 +372,5 @@ func (d *Durable) storeDead(l DeadLetter) error {
 	if err := writeAndClose(f, append(line, '\n')); err != nil {
 		return err
 	}
-	return syncDir(d.dir)
+	return durable.SyncDir(d.dir)
 }

@@ -114,7 +114,7 @@ func TestBackoff(t *testing.T) {
 		bound := min(backoffBase<<min(i, 20), backoffMax)
 		draws := []uint64{0, uint64(bound), uint64(bound) + 1}
 		for j, want := range []int64{0, int64(bound), 0} {
-			b := backoff{rand: func() uint64 { return draws[j] }, attempt: i}
+			b := pacer{rand: func() uint64 { return draws[j] }, attempt: i}
 			if d := b.next(); int64(d) != want {
 				t.Fatalf("attempt %d: %v, want %v", i, d, want)
 			}

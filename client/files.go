@@ -4,7 +4,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"runtime"
+
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // replaceFile replaces a file atomically. After a crash, it has the old content or the new one.
@@ -22,7 +23,7 @@ func replaceFile(path string, b []byte) error {
 	if err := os.Rename(f.Name(), path); err != nil {
 		return err
 	}
-	return syncDir(dir)
+	return durable.SyncDir(dir)
 }
 
 // writeAndClose writes to a file, syncs it and closes it.
@@ -32,16 +33,4 @@ func writeAndClose(f *os.File, b []byte) error {
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())
-}
-
-// syncDir makes the name of a new or renamed file durable.
-func syncDir(dir string) error {
-	if runtime.GOOS == "windows" {
-		return nil // directories can't be synced there, and don't need it
-	}
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }

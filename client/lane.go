@@ -144,7 +144,7 @@ func (l *lane) failLocked(last, cause error, calls ...*call) {
 func (l *lane) run() {
 	ctx := l.c.ctx
 	n := len(l.c.endpoints)
-	pace := backoff{rand: l.c.cfg.Rand}
+	pace := pacer{rand: l.c.cfg.Rand}
 	tried := make([]Attempt, 0, n)
 	at := l.start
 	failures := 0 // since the last progress

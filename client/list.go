@@ -168,7 +168,7 @@ func (w *watch) run(ctx context.Context, yield func(Entry, error) bool) error {
 	defer cancel()
 	endpoints, at := w.r.route()
 	n := len(endpoints)
-	pace := backoff{rand: c.cfg.Rand}
+	pace := pacer{rand: c.cfg.Rand}
 	tried := make([]Attempt, 0, n)
 	since := time.Now() // time of the last message
 	for failures := 0; ; at++ {

@@ -75,7 +75,7 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 	n := len(endpoints)
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	pace := backoff{rand: c.cfg.Rand}
+	pace := pacer{rand: c.cfg.Rand}
 	tried := make([]Attempt, 0, n)
 	for failures := 0; ; {
 		ep := endpoints[at%n]

@@ -73,7 +73,7 @@ func (l *lane) pack(msg *rawRequest, ep *endpoint) {
 
 // send is the sending half of session. It begins with msg.
 func (l *lane) send(ctx context.Context, stream appendStream, ep *endpoint, msg *rawRequest) error {
-	pace := backoff{rand: l.c.cfg.Rand}
+	pace := pacer{rand: l.c.cfg.Rand}
 	for ; ; l.pack(msg, ep) {
 		if len(msg.bytes) > 0 {
 			if err := stream.Send(msg); err != nil {

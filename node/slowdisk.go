@@ -14,6 +14,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/backoff"
 	"github.com/exonode/exonode/internal/handover"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
@@ -116,7 +117,8 @@ func (d *slowDisk) watch(ctx context.Context, r *instance) {
 	defer tick.Stop()
 	var suspicion handover.Suspicion
 	var own handover.Syncs
-	checked, probed, applied, pause := time.Now(), time.Now(), uint64(0), checkDiskEvery
+	checked, probed, applied := time.Now(), time.Now(), uint64(0)
+	pauses := backoff.Delays{First: checkDiskEvery, Max: maxHandoverPause}
 	for wait.On(ctx, tick.C) {
 		c := handover.Check{Now: time.Now(), Applied: applied, Voters: d.members.voters()}
 		if c.Voters < 3 { // the others can't form a quorum
@@ -147,8 +149,7 @@ func (d *slowDisk) watch(ctx context.Context, r *instance) {
 		}
 		// Each attempt interrupts commits.
 		d.log.Warn("failed to transfer leadership; will retry", "error", err)
-		wait.For(ctx, pause)
-		pause = min(2*pause, maxHandoverPause)
+		wait.For(ctx, pauses.Next())
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // FS is a directory of files, as the queue uses it. Names have no slashes.
@@ -56,7 +58,7 @@ func (dir osFS) Open(name string, create bool) (File, int64, error) {
 }
 
 func (dir osFS) Remove(name string) error { return os.Remove(dir.path(name)) }
-func (dir osFS) Sync() error              { return syncDir(string(dir)) }
+func (dir osFS) Sync() error              { return durable.SyncDir(string(dir)) }
 
 func (dir osFS) List() ([]string, error) {
 	entries, err := os.ReadDir(string(dir))
@@ -85,7 +87,7 @@ func makeDir(dir string) error {
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return syncDir(parent)
+	return durable.SyncDir(parent)
 }
 
 // sharedFile is an open file whose readers may outlast its place in the queue.

@@ -4,7 +4,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"runtime"
+
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // FS is the directory with the monitor's state. Names contain no slashes.
@@ -88,12 +89,7 @@ func (dir osFS) List() ([]string, error) {
 	return names, nil
 }
 
-func (dir osFS) SyncDir() error {
-	if runtime.GOOS == "windows" {
-		return nil // directories can't be opened for syncing on this system
-	}
-	return osFS("").with(string(dir), os.O_RDONLY, func(f *os.File) error { return f.Sync() })
-}
+func (dir osFS) SyncDir() error { return durable.SyncDir(string(dir)) }
 
 // makeDir creates a directory, and makes its name durable if it is new.
 func makeDir(dir string) error {

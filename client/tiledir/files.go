@@ -3,7 +3,8 @@ package tiledir
 import (
 	"io"
 	"os"
-	"runtime"
+
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // Files is a file system. It is safe for concurrent use. If a file doesn't exist, errors wrap
@@ -55,14 +56,4 @@ func (osFiles) Create(path string) (File, error) {
 	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
 }
 
-func (osFiles) Sync(dir string) error {
-	if runtime.GOOS == "windows" { // it can't sync a directory
-		return nil
-	}
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
-}
+func (osFiles) Sync(dir string) error { return durable.SyncDir(dir) }

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/tlogwitness"
+	"github.com/exonode/exonode/internal/backoff"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/signing"
 )
@@ -66,7 +67,7 @@ func (o *outside) offer(f *Final) {
 // run requests a cosignature for each offered checkpoint, and passes it on. If the witness is
 // slow, run skips to the newest checkpoint.
 func (o *outside) run(ctx context.Context, got func(*Final, checkpoint.Signature)) {
-	pause := firstPause
+	pauses := backoff.Delays{First: firstPause, Max: lastPause}
 	for wait.On(ctx, o.wake) {
 		o.mu.Lock()
 		f := o.next
@@ -86,13 +87,12 @@ func (o *outside) run(ctx context.Context, got func(*Final, checkpoint.Signature
 		o.mu.Unlock()
 		if err == nil {
 			got(f, signature)
-			pause = firstPause
+			pauses.Reset()
 			continue
 		}
-		if !wait.For(ctx, pause) {
+		if !wait.For(ctx, pauses.Next()) {
 			return
 		}
-		pause = min(2*pause, lastPause)
 	}
 }
 

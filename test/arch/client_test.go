@@ -6,17 +6,18 @@ import (
 	"testing"
 )
 
-// maxClientPackages limits the packages outside the standard library that a program gets with
-// package client. Each of them is code that its owner has to review and update.
-const maxClientPackages = 86
+// These limit the packages outside the standard library that a program gets with package client: ours,
+// and those of other modules. Each of them is code that its owner has to review and update.
+const maxOwnPackages, maxForeignPackages = 25, 63
 
 // TestClientIsLight checks the number of packages that client needs, and names the heavy ones that
 // it must not need.
 func TestClientIsLight(t *testing.T) {
 	packages := goList(t, nil, "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", module+"client")
-	if len(packages) > maxClientPackages || len(packages) < 10 {
-		t.Errorf("client needs %d packages outside the standard library, at most %d are allowed:\n%s",
-			len(packages), maxClientPackages, strings.Join(packages, "\n"))
+	foreign := len(slices.DeleteFunc(slices.Clone(packages), func(p string) bool { return strings.HasPrefix(p, module) }))
+	if own := len(packages) - foreign; own > maxOwnPackages || foreign > maxForeignPackages || len(packages) < 10 {
+		t.Errorf("client needs %d of our packages and %d of other modules, at most %d and %d are allowed:\n%s",
+			own, foreign, maxOwnPackages, maxForeignPackages, strings.Join(packages, "\n"))
 	}
 	for _, heavy := range []string{module + "catalog", module + "server"} {
 		if slices.Contains(packages, heavy) {
