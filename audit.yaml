@@ -11,10 +11,10 @@ exempt:
 - in: ./node/... ./membership/... ./transport/... ./internal/lockfile ./internal/durable
   effect: file
   reason: a node's own directory; boot.* and cluster.* entries record what comes of it
-- in: ./client/... ./cmd/exonode ./bridge/agent/...
+- in: ./client/... ./internal/cli/... ./internal/outfile ./internal/preflight ./bridge/agent/...
   effect: file
   reason: files that a command's user names, and copies of what is in the chain
-- in: ./chaos/... ./bench/... ./scripts/... ./test/... ./catalog/internal/... ./internal/auditrun ./cmd/exonode.app.chaosUp ./cmd/exonode.auditedRun ./cmd/exonode.app.testBinaryCommand
+- in: ./chaos/... ./bench/... ./scripts/... ./test/... ./catalog/internal/... ./internal/auditrun ./internal/cli/nodes.chaosUp ./internal/cli/audit.auditedRun ./internal/cli/audit.testBinaryCommand
   reason: tools for development, which change only what they created
-- in: ./cmd/exonode.browse
+- in: ./internal/cli.Browse
   reason: opens the user's browser; the chain records what they do there

@@ -13,10 +13,10 @@ test)
 	"${GO:-go}" list ./... | grep -vE '/(test/(bridges|damage|e2e|gaps|web)|audit/source)$'
 	;;
 race)
-	# Packages that start goroutines, except other modules and tests of separate processes.
+	# Packages that start goroutines, except other modules, the commands, and tests of separate processes.
 	processes='bridges|console|crash|damage|e2e|gaps|integrations|interop|kills|netns|planted|python|sqlbox|web'
 	containing 'go func|[.]Go\(|[.]Parallel\(|RunParallel|^[[:space:]]+go [a-z]' -- '*.go' ':!*/testdata/*' |
-		grep -vE "^./(bench/peers|cmd|scripts|examples|test/($processes))(/|\$)"
+		grep -vE "^./(bench/peers|cmd|internal/cli|scripts|examples|test/($processes))(/|\$)"
 	;;
 properties)
 	containing 'property[.]Check\(' -- '*_test.go'

@@ -12,11 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/exonode/exonode/chaos"
-	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/internal/cli"
 )
 
 // typed runs a command line, and returns its exit status and output.
@@ -75,7 +72,7 @@ func TestFlagsAmongWords(t *testing.T) {
 		{"chaos corrupt --seed 7 n1 --kind cut raft/*.db --dir DIR", "corrupt n1 raft/*.db cut seed 7"},
 	} {
 		status, out, errs := typed(t, strings.Fields(strings.ReplaceAll(test.words, "DIR", dir))...)
-		if got := told(); status != exitOK || got != test.want {
+		if got := told(); status != cli.ExitOK || got != test.want {
 			t.Errorf("%s: %q, status %d, %s%s", test.words, got, status, out, errs)
 		}
 		if strings.Contains(test.words, "json") != json.Valid([]byte(out)) {
@@ -83,7 +80,7 @@ func TestFlagsAmongWords(t *testing.T) {
 		}
 	}
 	// A flag's value isn't an argument of the action.
-	if status, _, errs := typed(t, "chaos", "clock", "n1", "1s", "--dir", dir, "--timeout", "-5s"); status != exitUsage || !strings.Contains(errs, "--timeout is -5s") {
+	if status, _, errs := typed(t, "chaos", "clock", "n1", "1s", "--dir", dir, "--timeout", "-5s"); status != cli.ExitUsage || !strings.Contains(errs, "--timeout is -5s") {
 		t.Errorf("status %d: %s", status, errs)
 	}
 }
@@ -130,7 +127,7 @@ func TestChaosRefuses(t *testing.T) {
 		"corrupt n1 --kind x --dir " + dir:        `--kind is "x"`,
 	} {
 		status, out, errs := typed(t, append([]string{"chaos"}, strings.Fields(words)...)...)
-		if status != exitUsage || !strings.Contains(errs, want) {
+		if status != cli.ExitUsage || !strings.Contains(errs, want) {
 			t.Errorf("chaos %s: status %d, want %q in %s%s", words, status, want, out, errs)
 		}
 	}
@@ -139,19 +136,6 @@ func TestChaosRefuses(t *testing.T) {
 	}
 	if left, err := filepath.Glob("*"); err != nil || len(left) != 1 {
 		t.Errorf("left behind: %v, %v", left, err)
-	}
-}
-
-// TestRepeatAgainst checks that the command to repeat a run has the same credentials.
-func TestRepeatAgainst(t *testing.T) {
-	a := &app{tlsCA: "ca.pem", tokenFile: "my token", clientCert: "c.pem", clientKey: "k.pem"}
-	f := chaosRunFlags{against: true}
-	got := f.repeat(&chaos.RunConfig{
-		Scenario: &chaos.Scenario{Length: time.Minute}, Seed: 7, Addrs: []string{"n1:1", "n2:1"}, VerifyArgs: a.callerArgs(),
-	}, "calm")
-	const want = "exonode chaos run calm --seed 7 --duration 1m0s --against --addr n1:1,n2:1 --tls-ca ca.pem --token-file 'my token' --client-cert c.pem --client-key k.pem"
-	if got != want {
-		t.Errorf("%s\nwant %s", got, want)
 	}
 }
 
@@ -165,53 +149,7 @@ func TestAgainstSilence(t *testing.T) {
 	}
 	defer listener.Close()
 	status, _, errs := typed(t, "chaos", "run", "--against", "--addr", listener.Addr().String(), "--timeout", "50ms")
-	if status != exitUsage || !strings.Contains(errs, "(unreachable)") || !strings.Contains(errs, "nothing was run") {
+	if status != cli.ExitUsage || !strings.Contains(errs, "(unreachable)") || !strings.Contains(errs, "nothing was run") {
 		t.Errorf("status %d: %s", status, errs)
-	}
-}
-
-// TestWritable checks that writable leaves an existing report unchanged, and creates none.
-func TestWritable(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "report.html")
-	if err := writable(path); err != nil {
-		t.Error(err)
-	}
-	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("a file is left: %v", err)
-	}
-	if err := os.WriteFile(path, []byte("an older one"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := writable(path); err != nil {
-		t.Error(err)
-	}
-	if b, err := os.ReadFile(path); string(b) != "an older one" {
-		t.Errorf("it has become %q, %v", b, err)
-	}
-}
-
-// TestNotStarted checks that an error of the supervisor is printed once, with its own code.
-func TestNotStarted(t *testing.T) {
-	err := notStarted(nil, []byte("a warning\n"+(&app{output: "json"}).explain(failf(codeAddressInUse, "stop it", "a port is taken"))+"\n"))
-	if text := (&app{output: "text"}).explain(err); text != "exonode: the lab failed to start: a port is taken (address_in_use)\n  stop it" {
-		t.Error(text)
-	}
-	err = notStarted(errors.New("exit status 2"), []byte("a panic\n"))
-	if text := err.Error(); codeOf(err) != string(codeFailed) || !strings.Contains(text, "a panic") || !strings.Contains(text, "exit status 2") {
-		t.Error(err)
-	}
-}
-
-// TestLabStatus checks that status shows a paused node as paused.
-func TestLabStatus(t *testing.T) {
-	var out bytes.Buffer
-	a := &app{stdout: &out, output: "text"}
-	s := chaos.LabStatus{Nodes: []lab.Node{{Name: "n1"}, {Name: "n2"}}, Sample: history.Sample{Nodes: []history.NodeSample{{Name: "n1", Paused: true}, {Name: "n2"}}}}
-	if err := a.printLabStatus(s); err != nil {
-		t.Fatal(err)
-	}
-	lines := strings.Split(out.String(), "\n")
-	if !strings.Contains(lines[1], "paused") || !strings.Contains(lines[2], "down") || !strings.Contains(out.String(), "- is down or paused") {
-		t.Error(out.String())
 	}
 }

@@ -30,7 +30,7 @@ func TestDocumentedEvents(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files = append(files, filepath.Join("..", "..", "README.md"), filepath.Join("..", "..", "client", "example_test.go"), "dev.go")
+	files = append(files, filepath.Join("..", "..", "README.md"), filepath.Join("..", "..", "client", "example_test.go"), filepath.Join("..", "..", "internal", "cli", "nodes", "dev.go"))
 	found := 0
 	check := func(file, kind, payload string) {
 		t.Helper()

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/exonode/exonode/internal/cli"
 	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/server/servertest"
 )
@@ -44,11 +45,11 @@ func TestRedactOutOfReach(t *testing.T) {
 		want  string
 		kept  uint64
 	}{
-		"done":     {server.MemberPurge{NodeID: "nb", Name: "n4", Answers: true, Gone: gone.Add(time.Hour)}, exitOK, "of the disk of n4 made before 2026-12-23T21:19:42Z", 0},
-		"away":     {server.MemberPurge{NodeID: "nb", Name: "n4"}, exitPending, "of the disk of n4 made before it is done", 0},
-		"at it":    {server.MemberPurge{NodeID: "nb", Name: "n4", Answers: true}, exitPending, "of the disk of n4 made before it is done", 0},
-		"failing":  {server.MemberPurge{NodeID: "nb", Answers: true, Problem: "no room"}, exitPending, "of the disk of nb made before it is done", 0},
-		"approved": {server.MemberPurge{NodeID: "nb", Name: "n4", Answers: true, Gone: gone}, exitPending, "permit 3, which keeps the approved command and data of entry 5", 3},
+		"done":     {server.MemberPurge{NodeID: "nb", Name: "n4", Answers: true, Gone: gone.Add(time.Hour)}, cli.ExitOK, "of the disk of n4 made before 2026-12-23T21:19:42Z", 0},
+		"away":     {server.MemberPurge{NodeID: "nb", Name: "n4"}, cli.ExitPending, "of the disk of n4 made before it is done", 0},
+		"at it":    {server.MemberPurge{NodeID: "nb", Name: "n4", Answers: true}, cli.ExitPending, "of the disk of n4 made before it is done", 0},
+		"failing":  {server.MemberPurge{NodeID: "nb", Answers: true, Problem: "no room"}, cli.ExitPending, "of the disk of nb made before it is done", 0},
+		"approved": {server.MemberPurge{NodeID: "nb", Name: "n4", Answers: true, Gone: gone}, cli.ExitPending, "permit 3, which keeps the approved command and data of entry 5", 3},
 	} {
 		n.members, n.kept = []server.MemberPurge{one, test.other}, test.kept
 		for _, output := range []string{"text", "json"} {

@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
 	"maps"
 	"os"
 	"path/filepath"
@@ -17,6 +14,8 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/exonode/exonode/internal/cli"
 )
 
 var update = flag.Bool("update", false, "write docs/CLI.md anew")
@@ -65,10 +64,10 @@ node names. Its ~--help~ explains how to load it.
 
 // TestReference compares docs/CLI.md with the commands.
 func TestReference(t *testing.T) {
-	root := (&app{}).command()
+	root := newApp(nil, nil, nil).Root()
 	var codes strings.Builder
-	for _, c := range slices.Sorted(maps.Keys(meanings)) {
-		fmt.Fprintf(&codes, "- `%s`: %s\n", c, meanings[c])
+	for _, c := range slices.Sorted(maps.Keys(cli.Meanings)) {
+		fmt.Fprintf(&codes, "- `%s`: %s\n", c, cli.Meanings[c])
 	}
 	head := strings.ReplaceAll(referenceHead, "~", "`")
 	r := reference{shared: sharedFlags(root)}
@@ -92,27 +91,6 @@ func TestReference(t *testing.T) {
 	}
 	if diff := gocmp.Diff(string(want), r.String()); diff != "" {
 		t.Errorf("docs/CLI.md is stale; write it anew with -update:\n%s", diff)
-	}
-}
-
-// TestCodesHaveMeanings finds undocumented codes.
-func TestCodesHaveMeanings(t *testing.T) {
-	file, err := parser.ParseFile(token.NewFileSet(), "errors.go", nil, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ast.Inspect(file, func(n ast.Node) bool {
-		if spec, ok := n.(*ast.ValueSpec); ok {
-			if typ, ok := spec.Type.(*ast.Ident); ok && typ.Name == "code" {
-				t.Errorf("%s has no meaning: declare it with newCode", spec.Names[0])
-			}
-		}
-		return true
-	})
-	for c, meaning := range meanings {
-		if meaning == "" {
-			t.Errorf("%s has no meaning", c)
-		}
 	}
 }
 
@@ -229,7 +207,7 @@ func describeFlag(f *pflag.Flag) string {
 		name += " " + kind
 	}
 	mark := ""
-	if !isOperand(f) && f.Name != "config" {
+	if !cli.IsOperand(f) && f.Name != "config" {
 		mark = "\\*"
 	}
 	text := fmt.Sprintf("`%s`%s: %s", name, mark, usage)

@@ -31,6 +31,8 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/tiledir"
+	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/cli/nodes"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/ledger/segments"
@@ -178,7 +180,7 @@ func scriptConfig(ts *testscript.TestScript, name, file string) node.Config {
 	log, err := os.OpenFile(ts.MkAbs(name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	ts.Check(err)
 	ts.Defer(func() { _ = log.Close() }) // the script has already ended
-	logger, err := newLogger(io.MultiWriter(log, nodeLog()), "debug", "text")
+	logger, err := nodes.NewLogger(io.MultiWriter(log, nodeLog()), "debug", "text")
 	ts.Check(err)
 	return node.Config{
 		DataDir: ts.MkAbs(name), Cluster: cluster, Name: name, Version: "test",
@@ -403,7 +405,7 @@ func runAs(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	var out bytes.Buffer
 	status := run(context.Background(), args, strings.NewReader(""), io.MultiWriter(ts.Stdout(), &out), io.MultiWriter(ts.Stderr(), &out))
-	if neg != (status != exitOK) {
+	if neg != (status != cli.ExitOK) {
 		ts.Fatalf("exit status %d", status)
 	}
 	if m := newRequest.FindSubmatch(out.Bytes()); m != nil {
@@ -469,7 +471,7 @@ func interruptSubmit(ts *testscript.TestScript, _ bool, args []string) {
 		ts.Check(err)
 	}
 	interrupt()
-	if code := <-status; code != exitFailure || !strings.Contains(complaints.String(), "(interrupted)") || !strings.Contains(complaints.String(), "to continue") {
+	if code := <-status; code != cli.ExitFailure || !strings.Contains(complaints.String(), "(interrupted)") || !strings.Contains(complaints.String(), "to continue") {
 		ts.Fatalf("status %d: %s", code, complaints.String())
 	}
 }

@@ -23,6 +23,8 @@ import (
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"github.com/exonode/exonode/internal/cli"
 )
 
 // findSecrets is `secrets PATH…`: it fails where a token or private key of these files and
@@ -45,7 +47,7 @@ func findSecrets(ts *testscript.TestScript, neg bool, args []string) {
 				secrets = append(secrets, []byte(secret))
 				return nil
 			}
-			key, err := readKey(path)
+			key, err := cli.ReadKey(path)
 			if err != nil {
 				return err
 			}
@@ -204,6 +206,6 @@ func TestNoSecretRepeated(t *testing.T) {
 				}
 			})
 		}
-		walk(new(app).command(), nil)
+		walk(newApp(nil, nil, nil).Root(), nil)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/internal/cli"
 	"github.com/exonode/exonode/server/servertest"
 )
 
@@ -37,7 +38,7 @@ func TestSubmitWitnessed(t *testing.T) {
 		{"--file " + lines + " --wait witnessed", "all final in the checkpoint of 9 entries, " + by},
 	} {
 		code, stdout, stderr := command(append([]string{"submit"}, strings.Fields(test.args)...)...)
-		if code != exitOK || !strings.Contains(stdout, test.want) {
+		if code != cli.ExitOK || !strings.Contains(stdout, test.want) {
 			t.Errorf("%s: exit status %d\n%s%s", test.args, code, stdout, stderr)
 		}
 	}

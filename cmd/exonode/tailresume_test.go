@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/exonode/exonode/internal/outfile"
 )
 
 // writerFunc is a function as an io.Writer.
@@ -35,5 +37,5 @@ func tailUntil(ts *testscript.TestScript, _ bool, args []string) {
 // setField implements `setfield FILE NAME VALUE`, for a file of indented JSON.
 func setField(ts *testscript.TestScript, _ bool, args []string) {
 	field := regexp.MustCompile(`("` + args[1] + `": )[^,\n]+`)
-	ts.Check(writeBytes(context.Background(), ts.MkAbs(args[0]), 0o600, field.ReplaceAll([]byte(ts.ReadFile(args[0])), []byte("${1}"+args[2]))))
+	ts.Check(outfile.WriteBytes(context.Background(), ts.MkAbs(args[0]), 0o600, field.ReplaceAll([]byte(ts.ReadFile(args[0])), []byte("${1}"+args[2]))))
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/exonode/exonode/internal/cli"
 )
 
 // TestWrongCommandLine checks the exit status and our own error texts for invalid command lines.
@@ -22,7 +24,7 @@ func TestWrongCommandLine(t *testing.T) {
 	} {
 		var stdout, stderr strings.Builder
 		code := run(t.Context(), strings.Fields(line), strings.NewReader(""), &stdout, &stderr)
-		if code != exitUsage || !strings.Contains(stderr.String(), want) || !strings.Contains(stderr.String(), "--help") {
+		if code != cli.ExitUsage || !strings.Contains(stderr.String(), want) || !strings.Contains(stderr.String(), "--help") {
 			t.Errorf("%s: exit status %d\n%s%s", line, code, &stdout, &stderr)
 		}
 	}
@@ -36,11 +38,11 @@ func TestCorrection(t *testing.T) {
 		"cluster member":     "did you mean `exonode cluster members`?\n",
 		"submit app.log":     "use `exonode submit --file app.log`\n",
 		"verify chain.jsonl": "use `exonode verify --file chain.jsonl`\n",
-		"get 01MAMC3":        "run `exonode lookup default " + defaultSource() + " 01MAMC3`\n",
+		"get 01MAMC3":        "run `exonode lookup default " + cli.DefaultSource() + " 01MAMC3`\n",
 	} {
 		var stdout, stderr strings.Builder
 		code := run(t.Context(), strings.Fields(line), strings.NewReader(""), &stdout, &stderr)
-		if code != exitUsage || !strings.HasSuffix(stderr.String(), want) {
+		if code != cli.ExitUsage || !strings.HasSuffix(stderr.String(), want) {
 			t.Errorf("%s: exit status %d\n%s%s", line, code, &stdout, &stderr)
 		}
 	}

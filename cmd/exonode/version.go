@@ -2,12 +2,9 @@ package main
 
 import (
 	"cmp"
-	"fmt"
-	"runtime"
 	"runtime/debug"
 	"strings"
 
-	"github.com/spf13/cobra"
 	"golang.org/x/mod/module"
 	"golang.org/x/mod/semver"
 )
@@ -69,26 +66,4 @@ func fromModule(info *debug.BuildInfo, ok bool) (p provenance) {
 	}
 	p.commit += changes
 	return p
-}
-
-// versionText is the version for people.
-func versionText() string {
-	return fmt.Sprintf("exonode %s (%s, %s, %s/%s)", version(), build(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
-}
-
-func (a *app) versionCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:   "version",
-		Short: "Print the version",
-		Args:  noArgs,
-		RunE: func(*cobra.Command, []string) error {
-			v := struct {
-				Version  string `json:"version"`
-				Build    string `json:"build"`
-				Go       string `json:"go"`
-				Platform string `json:"platform"`
-			}{version(), build(), runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
-			return a.say(v, "%s\n", versionText())
-		},
-	}
 }

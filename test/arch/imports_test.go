@@ -15,14 +15,29 @@ const module = "github.com/exonode/exonode/"
 var may = map[string][]string{
 	// Programs and tests
 	"test":     {"cmd", "scripts", "client/clienttest", "internal/property"},
-	"cmd":      {"node", "bench", "audit", "bridge"},
+	"cmd":      {"internal/cli/nodes", "internal/cli/events", "internal/cli/govern", "internal/cli/audit", "internal/cli/cluster"},
 	"scripts":  {"chaos"},
 	"examples": {"client"},
+
+	// Commands. No group imports another.
+	"internal/cli/audit":   {"internal/cli", "audit", "bench"},
+	"internal/cli/cluster": {"internal/cli", "internal/preflight"},
+	"internal/cli/events":  {"internal/cli", "audit", "internal/logfollow"},
+	"internal/cli/govern":  {"internal/cli"},
+	"internal/cli/nodes":   {"internal/cli", "bridge", "internal/preflight"},
+	"internal/cli":         {"node", "chaos", "internal/founders", "internal/outfile"},
+
+	// What commands do
+	"internal/credential": {"gates"},
+	"internal/founders":   {"fsm", "internal/credential"},
+	"internal/logfollow":  {"client"},
+	"internal/outfile":    {"internal/durable"},
+	"internal/preflight":  {"node"},
 
 	// Clients and tools
 	"bench":             {"chaos"},
 	"chaos":             {"client", "faults", "internal/corrupt", "internal/wait", "internal/yamldoc"},
-	"audit":             {"client", "fsm"},
+	"audit":             {"client", "internal/verifier"},
 	"bridge":            {"client", "server"},
 	"client/clienttest": {"client", "node"},
 	"client/web/wasm":   {"chain", "internal/plaintext"},
@@ -31,16 +46,18 @@ var may = map[string][]string{
 	// A node
 	"node": {
 		"server", "ledger", "transport", "discovery", "membership", "outbox", "faults",
-		"internal/certfile", "internal/handover", "internal/idtoken", "internal/logtail", "internal/sums",
+		"internal/certfile", "internal/handover", "internal/idtoken", "internal/logtail", "internal/sums", "internal/verifier",
 	},
-	"server":     {"fsm", "internal/conns", "internal/framed", "internal/latency", "internal/repeats", "internal/wording"},
-	"fsm":        {"gates", "internal/backoff"},
-	"ledger":     {"chain", "internal/backoff", "internal/conns", "internal/damage", "internal/durable", "internal/pagecache", "internal/wait"},
-	"membership": {"chain", "internal/backoff", "internal/conns", "internal/durable", "internal/raftlog", "internal/wait"},
-	"transport":  {"chain", "internal/backoff", "internal/conns", "internal/durable", "internal/smallfile"},
-	"discovery":  {"internal/backoff"},
-	"faults":     {"internal/backoff"},
-	"outbox":     {"internal/durable", "internal/lockfile"},
+	"server":            {"internal/nodeapi", "internal/conns", "internal/framed", "internal/latency", "internal/repeats", "internal/wording"},
+	"internal/nodeapi":  {"api", "fsm"},
+	"internal/verifier": {"fsm"},
+	"fsm":               {"gates", "internal/backoff"},
+	"ledger":            {"chain", "internal/backoff", "internal/conns", "internal/damage", "internal/durable", "internal/pagecache", "internal/wait"},
+	"membership":        {"chain", "internal/backoff", "internal/conns", "internal/durable", "internal/raftlog", "internal/wait"},
+	"transport":         {"chain", "internal/backoff", "internal/conns", "internal/durable", "internal/smallfile"},
+	"discovery":         {"internal/backoff"},
+	"faults":            {"internal/backoff"},
+	"outbox":            {"internal/durable", "internal/lockfile"},
 
 	// Formats and rules
 	"internal/framed": {"api"},
@@ -93,12 +110,12 @@ var foreign = map[string][]string{
 	"github.com/hashicorp/raft-boltdb":    {"node"},
 	"github.com/hashicorp/raft-wal":       {"node", "bench"},
 	"github.com/prometheus/client_golang": {"server", "node/..."},
-	"github.com/robfig/cron":              {"cmd"},
-	"github.com/spf13/cobra":              {"cmd"},
-	"go.opentelemetry.io":                 {"server", "node/...", "cmd"},
+	"github.com/robfig/cron":              {"internal/cli/..."},
+	"github.com/spf13/cobra":              {"internal/cli/..."},
+	"go.opentelemetry.io":                 {"server", "node/...", "internal/cli/..."},
 	"golang.org/x/oauth2":                 {"internal/idtoken"},
 	"golang.org/x/tools":                  {"audit", "scripts"},
-	"google.golang.org/protobuf":          {"api", "server", "client", "internal/framed"},
+	"google.golang.org/protobuf":          {"api", "server", "client", "internal/framed", "internal/nodeapi"},
 }
 
 // pure packages are functions of their arguments: no clock, no randomness and no I/O. They compile
@@ -113,6 +130,15 @@ var ourRules = rules{may: may, foreign: foreign, pure: pure}
 func TestImports(t *testing.T) {
 	for _, problem := range ourRules.check(readImports(t)) {
 		t.Error(problem)
+	}
+}
+
+// TestPartsOfANode checks that the parts that the server calls don't import it.
+func TestPartsOfANode(t *testing.T) {
+	for _, part := range []string{"node/pipeline", "node/acts", "node/checkpoints", "node/tokenuse"} {
+		if slices.Contains(goList(t, nil, "-deps", module+part), module+"server") {
+			t.Errorf("%s needs server: use the types in internal/nodeapi", part)
+		}
 	}
 }
 

@@ -1,11 +1,13 @@
 package arch
 
 import (
+	"bytes"
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -64,6 +66,47 @@ func TestStructsStaySmall(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestCommandsStaySmall limits the lines of each package of commands. Logic belongs in packages of its own.
+func TestCommandsStaySmall(t *testing.T) {
+	lines := map[string]int{}
+	eachFile(t, []string{"cmd", "internal/cli"}, func(name string, source []byte, _ *ast.File) {
+		lines[path.Dir(name)] += bytes.Count(source, []byte("\n"))
+	})
+	for pkg, n := range lines {
+		limit := 4000
+		if within(pkg, "cmd") {
+			limit = 500
+		}
+		if n > limit {
+			t.Errorf("%s has %d lines, at most %d", pkg, n, limit)
+		}
+	}
+}
+
+// TestOneVerifier lists the code that verifies entries without internal/verifier. A command
+// whose job is to say whether a chain is valid must not join this list.
+func TestOneVerifier(t *testing.T) {
+	want := []string{
+		"chain/export/export.go",           // the part of the verifier that reads exports
+		"internal/cli/audit/export.go",     // copies even a forged chain, as evidence
+		"internal/cli/cluster/backup.go",   // likewise
+		"internal/cli/govern/policytry.go", // evaluates another policy
+		"internal/verifier/verifier.go",
+		"node/checkpoints/follow.go", // follows the signers of a chain
+		"test/sim/verdicts.go",
+	}
+	calls := regexp.MustCompile(`\b(chain\.Verify|export\.Verify|fsm\.NewAudit)\(`)
+	var got []string
+	eachFile(t, []string{"."}, func(path string, source []byte, _ *ast.File) {
+		if calls.Match(source) {
+			got = append(got, path)
+		}
+	})
+	if !slices.Equal(got, want) {
+		t.Errorf("these files verify chains:\n%s\nuse internal/verifier, so that all commands reject the same chains", strings.Join(got, "\n"))
+	}
 }
 
 // TestActsStayInTheirRows checks that code consults the table of acts instead of naming their kinds.

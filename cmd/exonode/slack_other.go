@@ -1,6 +1,0 @@
-//go:build !linux
-
-package main
-
-// relaxTimers has no effect: only Linux has timer slack.
-func relaxTimers() {}

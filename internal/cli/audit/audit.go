@@ -1,0 +1,200 @@
+package audit
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/audit/source"
+	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/outfile"
+)
+
+// auditCommand groups the commands that find changes without a record, and report the recorded ones.
+func auditCommand(a *cli.App) *cobra.Command {
+	return cli.Parent("audit", "Find changes without a record, and report recorded ones",
+		auditCodeCommand(a), auditRunCommand(a), testBinaryCommand(a), auditReportCommand(a), auditVerifyCommand(a))
+}
+
+// findingFlags are the flags of the commands that list findings.
+type findingFlags struct {
+	json, record   bool
+	sarif, against string
+}
+
+func (f *findingFlags) register(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.json, "json", false, "print JSON, as -o json does")
+	cmd.Flags().StringVar(&f.sarif, "sarif", "", "also write the findings to this `file` as SARIF, for code scanning")
+	cmd.Flags().StringVar(&f.against, "against", "", "`file` with an earlier result (--json): list only new findings")
+	cmd.Flags().BoolVar(&f.record, "record", false, "also submit the result to the cluster, as events assess.*, with all findings")
+}
+
+// fresh returns the findings that the result in --against lacks.
+func (f *findingFlags) fresh(findings []source.Finding) ([]source.Finding, error) {
+	if f.against == "" {
+		return findings, nil
+	}
+	text, err := os.ReadFile(f.against)
+	if err != nil {
+		return nil, cli.Failf(cli.CodeFile, "create it with `--json > "+f.against+"`", "read the earlier result: %w", err)
+	}
+	var earlier struct {
+		Findings *[]source.Finding `json:"findings"`
+	}
+	if err := json.Unmarshal(text, &earlier); err != nil || earlier.Findings == nil {
+		return nil, cli.Failf(cli.CodeFile, "create it with `--json > "+f.against+"`", "%s is not the result of an earlier audit", f.against)
+	}
+	return source.New(findings, *earlier.Findings), nil
+}
+
+// inRepository returns a directory's path in its Git repository, since code scanning expects paths from there.
+func inRepository(dir string) string {
+	for top := dir; ; top = filepath.Dir(top) {
+		if _, err := os.Stat(filepath.Join(top, ".git")); err == nil {
+			rel, _ := filepath.Rel(top, dir)
+			return filepath.ToSlash(rel)
+		}
+		if top == filepath.Dir(top) {
+			return ""
+		}
+	}
+}
+
+// assessment is the result of an audit.
+type assessment struct {
+	auditor, scope string                 // the command, and what it examined
+	root           string                 // the module's directory
+	changes        int                    // that it examined
+	result         any                    // for JSON
+	findings       *[]source.Finding      // in result
+	summary        func(*cli.Page) string // prints details, and returns the last line
+	incomplete     error                  // if it didn't examine everything
+}
+
+// publish leaves only the new findings in a result, saves and prints it, and records all findings.
+func (f *findingFlags) publish(ctx context.Context, a *cli.App, r *assessment) (err error) {
+	all := *r.findings
+	if *r.findings, err = f.fresh(all); err != nil {
+		return err
+	}
+	if f.sarif != "" {
+		var text bytes.Buffer
+		if err := source.WriteSARIF(&text, inRepository(r.root), a.Version, *r.findings); err != nil {
+			return err
+		}
+		if err := outfile.WriteBytes(ctx, f.sarif, 0o666, text.Bytes()); err != nil {
+			return cli.Failf(cli.CodeFile, "", "write the findings: %w", err)
+		}
+	}
+	err = a.Show(r.result, func(p *cli.Page) {
+		printFindings(p, *r.findings)
+		summary := r.summary(p)
+		if known := len(all) - len(*r.findings); known > 0 {
+			summary += fmt.Sprintf(", %d known", known)
+		}
+		p.Printf("%s.\n", summary)
+	})
+	if err != nil || !f.record {
+		return err
+	}
+	return r.record(ctx, a, all)
+}
+
+// exitIncomplete is the exit status of an audit that didn't examine everything, and has no finding.
+const exitIncomplete = 5
+
+// status returns the error that sets the exit status of a published assessment.
+func (r *assessment) status() error {
+	switch {
+	case len(*r.findings) > 0:
+		return cli.ErrSilent
+	case r.incomplete != nil:
+		return cli.WithStatus(exitIncomplete, r.incomplete)
+	}
+	return nil
+}
+
+// analyse analyses the module in the working directory, and warns about packages with errors.
+func analyse(ctx context.Context, a *cli.App, patterns ...string) (*source.Result, error) {
+	res, err := source.Analyse(ctx, source.Config{Patterns: patterns})
+	if err != nil {
+		return nil, explainSource(err)
+	}
+	for _, p := range res.Problems {
+		a.Note("warning: %s", cli.Visible(p.Message))
+	}
+	return res, nil
+}
+
+// printFindings lists findings, with what they have in common written once.
+func printFindings(p *cli.Page, findings []source.Finding) {
+	for i, f := range findings {
+		p.Printf("%s:%d:%d: %s\n", cli.Visible(f.File), f.Line, f.Column, cli.Visible(f.What))
+		if i+1 < len(findings) {
+			if next := findings[i+1]; next.Function == f.Function && next.Why == f.Why && next.File == f.File {
+				continue
+			}
+		}
+		p.Printf("    %s\n", cli.Visible(f.Why))
+		if len(f.Path) > 1 {
+			p.Printf("    Path: %s\n", cli.Visible(pathText(f.Path)))
+		}
+		if len(f.Entries) > 1 {
+			p.Printf("    Reached from %s\n", cli.Visible(some(f.Entries, 6)))
+		}
+		if f.Remedy != source.Advice {
+			p.Printf("    %s\n", cli.Visible(f.Remedy))
+		}
+		p.Printf("\n")
+	}
+	if slices.ContainsFunc(findings, func(f source.Finding) bool { return f.Remedy == source.Advice }) {
+		p.Printf("If nothing records a change:\n  %s\n  If your own code records it, name the function under `witness:` in audit.yaml.\n\n", source.Advice)
+	}
+}
+
+// pathText returns the calls on a path, with the line of each.
+func pathText(path []source.Step) string {
+	var b strings.Builder
+	for _, s := range path {
+		fmt.Fprintf(&b, "%s (%s:%d) > ", s.Function, s.File, s.Line)
+	}
+	return b.String() + path[len(path)-1].Call
+}
+
+// some joins the first names of a list, and counts the others.
+func some(names []string, limit int) string {
+	if len(names) <= limit {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
+}
+
+// explainSource adds to an error of the analysis what to do about it.
+func explainSource(err error) error {
+	var newer *source.NewerGoError
+
+	switch {
+	case errors.As(err, &newer):
+		return cli.Failf(cli.CodeSource, fmt.Sprintf("build Exonode with that version:\n  GOTOOLCHAIN=go%s go run github.com/exonode/exonode/cmd/exonode@latest audit code", newer.Want), "%w", err)
+	case cli.Is[*source.ConfigError](err):
+		return cli.Misuse(cli.CodeConfiguration, "see `exonode audit code --help`", err)
+	case errors.Is(err, source.ErrNoGo):
+		return cli.Failf(cli.CodeSource, "install Go from https://go.dev/dl: it lists the module's packages", "%w", err)
+	case errors.Is(err, source.ErrNoModule):
+		return cli.Failf(cli.CodeSource, "change to the directory of the module to audit", "%w", err)
+	case errors.Is(err, fs.ErrPermission):
+		return cli.Failf(cli.CodeFile, "", "%w", err)
+	case errors.Is(err, context.Canceled):
+		return err
+	}
+	return cli.Failf(cli.CodeSource, "", "%w", err)
+}

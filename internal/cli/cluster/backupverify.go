@@ -1,0 +1,79 @@
+package cluster
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/backup"
+	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/verifier"
+)
+
+func backupVerifyCommand(a *cli.App) *cobra.Command {
+	var policy string
+	cmd := &cobra.Command{
+		Use:   "verify BACKUP...",
+		Short: "Verify a backup offline",
+		Long: `Verify a backup without a cluster: the checksums of all bytes, that each part continues
+the previous one, and the chain, as "exonode verify" does. Pass a series' directory, its
+files in order, or - for standard input.
+
+With --policy, the backup's checkpoint must be signed by the keys in that file, or by
+their recorded successors, and must cover every entry.`,
+		Example: `  exonode backup verify /backup/exonode
+  exonode backup verify full.backup monday.backup --policy policy.txt`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s, done, err := openBackup(cmd.Context(), a, args)
+			if err != nil {
+				return err
+			}
+			defer done()
+			v, err := verifyBackup(cmd.Context(), a, s, args, policy)
+			if err != nil {
+				return err
+			}
+			return a.Show(v, v.Print)
+		},
+	}
+	cli.PolicyFlag(cmd, &policy)
+	return cmd
+}
+
+// verifyBackup verifies the chain in a backup. It prints the report only if the chain is bad.
+func verifyBackup(ctx context.Context, a *cli.App, s *backup.Series, args []string, policyFile string) (*cli.Verification, error) {
+	if s.From > 0 {
+		return nil, cli.Failf(cli.CodeSeries, "pass all parts of the series, in order", "entries 0 to %d are missing before %s", s.From-1, cli.FileName(args[0]))
+	}
+	policy, _, err := (&cli.TrustFlags{Policy: policyFile}).Read(a)
+	if err != nil {
+		return nil, err
+	}
+	name := cli.FileName(args[len(args)-1])
+	if len(args) > 1 {
+		name = cli.FileName(args[0]) + " to " + name
+	}
+	v, unfinished := a.Verify(ctx, &cli.Target{Name: name, Chain: verifier.Chain{Source: s, Head: &s.End.Head}})
+	if v.OK && policy != nil {
+		var notes []*checkpoint.Note
+		if s.Checkpoint != nil {
+			notes = append(notes, s.Checkpoint)
+		}
+		f, err := a.FollowFrom(ctx, func() (chain.Source, func(), error) { return s, func() {}, nil }, policy, notes)
+		if err != nil {
+			return nil, err
+		}
+		v.Result.Cover(f.Signed, true)
+		v.SetResult(v.Result)
+	}
+	if !v.IsBad() {
+		return v, unfinished
+	}
+	if err := a.Show(v, v.Print); err != nil {
+		return nil, err
+	}
+	return nil, cli.ErrSilent
+}

@@ -1,0 +1,147 @@
+package cluster
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/raftstore"
+)
+
+func restoreBackupCommand(a *cli.App) *cobra.Command {
+	cfg := node.RestoreConfig{Now: time.Now}
+	var dirs []string
+	var policy, backend string
+	cmd := &cobra.Command{
+		Use:   "restore BACKUP...",
+		Short: "Build data directories from a backup",
+		Long: `Verify a backup, and build the data directories of a new cluster from it. Pass a series'
+directory, its files in order, or - for standard input, which is copied to a temporary
+file. Use this only if no node has its disk: "exonode cluster recover" keeps more.
+
+The first --data directory founds the cluster. It gives up all earlier nodes, and begins
+a new epoch with a new key for the log. The epoch's number follows from this machine's
+clock, so a later restore of the same backup begins another epoch. Restore only one
+founder: on all other hosts, pass --join.
+
+Further directories, and all directories with --join, get the entries and join the
+founder. This only saves time: nodes with empty directories can join too. Start all nodes
+with the lost cluster's newest cluster file, and with --seeds or --mdns.
+
+Never copy a restored directory to several nodes. If the command is interrupted, run it
+again: it continues where it stopped. Nodes refuse a half-restored directory.`,
+		Example: `  exonode restore /backup/exonode --data /var/lib/exonode
+  exonode restore /backup/exonode --data /var/lib/exonode --join
+  exonode restore full.backup --data n1 --data n2 --data n3 --policy policy.txt`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			cfg.LogBackend = raftstore.Backend(backend)
+			if err := checkRestoreFlags(&cfg, dirs); err != nil {
+				return err
+			}
+			s, done, err := openBackup(cmd.Context(), a, args)
+			if err != nil {
+				return err
+			}
+			defer done()
+			verified, err := verifyBackup(cmd.Context(), a, s, args, policy)
+			if err != nil {
+				return err
+			}
+			cfg.Source, cfg.Head = verified.Result.Source(), s.End.Head
+			v := restoreView{Chain: s.End.ChainID, Entries: cfg.Head.Size, Hash: cfg.Head.Hash, Time: view.Time(cfg.Head.Time)}
+			v.age = max(time.Since(time.Unix(0, cfg.Head.Time)), 0).Round(time.Second)
+			if v.Nodes, err = restore(cmd.Context(), a, cfg, dirs); err != nil {
+				return err
+			}
+			return a.Show(v, v.print)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringArrayVar(&dirs, "data", nil, "empty data `directory` of a new node; repeatable")
+	flags.BoolVar(&cfg.Join, "join", false, "prepare only nodes that join: the founder is restored elsewhere")
+	flags.StringVar(&cfg.Reason, "reason", "restored from a backup", "what happened, for the record")
+	flags.StringVar(&backend, "raft-log", "", "store of Raft's log: wal (the default) or boltdb")
+	cli.PolicyFlag(cmd, &policy)
+	return cmd
+}
+
+func checkRestoreFlags(cfg *node.RestoreConfig, dirs []string) error {
+	switch {
+	case len(dirs) == 0 || slices.Contains(dirs, ""):
+		return cli.Usagef("--data is missing: set it to the new node's data directory")
+	case len(cfg.Reason) > maxReason || !utf8.ValidString(cfg.Reason):
+		return cli.Usagef("--reason: want text of at most %d bytes", maxReason)
+	case cfg.LogBackend != "" && cfg.LogBackend != raftstore.WAL && cfg.LogBackend != raftstore.BoltDB:
+		return cli.Usagef("--raft-log is %q: choose wal or boltdb", cfg.LogBackend)
+	}
+	for i, dir := range dirs {
+		if slices.ContainsFunc(dirs[:i], func(d string) bool { return filepath.Clean(d) == filepath.Clean(dir) || sameFile(d, dir) }) {
+			return cli.Usagef("--data names %s twice: each node needs its own directory", dir)
+		}
+	}
+	return nil
+}
+
+// restore checks all directories, and then restores them.
+func restore(ctx context.Context, a *cli.App, cfg node.RestoreConfig, dirs []string) (_ []node.Restored, err error) {
+	configs := make([]node.RestoreConfig, len(dirs))
+	for i, dir := range dirs {
+		configs[i] = cfg
+		configs[i].DataDir, configs[i].Join = dir, cfg.Join || i > 0
+		if err := node.CheckRestore(ctx, configs[i]); err != nil {
+			return nil, err
+		}
+	}
+	nodes := make([]node.Restored, len(dirs))
+	for i, cfg := range configs {
+		bar := a.NewProgress("restoring "+cfg.DataDir, int64(cfg.Head.Size), false)
+		cfg.Progress = bar.Set
+		nodes[i], err = node.Restore(ctx, cfg)
+		bar.Done()
+		if err != nil {
+			return nil, err
+		}
+	}
+	return nodes, nil
+}
+
+// restoreView is the output for a restore.
+type restoreView struct {
+	Chain   chain.ID        `json:"chain"`
+	Entries uint64          `json:"entries"`
+	Hash    chain.Hash      `json:"hash"`
+	Time    string          `json:"time"`
+	Nodes   []node.Restored `json:"nodes"`
+	age     time.Duration   // of the newest entry
+}
+
+func (v restoreView) print(p *cli.Page) {
+	p.Printf("restored  %d entries of chain %s\n", v.Entries, v.Chain)
+	p.Printf("newest    entry %d, from %s (%s ago)\n", v.Entries-1, v.Time, policyfile.FormatDuration(v.age))
+	for _, n := range v.Nodes {
+		if n.Epoch != 0 {
+			p.Printf("founder   %s, node %s, begins epoch %d", n.DataDir, n.NodeID, n.Epoch)
+		} else {
+			p.Printf("joins     %s, node %s", n.DataDir, n.NodeID)
+		}
+		if n.Resumed > 0 {
+			p.Printf(" (resumed after %d entries)", n.Resumed)
+		}
+		p.Printf("\n")
+	}
+	p.Printf("\nLater entries are lost. If you expected a newer one, the backup lacks its last files:\nfind them, empty the data directories, and restore again.\n")
+	p.Printf("\nStart the founder as usual, and the other nodes with --seeds or --mdns.\n")
+	if v.Nodes[0].Epoch != 0 {
+		p.Printf("The log has a new key, so verifiers need a new policy (exonode trust export).\nRepeat the redactions, legal holds and revocations that were made after the backup.\n")
+	}
+}

@@ -1,0 +1,29 @@
+package cli
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"testing"
+)
+
+// TestCodesHaveMeanings finds undocumented codes.
+func TestCodesHaveMeanings(t *testing.T) {
+	file, err := parser.ParseFile(token.NewFileSet(), "codes.go", nil, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ast.Inspect(file, func(n ast.Node) bool {
+		if spec, ok := n.(*ast.ValueSpec); ok {
+			if typ, ok := spec.Type.(*ast.Ident); ok && typ.Name == "Code" {
+				t.Errorf("%s has no meaning: declare it with NewCode", spec.Names[0])
+			}
+		}
+		return true
+	})
+	for c, meaning := range Meanings {
+		if meaning == "" {
+			t.Errorf("%s has no meaning", c)
+		}
+	}
+}

@@ -1,0 +1,153 @@
+package cli
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/exonode/exonode/internal/credential"
+	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/founders"
+	"github.com/exonode/exonode/internal/smallfile"
+)
+
+// Bearer returns the token that requests carry, from --token-file, the environment or login. There is no flag
+// for the token itself, because other users can see a command's arguments.
+func (a *App) Bearer() (func(context.Context) (string, error), error) {
+	text, from := os.Getenv("EXONODE_TOKEN"), "EXONODE_TOKEN"
+	if a.TokenFile != "" {
+		b, err := smallfile.Text(a.TokenFile, smallfile.Secret)
+		if err != nil {
+			return nil, Misuse(CodeFile, "", fmt.Errorf("read --token-file: %w", err))
+		}
+		text, from = string(b), "--token-file "+a.TokenFile
+	}
+	token, err := credential.FindToken(text)
+	if err != nil {
+		return nil, Usagef("%s %w", from, err)
+	}
+	if token == "" {
+		token = a.loginToken()
+	}
+	if token == "" {
+		if a.TokenFile != "" {
+			a.Note("warning: %s has no token, so the command runs without one", a.TokenFile)
+		}
+		return nil, nil
+	}
+	return func(context.Context) (string, error) { return token, nil }, nil
+}
+
+// ReadCertificate reads the first certificate of a PEM file. A chain begins with its subject's own certificate.
+func ReadCertificate(path string) (*x509.Certificate, error) {
+	b, err := smallfile.Text(path, smallfile.Secret)
+	if err != nil {
+		return nil, Misuse(CodeFile, "", err)
+	}
+	for block, rest := pem.Decode(b); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			cert, err := x509.ParseCertificate(block.Bytes)
+			if err != nil {
+				err = Misuse(CodeFile, "", fmt.Errorf("%s: %w", path, err))
+			}
+			return cert, err
+		}
+	}
+	return nil, Misuse(CodeFile, "", fmt.Errorf("%s has no certificate in PEM form", path))
+}
+
+// WriteSecret creates a file that only its owner can read. It never replaces a file.
+func WriteSecret(path string, content []byte) error {
+	return createFile(path, content, 0o600, "choose another file: exonode never replaces a secret")
+}
+
+// createFile writes a new file. If one exists, it returns an error with the hint.
+func createFile(path string, content []byte, perm fs.FileMode, hint string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, perm)
+	if errors.Is(err, fs.ErrExist) {
+		return Failf(CodeFile, hint, "%s exists already", path)
+	}
+	if err != nil {
+		return Misuse(CodeFile, "", err)
+	}
+	_, err = f.Write(content)
+	if err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, os.Remove(path)) // half a file is useless, and would block the next attempt
+	}
+	return nil
+}
+
+// WriteKey writes a private key in PKCS #8 and PEM, which openssl reads.
+func WriteKey(path string, key ed25519.PrivateKey) error {
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return err
+	}
+	return WriteSecret(path, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+}
+
+// ReadKey reads a file that WriteKey wrote. Its error never quotes the file's content.
+func ReadKey(path string) (ed25519.PrivateKey, error) {
+	b, err := smallfile.Text(path, smallfile.Secret)
+	if err != nil {
+		return nil, Misuse(CodeFile, "`exonode key new` creates a key", err)
+	}
+	block, _ := pem.Decode(b)
+	if block == nil {
+		block = &pem.Block{Type: string(b)}
+	}
+	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
+	if key, ok := key.(ed25519.PrivateKey); ok {
+		return key, nil
+	}
+	problem, hint := "has no Ed25519 private key in PEM form", "`exonode key new` creates a key"
+	switch kind := block.Type; {
+	case strings.HasPrefix(kind, "ENCRYPTED"), block.Headers["DEK-Info"] != "":
+		problem, hint = "is protected by a password", "to save the key without one, run `openssl pkey -in "+Quoted([]string{path})+" -out NEW`"
+	case strings.HasPrefix(kind, "OPENSSH"):
+		problem = "is a key for SSH, in the format of ssh-keygen"
+	case strings.HasSuffix(kind, "PUBLIC KEY"), strings.HasPrefix(kind, "ssh-"):
+		problem, hint = "has a public key", "use the file with the private key"
+	case err == nil, strings.HasPrefix(kind, "RSA"), strings.HasPrefix(kind, "EC "):
+		problem = "has a key of another type than Ed25519"
+	}
+	return nil, Misuse(CodeFile, hint, fmt.Errorf("%s %s", path, problem))
+}
+
+// WriteCredentials writes NAME.token and NAME.key for each principal into a new
+// directory.
+func WriteCredentials(dir string, all []founders.Credentials) error {
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		if errors.Is(err, os.ErrExist) {
+			return ErrCredentialsExist(dir)
+		}
+		return Misuse(CodeFile, "", err)
+	}
+	for _, c := range all {
+		if c.SignsIn {
+			continue
+		}
+		if err := WriteSecret(filepath.Join(dir, c.Name+".token"), []byte(c.Token.Text()+"\n")); err != nil {
+			return err
+		}
+		if err := WriteKey(filepath.Join(dir, c.Name+".key"), c.Key); err != nil {
+			return err
+		}
+	}
+	return errors.Join(durable.SyncDirIfReadable(dir), durable.SyncDirIfReadable(filepath.Dir(filepath.Clean(dir))))
+}
+
+// ErrCredentialsExist returns the error for a directory of credentials that already exists.
+func ErrCredentialsExist(dir string) error {
+	return Failf(CodeFile, "use another directory with --credentials", "the directory %s exists already", dir)
+}

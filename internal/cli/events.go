@@ -1,0 +1,74 @@
+package cli
+
+import (
+	"os"
+	"slices"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/mapping"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/client"
+)
+
+// NamesOfKinds returns the names of kinds.
+func NamesOfKinds(kinds []client.Kind) (names []string) {
+	for _, k := range kinds {
+		names = append(names, k.Name)
+	}
+	return names
+}
+
+// KindIn reports whether names has a kind, or a pattern that covers it.
+func KindIn(kind string, names []string) bool {
+	return slices.ContainsFunc(slices.Collect(catalog.Covering(kind)), func(name string) bool { return slices.Contains(names, name) })
+}
+
+// DefaultSource names this machine.
+func DefaultSource() string {
+	host, err := os.Hostname()
+	if err != nil || host == "" {
+		host = "unknown"
+	}
+	return "exonode-cli:" + host
+}
+
+// ParseEffect reads --effect. It returns nil if the flag is empty.
+func ParseEffect(text string) (*chain.Effect, error) {
+	if text == "" {
+		return nil, nil
+	}
+	effect, err := api.ParseEffect(text)
+	if err != nil {
+		return nil, Misuse("", "", err)
+	}
+	return &effect, nil
+}
+
+// What submit waits for.
+const (
+	WaitCommitted = "committed"
+	WaitDecided   = "decided"
+	WaitFinal     = "final"
+	WaitWitnessed = "witnessed"
+)
+
+// CheckpointReader returns a reader of the checkpoints that a command waits for.
+func CheckpointReader(c *client.Client, wait string) client.Reader {
+	if wait == WaitWitnessed {
+		return c.Witnessed()
+	}
+	return c.Reader
+}
+
+// NewMapping is like mapping.New, with the name of a time zone.
+func NewMapping(spec mapping.Spec, zoneName string) (_ *mapping.Mapping, err error) {
+	var zone *time.Location
+	if zoneName != "" {
+		if zone, err = time.LoadLocation(zoneName); err != nil {
+			return nil, err
+		}
+	}
+	return mapping.New(spec, zone)
+}

@@ -1,0 +1,104 @@
+package events
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/csv"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/audit/evidence"
+	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/cli"
+)
+
+// progressAfter is how long a listing runs before it shows its progress.
+const progressAfter = 500 * time.Millisecond
+
+// newEntryPrinter prints entries one by one: as rows of a table, of CSV, or as lines of JSON.
+type entryPrinter struct {
+	a       *cli.App
+	table   entryTable
+	printed uint64
+	// progressFrom is when to start showing progress, or zero for never. progress is the line on the screen.
+	progressFrom time.Time
+	progress     string
+}
+
+func newEntryPrinter(a *cli.App) *entryPrinter {
+	p := &entryPrinter{a: a, table: fullTable}
+	if width := terminalWidth(a.Stdout); width > 0 {
+		p.table = fittedTable(width)
+	}
+	if cli.IsTerminal(a.Stderr) && os.Getenv("TERM") != "dumb" {
+		p.progressFrom = time.Now().Add(progressAfter)
+	}
+	return p
+}
+
+func (p *entryPrinter) print(e *client.Entry) error {
+	v, err := cli.EntryView(e)
+	if err != nil {
+		return err
+	}
+	p.hideProgress()
+	p.printed++
+	switch {
+	case p.a.Output == "json":
+		return p.a.EmitLine(v)
+	case p.a.Output == "csv" && p.printed == 1:
+		return p.writeCSV(csvHeadings, csvRow(&v))
+	case p.a.Output == "csv":
+		return p.writeCSV(csvRow(&v))
+	case p.printed == 1:
+		_, err = io.WriteString(p.a.Stdout, p.table.headings()+p.table.row(&v))
+	default:
+		_, err = io.WriteString(p.a.Stdout, p.table.row(&v))
+	}
+	return err
+}
+
+// finish ends a listing. CSV has its headings even without rows, so that programs can read it.
+func (p *entryPrinter) finish() error {
+	if p.a.Output == "csv" && p.printed == 0 {
+		return p.writeCSV(csvHeadings)
+	}
+	return nil
+}
+
+func (p *entryPrinter) writeCSV(rows ...[]string) error {
+	return csv.NewWriter(p.a.Stdout).WriteAll(rows)
+}
+
+var csvHeadings = strings.Fields("sequence time occurred workspace kind verdict subject source principal id causes hash redacted payload payload_base64")
+
+func csvRow(v *view.Entry) []string {
+	cells := []string{
+		fmt.Sprint(v.Sequence), v.Time, cmp.Or(v.Extra.ClientTime, v.Time), v.Workspace, v.Kind, decisionOf(v), v.Subject, v.Source, v.Principal, v.ID,
+		strings.Trim(fmt.Sprint(v.Causes), "[]"), v.Hash.String(), fmt.Sprint(v.Payload.Redacted),
+		string(v.Payload.Data.JSON), base64.StdEncoding.EncodeToString(v.Payload.Data.Base64),
+	}
+	for i := range cells {
+		cells[i] = evidence.Cell(cells[i])
+	}
+	return cells
+}
+
+// showProgress says on a terminal how far a long listing is. The line is short enough for narrow terminals.
+func (p *entryPrinter) showProgress(scanned, total uint64) {
+	if p.hideProgress(); scanned < total && !p.progressFrom.IsZero() && !time.Now().Before(p.progressFrom) {
+		p.progress = fmt.Sprintf("searched %d%% of %d entries", 100*scanned/total, total)
+		fmt.Fprint(p.a.Stderr, p.progress)
+	}
+}
+
+func (p *entryPrinter) hideProgress() {
+	if p.progress != "" {
+		fmt.Fprint(p.a.Stderr, "\r"+strings.Repeat(" ", len(p.progress))+"\r")
+		p.progress = ""
+	}
+}

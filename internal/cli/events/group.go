@@ -1,0 +1,17 @@
+// Package events has the commands that submit events and read entries: catalog, get, head, hold, list,
+// lookup, redact, submit and tail.
+package events
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/internal/cli"
+)
+
+// Group has the commands that submit events and read entries.
+var Group = cli.Group{Title: "Events and entries", Commands: func(a *cli.App) []*cobra.Command {
+	return []*cobra.Command{
+		submitCommand(a), getCommand(a), listCommand(a), tailCommand(a), headCommand(a),
+		lookupCommand(a), catalogCommand(a), redactCommand(a), holdCommand(a),
+	}
+}}

@@ -1,0 +1,200 @@
+package events
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/cli"
+)
+
+func listCommand(a *cli.App) *cobra.Command {
+	var r reading
+	var f filterFlags
+	var from, to, limit uint64
+	var reverse bool
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List entries",
+		Long: `List the entries that match all filters, oldest first. --text and --where read every payload
+that the other filters leave; add --kind or a period to make them faster.
+
+A terminal shows the columns that fit. OCCURRED is the event's own time, with a * if that
+differs from the entry's by a minute or more. Files and pipes get all columns, with OCCURRED
+only in that case. -o csv and -o json cut nothing, and include the payload.`,
+		Example: `  exonode list --subject order/4711
+  exonode list --where 'data.order == "4711"' --from-time 7d
+  exonode list --kind 'agent.*' --verdict warn --reverse --limit 20
+  exonode list --workspace payments --limit 0 -o csv > payments.csv`,
+		Annotations: map[string]string{cli.PrintsCSV: ""},
+		Args:        cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			filter, err := f.filter(time.Now())
+			if err != nil {
+				return err
+			}
+			if to != 0 && from > to {
+				return cli.Usagef("--from %d is after --to %d", from, to)
+			}
+			ctx := cmd.Context()
+			c, err := a.Connect(ctx)
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			p := newEntryPrinter(a)
+			defer p.hideProgress()
+			q := client.ListQuery{Filter: filter, From: from, To: to, Reverse: reverse, Progress: p.showProgress}
+			if limit > 0 {
+				q.PageSize = int(min(limit+1, 1000))
+			}
+			for e, err := range r.of(c).List(ctx, q) {
+				if err != nil {
+					return f.refused(err)
+				}
+				if limit > 0 && p.printed == limit {
+					p.hideProgress()
+					shown := fmt.Sprintf("%d are", limit)
+					if limit == 1 {
+						shown = "one is"
+					}
+					if reverse {
+						a.Note("the newest %s shown; use --limit 0 for all", shown)
+					} else {
+						a.Note("the first %s shown; use --reverse for the newest, --workspace NAME for one workspace, or --limit 0 for all", shown)
+					}
+					break
+				}
+				if err := p.print(&e); err != nil {
+					return err
+				}
+			}
+			switch {
+			case p.printed > 0:
+			case to != 0 && from == to:
+				a.Note("no entry matches: --to is exclusive")
+			default:
+				noMatch(ctx, a, r.of(c), filter)
+			}
+			return p.finish()
+		},
+	}
+	r.register(cmd)
+	f.register(cmd, true)
+	flags := cmd.Flags()
+	flags.Uint64Var(&from, "from", 0, "first `sequence`")
+	flags.Uint64Var(&to, "to", 0, "stop before this `sequence` (default: the end of the chain)")
+	flags.Uint64Var(&limit, "limit", 100, "maximum `number` of entries; 0 for all")
+	flags.BoolVar(&reverse, "reverse", false, "newest first")
+	return cmd
+}
+
+func tailCommand(a *cli.App) *cobra.Command {
+	var r reading
+	var f filterFlags
+	var after int64
+	var last uint64
+	var resume string
+	cmd := &cobra.Command{
+		Use:   "tail",
+		Short: "Stream new entries",
+		Long: `Print the newest entries, then each new entry as it commits, until interrupted. Entries
+arrive once and in order, even if nodes fail. With -o json, the output has one entry per
+line.
+
+With --resume, the next run continues where this one stopped. The first run starts at entry
+0, or at --after. On Linux, a file that you append to with >> gets each entry once, even if
+the command is killed. Other outputs may then get the last few entries again.`,
+		Example: `  exonode tail --kind 'auth.*'
+  exonode tail --after 1041 -o json
+  exonode tail --resume tail.state -o json >> entries.jsonl`,
+		Annotations: map[string]string{cli.PrintsCSV: ""},
+		Args:        cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			filter, err := f.filter(time.Now())
+			if err != nil {
+				return err
+			}
+			if cmd.Flags().Changed("after") && after < 0 {
+				return cli.Usagef("--after is %d: use a sequence from 0", after)
+			}
+			if after >= 0 && cmd.Flags().Changed("last") {
+				return cli.Usagef("use --after or --last, not both")
+			}
+			c, err := a.Connect(cmd.Context())
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			q := client.WatchQuery{Filter: filter, From: uint64(after + 1)}
+			if resume != "" {
+				err = resumeTail(cmd.Context(), a, r.of(c), q, resume, filterText(cmd.Flags()))
+			} else {
+				err = tail(cmd.Context(), a, r.of(c), q, after < 0, last)
+			}
+			if cmd.Context().Err() != nil && (err == nil || cli.CodeOf(err) != string(cli.CodeFile)) {
+				return nil // users end the command this way
+			}
+			return f.refused(err)
+		},
+	}
+	r.register(cmd)
+	f.register(cmd, false)
+	flags := cmd.Flags()
+	flags.Int64Var(&after, "after", -1, "start after this `sequence` (default: print the newest entries first, see --last)")
+	flags.Uint64VarP(&last, "last", "n", 10, "`number` of existing entries to print first")
+	flags.StringVar(&resume, "resume", "", "`file` that keeps the position between runs; created if missing")
+	cli.Exclusive(cmd, "resume", "last")
+	return cmd
+}
+
+// tail prints entries until ctx ends. It starts at the query's first sequence, or with the newest entries.
+func tail(ctx context.Context, a *cli.App, r client.Reader, q client.WatchQuery, newest bool, last uint64) (err error) {
+	p := newEntryPrinter(a)
+	if newest {
+		if q.From, err = lastEntries(ctx, a, r, q.Filter, last, p); err != nil {
+			return err
+		}
+		if p.printed == 0 && last > 0 && q.Filter != (chain.Filter{}) {
+			noMatch(ctx, a, r, q.Filter)
+		}
+	}
+	for e, err := range r.Watch(ctx, q) {
+		if err != nil {
+			return err
+		}
+		if err := p.print(&e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lastEntries prints the newest n entries and returns the sequence after them.
+func lastEntries(ctx context.Context, a *cli.App, r client.Reader, filter chain.Filter, n uint64, p *entryPrinter) (uint64, error) {
+	h, err := r.Head(ctx)
+	if err != nil || n == 0 || h.Size == 0 {
+		return h.Size, err
+	}
+	defer p.hideProgress()
+	var newest []client.Entry
+	for e, err := range r.List(ctx, client.ListQuery{Filter: filter, To: h.Size, Reverse: true, PageSize: int(min(n, 1000)), Progress: p.showProgress}) {
+		if err != nil {
+			return 0, err
+		}
+		if newest = append(newest, e); uint64(len(newest)) == n {
+			break
+		}
+	}
+	for _, e := range slices.Backward(newest) {
+		if err := p.print(&e); err != nil {
+			return 0, err
+		}
+	}
+	return h.Size, nil
+}

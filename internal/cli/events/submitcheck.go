@@ -1,0 +1,108 @@
+package events
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/plural"
+)
+
+// check reads the rest of the input, and reports the lines that no cluster would accept. It doesn't know
+// policy, registered kinds or the chain. Afterwards, in yields the bytes that were checked, and no others.
+func (r *linesRun) check(ctx context.Context, in *eventInput) error {
+	again, err := in.snapshot()
+	if err != nil {
+		return err
+	}
+	r.input = in
+	text, err := r.rest(in)
+	if err != nil {
+		return err
+	}
+	var at client.LinePosition
+	var malformed uint64
+	seen := make(firstUses)
+	grows, answered := r.state.path != "", r.state.Last
+	for ev, err := range r.read(text, grows, &at) {
+		bad, inLine := errors.AsType[*client.LineError](err)
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err != nil && !inLine:
+			return err
+		case at == answered, inLine && bad.Unfinished && grows:
+			continue
+		case err == nil:
+			err = seen.check(&ev, at.Line)
+		}
+		if err != nil {
+			malformed++
+			r.refuse(r.placeOf(at), err)
+		}
+	}
+	if malformed > 0 {
+		return cli.Failf(cli.CodeInput, "correct the input, or omit --check to submit the other lines", "--check refused %s: nothing was submitted", plural.Of(malformed, "event"))
+	}
+	again()
+	return nil
+}
+
+// firstUses remembers the first event with each key.
+type firstUses map[chain.Hash]firstUse
+
+type firstUse struct {
+	line    uint64
+	payload [sha256.Size]byte
+}
+
+// check returns an error if an event is invalid, or conflicts with an earlier one.
+func (seen firstUses) check(ev *chain.Event, line uint64) error {
+	ev.SetDefaults()
+	if err := ev.Validate(0); err != nil {
+		return &api.Error{Code: api.BadField, Message: err.Error()}
+	}
+	if kind, builtin := catalog.Lookup(ev.Kind); builtin {
+		if err := kind.Validate(ev.ContentType, ev.Payload); err != nil {
+			return &api.Error{Code: api.PayloadInvalid, Message: err.Error()}
+		}
+	}
+	key, this := ev.Key().Hash(), firstUse{line, sha256.Sum256(ev.Payload)}
+	if first, ok := seen[key]; !ok {
+		seen[key] = this
+	} else if first.payload != this.payload {
+		return &api.Error{Code: api.Conflict, Message: fmt.Sprintf("line %d has the same id %q, but another payload", first.line, ev.ID)}
+	}
+	return nil
+}
+
+// snapshot fixes the input's end, and returns a function that rewinds it. It copies a pipe to a temporary
+// file.
+func (in *eventInput) snapshot() (rewind func(), err error) {
+	file := in.file
+	if file == nil {
+		if file, err = os.CreateTemp("", "exonode-check-"); err != nil {
+			return nil, fmt.Errorf("copy the input for --check: %w", err)
+		}
+		pipe := in.Closer
+		in.Closer = closer(func() error { return errors.Join(pipe.Close(), file.Close(), os.Remove(file.Name())) })
+		if in.size, err = io.Copy(file, in.r); err != nil {
+			return nil, fmt.Errorf("copy the input for --check: %w", err)
+		}
+	}
+	rewind = func() { in.r, in.n = io.NewSectionReader(file, 0, in.size), 0 }
+	rewind()
+	return rewind, nil
+}
+
+type closer func() error
+
+func (c closer) Close() error { return c() }

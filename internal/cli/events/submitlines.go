@@ -1,0 +1,465 @@
+package events
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/mapping"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/logfollow"
+	"github.com/exonode/exonode/internal/plural"
+)
+
+// linesRun is one run of submit over lines.
+type linesRun struct {
+	a     *cli.App
+	f     *submitFlags
+	c     *client.Client
+	state *runState
+	bar   cli.Progress
+	input *eventInput
+	sign  func(*chain.Event)
+	// mapping is nil without --raw. subjects reports whether it has found a subject.
+	mapping  *mapping.Mapping
+	subjects bool
+	reading  string // the name of the file, with --follow
+	// unfinished is the number of a last line that is still being written, or 0.
+	unfinished uint64
+	refusals   int             // the number of printed refusals
+	escalated  uint64          // the number of refused lines that await approval
+	hint       string          // that of the last refusal
+	otherFlag  bool            // a hint advised --data-lines, so the same command won't do
+	kinds      map[string]bool // of answered events, up to maxKinds
+
+	// mu guards lines: those that were handed to the pump and aren't answered yet.
+	mu    sync.Mutex
+	lines []handed
+}
+
+// handed is a line that was handed to the pump.
+type handed struct {
+	at   client.LinePosition
+	id   string
+	kind string
+}
+
+// linePlace is the position of an event in the input.
+type linePlace struct {
+	File string `json:"file,omitempty"` // with --follow
+	Line uint64 `json:"line"`
+	// Item counts the events that begin on the line. It is 0 for the first one.
+	Item uint64 `json:"item,omitempty"`
+}
+
+func (r *linesRun) placeOf(at client.LinePosition) linePlace {
+	if at.Object == 0 {
+		return linePlace{File: r.reading, Line: at.Line}
+	}
+	return linePlace{r.reading, at.Line, at.Object + 1}
+}
+
+func (p linePlace) String() string {
+	text := fmt.Sprintf("line %d", p.Line)
+	if p.File != "" {
+		text = p.File + ", " + text
+	}
+	if p.Item > 0 {
+		text += fmt.Sprintf(", item %d", p.Item)
+	}
+	return text
+}
+
+// ackedLine is the output for a line that is in the chain.
+type ackedLine struct {
+	linePlace
+	ackView
+}
+
+// refusedLine is the output for a line that was refused.
+type refusedLine struct {
+	linePlace
+	Error cli.ErrorView `json:"error"`
+}
+
+// linesResult is the summary of a run.
+type linesResult struct {
+	Run        string  `json:"run"`
+	Sealed     uint64  `json:"sealed"`
+	Duplicates uint64  `json:"duplicates"`
+	Refused    uint64  `json:"refused"`
+	Queued     uint64  `json:"queued,omitempty"` // by an agent, and not in the chain yet
+	Resumed    uint64  `json:"resumed_after,omitempty"`
+	Unfinished uint64  `json:"unfinished_line,omitempty"`
+	Seconds    float64 `json:"seconds"`
+	covered
+}
+
+// awaitAll waits up to --timeout for a checkpoint that covers the whole chain, with the events of earlier
+// runs.
+func awaitAll(ctx context.Context, a *cli.App, c *client.Client, wait string) (covered, error) {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	head, err := c.At(client.Linearizable).Head(ctx)
+	if err != nil {
+		return covered{}, err
+	}
+	return awaitCheckpoint(ctx, c, wait, head.Size)
+}
+
+func submitLines(ctx context.Context, a *cli.App, f *submitFlags) error {
+	m, err := f.raw.mapping(f.kind)
+	if err != nil {
+		return err
+	}
+	state, err := openRun(f)
+	if err != nil {
+		return err
+	}
+	r := &linesRun{a: a, f: f, state: state, mapping: m, kinds: make(map[string]bool)}
+	submit := r.follow
+	if !f.follow {
+		in, err := openInput(ctx, a, f.file)
+		if err != nil {
+			return err
+		}
+		defer func() { in.Close() }() // check may replace the Closer
+		if f.check {
+			if err := r.check(ctx, in); err != nil {
+				return err
+			}
+		}
+		submit = func(ctx context.Context) error { return r.submit(ctx, in, state.path != "") }
+	}
+	if r.c, err = a.Connect(ctx); err != nil {
+		return err
+	}
+	defer r.c.Close()
+	if r.sign, err = newSigner(ctx, a, r.c, f.sign); err != nil {
+		return err
+	}
+	began := time.Now()
+	result := linesResult{Run: state.Run, Resumed: state.Done}
+	if state.Done > 0 {
+		a.Note("continuing run %s after %s", state.Run, plural.Of(state.Done, "event"))
+	}
+	err = submit(ctx)
+	result.Sealed, result.Duplicates, result.Refused, result.Unfinished = state.Sealed, state.Duplicates, state.Refused, r.unfinished
+	result.Queued, result.Seconds = state.Queued, time.Since(began).Seconds()
+	if err != nil {
+		if cli.Is[*client.IncompleteError](err) || state.Done > result.Resumed || ctx.Err() != nil {
+			r.sayHowToGoOn(f)
+		}
+		return err
+	}
+	if f.follow { // it was interrupted, which is how it ends
+		return r.summary(result)
+	}
+	if m != nil && m.ReadsSubject() && !r.subjects && state.Done > result.Resumed+result.Refused {
+		a.Note("no record has a subject: check --subject-from")
+	}
+	if r.unfinished > 0 {
+		a.Note("line %d is not complete yet: the next run submits it", r.unfinished)
+	}
+	if sealed := result.Sealed + result.Duplicates; f.wait != cli.WaitCommitted && sealed > 0 {
+		if result.covered, err = awaitAll(ctx, r.a, r.c, f.wait); err != nil {
+			a.Note("%s in the chain, but not all %s yet", plural.Of(sealed, "event"), f.wait)
+			return err
+		}
+	}
+	if err := r.summary(result); err != nil {
+		return err
+	}
+	warnOfKinds(ctx, a, r.c, slices.Collect(maps.Keys(r.kinds))...)
+	if result.Refused > 0 {
+		return cli.ErrSilent
+	}
+	if f.resume == "" && result.Sealed+result.Duplicates+result.Queued == 0 {
+		return cli.Failf(cli.CodeFailed, "check the program that writes it; with --resume, the input may be empty", "the input has no events")
+	}
+	return nil
+}
+
+// submit submits the rest of an input. If the input grows, a last line without an end waits for the next run.
+func (r *linesRun) submit(ctx context.Context, in *eventInput, grows bool) error {
+	text, err := r.rest(in)
+	if err != nil {
+		return err
+	}
+	r.input, r.lines = in, nil
+	if !r.f.follow {
+		r.bar = r.a.NewProgress("submitting", in.size, true)
+		defer r.bar.Done()
+	}
+	_, err = r.c.Pump(ctx, r.events(text, grows), client.PumpOptions{Acked: r.acked, Checkpoint: r.checkpoint})
+	return err
+}
+
+func (r *linesRun) summary(s linesResult) error {
+	if r.a.Output == "json" {
+		return r.a.EmitLine(s)
+	}
+	total := s.Sealed + s.Duplicates + s.Refused + s.Queued
+	took := "nothing was left to do"
+	if total > s.Resumed {
+		took = fmt.Sprintf("in %.1f s (%.0f events/s)", s.Seconds, float64(total-s.Resumed)/max(s.Seconds, 1e-6))
+	}
+	if total > 0 && total == s.Resumed {
+		took = "all by earlier runs: " + took
+	}
+	if s.Queued > 0 {
+		took += fmt.Sprintf("; %d queued by the agent, and not in the chain yet", s.Queued)
+	}
+	if s.Final > 0 {
+		took += fmt.Sprintf("; all final %s", s.text())
+	}
+	if hidden := r.refusals - maxRefusals; hidden > 0 && !r.f.follow {
+		r.a.Note("%s not shown: -o json lists them all", plural.Of(hidden, "more refused line"))
+	}
+	if _, err := fmt.Fprintf(r.a.Stdout, "%s: %d sealed, %s, %d refused, %s\n", plural.Of(total, "event"), s.Sealed, plural.Of(s.Duplicates, "duplicate"), s.Refused, took); err != nil {
+		return err
+	}
+	if r.escalated > 0 {
+		r.a.Note("%s will commit once approved: see `exonode request list`", plural.Of(r.escalated, "refused event"))
+	}
+	if s.Refused > r.escalated && s.Refused < total && !r.otherFlag && !r.f.follow {
+		r.a.Note("correct the refused lines in place, then run %s: it skips the others", r.again())
+	}
+	return nil
+}
+
+func (r *linesRun) sayHowToGoOn(f *submitFlags) {
+	if f.resume != "" {
+		r.a.Note("%s done: run the same command to continue", plural.Of(r.state.Done, "event"))
+		return
+	}
+	r.a.Note("%s done: run %s to continue without duplicates", plural.Of(r.state.Done, "event"), r.again())
+}
+
+// events yields the rest of the input, and notes where each event begins.
+func (r *linesRun) events(text io.Reader, grows bool) iter.Seq2[chain.Event, error] {
+	s := r.state
+	var at client.LinePosition
+	hint := r.otherInput()
+	return func(yield func(chain.Event, error) bool) {
+		known, line := s.known(), uint64(0)
+		for ev, err := range r.read(text, grows, &at) {
+			var bad *client.LineError
+			if err != nil && !errors.As(err, &bad) {
+				yield(ev, err)
+				return
+			}
+			id := ev.ID
+			if bad != nil {
+				id = bad.ID
+			}
+			if known > 0 {
+				if at.Line != line {
+					line = at.Line
+					known--
+				}
+				// The last known event must be the one that was answered last. Version 0.1 recorded
+				// no id if that event was malformed. If it is valid now, its line was incomplete at
+				// the time.
+				switch {
+				case known > 0 || id == s.LastID || bad != nil && s.LastID == "":
+					continue
+				case s.LastID != "":
+					yield(ev, cli.Failf(cli.CodeInput, hint, "%w: line %d is not the one that run %s had reached", logfollow.ErrChanged, at.Line, s.Run))
+					return
+				}
+				s.Done--
+				s.Refused--
+			}
+			if bad != nil && bad.Unfinished && grows {
+				r.unfinished = bad.Line
+				return
+			}
+			r.mu.Lock()
+			r.lines = append(r.lines, handed{at, id, ev.Kind})
+			r.mu.Unlock()
+			r.bar.Set(r.input.n)
+			if err == nil {
+				r.sign(&ev)
+			}
+			if !yield(ev, err) {
+				return
+			}
+		}
+		if known > 0 {
+			yield(chain.Event{}, cli.Failf(cli.CodeInput, hint, "%w than when run %s read it", logfollow.ErrShorter, s.Run))
+		}
+	}
+}
+
+// read yields the events of the input from the run's position, and keeps the position of each in at.
+func (r *linesRun) read(text io.Reader, grows bool, at *client.LinePosition) iter.Seq2[chain.Event, error] {
+	return func(yield func(chain.Event, error) bool) {
+		options := client.LineOptions{
+			Workspace: r.f.workspace, Source: r.f.source, Kind: r.f.kind, Payloads: r.f.payloads || r.mapping != nil,
+			Format: r.state.Syntax, Growing: grows, Stream: r.state.stream(),
+			From: r.state.Last, Position: func(p client.LinePosition) { *at = p },
+		}
+		for ev, err := range client.EventLines(text, options) {
+			if other, ok := errors.AsType[*client.FormatError](err); ok {
+				err = r.otherFormat(other)
+			} else if errors.Is(err, io.ErrUnexpectedEOF) && !cli.Is[*client.LineError](err) {
+				err = fmt.Errorf("the compressed input is incomplete: %w", err)
+			}
+			if id := ev.ID; err == nil && r.mapping != nil {
+				if err = r.mapping.Apply(&ev, nil); err != nil {
+					err = &client.LineError{Line: at.Line, ID: id, Err: err}
+				}
+				r.subjects = r.subjects || ev.Subject != ""
+			}
+			if !yield(ev, err) {
+				return
+			}
+		}
+	}
+}
+
+// otherInput says what to do if the input isn't the one that the run had read.
+func (r *linesRun) otherInput() string {
+	edited := "run " + r.again() + ": it skips the lines that have the same number and text as before"
+	if r.input.file == nil {
+		return edited
+	}
+	if r.f.follow {
+		return "--follow can't continue in a file that was edited, or that begins with the same hundreds of lines after a rotation; a new state file imports it from the start"
+	}
+	old := cli.Quoted([]string{"--file", r.input.file.Name() + ".1", "--resume", r.state.path})
+	return "if the log was rotated, finish the old file first, as in `" + r.f.command + " " + old +
+		"`, then use a new state file for the new log; if it was edited, " + edited
+}
+
+// otherFormat says how to submit an input that isn't JSON.
+func (r *linesRun) otherFormat(e *client.FormatError) error {
+	if e.Command == "" {
+		return cli.Failf(cli.Code(api.Malformed), "", "%w", e)
+	}
+	if r.mapping != nil {
+		return cli.Failf(cli.Code(api.Malformed), "pass --format csv for a table, or --format text for lines without fields", "the input %s", e.Problem)
+	}
+	command := e.Command
+	if r.input.file != nil {
+		command = strings.ReplaceAll(command, "FILE", cli.Quoted([]string{r.input.file.Name()}))
+	}
+	if r.f.kind != "" {
+		command = strings.ReplaceAll(command, "KIND", cli.Quoted([]string{r.f.kind}))
+	}
+	return cli.Failf(cli.Code(api.Malformed), "to submit it, run `"+command+"`", "the input %s", e.Problem)
+}
+
+// again returns the command that submits the input once more. Lines with the same number and text get the
+// same ids, and are duplicates.
+func (r *linesRun) again() string {
+	file := r.f.file
+	if r.input != nil && r.input.file != nil {
+		file = r.input.file.Name()
+	}
+	command := r.f.command + " --run " + cli.Quoted([]string{r.state.stream()})
+	if file == "" || file == "-" {
+		return "`" + command + "` with the same input"
+	}
+	return "`" + command + " --file " + cli.Quoted([]string{file}) + "`"
+}
+
+// acked takes one answer. It reports a refused event and goes on. An unknown outcome stops the run.
+func (r *linesRun) acked(_ uint64, ack client.Ack, err error) error {
+	r.mu.Lock()
+	var h handed
+	if len(r.lines) > 0 {
+		h, r.lines = r.lines[0], r.lines[1:]
+	}
+	r.mu.Unlock()
+	if err != nil && (cli.Is[*client.IncompleteError](err) || api.CodeOf(err) == "") {
+		return err
+	}
+	if code := api.CodeOf(err); r.f.follow && (code == api.Unauthorized || code == api.UnknownKind) {
+		return err // an operator can fix this, but couldn't get skipped lines back
+	}
+	// Print before counting: the next run prints what this one can't.
+	if err == nil && r.f.acks {
+		if err := r.accept(r.placeOf(h.at), ack); err != nil {
+			return err
+		}
+	}
+	switch {
+	case api.CodeOf(err) == api.Queued:
+		r.state.Queued++
+	case err != nil:
+		r.state.Refused++
+		if api.CodeOf(err) == api.Escalated {
+			r.escalated++
+		}
+		r.refuse(r.placeOf(h.at), err)
+	case ack.Duplicate:
+		r.state.Duplicates++
+	default:
+		r.state.Sealed++
+	}
+	if len(r.kinds) < maxKinds && h.kind != "" {
+		r.kinds[h.kind] = true
+	}
+	r.state.answered(h.at, h.id)
+	return nil
+}
+
+// accept reports an event that is in the chain.
+func (r *linesRun) accept(at linePlace, ack client.Ack) (err error) {
+	v := newAckView(ack)
+	r.bar.Aside(func() {
+		if r.a.Output == "json" {
+			err = r.a.EmitLine(ackedLine{at, v})
+			return
+		}
+		_, err = fmt.Fprintf(r.a.Stdout, "%v: %s %d %s\n", at, v.Outcome, v.Sequence, v.ID)
+	})
+	return err
+}
+
+// maxKinds is how many kinds are compared with the catalog.
+const maxKinds = 100
+
+// maxRefusals limits the refusals that are printed for people.
+const maxRefusals = 100
+
+// refuse reports an event that was refused.
+func (r *linesRun) refuse(at linePlace, err error) {
+	if inLine, ok := errors.AsType[*client.LineError](err); ok {
+		err = inLine.Err
+	}
+	r.bar.Aside(func() {
+		if r.a.Output == "json" {
+			// A failure to print shows at the summary.
+			_ = r.a.EmitLine(refusedLine{at, cli.NewErrorView(err)})
+			return
+		}
+		if r.refusals++; r.refusals > maxRefusals && !r.f.follow {
+			return
+		}
+		text, hint := cli.Describe(err)
+		var e *api.Error
+		if errors.As(err, &e) && !strings.Contains(text, e.Field) {
+			text = e.Field + ": " + text
+		}
+		r.a.Note("%v: %s (%s)", at, text, cli.CodeOf(err))
+		if hint != "" && hint != r.hint {
+			r.a.Note("  %s", hint)
+		}
+		r.hint, r.otherFlag = hint, r.otherFlag || strings.Contains(hint, "--data-lines")
+	})
+}
+
+func (r *linesRun) checkpoint(uint64) error { return r.state.save() }

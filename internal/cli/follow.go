@@ -1,0 +1,52 @@
+package cli
+
+import (
+	"context"
+	"errors"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/node/checkpoints"
+)
+
+// ErrorCodes gives errors their codes and hints in one command. The first match counts.
+type ErrorCodes []struct {
+	Err  error
+	Code Code
+	Hint string
+}
+
+// Wrap returns err with its code and hint, and a prefix for its text. It returns other errors unchanged.
+func (codes ErrorCodes) Wrap(err error, prefix string) error {
+	for _, c := range codes {
+		if errors.Is(err, c.Err) {
+			return Failf(c.Code, c.Hint, "%s%w", prefix, err)
+		}
+	}
+	return err
+}
+
+// FollowFrom verifies a chain against a policy and returns the newest policy. beside are checkpoints that came with the
+// chain.
+func (a *App) FollowFrom(ctx context.Context, open func() (chain.Source, func(), error), policy *checkpoint.Policy, beside []*checkpoint.Note) (*checkpoints.Followed, error) {
+	bar := a.NewProgress("following", 0, false)
+	f, err := checkpoints.Follow(ctx, open, policy, beside, func(p chain.Progress) { bar.Set(p.Done) })
+	bar.Done()
+	if err = followCodes.Wrap(err, ""); Is[*Failure](err) {
+		return nil, err
+	}
+	if Is[*chain.BadEntryError](err) {
+		return nil, Failf(CodeNotVerified, "run `exonode verify` for details, and get the chain from another source", "%w", err)
+	}
+	return f, err
+}
+
+// followCodes are the codes and hints for a chain that doesn't continue from a policy.
+var followCodes = ErrorCodes{
+	{checkpoints.ErrNoAnchor, CodeNoQuorum, "the policy is from another cluster: run `exonode trust export` against a node that you trust"},
+	{checkpoints.ErrUnsigned, CodeNoQuorum, "the chain may be forged. A cluster records a checkpoint seconds after a change of voters or of the log's key: use a newer export, or get a newer policy from someone you trust"},
+	{checkpoints.ErrPlace, CodePolicy, "start from a file that `exonode trust export` wrote, and keep its first line and its group \"cluster\""},
+	{checkpoints.ErrOlder, CodeStale, "keep your policy, or use a newer export of the chain"},
+	{checkpoints.ErrBroken, CodeNotVerified, "too few of the voters that you trust confirmed a change of voters: get a new policy from a node that you trust; if two roots have the same size, keep both as evidence"},
+	{checkpoints.ErrNewEpoch, CodeOlderEpoch, "ask the cluster's operators for the recovery report and a new policy"},
+}

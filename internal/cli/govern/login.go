@@ -1,0 +1,238 @@
+package govern
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/idtoken"
+	"github.com/exonode/exonode/internal/smallfile"
+)
+
+var codeSignIn = cli.NewCode("sign_in", "No ID token could be obtained from the OpenID Connect provider.")
+
+// loginFor limits how long a person may take to sign in at the provider.
+const loginFor = 10 * time.Minute
+
+type loginFlags struct {
+	idTokenFile, secretFile, issuer, audience, out string
+	device                                         bool
+	port                                           uint16
+}
+
+func loginCommand(a *cli.App) *cobra.Command {
+	var f loginFlags
+	cmd := &cobra.Command{
+		Use:   "login",
+		Short: "Sign in with OpenID Connect",
+		Long: `Exchange an ID token for a short-lived token. Later commands for the same --addr use it,
+unless they are given another token or a certificate. The policy says who may sign in:
+
+  sign_in:
+    - {issuer: https://login.example.com, audience: exonode, domain: example.com, teams: {oncall: sre}}
+    - {issuer: https://token.actions.githubusercontent.com, audience: exonode,
+       match: {repository: acme/web, ref: refs/heads/main}, principal: ci, ttl: 30m}
+
+The first item that accepts a token applies. With domain, the verified address
+ann@example.com is principal ann, with all of ann's roles. match requires exact claims.
+teams maps the claim "groups", or the one that groups_claim names, to teams, unless the
+principal has an issued token. For Microsoft Entra, enable the claims email and xms_edov.
+Sessions last for ttl (8h with domain, otherwise 1h), or until their item changes.
+Give each cluster its own audience.
+
+People sign in with a browser. At the provider, register a public client with the audience
+as its ID, and the redirect URI http://127.0.0.1/callback. If the provider requires a
+client secret, as Google does, use --client-secret-file or EXONODE_CLIENT_SECRET.
+
+Jobs pass their ID token in --id-token-file or EXONODE_ID_TOKEN. GitHub Actions jobs only
+need "id-token: write". init makes an item's principal a submitter. For an item that you
+add later, run "exonode grant add ci submitter".`,
+		Example: `  exonode login
+  exonode login --id-token-file /var/run/secrets/tokens/exonode --out job.token`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return login(a, cmd, &f) },
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.idTokenFile, "id-token-file", "", "`file` with an ID token, or - for standard input")
+	flags.StringVar(&f.secretFile, "client-secret-file", "", "`file` with the client secret, which only the provider receives")
+	flags.BoolVar(&f.device, "device", false, "sign in with a code, in a browser on another machine")
+	flags.StringVar(&f.issuer, "issuer", "", "`URL` of the provider (default: the policy's first one for people)")
+	flags.StringVar(&f.audience, "audience", "", "audience to request (default: the policy's for people, exonode in GitHub Actions)")
+	flags.Uint16Var(&f.port, "port", 0, "port of the redirect URI (default: any free one)")
+	flags.StringVar(&f.out, "out", "", "write the token to this new `file`, for --token-file, instead of saving it")
+	cli.MarkSettings(flags, "issuer", "audience", "client-secret-file")
+	cli.Exclusive(cmd, "id-token-file", "device", "port")
+	return cmd
+}
+
+func login(a *cli.App, cmd *cobra.Command, f *loginFlags) error {
+	if err := a.UseToken(""); err != nil { // an earlier token may have ended, and isn't needed
+		return err
+	}
+	c, err := a.Connect(cmd.Context())
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	idToken, err := getIDToken(cmd.Context(), a, c, f)
+	if err != nil {
+		return err
+	}
+	in, err := c.SignIn(cmd.Context(), strings.TrimSpace(idToken))
+	if err != nil {
+		return err
+	}
+	if f.out != "" {
+		err = cli.WriteSecret(f.out, []byte(in.Token+"\n"))
+	} else {
+		err = a.SaveLogin(cmd.Context(), cli.SavedLogin{Token: in.Token, ID: in.TokenID, Expires: in.Expires})
+	}
+	if err != nil {
+		return err
+	}
+	if in.Warning != "" {
+		a.Note("warning: %s", in.Warning)
+	}
+	if f.out == "" && a.HasCredential() {
+		a.Note("warning: a token or client certificate is set, and commands use it instead of this session")
+	}
+	teams := ""
+	if len(in.Teams) > 0 {
+		teams = " (team " + strings.Join(in.Teams, ", ") + ")"
+	}
+	shown := map[string]any{"id": in.TokenID, "principal": in.Principal, "teams": append([]string{}, in.Teams...), "expires": in.Expires, "sequence": in.Sequence}
+	return a.Say(shown, "signed in as %s%s %s\n", in.Principal, teams, expiry(in.Expires))
+}
+
+// getIDToken returns a job's ID token, or else has a person sign in at the provider.
+func getIDToken(ctx context.Context, a *cli.App, c *client.Client, f *loginFlags) (token string, err error) {
+	given, github := os.Getenv("EXONODE_ID_TOKEN"), os.Getenv("ACTIONS_ID_TOKEN_REQUEST_URL")
+	switch {
+	case f.idTokenFile != "":
+		return readIDToken(a, f.idTokenFile)
+	case f.device:
+	case given != "":
+		return given, nil
+	case github != "":
+		// The cluster must not choose the audience: it could ask for a token that another service accepts.
+		token, err = idtoken.GitHub(ctx, github, os.Getenv("ACTIONS_ID_TOKEN_REQUEST_TOKEN"), cmp.Or(f.audience, "exonode"))
+		return token, providerFailed(err)
+	case os.Getenv("CI") == "true":
+		return "", cli.Failf(codeSignIn, "set EXONODE_ID_TOKEN or --id-token-file; in GitHub Actions, give the job the permission `id-token: write`", "this CI job has no ID token")
+	}
+	p, err := pickProvider(ctx, c, f)
+	if err != nil {
+		return "", err
+	}
+	secret, err := clientSecret(f.secretFile)
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(ctx, loginFor)
+	defer cancel()
+	login := idtoken.Login{Issuer: p.Issuer, ClientID: p.Audience, ClientSecret: secret, Groups: p.Groups, Visit: func(page, code string) { openPage(a, page, code) }}
+	if f.device {
+		token, err = login.Device(ctx)
+	} else {
+		token, err = login.Browser(ctx, f.port)
+	}
+	return token, providerFailed(err)
+}
+
+// clientSecret returns the secret in a file, or else the one in the environment, or "".
+func clientSecret(path string) (string, error) {
+	if path == "" {
+		return strings.TrimSpace(os.Getenv("EXONODE_CLIENT_SECRET")), nil
+	}
+	b, err := smallfile.Text(path, smallfile.Secret)
+	if err != nil {
+		return "", cli.Misuse(cli.CodeFile, "", fmt.Errorf("read --client-secret-file: %w", err))
+	}
+	return strings.TrimSpace(string(b)), nil
+}
+
+func providerFailed(err error) error {
+	if err == nil || errors.Is(err, context.Canceled) {
+		return err
+	}
+	return cli.Failf(codeSignIn, "`exonode login --help` says how to set up the provider", "%v", err)
+}
+
+func readIDToken(a *cli.App, path string) (string, error) {
+	var b []byte
+	var err error
+	switch _, notToken := idtoken.Issuer(path); {
+	case notToken == nil: // an error about the file would print the token
+		return "", cli.Usagef("--id-token-file is an ID token, but must name a file: put the token itself into EXONODE_ID_TOKEN")
+	case path == "-":
+		b, err = smallfile.TextOf(a.Stdin, "standard input", idtoken.MaxSize)
+	default:
+		b, err = smallfile.Text(path, idtoken.MaxSize)
+	}
+	if err != nil {
+		return "", cli.Misuse(cli.CodeFile, "", fmt.Errorf("read --id-token-file: %w", err))
+	}
+	return string(b), nil
+}
+
+// pickProvider returns the cluster's first provider that agrees with the flags. The cluster lists only items with
+// a domain, so both flags together may name any provider.
+func pickProvider(ctx context.Context, c *client.Client, f *loginFlags) (client.Provider, error) {
+	providers, err := c.Providers(ctx)
+	i := slices.IndexFunc(providers, func(p client.Provider) bool {
+		return cmp.Or(f.issuer, p.Issuer) == p.Issuer && cmp.Or(f.audience, p.Audience) == p.Audience
+	})
+	switch {
+	case err != nil:
+		return client.Provider{}, err
+	case i >= 0:
+		return providers[i], nil
+	case f.issuer != "" && f.audience != "":
+		return client.Provider{Issuer: f.issuer, Audience: f.audience, Groups: true}, nil
+	}
+	return client.Provider{}, cli.Failf(codeSignIn, "add an item with a domain to the policy's sign_in, or pass both --issuer and --audience; see `exonode login --help`",
+		"the policy names no matching provider for people")
+}
+
+// openPage prints the provider's page, and tries to open it unless it is meant for another machine.
+func openPage(a *cli.App, page, code string) {
+	if code != "" {
+		a.Note("to sign in, open %s and enter the code %s", page, code)
+		return
+	}
+	a.Note("to sign in, open this page, or use --device if this machine has no browser:\n%s", page)
+	go cli.Browse(page) // if it fails, the person can still open the printed page
+}
+
+func logoutCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:     "logout",
+		Short:   "Revoke and delete the token that login saved",
+		Example: "  exonode logout",
+		Args:    cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			saved, ok := a.LoadLogin()
+			if err := a.DeleteLogin(); err != nil { // first, since the cluster may be down
+				return err
+			}
+			if !ok || time.Now().After(saved.Expires) {
+				return a.Say(map[string]any{}, "not signed in\n")
+			}
+			if err := a.UseToken(saved.Token); err != nil {
+				return err
+			}
+			return changePeople(a, cmd, "revoked token "+saved.ID, func(ctx context.Context, c *client.Client) (uint64, error) {
+				return c.RevokeToken(ctx, saved.ID)
+			})
+		},
+	}
+}

@@ -1,0 +1,128 @@
+package govern
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/plural"
+)
+
+func policyTryCommand(a *cli.App) *cobra.Command {
+	var t cli.TargetFlags
+	var from, to uint64
+	cmd := &cobra.Command{
+		Use:   "try [FILE]",
+		Short: "Replay past verdicts under another policy",
+		Long: `Evaluate past verdicts again under the policy in FILE, and list those that would differ.
+Without FILE, list what the rules in shadow mode would have changed since the policy in
+force took effect. Nothing changes in the cluster.
+
+The command reads the whole chain, since verdicts depend on earlier entries, so an
+export (--file) must start at entry 0. --from and --to select the verdicts to compare.
+See docs/APPROVALS.md.`,
+		Example: `  exonode policy try policy.yaml --from 5000 --to 9000 -o json`,
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := t.Check(); err != nil {
+				return err
+			}
+			tried := fsm.NewShadowTrial
+			if len(args) == 1 {
+				p, _, err := a.ReadPolicyText(args[0])
+				if err != nil {
+					return err
+				}
+				tried = func(from, to uint64) *fsm.Trial { return fsm.NewTrial(p, from, to) }
+			}
+			s, err := a.OpenTarget(cmd.Context(), &t)
+			if err != nil {
+				return err
+			}
+			defer s.Close()
+			size := s.Source.Size()
+			if s.From() != 0 {
+				return cli.Usagef("%s begins at entry %d, but verdicts depend on all earlier entries", t.File, s.From())
+			}
+			if !cmd.Flags().Changed("to") {
+				to = size
+			}
+			if from > to || to > size {
+				return cli.Usagef("--from %d and --to %d: the chain has %d entries", from, to, size)
+			}
+			trial := tried(from, to)
+			bar := a.NewProgress("trying on "+s.Name, int64(size), false)
+			_, err = chain.Verify(cmd.Context(), s.Source, chain.VerifyOptions{
+				Check: func(e *chain.Entry) error {
+					if e.Header.Sequence >= to {
+						return nil // still read: it may redact earlier entries
+					}
+					return trial.Check(e)
+				},
+				Progress: func(p chain.Progress) { bar.Set(p.Done) },
+			})
+			bar.Done()
+			if err != nil {
+				return err
+			}
+			v := newTrialView(trial.From, to, trial.Report())
+			return a.Show(v, v.print)
+		},
+	}
+	t.Register(cmd, a, true)
+	cmd.Flags().Uint64Var(&from, "from", 0, "first `sequence`")
+	cmd.Flags().Uint64Var(&to, "to", 0, "stop before this `sequence` (default: the end of the chain)")
+	return cmd
+}
+
+// trialView is the outcome of policy try.
+type trialView struct {
+	From     uint64       `json:"from"`
+	To       uint64       `json:"to"`
+	Verdicts uint64       `json:"verdicts"`
+	Differ   uint64       `json:"differ"`
+	Changes  []changeView `json:"changes"`
+}
+
+// changeView is a group of verdicts that would differ.
+type changeView struct {
+	Gate     string   `json:"gate"`
+	Kind     string   `json:"kind"`
+	Was      string   `json:"was"`
+	Would    string   `json:"would"`
+	Count    uint64   `json:"count"`
+	Examples []uint64 `json:"examples"`
+	Reasons  []string `json:"reasons,omitempty"`
+}
+
+func newTrialView(from, to uint64, r fsm.TrialReport) *trialView {
+	v := &trialView{From: from, To: to, Verdicts: r.Verdicts, Changes: []changeView{}}
+	for _, c := range r.Changes {
+		v.Differ += c.Count
+		was, would := c.Words()
+		v.Changes = append(v.Changes, changeView{
+			Gate: c.Gate, Kind: c.Kind, Was: was, Would: would,
+			Count: c.Count, Examples: c.Examples, Reasons: c.Reasons,
+		})
+	}
+	return v
+}
+
+func (v *trialView) print(p *cli.Page) {
+	p.Printf("%d of %s of entries %d to %d would differ\n", v.Differ, plural.Of(v.Verdicts, "verdict"), v.From, v.To)
+	if v.Differ == 0 {
+		return
+	}
+	rows := [][]string{{"COUNT", "GATE", "KIND", "WAS", "WOULD BE", "BECAUSE", "SUCH AS ENTRY"}}
+	for _, c := range v.Changes {
+		rows = append(rows, []string{
+			fmt.Sprint(c.Count), cli.OrDash(c.Gate), c.Kind, c.Was, c.Would, cli.OrDash(strings.Join(c.Reasons, ", ")),
+			strings.Trim(strings.ReplaceAll(fmt.Sprint(c.Examples), " ", ", "), "[]"),
+		})
+	}
+	p.Table(rows)
+}

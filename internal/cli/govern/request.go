@@ -1,0 +1,305 @@
+package govern
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/cli"
+)
+
+func requestCommand(a *cli.App) *cobra.Command {
+	return cli.Parent("request", "Review and decide approval requests",
+		listRequestsCommand(a), watchRequestsCommand(a), showRequestCommand(a), approveCommand(a), rejectCommand(a), withdrawCommand(a))
+}
+
+func listRequestsCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List pending requests",
+		Args:  cli.NoArgs,
+		RunE: a.Online(func(ctx context.Context, c *client.Client, _ []string) error {
+			all, err := c.Requests(ctx)
+			if err != nil {
+				return err
+			}
+			return cli.ShowTable(a, all, []string{"REQUEST", "KIND", "SUBJECT", "BY", "EXPIRES", "STATE"}, func(r client.Request) []string {
+				_, kind, subject := operationOf(&r)
+				return []string{fmt.Sprint(r.Sequence), kind, cli.OrDash(subject), r.Actor, r.Expires.Format(time.RFC3339), cli.RequestState(&r)}
+			})
+		}),
+	}
+}
+
+func showRequestCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:               "show REQUEST",
+		Short:             "Show a request's event and missing approvals",
+		Example:           "  exonode request show 42",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: a.CompleteOnline(requestWords),
+		RunE: a.OnEntry(func(ctx context.Context, c *client.Client, seq uint64) error {
+			v, err := waitingRequest(ctx, c, seq)
+			if err != nil {
+				return err
+			}
+			return a.Show(v, v.print)
+		}),
+	}
+}
+
+func approveCommand(a *cli.App) *cobra.Command {
+	var key, reason string
+	var yes bool
+	cmd := &cobra.Command{
+		Use:               "approve REQUEST",
+		Short:             "Approve a request",
+		Long:              `Approve a request. On a terminal, the command shows the event and asks before it signs.`,
+		Example:           "  exonode request approve 42 --key-file alice.key --reason 'matches invoice 7'",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: a.CompleteOnline(requestWords),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return decide(a, cmd, args[0], key, yes, client.Decision{Approve: true, Reason: reason})
+		},
+	}
+	keyFlag(cmd, &key)
+	cli.ReasonFlag(cmd, &reason)
+	cli.YesFlag(cmd, &yes)
+	return cmd
+}
+
+func rejectCommand(a *cli.App) *cobra.Command {
+	var key, reason string
+	var yes bool
+	cmd := &cobra.Command{
+		Use:               "reject REQUEST --reason TEXT",
+		Short:             "Reject a request (one rejection is final)",
+		Example:           "  exonode request reject 42 --reason 'not on a Friday'",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: a.CompleteOnline(requestWords),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return decide(a, cmd, args[0], key, yes, client.Decision{Reason: reason})
+		},
+	}
+	keyFlag(cmd, &key)
+	cli.RequireReason(cmd, &reason)
+	cli.YesFlag(cmd, &yes)
+	return cmd
+}
+
+func keyFlag(cmd *cobra.Command, key *string) {
+	cmd.Flags().StringVar(key, "key-file", "", "private key `file` that signs the decision, unless the cluster has no principals")
+	cli.MarkSettings(cmd.Flags(), "key-file")
+}
+
+// decide approves or rejects a request. The signature covers the event that is in the chain.
+func decide(a *cli.App, cmd *cobra.Command, request, keyFile string, yes bool, d client.Decision) error {
+	seq, err := cli.ParseSequence(request)
+	if err != nil {
+		return err
+	}
+	if keyFile != "" {
+		if d.Key, err = cli.ReadKey(keyFile); err != nil {
+			return err
+		}
+	}
+	var v *requestView
+	err = a.WithClient(cmd, func(ctx context.Context, c *client.Client) (err error) {
+		v, err = decidable(ctx, c, seq, d)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	question := "Reject request %d? This is final."
+	if d.Approve {
+		question = "Approve request %d?"
+	}
+	if err := confirmSeen(a, v, yes, question, seq); err != nil {
+		return err
+	}
+	// People may take longer to answer than --timeout allows.
+	return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
+		done, err := c.Decide(ctx, v.Request, d)
+		if err != nil {
+			return err
+		}
+		word := "rejected"
+		if d.Approve {
+			word = "approved"
+		}
+		result := struct {
+			Done    string `json:"done"`
+			Request uint64 `json:"request"`
+			client.Decided
+			// State is the state of the request if this decision didn't settle it.
+			State string `json:"state,omitempty"`
+		}{Done: word, Request: seq, Decided: done}
+		if !done.Final {
+			result.State, result.Final = afterDecision(ctx, c, seq)
+		}
+		if d.Approve && result.Final {
+			result.State = inVain(ctx, c, &v.Request)
+		}
+		rest := ""
+		if result.State != "" {
+			rest = "; it " + result.State
+		}
+		return a.Say(result, "%s request %d, %s, by entry %d%s\n", word, seq, operationText(&v.Request, " "), done.Sequence, rest)
+	})
+}
+
+// decidable returns the request to decide, or an error if the caller can't decide it.
+func decidable(ctx context.Context, c *client.Client, seq uint64, d client.Decision) (*requestView, error) {
+	if d.Key == nil {
+		if me, err := c.WhoAmI(ctx); err != nil {
+			return nil, err
+		} else if !me.Open {
+			return nil, cli.Misuse(cli.CodeUsage, "to decide as another principal, pass both files, such as --token-file credentials/approver.token --key-file credentials/approver.key",
+				fmt.Errorf("--key-file is missing: this cluster requires signed decisions, and you are %s, so pass the key of %[1]s", me.Name))
+		}
+	}
+	v, err := waitingRequest(ctx, c, seq)
+	if api.CodeOf(err) == api.NotFound {
+		_, err = c.Decide(ctx, client.Request{Sequence: seq}, d) // the cluster records the attempt
+	}
+	if err == nil && d.Approve && v.unseen != nil {
+		err = unseen(ctx, c, v)
+	}
+	return v, err
+}
+
+// confirmSeen shows a request and asks for confirmation. Without a terminal, the command line is
+// confirmation enough.
+func confirmSeen(a *cli.App, v *requestView, yes bool, question string, args ...any) error {
+	if yes || !cli.IsTerminal(a.Stdin) {
+		return nil
+	}
+	if _, err := io.WriteString(a.Stderr, cli.Render(v.print)); err != nil {
+		return err
+	}
+	return a.Confirm(false, question, args...)
+}
+
+// unseen returns the error for an approver who can't see the event. If the caller lacks permission,
+// the cluster records the attempt and returns a better error.
+func unseen(ctx context.Context, c *client.Client, v *requestView) error {
+	if v.unseen.Code == api.Unauthorized {
+		if _, err := c.Decide(ctx, v.Request, client.Decision{Approve: true}); api.CodeOf(err) == api.Unauthorized {
+			return err
+		}
+	}
+	return v.unseen
+}
+
+// commitsFor limits the wait for an approved event that is ready to commit.
+const commitsFor = 5 * time.Second
+
+// afterDecision returns the state of a request after an approval. If nothing is missing, it waits for
+// the commit, since the caller's next step may depend on it.
+func afterDecision(ctx context.Context, c *client.Client, seq uint64) (state string, final bool) {
+	r, err := c.Request(ctx, seq)
+	if err == nil && r.State == "ready" {
+		soon, cancel := context.WithTimeout(ctx, commitsFor)
+		defer cancel()
+		if c.AwaitDecision(soon, seq, nil) == nil {
+			return "", true
+		}
+	}
+	if err != nil { // it is decided already, or the state is unknown
+		return "", api.CodeOf(err) == api.NotFound
+	}
+	return cli.RequestState(&r), false
+}
+
+// inVain describes the denial of an approved event. It returns "" if the event wasn't denied.
+func inVain(ctx context.Context, c *client.Client, r *client.Request) string {
+	found, err := c.Lookup(ctx, chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID})
+	if err != nil || found.State != client.Denied || found.Entry == nil {
+		return ""
+	}
+	return fmt.Sprintf("could not take effect, and was denied by entry %d", found.Entry.Sequence)
+}
+
+func withdrawCommand(a *cli.App) *cobra.Command {
+	var reason string
+	cmd := &cobra.Command{
+		Use:               "withdraw REQUEST",
+		Short:             "Withdraw your own request",
+		Example:           "  exonode request withdraw 42",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: a.CompleteOnline(requestWords),
+		RunE: a.OnEntry(func(ctx context.Context, c *client.Client, seq uint64) error {
+			by, err := c.Withdraw(ctx, seq, reason)
+			if err != nil {
+				return err
+			}
+			return a.Say(map[string]any{"done": "withdrawn", "request": seq, "sequence": by}, "withdrew request %d by entry %d\n", seq, by)
+		}),
+	}
+	cli.ReasonFlag(cmd, &reason)
+	return cmd
+}
+
+func vetoCommand(a *cli.App) *cobra.Command {
+	var reason string
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "veto REQUEST --reason TEXT",
+		Short: "Veto a pending or approved request (requires the judge role)",
+		Long: `Stop a request from committing, even if it is already approved. If policy requires
+another judge to confirm, the veto is a request of its own. If that is approved, the
+vetoed request ends. Otherwise, it continues, and its waiting period starts again.`,
+		Example:           "  exonode veto 42 --reason 'it takes the judges away'",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: a.CompleteOnline(requestWords),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			seq, err := cli.ParseSequence(args[0])
+			if err != nil {
+				return err
+			}
+			if !yes && cli.IsTerminal(a.Stdin) {
+				var v *requestView
+				err := a.WithClient(cmd, func(ctx context.Context, c *client.Client) (err error) {
+					v, err = waitingRequest(ctx, c, seq)
+					return err
+				})
+				if err == nil {
+					err = confirmSeen(a, v, yes, "Veto request %d?", seq)
+				}
+				if err != nil && api.CodeOf(err) != api.NotFound { // otherwise the cluster reports how the request ended
+					return err
+				}
+			}
+			return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
+				by, confirmed, err := c.Veto(ctx, seq, reason)
+				if err != nil {
+					return err
+				}
+				text := "request %d is suspended until another judge confirms the veto, which is request %d\n"
+				if confirmed {
+					text = "request %d is vetoed by entry %d\n"
+				}
+				return a.Say(map[string]any{"request": seq, "sequence": by, "confirmed": confirmed}, text, seq, by)
+			})
+		},
+	}
+	cli.RequireReason(cmd, &reason)
+	cli.YesFlag(cmd, &yes)
+	return cmd
+}
+
+// requestWords returns the numbers of pending requests with their descriptions, or none after an error.
+func requestWords(ctx context.Context, c *client.Client) (words []string) {
+	requests, _ := c.At(client.Stale).Requests(ctx)
+	for _, r := range requests {
+		words = append(words, fmt.Sprintf("%d\t%s %s", r.Sequence, r.Kind, r.Subject))
+	}
+	return words
+}

@@ -1,0 +1,214 @@
+package govern
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/credential"
+)
+
+func tokenCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "token",
+		Short: "Manage API tokens and client certificates",
+		Long: `Manage API tokens and client certificates. A registered certificate counts as a token,
+with an ID that starts with "cert". Some changes need approval: see docs/APPROVALS.md.`,
+	}
+	cmd.AddCommand(issueCommand(a), registerCertificateCommand(a), tokensCommand(a), revokeTokenCommand(a))
+	return cmd
+}
+
+func issueCommand(a *cli.App) *cobra.Command {
+	var name, out string
+	var ttl time.Duration
+	cmd := &cobra.Command{
+		Use:   "issue PRINCIPAL",
+		Short: "Issue an API token",
+		Long: `Create a token for a principal, and print it once. The cluster stores only its hash.
+
+If a judge issues a token to a member of another branch, for example after a theft, it
+ends all earlier tokens of that person.`,
+		Example: "  exonode token issue ci --name 'build farm' --ttl 720h --out ci.token",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := checkTTL(cmd, ttl); err != nil {
+				return err
+			}
+			t := credential.NewToken()
+			return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
+				doubtPrincipal(ctx, a, c, args[0])
+				if out != "" { // first, so that nobody approves a token that is lost
+					if err := cli.WriteSecret(out, []byte(t.Text()+"\n")); err != nil {
+						return err
+					}
+				}
+				seq, err := c.IssueToken(ctx, client.NewToken{ID: t.ID, Principal: args[0], Name: name, Hash: t.Hash(), TTL: ttl})
+				request, waits := escalated(err)
+				if err != nil && !waits {
+					return errors.Join(err, dropToken(a, out, err))
+				}
+				if waits {
+					// Print it now: nobody can do so once it is approved.
+					a.Note("the token becomes valid once request %d is approved", request)
+				}
+				return showToken(a, t, args[0], out, seq, request)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&name, "name", "", "purpose of the token or certificate")
+	cmd.Flags().StringVar(&out, "out", "", "new `file` for the token, readable only by you (default: standard output)")
+	cmd.Flags().DurationVar(&ttl, "ttl", 0, "validity period (default: until revoked)")
+	return cmd
+}
+
+// doubtPrincipal prints a note if the principal of a new credential has no role. It may get one later.
+func doubtPrincipal(ctx context.Context, a *cli.App, c *client.Client, name string) {
+	all, err := c.Principals(ctx, nil)
+	if err != nil {
+		return // if it matters, the change itself fails
+	}
+	var names []string
+	for _, p := range all {
+		if len(p.Grants)+len(p.Teams) > 0 {
+			names = append(names, p.Name)
+		}
+	}
+	if len(names) == 0 || slices.Contains(names, name) {
+		return
+	}
+	if meant := gates.Similar(name, names); meant != "" {
+		a.Note("%s has no role: the nearest name that has one is %s", name, meant)
+	} else {
+		a.Note("%s has no role or team yet: `exonode grant add` gives one", name)
+	}
+}
+
+// dropToken removes the file of a token that was refused. One that may have been issued stays.
+func dropToken(a *cli.App, file string, err error) error {
+	if file == "" {
+		return nil
+	}
+	switch api.AsError(err).Code {
+	case api.DeadlineExceeded, api.Canceled, api.UnknownOutcome:
+		a.Note("the token may have been issued: it is in %s", file)
+		return nil
+	}
+	return os.Remove(file)
+}
+
+func checkTTL(cmd *cobra.Command, ttl time.Duration) error {
+	if cmd.Flags().Changed("ttl") && ttl < time.Second {
+		return cli.Usagef("--ttl is %v: want at least 1s; without it, the credential is valid until it is revoked", ttl)
+	}
+	return nil
+}
+
+func registerCertificateCommand(a *cli.App) *cobra.Command {
+	var name string
+	var ttl time.Duration
+	cmd := &cobra.Command{
+		Use:     "register PRINCIPAL FILE",
+		Short:   "Register a client certificate (PEM) for a principal",
+		Example: "  exonode token register ci ci.pem --name 'build farm'",
+		Args:    cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := checkTTL(cmd, ttl); err != nil {
+				return err
+			}
+			cert, err := cli.ReadCertificate(args[1])
+			if err != nil {
+				return err
+			}
+			id, hash := gates.CertificateToken(cert.RawSubjectPublicKeyInfo)
+			return changePeople(a, cmd, "registered "+id+" of "+args[0], func(ctx context.Context, c *client.Client) (uint64, error) {
+				doubtPrincipal(ctx, a, c, args[0])
+				return c.IssueToken(ctx, client.NewToken{ID: id, Principal: args[0], Name: name, Hash: hash, TTL: ttl})
+			})
+		},
+	}
+	cmd.Flags().StringVar(&name, "name", "", "purpose of the token or certificate")
+	cmd.Flags().DurationVar(&ttl, "ttl", 0, "validity period (default: until revoked)")
+	return cmd
+}
+
+func showToken(a *cli.App, t credential.Token, principal, out string, seq, request uint64) error {
+	shown := map[string]any{"id": t.ID, "principal": principal}
+	for name, n := range map[string]uint64{"sequence": seq, "request": request} {
+		if n > 0 {
+			shown[name] = n
+		}
+	}
+	if out != "" {
+		shown["file"] = out
+		return a.Say(shown, "wrote token %s of %s to %s\n", t.ID, principal, out)
+	}
+	shown["token"] = t.Text()
+	return a.Say(shown, "%s\n", t.Text())
+}
+
+func tokensCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "list [PRINCIPAL]",
+		Short: "List tokens and certificates that are not revoked",
+		Long: `List tokens and certificates that are not revoked. LAST USED counts every call on any
+node, to within an hour. "not since" marks a token that is older than the records of use.`,
+		Example: "  exonode token list ci",
+		Args:    cobra.MaximumNArgs(1),
+	}
+	at := atFlag(cmd)
+	cmd.RunE = a.Online(func(ctx context.Context, c *client.Client, args []string) (err error) {
+		var all []client.Principal
+		used := lastUse
+		if at() == nil {
+			all, err = c.PrincipalsWithUse(ctx)
+		} else {
+			all, err = c.Principals(ctx, at())
+			used = func(client.Token) string { return "-" }
+		}
+		if err != nil {
+			return err
+		}
+		pick := func(p client.Principal) client.Principal { return client.Principal{Name: p.Name, Tokens: p.Tokens} }
+		return showPrincipals(a, all, args, []string{"PRINCIPAL", "ID", "NAME", "VALID", "BY", "ENTRY", "LAST USED"}, pick, func(p client.Principal) (rows [][]string) {
+			for _, t := range p.Tokens {
+				rows = append(rows, []string{p.Name, t.ID, cli.OrDash(t.Name), expiry(t.Expires), cli.OrDash(t.By), fmt.Sprint(t.Sequence), used(t)})
+			}
+			return rows
+		})
+	})
+	return cmd
+}
+
+func lastUse(t client.Token) string {
+	switch {
+	case !t.LastUsed.IsZero():
+		return t.LastUsed.Format(time.RFC3339)
+	case !t.UseUnknownBefore.IsZero():
+		return "not since " + t.UseUnknownBefore.Format(time.RFC3339)
+	}
+	return "never"
+}
+
+func revokeTokenCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:     "revoke ID",
+		Short:   "Revoke a token or certificate: yours, or as an operator or judge anyone's",
+		Example: "  exonode token revoke 3k5ma7qwzx",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return changePeople(a, cmd, "revoked token "+args[0], func(ctx context.Context, c *client.Client) (uint64, error) {
+				return c.RevokeToken(ctx, args[0])
+			})
+		},
+	}
+}

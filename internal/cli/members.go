@@ -1,0 +1,114 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/client"
+)
+
+// WithScheme adds the scheme of the configured addresses to the API address that a member announces.
+func (a *App) WithScheme(addr string) string {
+	if a.TLSCA == "" && len(a.Addrs) > 0 && strings.HasPrefix(a.Addrs[0], "https://") {
+		return "https://" + addr
+	}
+	return addr
+}
+
+// ReachNode connects to the node with the given id, beginning of an id, name or address. It checks the node's id,
+// because another node may answer at the announced address: each host has its own loopback.
+func (a *App) ReachNode(ctx context.Context, c *client.Client, node string) (*client.Client, client.Status, error) {
+	m, err := FindMember(ctx, c, node)
+	if err != nil {
+		return nil, client.Status{}, err
+	}
+
+	// If the node is at one of --addr, use that address.
+	for _, addr := range append(c.Addresses(), a.WithScheme(m.APIAddr)) {
+		of, s, err := a.ConnectNode(ctx, addr)
+		if err != nil {
+			continue
+		}
+		if s.NodeID == m.NodeID {
+			return of, s, nil
+		}
+		if err := of.Close(); err != nil {
+			return nil, client.Status{}, err
+		}
+	}
+	why := "it has announced no address for clients"
+	if m.APIAddr != "" {
+		why = "it doesn't answer at " + m.APIAddr + ", the address that it announces"
+	}
+	return nil, client.Status{}, Failf(CodeUnreachable, "run the command on that node's host, or set --addr to an address of the node; only its own host can reach a node that listens on loopback",
+		"can't reach node %s: %s", NodeTitle(m), why)
+}
+
+// AskTimeout limits how long one node may take to answer with its id.
+const AskTimeout = 2 * time.Second
+
+// ConnectNode connects to one address and returns the status of the node there.
+func (a *App) ConnectNode(ctx context.Context, addr string) (*client.Client, client.Status, error) {
+	c, err := a.ConnectTo(ctx, []string{addr}, client.Config{})
+	if err != nil {
+		return nil, client.Status{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, AskTimeout)
+	defer cancel()
+	s, err := c.Status(ctx)
+	if err != nil {
+		return nil, s, errors.Join(err, c.Close())
+	}
+	return c, s, nil
+}
+
+// FindMember returns the member with the given id, beginning of an id, name or address.
+func FindMember(ctx context.Context, c *client.Client, node string) (client.Member, error) {
+	members, err := c.Members(ctx)
+	if err != nil {
+		return client.Member{}, err
+	}
+	return PickMember(members, node)
+}
+
+// PickMember is FindMember for a given list of members.
+func PickMember(members []client.Member, node string) (client.Member, error) {
+	// Prefer exact matches: one node's name may be the beginning of another node's id.
+	found := slices.DeleteFunc(slices.Clone(members), func(m client.Member) bool {
+		return !slices.Contains([]string{m.NodeID, m.Name, m.APIAddr, m.PeerAddr}, node)
+	})
+	if len(found) == 0 {
+		found = slices.DeleteFunc(slices.Clone(members), func(m client.Member) bool { return !strings.HasPrefix(m.NodeID, node) })
+	}
+	switch len(found) {
+	case 1:
+		return found[0], nil
+	case 0:
+		return client.Member{}, Failf(CodeUnknownNode, "`exonode cluster members` lists the nodes; give an id, the beginning of one, or a name", "no node is called %q", node)
+	}
+	titles := make([]string, len(found))
+	for i, m := range found {
+		titles[i] = NodeTitleAndState(m)
+	}
+	return client.Member{}, Failf(CodeUnknownNode, "use the id instead of the name", "%q matches several nodes: %s", node, strings.Join(titles, "; "))
+}
+
+// NodeTitleAndState is a member's title, and whether other nodes reach it.
+func NodeTitleAndState(m client.Member) string {
+	if m.Gossip == "" {
+		return NodeTitle(m)
+	}
+	return NodeTitle(m) + ", " + m.Gossip
+}
+
+// NodeTitle is a member's id and name.
+func NodeTitle(m client.Member) string {
+	if m.Name == "" {
+		return m.NodeID
+	}
+	return fmt.Sprintf("%s (%s)", m.NodeID, m.Name)
+}

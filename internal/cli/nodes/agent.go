@@ -1,0 +1,78 @@
+package nodes
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/bridge/agent"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/outbox"
+)
+
+func agentCommand(a *cli.App) *cobra.Command {
+	var data, listen, level, format string
+	var wait time.Duration
+	var maxBytes int64
+	cmd := &cobra.Command{
+		Use:   "agent",
+		Short: "Accept events on this host while the cluster is down",
+		Long: `Accept events on a Unix socket, store them on disk, and deliver them to the cluster at
+--addr. Programs submit events as to a node: CloudEvents over HTTP, gRPC, the Go client or
+"exonode submit", with the address unix:PATH.
+
+While the cluster answers, programs get its answer. Otherwise, after --wait, they get the
+code "queued" (HTTP status 202): the event is on disk and will be delivered, but is not in
+the chain yet. Events that the cluster refuses later are in dead.jsonl in the directory.
+
+The process's user and group can use the socket, and all events get the agent's principal.
+An agent only accepts events. To read, use the address of a node.`,
+		Example: `  exonode agent --data /var/lib/exonode-agent --listen unix:/run/exonode.sock
+  exonode submit --addr unix:/run/exonode.sock --kind agent.exit --data @exit.json
+  curl --unix-socket /run/exonode.sock http://agent/v1/events -H 'Content-Type: application/cloudevents+json' -d @event.json`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			log, err := NewLogger(a.Stderr, level, format)
+			if err != nil {
+				return err
+			}
+			if data == "" || !strings.HasPrefix(listen, "unix:") {
+				return cli.Usagef("--data and --listen are required: a directory, and a socket such as unix:/run/exonode.sock")
+			}
+			if wait < 0 || maxBytes <= 0 {
+				return cli.Usagef("--wait must not be negative, and --max-bytes must be positive")
+			}
+			cfg := client.Config{Addresses: a.Addrs, Source: cli.DefaultSource(), Logger: log}
+			if level == "info" {
+				// During an outage, the client logs each attempt.
+				cfg.Logger, _ = NewLogger(a.Stderr, "warn", format)
+			}
+			c, err := a.NewClient(cfg)
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			l, err := agent.Listen(listen)
+			if err != nil {
+				return cli.Misuse(cli.CodeAddressInUse, "", err)
+			}
+			err = agent.Run(cmd.Context(), agent.Config{Client: c, Dir: data, MaxBytes: maxBytes, Listener: l, Wait: wait, Log: log})
+			if errors.Is(err, outbox.ErrLocked) {
+				return cli.Failf(cli.CodeDataInUse, "stop the other agent, or use another directory", "%w", err)
+			}
+			return err
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&data, "data", "", "`directory` of the queue")
+	flags.StringVar(&listen, "listen", "", "`socket` for programs, as unix:PATH")
+	flags.DurationVar(&wait, "wait", 2*time.Second, "how long programs wait for the cluster's answer")
+	flags.Int64Var(&maxBytes, "max-bytes", 256<<20, "maximum `size` of the queued events; beyond it, programs get the code \"queue_full\"")
+	flags.StringVar(&level, "log-level", "info", "`level`: debug, info, warn or error")
+	flags.StringVar(&format, "log-format", "text", "`format` of the log: text or json")
+	cli.MarkSettings(flags)
+	return cmd
+}

@@ -1,0 +1,106 @@
+package nodes
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/conns"
+	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/preflight"
+)
+
+func checkCommand(a *cli.App) *cobra.Command {
+	var f serveFlags
+	cmd := &cobra.Command{
+		Use:   "check",
+		Short: "Check this machine before a node starts",
+		Long: `Check the settings, certificate, ports, data directory, disk space and speed, seeds, their
+versions, and the clock. Pass the flags and settings of "exonode serve", and run it as the
+same user. Each problem comes with a remedy. Nothing is changed: the disk is timed with a
+temporary file. Nodes that only --mdns finds, and firewalls for gossip, are not checked;
+a running node warns if gossip fails. To check the stores, run "exonode verify --data".
+
+The exit status is 0 if all checks pass, 4 if there are only warnings, and 1 if the node
+would not start or not work.`,
+		Example: "  exonode check --cluster cluster.json --data /var/lib/exonode --seeds nodes.example.org:7480",
+		Args:    cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			ctx, cancel := a.WithTimeout(cmd)
+			defer cancel()
+			findings := f.preflight(ctx, a, cli.OpenSecrets(cmd))
+			if err := cmd.Context().Err(); err != nil {
+				return err
+			}
+			return showFindings(a, findings)
+		},
+	}
+	f.register(cmd)
+	return cmd
+}
+
+// preflight runs all checks. exposed has the warnings of cli.OpenSecrets.
+func (f *serveFlags) preflight(ctx context.Context, a *cli.App, exposed []string) (found []preflight.Finding) {
+	cfg, err := f.config(a, slog.New(slog.DiscardHandler))
+	if err == nil {
+		_, err = NewLogger(a.Stderr, f.logLevel, f.logFormat)
+		err = cmp.Or(err, f.check(), cfg.Check())
+	}
+	if err != nil {
+		found = append(found, preflight.FailedWith("settings", "correct the setting; see `exonode serve --help`", err))
+	} else {
+		found = append(found, preflight.Passed("settings", "valid, for cluster %s", cfg.Cluster.Genesis.ClusterName))
+	}
+	if err == nil && cfg.Exposed() {
+		found = append(found, preflight.Warning("settings", "restrict access to the API, or create a cluster with `exonode init --principals`",
+			"the cluster is open: anyone who reaches %s may do everything", f.api))
+	}
+	for _, text := range exposed {
+		found = append(found, preflight.Warning("secrets", "let only the node's user access the file", "%s", text))
+	}
+	if f.pair != nil {
+		found = append(found, preflight.Certificate(f.pair.Certificate().Leaf, f.advertise, time.Now()))
+	}
+	found = append(found, preflight.Ports(f.peer, f.gossip, f.api, f.pprof)...)
+	found = append(found, preflight.FileLimit(conns.FileLimit()))
+	if f.data != "" {
+		found = append(found, preflight.Disk(ctx, f.data, f.writeTimeout)...)
+	}
+	if cfg.Cluster == nil || f.data == "" { // the finding about the settings says why
+		return found
+	}
+	return append(found, preflight.Cluster(ctx, cfg, f.cluster)...)
+}
+
+// showFindings prints findings, and returns the error for the exit status.
+func showFindings(a *cli.App, findings []preflight.Finding) error {
+	for i, f := range findings {
+		if f.Cause != nil {
+			text, hint := cli.Describe(f.Cause)
+			findings[i].Message, findings[i].Remedy = text, cmp.Or(hint, f.Remedy)
+		}
+	}
+	count := func(result string) int {
+		return len(slices.DeleteFunc(slices.Clone(findings), func(f preflight.Finding) bool { return f.Result != result }))
+	}
+	result, summary, status := preflight.ResultOK, "The node can start.", error(nil)
+	if n := count(preflight.ResultFailed); n > 0 {
+		result, summary, status = preflight.ResultFailed, plural.Of(n, "check")+" failed.", cli.ErrSilent
+	} else if n := count(preflight.ResultWarning); n > 0 {
+		result, summary, status = preflight.ResultWarning, "The node can start, with "+plural.Of(n, "warning")+".", cli.WithStatus(cli.ExitPending, cli.ErrSilent)
+	}
+	return cmp.Or(a.Show(map[string]any{"result": result, "findings": findings}, func(p *cli.Page) {
+		for _, f := range findings {
+			p.Printf("%-8s %-12s %s\n", f.Result, f.Check, cli.Visible(f.Message))
+			if f.Remedy != "" {
+				p.Printf("%21s remedy: %s\n", "", cli.Visible(f.Remedy))
+			}
+		}
+		p.Printf("\n%s\n", summary)
+	}), status)
+}

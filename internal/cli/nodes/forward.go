@@ -1,0 +1,39 @@
+package nodes
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"github.com/spf13/pflag"
+
+	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/node/forward"
+)
+
+// forwardFlag names the file of destinations, for serve and dev.
+type forwardFlag struct{ path string }
+
+func (f *forwardFlag) register(flags *pflag.FlagSet) {
+	flags.StringVar(&f.path, "forward", "", "`file` with destinations for entries: syslog, webhooks and files; the same on all nodes (see docs/INTEGRATIONS.md)")
+}
+
+// destinations reads the file, if there is one.
+func (f *forwardFlag) destinations(cluster string) ([]*forward.Destination, error) {
+	if f.path == "" {
+		return nil, nil
+	}
+	all, err := forward.Load(f.path, cluster)
+	if err != nil {
+		return nil, cli.Misuse(cli.CodeFile, `see "Forward entries" in docs/INTEGRATIONS.md`, fmt.Errorf("--forward %s: %w", f.path, err))
+	}
+	return all, nil
+}
+
+// args checks the file, and returns the flag for `exonode serve`.
+func (f *forwardFlag) args() ([]string, error) {
+	if all, err := f.destinations(""); len(all) == 0 {
+		return nil, err
+	}
+	path, err := filepath.Abs(f.path)
+	return []string{"--forward", path}, err
+}

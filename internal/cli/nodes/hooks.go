@@ -1,0 +1,134 @@
+package nodes
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/mapping"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/smallfile"
+	"github.com/exonode/exonode/internal/yamldoc"
+	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/server"
+)
+
+func hooksFlag(flags *pflag.FlagSet, path *string) {
+	flags.StringVar(path, "hooks", "", "YAML `file` with the webhooks to receive at /v1/hooks/NAME; the same on all nodes (see docs/INTEGRATIONS.md)")
+}
+
+// hookSettings is one hook in the file of --hooks. The file names secrets, but holds none.
+type hookSettings struct {
+	mapping.Spec `yaml:",inline"`
+	TimeZone     string `yaml:"time-zone"`
+	Workspace    string `yaml:"workspace"`
+	Source       string `yaml:"source"`
+	Signature    string `yaml:"signature"`
+	SecretFile   string `yaml:"secret-file"`
+	TokenFile    string `yaml:"token-file"`
+}
+
+// senderSignatures has the default of the setting signature, by built-in mapping.
+var senderSignatures = map[string]string{"github": "X-Hub-Signature-256", "slack": "X-Slack-Signature", "stripe": "Stripe-Signature"}
+
+var hookName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
+
+// readHooks reads the file of --hooks, if there is one. needsToken is set if the node refuses
+// callers without a token. It also returns warnings about the files with secrets.
+func readHooks(path string, needsToken bool) (hooks map[string]server.Hook, warnings []string, err error) {
+	if path == "" {
+		return nil, nil, nil
+	}
+	fail := func(err error) error {
+		return cli.Misuse(cli.CodeFile, "docs/INTEGRATIONS.md describes the file", fmt.Errorf("--hooks %s: %w", path, err))
+	}
+	text, err := smallfile.Text(path, smallfile.Settings)
+	if err == nil {
+		_, err = yamldoc.Parse(text)
+	}
+	if err != nil {
+		return nil, nil, fail(err)
+	}
+	var file map[string]hookSettings
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	decoder.KnownFields(true)
+	if err := decoder.Decode(&file); err != nil {
+		return nil, nil, fail(yamldoc.Explain(err, text))
+	}
+	secret := func(name string) (server.Secret, error) {
+		if !filepath.IsAbs(name) {
+			name = filepath.Join(filepath.Dir(path), name)
+		}
+		if w := cli.OpenSecret(name, "hooks"); w != "" {
+			warnings = append(warnings, w)
+		}
+		b, err := smallfile.Text(name, smallfile.Secret)
+		return server.Secret(bytes.TrimSpace(b)), err
+	}
+	hooks = make(map[string]server.Hook)
+	for _, name := range slices.Sorted(maps.Keys(file)) {
+		if hooks[name], err = file[name].hook(name, needsToken, secret); err != nil {
+			return nil, nil, fail(fmt.Errorf("hook %q: %w", name, err))
+		}
+	}
+	return hooks, warnings, nil
+}
+
+// hook checks the settings, and reads the files that they name.
+func (s hookSettings) hook(name string, needsToken bool, read func(string) (server.Secret, error)) (h server.Hook, err error) {
+	h = server.Hook{Workspace: cmp.Or(s.Workspace, api.DefaultWorkspace), Source: cmp.Or(s.Source, "hook:"+name)}
+	s.Signature = cmp.Or(s.Signature, senderSignatures[s.Builtin])
+	switch {
+	case !hookName.MatchString(name):
+		return h, errors.New("a name has up to 64 lower-case letters, digits, dots, hyphens and underscores")
+	case s.Signature == "" && (s.SecretFile != "" || s.TokenFile != ""):
+		return h, errors.New("secret-file and token-file need signature, the header that has the HMAC; without it, senders present their own token")
+	case s.Signature != "" && s.SecretFile == "":
+		return h, errors.New("secret-file is missing: create it with `(umask 077; openssl rand -hex 32 > FILE)`, and give the sender a copy")
+	case s.Signature != "" && s.TokenFile == "" && needsToken:
+		return h, errors.New("token-file is missing: the hook needs the token of a submitter, from `exonode token issue`")
+	}
+	sample := chain.Event{Workspace: h.Workspace, Source: h.Source, ID: "1", Kind: cmp.Or(s.Kind, "some.kind")}
+	if err := sample.Validate(0); err != nil {
+		return h, err
+	}
+	if h.Mapping, err = cli.NewMapping(s.Spec, s.TimeZone); err != nil || s.Signature == "" {
+		return h, err
+	}
+	// Errors omit the names of the files, in case the secret itself stands there.
+	unreadable := func(setting, file string, err error) error {
+		return fmt.Errorf("read %s: %s", setting, strings.ReplaceAll(err.Error(), file, "…"))
+	}
+	secret, err := read(s.SecretFile)
+	if err != nil {
+		return h, unreadable("secret-file", s.SecretFile, err)
+	}
+	if h.Signature, err = server.NewSignature(s.Signature, secret); err != nil {
+		return h, err
+	}
+	if id := h.Signature.IDHeader(); id != "" && s.IDFrom == "" { // two messages can have the same body
+		s.IDFrom = "header:" + id
+		h.Mapping, err = cli.NewMapping(s.Spec, s.TimeZone)
+	}
+	if err != nil || s.TokenFile == "" {
+		return h, err
+	}
+	if h.Token, err = read(s.TokenFile); err != nil {
+		return h, unreadable("token-file", s.TokenFile, err)
+	}
+	if _, _, ok := node.SplitToken(string(h.Token)); !ok {
+		return h, errors.New("token-file has no token that begins with exo_")
+	}
+	return h, nil
+}

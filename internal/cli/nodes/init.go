@@ -1,0 +1,272 @@
+package nodes
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/founders"
+	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/transport"
+)
+
+// initFlags are the flags of init.
+type initFlags struct {
+	name, environment, policy, out, dir string
+	principals, memberFiles             bool
+	named                               []string
+}
+
+func initCommand(a *cli.App) *cobra.Command {
+	var f initFlags
+	cmd := &cobra.Command{
+		Use:   "init",
+		Short: "Create the cluster file for a new cluster",
+		Long: `Create the cluster file: the cluster's secret and its first policy. Every node needs
+this file and nothing else. Anyone who has it can join the cluster, so keep it secret.
+
+On a terminal, init asks who the people are and what needs approval, and also writes
+policy.yaml. Any flag for the policy or principals skips the questions.
+
+With principals, the cluster authenticates callers. Their tokens and signing keys go to
+--credentials. A policy with "protect" or "teams" adds its members, who may submit and
+read, and principals for the missing roles except emergency. Members who can sign in get no
+files. Neither does the principal of a sign_in item, which may submit.
+
+Without principals, the cluster is open permanently: anyone who reaches its API may do
+everything. Its nodes serve only this machine, unless they are started with --api-open.`,
+		Example: `  exonode init --policy policy.yaml
+  exonode init --name audit --out cluster.json --principals
+  exonode init --principal alice=operator,approver --principal ci=submitter --environment development`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			decided := slices.ContainsFunc([]string{"environment", "policy", "principals", "principal"}, cmd.Flags().Changed)
+			if !decided && a.Output == "text" && cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stdout) {
+				return initByInterview(cmd.Context(), a, &f)
+			}
+			return initByFlags(a, &f)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.name, "name", "exonode", "`name` of the cluster")
+	flags.StringVar(&f.environment, "environment", string(gates.Production), "built-in policy: production, staging or development")
+	flags.StringVar(&f.policy, "policy", "", "policy `file` (YAML) instead of a built-in policy")
+	flags.StringVar(&f.out, "out", "cluster.json", "output `file`")
+	flags.BoolVar(&f.principals, "principals", false, "create a principal for every role")
+	flags.StringArrayVar(&f.named, "principal", nil, "create this principal: `NAME=role,role`; repeatable")
+	flags.StringVar(&f.dir, "credentials", "credentials", "new `directory` for tokens and signing keys")
+	flags.BoolVar(&f.memberFiles, "member-files", false, "create tokens and keys even for members who can sign in")
+	cli.MarkSettings(flags)
+	return cmd
+}
+
+func initByFlags(a *cli.App, f *initFlags) error {
+	named, err := founders.Parse("--principal", f.named)
+	if err != nil {
+		return cli.Usagef("%w", err)
+	}
+	policy, _, err := firstPolicy(a, f.environment, f.policy)
+	if err != nil {
+		return err
+	}
+	principals := founders.For(policy, f.principals, named)
+	if f.memberFiles {
+		principals = founders.WithMemberFiles(principals)
+	}
+	return createCluster(a, f, policy, principals)
+}
+
+// initByInterview asks for the people and the policy. It writes nothing before the last answer.
+func initByInterview(ctx context.Context, a *cli.App, f *initFlags) error {
+	if exists(f.out) {
+		return errClusterFileExists(f.out)
+	}
+	v := interview{bufio.NewReader(a.Stdin), a.Stdout}
+	people, err := v.askPeople(ctx)
+	if err != nil {
+		return err
+	}
+	if people == nil {
+		return initByFlags(a, f)
+	}
+	f.policy = filepath.Join(filepath.Dir(f.out), "policy.yaml")
+	if exists(f.policy) {
+		return cli.Failf(cli.CodeFile, "move it away, or use it: "+cli.Quoted([]string{"exonode", "init", "--policy", f.policy}), "%s exists already", f.policy)
+	}
+	if exists(f.dir) {
+		return cli.ErrCredentialsExist(f.dir)
+	}
+	plan, err := v.askRules(ctx, people)
+	if err != nil {
+		return err
+	}
+	document := plan.Document()
+	policy, err := policyfile.Parse(document)
+	if err != nil {
+		return err
+	}
+	if err := cli.CreatePolicyFile(f.policy, document); err != nil {
+		return err
+	}
+	if err := createCluster(a, f, &policy, founders.For(&policy, false, plan.Founders())); err != nil {
+		return errors.Join(err, os.Remove(f.policy))
+	}
+	a.Note("\nThe policy is in %s. Its first lines say how to change it.", f.policy)
+	if len(people) == 2 {
+		a.Note("Every change needs both of you. If one loses their files, only `exonode cluster recover --grant` restores access.")
+	}
+	return nil
+}
+
+func errClusterFileExists(path string) error {
+	return cli.Failf(cli.CodeFile, "use another file with --out: cluster files are never overwritten", "%s exists already", path)
+}
+
+// createCluster writes the cluster file and the founders' credentials, and says what to do with them.
+func createCluster(a *cli.App, f *initFlags, policy *gates.Policy, principals []founders.Founder) error {
+	c, credentials, err := newClusterFile(f.name, policy, principals)
+	if err != nil {
+		return err
+	}
+	if len(credentials) > 0 {
+		if err := cli.WriteCredentials(f.dir, credentials); err != nil {
+			return err
+		}
+	}
+	if err := node.CreateClusterFile(f.out, c); err != nil {
+		if len(credentials) > 0 {
+			err = errors.Join(err, os.RemoveAll(f.dir)) // the credentials are useless without the cluster file
+		}
+		if errors.Is(err, fs.ErrExist) {
+			return errClusterFileExists(f.out)
+		}
+		return err
+	}
+	result := struct {
+		File        string `json:"file"`
+		Chain       string `json:"chain"`
+		Genesis     string `json:"genesis"`
+		Environment string `json:"environment"`
+		Open        bool   `json:"open"`
+		Credentials string `json:"credentials,omitempty"`
+	}{f.out, c.Genesis.ChainID.String(), c.Hash.String(), c.Genesis.Environment, len(credentials) == 0, f.dir}
+	if result.Open {
+		result.Credentials = ""
+		if c.Genesis.Environment == string(gates.Production) {
+			a.Note("warning: this cluster is open permanently: anyone who reaches its API may do everything. For production, create it with --principals")
+		}
+	}
+	return a.Show(result, func(p *cli.Page) {
+		printFounders(p, f.dir, credentials)
+		p.Printf(`wrote %s
+  chain    %s
+  genesis  %s
+  policy   %s
+
+Copy this file to every node, keep it secret, and start each node with
+  exonode serve --cluster %s --data DIR --bootstrap-expect 3 --seeds HOST:PORT,…
+`, f.out, result.Chain, result.Genesis, result.Environment, f.out)
+		if founders.NeedsPeople(policy) {
+			p.Printf("or start a single node with\n  exonode serve --cluster %s --data DIR --bootstrap-expect 1\n", f.out)
+			printNextSteps(p, policy, f.dir, principals)
+			p.Printf("\nApprovals hold only if different people have these files: anyone with two principals'\nfiles can act as both.\n")
+		}
+	})
+}
+
+// printFounders lists the first principals, with the files of their credentials.
+func printFounders(p *cli.Page, dir string, all []founders.Credentials) {
+	if len(all) == 0 {
+		return
+	}
+	var operators []string
+	rows := [][]string{{"PRINCIPAL", "TOKEN", "KEY", "ROLES"}}
+	for _, c := range all {
+		token, key := filepath.Join(dir, c.Name+".token"), filepath.Join(dir, c.Name+".key")
+		if c.SignsIn {
+			token, key = "exonode login", "-"
+		}
+		rows = append(rows, []string{c.Name, token, key, founders.RolesOf(c.Founder)})
+		if c.Has(gates.Operator) {
+			operators = append(operators, c.Name)
+		}
+	}
+	p.Table(rows)
+	alone := ""
+	if len(operators) == 1 {
+		alone = fmt.Sprintf(`Only %s can issue tokens and grant roles. Appoint a second operator in case
+that token is lost: exonode grant add NAME operator
+`, operators[0])
+	}
+	p.Printf(`
+Give each principal its two files, and keep no copy. Commands read the token from
+--token-file FILE.
+%s
+`, alone)
+}
+
+// newClusterFile generates a secret, a chain ID and the first principals' credentials.
+func newClusterFile(name string, policy *gates.Policy, principals []founders.Founder) (*node.ClusterFile, []founders.Credentials, error) {
+	secret, err := transport.NewSecret()
+	if err != nil {
+		return nil, nil, err
+	}
+	var id chain.ID
+	rand.Read(id[:]) // never fails: crypto/rand ends the program instead
+	genesis := fsm.Genesis{
+		Format: fsm.GenesisFormat, ChainID: id, ClusterName: name, Created: time.Now().UTC().Truncate(time.Second),
+		Environment: string(policy.Environment), Policy: json.RawMessage(policy.Encode()),
+	}
+	credentials, err := founders.AddToGenesis(&genesis, principals)
+	if err != nil {
+		return nil, nil, err
+	}
+	document, err := genesis.Encode()
+	if errors.Is(err, gates.ErrOpen) {
+		return nil, nil, cli.Misuse(cli.CodeUsage, "create the cluster with --principals, or remove `signed` from the policy", err)
+	}
+	if errors.Is(err, gates.ErrHolders) && founders.NeedsPeople(policy) {
+		return nil, nil, cli.Misuse(cli.CodeUsage, "name more people for that team or role, or require fewer approvals", err)
+	}
+	if err != nil {
+		return nil, nil, cli.Misuse("", "", err)
+	}
+	c, err := node.NewClusterFile(secret, document)
+	return c, credentials, err
+}
+
+// firstPolicy returns the policy and text of a file, or a built-in policy if path is "". It prints
+// possible mistakes.
+func firstPolicy(a *cli.App, environment, path string) (*gates.Policy, []byte, error) {
+	if path == "" {
+		p, err := gates.BuiltIn(gates.Environment(environment))
+		if err != nil {
+			return nil, nil, cli.Misuse("", "", err)
+		}
+		return &p, nil, nil
+	}
+	p, document, err := a.ReadPolicyText(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	_, doubts, err := policyfile.Check(document, nil)
+	for _, d := range doubts {
+		a.Note("note: %s: %s", path, d)
+	}
+	return p, document, err
+}

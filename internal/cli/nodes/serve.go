@@ -1,0 +1,423 @@
+package nodes
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chaos"
+	"github.com/exonode/exonode/internal/certfile"
+	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/logtail"
+	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/checkpoints"
+	"github.com/exonode/exonode/node/pipeline"
+	"github.com/exonode/exonode/node/raftstore"
+)
+
+// serveFlags are the flags of serve, before validation.
+type serveFlags struct {
+	data, cluster, name            string
+	peer, gossip, advertise, api   string
+	seeds                          []string
+	mdns                           bool
+	expect                         int
+	tlsCert, tlsKey                string
+	insecure, open                 bool
+	withoutToken                   string
+	holdRules, noRepair            bool
+	scrubInterval                  time.Duration
+	publicLog                      bool
+	logBackend, timing             string
+	writeTimeout                   time.Duration
+	snapshotBytes, snapshotEntries uint64
+	checkpoints                    time.Duration
+	mldsa, noCheckpoints           bool
+	witnesses, witnessLogs         string
+	witnessName                    string
+	queueEvents, queueBytes        int
+	maxPayload                     int
+	logLevel, logFormat            string
+	hooks                          string
+	exitWithStdin                  bool
+	webhook                        webhookFlags
+	forward                        forwardFlag
+	// pair is the current certificate of tlsCert and tlsKey; nil without them.
+	pair                    *certfile.Pair
+	pprof, chaos, chaosPlan string
+}
+
+// untilEOF returns a context that also ends when r does. A supervisor holds the
+// other end: however it dies, its nodes stop.
+func untilEOF(ctx context.Context, r io.Reader) context.Context {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() { // ends with the process
+		_, _ = io.Copy(io.Discard, r)
+		cancel()
+	}()
+	return ctx
+}
+
+func serveCommand(a *cli.App) *cobra.Command {
+	var f serveFlags
+	cmd := &cobra.Command{
+		Use:   "serve",
+		Short: "Run a node",
+		Long: `Run a node until it is interrupted. With an empty data directory, it joins a running
+cluster or, if --bootstrap-expect is set, forms a new one with other nodes. They find
+each other by --seeds or --mdns. See docs/OPERATIONS.md.`,
+		Example: `  exonode serve --cluster cluster.json --data /var/lib/exonode --bootstrap-expect 3 --mdns
+  exonode serve --cluster cluster.json --data /var/lib/exonode --seeds nodes.example.org:7480`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			logger, err := NewLogger(a.Stderr, f.logLevel, f.logFormat)
+			if err != nil {
+				return err
+			}
+			tail := new(logtail.Tail)
+			logger = tail.Wrap(logger)
+			if err := f.check(); err != nil {
+				return err
+			}
+			cfg, err := f.config(a, logger)
+			if err != nil {
+				return err
+			}
+			logStart(cfg)
+			relaxTimers()
+			for _, w := range cli.OpenSecrets(cmd) {
+				logger.Warn(w)
+			}
+			if cfg.Exposed() {
+				logger.Warn("this cluster is open: it has no principals, and anyone who reaches its API may do everything", "api", f.api,
+					"hint", "restrict access to the API (a firewall, or --api-listen 127.0.0.1:7482), or create a new cluster with `exonode init --principals`")
+			}
+			ctx := hangups(cmd.Context(), func() { f.reload(logger) })
+			cfg.Sources = cli.SettingSources(cmd, a.ConfigFile)
+			cfg.Settings, cfg.LogTail = cli.ShownSettings(cmd), tail
+			cfg.Chaos = f.chaos != ""
+			if cfg.Chaos && f.chaosPlan != "" { // a lab keeps its plans beside its socket
+				cfg.API.Lab = chaos.Attach(filepath.Dir(f.chaosPlan))
+			}
+			tracer, stopTracing, err := startTracing(ctx, a.Version, logger)
+			if err != nil {
+				return err
+			}
+			defer stopTracing()
+			cfg.API.Tracer = tracer
+			n, err := boot(ctx, cfg)
+			if err != nil {
+				return stored(err)
+			}
+			logger.Info("serving", "api", n.APIAddr(), "node", n.NodeID())
+			go f.watchCertificate(ctx)
+			if f.exitWithStdin {
+				ctx = untilEOF(ctx, a.Stdin)
+			}
+			wait, err := serveLocally(ctx, "--pprof", f.pprof, profiles(), logger)
+			if err != nil {
+				return err
+			}
+			defer wait()
+			waitFaults, err := serveFaults(ctx, f.chaos, f.chaosPlan, n.Faults(), logger)
+			if err != nil {
+				return err
+			}
+			defer waitFaults()
+			return stored(n.Run(ctx))
+		},
+	}
+	f.register(cmd)
+	return cmd
+}
+
+func (f *serveFlags) register(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.data, "data", "", "data `directory`, created if missing")
+	flags.StringVar(&f.cluster, "cluster", "cluster.json", "cluster `file`, from exonode init")
+	flags.StringVar(&f.name, "name", "", "`name` of the node (default: the host name)")
+	flags.StringVar(&f.peer, "peer-listen", "0.0.0.0:7480", "`address` for other nodes (TCP)")
+	flags.StringVar(&f.gossip, "gossip-listen", "0.0.0.0:7481", "`address` for gossip (TCP and UDP)")
+	flags.StringVar(&f.advertise, "advertise", "", "`host` under which other nodes reach this one")
+	flags.StringVar(&f.api, "api-listen", "127.0.0.1:7482", "`address` for clients")
+	flags.StringSliceVar(&f.seeds, "seeds", nil, "`addresses` or DNS names of other nodes, separated by commas")
+	flags.BoolVar(&f.mdns, "mdns", false, "find other nodes by multicast DNS")
+	flags.IntVar(&f.expect, "bootstrap-expect", 0, "number of nodes that form a new cluster; 0 only joins an existing one")
+	flags.StringVar(&f.tlsCert, "tls-cert", "", "certificate `file` (PEM) of the API")
+	flags.StringVar(&f.tlsKey, "tls-key", "", "private key `file` (PEM) of the API")
+	flags.BoolVar(&f.insecure, "api-insecure", false, "serve the API in plaintext beyond loopback; exposes data and tokens")
+	flags.BoolVar(&f.open, "api-open", false, "serve the API of an open cluster beyond loopback; anyone there may do everything")
+	flags.BoolVar(&f.holdRules, "hold-rules", false, "keep the cluster at its rules version, so that an upgrade can be reversed; one node with this flag is enough")
+	flags.BoolVar(&f.noRepair, "no-repair", false, "leave damaged files as they are; the node exits unless only old entries are damaged")
+	flags.DurationVar(&f.scrubInterval, "scrub-interval", 7*24*time.Hour, "time between the background passes that check all files")
+	flags.BoolVar(&f.publicLog, "public-log", false, "serve checkpoints and tiles without a token; they contain all headers, but no payloads")
+	flags.StringVar(&f.withoutToken, "without-token", "", "`principal` for requests without a token, on loopback only; for development")
+	flags.StringVar(&f.logBackend, "raft-log", "", "store of Raft's log: wal or boltdb (default: the data directory's, or wal)")
+	flags.StringVar(&f.timing, "timing", "lan", "Raft's timeouts: lan, or loopback if all nodes run on one machine")
+	flags.DurationVar(&f.writeTimeout, "write-timeout", 10*time.Second, "time limit for one Raft log write; the process exits if it is exceeded")
+	flags.Uint64Var(&f.snapshotBytes, "snapshot-bytes", 64<<20, "bytes in Raft's log that trigger a snapshot")
+	flags.Uint64Var(&f.snapshotEntries, "snapshot-logs", 16384, "entries in Raft's log that trigger a snapshot")
+	flags.DurationVar(&f.checkpoints, "checkpoint-interval", checkpoints.DefaultInterval, "time between checkpoints while the chain grows")
+	flags.BoolVar(&f.noCheckpoints, "no-checkpoints", false, "neither create nor cosign checkpoints")
+	_ = flags.MarkHidden("no-checkpoints") // for exonode bench
+	flags.BoolVar(&f.mldsa, "ml-dsa", false, "also cosign checkpoints with ML-DSA-44 (FIPS 204)")
+	flags.StringVar(&f.witnesses, "witnesses", "", "trust policy `file` with the outside witnesses, their URLs and their quorum")
+	flags.StringVar(&f.witnessLogs, "witness-logs", "", "trust policy `file` with other logs, for which this node is a witness at /witness/")
+	flags.StringVar(&f.witnessName, "witness-name", "", "`name` of that witness's key (default: exonode/witness/ and the node ID)")
+	f.webhook.register(flags)
+	f.forward.register(flags)
+	hooksFlag(flags, &f.hooks)
+	flags.IntVar(&f.queueEvents, "queue-events", 1<<16, "maximum number of events queued on this node")
+	flags.IntVar(&f.queueBytes, "queue-bytes", 64<<20, "maximum bytes of events queued on this node")
+	flags.IntVar(&f.maxPayload, "max-payload", 1<<20, "maximum bytes of an event's payload; the same on all nodes")
+	flags.StringVar(&f.logLevel, "log-level", "info", "log level: debug, info, warn or error")
+	flags.StringVar(&f.logFormat, "log-format", "text", "log format: text or json")
+	flags.StringVar(&f.pprof, "pprof", "", "loopback `address` for Go profiles")
+	flags.StringVar(&f.chaos, "chaos", "", "loopback `address` for fault injection; only for the chaos lab")
+	flags.StringVar(&f.chaosPlan, "chaos-plan", "", "`file` with the faults that apply from the start, with --chaos")
+	_ = flags.MarkHidden("chaos-plan") // for the chaos lab
+	flags.BoolVar(&f.exitWithStdin, "exit-with-stdin", false, "stop when standard input ends")
+	_ = flags.MarkHidden("exit-with-stdin") // for supervisors
+	cli.MarkSettings(flags)
+}
+
+// check refuses invalid numbers. A node would treat 0 as the default, but a user who sets one of
+// these flags to 0 doesn't mean that.
+func (f *serveFlags) check() error {
+	for _, n := range []struct {
+		flag  string
+		value int64
+	}{
+		{"max-payload", int64(f.maxPayload)}, {"queue-events", int64(f.queueEvents)}, {"queue-bytes", int64(f.queueBytes)},
+		{"write-timeout", int64(f.writeTimeout)}, {"checkpoint-interval", int64(f.checkpoints)}, {"scrub-interval", int64(f.scrubInterval)},
+		{"snapshot-bytes", int64(min(f.snapshotBytes, 1))}, {"snapshot-logs", int64(min(f.snapshotEntries, 1))},
+	} {
+		if n.value <= 0 {
+			return cli.Usagef("--%s: want more than 0", n.flag)
+		}
+	}
+	return errors.Join(checkLoopback("--pprof", f.pprof), checkLoopback("--chaos", f.chaos))
+}
+
+// logStart writes the log's first line. It has the addresses as configured, since nothing listens yet.
+func logStart(cfg node.Config) {
+	dir, err := filepath.Abs(cfg.DataDir)
+	if err != nil || cfg.DataDir == "" {
+		dir = cfg.DataDir
+	}
+	cfg.Logger.Info("starting", "version", cfg.Version, "build", cfg.Build, "data", dir,
+		"peer_listen", cfg.Listen.Peer, "gossip_listen", cfg.Listen.Gossip, "api_listen", cfg.API.Listen)
+}
+
+// fatal returns the function that ends the process after a store failed. Several goroutines may call
+// it: the first one logs the reason, and none of them continues. If the node asks for it, the program
+// starts again in the same process, so that no supervisor is needed.
+func fatal(logger *slog.Logger, exit func(int)) func(error) {
+	var once sync.Once
+	return func(err error) {
+		once.Do(func() {
+			if errors.Is(err, node.ErrRestart) {
+				logger.Error("found a damaged file", "error", cli.PlainText(err))
+				err = errors.Join(err, execSelf())
+			}
+			text, hint := cli.Describe(err)
+			if hint == "" {
+				hint = "check the disk, and restart the node"
+			}
+			logger.Error("the node must stop", "code", cli.CodeOf(err), "error", text, "hint", hint)
+			exit(cli.ExitFatal)
+		})
+		select {}
+	}
+}
+
+// execSelf replaces the process with a new run of the program. It returns only if that fails.
+func execSelf() error {
+	program, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	return syscall.Exec(program, os.Args, os.Environ())
+}
+
+// stored adds the exit status of a failed store to an error that comes from one.
+func stored(err error) error {
+	if hasAny(err, syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.EROFS, node.ErrDamaged, node.ErrForked) {
+		return cli.WithStatus(cli.ExitFatal, err)
+	}
+	return err
+}
+
+func hasAny(err error, of ...error) bool {
+	return slices.ContainsFunc(of, func(target error) bool { return errors.Is(err, target) })
+}
+
+// boot opens a node. A signal ends it at any point, like a crash, from which a node can always restart.
+func boot(ctx context.Context, cfg node.Config) (*node.Node, error) {
+	type outcome struct {
+		n   *node.Node
+		err error
+	}
+	done := make(chan outcome, 1)
+	go func() { // ends with the process if nobody waits for it
+		n, err := node.New(cfg)
+		done <- outcome{n, err}
+	}()
+	select {
+	case o := <-done:
+		return o.n, o.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// config turns the flags into a node's configuration.
+func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error) {
+	cfg := node.Config{
+		DataDir: f.data, Name: f.name, Version: a.Version, Build: a.Build,
+		Listen:    node.Listen{Peer: f.peer, Gossip: f.gossip, Advertise: f.advertise},
+		Discovery: node.Discovery{Seeds: f.seeds, MDNS: f.mdns, Expect: f.expect},
+		API:       node.API{Listen: f.api, Insecure: f.insecure, Open: f.open, Anonymous: f.withoutToken, PublicLog: f.publicLog},
+		Storage: node.Storage{
+			LogBackend: raftstore.Backend(f.logBackend), WriteTimeout: f.writeTimeout,
+			SnapshotBytes: f.snapshotBytes, SnapshotLogs: f.snapshotEntries,
+			Repair: node.Repair{Off: f.noRepair, ScrubInterval: f.scrubInterval},
+		},
+		Checkpoints: node.Checkpoints{Off: f.noCheckpoints, Interval: f.checkpoints, MLDSA: f.mldsa, WitnessName: f.witnessName},
+		Limits:      pipeline.Limits{QueueEvents: f.queueEvents, QueueBytes: f.queueBytes, Payload: f.maxPayload},
+		HoldRules:   f.holdRules,
+		Logger:      logger,
+		Fatal:       fatal(logger, os.Exit),
+	}
+	if f.witnesses != "" {
+		p, err := a.ReadTrustPolicy(f.witnesses)
+		if err != nil {
+			return cfg, err
+		}
+		if err := checkpoints.CheckWitnesses(p); err != nil {
+			return cfg, cli.Misuse(cli.CodePolicy, "the file needs a line `witness NAME VKEY URL` per outside witness, and a quorum of them; logs that this node cosigns belong in --witness-logs",
+				fmt.Errorf("--witnesses %s: %w", f.witnesses, err))
+		}
+		cfg.Checkpoints.Witnesses = p
+	}
+	if f.witnessLogs != "" {
+		p, err := a.ReadTrustPolicy(f.witnessLogs)
+		if err != nil {
+			return cfg, err
+		}
+		if len(p.Logs) == 0 {
+			return cfg, cli.Misuse(cli.CodePolicy, "add a line `log VKEY` for each log that this node cosigns", fmt.Errorf("policy %s names no log", f.witnessLogs))
+		}
+		for _, l := range p.Logs {
+			cfg.Checkpoints.WitnessLogs = append(cfg.Checkpoints.WitnessLogs, l.Key)
+		}
+	}
+	timing := map[string]func() node.Timing{"lan": node.LAN, "loopback": node.Loopback}[f.timing]
+	if timing == nil {
+		return cfg, cli.Usagef("--timing is %q: choose lan or loopback", f.timing)
+	}
+	cfg.Timing = timing()
+	var err error
+	if cfg.Webhook, err = f.webhook.endpoint(); err != nil {
+		return cfg, err
+	}
+	if cfg.Cluster, err = node.LoadClusterFile(f.cluster); err != nil {
+		if errors.Is(err, os.ErrNotExist) {
+			return cfg, cli.Misuse(cli.CodeClusterFile, fmt.Sprintf("make one with `exonode init --out %s`, and copy the same file to every node", f.cluster), err)
+		}
+		return cfg, err
+	}
+	if cfg.Forward, err = f.forward.destinations(cfg.Cluster.Genesis.ClusterName); err != nil {
+		return cfg, err
+	}
+	var warnings []string
+	if cfg.API.Hooks, warnings, err = readHooks(f.hooks, len(cfg.Cluster.Genesis.Grants) > 0 && f.withoutToken == ""); err != nil {
+		return cfg, err
+	}
+	for _, w := range warnings {
+		logger.Warn(w)
+	}
+	switch {
+	case f.tlsCert == "" && f.tlsKey == "":
+	case f.tlsCert == "" || f.tlsKey == "":
+		return cfg, cli.Usagef("--tls-cert and --tls-key go together: set both")
+	default:
+		if f.pair, err = certfile.Load(f.tlsCert, f.tlsKey, func(c *tls.Certificate, err error) { renewed(logger, c, err) }); err != nil {
+			return cfg, cli.Misuse(cli.CodeTLS, "", fmt.Errorf("load the API's certificate: %w", err))
+		}
+		cfg.API.TLS = &tls.Config{
+			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return f.pair.Certificate(), nil },
+			MinVersion:     tls.VersionTLS12,
+		}
+	}
+	return cfg, nil
+}
+
+// reload handles SIGHUP.
+func (f *serveFlags) reload(logger *slog.Logger) {
+	logger.Info("SIGHUP: checking the API certificate; other settings apply only after a restart")
+	if f.pair != nil {
+		f.pair.Check()
+	}
+}
+
+// watchCertificate checks for a new certificate, so that the log reports it even if no client connects.
+// It ends with ctx.
+func (f *serveFlags) watchCertificate(ctx context.Context) {
+	if f.pair == nil {
+		return
+	}
+	tick := time.NewTicker(10 * time.Second)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			f.pair.Check()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// renewed logs whether a certificate whose files changed could be loaded.
+func renewed(logger *slog.Logger, c *tls.Certificate, err error) {
+	if err != nil {
+		logger.Warn("failed to load the API's new certificate; keeping the old one", "error", err,
+			"hint", "write a matching certificate and key, in PEM form, to --tls-cert and --tls-key")
+		return
+	}
+	logger.Info("loaded a new API certificate", "subject", c.Leaf.Subject.String(), "expires", c.Leaf.NotAfter)
+}
+
+// NewLogger returns the logger of a node, which hides secrets.
+func NewLogger(w io.Writer, level, format string) (*slog.Logger, error) {
+	var l slog.Level
+	if err := l.UnmarshalText([]byte(level)); err != nil {
+		return nil, cli.Usagef("--log-level: %w", err)
+	}
+	options := &slog.HandlerOptions{Level: l, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if text := a.Value.String(); api.Blank(text) != text {
+			a.Value = slog.StringValue(api.Blank(text))
+		}
+		return a
+	}}
+	switch format {
+	case "text":
+		return slog.New(slog.NewTextHandler(w, options)), nil
+	case "json":
+		return slog.New(slog.NewJSONHandler(w, options)), nil
+	}
+	return nil, cli.Usagef("--log-format is %q: choose text or json", format)
+}

@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+	"time"
+)
+
+// Show prints a result: as indented JSON with -o json, and otherwise as the page that text writes.
+func (a *App) Show(v any, text func(*Page)) error {
+	if a.Output != "json" {
+		_, err := io.WriteString(a.Stdout, Render(text))
+		return err
+	}
+	e := json.NewEncoder(a.Stdout)
+	e.SetEscapeHTML(false)
+	e.SetIndent("", "  ")
+	return e.Encode(v)
+}
+
+// Say is show for a text that one format describes.
+func (a *App) Say(v any, format string, args ...any) error {
+	return a.Show(v, func(p *Page) { p.Printf(format, args...) })
+}
+
+// ShowTable is show for a list, with one row per item.
+func ShowTable[T any](a *App, items []T, head []string, row func(T) []string) error {
+	return a.Show(items, func(p *Page) {
+		rows := [][]string{head}
+		for _, item := range items {
+			rows = append(rows, row(item))
+		}
+		p.Table(rows)
+	})
+}
+
+// Page is a result as text. It is in memory, so writing to it never fails.
+type Page struct{ strings.Builder }
+
+// Render returns what text writes.
+func Render(text func(*Page)) string {
+	var p Page
+	text(&p)
+	return p.String()
+}
+
+// Printf adds text to the page. It escapes nothing: pass user text through Visible.
+func (p *Page) Printf(format string, args ...any) { fmt.Fprintf(p, format, args...) }
+
+// Field prints a value with its name, unless the value is empty.
+func (p *Page) Field(name, value string) {
+	if value != "" {
+		p.Printf("%-10s %s\n", name, Visible(value))
+	}
+}
+
+// Table prints rows in columns. The first row has the headings.
+func (p *Page) Table(rows [][]string) {
+	t := tabwriter.NewWriter(p, 0, 0, 2, ' ', 0)
+	for _, r := range rows {
+		cells := make([]string, len(r))
+		for i := range r {
+			cells[i] = Visible(r[i])
+		}
+		fmt.Fprintln(t, strings.Join(cells, "\t"))
+	}
+	_ = t.Flush()
+}
+
+// EmitLine prints one of several results, as a line of JSON.
+func (a *App) EmitLine(v any) error {
+	e := json.NewEncoder(a.Stdout)
+	e.SetEscapeHTML(false)
+	return e.Encode(v)
+}
+
+// Note prints a message for people to standard error.
+func (a *App) Note(format string, args ...any) {
+	fmt.Fprintf(a.Stderr, format+"\n", args...)
+}
+
+// OrDash returns "-" for an empty cell of a table.
+func OrDash(s string) string { return cmp.Or(s, "-") }
+
+// PrintsCSV is the annotation of commands that accept -o csv.
+const PrintsCSV = "csv"
+
+// TimeText returns a time in UTC, or "-" if it is zero.
+func TimeText(t time.Time) string {
+	if t.IsZero() {
+		return "-"
+	}
+	return t.UTC().Format(time.RFC3339)
+}

@@ -1,0 +1,72 @@
+package cli
+
+import (
+	"os"
+	"time"
+
+	"github.com/mattn/go-isatty"
+	"github.com/schollz/progressbar/v3"
+)
+
+// Progress is a bar on a terminal; elsewhere its methods do nothing.
+type Progress struct{ bar *progressbar.ProgressBar }
+
+// NewProgress begins a bar on standard error, if that is a terminal. A total below
+// 0 is unknown.
+func (a *App) NewProgress(what string, total int64, inBytes bool) Progress {
+	if !IsTerminal(a.Stderr) || os.Getenv("TERM") == "dumb" {
+		return Progress{}
+	}
+	options := []progressbar.Option{
+		progressbar.OptionSetWriter(a.Stderr),
+		progressbar.OptionSetDescription(what),
+		progressbar.OptionShowBytes(inBytes),
+		progressbar.OptionShowCount(),
+		progressbar.OptionSetPredictTime(true),
+		progressbar.OptionThrottle(100 * time.Millisecond),
+		progressbar.OptionSetWidth(30),
+		progressbar.OptionClearOnFinish(),
+	}
+	if !inBytes { // else bytes a second are shown already
+		options = append(options, progressbar.OptionShowIts(), progressbar.OptionSetItsString("entries"))
+	}
+	return Progress{progressbar.NewOptions64(total, options...)}
+}
+
+// Percentage begins a bar from 0 to 100 on standard error, if that is a terminal.
+func (a *App) Percentage(what string) Progress {
+	if !IsTerminal(a.Stderr) || os.Getenv("TERM") == "dumb" {
+		return Progress{}
+	}
+	return Progress{progressbar.NewOptions(100, progressbar.OptionSetWriter(a.Stderr), progressbar.OptionSetDescription(what),
+		progressbar.OptionSetWidth(30), progressbar.OptionClearOnFinish())}
+}
+
+// Set moves the bar. That the terminal can't be written to is not the command's
+// failure.
+func (p Progress) Set(n uint64) {
+	if p.bar != nil {
+		_ = p.bar.Set64(int64(n))
+	}
+}
+
+// Aside prints something above the bar.
+func (p Progress) Aside(print func()) {
+	if p.bar != nil {
+		_ = p.bar.Clear()
+	}
+	print()
+}
+
+// Done removes the bar.
+func (p Progress) Done() {
+	if p.bar != nil {
+		_ = p.bar.Finish()
+	}
+}
+
+// IsTerminal reports whether a stream is one.
+func IsTerminal(stream any) bool {
+	f, ok := stream.(interface{ Fd() uintptr })
+	return ok && isatty.IsTerminal(f.Fd())
+}

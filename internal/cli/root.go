@@ -1,0 +1,135 @@
+// Package cli has what all commands of exonode share: the root command, settings, the connection to a
+// cluster, output and errors. The packages below it have the commands, one package per group of --help.
+//
+// A command parses flags, calls a package and prints the result. Logic that can be tested without a
+// command line belongs in a package of its own.
+package cli
+
+import (
+	"errors"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// App is one run of the program: its streams, and the flags that every command
+// shares.
+type App struct {
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
+	// Version and Build name the release and the commit of the program.
+	Version, Build string
+	Groups         []Group
+
+	// The shared flags set these fields.
+	ConfigFile string
+	Output     string // "text" or "json"
+	Addrs      []string
+	TLSCA      string
+	TokenFile  string
+	ClientCert string
+	ClientKey  string
+	Timeout    time.Duration
+	Caller     caller
+
+	// started is set once the command line is parsed. Errors before that are usage errors.
+	started bool
+	// unhook, if not nil, undoes the command's signal handling.
+	unhook func()
+}
+
+// Group is a section of the program's help.
+type Group struct {
+	Title    string
+	Commands func(*App) []*cobra.Command
+}
+
+// Root returns the root command, with the commands of all groups.
+func (a *App) Root() *cobra.Command {
+	root := &cobra.Command{
+		Use:   "exonode",
+		Short: "A tamper-evident audit ledger that runs as a cluster",
+		Long: `Exonode is a tamper-evident audit ledger that runs as a Raft cluster.
+
+Start a local cluster with "exonode dev", submit an event with "exonode submit", and
+verify the chain with "exonode verify".
+
+Settings, such as --addr, can also come from the environment (EXONODE_ADDR) or from a
+YAML file (addr: ...). Options of one command, such as --kind of submit, can't be set
+there. Flags override the environment, which overrides the file.
+
+Exit status: 0 success; 1 failure, or a failed check; 2 invalid command line or
+configuration; 3 a node's store failed; 4 partial success: some nodes are missing
+or not done (backup, redact, status, debug), or there are warnings (check).`,
+		SilenceUsage:  true,
+		SilenceErrors: true,
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
+			if err := settle(cmd, a.ConfigFile); err != nil {
+				return err
+			}
+			if err := checkSecrets(cmd, args); err != nil {
+				return err
+			}
+			if _, csv := cmd.Annotations[PrintsCSV]; a.Output != "text" && a.Output != "json" && (a.Output != "csv" || !csv) {
+				return Usagef("--output is %q: choose text or json; list and tail also have csv", a.Output)
+			}
+			if a.Timeout <= 0 {
+				return Usagef("--timeout is %v: want more than 0", a.Timeout)
+			}
+			a.started = true
+			if cmd.Name() != "serve" { // serve has a log, and handles SIGHUP itself
+				a.endOnHangup(cmd)
+			}
+			if cmd.Flags().Lookup("peer-listen") == nil { // serve and check report these themselves
+				for _, w := range OpenSecrets(cmd) {
+					a.Note("warning: %s", w)
+				}
+			}
+			return nil
+		},
+	}
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if bad, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
+			err = badValue("--"+bad.GetFlag().Name, bad.GetFlag(), bad.GetValue(), err)
+		}
+		return Misuse(CodeUsage, seeHelp(cmd), err)
+	})
+	root.Version = a.Version
+	root.SetVersionTemplate(a.versionText() + "\n")
+	flags := root.PersistentFlags()
+	flags.StringVar(&a.ConfigFile, "config", "", "YAML `file` with settings, named like the flags")
+	flags.StringVarP(&a.Output, "output", "o", "text", "output `format`: text or json; csv for list and tail")
+	flags.StringSliceVar(&a.Addrs, "addr", []string{"127.0.0.1:7482"}, "API `addresses` of the cluster's nodes, separated by commas")
+	flags.StringVar(&a.TLSCA, "tls-ca", "", "`file` with the CA certificates (PEM) for the API; enables TLS")
+	flags.StringVar(&a.TokenFile, "token-file", "", "`file` with the API token; without it, EXONODE_TOKEN can hold the token")
+	flags.StringVar(&a.ClientCert, "client-cert", "", "client certificate `file` (PEM), used if there is no token; enables TLS")
+	flags.StringVar(&a.ClientKey, "client-key", "", "private key `file` (PEM) of --client-cert")
+	flags.DurationVar(&a.Timeout, "timeout", 30*time.Second, "time limit for a request, including retries")
+	MarkSettings(flags)
+	for _, g := range a.Groups {
+		root.AddGroup(&cobra.Group{ID: g.Title, Title: g.Title + ":"})
+		for _, c := range g.Commands(a) {
+			c.GroupID = g.Title
+			root.AddCommand(c)
+		}
+	}
+	root.AddCommand(a.versionCommand())
+	root.InitDefaultCompletionCmd()
+	if completion, _, err := root.Find([]string{"completion"}); err == nil {
+		for _, shell := range completion.Commands() {
+			MarkSettings(shell.Flags())
+		}
+	}
+	refuseUnknown(root)
+	explainArgs(root)
+	return root
+}
+
+// Parent returns a command that only has subcommands.
+func Parent(use, short string, commands ...*cobra.Command) *cobra.Command {
+	cmd := &cobra.Command{Use: use, Short: short}
+	cmd.AddCommand(commands...)
+	return cmd
+}

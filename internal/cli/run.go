@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/api"
+)
+
+// Exit statuses.
+const (
+	ExitOK      = 0
+	ExitFailure = 1 // the command failed, or what it checked is wrong
+	ExitUsage   = 2 // the command line or the configuration is wrong
+	ExitFatal   = 3 // a node's store failed: the process ended at once
+	ExitPending = 4 // done or working, but not on every node
+)
+
+// Run executes one command line and returns the exit status.
+func (a *App) Run(ctx context.Context, args []string) int {
+	root := a.Root()
+	root.SetArgs(keepOffsets(root, args))
+	root.SetIn(a.Stdin)
+	root.SetOut(a.Stdout)
+	root.SetErr(a.Stderr)
+	err := root.ExecuteContext(ctx)
+	if a.unhook != nil {
+		a.unhook()
+	}
+	if err == nil || a.queued(err) {
+		return ExitOK
+	}
+	if !a.started && wantsJSON(args) {
+		a.Output = "json"
+	}
+	if !a.started && !Is[*Failure](err) {
+		text, similar, _ := strings.Cut(err.Error(), "\n\nDid you mean this?\n") // added by cobra
+		err = Misuse(CodeUsage, instead(root, strings.Fields(similar)), errors.New(text))
+	}
+	if text := a.Explain(err); text != "" {
+		fmt.Fprintln(a.Stderr, text)
+	}
+	return ExitStatus(err)
+}
+
+// wantsJSON reports whether an invalid command line asks for JSON, so that its caller gets the
+// error in JSON, too.
+func wantsJSON(args []string) bool {
+	if os.Getenv(EnvName("output")) == "json" {
+		return true
+	}
+	for i, a := range args {
+		switch {
+		case a == "--output=json", a == "-ojson", a == "-o=json":
+			return true
+		case (a == "-o" || a == "--output") && i+1 < len(args) && args[i+1] == "json":
+			return true
+		}
+	}
+	return false
+}
+
+// queued reports an event that an agent has accepted but not yet delivered. It returns false for other
+// errors.
+func (a *App) queued(err error) bool {
+	if api.CodeOf(err) != api.Queued {
+		return false
+	}
+	if a.Output == "json" {
+		err = a.EmitLine(map[string]string{"outcome": "queued"})
+	} else {
+		_, err = fmt.Fprintln(a.Stdout, "queued by the agent: on disk, and delivered later; not in the chain yet")
+	}
+	return err == nil
+}
+
+// SIGHUP has two meanings: the terminal was closed, or a service should read its files again. It
+// ends every command gracefully, like an interrupt. A node continues, unless its terminal is gone.
+
+// endOnHangup lets SIGHUP end a command, unless the command was started to outlive its terminal
+// (nohup).
+func (a *App) endOnHangup(cmd *cobra.Command) {
+	if signal.Ignored(syscall.SIGHUP) {
+		return
+	}
+	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP)
+	a.unhook = stop
+	cmd.SetContext(ctx)
+}

@@ -1,0 +1,88 @@
+package founders
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/exonode/exonode/gates"
+)
+
+// Application is the principal of a TeamPlan for applications and CI jobs.
+const Application = "ci"
+
+// TeamPlan describes a cluster that a few people run as equals, and that none of them controls alone.
+type TeamPlan struct {
+	// People are at least two.
+	People []string
+	// Items say what is protected, without By.
+	Items []gates.Protection
+	// SharedToken is set if the people may have the application's token. One approval of its request
+	// could then be the requester's own, so it needs two.
+	SharedToken bool
+}
+
+// Founders gives the people every role except the one that skips approval.
+func (t *TeamPlan) Founders() (all []Founder) {
+	roles := slices.DeleteFunc(gates.Roles(), func(r gates.Role) bool { return r == gates.Responder })
+	for _, name := range t.People {
+		all = append(all, Founder{Name: name, Roles: roles})
+	}
+	return append(all, Founder{Name: Application, Roles: []gates.Role{gates.Submitter, gates.Reader}})
+}
+
+// Single returns the items that need only one approval.
+func (t *TeamPlan) Single() []gates.Protection {
+	return slices.DeleteFunc(slices.Clone(t.Items), func(x gates.Protection) bool { return x.Approvals > 1 })
+}
+
+// Document returns the policy file.
+func (t *TeamPlan) Document() []byte {
+	var b bytes.Buffer
+	names := make([]string, len(t.People))
+	for i, name := range t.People {
+		names[i] = strconv.Quote(name) // YAML gives some names a meaning, such as null
+	}
+	fmt.Fprintf(&b, `# The cluster's first policy. To change it, edit this file and run:
+#   exonode policy amend policy.yaml --reason TEXT
+# Another person must approve the change, which takes effect a day later.
+environment: production
+separation: dynamic # people have several roles, but can't approve their own requests
+
+# The required reviewers.
+teams:
+  reviewers: [%s]
+
+# What needs approval. If several items match an event, each must be met.
+protect:
+`, strings.Join(names, ", "))
+	item := func(what, condition string, approvals int) {
+		if condition != "" {
+			condition = ", if: " + strconv.Quote(condition)
+		}
+		fmt.Fprintf(&b, "  - {what: %q%s, approvals: %d, by: reviewers}\n", what, condition, approvals)
+	}
+	for _, x := range t.Items {
+		item(x.What, x.If, x.Approvals)
+	}
+	if t.SharedToken {
+		fmt.Fprintf(&b, "  # With the token of %s, a reviewer could approve their own request. So it needs two approvals.\n", Application)
+		for _, x := range t.Single() {
+			condition := "event.principal == '" + Application + "'"
+			if x.If != "" {
+				condition += " && (" + x.If + ")"
+			}
+			item(x.What, condition, 2)
+		}
+	}
+	if others := len(t.People) - 1; others < len(gates.Branches()) {
+		fmt.Fprintf(&b, `
+# By default, "policy amend --supersede" needs three approvals, which is too many for this team.
+approvals:
+  - {kind: governance.supersede, count: %d, roles: [legislator], ttl: 7d, wait: 1d}
+`, others)
+	}
+	return b.Bytes()
+}

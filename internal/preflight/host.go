@@ -1,0 +1,168 @@
+package preflight
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/exonode/exonode/internal/conns"
+	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node"
+)
+
+func judgeData(dir string, data node.DataState, err error) Finding {
+	switch {
+	case err != nil:
+		return FailedWith("data", "correct this, or choose another directory with --data", err)
+	case data.Used:
+		return Passed("data", "%s belongs to a node of this cluster", dir)
+	}
+	return Passed("data", "%s is new", dir)
+}
+
+// Ports opens the node's ports. It keeps all open until the end, to find flags that name the same one.
+func Ports(peer, gossip, api, pprof string) (found []Finding) {
+	for _, p := range []struct{ flag, network, addr string }{
+		{"--peer-listen", "tcp", peer}, {"--gossip-listen", "tcp", gossip}, {"--gossip-listen", "udp", gossip},
+		{"--api-listen", "tcp", api}, {"--pprof", "tcp", pprof},
+	} {
+		if p.addr == "" {
+			continue
+		}
+		var socket io.Closer
+		var err error
+		if p.network == "udp" {
+			socket, err = net.ListenPacket(p.network, p.addr)
+		} else {
+			socket, err = net.Listen(p.network, p.addr)
+		}
+		if err != nil {
+			found = append(found, failed("ports", "stop the process that uses the port, or set "+p.flag+" to a free address of this machine", "%v", err))
+			continue
+		}
+		defer socket.Close()
+	}
+	if len(found) == 0 {
+		found = append(found, Passed("ports", "%s, %s and %s are free", peer, gossip, api))
+	}
+	return found
+}
+
+// FileLimit checks the limit on open files.
+func FileLimit(files int) Finding {
+	if files < conns.EnoughFiles {
+		return Warning("open files", "raise the limit with ulimit -n, or with LimitNOFILE in the systemd unit", "the limit of %d allows few clients", files)
+	}
+	return Passed("open files", "the limit allows %d clients", conns.Share(files).Clients)
+}
+
+// renewBefore is how long before its expiry a certificate should be renewed. A short-lived one should be
+// renewed before the last fifth of its lifetime.
+const renewBefore = 14 * 24 * time.Hour
+
+// Certificate checks the API's certificate. host is the value of --advertise.
+func Certificate(c *x509.Certificate, host string, now time.Time) Finding {
+	const check, renew = "certificate", "renew the certificate in --tls-cert"
+	until := c.NotAfter.UTC().Format(time.RFC3339)
+	switch {
+	case now.After(c.NotAfter):
+		return failed(check, renew, "it expired at %s", until)
+	case now.Before(c.NotBefore):
+		return failed(check, "correct the clock, or wait", "it is not valid before %s", c.NotBefore.UTC().Format(time.RFC3339))
+	case len(c.DNSNames)+len(c.IPAddresses) == 0:
+		return failed(check, "issue a certificate with the node's names in subjectAltName", "it names no host, so clients reject it")
+	case c.NotAfter.Sub(now) < min(renewBefore, c.NotAfter.Sub(c.NotBefore)/5):
+		return Warning(check, renew, "it expires at %s", until)
+	case host != "" && c.VerifyHostname(host) != nil:
+		return Warning(check, "add "+host+" to the certificate's subjectAltName", "it is not valid for %s, the host that the node advertises", host)
+	}
+	return Passed(check, "valid until %s", until)
+}
+
+// Disk checks the disk of a data directory, which may not exist yet.
+func Disk(ctx context.Context, dir string, writeTimeout time.Duration) []Finding {
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+	}
+	const remedy = "let this user write to the directory, or choose another one with --data"
+	free, size, err := ledger.DiskSpace(dir)
+	if err != nil {
+		return []Finding{FailedWith("disk space", remedy, err)}
+	}
+	syncs, err := timeSyncs(ctx, dir)
+	if err != nil {
+		return []Finding{judgeSpace(free, size), FailedWith("disk speed", remedy, err)}
+	}
+	return []Finding{judgeSpace(free, size), judgeSyncs(syncs, writeTimeout)}
+}
+
+// A node needs leastSpace to start. Below littleSpace, or a twentieth of the disk, it may soon run out.
+const (
+	leastSpace  = 100e6
+	littleSpace = 1e9
+)
+
+func judgeSpace(free, size uint64) Finding {
+	const check, remedy, text = "disk space", "free some space, or use a larger disk: the chain only grows", "%.2f of %.1f GB are free"
+	switch {
+	case free < leastSpace:
+		return failed(check, remedy, text, float64(free)/1e9, float64(size)/1e9)
+	case free < max(littleSpace, size/20):
+		return Warning(check, remedy, text, float64(free)/1e9, float64(size)/1e9)
+	}
+	return Passed(check, text, float64(free)/1e9, float64(size)/1e9)
+}
+
+// timeSyncs appends to a temporary file as Raft's log does, for two seconds at most. It returns how long each
+// synced write took, and at least one.
+func timeSyncs(ctx context.Context, dir string) (took []time.Duration, err error) {
+	f, err := os.CreateTemp(dir, ".exonode-check-*")
+	if err != nil {
+		return nil, err
+	}
+	// A node refuses a new directory that isn't empty, so even a kill must leave nothing behind. Windows can't
+	// remove an open file.
+	if os.Remove(f.Name()) != nil {
+		defer func() { err = errors.Join(err, os.Remove(f.Name())) }()
+	}
+	defer f.Close()
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	for block := make([]byte, 4096); len(took) == 0 || len(took) < 50 && ctx.Err() == nil; {
+		began := time.Now()
+		if _, err := f.Write(block); err != nil {
+			return nil, err
+		}
+		if err := f.Sync(); err != nil {
+			return nil, err
+		}
+		took = append(took, time.Since(began))
+	}
+	return took, nil
+}
+
+// slowSync is the median duration of a synced write from which clients notice the disk.
+const slowSync = 20 * time.Millisecond
+
+func judgeSyncs(took []time.Duration, writeTimeout time.Duration) Finding {
+	const check, remedy = "disk speed", "use a local SSD that no busy process shares: every commit waits for a synced write"
+	const text = "a synced write takes %v, the slowest of %d took %v"
+	slices.Sort(took)
+	median, slowest := took[len(took)/2].Round(time.Microsecond), took[len(took)-1].Round(time.Microsecond)
+	switch {
+	case writeTimeout > 0 && slowest >= writeTimeout:
+		return failed(check, remedy, text+", which exceeds --write-timeout", median, len(took), slowest)
+	case median >= slowSync:
+		return Warning(check, remedy, text, median, len(took), slowest)
+	}
+	return Passed(check, text, median, len(took), slowest)
+}
