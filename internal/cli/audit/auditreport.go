@@ -194,7 +194,7 @@ func saveChain(ctx context.Context, a *cli.App, r *reporting) (note *checkpoint.
 			return nil, fmt.Errorf("get a checkpoint that covers all %d entries: %w", node.End, err)
 		}
 		c := &note.Checkpoint
-		s.Source, s.Head, s.Root = cli.NodeSource{node.Reader, c.Size}, nil, &c.Root
+		s.Source, s.Head, s.Root = cli.NodeSource{Reader: node.Reader, End: c.Size}, nil, &c.Root
 	}
 	switch {
 	case s.From() > 0:

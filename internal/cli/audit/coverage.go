@@ -35,7 +35,7 @@ func checkCoverage(ctx context.Context, a *cli.App, t *cli.TargetFlags, s *cli.T
 		}
 		notes = append(notes, note)
 		open = func() (chain.Source, func(), error) {
-			return cli.NodeSource{node.Reader, note.Checkpoint.Size}, func() {}, nil
+			return cli.NodeSource{Reader: node.Reader, End: note.Checkpoint.Size}, func() {}, nil
 		}
 	}
 	f, err := a.FollowFrom(ctx, open, policy, notes)
