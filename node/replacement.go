@@ -24,10 +24,15 @@ import (
 type replacements struct {
 	*planner
 
+	turn rejoinTurn
+}
+
+// rejoinTurn lets one server rejoin at a time.
+type rejoinTurn struct {
 	mu sync.Mutex // guards the fields below
-	// turn is the server that was last allowed to rejoin, and since says when.
-	turn  raft.ServerID
-	since time.Time
+	// server was last allowed to rejoin, and since says when.
+	server raft.ServerID
+	since  time.Time
 }
 
 // turnFor is how long other damaged nodes wait for one that doesn't complete its replacement.
@@ -131,21 +136,33 @@ func (r *replacements) lacks(ctx context.Context, q rejoinRequest) (why string, 
 	return "", false
 }
 
-// takeTurn makes it a server's turn, unless it is another's. It then returns that node's ID. A turn ends when
-// its server has been removed, or has come back after all.
+// takeTurn makes it a server's turn, unless it is another's. It then returns that node's ID.
 func (r *replacements) takeTurn(id raft.ServerID) (other string) {
 	if id == "" {
 		return "" // the node isn't a member yet
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	other = fsm.NodeID(string(r.turn))
-	if _, member := r.members.server(other); member && r.turn != id && r.contact(r.turn) > 0 && time.Since(r.since) < turnFor {
-		return other
+	last, taken := r.turn.take(id, time.Now(), func(s raft.ServerID) bool {
+		_, member := r.members.server(fsm.NodeID(string(s)))
+		return member && r.contact(s) > 0
+	})
+	if !taken {
+		return fsm.NodeID(string(last))
 	}
-	if r.turn != id {
+	if last != id {
 		r.log.Warn("a member has damaged files, and will join again under a new ID", "member", r.net.nameOf(fsm.NodeID(string(id))))
 	}
-	r.turn, r.since = id, time.Now()
 	return ""
+}
+
+// take gives a server the turn if it is free, and returns whose turn it was. A turn ends after turnFor, or
+// once its server is no longer missing: it has been removed, or has come back after all.
+func (t *rejoinTurn) take(id raft.ServerID, now time.Time, missing func(raft.ServerID) bool) (last raft.ServerID, taken bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	last = t.server
+	if last != id && now.Sub(t.since) < turnFor && missing(last) {
+		return last, false
+	}
+	t.server, t.since = id, now
+	return last, true
 }
