@@ -53,8 +53,8 @@ func appendTokens(b []byte, items []*item) []byte {
 
 var errTokens = errors.New("pipeline: malformed credentials in a forwarded group")
 
-// cut splits b after the part that appendTokens appended.
-func cut(b []byte) (part, rest []byte, err error) {
+// cutTokens splits b after the part that appendTokens appended.
+func cutTokens(b []byte) (part, rest []byte, err error) {
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > uint64(len(b)-n) {
 		return nil, nil, errTokens
@@ -101,15 +101,15 @@ func (p *Pipeline) ServeAppendAs(ctx context.Context, peer string, request []byt
 	if len(request) < placeSize {
 		return nil, fmt.Errorf("forwarded group has %d bytes", len(request))
 	}
-	tokens, command, err := cut(request[placeSize:])
+	tokens, command, err := cutTokens(request[placeSize:])
 	if err != nil {
 		return nil, err
 	}
 	return p.serveAppend(ctx, peer, placeOf(request), command, tokens)
 }
 
-// vouchAgain checks a caller's token again: a stream may outlive its token.
-func (p *Pipeline) vouchAgain(caller nodeapi.Caller) func(int, *item) *api.Error {
+// recheckToken checks a caller's token again: a stream may outlive its token.
+func (p *Pipeline) recheckToken(caller nodeapi.Caller) func(int, *item) *api.Error {
 	var err error
 	if caller.Token != "" && p.cfg.Identify != nil {
 		_, err = p.cfg.Identify(caller.Token)

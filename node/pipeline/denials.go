@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	// denialsAlike is the number of identical denials per minute that get their own entries.
+	// maxIdenticalDenials is the number of identical denials per minute that get their own entries.
 	// Further ones are counted.
-	denialsAlike = 10
-	// denialsEach is the number of denials per principal and minute, including counted ones.
+	maxIdenticalDenials = 10
+	// maxPrincipalDenials is the number of denials per principal and minute, including counted ones.
 	// After that, the principal's gated events must wait for the next minute.
-	denialsEach = 100
+	maxPrincipalDenials = 100
 )
 
 // Denial identifies denials that are counted together. Gate is empty if the event was refused
@@ -34,13 +34,14 @@ func denialOf(e *fsm.Proposal) Denial {
 // denials counts the events that this leader denies per minute, so that a client that keeps
 // repeating them can't fill the disks. Only the dispatcher uses it.
 type denials struct {
-	minute int64
-	alike  map[Denial]int // those with entries of their own
-	each   map[string]int // by principal
+	minute      int64
+	identical   map[Denial]int // denials that have their own entries
+	byPrincipal map[string]int
 }
 
-func (d *denials) begin(now int64) {
-	if minute := now / int64(time.Minute); d.alike == nil || minute != d.minute {
+// advance resets the counts if a new minute has begun.
+func (d *denials) advance(now int64) {
+	if minute := now / int64(time.Minute); d.identical == nil || minute != d.minute {
 		*d = denials{minute, make(map[Denial]int), make(map[string]int)}
 	}
 }
@@ -50,8 +51,8 @@ func denied(it *item) bool {
 	return v != nil && v.Decision == chain.Deny
 }
 
-// postponed reports whether the event itself won't be recorded now, but only that it was denied
-// or waits for approval.
+// postponed reports whether the event was denied or needs approval. The chain then records that
+// decision instead of the event.
 func postponed(it *item) bool {
 	v := it.proposal.Verdict
 	return denied(it) || v != nil && v.Decision == chain.Escalate
@@ -64,7 +65,7 @@ func postponed(it *item) bool {
 func limited(it *item) bool {
 	v := it.proposal.Verdict
 	critical := func(r chain.RuleOutcome) bool { return r.Severity == string(gates.Critical) }
-	return (!it.internal || gates.IsPermit(it.proposal.Workspace, it.proposal.Kind)) && !it.open && !it.counted &&
+	return (!it.internal || gates.IsPermit(it.proposal.Workspace, it.proposal.Kind)) && !it.uncertain && !it.counted &&
 		v.Permit == 0 && v.Emergency == 0 && !slices.ContainsFunc(v.Rules, critical)
 }
 
@@ -91,32 +92,35 @@ func (p *Pipeline) reportRefusal(it *item, err *api.Error) {
 	p.cfg.Denied(Denial{Principal: e.Principal, Workspace: e.Workspace, Kind: e.Kind, Reasons: err.Message})
 }
 
-// spare fails an evaluated event that should have no entry, and reports whether it did. Every
-// denial either has its own entry, or is counted together with similar ones that have entries.
-// After too many denials, a principal's events fail without revealing their verdicts.
-func (p *Pipeline) spare(view *fsm.View, it *item, now int64) bool {
+// aggregateDenial fails an evaluated event that should get no entry, and reports whether it did.
+// There are three cases:
+//
+//   - The principal had too many denials in this minute. The error doesn't reveal the verdict.
+//   - The state machine would refuse the event.
+//   - Enough identical denials have their own entries, so this denial is only counted.
+func (p *Pipeline) aggregateDenial(view *fsm.View, it *item, now int64) bool {
 	e, v, d := &it.proposal, it.proposal.Verdict, &p.denials
-	d.begin(now)
-	waits, why := v != nil && d.each[e.Principal] >= denialsEach && limited(it), refused(view, it, now)
-	if !waits && why == nil && !denied(it) {
+	d.advance(now)
+	throttled, refusal := v != nil && d.byPrincipal[e.Principal] >= maxPrincipalDenials && limited(it), predictRefusal(view, it, now)
+	if !throttled && refusal == nil && !denied(it) {
 		return false
 	}
-	if !waits && why != nil {
-		p.refuse(it, Refusal(why))
+	if !throttled && refusal != nil {
+		p.refuse(it, Refusal(refusal))
 		return true
 	}
-	switch alike := denialOf(e); {
-	case waits:
+	switch key := denialOf(e); {
+	case throttled:
 		p.cfg.Denied(Denial{Principal: e.Principal})
 		it.fail(&api.Error{
 			Code:             api.QueueFull,
-			Message:          fmt.Sprintf("rate limit: %s had %d denials within a minute; this event was not evaluated", e.Principal, denialsEach),
+			Message:          fmt.Sprintf("rate limit: %s had %d denials within a minute; this event was not evaluated", e.Principal, maxPrincipalDenials),
 			Hint:             "fix the cause of the denials, then retry after the given delay",
 			RetryAfterMillis: max(time.Minute-time.Duration(now)%time.Minute, time.Second).Milliseconds(),
 		})
-	case denied(it) && d.alike[alike] >= denialsAlike && limited(it) && p.denies(e, now):
-		d.each[e.Principal]++
-		p.cfg.Denied(alike)
+	case denied(it) && d.identical[key] >= maxIdenticalDenials && limited(it) && p.deniedByAppliedState(e, now):
+		d.byPrincipal[e.Principal]++
+		p.cfg.Denied(key)
 		it.fail(&api.Error{
 			Code:    api.GateDenied,
 			Message: denial(v, e.Kind) + "; repeated denials like this one are recorded together",
@@ -124,8 +128,8 @@ func (p *Pipeline) spare(view *fsm.View, it *item, now int64) bool {
 		})
 	default:
 		if !it.counted {
-			d.alike[alike]++
-			d.each[e.Principal]++
+			d.identical[key]++
+			d.byPrincipal[e.Principal]++
 			it.counted = true
 		}
 		return false
@@ -133,15 +137,15 @@ func (p *Pipeline) spare(view *fsm.View, it *item, now int64) bool {
 	return true
 }
 
-// refused returns the reason why the state machine would refuse a permit, a governance event, or
-// a request for which there is no room. The state machine checks this again. But each event that
-// it refuses costs a command, which delays other events.
-func refused(view *fsm.View, it *item, now int64) (err error) {
+// predictRefusal returns why the state machine would refuse a permit, a governance event, or a
+// request that exceeds the limit on pending requests. The state machine checks this again, but a
+// refusal there costs a command, which delays other events.
+func predictRefusal(view *fsm.View, it *item, now int64) (err error) {
 	switch e := &it.proposal; {
 	case denied(it):
 	case postponed(it):
 		err = view.Gates().MayAsk(e.Principal, e.Workspace, e.Kind)
-	case alone(it), gates.IsPermit(e.Workspace, e.Kind):
+	case needsOwnCommand(it), gates.IsPermit(e.Workspace, e.Kind):
 		if _, err = view.After(e, now); errors.Is(err, gates.ErrNoRequest) {
 			err = nil // another node may have applied it before this one
 		}
@@ -149,18 +153,18 @@ func refused(view *fsm.View, it *item, now int64) (err error) {
 	return err
 }
 
-// denies reports whether the event is denied for the same reasons based on the applied state
-// alone. Rules may have counted events in flight that are already in the chain.
-func (p *Pipeline) denies(e *fsm.Proposal, now int64) bool {
+// deniedByAppliedState reports whether the applied state alone denies the event for the same
+// reasons. The forecast may count an event twice, if it is both in flight and in the chain.
+func (p *Pipeline) deniedByAppliedState(e *fsm.Proposal, now int64) bool {
 	v := p.cfg.View().Evaluate(e, now)
 	return v != nil && slices.Equal(v.Reasons, e.Verdict.Reasons)
 }
 
-// known answers an event if the applied chain already uses its ID. Otherwise the event's payload
-// would enter raft's log again, possibly after the entry's redaction, which would not remove it.
-// Only duplicates that are in flight together with the event reach the state machine. They come
-// before any redaction.
-func (p *Pipeline) known(it *item) bool {
+// answerIfKnown answers an event if the applied chain already uses its ID, and reports whether the
+// item is finished. This keeps a duplicate's payload out of raft's log, where an earlier redaction
+// would not remove it. A duplicate reaches the state machine only if it is in flight together with
+// the original, and so before any redaction.
+func (p *Pipeline) answerIfKnown(it *item) bool {
 	r, err := p.lookUp(&it.proposal)
 	switch {
 	case err != nil:

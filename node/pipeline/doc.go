@@ -1,16 +1,15 @@
-// Package pipeline carries events from a node's callers to the chain: it
-// queues them, and either commits them in groups (on the leader) or forwards
-// them in groups (elsewhere), and it finds out how far the chain must be for a
-// linearizable read.
+// Package pipeline carries events from a node's callers to the chain. It queues
+// them, then commits them in groups on the leader, or forwards them on a follower.
+// It also finds the chain size that a linearizable read must wait for.
 //
-// One goroutine decides: it takes what waits, as soon as there is room for one
-// more group, without a timer. Events of one caller keep their order unless one
-// of them is retried, or has a higher priority. An emergency, and its event, overtake all that
-// waits, and find room in a full queue. Whatever ends unknown is retried under the same id until
-// the caller's deadline, which the state machine makes harmless: it seals an id
-// once.
+// One goroutine, the dispatcher, takes queued events as soon as there is room for
+// another group, without a timer. A caller's events keep their order unless one is
+// retried or has a higher priority. An emergency and its event overtake all queued
+// events, and are accepted even if the queue is full. An event with an unknown
+// outcome is retried with the same ID until the caller's deadline. This is safe,
+// since the state machine seals each ID only once.
 //
-// The node gives it raft (Log), the way to the leader (Peer) and the folded
-// state, and tells it of every change of leadership (SetRole). It decides
-// nothing about membership and reads nothing from disk.
+// The node provides raft (Log), calls to the leader (Peer) and the folded state,
+// and reports every change of leadership (SetRole). The pipeline decides nothing
+// about membership and reads nothing from disk.
 package pipeline

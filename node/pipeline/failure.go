@@ -22,7 +22,7 @@ func Undecided(err error) error {
 		Code:    api.UnknownOutcome,
 		Message: "a node failed: " + e.Message + "; the event may or may not have been committed",
 		Hint:    "retry with the same id; if it persists, run `exonode status`",
-		// This is long enough that a follower tells its caller. Its own retries would delay other events.
+		// With this delay, a follower returns the error instead of retrying, which would delay other events.
 		RetryAfterMillis: longRetry.Milliseconds(),
 	}
 }

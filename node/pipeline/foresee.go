@@ -34,9 +34,9 @@ func (p *Pipeline) drain() {
 }
 
 // foresee returns the state to evaluate the next command against, and the command's timestamp. ok
-// is false if this node's clock is in doubt. The caller holds a slot. If alone is set, no other
+// is false if this node's clock is in doubt. The caller holds a slot. If exclusive is set, no other
 // command is in flight.
-func (p *Pipeline) foresee(alone bool) (forecast *fsm.Forecast, stamp int64, ok bool) {
+func (p *Pipeline) foresee(exclusive bool) (forecast *fsm.Forecast, stamp int64, ok bool) {
 	// Read the clock before checking it. Don't keep a doubtful time, since later timestamps would
 	// continue from it.
 	now := p.cfg.Clock().UnixNano()
@@ -45,7 +45,7 @@ func (p *Pipeline) foresee(alone bool) (forecast *fsm.Forecast, stamp int64, ok 
 	}
 	o := &p.outlook
 	last := o.forecast
-	if alone || len(p.slots) == 1 { // a slot is freed once its command is applied
+	if exclusive || len(p.slots) == 1 { // a slot is freed once its command is applied
 		last, o.stamp = nil, 0
 	}
 	view := p.cfg.View()

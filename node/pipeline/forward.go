@@ -49,8 +49,8 @@ func (f *forwarding) next(role *roleState) place {
 // nothing to send. Otherwise it calls done after the response. Urgent events are sent separately,
 // since the leader accepts a group as a whole or not at all.
 func (p *Pipeline) forward(role *roleState, done func()) bool {
-	items := begin(p.queue.take(p.cfg.Limits.CommandBytes, func(a, b *item) bool { return a.urgent == b.urgent }))
-	items = unbound(items)
+	items := markSent(p.queue.take(p.cfg.Limits.CommandBytes, func(a, b *item) bool { return a.urgent == b.urgent }))
+	items = failBound(items)
 	if len(items) == 0 {
 		return false
 	}
@@ -80,14 +80,14 @@ func (p *Pipeline) forward(role *roleState, done func()) bool {
 	p.stats.Forwards.Add(1)
 	p.wg.Go(func() {
 		defer done()
-		p.carry(run, end, role.Leader, method, request, items)
+		p.sendGroup(run, end, role.Leader, method, request, items)
 	})
 	return true
 }
 
-// unbound returns the items that this node may forward. It fails the others, which have just come
-// back to the queue.
-func unbound(items []*item) []*item {
+// failBound fails the items that are bound to this node, and returns the rest. A bound item gets
+// here only if it was requeued after the dispatcher's check.
+func failBound(items []*item) []*item {
 	live := items[:0]
 	for _, it := range items {
 		if it.bound {
@@ -112,8 +112,8 @@ func placeOf(b []byte) place {
 	return place{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:])}
 }
 
-// carry sends one group of a run, and passes on the results.
-func (p *Pipeline) carry(run context.Context, end context.CancelFunc, leader, method string, request []byte, items []*item) {
+// sendGroup sends one group of a run, and passes on the results.
+func (p *Pipeline) sendGroup(run context.Context, end context.CancelFunc, leader, method string, request []byte, items []*item) {
 	ctx, cancel := context.WithTimeout(run, p.cfg.Limits.Forward)
 	defer cancel()
 	reply, err := p.cfg.Peer.Call(ctx, leader, method, request)
@@ -124,24 +124,24 @@ func (p *Pipeline) carry(run context.Context, end context.CancelFunc, leader, me
 	if err != nil {
 		end()
 		p.cfg.Logger.Debug("failed to forward a group of events", "leader", leader, "events", len(items), "error", err)
-		p.again(items, !errors.Is(err, ErrNotSent))
+		p.retry(items, !errors.Is(err, ErrNotSent))
 		return
 	}
-	var retry []*item
+	var failed []*item
 	for i, it := range items {
 		if e, ok := acks[i].Err.(*api.Error); ok && retriable(e) {
-			it.open = it.open || e.Code == api.UnknownOutcome
-			retry = append(retry, it)
+			it.uncertain = it.uncertain || e.Code == api.UnknownOutcome
+			failed = append(failed, it)
 			continue
 		}
 		it.finish(acks[i])
 	}
-	if len(retry) > 0 {
-		p.again(retry, false)
+	if len(failed) > 0 {
+		p.retry(failed, false)
 	}
 }
 
-// longRetry is the shortest wait that a follower leaves to its caller.
+// longRetry is the delay from which a follower returns the error to its caller instead of retrying.
 const longRetry = time.Second
 
 // retriable reports whether to retry the event within its caller's deadline. If the leader asks
@@ -169,10 +169,10 @@ func (p *Pipeline) serveAppend(ctx context.Context, peer string, at place, encod
 		return nil, errors.New("forwarded group is not a batch")
 	}
 	batch := command.Batch
-	shown := make([]nodeapi.Secret, len(batch.Events))
+	callerTokens := make([]nodeapi.Secret, len(batch.Events))
 	if tokens != nil {
 		var err error
-		if shown, err = readTokens(tokens, len(batch.Events)); err != nil {
+		if callerTokens, err = readTokens(tokens, len(batch.Events)); err != nil {
 			return nil, err
 		}
 	}
@@ -181,7 +181,7 @@ func (p *Pipeline) serveAppend(ctx context.Context, peer string, at place, encod
 	}
 	var pending *Pending
 	var pushErr error
-	if err := p.turns.pass(ctx, peer, at, func() { pending, pushErr = p.accept(peer, batch.Events, shown) }); err != nil {
+	if err := p.turns.pass(ctx, peer, at, func() { pending, pushErr = p.accept(peer, batch.Events, callerTokens) }); err != nil {
 		return nil, err
 	}
 	if pushErr != nil {
@@ -206,12 +206,12 @@ func (p *Pipeline) serveAppend(ctx context.Context, peer string, at place, encod
 // is in workspace system, names the peer as its principal, and is of a kind that any node may
 // write. If this node stops leading, the peer forwards the events again: the next leader would
 // not take this node's word for them.
-func (p *Pipeline) accept(peer string, events []fsm.Proposal, shown []nodeapi.Secret) (*Pending, error) {
+func (p *Pipeline) accept(peer string, events []fsm.Proposal, callerTokens []nodeapi.Secret) (*Pending, error) {
 	return p.enqueue(context.Background(), itemsOf(events), origin{
 		internal: func(e *fsm.Proposal) bool {
 			return e.Workspace == SystemWorkspace && e.Principal == fsm.NodePrincipal(peer) && gates.ActOf(e.Workspace, e.Kind).By&gates.AnyNode != 0
 		},
 		bound: func(*fsm.Proposal) bool { return true },
-		vouch: p.vouch(peer, shown),
+		vouch: p.vouch(peer, callerTokens),
 	})
 }

@@ -14,14 +14,14 @@ import (
 
 // An item's progress.
 const (
-	queued    int32 = iota // never sent, so giving up has a known outcome
+	queued    int32 = iota // not sent yet, so it can be cancelled safely
 	sent                   // it may be in the log
-	cancelled              // given up before it was sent; it never will be
+	cancelled              // abandoned before it was sent; it never will be
 	deciding               // its ack is being written
 	decided
 )
 
-// item is one event on its way.
+// item is one event in the pipeline.
 type item struct {
 	proposal fsm.Proposal
 	size     int
@@ -41,15 +41,15 @@ type item struct {
 	// admitted: the event was checked against the folded state of revision.
 	admitted bool
 	revision uint64
-	// open: an attempt was sent, and its outcome is unknown.
-	open bool
-	// counted: the event was denied, and counts as one with its own entry, even if it is
-	// evaluated again.
+	// uncertain: an attempt was sent, and its outcome is unknown.
+	uncertain bool
+	// counted: the event's denial was counted, and gets its own entry. It is not counted again if
+	// the event is evaluated again.
 	counted bool
-	// gone: the item was sent, and its caller no longer waits.
-	gone    atomic.Bool
-	pending *Pending
-	index   int
+	// abandoned: the item was sent, and its caller no longer waits.
+	abandoned atomic.Bool
+	pending   *Pending
+	index     int
 }
 
 // rank returns the item's rank in the queue. Higher ranks go first.
@@ -60,12 +60,12 @@ func (it *item) rank() int {
 	return int(it.proposal.Priority)
 }
 
-// finish records the item's outcome. Later calls have no effect. If the item is open, an error
+// finish records the item's outcome. Later calls have no effect. If the item is uncertain, an error
 // that names no entry becomes UnknownOutcome: an earlier attempt may have committed the event,
 // or may still do so.
 func (it *item) finish(ack nodeapi.Ack) {
 	ack.Err = Undecided(ack.Err)
-	if e, ok := ack.Err.(*api.Error); ok && it.open && !e.HasSequence && e.Code != api.UnknownOutcome {
+	if e, ok := ack.Err.(*api.Error); ok && it.uncertain && !e.HasSequence && e.Code != api.UnknownOutcome {
 		ack = nodeapi.Ack{Err: &api.Error{
 			Code:             api.UnknownOutcome,
 			Message:          "the event was rejected now, but an earlier attempt may have committed it: " + e.Message,
@@ -93,10 +93,10 @@ type Pending struct {
 	left  atomic.Int32
 	done  chan struct{}
 	once  sync.Once
-	// forget tells the queue how many items were given up.
+	// forget tells the queue how many items the caller has abandoned.
 	forget func(int)
-	// alone returns why an event was never sent.
-	alone func() *api.Error
+	// unsentError returns why an event was never sent.
+	unsentError func() *api.Error
 }
 
 // Wait implements nodeapi.Pending. If ctx is cancelled, Wait returns ctx's error alone. If ctx
@@ -112,22 +112,22 @@ func (p *Pending) Wait(ctx context.Context) ([]nodeapi.Ack, error) {
 	case <-ctx.Done():
 	}
 	acks := make([]nodeapi.Ack, len(p.items))
-	given := 0
+	abandoned := 0
 	for i := range p.items {
 		it := &p.items[i]
 		switch {
 		case it.state.CompareAndSwap(queued, cancelled):
-			acks[i] = nodeapi.Ack{Err: p.alone()}
-			given++
+			acks[i] = nodeapi.Ack{Err: p.unsentError()}
+			abandoned++
 		case it.state.Load() == decided:
 			acks[i] = p.acks[i]
 		default:
-			it.gone.Store(true)
+			it.abandoned.Store(true)
 			acks[i] = nodeapi.Ack{Err: errUnknown}
-			given++
+			abandoned++
 		}
 	}
-	p.once.Do(func() { p.forget(given) })
+	p.once.Do(func() { p.forget(abandoned) })
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nil, ctx.Err()
 	}

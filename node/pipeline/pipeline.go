@@ -60,7 +60,7 @@ type Role struct {
 	Leader string
 	// Term is raft's term. A leader of another term counts as another leader.
 	Term uint64
-	// Unfit is why this node does not lead although raft elected it. Callers that wait in vain
+	// Unfit is why this node does not lead although raft elected it. Callers that time out
 	// get it as the reason.
 	Unfit string
 }
@@ -156,11 +156,11 @@ type Pipeline struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	role   atomic.Pointer[roleState]
-	// commands are in raft's hands, in order. The reaper waits for them.
+	// commands were passed to raft, in order. The reaper waits for them.
 	commands chan command
 	slots    chan struct{}
-	// overtaking has extra slots for urgent events, in case the leader holds up all other groups.
-	overtaking chan struct{}
+	// urgentSlots has extra slots for urgent events, in case the leader holds up all other groups.
+	urgentSlots chan struct{}
 
 	mu     sync.Mutex // guards resume, and changes of role
 	resume time.Time  // nothing is sent before this time, after a failure
@@ -203,7 +203,7 @@ func New(cfg Config) *Pipeline {
 		commands: make(chan command, cfg.Limits.InFlight),
 		slots:    make(chan struct{}, cfg.Limits.InFlight),
 
-		overtaking: make(chan struct{}, cfg.Limits.InFlight),
+		urgentSlots: make(chan struct{}, cfg.Limits.InFlight),
 	}
 	p.reads.init()
 	p.turns.init()
@@ -283,7 +283,7 @@ func (p *Pipeline) Submit(ctx context.Context, caller nodeapi.Caller, events []c
 	}
 	return p.enqueue(ctx, items, origin{
 		internal: func(*fsm.Proposal) bool { return false },
-		vouch:    p.vouchAgain(caller),
+		vouch:    p.recheckToken(caller),
 	})
 }
 
@@ -323,11 +323,11 @@ type origin struct {
 // check.
 func (p *Pipeline) enqueue(ctx context.Context, items []item, from origin) (*Pending, error) {
 	pending := &Pending{
-		items:  items,
-		acks:   make([]nodeapi.Ack, len(items)),
-		done:   make(chan struct{}),
-		forget: p.queue.forget,
-		alone:  p.noLeader,
+		items:       items,
+		acks:        make([]nodeapi.Ack, len(items)),
+		done:        make(chan struct{}),
+		forget:      p.queue.forget,
+		unsentError: p.noLeader,
 	}
 	pending.left.Store(int32(len(items)))
 	if len(items) == 0 {
@@ -347,7 +347,7 @@ func (p *Pipeline) enqueue(ctx context.Context, items []item, from origin) (*Pen
 		it.bound = from.bound != nil && from.bound(&it.proposal)
 		if from.vouch != nil {
 			if err := from.vouch(i, it); err != nil {
-				it.fail(err) // not reported, since nobody has proved whose event it is
+				it.fail(err) // not reported, since the event's principal is not authenticated
 				continue
 			}
 		}
@@ -410,7 +410,7 @@ func (p *Pipeline) stop(reaper *sync.WaitGroup) {
 }
 
 func stopError(it *item) *api.Error {
-	if it.open {
+	if it.uncertain {
 		return errStoppingUnknown
 	}
 	return errStopping
@@ -426,20 +426,20 @@ func (p *Pipeline) dispatch() time.Duration {
 				it.fail(errNotLeading)
 			}
 		}
-		if wait := p.pausing(); wait > 0 {
+		if wait := p.pauseLeft(); wait > 0 {
 			return wait
 		}
 		if p.queue.len() == 0 {
 			return 0
 		}
 		if !role.Leading && role.Leader == "" {
-			return p.orphaned(role)
+			return p.failIfLeaderless(role)
 		}
 		slots := p.slots
-		if len(slots) == cap(slots) && !role.Leading && p.queue.hurries() {
+		if len(slots) == cap(slots) && !role.Leading && p.queue.hasUrgent() {
 			// The groups in flight may be waiting in the leader's queue, where this one overtakes
 			// them.
-			slots = p.overtaking
+			slots = p.urgentSlots
 		}
 		select {
 		case slots <- struct{}{}:
@@ -458,9 +458,9 @@ func (p *Pipeline) dispatch() time.Duration {
 	}
 }
 
-// orphaned fails the queued events if no leader has been known for too long. Otherwise it returns
-// how long that will still take.
-func (p *Pipeline) orphaned(role *roleState) time.Duration {
+// failIfLeaderless fails the queued events if no leader has been known for too long. Otherwise
+// it returns the time left until then.
+func (p *Pipeline) failIfLeaderless(role *roleState) time.Duration {
 	if wait := p.cfg.Limits.Leaderless - time.Since(role.lost); wait > 0 {
 		return wait
 	}
@@ -502,7 +502,8 @@ func (p *Pipeline) release(slots chan struct{}) {
 	p.queue.notify()
 }
 
-func (p *Pipeline) pausing() time.Duration {
+// pauseLeft returns how long the dispatcher must still wait after a failure.
+func (p *Pipeline) pauseLeft() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.resume.IsZero() {
@@ -511,39 +512,40 @@ func (p *Pipeline) pausing() time.Duration {
 	return max(0, time.Until(p.resume))
 }
 
-func (p *Pipeline) pauseNow() {
+// startPause delays the next attempt.
+func (p *Pipeline) startPause() {
 	p.mu.Lock()
 	p.resume = time.Now().Add(pause)
 	p.mu.Unlock()
 }
 
-// again returns items to the queue after a failed attempt, and delays the next attempt.
-func (p *Pipeline) again(items []*item, open bool) {
-	p.pauseNow()
-	p.back(items, open)
+// retry returns items to the queue after a failed attempt, and delays the next attempt.
+func (p *Pipeline) retry(items []*item, uncertain bool) {
+	p.startPause()
+	p.requeue(items, uncertain)
 }
 
-// back returns items to the queue, except those that no caller waits for. open means that the
-// outcome of the attempt is unknown.
-func (p *Pipeline) back(items []*item, open bool) {
-	back := items[:0]
+// requeue returns items to the queue, except those that no caller waits for. uncertain means that
+// the outcome of the attempt is unknown.
+func (p *Pipeline) requeue(items []*item, uncertain bool) {
+	live := items[:0]
 	for _, it := range items {
-		it.open = it.open || open
-		if it.gone.Load() || !it.open && !it.state.CompareAndSwap(sent, queued) {
+		it.uncertain = it.uncertain || uncertain
+		if it.abandoned.Load() || !it.uncertain && !it.state.CompareAndSwap(sent, queued) {
 			continue
 		}
-		back = append(back, it)
+		live = append(live, it)
 	}
-	p.stats.Retries.Add(uint64(len(back)))
-	p.queue.restore(back)
+	p.stats.Retries.Add(uint64(len(live)))
+	p.queue.restore(live)
 	p.queue.notify()
 }
 
-// begin marks taken items as sent, and drops those that were given up.
-func begin(items []*item) []*item {
+// markSent marks taken items as sent, and drops the cancelled ones.
+func markSent(items []*item) []*item {
 	live := items[:0]
 	for _, it := range items {
-		if it.open || it.state.CompareAndSwap(queued, sent) {
+		if it.uncertain || it.state.CompareAndSwap(queued, sent) {
 			live = append(live, it)
 		}
 	}

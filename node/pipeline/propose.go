@@ -19,7 +19,7 @@ import (
 	"github.com/exonode/exonode/internal/nodeapi"
 )
 
-// command is a command in raft's hands.
+// command is a command that was passed to raft.
 type command struct {
 	items  []*item
 	future Future
@@ -39,29 +39,29 @@ type command struct {
 // or if rules counted an event that turned out to be in the chain already.
 func (p *Pipeline) propose() bool {
 	p.drain()
-	items := begin(p.queue.take(p.cfg.Limits.CommandBytes, together))
+	items := markSent(p.queue.take(p.cfg.Limits.CommandBytes, together))
 	if len(items) == 0 {
 		return false
 	}
 	view, now, ok := p.foresee(false)
 	if !ok {
-		p.again(items, false)
+		p.retry(items, false)
 		return false
 	}
 	items = p.evaluate(view, items, now)
-	exclusive := len(items) > 0 && alone(items[0]) && !postponed(items[0])
+	exclusive := len(items) > 0 && needsOwnCommand(items[0]) && !postponed(items[0])
 	if exclusive {
 		p.acquire(cap(p.slots) - 1) // all slots, with the caller's
 		if view, now, ok = p.foresee(true); !ok {
-			p.again(items, false)
+			p.retry(items, false)
 			p.free(cap(p.slots) - 1)
 			return false
 		}
 		items = p.evaluate(view, items, now)
 	}
 	if exclusive && len(items) > 0 {
-		if let := p.completed(view.View, items[0], now); let != nil {
-			items = append(items, let)
+		if released := p.releasedBy(view.View, items[0], now); released != nil {
+			items = append(items, released)
 		}
 	}
 	if len(items) == 0 {
@@ -119,7 +119,7 @@ func (p *Pipeline) encode(view *fsm.View, items []*item, now int64) ([]byte, err
 	return (&fsm.Command{Batch: &batch}).AppendBinary(nil)
 }
 
-// acquire takes n slots, and waits for commands in flight. Those end without our doing: a leader
+// acquire takes n slots, and waits for commands in flight. They always end: a leader
 // that loses its quorum steps down, and raft then fails all of them.
 func (p *Pipeline) acquire(n int) {
 	for range n {
@@ -133,15 +133,17 @@ func (p *Pipeline) free(n int) {
 	}
 }
 
-// alone reports whether an item's own entry changes the governance revision, or the item belongs
-// to an approved request, which a redaction in flight may end.
-func alone(it *item) bool {
+// needsOwnCommand reports whether an item's entry changes the governance revision, or the item
+// belongs to an approved request, which a redaction in flight may end.
+func needsOwnCommand(it *item) bool {
 	return it.request != 0 || it.internal && gates.ActOf(it.proposal.Workspace, it.proposal.Kind).Bumps
 }
 
 // together reports whether two items may share a command. Expiries of requests may, since
 // thousands can be due at once.
-func together(a, b *item) bool { return !alone(a) && !alone(b) || expires(a) && expires(b) }
+func together(a, b *item) bool {
+	return !needsOwnCommand(a) && !needsOwnCommand(b) || expires(a) && expires(b)
+}
 
 func expires(it *item) bool {
 	return it.internal && it.proposal.Workspace == SystemWorkspace && it.proposal.Kind == catalog.KindGovernanceExpire
@@ -168,7 +170,7 @@ func (p *Pipeline) evaluate(view *fsm.Forecast, items []*item, now int64) []*ite
 					continue
 				}
 			}
-			if p.known(it) {
+			if p.answerIfKnown(it) {
 				continue
 			}
 			if err := checkGate(view.View, it); err != nil {
@@ -177,7 +179,7 @@ func (p *Pipeline) evaluate(view *fsm.Forecast, items []*item, now int64) []*ite
 			}
 			it.proposal.Verdict = view.EvaluateWith(&p.outlook.memo, &it.proposal, now)
 		}
-		if it.request == 0 && p.spare(view.View, it, now) {
+		if it.request == 0 && p.aggregateDenial(view.View, it, now) {
 			continue
 		}
 		if n := len(it.proposal.Causes); n == 0 || it.proposal.Causes[n-1] < view.Head().Size {
@@ -191,12 +193,14 @@ func (p *Pipeline) evaluate(view *fsm.Forecast, items []*item, now int64) []*ite
 // reap waits for commands in the order in which they were proposed.
 func (p *Pipeline) reap() {
 	for c := range p.commands {
-		p.land(c)
+		p.awaitCommit(c)
 		p.release(p.slots)
 	}
 }
 
-func (p *Pipeline) land(c command) {
+// awaitCommit waits for the outcome of a command. It answers the callers if the command was
+// applied, and otherwise retries its events and reads.
+func (p *Pipeline) awaitCommit(c command) {
 	err := c.future.Error()
 	if err == nil {
 		if p.cfg.Committed != nil {
@@ -214,9 +218,11 @@ func (p *Pipeline) land(c command) {
 		errors.Is(err, raft.ErrLeadershipTransferInProgress)
 	p.cfg.Logger.Debug("command did not commit", "events", len(c.items), "determinate", determinate, "error", err)
 	p.reads.giveBack(c.reads)
-	p.again(c.items, !determinate)
+	p.retry(c.items, !determinate)
 }
 
+// answer passes an applied command's results to its callers, and requeues the events whose
+// verdicts were stale.
 func (p *Pipeline) answer(c command, result *fsm.BatchResult) {
 	for _, r := range c.reads {
 		r.finish(result.Head.Size, nil)
@@ -237,7 +243,7 @@ func (p *Pipeline) answer(c command, result *fsm.BatchResult) {
 	}
 	if len(stale) > 0 {
 		p.outlook.wrong.Store(true)
-		p.back(stale, false)
+		p.requeue(stale, false)
 	}
 }
 
@@ -260,7 +266,7 @@ func ackOf(p *fsm.Proposal, r *fsm.Result) nodeapi.Ack {
 		if r.Kind == catalog.KindGovernanceDeny { // the submitter may not have got that answer
 			hint = "if this is a retry, the denial is its result; use a new id only for another event"
 		}
-		ack.Err = about(api.NotComparable, fmt.Sprintf("id %q from source %q in workspace %q is already used: %s", p.ID, p.Source, p.Workspace, earlier(r)), hint)
+		ack.Err = about(api.NotComparable, fmt.Sprintf("id %q from source %q in workspace %q is already used: %s", p.ID, p.Source, p.Workspace, earlierOutcome(r)), hint)
 	case fsm.DeniedNow, fsm.DeniedBefore:
 		ack.Duplicate = r.Status == fsm.DeniedBefore
 		ack.Err = about(api.GateDenied, denial(r.Verdict, p.Kind),
@@ -274,7 +280,7 @@ func ackOf(p *fsm.Proposal, r *fsm.Result) nodeapi.Ack {
 		if p.Kind == catalog.KindCatalogRegister {
 			effect = "the kind is registered"
 		}
-		ack.Err = about(api.Escalated, fmt.Sprintf("%s requires approval%s: request %d", p.Kind, doubt(r.Verdict), r.Sequence),
+		ack.Err = about(api.Escalated, fmt.Sprintf("%s requires approval%s: request %d", p.Kind, unknownFacts(r.Verdict), r.Sequence),
 			fmt.Sprintf("%s once request %d is approved; `exonode request show %d` lists the missing approvals", effect, r.Sequence, r.Sequence))
 	case fsm.Refused:
 		ack.Err = Refusal(r.Err)
@@ -284,15 +290,16 @@ func ackOf(p *fsm.Proposal, r *fsm.Result) nodeapi.Ack {
 	return ack
 }
 
-// earlier describes the outcome of an earlier event with the same ID, if it can't be compared
+// earlierOutcome describes the outcome of an earlier event with the same ID, if it can't be compared
 // with the new event.
-func earlier(r *fsm.Result) string {
+func earlierOutcome(r *fsm.Result) string {
 	how := cmp.Or(gates.ActOf(SystemWorkspace, r.Kind).Outcome, "is redacted")
 	return fmt.Sprintf("its event %s (entry %d)", how, r.Sequence)
 }
 
-// doubt tells a submitter if an event waits because a condition could not be evaluated.
-func doubt(v *chain.Verdict) string {
+// unknownFacts returns a clause that lists a verdict's facts, if the event needs approval because a
+// condition could not be evaluated. Otherwise it returns "".
+func unknownFacts(v *chain.Verdict) string {
 	if v == nil || !slices.Contains(v.Reasons, gates.ReasonFactUnknown) {
 		return ""
 	}

@@ -23,9 +23,9 @@ type queue struct {
 	bytes  int // of all items that aren't urgent
 	ticket uint64
 	closed bool
-	// bound and urgent are the numbers of such items. given is at least the number of items that
-	// were given up since the last sweep.
-	bound, urgent, given int
+	// bound and urgent are the numbers of such items. abandoned is at least the number of items
+	// that callers abandoned since the last sweep.
+	bound, urgent, abandoned int
 }
 
 func newQueue(maxItems, maxBytes int) *queue {
@@ -71,14 +71,14 @@ func (q *queue) push(items []*item) error {
 	return nil
 }
 
-// full reports whether that much more doesn't fit. items and bytes exclude urgent items, which
-// have their own limit. Items that were given up make room. The caller holds q.mu.
+// full reports whether new items would exceed a limit. items and bytes exclude urgent items, which
+// have their own limit. It removes abandoned items to make room. The caller holds q.mu.
 func (q *queue) full(items, bytes, urgent int) bool {
 	over := func() bool {
 		return items > 0 && (len(q.items)-q.head-q.urgent+items > q.maxItems || q.bytes+bytes > q.maxBytes) ||
 			urgent > 0 && q.urgent+urgent > maxUrgent
 	}
-	if q.given > 0 && over() {
+	if q.abandoned > 0 && over() {
 		q.sweep()
 	}
 	return over()
@@ -172,20 +172,20 @@ func (q *queue) take(maxBytes int, together func(first, next *item) bool) []*ite
 	return taken
 }
 
-// forget records that callers gave up n items. They are removed once there are many, so that a
+// forget records that callers abandoned n items. They are removed once there are many, so that a
 // full queue isn't scanned each time one caller leaves.
 func (q *queue) forget(n int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.given += n; 4*q.given >= len(q.items)-q.head {
+	if q.abandoned += n; 4*q.abandoned >= len(q.items)-q.head {
 		q.sweep()
 	}
 }
 
-// sweep removes items that their callers gave up. The caller holds q.mu.
+// sweep removes items that their callers abandoned. The caller holds q.mu.
 func (q *queue) sweep() {
-	q.remove(func(it *item) bool { return it.state.Load() == cancelled || it.gone.Load() })
-	q.given = 0
+	q.remove(func(it *item) bool { return it.state.Load() == cancelled || it.abandoned.Load() })
+	q.abandoned = 0
 }
 
 // remove removes and returns the items that match. The caller holds q.mu.
@@ -214,15 +214,15 @@ func (q *queue) takeBound() []*item {
 	return q.remove(func(it *item) bool { return it.bound })
 }
 
-// takeUnsent removes and returns clients' items whose outcome is not open.
+// takeUnsent removes and returns clients' items that are certainly not in the log.
 func (q *queue) takeUnsent() []*item {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.remove(func(it *item) bool { return !it.open && !it.internal })
+	return q.remove(func(it *item) bool { return !it.uncertain && !it.internal })
 }
 
-// hurries reports whether an urgent item is in the queue.
-func (q *queue) hurries() bool {
+// hasUrgent reports whether an urgent item is in the queue.
+func (q *queue) hasUrgent() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.urgent > 0
@@ -240,6 +240,6 @@ func (q *queue) close() []*item {
 	defer q.mu.Unlock()
 	q.closed = true
 	left := q.items[q.head:]
-	q.items, q.head, q.bytes, q.bound, q.urgent, q.given = nil, 0, 0, 0, 0, 0
+	q.items, q.head, q.bytes, q.bound, q.urgent, q.abandoned = nil, 0, 0, 0, 0, 0
 	return left
 }

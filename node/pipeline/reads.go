@@ -157,7 +157,7 @@ func (p *Pipeline) runReads(ctx context.Context) {
 		if len(batch) == 0 {
 			continue
 		}
-		size, err := p.askOnce(role)
+		size, err := p.fetchReadIndex(role)
 		if err != nil {
 			p.cfg.Logger.Debug("failed to get the read index from the leader", "leader", role.Leader, "error", err)
 			p.reads.giveBack(batch)
@@ -176,7 +176,7 @@ func (p *Pipeline) runReads(ctx context.Context) {
 	}
 }
 
-func (p *Pipeline) askOnce(role *roleState) (uint64, error) {
+func (p *Pipeline) fetchReadIndex(role *roleState) (uint64, error) {
 	if role.Leading {
 		p.stats.Barriers.Add(1)
 		if err := p.cfg.Log.Barrier(enqueueTimeout); err != nil {

@@ -12,7 +12,7 @@ import (
 // period, or if an earlier leader did not get to it. The state machine commits the event once,
 // even if several leaders propose it.
 func (p *Pipeline) Release(request uint64) (nodeapi.Pending, error) {
-	it, err := p.requested(request)
+	it, err := p.requestItem(request)
 	if err != nil {
 		return nil, err
 	}
@@ -22,8 +22,8 @@ func (p *Pipeline) Release(request uint64) (nodeapi.Pending, error) {
 	return it.pending, nil
 }
 
-// requested returns the event of a request as an item without a waiting caller.
-func (p *Pipeline) requested(request uint64) (*item, error) {
+// requestItem returns the event of a request as an item without a waiting caller.
+func (p *Pipeline) requestItem(request uint64) (*item, error) {
 	record, err := p.cfg.Record(request)
 	if err != nil {
 		return nil, fmt.Errorf("read request %d: %w", request, err)
@@ -32,7 +32,7 @@ func (p *Pipeline) requested(request uint64) (*item, error) {
 	if err != nil {
 		return nil, err
 	}
-	pending := &Pending{items: make([]item, 1), acks: make([]nodeapi.Ack, 1), done: make(chan struct{}), forget: p.queue.forget, alone: p.noLeader}
+	pending := &Pending{items: make([]item, 1), acks: make([]nodeapi.Ack, 1), done: make(chan struct{}), forget: p.queue.forget, unsentError: p.noLeader}
 	pending.left.Store(1)
 	it := &pending.items[0]
 	it.proposal, it.pending, it.request = proposal, pending, request
@@ -41,9 +41,9 @@ func (p *Pipeline) requested(request uint64) (*item, error) {
 	return it, nil
 }
 
-// completed returns the event that an approval releases, or nil if approvals are still missing.
+// releasedBy returns the event that an approval releases, or nil if approvals are still missing.
 // The event is evaluated against the state after the approval, and travels in the same command.
-func (p *Pipeline) completed(view *fsm.View, approval *item, now int64) *item {
+func (p *Pipeline) releasedBy(view *fsm.View, approval *item, now int64) *item {
 	if approval.proposal.Kind != catalog.KindGovernanceApprove || approval.proposal.Workspace != SystemWorkspace {
 		return nil
 	}
@@ -56,7 +56,7 @@ func (p *Pipeline) completed(view *fsm.View, approval *item, now int64) *item {
 		if before.Granted(request) == nil {
 			continue
 		}
-		it, err := p.requested(request)
+		it, err := p.requestItem(request)
 		if err != nil {
 			p.cfg.Logger.Error("failed to read an approved event", "request", request, "error", err)
 			return nil

@@ -9,22 +9,22 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// shadows counts, by rule, the verdicts that rules in the shadow would have changed.
+// shadows counts, by rule, the verdicts that shadow rules would have changed.
 type shadows struct {
 	mu     sync.Mutex // guards counts
 	counts map[string]uint64
 }
 
-// count looks at what the state machine did with an event that this node proposed.
+// count updates the counts with the result of an event that this node proposed.
 func (s *shadows) count(policy *gates.Policy, r *fsm.Result) {
 	v := r.Verdict
 	decided := r.Status == fsm.Appended || r.Status == fsm.DeniedNow || r.Status == fsm.Escalated
 	if !decided || v == nil || v.Request != 0 || v.Permit != 0 {
-		return // what a request or permit let in was counted with that
+		return // an event with a request or permit was counted when that was decided
 	}
 	was := v.Decision
 	if v.Emergency != 0 {
-		was = chain.Escalate // that is what the policy said
+		was = chain.Escalate // the policy's decision, which the emergency overrode
 	}
 	for _, o := range v.Rules {
 		if o.Severity != gates.ShadowSeverity || policy.Shadowed(v.Gate, was, o) == was {
@@ -39,8 +39,8 @@ func (s *shadows) count(policy *gates.Policy, r *fsm.Result) {
 	}
 }
 
-// Shadows returns how many verdicts each rule that runs in the shadow would have changed, of those
-// that this node proposed as leader. It forgets the others, so that there are no more than a policy has.
+// Shadows returns how many verdicts each shadow rule would have changed, among the events that this
+// node proposed as leader. It drops the counts of rules that are no longer shadow rules of the policy.
 func (p *Pipeline) Shadows() map[string]uint64 {
 	policy := p.cfg.View().Gates().Policy()
 	if policy == nil {

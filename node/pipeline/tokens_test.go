@@ -25,7 +25,7 @@ func FuzzTokens(f *testing.F) {
 				t.Fatalf("no tokens are written as %x", encoded)
 			}
 		} else {
-			part, rest, err := cut(append(encoded[5:], "command"...))
+			part, rest, err := cutTokens(append(encoded[5:], "command"...))
 			if err != nil || !bytes.Equal(rest, []byte("command")) {
 				t.Fatalf("%x, %v", rest, err)
 			}
@@ -36,7 +36,7 @@ func FuzzTokens(f *testing.F) {
 				t.Fatal("an event more than tokens")
 			}
 		}
-		if part, _, err := cut(forged); err == nil {
+		if part, _, err := cutTokens(forged); err == nil {
 			_, _ = readTokens(part, 3)
 		}
 		_, _ = readTokens(forged, 3)

@@ -10,23 +10,22 @@ import (
 // turnstile restores the order of the groups that one peer forwards: their
 // calls are handled concurrently, and may overtake one another.
 //
-// A forwarder names itself by random bits, numbers its runs from 1, and the
-// groups within a run from 0. It begins a new run after any failure, and gives
-// all of the old one up. So a group waits until those before it in its run have
-// passed, and is refused once a later run is seen: who comes before it may never
-// come.
+// A forwarder has a random ID. It numbers its runs from 1, and the groups within
+// a run from 0. After any failure, it abandons the run and begins a new one. So
+// a group waits until the earlier groups of its run have passed. It is refused
+// once a later run is seen, since its predecessor may never arrive.
 type turnstile struct {
-	mu sync.Mutex // guards peers and what is in it
-	// peers are the newest forwarders of a node, as it was restarted.
+	mu sync.Mutex // guards peers and its contents
+	// peers has the newest forwarders of each node. A restart creates a new forwarder.
 	peers map[string][]*turns
 }
 
-// place is where a group stands among those of its forwarder.
+// place is a group's position in its forwarder's sequence.
 type place struct {
 	forwarder, run, group uint64
 }
 
-// turns is how far one forwarder is.
+// turns tracks which group of one forwarder may pass next.
 type turns struct {
 	forwarder, run, next uint64
 	// moved is closed, and replaced, whenever run or next change.
@@ -34,25 +33,25 @@ type turns struct {
 }
 
 // keepForwarders is how many forwarders of one node are remembered. A node has
-// one; calls of the process before it may still be about.
+// one at a time, but calls from before a restart may still be in flight.
 const keepForwarders = 4
 
-// errSuperseded refuses a group of a run that its forwarder has given up. It had
-// no effect, and nobody waits for the answer.
+// errSuperseded refuses a group of a run that its forwarder has abandoned. The
+// group had no effect, and the forwarder no longer waits for the answer.
 var errSuperseded = errors.New("a later run of forwarded groups has begun")
 
 func (t *turnstile) init() { t.peers = make(map[string][]*turns) }
 
-// pass calls enter when it is the turn of a group. It returns ctx's error where
-// the turn does not come.
+// pass calls enter when it is the group's turn. It returns ctx's error if ctx
+// ends first.
 func (t *turnstile) pass(ctx context.Context, peer string, at place, enter func()) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for {
 		if err := ctx.Err(); err != nil {
-			return err // given up: it must not enter late
+			return err // an abandoned group must not enter late
 		}
-		f := t.of(peer, at.forwarder)
+		f := t.turnsOf(peer, at.forwarder)
 		if at.run > f.run {
 			f.run, f.next = at.run, 0
 			f.move()
@@ -76,8 +75,8 @@ func (t *turnstile) pass(ctx context.Context, peer string, at place, enter func(
 	}
 }
 
-// of returns the turns of a forwarder. t.mu is held.
-func (t *turnstile) of(peer string, forwarder uint64) *turns {
+// turnsOf returns the turns of a forwarder, and adds it if it is new. The caller holds t.mu.
+func (t *turnstile) turnsOf(peer string, forwarder uint64) *turns {
 	known := t.peers[peer]
 	for _, f := range known {
 		if f.forwarder == forwarder {

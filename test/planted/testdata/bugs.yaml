@@ -59,7 +59,7 @@ lost_ack: # The leader acknowledges some events before Raft has them, and drops 
           head := p.cfg.Head()
           it.finish(nodeapi.Ack{Sequence: head.Size, Hash: head.Hash, Time: head.Time, Verdict: it.proposal.Verdict})
           if planted("reorder") {
-            it.open = true
+            it.uncertain = true
             plantedLater(func() { p.queue.restore([]*item{it}) })
           }
         }
@@ -107,7 +107,7 @@ stall: # After a few elections, leaders stop proposing.
   checkers: [progress]
   edits:
   - in: node
-    find: "if wait := p.pausing(); wait > 0 {"
+    find: "if wait := p.pauseLeft(); wait > 0 {"
     before: |
       if planted("stall") && role.Leading && role.Term > 4 { return 0 }
 
@@ -135,7 +135,7 @@ verdict: # The leader permits every event, whatever the policy says.
   checkers: [verdicts]
   edits:
   - in: node
-    find: "if it.request == 0 && p.spare("
+    find: "if it.request == 0 && p.aggregateDenial("
     before: |
       if planted("verdict") && it.proposal.Verdict != nil { it.proposal.Verdict.Decision = chain.Permit }
 
