@@ -29,7 +29,7 @@ func RequestState(r *client.Request) string {
 	return "lacks " + needs.String()
 }
 
-// TellWaiting prints what a command waits for, and who can approve it.
+// TellWaiting prints the request that a command waits for, and who can approve it.
 func (a *App) TellWaiting(r client.Request) {
 	a.Note("request %d waits until %s: it %s", r.Sequence, r.Expires.Format(time.RFC3339), RequestState(&r))
 	if r.State == "open" {

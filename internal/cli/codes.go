@@ -22,7 +22,7 @@ import (
 // Code names an error for programs, in addition to the API's codes.
 type Code string
 
-// Meanings documents the codes: docs/CLI.md is written from it.
+// Meanings documents the codes: docs/CLI.md is generated from it.
 var Meanings = map[Code]string{}
 
 // NewCode declares a code with its meaning.
@@ -31,6 +31,7 @@ func NewCode(name Code, meaning string) Code {
 	return name
 }
 
+// The codes of the commands' own errors.
 var (
 	CodeAddressInUse   = NewCode("address_in_use", "Another process is listening on one of the node's addresses.")
 	CodeAnchor         = NewCode("anchor_fails", "A log is not consistent with one of its anchored checkpoints.")
@@ -91,7 +92,7 @@ var (
 // replaceDamaged says what to do about a node whose data is damaged.
 const replaceDamaged = "if other nodes work, remove this one (`exonode cluster remove NODE`), move its data directory away, and start it again: it joins as a new node; if it is the only node, restore a backup"
 
-// known gives codes to errors of other packages. The first match counts. hint says what to do; if it
+// known assigns codes to errors of other packages. The first match wins. hint says what to do; if it
 // is "", the error's own text does.
 var known = []struct {
 	err  error
@@ -145,7 +146,7 @@ var known = []struct {
 	{context.DeadlineExceeded, CodeTimeout, "a node may hang: retry with the addresses of several nodes in --addr or EXONODE_ADDR, separated by commas, or with a longer --timeout"},
 }
 
-// CodeOf names an error for programs.
+// CodeOf returns an error's code.
 func CodeOf(err error) string {
 	own, isOwn := errors.AsType[*Failure](err)
 	incomplete, isIncomplete := errors.AsType[*client.IncompleteError](err)

@@ -19,7 +19,7 @@ import (
 	"github.com/exonode/exonode/internal/smallfile"
 )
 
-// dialTimeout limits how long connect waits for an address to accept a connection.
+// dialTimeout limits how long Connect waits for an address to accept a connection.
 const dialTimeout = 2 * time.Second
 
 // Connect returns a client of the cluster at --addr. If every address refuses the connection, it returns an error
@@ -67,7 +67,7 @@ func (a *App) Authenticate(cfg *client.Config) error {
 	return a.Caller.err
 }
 
-// caller has the credentials that the shared flags name. They are read once: a command may connect several times,
+// caller holds the credentials that the shared flags name. They are read once: a command may connect several times,
 // and a file may be a pipe.
 type caller struct {
 	once  sync.Once
@@ -132,14 +132,14 @@ func (a *App) WithClient(cmd *cobra.Command, do func(ctx context.Context, c *cli
 // RunFunc is the function that runs a command.
 type RunFunc = func(cmd *cobra.Command, args []string) error
 
-// Online runs a command within WithClient.
+// Online returns a RunFunc that calls do through WithClient.
 func (a *App) Online(do func(ctx context.Context, c *client.Client, args []string) error) RunFunc {
 	return func(cmd *cobra.Command, args []string) error {
 		return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error { return do(ctx, c, args) })
 	}
 }
 
-// OnEntry is online for a command whose argument is a sequence.
+// OnEntry is like Online, for a command whose argument is a sequence.
 func (a *App) OnEntry(do func(ctx context.Context, c *client.Client, seq uint64) error) RunFunc {
 	return func(cmd *cobra.Command, args []string) error {
 		seq, err := ParseSequence(args[0])

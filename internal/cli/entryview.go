@@ -80,7 +80,7 @@ func PrintData(p *Page, d view.Data) {
 // VerdictText describes a verdict in one line.
 func VerdictText(decision, gate string, reasons []string) string {
 	text := decision
-	if gate != gates.GateEventSubmit { // which stands for the policy itself
+	if gate != gates.GateEventSubmit { // this gate stands for the policy itself
 		text += " by gate " + gate
 	}
 	if len(reasons) > 0 {

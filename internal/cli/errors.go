@@ -28,7 +28,10 @@ type Failure struct {
 	Err   error
 }
 
+// Error implements error.
 func (e *Failure) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err.
 func (e *Failure) Unwrap() error { return e.Err }
 
 // Failf returns an error with a code and a hint.
@@ -42,7 +45,7 @@ func Usagef(format string, args ...any) error {
 }
 
 // Misuse returns an error about the command line or the configuration, with a code and a hint. If c
-// is "", the code of err counts.
+// is "", the code of err is used.
 func Misuse(c Code, hint string, err error) error {
 	return &Failure{Code: c, Hint: hint, Usage: true, Err: err}
 }
@@ -114,7 +117,7 @@ func split(err error) (text, hint string) {
 	return PlainText(err), hint
 }
 
-// wrongPort reports that an address has the usual port for peers, or that every address accepted the
+// wrongPort reports whether an address has the usual port for peers, or every address accepted the
 // connection and then closed it, as a node's other ports do.
 func wrongPort(err error) bool {
 	e, ok := errors.AsType[*client.UnreachableError](err)

@@ -25,7 +25,7 @@ func KindIn(kind string, names []string) bool {
 	return slices.ContainsFunc(slices.Collect(catalog.Covering(kind)), func(name string) bool { return slices.Contains(names, name) })
 }
 
-// DefaultSource names this machine.
+// DefaultSource returns the default source of events, which names this machine.
 func DefaultSource() string {
 	host, err := os.Hostname()
 	if err != nil || host == "" {
@@ -46,7 +46,7 @@ func ParseEffect(text string) (*chain.Effect, error) {
 	return &effect, nil
 }
 
-// What submit waits for.
+// The stages that submit can wait for.
 const (
 	WaitCommitted = "committed"
 	WaitDecided   = "decided"

@@ -9,7 +9,7 @@ import (
 	"github.com/exonode/exonode/node/checkpoints"
 )
 
-// ErrorCodes gives errors their codes and hints in one command. The first match counts.
+// ErrorCodes assigns codes and hints to one command's errors. The first match wins.
 type ErrorCodes []struct {
 	Err  error
 	Code Code
@@ -26,8 +26,8 @@ func (codes ErrorCodes) Wrap(err error, prefix string) error {
 	return err
 }
 
-// FollowFrom verifies a chain against a policy and returns the newest policy. beside are checkpoints that came with the
-// chain.
+// FollowFrom verifies a chain against a policy and returns the newest policy. beside lists the checkpoints
+// that came with the chain.
 func (a *App) FollowFrom(ctx context.Context, open func() (chain.Source, func(), error), policy *checkpoint.Policy, beside []*checkpoint.Note) (*checkpoints.Followed, error) {
 	bar := a.NewProgress("following", 0, false)
 	f, err := checkpoints.Follow(ctx, open, policy, beside, func(p chain.Progress) { bar.Set(p.Done) })

@@ -19,7 +19,7 @@ func (a *App) WithScheme(addr string) string {
 	return addr
 }
 
-// ReachNode connects to the node with the given id, beginning of an id, name or address. It checks the node's id,
+// ReachNode connects to the node with the given id, id prefix, name or address. It checks the node's id,
 // because another node may answer at the announced address: each host has its own loopback.
 func (a *App) ReachNode(ctx context.Context, c *client.Client, node string) (*client.Client, client.Status, error) {
 	m, err := FindMember(ctx, c, node)
@@ -66,7 +66,7 @@ func (a *App) ConnectNode(ctx context.Context, addr string) (*client.Client, cli
 	return c, s, nil
 }
 
-// FindMember returns the member with the given id, beginning of an id, name or address.
+// FindMember returns the member with the given id, id prefix, name or address.
 func FindMember(ctx context.Context, c *client.Client, node string) (client.Member, error) {
 	members, err := c.Members(ctx)
 	if err != nil {
@@ -77,7 +77,7 @@ func FindMember(ctx context.Context, c *client.Client, node string) (client.Memb
 
 // PickMember is FindMember for a given list of members.
 func PickMember(members []client.Member, node string) (client.Member, error) {
-	// Prefer exact matches: one node's name may be the beginning of another node's id.
+	// Prefer exact matches: one node's name may be a prefix of another node's id.
 	found := slices.DeleteFunc(slices.Clone(members), func(m client.Member) bool {
 		return !slices.Contains([]string{m.NodeID, m.Name, m.APIAddr, m.PeerAddr}, node)
 	})
@@ -97,7 +97,7 @@ func PickMember(members []client.Member, node string) (client.Member, error) {
 	return client.Member{}, Failf(CodeUnknownNode, "use the id instead of the name", "%q matches several nodes: %s", node, strings.Join(titles, "; "))
 }
 
-// NodeTitleAndState is a member's title, and whether other nodes reach it.
+// NodeTitleAndState returns a member's title, and says whether other nodes can reach it.
 func NodeTitleAndState(m client.Member) string {
 	if m.Gossip == "" {
 		return NodeTitle(m)
@@ -105,7 +105,7 @@ func NodeTitleAndState(m client.Member) string {
 	return NodeTitle(m) + ", " + m.Gossip
 }
 
-// NodeTitle is a member's id and name.
+// NodeTitle returns a member's id and name.
 func NodeTitle(m client.Member) string {
 	if m.Name == "" {
 		return m.NodeID

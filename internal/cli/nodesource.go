@@ -16,7 +16,7 @@ import (
 )
 
 // OpenNode opens the current chain of one node: the named one, or the first configured address that
-// responds. It reads the node's local data, since it is this node that is checked.
+// responds. It reads the node's local data, since the caller wants to check that node.
 func (a *App) OpenNode(ctx context.Context, node string) (*Target, error) {
 	c, err := a.NodeClient(ctx, node)
 	if err != nil {
@@ -94,11 +94,11 @@ func (a *App) NodeClient(ctx context.Context, node string) (*client.Client, erro
 
 func headOf(h client.Head) chain.Head { return chain.Head{Size: h.Size, Hash: h.Hash, Time: h.Time} }
 
-// NodeSource is the chain of one node, up to a size, as a source of verification:
-// one stream of the entries' exact bytes.
+// NodeSource is a chain.Source for verifying one node's chain, up to a given size. It streams the
+// entries' exact bytes.
 type NodeSource struct {
 	Reader client.Reader
-	End    uint64 // the size
+	End    uint64 // the number of entries to read
 }
 
 var _ chain.Growing = NodeSource{}

@@ -22,12 +22,12 @@ func (a *App) Show(v any, text func(*Page)) error {
 	return e.Encode(v)
 }
 
-// Say is show for a text that one format describes.
+// Say is like Show, but takes the text as a format and its arguments.
 func (a *App) Say(v any, format string, args ...any) error {
 	return a.Show(v, func(p *Page) { p.Printf(format, args...) })
 }
 
-// ShowTable is show for a list, with one row per item.
+// ShowTable is like Show, but prints the text as a table with one row per item.
 func ShowTable[T any](a *App, items []T, head []string, row func(T) []string) error {
 	return a.Show(items, func(p *Page) {
 		rows := [][]string{head}
@@ -41,7 +41,7 @@ func ShowTable[T any](a *App, items []T, head []string, row func(T) []string) er
 // Page is a result as text. It is in memory, so writing to it never fails.
 type Page struct{ strings.Builder }
 
-// Render returns what text writes.
+// Render calls text with a new page, and returns its contents.
 func Render(text func(*Page)) string {
 	var p Page
 	text(&p)

@@ -8,11 +8,11 @@ import (
 	"github.com/schollz/progressbar/v3"
 )
 
-// Progress is a bar on a terminal; elsewhere its methods do nothing.
+// Progress is a progress bar. Without a terminal, its methods do nothing.
 type Progress struct{ bar *progressbar.ProgressBar }
 
-// NewProgress begins a bar on standard error, if that is a terminal. A total below
-// 0 is unknown.
+// NewProgress starts a bar on standard error, if that is a terminal. A negative
+// total means that the total is unknown.
 func (a *App) NewProgress(what string, total int64, inBytes bool) Progress {
 	if !IsTerminal(a.Stderr) || os.Getenv("TERM") == "dumb" {
 		return Progress{}
@@ -27,13 +27,13 @@ func (a *App) NewProgress(what string, total int64, inBytes bool) Progress {
 		progressbar.OptionSetWidth(30),
 		progressbar.OptionClearOnFinish(),
 	}
-	if !inBytes { // else bytes a second are shown already
+	if !inBytes { // a bar of bytes already shows its rate
 		options = append(options, progressbar.OptionShowIts(), progressbar.OptionSetItsString("entries"))
 	}
 	return Progress{progressbar.NewOptions64(total, options...)}
 }
 
-// Percentage begins a bar from 0 to 100 on standard error, if that is a terminal.
+// Percentage starts a bar from 0 to 100 on standard error, if that is a terminal.
 func (a *App) Percentage(what string) Progress {
 	if !IsTerminal(a.Stderr) || os.Getenv("TERM") == "dumb" {
 		return Progress{}
@@ -42,8 +42,7 @@ func (a *App) Percentage(what string) Progress {
 		progressbar.OptionSetWidth(30), progressbar.OptionClearOnFinish())}
 }
 
-// Set moves the bar. That the terminal can't be written to is not the command's
-// failure.
+// Set moves the bar. It ignores write errors, which must not fail the command.
 func (p Progress) Set(n uint64) {
 	if p.bar != nil {
 		_ = p.bar.Set64(int64(n))
@@ -65,7 +64,7 @@ func (p Progress) Done() {
 	}
 }
 
-// IsTerminal reports whether a stream is one.
+// IsTerminal reports whether a stream is a terminal.
 func IsTerminal(stream any) bool {
 	f, ok := stream.(interface{ Fd() uintptr })
 	return ok && isatty.IsTerminal(f.Fd())

@@ -1,4 +1,4 @@
-// Package cli has what all commands of exonode share: the root command, settings, the connection to a
+// Package cli holds what all commands of exonode share: the root command, settings, the connection to a
 // cluster, output and errors. The packages below it have the commands, one package per group of --help.
 //
 // A command parses flags, calls a package and prints the result. Logic that can be tested without a

@@ -13,8 +13,8 @@ import (
 	"github.com/exonode/exonode/internal/plaintext"
 )
 
-// savedExport returns an export as exonode wrote it, if it was compressed, or if its JSON lines went through
-// Windows.
+// savedExport returns an export as exonode wrote it. It undoes compression, and the changes that Windows
+// tools make to JSON lines.
 func savedExport(r io.Reader) io.Reader {
 	b := bufio.NewReader(plaintext.Reader(r))
 	if first, err := b.Peek(1); err != nil || first[0] != '{' {

@@ -32,7 +32,7 @@ func (a *App) loginFiles() (paths []string, err error) {
 		return nil, err
 	}
 	for _, addr := range a.Addrs {
-		if a.TLSCA != "" { // it enables TLS; the token must not be sent without
+		if a.TLSCA != "" { // it enables TLS; the token must never be sent in plaintext
 			addr += " tls"
 		}
 		paths = append(paths, filepath.Join(dir, "exonode", "logins", url.QueryEscape(addr)+".json"))

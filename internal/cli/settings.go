@@ -101,7 +101,7 @@ func set(f *pflag.Flag, values []string, from string) error {
 	return nil
 }
 
-// ConfigFile is a config file's settings by the names of their flags.
+// configFile holds a config file's settings, by flag name.
 type configFile struct {
 	path     string
 	settings map[string]setting

@@ -53,7 +53,8 @@ func (t *TargetFlags) Check() error {
 // Live reports whether the chain is that of a running node.
 func (t *TargetFlags) Live() bool { return t.Data == "" && t.File == "" }
 
-// Again refuses standard input if the chain is read more than once.
+// Again returns an error if the chain comes from standard input. Call it if the chain must be read
+// more than once.
 func (t *TargetFlags) Again() error {
 	if t.File == "-" {
 		return Usagef("--file is -, but --policy reads the chain several times: give it as a file")

@@ -23,7 +23,7 @@ func (a *App) ReadLimited(path string, limit int64) (text []byte, err error) {
 	return plaintext.Signed(printed(text)), err
 }
 
-// FileName is the name of a file that ReadLimited reads, for people.
+// FileName returns the name that messages use for a path given to ReadLimited.
 func FileName(path string) string {
 	if path == "-" {
 		return "standard input"
@@ -52,7 +52,7 @@ func (a *App) ReadCheckpoint(path string) (*checkpoint.Note, error) {
 	return a.readNote(path, checkpoint.MaxNote, checkpoint.ParseNote, "create one with `exonode checkpoint`")
 }
 
-// KnownCheckpoint reads the checkpoint in a file that someone kept. No node may run.
+// KnownCheckpoint reads the checkpoint in a saved file, such as a receipt. It doesn't need a running node.
 func (a *App) KnownCheckpoint(path string) (*checkpoint.Note, error) {
 	return a.readNote(path, receipt.MaxSize, checkpointIn, "pass a checkpoint that someone saved, a receipt, or a monitor's state.json")
 }

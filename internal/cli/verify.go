@@ -18,7 +18,7 @@ import (
 // TrustFlags select the keys to verify against.
 type TrustFlags struct{ Policy, Checkpoint string }
 
-// Read returns nil for flags that are not set.
+// Read reads the policy and the checkpoint that the flags name. Each is nil if its flag is not set.
 func (f *TrustFlags) Read(a *App) (*checkpoint.Policy, *checkpoint.Note, error) {
 	if f.Policy == "" {
 		if f.Checkpoint != "" {
@@ -78,7 +78,7 @@ type Verification struct {
 	AllBad  []badView `json:"all_bad,omitempty"`
 	MoreBad int       `json:"more_bad,omitempty"`
 
-	// Result is what the fields above show.
+	// Result is the source of the fields above.
 	Result *verifier.Result `json:"-"`
 	// Advice says how to get a checkpoint that covers the entries after Covered.
 	Advice string `json:"-"`
@@ -114,7 +114,7 @@ func (a *App) Verify(ctx context.Context, t *Target) (*Verification, error) {
 	return v, err
 }
 
-// SetResult shows a result's verdict: its problems and its coverage.
+// SetResult copies a result's problems and coverage into v.
 func (v *Verification) SetResult(r *verifier.Result) {
 	v.Result, v.OK, v.Entries, v.Covered, v.MoreBad = r, r.Err() == nil, r.Good(), r.Covered, r.MoreProblems
 	v.Bad, v.AllBad = nil, nil
@@ -162,13 +162,14 @@ func (v *Verification) printBad(p *Page) {
 	v.printAhead(p)
 }
 
+// Print prints the outcome for people.
 func (v *Verification) Print(p *Page) {
 	if v.IsBad() {
 		v.printBad(p)
 		return
 	}
 	rate := ""
-	if v.Seconds >= 1 { // otherwise, it is mostly the start
+	if v.Seconds >= 1 { // a shorter run mostly measures start-up time
 		rate = fmt.Sprintf(": %.0f entries/s", float64(v.Entries)/v.Seconds)
 	}
 	p.Printf(`verified   %s

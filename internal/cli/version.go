@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// versionText is the version for people.
+// versionText returns the version for people.
 func (a *App) versionText() string {
 	return fmt.Sprintf("exonode %s (%s, %s, %s/%s)", a.Version, a.Build, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }

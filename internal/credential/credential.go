@@ -27,7 +27,7 @@ func NewToken() Token {
 // Text returns the token as callers send it.
 func (t Token) Text() string { return "exo_" + t.ID + "_" + t.secret }
 
-// Hash returns what the cluster stores of the token.
+// Hash returns the hash that the cluster stores instead of the token.
 func (t Token) Hash() [32]byte { return gates.TokenHash(t.ID, t.secret) }
 
 // tokenLabels are the words that people copy along with a token, from a shell script, an HTTP header or
@@ -35,7 +35,7 @@ func (t Token) Hash() [32]byte { return gates.TokenHash(t.ID, t.secret) }
 var tokenLabels = []string{"export", "set", "$env", "exonode_token", "authorization", "bearer"}
 
 // FindToken returns the token in text, without the quotes and labels around it, or "" if text is blank. The error
-// never has a part of the token.
+// never quotes any part of the token.
 func FindToken(text string) (token string, err error) {
 	var issued struct{ Token string } // the output of `token issue -o json`
 	if json.Unmarshal([]byte(text), &issued) == nil {

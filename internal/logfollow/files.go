@@ -60,7 +60,7 @@ func rotatedNames(path string) string {
 }
 
 // rotated returns the rotated files beside a log, oldest first. They are named after the log, or after the
-// link that leads to it. It also returns the strays: files with other names that are wanted.
+// link that leads to it. It also returns the strays: files with other names that wanted accepts.
 func rotated(path, link string, wanted func(name string) bool) ([]*sighting, error) {
 	name := filepath.Base(path)
 	pattern, err := regexp.Compile(`^(` + rotatedNames(path) + `|` + rotatedNames(link) + `)(\.(gz|zst|xz|bz2))?$`)

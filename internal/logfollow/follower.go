@@ -24,7 +24,7 @@ type follower struct {
 	submit SubmitFunc
 	note   func(format string, args ...any)
 
-	seen map[string]*sighting // by the previous poll, by name
+	seen map[string]*sighting // the previous poll's sightings, by name
 	done map[*File]visit
 	said map[string]bool
 }
@@ -45,7 +45,7 @@ func New(files *State, submit SubmitFunc, note func(format string, args ...any))
 	return &follower{files: files, submit: submit, note: note, done: make(map[*File]visit), said: make(map[string]bool)}
 }
 
-// visit is a state of a file that needs no further reading.
+// visit identifies a version of a file that needs no further reading.
 type visit struct {
 	info  os.FileInfo
 	grows bool

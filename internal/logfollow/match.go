@@ -8,7 +8,7 @@ import (
 	"github.com/exonode/exonode/client"
 )
 
-// State is what --follow knows about a log and its rotated files.
+// State records the progress in a log and its rotated files.
 type State struct {
 	// Begun is set once the files that were rotated before the run are listed.
 	Begun bool   `json:"begun"`
@@ -123,7 +123,7 @@ func (l *State) match(rotated []*sighting, live *sighting) (lost *File) {
 		}
 	}
 	l.Begun = true
-	// A single poll can miss a file that is being renamed. While the log is missing, so may be its directory.
+	// A single poll can miss a file that is being renamed. If the log is missing, its directory may be too.
 	l.Files = slices.DeleteFunc(l.Files, func(f *File) bool {
 		if f.absent++; m.taken[f] {
 			f.absent = 0
@@ -156,7 +156,8 @@ type matching struct {
 
 func (m *matching) assign(s *sighting, f *File) { s.file, m.taken[f] = f, true }
 
-// assignBest gives a sighting without a file the fitting one with the longest head, and of those the newest.
+// assignBest assigns a file to a sighting that has none. Among the files that fit, it picks the one with
+// the longest head, and the newest if there is a tie.
 func (m *matching) assignBest(s *sighting, files []*File, fits func(*File) bool) {
 	var best *File
 	for _, f := range files {
@@ -169,7 +170,7 @@ func (m *matching) assignBest(s *sighting, files []*File, fits func(*File) bool)
 	}
 }
 
-// assignRest handles a rotated file that continues no free file.
+// assignRest handles a rotated file that doesn't continue any unassigned file.
 func (m *matching) assignRest(s *sighting) {
 	// A copy lacks what was written just before the truncation.
 	m.assignBest(s, m.Files, func(f *File) bool { return bytes.HasPrefix(f.Head, s.head) })

@@ -36,7 +36,7 @@ type Acts interface {
 	CloseReview(ctx context.Context, caller Caller, id, verdict, reason string) (uint64, error)
 
 	// SignIn starts a session for the holder of an ID token. The error is api.Unauthorized if the policy doesn't
-	// accept the token. The caller of the method records that.
+	// accept the token. The calling code must record that refusal.
 	SignIn(ctx context.Context, idToken Secret) (SignedIn, error)
 
 	Amend(ctx context.Context, caller Caller, a Amendment) (uint64, error)

@@ -22,7 +22,7 @@ type Consistency struct {
 // Level is a read's consistency level.
 type Level uint8
 
-// The levels.
+// The consistency levels.
 const (
 	Linearizable Level = iota // sees every event acknowledged before the read began
 	Session                   // sees at least Consistency.Sequence

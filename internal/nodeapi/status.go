@@ -104,7 +104,7 @@ type Member struct {
 
 // CheckpointStatus is the state of checkpoints.
 type CheckpointStatus struct {
-	Size     uint64 // of the newest final one
+	Size     uint64 // of the newest final checkpoint
 	At       time.Time
 	Cosigned int
 	Problem  string            // why nothing newer is final

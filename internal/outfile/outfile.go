@@ -77,7 +77,7 @@ func Write(ctx context.Context, path string, perm fs.FileMode, write func(*os.Fi
 	}
 	// The file can't be replaced, for example because it is mounted or belongs to another user.
 	// Overwrite it.
-	return pour(ctx, f, path, old)
+	return copyInto(ctx, f, path, old)
 }
 
 // WriteBytes is Write for content in memory.
@@ -110,7 +110,7 @@ func existing(path string) (fs.FileInfo, error) {
 	return old, nil // opening a pipe would wait for its reader
 }
 
-// followLinks returns the path that a path leads to, whether or not a file exists there.
+// followLinks returns the path that symbolic links lead to, whether or not a file exists there.
 func followLinks(path string) string {
 	for range 40 { // Linux has the same limit
 		next, err := os.Readlink(path)
@@ -126,8 +126,8 @@ func followLinks(path string) string {
 	return path
 }
 
-// pour copies a complete file into an existing one, which may be a device or a pipe.
-func pour(ctx context.Context, from *os.File, path string, old fs.FileInfo) error {
+// copyInto copies a complete file into an existing one, which may be a device or a pipe.
+func copyInto(ctx context.Context, from *os.File, path string, old fs.FileInfo) error {
 	if _, err := from.Seek(0, io.SeekStart); err != nil {
 		return err
 	}

@@ -123,7 +123,7 @@ func judgeSpace(free, size uint64) Finding {
 }
 
 // timeSyncs appends to a temporary file as Raft's log does, for two seconds at most. It returns how long each
-// synced write took, and at least one.
+// synced write took, and makes at least one write.
 func timeSyncs(ctx context.Context, dir string) (took []time.Duration, err error) {
 	f, err := os.CreateTemp(dir, ".exonode-check-*")
 	if err != nil {
@@ -150,7 +150,7 @@ func timeSyncs(ctx context.Context, dir string) (took []time.Duration, err error
 	return took, nil
 }
 
-// slowSync is the median duration of a synced write from which clients notice the disk.
+// slowSync is the median duration of a synced write at which the disk noticeably slows clients.
 const slowSync = 20 * time.Millisecond
 
 func judgeSyncs(took []time.Duration, writeTimeout time.Duration) Finding {

@@ -34,19 +34,19 @@ func Cluster(ctx context.Context, cfg node.Config, file string) (found []Finding
 	return append(found, judgeClock(seeds, time.Now(), cfg.Cluster.Genesis.Created, data.Applied))
 }
 
-// seedAnswer is what the node at one address of a seed said.
+// seedAnswer is the response from one of a seed's addresses.
 type seedAnswer struct {
 	addr string
 	node.About
 	err error
 }
 
-// seedPatience is how long a seed's name may take to resolve, and its nodes to respond.
-const seedPatience = 5 * time.Second
+// seedTimeout is how long a seed's name may take to resolve, and its nodes to respond.
+const seedTimeout = 5 * time.Second
 
 // askSeeds asks the nodes at all addresses of the seeds. self may be nil.
 func askSeeds(ctx context.Context, cluster *node.ClusterFile, self *transport.Identity, seeds []string) []seedAnswer {
-	ctx, cancel := context.WithTimeout(ctx, seedPatience)
+	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
 	answers := make([][]seedAnswer, len(seeds))
 	var wg sync.WaitGroup
