@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestWritable checks that writable leaves an existing report unchanged, and creates none.
+// TestWritable checks that CheckWritable leaves an existing report unchanged, and creates none.
 func TestWritable(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "report.html")
 	if err := CheckWritable(path); err != nil {
