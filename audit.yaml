@@ -8,12 +8,18 @@ exempt:
   reason: Raft's log and snapshots, from which entries are made
 - in: ./outbox/... ./client.Durable ./bridge/sqlbox/...
   reason: the queues in which events wait until they are in the chain
-- in: ./node/... ./membership/... ./transport/... ./internal/lockfile ./internal/durable
+- in: ./node/... ./membership/... ./transport/... ./internal/lockfile ./internal/durable ./internal/sums
   effect: file
   reason: a node's own directory; boot.* and cluster.* entries record what comes of it
 - in: ./client/... ./internal/cli/... ./internal/outfile ./internal/preflight ./bridge/agent/...
   effect: file
   reason: files that a command's user names, and copies of what is in the chain
+- in: ./internal/verifier
+  effect: file
+  reason: the temporary file in which it sorts IDs
+- in: ./ledger
+  effect: file
+  reason: inspecting a ledger restores the time of its lock file
 - in: ./chaos/... ./bench/... ./scripts/... ./test/... ./catalog/internal/... ./internal/auditrun ./internal/cli/nodes.chaosUp ./internal/cli/audit.auditedRun ./internal/cli/audit.testBinaryCommand
   reason: tools for development, which change only what they created
 - in: ./internal/cli.Browse
