@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/exonode/exonode/internal/backoff"
 )
 
 // Source provides the log's files. Paths are relative, such as "checkpoint" or "tile/0/000".
@@ -58,9 +61,7 @@ func (h *HTTP) Fetch(ctx context.Context, path string, limit int64) ([]byte, err
 		if err == nil || !again || i+1 == attempts || ctx.Err() != nil {
 			return b, err
 		}
-		select {
-		case <-time.After(h.wait << i):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, backoff.Delay(h.wait, math.MaxInt64, i)) != nil {
 			return nil, err
 		}
 	}
