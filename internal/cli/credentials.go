@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/internal/credential"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/founders"
+	"github.com/exonode/exonode/internal/outfile"
 	"github.com/exonode/exonode/internal/smallfile"
 )
 
@@ -70,21 +71,14 @@ func WriteSecret(path string, content []byte) error {
 
 // createFile writes a new file. If one exists, it returns an error with the hint.
 func createFile(path string, content []byte, perm fs.FileMode, hint string) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, perm)
+	err := outfile.Create(path, content, perm)
 	if errors.Is(err, fs.ErrExist) {
 		return Failf(CodeFile, hint, "%s exists already", path)
 	}
-	if err != nil {
+	if failed, ok := errors.AsType[*fs.PathError](err); ok && failed.Op == "open" {
 		return Misuse(CodeFile, "", err)
 	}
-	_, err = f.Write(content)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return errors.Join(err, os.Remove(path)) // half a file is useless, and would block the next attempt
-	}
-	return nil
+	return err
 }
 
 // WriteKey writes a private key in PKCS #8 and PEM, which openssl reads.

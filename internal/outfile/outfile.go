@@ -180,3 +180,19 @@ func CheckWritable(path string) error {
 	}
 	return errors.Join(f.Close(), os.Remove(f.Name()))
 }
+
+// Create writes and syncs a new file. If one exists, the error wraps fs.ErrExist.
+func Create(path string, content []byte, perm fs.FileMode) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, perm)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	if err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, os.Remove(path)) // half a file is useless, and would block the next attempt
+	}
+	return nil
+}
