@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/client/tiledir"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/verifier"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
@@ -100,6 +101,7 @@ var known = []struct {
 	hint string
 }{
 	{client.ErrAddress, CodeUsage, ""},
+	{verifier.ErrTemporary, CodeFile, "a chain of over a million entries needs 24 bytes per entry in the temporary directory: free some space, or set TMPDIR"},
 	{syscall.ENOSPC, CodeDiskFull, "free disk space (a node needs about 100 MB to start), and run the command again: no acknowledged event is lost"},
 	{syscall.EDQUOT, CodeDiskFull, "raise the quota or free disk space (a node needs about 100 MB to start), and run the command again: no acknowledged event is lost"},
 	{syscall.EMFILE, CodeFailed, "raise the limit on open files (ulimit -n, or LimitNOFILE in a systemd unit), and start again"},

@@ -71,14 +71,6 @@ type Target struct {
 	Close func()
 }
 
-// From returns the first entry. It is 0 unless the chain is a partial export.
-func (t *Target) From() uint64 {
-	if r, ok := t.Source.(*export.Reader); ok {
-		return r.Info().From
-	}
-	return 0
-}
-
 // OpenTarget opens the chain that the flags name. The caller must close it.
 func (a *App) OpenTarget(ctx context.Context, t *TargetFlags) (*Target, error) {
 	switch {

@@ -1,6 +1,7 @@
 package verifier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,27 +13,29 @@ import (
 // ErrPartial means that a chain doesn't begin with entry 0. Export all of it.
 var ErrPartial = errors.New("the chain does not begin with entry 0")
 
-// Copy verifies a chain from entry 0 on, and writes it to an empty file as a binary export. It reads the
-// source once. If a growing chain lacks a payload, the copy continues to the entry that redacts it.
+// Copy writes a chain from entry 0 on to an empty file, as a binary export. If a growing chain lacks a
+// payload, the copy continues to the entry that redacts it. After an error, discard the file.
 //
-// The error wraps ErrPartial, comes from the file, or is that of [Result.Err]. Discard the file then.
+// Copy checks only hashes, and what the copy doesn't preserve, such as the source's head. Verify the copy.
 func Copy(ctx context.Context, to export.File, c Chain, progress func(chain.Progress)) error {
-	if file, ok := c.Source.(*export.Reader); ok && file.Info().From > 0 {
-		return fmt.Errorf("%w, but with entry %d", ErrPartial, file.Info().From)
+	if c.From() > 0 {
+		return fmt.Errorf("%w, but with entry %d", ErrPartial, c.From())
 	}
 	var w *export.Writer
+	var failed error // of the file, which says nothing about the entry
 	size := c.Source.Size()
-	r, _ := Verify(ctx, c, Observer{Progress: progress, After: func(e *chain.Entry, _ State) (err error) {
+	_, err := c.read(ctx, func(e *chain.Entry) error {
 		if h := &e.Header; h.Sequence == 0 {
-			if w, err = export.NewWriter(to, export.Binary, export.Info{ChainID: h.ChainID, To: size}); err != nil {
-				return err
-			}
+			w, failed = export.NewWriter(to, export.Binary, export.Info{ChainID: h.ChainID, To: size})
 		} else if h.Sequence >= size {
 			w.Extend(to, h.Sequence+1)
 		}
-		return w.Write(&e.Record)
-	}})
-	if err := r.Err(); err != nil {
+		if failed == nil {
+			failed = w.Write(&e.Record)
+		}
+		return failed
+	}, progress)
+	if err := cmp.Or(failed, err); err != nil {
 		return err
 	}
 	if w == nil {

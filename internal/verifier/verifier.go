@@ -2,8 +2,8 @@
 // (encodings, links, times, redactions, the tree), the replay of governance, the schemas of payloads,
 // and the uniqueness of IDs.
 //
-// Every command and function that vouches for a chain calls this package, so all of them reject the same
-// chains. It prints nothing, and writes no file of its own except a temporary one for a long chain's IDs.
+// The commands verify, backup verify, restore, audit report and audit verify call this package, so they
+// reject the same chains. It prints nothing, and needs a temporary file only for a long chain's IDs.
 package verifier
 
 import (
@@ -26,7 +26,7 @@ type Chain struct {
 	Root *chain.Hash
 	// Tiles are the stored tiles.
 	Tiles chain.TileReader
-	// Lookup is the stored index of keys. Comparing each entry with it also reveals repeated IDs.
+	// Lookup is the stored index of keys, with which each entry is compared.
 	Lookup func(chain.Key) (chain.Slot, bool, error)
 }
 
@@ -64,15 +64,27 @@ func verify(ctx context.Context, c Chain, o Observer, mostIDs int) (*Result, err
 	p.audit.Lookup = c.Lookup
 	p.audit.Wrong = func(seq uint64, err error) { r.found(&seq, chain.PartCheck, err) }
 
-	options := chain.VerifyOptions{Head: c.Head, Root: c.Root, Tiles: c.Tiles, Check: p.entry, Progress: o.Progress}
+	r.From = c.From()
 	var err error
-	if file, ok := c.Source.(*export.Reader); ok {
-		r.From = file.Info().From
-		r.VerifyReport, err = export.Verify(ctx, file, options)
-	} else {
-		r.VerifyReport, err = chain.Verify(ctx, c.Source, options)
-	}
+	r.VerifyReport, err = c.read(ctx, p.entry, o.Progress)
 	return r, p.finish(err)
+}
+
+// From returns the first entry. It is 0 unless the chain is a partial export.
+func (c Chain) From() uint64 {
+	if file, ok := c.Source.(*export.Reader); ok {
+		return file.Info().From
+	}
+	return 0
+}
+
+// read runs the checks of package chain, and those of an export's frame. It passes each entry to check.
+func (c Chain) read(ctx context.Context, check func(*chain.Entry) error, progress func(chain.Progress)) (chain.VerifyReport, error) {
+	options := chain.VerifyOptions{Head: c.Head, Root: c.Root, Tiles: c.Tiles, Check: check, Progress: progress}
+	if file, ok := c.Source.(*export.Reader); ok {
+		return export.Verify(ctx, file, options)
+	}
+	return chain.Verify(ctx, c.Source, options)
 }
 
 // pass is a verification in progress.
@@ -89,14 +101,12 @@ type pass struct {
 func (p *pass) entry(e *chain.Entry) error {
 	r := p.result
 	r.noteRecovery(e)
-	if p.audit.Lookup == nil || !r.Replayed() { // otherwise, the replay looks up the IDs
-		own, about, err := fsm.UsesOf(e)
-		if err != nil {
-			return err
-		}
-		if p.failed = p.ids.note(own, about, e.Header.Sequence); p.failed != nil {
-			return p.failed
-		}
+	own, about, err := fsm.UsesOf(e)
+	if err != nil {
+		return err
+	}
+	if p.failed = p.ids.note(own, about, e.Header.Sequence); p.failed != nil {
+		return p.failed
 	}
 	if p.Before != nil && len(r.Problems) == 0 {
 		p.Before(e, p.audit)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/export"
+	"github.com/exonode/exonode/fsm"
 )
 
 // released has chains that earlier releases wrote.
@@ -137,6 +138,34 @@ func TestForgedEvents(t *testing.T) {
 	}
 	if r := must(Verify(t.Context(), Chain{Source: forged(nil)}, Observer{})); r.Err() != nil {
 		t.Errorf("without a change: %v", r.Err())
+	}
+}
+
+// TestIDOfAPendingRequest checks an ID that a stored index can't reveal: to the index, the event looks like
+// the request's decision.
+func TestIDOfAPendingRequest(t *testing.T) {
+	const request = gated + 1
+	all := sample()[:request+1]
+	pending, e := must(all[request].Decode()), must(all[event].Decode())
+	_, about, _ := fsm.UsesOf(&pending)
+	h := &e.Header
+	h.Sequence, h.Previous, h.Time = request+1, pending.Hash, pending.Header.Time
+	h.Workspace, h.Source, h.ID = about.Key.Workspace, about.Key.Source, about.Key.ID
+	all = append(all, chain.Record{Sequence: h.Sequence, Header: must(h.MarshalBinary()), Envelope: all[event].Envelope})
+
+	index := map[chain.Key]chain.Slot{}
+	for _, rec := range all {
+		e := must(rec.Decode())
+		if _, about, _ := fsm.UsesOf(&e); about.Key != e.Header.Key() {
+			index[about.Key] = chain.Slot{Sequence: rec.Sequence, State: fsm.Denied}
+		}
+		index[e.Header.Key()] = chain.Slot{Sequence: rec.Sequence, State: fsm.Sealed}
+	}
+	lookup := func(k chain.Key) (chain.Slot, bool, error) { return index[k], true, nil }
+	for _, c := range []Chain{{Source: all}, {Source: all, Lookup: lookup}} {
+		if r := must(Verify(t.Context(), c, Observer{})); !slices.Equal(badEntries(r), []uint64{request + 1}) {
+			t.Errorf("with an index: %v: %v", c.Lookup != nil, r.Problems)
+		}
 	}
 }
 
@@ -301,7 +330,7 @@ func TestCopy(t *testing.T) {
 
 	hash := []byte(all.head().Hash.String())
 	copy(lines[bytes.LastIndex(lines, hash):], chain.Hash{1}.String())
-	for want, c := range map[string]Chain{"the trailer says": open(lines), "id of entry 36": {Source: forged(changes{event: repeatID})}, "it is empty": {Source: records{}}} {
+	for want, c := range map[string]Chain{"the trailer says": open(lines), "it is empty": {Source: records{}}} {
 		if _, err := copyOf(c); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}

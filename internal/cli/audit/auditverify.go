@@ -104,7 +104,11 @@ func verifyReport(ctx context.Context, a *cli.App, dir string, policy *checkpoin
 	}
 	if bad, ok := errors.AsType[*chain.BadEntryError](err); ok {
 		why := strings.TrimPrefix(cli.PlainText(bad.Err), cli.PlainText(export.ErrFormat)+": ")
-		v.Differences = append(v.Differences, evidence.Difference{File: evidence.ChainFile, Problem: fmt.Sprintf("entry %d is altered or missing: %s", bad.Sequence, why)})
+		what := "altered or missing"
+		if bad.Part == chain.PartCheck { // its hashes are right, but it breaks a rule
+			what = "invalid"
+		}
+		v.Differences = append(v.Differences, evidence.Difference{File: evidence.ChainFile, Problem: fmt.Sprintf("entry %d is %s: %s", bad.Sequence, what, why)})
 		return v, nil
 	}
 	if err != nil {
