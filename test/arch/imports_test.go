@@ -2,6 +2,9 @@
 package arch
 
 import (
+	"go/ast"
+	gotypes "go/types"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -20,7 +23,7 @@ var may = map[string][]string{
 	"examples": {"client"},
 
 	// Commands. No group imports another.
-	"internal/cli/audit":   {"internal/cli", "audit", "bench"},
+	"internal/cli/audit":   {"internal/cli", "audit", "bench", "node/single"},
 	"internal/cli/cluster": {"internal/cli", "internal/preflight"},
 	"internal/cli/events":  {"internal/cli", "audit", "internal/logfollow"},
 	"internal/cli/govern":  {"internal/cli"},
@@ -39,15 +42,27 @@ var may = map[string][]string{
 	"chaos":             {"client", "faults", "internal/corrupt", "internal/wait", "internal/yamldoc"},
 	"audit":             {"client", "internal/verifier"},
 	"bridge":            {"client", "server"},
-	"client/clienttest": {"client", "node"},
+	"client/clienttest": {"client", "node/single"},
 	"client/web/wasm":   {"chain", "internal/plaintext"},
 	"client":            {"catalog", "outbox", "internal/auditrun", "internal/backoff", "internal/framed", "internal/smallfile"},
 
-	// A node
+	// A node, and its parts
+	"node/single": {"node"},
 	"node": {
-		"server", "ledger", "transport", "discovery", "membership", "outbox", "faults",
-		"internal/certfile", "internal/handover", "internal/idtoken", "internal/logtail", "internal/sums", "internal/verifier",
+		"node/acts", "node/checkpoints", "node/clocks", "node/forward", "node/raftstore", "node/rotation", "node/tokenuse",
+		"ledger", "discovery", "membership", "outbox", "internal/handover", "internal/logtail", "internal/sums", "internal/verifier",
 	},
+	"node/acts":         {"node/pipeline", "transport", "internal/idtoken"},
+	"node/checkpoints":  {"node/signing", "internal/nodeapi", "transport", "faults", "internal/wait"},
+	"node/clocks":       {"internal/wait"},
+	"node/forward":      {"node/webhook", "server", "internal/certfile", "internal/lockfile"}, // it selects entries as a search does
+	"node/pipeline":     {"internal/nodeapi"},
+	"node/raftstore":    {"fsm", "internal/damage", "internal/durable", "internal/pagecache"},
+	"node/rotation":     {"transport"},
+	"node/shared":       {"internal/durable", "internal/wait"},
+	"node/signing":      {"chain", "internal/durable"},
+	"node/tokenuse":     {"node/shared", "internal/nodeapi"},
+	"node/webhook":      {"node/shared", "chain", "internal/backoff", "internal/wording"},
 	"server":            {"internal/nodeapi", "internal/conns", "internal/framed", "internal/latency", "internal/repeats", "internal/wording"},
 	"internal/nodeapi":  {"api", "fsm"},
 	"internal/verifier": {"fsm"},
@@ -107,8 +122,8 @@ var foreign = map[string][]string{
 	"github.com/google/pprof":             {"bench"},
 	"github.com/hashicorp/memberlist":     {"membership"},
 	"github.com/hashicorp/raft":           {"fsm", "node/...", "transport", "membership", "bench", "internal/raftlog"},
-	"github.com/hashicorp/raft-boltdb":    {"node"},
-	"github.com/hashicorp/raft-wal":       {"node", "bench"},
+	"github.com/hashicorp/raft-boltdb":    {"node/..."},
+	"github.com/hashicorp/raft-wal":       {"node/...", "bench"},
 	"github.com/prometheus/client_golang": {"server", "node/..."},
 	"github.com/robfig/cron":              {"internal/cli/..."},
 	"github.com/spf13/cobra":              {"internal/cli/..."},
@@ -133,11 +148,20 @@ func TestImports(t *testing.T) {
 	}
 }
 
-// TestPartsOfANode checks that the parts that the server calls don't import it.
-func TestPartsOfANode(t *testing.T) {
-	for _, part := range []string{"node/pipeline", "node/acts", "node/checkpoints", "node/tokenuse"} {
-		if slices.Contains(goList(t, nil, "-deps", module+part), module+"server") {
-			t.Errorf("%s needs server: use the types in internal/nodeapi", part)
+// TestAliases checks that each name that server shares with internal/nodeapi is an alias. The API check
+// can't tell an alias from another type with the same name.
+func TestAliases(t *testing.T) {
+	types := map[string]map[string]*ast.TypeSpec{"server": {}, "internal/nodeapi": {}}
+	eachFile(t, []string{"server", "internal"}, func(name string, _ []byte, file *ast.File) {
+		for node := range ast.Preorder(file) {
+			if spec, ok := node.(*ast.TypeSpec); ok && spec.Name.IsExported() && types[path.Dir(name)] != nil {
+				types[path.Dir(name)][spec.Name.Name] = spec
+			}
+		}
+	})
+	for name := range types["internal/nodeapi"] {
+		if spec := types["server"][name]; spec != nil && (!spec.Assign.IsValid() || gotypes.ExprString(spec.Type) != "nodeapi."+name) {
+			t.Errorf("server.%s must be an alias of nodeapi.%[1]s", name)
 		}
 	}
 }

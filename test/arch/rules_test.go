@@ -158,6 +158,8 @@ func TestPlantedImports(t *testing.T) {
 		{"chain/receipt", module + "internal/durable", "internal/durable is not below chain"},
 		{"internal/durable", module + "node", "node is above internal/durable"},
 		{"internal/durable", module + "internal/sums", "internal/sums is above internal/durable"},
+		{"node/pipeline", module + "server", "server is not below node/pipeline"},
+		{"node/signing", module + "node/checkpoints", "node/checkpoints is above node/signing"},
 		{"client", module + "client/clienttest", "client/clienttest is above client"},
 		{"client/web/wasm", module + "api", "api is not below client/web/wasm"},
 		{"internal/wait", "github.com/cockroachdb/pebble/v2/vfs", "foreign restricts it"},
