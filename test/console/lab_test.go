@@ -20,7 +20,7 @@ func dev(t *testing.T, cfg lab.Config) *cluster {
 	cfg.Binary, cfg.Dir, cfg.Principals = *binary, t.TempDir(), true
 	l, err := lab.New(t.Context(), cfg)
 	must(t, err)
-	must(t, l.Close())
+	t.Cleanup(func() { must(t, l.Close()) }) // until then, it keeps other tests from its ports
 	c := &cluster{l, t}
 	cmd := c.command("", "dev", "--data", l.Dir())
 	cmd.Env = append(lab.Environment(), "TMPDIR="+t.TempDir()) // hides it from the user's own `exonode chaos`
