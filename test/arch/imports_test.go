@@ -13,8 +13,8 @@ import (
 const module = "github.com/exonode/exonode/"
 
 // may orders the packages. A package may import those in its rule, and whatever they may import.
-// A rule also covers the folders below it that have none, but each package under internal/ needs
-// its own. docs/ARCHITECTURE.md says what each package is for.
+// A rule also covers the folders below it that have none, but each package under internal/ and node/
+// needs its own. docs/ARCHITECTURE.md says what each package is for.
 var may = map[string][]string{
 	// Programs and tests
 	"test":     {"cmd", "scripts", "client/clienttest", "internal/property"},
