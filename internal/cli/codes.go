@@ -94,14 +94,14 @@ var (
 const replaceDamaged = "if other nodes work, remove this one (`exonode cluster remove NODE`), move its data directory away, and start it again: it joins as a new node; if it is the only node, restore a backup"
 
 // known assigns codes to errors of other packages. The first match wins. hint says what to do; if it
-// is "", the error's own text does.
+// is "", the error's own text does. A row without a code only gives a hint.
 var known = []struct {
 	err  error
 	code Code
 	hint string
 }{
 	{client.ErrAddress, CodeUsage, ""},
-	{verifier.ErrTemporary, CodeFile, "a chain of over a million entries needs 24 bytes per entry in the temporary directory: free some space, or set TMPDIR"},
+	{verifier.ErrTemporary, "", "a chain of over a million entries needs about 24 bytes per entry in the temporary directory: free some space, or set TMPDIR"},
 	{syscall.ENOSPC, CodeDiskFull, "free disk space (a node needs about 100 MB to start), and run the command again: no acknowledged event is lost"},
 	{syscall.EDQUOT, CodeDiskFull, "raise the quota or free disk space (a node needs about 100 MB to start), and run the command again: no acknowledged event is lost"},
 	{syscall.EMFILE, CodeFailed, "raise the limit on open files (ulimit -n, or LimitNOFILE in a systemd unit), and start again"},
@@ -171,7 +171,7 @@ func CodeOf(err error) string {
 		return string(CodeDataMissing)
 	}
 	for _, k := range known {
-		if errors.Is(err, k.err) {
+		if errors.Is(err, k.err) && k.code != "" {
 			return string(k.code)
 		}
 	}

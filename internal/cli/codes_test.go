@@ -1,10 +1,15 @@
 package cli
 
 import (
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"strings"
+	"syscall"
 	"testing"
+
+	"github.com/exonode/exonode/internal/verifier"
 )
 
 // TestCodesHaveMeanings finds undocumented codes.
@@ -25,5 +30,12 @@ func TestCodesHaveMeanings(t *testing.T) {
 		if meaning == "" {
 			t.Errorf("%s has no meaning", c)
 		}
+	}
+}
+
+func TestFullTemporaryDirectory(t *testing.T) {
+	err := fmt.Errorf("%w: %w", verifier.ErrTemporary, syscall.ENOSPC)
+	if v := NewErrorView(err); v.Code != string(CodeDiskFull) || !strings.Contains(v.Hint, "TMPDIR") {
+		t.Errorf("got %+v", v)
 	}
 }

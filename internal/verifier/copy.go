@@ -16,7 +16,8 @@ var ErrPartial = errors.New("the chain does not begin with entry 0")
 // Copy writes a chain from entry 0 on to an empty file, as a binary export. If a growing chain lacks a
 // payload, the copy continues to the entry that redacts it. After an error, discard the file.
 //
-// Copy checks only hashes, and what the copy doesn't preserve, such as the source's head. Verify the copy.
+// Copy runs only the checks of package chain, including the source's head and tiles, and ignores c.Lookup.
+// Verify the copy.
 func Copy(ctx context.Context, to export.File, c Chain, progress func(chain.Progress)) error {
 	if c.From() > 0 {
 		return fmt.Errorf("%w, but with entry %d", ErrPartial, c.From())
