@@ -177,6 +177,20 @@ func contents(t *testing.T, disk vfs.FS) map[string]string {
 	return files
 }
 
+// liveTables returns the tables that a ledger uses. A kill during a compaction leaves others behind.
+func liveTables(t *testing.T, disk *vfs.MemFS) map[string]bool {
+	s, err := OpenReadOnly("ledger", small(copyDisk(disk)))
+	ok(t, err)
+	defer s.Close()
+	levels, err := s.db.SSTables()
+	ok(t, err)
+	live := map[string]bool{}
+	for _, table := range slices.Concat(levels...) {
+		live[fmt.Sprintf("db/%s.sst", table.BackingSSTNum)] = true
+	}
+	return live
+}
+
 // TestDamagedDatabase damages each file beside the entries in each way.
 func TestDamagedDatabase(t *testing.T) {
 	long(t)
@@ -186,9 +200,9 @@ func TestDamagedDatabase(t *testing.T) {
 			t.Parallel()
 			intact, rng := p.disks[state], rand.New(rand.NewPCG(1, 1))
 			want := p.check(t, copyDisk(intact), "intact")
-			tables := 0
+			live, tables := liveTables(t, intact), 0
 			for _, name := range slices.Sorted(maps.Keys(contents(t, intact))) {
-				if path.Ext(name) == ".sst" {
+				if live[name] {
 					tables++
 				}
 				for i, kind := range disks.Kinds {
@@ -202,10 +216,13 @@ func TestDamagedDatabase(t *testing.T) {
 					}
 					ok(t, err)
 					found := p.try(t, disk, want, name+": "+what)
-					if (name == formatFile || path.Ext(name) == ".sst") && (found == nil || found.Path != "ledger/"+name) {
+					if (name == formatFile || live[name]) && (found == nil || found.Path != "ledger/"+name) {
 						t.Errorf("%s: %s: found %v", name, what, found)
 					}
 				}
+			}
+			if tables == 0 {
+				t.Errorf("none of the tables %v is on the disk", live)
 			}
 			disk := copyDisk(intact)
 			ok(t, disk.RemoveAll("ledger/db"), durable.SyncDirWith(disk.OpenDir, "ledger"))
