@@ -191,7 +191,7 @@ func (d *slowDisk) handOver(ctx context.Context, r *instance, own handover.Syncs
 	if !member {
 		return errors.New("the successor has left the cluster")
 	}
-	d.log.Warn("this node's disk is much slower than a quorum's; transferring leadership", "to", d.net.nameOf(to.ID),
+	d.log.Warn("this node's disk is much slower than a quorum's; transferring leadership", "member", d.net.nameOf(to.ID),
 		"log_sync", own.Log, "ledger_sync", own.Ledger, "their_log_sync", to.Syncs.Log, "their_ledger_sync", to.Syncs.Ledger)
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()

@@ -115,12 +115,12 @@ func (s *Service) fetchKey(ctx context.Context, view *fsm.View) {
 			err = fmt.Errorf("the key seed has %d bytes", len(seed))
 		}
 		if err != nil {
-			s.cfg.Log.Debug("failed to fetch the log's signing key", "from", id, "error", err)
+			s.cfg.Log.Debug("failed to fetch the log's signing key", "member", id, "error", err)
 			continue
 		}
 		key := ed25519.NewKeyFromSeed(seed)
 		if !bytes.Equal(key.Public().(ed25519.PublicKey), view.Genesis().LogKey[:]) {
-			s.cfg.Log.Warn("a member sent the wrong signing key for this log", "from", id)
+			s.cfg.Log.Warn("a member sent the wrong signing key for this log", "member", id)
 			continue
 		}
 		if err := s.keepKey(key); err != nil {

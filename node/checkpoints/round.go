@@ -398,7 +398,7 @@ func (s *Service) send(ctx context.Context, id string) {
 		s.sending[id] = nil
 		s.mu.Unlock()
 		if _, err := s.call(ctx, id, MethodPublish, note); err != nil {
-			s.cfg.Log.Debug("failed to send a checkpoint to a member", "to", id, "error", err)
+			s.cfg.Log.Debug("failed to send a checkpoint to a member", "member", id, "error", err)
 		}
 	}
 }

@@ -382,7 +382,7 @@ func (s *Service) ask(ctx context.Context) {
 	}
 	if leader := s.cfg.Leader(); leader != "" {
 		if _, err := s.cfg.Call(ctx, leader, MethodWant, nil); err != nil {
-			s.cfg.Log.Debug("failed to request a checkpoint", "of", leader, "error", err)
+			s.cfg.Log.Debug("failed to request a checkpoint", "member", leader, "error", err)
 		}
 	}
 }

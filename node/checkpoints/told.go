@@ -37,7 +37,7 @@ func (s *Service) hear(ctx context.Context) {
 		go func() { // ends with ctx; hear doesn't wait for members that hang
 			b, err := s.cfg.Call(ctx, id, MethodFinal, nil)
 			if err != nil {
-				s.cfg.Log.Debug("failed to get a member's final checkpoint", "from", id, "error", err)
+				s.cfg.Log.Debug("failed to get a member's final checkpoint", "member", id, "error", err)
 			}
 			answers <- b
 		}()
