@@ -72,6 +72,11 @@ func loseQuorum(t *testing.T, ctx context.Context, backend raftstore.Backend) *l
 	})
 	l := &lostQuorum{t: t, ctx: ctx, cfg: nodes[2].cfg}
 	for i := range 40 {
+		if i == 30 {
+			// This is what a power failure at the end leaves of the ledger. A later copy could be complete,
+			// since the node syncs its ledger from time to time.
+			l.disk = disk.CrashClone(vfs.CrashCloneCfg{RNG: rand.New(rand.NewPCG(1, 1))})
+		}
 		e := event("test:before", i)
 		if _, err := nodes[i%3].append(ctx, e); err != nil {
 			t.Fatal(err)
@@ -86,8 +91,6 @@ func loseQuorum(t *testing.T, ctx context.Context, backend raftstore.Backend) *l
 		t.Fatal(err)
 	}
 	l.awaitLogKey()
-	// The power fails here: what the ledger did not sync is gone.
-	l.disk = disk.CrashClone(vfs.CrashCloneCfg{RNG: rand.New(rand.NewPCG(1, 1))})
 	for _, n := range nodes {
 		n.stop(t)
 	}
