@@ -56,6 +56,12 @@ INMEM = dir=$(MEMDIR)/exonode-$(firstword $(shell ls -di .))-$@ && trap "rm -rf 
 # These tests of test/e2e limit pauses or rates, so make e2e leaves them to make e2e-limits.
 E2E_LIMITS := ^(TestChaosExample)$$
 
+# These tests repeat the same steps many times, which takes minutes with the race detector. So make race
+# leaves them to make race-long. make test runs them as usual.
+RACE_LONG := ^Test(AppendDecided|Crash|CrashAtEveryStepOfAnInstall|DamagedState|Do|FilterKnowsAllKeys|LargeStateInSnapshot|Levels
+RACE_LONG := $(RACE_LONG)|OtherFilesAreNamed|ProposerResumes|RecordedCheckpoints|ReportsReplay|Restores|ScanTimes|SearchIndex
+RACE_LONG := $(RACE_LONG)|VerdictsAfterAModel|WaitingSlotsSurviveCrashes)$$
+
 # Checks run in the order in which they are listed, and Go already uses all cores.
 .NOTPARALLEL:
 
@@ -122,10 +128,14 @@ audit: build ## list changes of state in Exonode that can succeed without a reco
 	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 20m -run TestAuditRun ./cmd/exonode
 
 ##@ More tests
-.PHONY: race e2e e2e-limits e2e-long console-test signin chaostest example properties fuzz
+.PHONY: race race-long e2e e2e-limits e2e-long console-test signin chaostest example properties fuzz
 
-race: ## run the race detector on all packages that start goroutines; it does not cover the processes of cmd/ and test/e2e
-	$(INMEM) CGO_ENABLED=1 $(GOTEST) -race -short $$(scripts/packages.sh race)
+race: ## run the race detector on packages that start goroutines; it does not cover the commands and their processes
+	$(INMEM) CGO_ENABLED=1 $(GOTEST) -race -short -skip '$(RACE_LONG)' $$(scripts/packages.sh race)
+
+race-long: ## run the race detector on the long tests that make race leaves out
+	$(INMEM) CGO_ENABLED=1 $(GOTEST) -race -short -run '$(RACE_LONG)' $$(scripts/packages.sh race)
+	$(INMEM) CGO_ENABLED=1 $(GOTEST) -race -short ./audit/source
 
 e2e: ## run the long scripts, and test clusters of processes that are killed, paused and damaged
 	$(INMEM) $(GOTEST) -count=1 -run TestScriptsE2E ./cmd/exonode

@@ -14,9 +14,10 @@ test)
 	;;
 race)
 	# Packages that start goroutines, except other modules, the commands, and tests of separate processes.
+	# make race-long has audit/source.
 	processes='bridges|console|crash|damage|e2e|gaps|integrations|interop|kills|netns|planted|python|sqlbox|web'
 	containing 'go func|[.]Go\(|[.]Parallel\(|RunParallel|^[[:space:]]+go [a-z]' -- '*.go' ':!*/testdata/*' |
-		grep -vE "^./(bench/peers|cmd|internal/cli|scripts|examples|test/($processes))(/|\$)"
+		grep -vE "^./(audit/source|bench/peers|cmd|internal/cli|scripts|examples|test/($processes))(/|\$)"
 	;;
 properties)
 	containing 'property[.]Check\(' -- '*_test.go'
