@@ -33,7 +33,7 @@ func TestOpenClusterHasNoFounders(t *testing.T) {
 }
 
 // TestEnoughApprovers checks that the operator's requests can get the approvals that a policy demands,
-// and that nobody can skip them.
+// and that no founder can skip approval by declaring an emergency.
 func TestEnoughApprovers(t *testing.T) {
 	for _, document := range []string{
 		"protect: [{what: app.deploy, approvals: 3}]\n",

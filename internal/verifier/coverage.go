@@ -7,7 +7,7 @@ var ErrUncovered = errors.New("no checkpoint that satisfies the policy covers th
 
 // Cover records that a trusted checkpoint covers the first signed entries, as checkpoints.Follow finds
 // it. A valid chain alone proves little: anyone can create one. With full, an entry that isn't covered is
-// a problem. Cover leaves an invalid chain's result unchanged, whoever signed the chain.
+// a problem. If the chain is already invalid, Cover does nothing: a signature can't make it valid.
 func (r *Result) Cover(signed uint64, full bool) {
 	if r.Err() != nil {
 		return

@@ -30,7 +30,7 @@ var may = map[string][]string{
 	"internal/cli/nodes":   {"internal/cli", "bridge", "internal/preflight"},
 	"internal/cli":         {"node", "chaos", "internal/founders", "internal/outfile"},
 
-	// What commands do
+	// Logic that the commands call
 	"internal/credential": {"gates"},
 	"internal/founders":   {"fsm", "internal/credential"},
 	"internal/logfollow":  {"client"},
