@@ -149,7 +149,7 @@ func TestIDOfAPendingRequest(t *testing.T) {
 	pending, e := must(all[request].Decode()), must(all[event].Decode())
 	_, about, _ := fsm.UsesOf(&pending)
 	h := &e.Header
-	h.Sequence, h.Previous, h.Time = request+1, pending.Hash, pending.Header.Time
+	h.Sequence, h.Previous, h.Time = request+1, pending.Hash, pending.Header.Time+1
 	h.Workspace, h.Source, h.ID = about.Key.Workspace, about.Key.Source, about.Key.ID
 	all = append(all, chain.Record{Sequence: h.Sequence, Header: must(h.MarshalBinary()), Envelope: all[event].Envelope})
 
@@ -163,7 +163,8 @@ func TestIDOfAPendingRequest(t *testing.T) {
 	}
 	lookup := func(k chain.Key) (chain.Slot, bool, error) { return index[k], true, nil }
 	for _, c := range []Chain{{Source: all}, {Source: all, Lookup: lookup}} {
-		if r := must(Verify(t.Context(), c, Observer{})); !slices.Equal(badEntries(r), []uint64{request + 1}) {
+		r := must(Verify(t.Context(), c, Observer{}))
+		if !slices.Equal(badEntries(r), []uint64{request + 1}) || !strings.Contains(r.Err().Error(), "id of entry 77") {
 			t.Errorf("with an index: %v: %v", c.Lookup != nil, r.Problems)
 		}
 	}
