@@ -73,7 +73,7 @@ var may = map[string][]string{
 	"node/acts":         {"node/pipeline", "transport", "internal/idtoken"},
 	"node/checkpoints":  {"node/signing", "internal/nodeapi", "transport", "faults", "internal/wait"},
 	"node/clocks":       {"internal/wait"},
-	"node/forward":      {"node/webhook", "server", "internal/certfile"}, // it selects entries as a search does
+	"node/forward":      {"node/webhook", "server", "internal/bucket", "internal/certfile"}, // it selects entries as a search does
 	"node/pipeline":     {"internal/nodeapi"},
 	"node/raftstore":    {"fsm", "internal/damage", "internal/durable", "internal/pagecache"},
 	"node/rotation":     {"transport"},
@@ -85,7 +85,7 @@ var may = map[string][]string{
 	"internal/nodeapi":  {"api", "fsm"},
 	"internal/verifier": {"fsm", "internal/outfile"},
 	"fsm":               {"gates", "internal/backoff"},
-	"ledger":            {"chain", "internal/backoff", "internal/conns", "internal/damage", "internal/durable", "internal/pagecache", "internal/wait"},
+	"ledger":            {"chain", "internal/backoff", "internal/bucket", "internal/conns", "internal/damage", "internal/durable", "internal/pagecache", "internal/wait"},
 	"membership":        {"chain", "internal/backoff", "internal/conns", "internal/durable", "internal/raftlog", "internal/wait"},
 	"transport":         {"chain", "internal/backoff", "internal/conns", "internal/durable", "internal/smallfile", "internal/outfile"},
 	"discovery":         {"internal/backoff"},
@@ -105,6 +105,7 @@ var may = map[string][]string{
 	// Helpers
 	"internal/auditrun":  nil,
 	"internal/backoff":   nil,
+	"internal/bucket":    {"internal/outfile"},
 	"internal/certfile":  {"internal/reread"},
 	"internal/codec":     nil,
 	"internal/conns":     nil,
@@ -146,6 +147,7 @@ var foreign = map[string][]string{
 	"github.com/hashicorp/raft":           {"fsm", "node/...", "transport", "membership", "bench", "internal/raftlog"},
 	"github.com/hashicorp/raft-boltdb":    {"node/..."},
 	"github.com/hashicorp/raft-wal":       {"node/...", "bench"},
+	"github.com/minio/minio-go":           {"internal/bucket"},
 	"github.com/prometheus/client_golang": {"server", "node/..."},
 	"github.com/robfig/cron":              {"internal/cli/..."},
 	"github.com/spf13/cobra":              {"internal/cli/..."},

@@ -1,0 +1,62 @@
+package bucket
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+)
+
+// location is a parsed s3:// location, completed from the environment.
+type location struct {
+	text     string // as the user wrote it
+	bucket   string
+	prefix   string // empty, or ends with a slash
+	endpoint *url.URL
+	region   string // empty if the server is to be asked
+}
+
+// parseLocation takes the path literally, as the AWS CLI does. Its errors don't quote the parts in which
+// users might put a secret.
+func parseLocation(text string) (location, error) {
+	rest, rawQuery, _ := strings.Cut(text[len("s3://"):], "?")
+	bucket, prefix, _ := strings.Cut(rest, "/")
+	if strings.Contains(bucket, "@") || strings.Contains(bucket, ":") && strings.Contains(prefix, "@") {
+		return location{}, errors.New("an s3:// location can't contain credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+	}
+	if err := s3utils.CheckValidBucketName(bucket); err != nil || strings.Contains(bucket, ":") {
+		return location{}, errors.New("s3:// must be followed by the name of a bucket, as in s3://BUCKET/PREFIX?endpoint=https://HOST:PORT")
+	}
+	if prefix = strings.TrimSuffix(prefix, "/"); prefix != "" {
+		if checkName(prefix) != nil {
+			return location{}, fmt.Errorf("s3://%s: no part of the path may be empty, start with a dot, or contain a backslash", rest)
+		}
+		prefix += "/"
+	}
+	query, err := url.ParseQuery(rawQuery)
+	for key, values := range query {
+		if key != "endpoint" && key != "region" || len(values) != 1 || values[0] == "" {
+			err = errors.ErrUnsupported
+		}
+	}
+	if err != nil {
+		return location{}, fmt.Errorf("s3://%s: the only options are ?endpoint=URL&region=NAME", rest)
+	}
+	at := location{text: text, bucket: bucket, prefix: prefix}
+	at.region = cmp.Or(query.Get("region"), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
+	aws := "https://s3.amazonaws.com" // the library picks the region's host
+	if strings.HasPrefix(at.region, "cn-") {
+		aws = "https://s3." + at.region + ".amazonaws.com.cn"
+	}
+	u, err := url.Parse(cmp.Or(query.Get("endpoint"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), aws))
+	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil || u.RawQuery != "" || strings.Trim(u.Path, "/") != "" {
+		return location{}, fmt.Errorf("s3://%s: the endpoint (?endpoint=, AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL) must be "+
+			"https://HOST[:PORT] or http://HOST[:PORT], without credentials or a path", rest)
+	}
+	at.endpoint = u
+	return at, nil
+}

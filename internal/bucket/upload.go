@@ -1,0 +1,136 @@
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"errors"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+const maxParts = 10_000 // S3's limit
+
+// partSize returns the size of the nth part of an upload, which is also the memory that the upload
+// needs. R2 requires equal parts. So content of unknown size gets larger parts only after 100 GiB,
+// which allow for 1,000 GiB in all.
+func partSize(size int64, n int) int64 {
+	switch {
+	case size >= 0:
+		return max(8<<20, size/maxParts+1)
+	case n <= 6400:
+		return 16 << 20
+	}
+	return 256 << 20
+}
+
+// Put doesn't use the library's PutObject. That takes io.ErrUnexpectedEOF from the reader for the end
+// of the content, and can't abort an upload whose context has ended.
+func (s *s3) Put(ctx context.Context, name string, r io.Reader, size int64, lockUntil time.Time) error {
+	if err := checkName(name); err != nil {
+		return err
+	}
+	// Each request has an MD5 instead, which Object Lock requires anyway.
+	options := minio.PutObjectOptions{DisableContentSha256: true}
+	op := writing
+	if !lockUntil.IsZero() {
+		op = locking
+		if err := s.checkLockable(ctx); err != nil {
+			return s.explain(op, name, err)
+		}
+		options.Mode, options.RetainUntilDate = minio.Compliance, lockUntil.UTC()
+	}
+	content := &parts{r: &source{ctx: ctx, r: r, size: size}, size: size}
+	first, err := content.next()
+	if err == nil && content.ended {
+		_, err = s.core.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(first), int64(len(first)), checksum(first), "", options)
+	} else if err == nil {
+		err = s.putParts(ctx, s.prefix+name, first, content, options)
+	}
+	return s.explain(op, name, err)
+}
+
+// putParts uploads an object in several requests. The object appears with the last one.
+func (s *s3) putParts(ctx context.Context, key string, part []byte, rest *parts, options minio.PutObjectOptions) (err error) {
+	id, err := s.core.NewMultipartUpload(ctx, s.bucket, key, options)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil { // if this fails too, the parts stay invisible until a lifecycle rule removes them
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
+			defer cancel()
+			_ = s.core.AbortMultipartUpload(ctx, s.bucket, key, id)
+		}
+	}()
+	var done []minio.CompletePart
+	for len(part) > 0 {
+		if len(done) == maxParts {
+			return errors.New("an upload is limited to 1,000 GiB: write a file, and copy it with another tool")
+		}
+		sent, err := s.core.PutObjectPart(ctx, s.bucket, key, id, len(done)+1, bytes.NewReader(part), int64(len(part)),
+			minio.PutObjectPartOptions{Md5Base64: checksum(part), DisableContentSha256: true})
+		if err != nil {
+			return err
+		}
+		done = append(done, minio.CompletePart{PartNumber: len(done) + 1, ETag: sent.ETag})
+		if part, err = rest.next(); err != nil {
+			return err
+		}
+	}
+	_, err = s.core.CompleteMultipartUpload(ctx, s.bucket, key, id, done, minio.PutObjectOptions{})
+	return err
+}
+
+func checksum(b []byte) string {
+	sum := md5.Sum(b)
+	return base64.StdEncoding.EncodeToString(sum[:])
+}
+
+// parts cuts content into the parts of an upload.
+type parts struct {
+	r      io.Reader
+	size   int64
+	n      int
+	buffer []byte
+	ended  bool
+}
+
+// next returns a part, which is valid until the next call. After the last part, it returns an empty one.
+func (p *parts) next() ([]byte, error) {
+	p.n++
+	want := partSize(p.size, p.n)
+	if p.size >= 0 {
+		want = min(want, p.size+1) // the extra byte finds the end
+	}
+	if int64(len(p.buffer)) != want {
+		p.buffer = make([]byte, want)
+	}
+	filled := 0
+	for filled < len(p.buffer) && !p.ended {
+		n, err := p.r.Read(p.buffer[filled:])
+		filled += n
+		if p.ended = err == io.EOF; err != nil && !p.ended {
+			return nil, err
+		}
+	}
+	return p.buffer[:filled], nil
+}
+
+// checkLockable returns an error unless the bucket has Object Lock. Some stores would ignore the request for a lock.
+func (s *s3) checkLockable(ctx context.Context) error {
+	if s.lockable.Load() {
+		return nil
+	}
+	enabled, _, _, _, err := s.core.GetObjectLockConfig(ctx, s.bucket)
+	answer := minio.ToErrorResponse(err)
+	if err == nil && enabled != "Enabled" || answer.Code == "ObjectLockConfigurationNotFoundError" || answer.StatusCode == http.StatusNotImplemented {
+		return errors.New("the bucket has no Object Lock: enable it, or ask for no lock")
+	}
+	s.lockable.Store(err == nil)
+	return err
+}
