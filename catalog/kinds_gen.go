@@ -52,6 +52,8 @@ const (
 	KindCausalNodeRemove          = "causal.node.remove"
 	KindChainCheckpoint           = "chain.checkpoint"
 	KindChainEmergency            = "chain.emergency"
+	KindChainExpire               = "chain.expire"
+	KindChainExpireResume         = "chain.expire.resume"
 	KindChainExport               = "chain.export"
 	KindChainGenesis              = "chain.genesis"
 	KindChainHold                 = "chain.hold"
@@ -444,6 +446,17 @@ var kinds = [...]Kind{
 		{Name: "id", Type: TypeString, Optional: true},
 		{Name: "kind", Type: TypeString, Optional: true},
 		{Name: "digest", Type: TypeString, Optional: true},
+	}},
+	{Name: KindChainExpire, Subsystem: "chain", SchemaVersion: 1, Fields: []Field{
+		{Name: "size", Type: TypeInteger},
+		{Name: "clock", Type: TypeInteger},
+		{Name: "rules", Type: TypeArray, Elem: TypeObject},
+		{Name: "holds", Type: TypeArray, Elem: TypeObject},
+		{Name: "open", Type: TypeArray, Elem: TypeInteger},
+	}},
+	{Name: KindChainExpireResume, Subsystem: "chain", Gate: GateConfigMutate, SchemaVersion: 1, Fields: []Field{
+		{Name: "jump_seq", Type: TypeInteger},
+		{Name: "reason", Type: TypeString},
 	}},
 	{Name: KindChainExport, Subsystem: "chain", SchemaVersion: 1, Fields: []Field{
 		{Name: "from_seq", Type: TypeInteger},

@@ -355,6 +355,21 @@ type ChainEmergency struct {
 	Digest         string `json:"digest,omitempty"`
 }
 
+// ChainExpire is the payload of kind chain.expire.
+type ChainExpire struct {
+	Size  int64        `json:"size"`
+	Clock int64        `json:"clock"`
+	Rules List[Object] `json:"rules"`
+	Holds List[Object] `json:"holds"`
+	Open  List[int64]  `json:"open"`
+}
+
+// ChainExpireResume is the payload of kind chain.expire.resume.
+type ChainExpireResume struct {
+	JumpSeq int64  `json:"jump_seq"`
+	Reason  string `json:"reason"`
+}
+
 // ChainExport is the payload of kind chain.export.
 type ChainExport struct {
 	FromSeq     int64  `json:"from_seq"`
@@ -1477,6 +1492,10 @@ func KindOf(payload any) string {
 		return KindChainCheckpoint
 	case ChainEmergency, *ChainEmergency:
 		return KindChainEmergency
+	case ChainExpire, *ChainExpire:
+		return KindChainExpire
+	case ChainExpireResume, *ChainExpireResume:
+		return KindChainExpireResume
 	case ChainExport, *ChainExport:
 		return KindChainExport
 	case ChainGenesis, *ChainGenesis:

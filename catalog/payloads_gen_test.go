@@ -56,6 +56,8 @@ var payloads = []struct {
 	{KindCausalNodeRemove, &CausalNodeRemove{}},
 	{KindChainCheckpoint, &ChainCheckpoint{}},
 	{KindChainEmergency, &ChainEmergency{}},
+	{KindChainExpire, &ChainExpire{}},
+	{KindChainExpireResume, &ChainExpireResume{}},
 	{KindChainExport, &ChainExport{}},
 	{KindChainGenesis, &ChainGenesis{}},
 	{KindChainHold, &ChainHold{}},

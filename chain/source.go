@@ -164,4 +164,7 @@ const (
 	kindRedact      = "chain.redact"
 	kindEscalate    = "governance.escalate"
 	kindCheckpoint  = "chain.checkpoint"
+	kindCall        = "governance.call"
+	// sourceGovernance is the source of requests.
+	sourceGovernance = "exonode:governance"
 )

@@ -114,6 +114,7 @@ func (s *state) fold(f fact) (effects, error) {
 			Subject:    h.Subject,
 			Principal:  h.Principal,
 			Credential: h.Credential,
+			Causes:     h.Causes,
 			Basis:      basis,
 			Effective:  effective,
 			Payload:    f.payload,

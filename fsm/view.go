@@ -53,6 +53,9 @@ func (v *View) Gates() gates.State { return v.state.gates }
 // Rules returns the rules version in force.
 func (v *View) Rules() uint64 { return v.state.gates.Rules() }
 
+// Expiry returns what has expired so far. The pointer stays the same until the next sweep.
+func (v *View) Expiry() *chain.Expiry { return v.state.gates.Expiry() }
+
 // Revision returns the governance revision.
 func (v *View) Revision() uint64 { return v.state.gates.Revision() }
 

@@ -48,6 +48,9 @@ func foldEscalate(s *State, f *Fact) error {
 	if f.Err != nil {
 		return f.Err
 	}
+	if s.Rules() >= CallRules && IsPermit(q.Workspace, q.Kind) && len(f.Causes) == 1 {
+		q.Call = f.Causes[0]
+	}
 	if err := s.MayAsk(q.Actor, q.Workspace, q.Kind); err != nil {
 		return err
 	}

@@ -24,12 +24,15 @@ const (
 	// CallRules adds guarded calls, and counts a permit's time from its approval. A policy that comes into force
 	// under it may deny and use extended conditions, and its verdicts keep results instead of undeclared facts.
 	CallRules = 5
+	// ExpiryRules adds the retain list of policies, and the acts chain.expire and chain.expire.resume.
+	ExpiryRules = 5
 )
 
 // laterActs has the rules version of each act that came after FirstRules. State.Admit refuses the act until
 // then. A chain may have registered its name earlier: that registration applies only to other workspaces.
 var laterActs = map[string]uint64{
 	catalog.KindClusterRepair: RepairRules, catalog.KindGovernanceStart: CallRules, catalog.KindGovernanceForgo: CallRules,
+	catalog.KindChainExpire: ExpiryRules, catalog.KindChainExpireResume: ExpiryRules,
 }
 
 // addedIn returns the rules version that added an act, or 0 for all other entries.

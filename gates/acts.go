@@ -182,6 +182,7 @@ func (a *Act) apply(s *State, f *Fact) error {
 	if err := a.fold(s, f); err != nil {
 		return err
 	}
+	s.pace(f)
 	if a.People || s.policy != before.policy {
 		s.endSessions()
 	}

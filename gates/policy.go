@@ -84,6 +84,8 @@ type Policy struct {
 	Kinds   []DeclaredKind
 	// SignIn says who may sign in with OpenID Connect. The first item that accepts a token applies.
 	SignIn []SignIn
+	// Retain says when payloads expire. It is sorted by What.
+	Retain []Retention
 }
 
 // Override changes thresholds for a gate, or for a kind, in one workspace or in all of them.
@@ -189,7 +191,7 @@ func (p *Policy) Check() error {
 			return bad("override %d: not sorted, or its selector appears twice", i)
 		}
 	}
-	if err := cmp.Or(p.checkGovernment(), p.checkProtection(), p.checkSignIns()); err != nil {
+	if err := cmp.Or(p.checkGovernment(), p.checkProtection(), p.checkSignIns(), p.checkRetain()); err != nil {
 		return bad("%w", err)
 	}
 	if len(p.ReadLogging) > MaxReadLogging {

@@ -25,7 +25,7 @@ const PolicyVersion = 1
 //	 [,"separation":"static"|"dynamic"|"none"] [,"rules":[RULE...]] [,"approvals":[APPROVAL...]]
 //	 [,"read_logging":[WORKSPACE...]] [,"kinds_wait":true]
 //	 [,"protect":[PROTECTION...]] [,"teams":{NAME:[PRINCIPAL...]...}] [,"kinds":{NAME:KIND...}]
-//	 [,"sign_in":[ITEM...]]}
+//	 [,"sign_in":[ITEM...]] [,"retain":[{"what":SELECTOR[,"for":SECONDS]}...]]}
 //
 // EFFECT is an object of all five dimensions in order, DECIMAL is the shortest decimal of at
 // most four places, and OVERRIDE is
@@ -80,6 +80,9 @@ func (p *Policy) Encode() []byte {
 		w.b = append(w.b, '}')
 	})
 	writeSignIns(w, p.SignIn)
+	if len(p.Retain) > 0 {
+		writeObjects(w, "retain", p.Retain, (*Retention).write)
+	}
 	return append(w.b, '}')
 }
 
@@ -252,6 +255,7 @@ func decodePolicy(text []byte) (Policy, error) {
 		p.Kinds = append(p.Kinds, DeclaredKind{Name: name, Risk: Risk(k.Text("risk")), Facts: fields.Texts[string](k, "facts")})
 	}
 	p.SignIn = fields.Objects(r, "sign_in", readSignIn)
+	p.Retain = fields.Objects(r, "retain", readRetention)
 	return p, r.Err
 }
 

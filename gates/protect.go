@@ -170,6 +170,9 @@ func (p *Policy) Asking() []Protection {
 
 // NeedsRules returns the earliest rules version under which the policy can come into force.
 func (p *Policy) NeedsRules() uint64 {
+	if len(p.Retain) > 0 {
+		return ExpiryRules
+	}
 	for i := range p.Protect {
 		if c, err := facts.Parse(p.Protect[i].If); p.Protect[i].Deny != "" || err == nil && c.Extended() {
 			return CallRules

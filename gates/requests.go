@@ -36,6 +36,8 @@ type Request struct {
 	Vetoes []string
 	// Facts are those in the request's verdict.
 	Facts facts.Set
+	// Call is the entry with the arguments, if the request is for the permit of a call. Otherwise it is 0.
+	Call uint64
 }
 
 // maxGiven limits the approvals that count for one request, over all its branches and teams.

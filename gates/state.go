@@ -28,6 +28,7 @@ type State struct {
 	tally      tally
 	legalHolds []Hold    // sorted by ID; never modified in place
 	sessions   []session // oldest first; never modified in place
+	retention  retention
 	revision   uint64
 	raised     uint64 // the rules version, or 0 while it is FirstRules
 }
@@ -48,6 +49,8 @@ type Fact struct {
 	Principal       string
 	// Credential is what the principal authenticated with: "token:" or "mtls:", and the token's ID.
 	Credential string
+	// Causes are those in the header.
+	Causes []uint64
 	// Basis names the entries that let this one through, according to its verdict.
 	Basis Basis
 	// Effective is the effect that the verdict was based on.
@@ -128,6 +131,9 @@ var ErrOlderRules = errors.New("the cluster follows older rules")
 
 // adopt is enact for the policy of an entry, which gets the meaning that it has under the rules in force.
 func (s *State) adopt(p *Policy, hash [32]byte) error {
+	if len(p.Retain) > 0 && s.Rules() < ExpiryRules {
+		return fmt.Errorf("%w: retain needs rules version %d", ErrOlderRules, ExpiryRules)
+	}
 	if p.NeedsRules() > s.Rules() {
 		return fmt.Errorf("%w: deny, matches, has, exists, all and unusual names in protect need rules version %d", ErrOlderRules, CallRules)
 	}

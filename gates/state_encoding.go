@@ -57,6 +57,8 @@ func (s *State) code(c *codec.Coder) {
 	c.Section(9, len(s.sessions) > 0, s.codeSessions)
 	c.Section(10, s.raised > FirstRules, s.codeRules)
 	c.Section(11, s.results, func(c *codec.Coder) { c.Bool(&s.results) })
+	c.Section(12, s.retention != retention{}, s.retention.code)
+	c.Section(13, s.docket.hasCalls(), s.docket.codeCalls)
 }
 
 // codePolicy codes the policy's canonical form, which is empty if there is no policy.

@@ -1,0 +1,171 @@
+package gates
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+)
+
+func init() {
+	define(Act{Kind: catalog.KindChainExpire, By: Leader, fold: foldSweep})
+	define(Act{
+		Kind: catalog.KindChainExpireResume, Gate: catalog.GateConfigMutate, By: Caller, Roles: []Role{Operator},
+		subject: field("jump_seq"), fold: foldResume, obsolete: resumed,
+	})
+}
+
+// MaxTimeGap is the longest plausible time between two acts while payloads can expire. A running leader
+// records a checkpoint every day, so a longer gap means that the cluster was off, or that its clock is wrong.
+const MaxTimeGap = 7 * 24 * time.Hour
+
+// retention is the state of expiry.
+type retention struct {
+	expiry *chain.Expiry
+	// paced is the time of the newest act that changed the state. It is 0 unless the policy lets payloads expire.
+	paced int64
+	jump  Jump
+}
+
+// Jump is an implausible jump of the chain's time. The zero value means none.
+type Jump struct {
+	// Sequence is the act that showed the jump. From and To are in Unix nanoseconds.
+	Sequence uint64
+	From, To int64
+}
+
+// Errors of sweeps.
+var (
+	// ErrSweep: the sweep lets something expire that the policy and the state don't allow.
+	ErrSweep = errors.New("the sweep is not allowed")
+	// ErrNoJump: sweeps don't wait for an operator, or they wait because of another jump.
+	ErrNoJump = errors.New("expiry is not paused because of this jump")
+)
+
+// Expiry returns what has expired so far. The pointer stays the same until the next sweep.
+func (s State) Expiry() *chain.Expiry { return s.retention.expiry }
+
+// Jump returns the jump of the chain's time because of which sweeps wait for an operator.
+func (s State) Jump() (Jump, bool) { return s.retention.jump, s.retention.jump != Jump{} }
+
+// Paced returns the time from which MaxTimeGap counts, or 0 if the policy lets nothing expire.
+func (s State) Paced() int64 { return s.retention.paced }
+
+// Marked returns the sequence and time of the newest chain.checkpoint entry. Covered reaches that time once a
+// checkpoint of a greater size is recorded.
+func (s State) Marked() (sequence uint64, time int64) { return s.mark.sequence, s.mark.time }
+
+// pace notes the time of an act. A second jump replaces the first, so that an operator's earlier word doesn't
+// count for it.
+func (s *State) pace(f *Fact) {
+	r := &s.retention
+	if r.paced != 0 && f.Time-r.paced > int64(MaxTimeGap) {
+		r.jump = Jump{Sequence: f.Sequence, From: r.paced, To: f.Time}
+	}
+	if r.paced = 0; s.policy.Expires() {
+		r.paced = f.Time
+	}
+}
+
+// SweepAt returns the widest sweep that a policy would allow at a time, for the entries before size.
+func (s State) SweepAt(p *Policy, size uint64, clock int64) *chain.Sweep {
+	sweep := &chain.Sweep{Size: size, Clock: clock, Rules: p.Cutoffs(clock)}
+	for _, h := range s.legalHolds {
+		sweep.Holds = append(sweep.Holds, chain.SweepHold{ID: h.ID, Workspace: h.Workspace, Source: h.Source, Kind: h.Kind, From: h.From, To: h.To})
+	}
+	keep := func(seq uint64) {
+		if seq != 0 && seq < size {
+			sweep.Open = append(sweep.Open, seq)
+		}
+	}
+	for _, r := range s.docket.requests {
+		keep(r.Sequence)
+		keep(r.Call)
+	}
+	for _, permit := range s.docket.permits {
+		if call, ok := CallOf(permit.Args); ok && !s.Lapsed(permit) {
+			keep(call)
+		}
+	}
+	for _, r := range s.docket.reviews {
+		keep(r.Sequence)
+	}
+	slices.Sort(sweep.Open)
+	sweep.Open = slices.Compact(sweep.Open)
+	return sweep
+}
+
+// NextSweep returns the sweep that is allowed now, or nil if there is none.
+func (s State) NextSweep() *chain.Sweep {
+	if _, jumped := s.Jump(); jumped || !s.policy.Expires() || s.covered == 0 {
+		return nil
+	}
+	return s.SweepAt(s.policy, s.mark.sequence, s.covered)
+}
+
+// foldSweep accepts the sweep that NextSweep returns. So that a busy cluster can sweep, it also accepts one
+// that was made a little earlier: with an earlier clock and size, and with entries that are no longer open.
+func foldSweep(s *State, f *Fact) error {
+	sweep, err := chain.ParseSweep(f.Payload, f.Sequence)
+	if err != nil {
+		return err
+	}
+	if jump, jumped := s.Jump(); jumped {
+		return fmt.Errorf("%w: the chain's time jumped at entry %d, and no operator has confirmed it", ErrSweep, jump.Sequence)
+	}
+	if !s.policy.Expires() {
+		return fmt.Errorf("%w: the policy lets nothing expire", ErrSweep)
+	}
+	want := s.SweepAt(s.policy, sweep.Size, sweep.Clock)
+	switch {
+	case sweep.Clock <= 0 || sweep.Clock > s.covered:
+		return fmt.Errorf("%w: its clock is %d, but final checkpoints have reached %d", ErrSweep, sweep.Clock, s.covered)
+	case sweep.Size > s.mark.sequence:
+		return fmt.Errorf("%w: its size is %d, but the newest checkpoint is entry %d", ErrSweep, sweep.Size, s.mark.sequence)
+	case !slices.Equal(sweep.Rules, want.Rules):
+		return fmt.Errorf("%w: its rules are %v, but the policy's are %v", ErrSweep, sweep.Rules, want.Rules)
+	case !slices.Equal(sweep.Holds, want.Holds):
+		return fmt.Errorf("%w: its holds are not the %d legal holds in force", ErrSweep, len(want.Holds))
+	}
+	for _, seq := range want.Open {
+		if _, listed := slices.BinarySearch(sweep.Open, seq); !listed {
+			return fmt.Errorf("%w: it doesn't spare entry %d, which an open request, call or review needs", ErrSweep, seq)
+		}
+	}
+	s.retention.expiry = s.retention.expiry.With(sweep)
+	return nil
+}
+
+// foldResume lets sweeps continue after a jump.
+func foldResume(s *State, f *Fact) error {
+	if f.Number("jump_seq"); f.Err != nil {
+		return f.Err
+	}
+	if err := f.checkSubject(s); err != nil {
+		return err
+	}
+	if err := resumed(s, f.Subject); err != nil {
+		return err
+	}
+	s.retention.jump = Jump{}
+	return nil
+}
+
+// resumed returns ErrNoJump unless sweeps wait because of the jump that a subject names.
+func resumed(s *State, subject string) error {
+	if jump, jumped := s.Jump(); !jumped || subject != fmt.Sprint(jump.Sequence) {
+		return ErrNoJump
+	}
+	return nil
+}
+
+// back forgets a jump that a recovery has undone.
+func (r *retention) back(a Ahead, now int64) {
+	if r.jump.Sequence >= a.From {
+		r.jump = Jump{}
+	}
+	r.paced = min(r.paced, now)
+}
