@@ -216,7 +216,7 @@ overlay: ## write bin/planted/overlay.json, with which go build -overlay plants 
 	mkdir -p bin/planted && $(GOTEST) -count=1 -run TestOverlay ./test/planted -args -overlay=$(CURDIR)/bin/planted
 
 ##@ Other languages and programs
-.PHONY: keycloak verify-python python-test web-test alerts-test openapi-test agents-test mcp-test interop bridges integrations
+.PHONY: keycloak verify-python python-test web-test alerts-test openapi-test agents-test mcp-test interop bridges s3-test integrations
 
 keycloak: build ## test exonode login with Keycloak in its default and strict settings (needs Maven, Java and Python)
 	test/signin/keycloak.sh -binary=$(CURDIR)/$(BIN)
@@ -251,6 +251,9 @@ interop: ## test with other tools for transparency logs: x/mod, formats, tessera
 
 bridges: bridges-kill ## run bridges-kill, and kill sqlbox with SQLite and PostgreSQL (needs Debian's package postgresql)
 	cd test/sqlbox && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 60m -v . -args -kills=$(KILLS)
+
+s3-test: build ## test buckets, backups and forwarding with MinIO, and query the history with DuckDB (needs micromamba)
+	tools=$$(scripts/s3.sh) && EXONODE_S3_TOOLS=$$tools EXONODE_BINARY=$(CURDIR)/$(BIN) $(GOTEST) -count=1 -timeout 30m $(ARGS) ./test/s3 ./internal/bucket ./node/forward
 
 integrations: ## run the recipes of docs/guides and docs/SHIPPERS.md with real programs, and kill the importer and the forwarder KILLS=100 times (installs them on Debian)
 	test/integrations/install.sh

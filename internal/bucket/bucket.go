@@ -51,11 +51,11 @@ type Bucket interface {
 func Open(location string) (Bucket, error) {
 	switch scheme, _, isURL := strings.Cut(location, "://"); {
 	case IsS3(location):
-		at, err := parseLocation(location)
+		s, err := OpenS3(location)
 		if err != nil {
 			return nil, err
 		}
-		return openS3(at)
+		return s, nil
 	case isURL:
 		return nil, fmt.Errorf("%s:// is not supported: use s3://BUCKET/PREFIX or the path of a directory", scheme)
 	case location == "":

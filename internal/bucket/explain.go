@@ -29,7 +29,7 @@ var (
 )
 
 // explain adds the object, the cause and the remedy to an error. It returns nil for nil.
-func (s *s3) explain(op operation, name string, err error) error {
+func (s *S3) explain(op operation, name string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -53,10 +53,10 @@ func withoutURL(err error) error {
 }
 
 // refusal explains a server's error. It leaves out the server's message about credentials, which may quote them.
-func (s *s3) refusal(op operation, answer minio.ErrorResponse) error {
+func (s *S3) refusal(op operation, answer minio.ErrorResponse) error {
 	switch code := answer.Code; {
 	case code == "NoSuchKey" || code == "NoSuchVersion":
-		return missing{}
+		return likeFile{"no such object", fs.ErrNotExist}
 	case code == "NoSuchBucket":
 		return fmt.Errorf("the server at %s has no bucket %q: create it, or correct the name or the endpoint", s.endpoint, s.bucket)
 	case code == "InvalidAccessKeyId" || code == "SignatureDoesNotMatch" || code == "Unauthorized" || strings.Contains(code, "Token"):
@@ -73,21 +73,26 @@ func (s *s3) refusal(op operation, answer minio.ErrorResponse) error {
 	case code == "InvalidObjectState":
 		return errors.New("the object is in a storage class that can't be read at once: restore it, and change the bucket's lifecycle rules")
 	case code == "AccessDenied":
-		return fmt.Errorf("access denied: the credentials need %s", op.needs)
+		return likeFile{"access denied: the credentials need " + op.needs, fs.ErrPermission}
+	case answer.StatusCode == http.StatusPreconditionFailed:
+		return errors.New("the object was replaced while it was being read: try again")
 	case answer.StatusCode >= 500 && answer.StatusCode != http.StatusNotImplemented:
 		return fmt.Errorf("the server at %s failed with %.80q (status %d): try again, or check the server", s.endpoint, code, answer.StatusCode)
 	}
 	return fmt.Errorf("the server at %s answered %.80q: %.200q", s.endpoint, answer.Code, answer.Message)
 }
 
-// missing is the error for an object that doesn't exist.
-type missing struct{}
+// likeFile is an error that callers can test for as they do with files.
+type likeFile struct {
+	text string
+	is   error
+}
 
-func (missing) Error() string { return "no such object" }
-func (missing) Unwrap() error { return fs.ErrNotExist }
+func (e likeFile) Error() string { return e.text }
+func (e likeFile) Unwrap() error { return e.is }
 
 // whyKept replaces the refusal to delete a version with its cause, if that is a lock.
-func (s *s3) whyKept(ctx context.Context, name, id string, refusal error) error {
+func (s *S3) whyKept(ctx context.Context, name, id string, refusal error) error {
 	hold, err := s.core.GetObjectLegalHold(ctx, s.bucket, s.prefix+name, minio.GetObjectLegalHoldOptions{VersionID: id})
 	if err == nil && hold != nil && *hold == minio.LegalHoldEnabled {
 		return fmt.Errorf("version %s is locked by a legal hold in the bucket: release that hold", id)

@@ -20,9 +20,20 @@ type location struct {
 	region   string // empty if the server is to be asked
 }
 
+// Locate returns the location of an object.
+func (l location) Locate(name string) string {
+	if _, options, ok := strings.Cut(l.text, "?"); ok {
+		name += "?" + options
+	}
+	return "s3://" + l.bucket + "/" + l.prefix + name
+}
+
 // parseLocation takes the path literally, as the AWS CLI does. Its errors don't quote the parts in which
 // users might put a secret.
 func parseLocation(text string) (location, error) {
+	if !IsS3(text) {
+		return location{}, errors.New("want s3://BUCKET or s3://BUCKET/PREFIX")
+	}
 	rest, rawQuery, _ := strings.Cut(text[len("s3://"):], "?")
 	bucket, prefix, _ := strings.Cut(rest, "/")
 	if strings.Contains(bucket, "@") || strings.Contains(bucket, ":") && strings.Contains(prefix, "@") {

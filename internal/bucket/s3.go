@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"iter"
 	"net/http"
+	"path"
 	"strings"
 	"sync/atomic"
 
@@ -15,14 +16,39 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// s3 is a prefix in a bucket of a server that speaks S3.
-type s3 struct {
+// S3 is a prefix in a bucket of a server that speaks S3. It implements Bucket, and adds what backups and
+// forwarding need in place of file locks and open files.
+type S3 struct {
 	location
 	core     *minio.Core
 	lockable atomic.Bool // checkLockable has passed
 }
 
-func openS3(at location) (Bucket, error) {
+// OpenS3 is Open for a location that starts with s3://.
+func OpenS3(location string) (*S3, error) {
+	at, err := parseLocation(location)
+	if err != nil {
+		return nil, err
+	}
+	return connect(at)
+}
+
+// OpenObject is OpenS3 for the location of one object. It returns the folder that has the object, and the object's
+// name. The name is empty if the location ends with a slash, or with the name of the bucket.
+func OpenObject(location string) (_ *S3, name string, _ error) {
+	at, err := parseLocation(location)
+	if err != nil {
+		return nil, "", err
+	}
+	if rest, _, _ := strings.Cut(location, "?"); !strings.HasSuffix(rest, "/") {
+		at.prefix, name = path.Split(strings.TrimSuffix(at.prefix, "/"))
+		at.text = at.Locate("")
+	}
+	s, err := connect(at)
+	return s, name, err
+}
+
+func connect(at location) (*S3, error) {
 	transport, err := newTransport()
 	if err != nil {
 		return nil, err
@@ -37,16 +63,26 @@ func openS3(at location) (Bucket, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", at.text, err)
 	}
-	return &s3{location: at, core: core}, nil
+	return &S3{location: at, core: core}, nil
 }
 
-func (s *s3) String() string { return s.text }
+// String implements Bucket.
+func (s *S3) String() string { return s.text }
 
-func (s *s3) Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+// Get implements Bucket.
+func (s *S3) Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+	return s.get(ctx, name, "", offset, length)
+}
+
+// get fails if tag is set, and the object has another one.
+func (s *S3) get(ctx context.Context, name, tag string, offset, length int64) (io.ReadCloser, error) {
 	if err := errors.Join(checkName(name), checkRange(offset, length)); err != nil {
 		return nil, err
 	}
 	var options minio.GetObjectOptions
+	if tag != "" {
+		options.Set("If-Match", `"`+tag+`"`)
+	}
 	if length >= 0 {
 		options.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+max(length, 1)-1))
 	} else if offset > 0 {
@@ -71,7 +107,7 @@ func (s *s3) Get(ctx context.Context, name string, offset, length int64) (io.Rea
 
 // download explains the errors of a response's body.
 type download struct {
-	s    *s3
+	s    *S3
 	name string
 	body io.Reader
 }
@@ -87,7 +123,8 @@ func (d download) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (s *s3) Stat(ctx context.Context, name string) (Object, error) {
+// Stat implements Bucket.
+func (s *S3) Stat(ctx context.Context, name string) (Object, error) {
 	if err := checkName(name); err != nil {
 		return Object{}, err
 	}
@@ -106,7 +143,8 @@ func (s *s3) Stat(ctx context.Context, name string) (Object, error) {
 	return Object{Name: name, Size: info.Size, Tag: info.ETag}, nil
 }
 
-func (s *s3) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
+// List implements Bucket.
+func (s *S3) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
 		for info, err := range s.list(ctx, minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true}) {
 			if err != nil {
@@ -123,7 +161,7 @@ func (s *s3) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
 }
 
 // list reports the end of the context as an error. The library would just cut the listing short.
-func (s *s3) list(ctx context.Context, options minio.ListObjectsOptions) iter.Seq2[minio.ObjectInfo, error] {
+func (s *S3) list(ctx context.Context, options minio.ListObjectsOptions) iter.Seq2[minio.ObjectInfo, error] {
 	return func(yield func(minio.ObjectInfo, error) bool) {
 		for info := range s.core.ListObjectsIter(ctx, s.bucket, options) {
 			if !yield(info, info.Err) || info.Err != nil {
@@ -137,7 +175,7 @@ func (s *s3) list(ctx context.Context, options minio.ListObjectsOptions) iter.Se
 }
 
 // oldVersions returns the IDs of an object's old versions, and whether it has a current one.
-func (s *s3) oldVersions(ctx context.Context, name string) (ids []string, exists bool, err error) {
+func (s *S3) oldVersions(ctx context.Context, name string) (ids []string, exists bool, err error) {
 	if err := checkName(name); err != nil {
 		return nil, false, err
 	}
@@ -157,12 +195,14 @@ func (s *s3) oldVersions(ctx context.Context, name string) (ids []string, exists
 	return ids, exists, nil
 }
 
-func (s *s3) OldVersions(ctx context.Context, name string) (int, error) {
+// OldVersions implements Bucket.
+func (s *S3) OldVersions(ctx context.Context, name string) (int, error) {
 	ids, _, err := s.oldVersions(ctx, name)
 	return len(ids), err
 }
 
-func (s *s3) DropOldVersions(ctx context.Context, name string) error {
+// DropOldVersions implements Bucket.
+func (s *S3) DropOldVersions(ctx context.Context, name string) error {
 	ids, exists, err := s.oldVersions(ctx, name)
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"io"
+	"io/fs"
 	"net/http"
 	"time"
 
@@ -28,9 +29,37 @@ func partSize(size int64, n int) int64 {
 	return 256 << 20
 }
 
-// Put doesn't use the library's PutObject. That takes io.ErrUnexpectedEOF from the reader for the end
+// Put implements Bucket.
+func (s *S3) Put(ctx context.Context, name string, r io.Reader, size int64, lockUntil time.Time) error {
+	return s.put(ctx, name, r, size, lockUntil, true)
+}
+
+// Create is like Put, but returns an error that wraps fs.ErrExist if the object exists. The object may then be
+// this call's own, if an answer was lost. A store without conditional writes replaces the object.
+func (s *S3) Create(ctx context.Context, name string, r io.Reader, size int64) error {
+	return s.put(ctx, name, r, size, time.Time{}, false)
+}
+
+// commit sends the request that makes an object appear.
+func commit(replace bool, options minio.PutObjectOptions, send func(minio.PutObjectOptions) (minio.UploadInfo, error)) error {
+	if !replace {
+		conditional := options
+		conditional.SetMatchETagExcept("*")
+		switch _, err := send(conditional); minio.ToErrorResponse(err).StatusCode {
+		case http.StatusPreconditionFailed:
+			return fs.ErrExist
+		case http.StatusNotImplemented:
+		default:
+			return err
+		}
+	}
+	_, err := send(options)
+	return err
+}
+
+// put doesn't use the library's PutObject. That takes io.ErrUnexpectedEOF from the reader for the end
 // of the content, and can't abort an upload whose context has ended.
-func (s *s3) Put(ctx context.Context, name string, r io.Reader, size int64, lockUntil time.Time) error {
+func (s *S3) put(ctx context.Context, name string, r io.Reader, size int64, lockUntil time.Time, replace bool) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
@@ -47,15 +76,17 @@ func (s *s3) Put(ctx context.Context, name string, r io.Reader, size int64, lock
 	content := &parts{r: &source{ctx: ctx, r: r, size: size}, size: size}
 	first, err := content.next()
 	if err == nil && content.ended {
-		_, err = s.core.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(first), int64(len(first)), checksum(first), "", options)
+		err = commit(replace, options, func(o minio.PutObjectOptions) (minio.UploadInfo, error) {
+			return s.core.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(first), int64(len(first)), checksum(first), "", o)
+		})
 	} else if err == nil {
-		err = s.putParts(ctx, s.prefix+name, first, content, options)
+		err = s.putParts(ctx, s.prefix+name, first, content, options, replace)
 	}
 	return s.explain(op, name, err)
 }
 
 // putParts uploads an object in several requests. The object appears with the last one.
-func (s *s3) putParts(ctx context.Context, key string, part []byte, rest *parts, options minio.PutObjectOptions) (err error) {
+func (s *S3) putParts(ctx context.Context, key string, part []byte, rest *parts, options minio.PutObjectOptions, replace bool) (err error) {
 	id, err := s.core.NewMultipartUpload(ctx, s.bucket, key, options)
 	if err != nil {
 		return err
@@ -82,8 +113,9 @@ func (s *s3) putParts(ctx context.Context, key string, part []byte, rest *parts,
 			return err
 		}
 	}
-	_, err = s.core.CompleteMultipartUpload(ctx, s.bucket, key, id, done, minio.PutObjectOptions{})
-	return err
+	return commit(replace, minio.PutObjectOptions{}, func(o minio.PutObjectOptions) (minio.UploadInfo, error) {
+		return s.core.CompleteMultipartUpload(ctx, s.bucket, key, id, done, o)
+	})
 }
 
 func checksum(b []byte) string {
@@ -122,7 +154,7 @@ func (p *parts) next() ([]byte, error) {
 }
 
 // checkLockable returns an error unless the bucket has Object Lock. Some stores would ignore the request for a lock.
-func (s *s3) checkLockable(ctx context.Context) error {
+func (s *S3) checkLockable(ctx context.Context) error {
 	if s.lockable.Load() {
 		return nil
 	}

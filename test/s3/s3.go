@@ -1,0 +1,259 @@
+// Package s3 runs a real S3 server, MinIO, on loopback for a test. It has versions, Object Lock, quotas
+// and policies. The tests that use it are skipped unless EXONODE_S3_TOOLS names the directory with the
+// program minio, as `make s3-test` does.
+package s3
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/signer"
+)
+
+// The server's administrator.
+const (
+	AccessKey = "exonode-test"
+	SecretKey = "exonode-test-secret"
+)
+
+const region = "us-east-1"
+
+// Server is a running MinIO behind a proxy, which can inject faults.
+type Server struct {
+	// URL is the proxy's.
+	URL string
+	// Client bypasses the proxy. Use it to change or delete objects behind the product's back.
+	Client *minio.Client
+
+	t       testing.TB
+	direct  string
+	buckets atomic.Int64
+	fault   atomic.Pointer[Fault]
+}
+
+// Tool returns the path of a program in EXONODE_S3_TOOLS, or skips the test if that isn't set.
+func Tool(t testing.TB, name string) string {
+	dir := os.Getenv("EXONODE_S3_TOOLS")
+	if dir == "" {
+		t.Skip("run make s3-test")
+	}
+	return filepath.Join(dir, name)
+}
+
+// Isolate replaces the environment's settings for S3 with static credentials and an endpoint. So neither the
+// test nor its child processes contact AWS or a metadata service. The test can't be parallel.
+func Isolate(t testing.TB, endpoint string) {
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") || strings.HasPrefix(name, "MINIO_") {
+			t.Setenv(name, "")
+		}
+	}
+	none := filepath.Join(t.TempDir(), "none")
+	for name, value := range map[string]string{
+		"AWS_ACCESS_KEY_ID": AccessKey, "AWS_SECRET_ACCESS_KEY": SecretKey, "AWS_REGION": region, "AWS_ENDPOINT_URL": endpoint,
+		"AWS_EC2_METADATA_DISABLED": "true", "AWS_SHARED_CREDENTIALS_FILE": none, "AWS_CONFIG_FILE": none,
+	} {
+		t.Setenv(name, value)
+	}
+}
+
+// Start starts a server, which stops when the test ends, and calls Isolate.
+func Start(t testing.TB) *Server {
+	t.Helper()
+	program, dir := Tool(t, "minio"), t.TempDir()
+	s := &Server{t: t}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	s.must(err)
+	s.direct = l.Addr().String()
+	s.must(l.Close())
+
+	var output bytes.Buffer
+	cmd := exec.Command(program, "server", "--quiet", "--address", s.direct, filepath.Join(dir, "data"))
+	cmd.Env = []string{
+		"HOME=" + dir, "MINIO_ROOT_USER=" + AccessKey, "MINIO_ROOT_PASSWORD=" + SecretKey, "MINIO_SITE_REGION=" + region,
+		"MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off", "MINIO_CI_CD=on", // the last one saves memory
+	}
+	cmd.Stdout, cmd.Stderr = &output, &output
+	s.must(cmd.Start())
+	ended := make(chan error, 1)
+	go func() { ended <- cmd.Wait(); close(ended) }()
+	stop := func() { _ = cmd.Process.Kill(); <-ended }
+	t.Cleanup(stop)
+	for tick, patience := time.Tick(50*time.Millisecond), time.After(2*time.Minute); !s.ready(); {
+		select {
+		case <-tick:
+		case err := <-ended:
+			t.Fatalf("minio ended: %v\n%s", err, &output)
+		case <-patience:
+			stop()
+			t.Fatalf("minio didn't become ready:\n%s", &output)
+		}
+	}
+	s.Client, err = minio.New(s.direct, &minio.Options{Creds: credentials.NewStaticV4(AccessKey, SecretKey, ""), Region: region})
+	s.must(err)
+
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.direct})
+	proxy.ErrorLog, proxy.Transport = log.New(io.Discard, "", 0), &http.Transport{DisableCompression: true}
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if fault := s.fault.Load(); fault != nil && *fault != nil {
+			(*fault)(w, r, proxy)
+		} else {
+			proxy.ServeHTTP(w, r)
+		}
+	}))
+	t.Cleanup(func() { front.CloseClientConnections(); front.Close() })
+	s.URL = front.URL
+	Isolate(t, s.URL)
+	return s
+}
+
+func (s *Server) ready() bool {
+	r, err := http.Get("http://" + s.direct + "/minio/health/cluster")
+	return err == nil && r.Body.Close() == nil && r.StatusCode == http.StatusOK
+}
+
+func (s *Server) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// Kind is a kind of bucket.
+type Kind string
+
+// The kinds of buckets. A locked one has versions and Object Lock, but no default retention.
+const (
+	Plain     Kind = "plain"
+	Versioned Kind = "versioned"
+	Locked    Kind = "locked"
+)
+
+// NewBucket creates a bucket, and returns its name. Its location is "s3://" + name.
+func (s *Server) NewBucket(kind Kind) string {
+	s.t.Helper()
+	name := fmt.Sprintf("%s-%d", kind, s.buckets.Add(1))
+	s.must(s.Client.MakeBucket(context.Background(), name, minio.MakeBucketOptions{ObjectLocking: kind == Locked}))
+	if kind == Versioned {
+		s.must(s.Client.EnableVersioning(context.Background(), name))
+	}
+	return name
+}
+
+// Version is a version of an object.
+type Version struct {
+	Key, ID string
+	Current bool
+	Data    []byte
+}
+
+// Versions returns all versions of all objects in a bucket, except delete markers. They are sorted by key,
+// and then newest first.
+func (s *Server) Versions(bucket string) (all []Version) {
+	s.t.Helper()
+	ctx := context.Background()
+	for info := range s.Client.ListObjectsIter(ctx, bucket, minio.ListObjectsOptions{Recursive: true, WithVersions: true}) {
+		if s.must(info.Err); info.IsDeleteMarker {
+			continue
+		}
+		body, _, _, err := minio.Core{Client: s.Client}.GetObject(ctx, bucket, info.Key, minio.GetObjectOptions{VersionID: info.VersionID})
+		if minio.ToErrorResponse(err).StatusCode == http.StatusNotFound {
+			continue // it was deleted meanwhile
+		}
+		s.must(err)
+		data, err := io.ReadAll(body)
+		s.must(err)
+		s.must(body.Close())
+		all = append(all, Version{info.Key, info.VersionID, info.IsLatest, data})
+	}
+	return all
+}
+
+// Write creates or replaces an object.
+func (s *Server) Write(bucket, key string, data []byte) {
+	s.t.Helper()
+	_, err := s.Client.PutObject(context.Background(), bucket, key, bytes.NewReader(data), int64(len(data)), minio.PutObjectOptions{})
+	s.must(err)
+}
+
+// Remove deletes an object. A bucket with versions keeps them behind a delete marker.
+func (s *Server) Remove(bucket, key string) {
+	s.t.Helper()
+	s.must(s.Client.RemoveObject(context.Background(), bucket, key, minio.RemoveObjectOptions{}))
+}
+
+// SetFull gives a bucket a quota of one byte, or removes the quota.
+func (s *Server) SetFull(bucket string, full bool) {
+	s.t.Helper()
+	quota := map[bool]string{true: `{"quota":1,"size":1,"quotatype":"hard"}`, false: `{}`}[full]
+	r, err := http.NewRequest(http.MethodPut, "http://"+s.direct+"/minio/admin/v3/set-bucket-quota?bucket="+bucket, strings.NewReader(quota))
+	s.must(err)
+	r.Header.Set("X-Amz-Content-Sha256", fmt.Sprintf("%x", sha256.Sum256([]byte(quota))))
+	answer, err := http.DefaultClient.Do(signer.SignV4(*r, AccessKey, SecretKey, "", ""))
+	s.must(err)
+	defer answer.Body.Close()
+	if text, _ := io.ReadAll(answer.Body); answer.StatusCode != http.StatusOK {
+		s.t.Fatalf("set the quota: %s", text)
+	}
+}
+
+// Restrict puts credentials into the environment that allow only what an IAM policy does, until t ends.
+func (s *Server) Restrict(t testing.TB, policy string) {
+	t.Helper()
+	role, err := credentials.NewSTSAssumeRole("http://"+s.direct, credentials.STSAssumeRoleOptions{
+		AccessKey: AccessKey, SecretKey: SecretKey, Policy: policy, Location: region,
+	})
+	var v credentials.Value
+	if err == nil {
+		v, err = role.GetWithContext(nil)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("AWS_ACCESS_KEY_ID", v.AccessKeyID)
+	t.Setenv("AWS_SECRET_ACCESS_KEY", v.SecretAccessKey)
+	t.Setenv("AWS_SESSION_TOKEN", v.SessionToken)
+}
+
+// Fault handles a request in place of the server, to which it may pass the request.
+type Fault func(w http.ResponseWriter, r *http.Request, server http.Handler)
+
+// Inject applies a fault to all further requests. nil ends it.
+func (s *Server) Inject(f Fault) { s.fault.Store(&f) }
+
+// Down closes each connection without an answer.
+func Down(http.ResponseWriter, *http.Request, http.Handler) { panic(http.ErrAbortHandler) }
+
+// Hang never answers.
+func Hang(_ http.ResponseWriter, r *http.Request, _ http.Handler) {
+	_, _ = io.Copy(io.Discard, r.Body) // until then, net/http doesn't notice that the client has left
+	<-r.Context().Done()
+}
+
+// LoseAnswers carries out each write, but closes the connection without an answer.
+func LoseAnswers(w http.ResponseWriter, r *http.Request, server http.Handler) {
+	if r.Method == http.MethodGet || r.Method == http.MethodHead {
+		server.ServeHTTP(w, r)
+		return
+	}
+	server.ServeHTTP(httptest.NewRecorder(), r)
+	panic(http.ErrAbortHandler)
+}
