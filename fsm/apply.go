@@ -46,6 +46,8 @@ type applier struct {
 	overlay map[chain.Key]Slot
 	// wrapped is the envelope of the current proposal, or nil.
 	wrapped *chain.Wrapped
+	// target is the Target of the current proposal.
+	target []byte
 }
 
 // newApplier returns an applier that starts from the current state. The caller holds f.mu, and
@@ -136,7 +138,7 @@ func (a *applier) commit() error {
 	for i := range a.update.Entries {
 		f.saved.since += bytesOf(&a.update.Entries[i].Record)
 	}
-	if a.changed || f.saved.due() {
+	if a.changed || f.saved.due(a.head) {
 		var err error
 		if a.update.State, err = f.save(&a.state, a.head.Size); err != nil {
 			return err
@@ -167,7 +169,7 @@ func (a *applier) wrappedBatch(b *Batch, wrapped []chain.Wrapped) (*BatchResult,
 		return nil, err
 	}
 	for i := range b.Events {
-		a.wrapped = &wrapped[i]
+		a.wrapped, a.target = &wrapped[i], b.Events[i].Target
 		if err := a.event(b, &b.Events[i], stored[i], &r.Results[i]); err != nil {
 			return nil, err
 		}
@@ -189,7 +191,7 @@ func (a *applier) event(b *Batch, p *Proposal, stored Slot, r *Result) error {
 	}
 	granted := slot.State == Pending && p.Verdict != nil && p.Verdict.Request == slot.Sequence
 	if slot.State != 0 {
-		if err := a.answerKnown(p, slot, r); err != nil || !granted || r.Status != StillPending {
+		if err := a.answerKnown(p, slot, granted, r); err != nil || !granted || r.Status != StillPending {
 			return err
 		}
 		// An event isn't a duplicate of its own granted request.
@@ -298,23 +300,4 @@ func (a *applier) findAll(events []Proposal) ([]Slot, error) {
 		return nil, fmt.Errorf("find keys: %w", err)
 	}
 	return s.slots, nil
-}
-
-// record returns an entry of this update or of the store, without the envelopes that this update
-// redacts. Answers must not depend on how raft splits batches.
-func (a *applier) record(seq uint64) (r chain.Record, err error) {
-	if first := a.head.Size - uint64(len(a.update.Entries)); seq >= first && seq < a.head.Size {
-		r = a.update.Entries[seq-first].Record
-	} else if r, err = a.f.cfg.Store.Record(seq); err != nil {
-		return chain.Record{}, fmt.Errorf("read entry %d: %w", seq, err)
-	}
-	for _, gone := range a.update.Redact {
-		switch gone {
-		case Redaction{Sequence: seq}:
-			r.Envelope = nil
-		case Redaction{Sequence: seq, Beside: true}:
-			r.Beside = nil
-		}
-	}
-	return r, nil
 }

@@ -70,6 +70,7 @@ const (
 	keySignature     = 36
 	keyDeclared      = 37
 	keyDigest        = 38
+	keyTarget        = 39 // from gates.ArchiveRules on
 )
 
 // ErrCommand is wrapped by every error of UnmarshalBinary. The command was written by another
@@ -120,6 +121,9 @@ func appendBatch(b []byte, batch *Batch) ([]byte, error) {
 		if p := &batch.Events[i]; (p.Salt != nil) == p.withheld() {
 			return nil, fmt.Errorf("fsm: event %d must have either a salt or a digest", i)
 		}
+		if len(batch.Events[i].Target) > 0 && batch.Rules < gates.ArchiveRules {
+			return nil, fmt.Errorf("fsm: event %d carries a header, which needs rules version %d", i, gates.ArchiveRules)
+		}
 		size += ProposalSize(&batch.Events[i])
 	}
 	if cap(b)-len(b) < size {
@@ -146,7 +150,7 @@ func ProposalSize(p *Proposal) int {
 	n := 160 + len(p.Workspace) + len(p.Source) + len(p.ID) + len(p.Kind) + len(p.Subject) +
 		len(p.Principal) + len(p.Credential) + len(p.OnBehalfOf) + len(p.Traceparent) +
 		len(p.ClientKeyID) + len(p.Attestation) + len(p.Payload) + len(p.ContentType) +
-		len(p.DataSchema) + len(p.ClientSignature) + 9*len(p.Causes)
+		len(p.DataSchema) + len(p.ClientSignature) + len(p.Target) + 9*len(p.Causes)
 	for i := range p.Extensions {
 		n += 10 + len(p.Extensions[i].Name)
 		if s, ok := p.Extensions[i].Value.(string); ok {
@@ -188,7 +192,7 @@ func appendProposal(b []byte, p *Proposal) ([]byte, error) {
 		p.Verdict != nil, len(p.Causes) != 0, p.Priority != 0, p.ClientTime != 0,
 		p.Traceparent != "", len(p.Extensions) != 0, p.ClientKeyID != "", len(p.Attestation) != 0,
 		len(p.Payload) != 0, p.ContentType != "", p.DataSchema != "", len(p.ClientSignature) != 0,
-		p.DeclaredEffect != nil,
+		p.DeclaredEffect != nil, len(p.Target) != 0,
 	} {
 		if there {
 			n++
@@ -240,6 +244,7 @@ func appendProposal(b []byte, p *Proposal) ([]byte, error) {
 	if p.withheld() {
 		w.b = cbor.AppendBytes(cbor.AppendUint(w.b, keyDigest), p.Digest[:])
 	}
+	w.bytes(keyTarget, p.Target)
 	return w.b, nil
 }
 
@@ -305,6 +310,9 @@ func readCommand(r *cbor.Reader, spare []Proposal) Command {
 			var verdicts verdictReader
 			for i := 0; i < n && r.Err() == nil; i++ {
 				readProposal(r, &batch.Events[i], &batch.Events[max(i-1, 0)], &salts[i], &verdicts)
+				if version < gates.ArchiveRules && batch.Events[i].Target != nil {
+					r.Fail(at, fmt.Sprintf("event %d carries a header, which needs version %d", i, gates.ArchiveRules))
+				}
 			}
 		}
 		return Command{Batch: batch}
@@ -438,6 +446,8 @@ func readProposal(cr *cbor.Reader, p, previous *Proposal, salt *[chain.SaltSize]
 		case keyDigest:
 			r.Fixed(p.Digest[:])
 			r.notEmpty(!p.withheld())
+		case keyTarget:
+			p.Target = r.bytes()
 		default:
 			r.m.Unknown()
 		}

@@ -77,6 +77,8 @@ type Proposal struct {
 	// Arguments is set for the permit of a call. It is the payload of the call's entry, which the gate reads in
 	// place of the permit's. Only the leader has it: commands leave it out.
 	Arguments []byte
+	// Target is set for a redaction, from gates.ArchiveRules on. It is the encoded header of the entry to redact.
+	Target []byte
 }
 
 func (p *Proposal) withheld() bool { return p.Digest != chain.Hash{} }

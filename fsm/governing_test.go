@@ -72,13 +72,23 @@ func (h *history) does(v *fsm.View, who, kind, subject string, payload any) []fs
 // TestStoriesGovern checks that the stories of tell cover all governance events that must have the
 // same effect on every replica.
 func TestStoriesGovern(t *testing.T) {
+	for _, rules := range []uint64{gates.FirstRules, gates.ArchiveRules} {
+		storiesGovern(t, rules)
+	}
+}
+
+func storiesGovern(t *testing.T, rules uint64) {
 	missing := map[string]bool{
 		catalog.KindGovernanceApprove: true, catalog.KindGovernanceAmend: true, catalog.KindAuthGrant: true, catalog.KindAuthRevoke: true, catalog.KindAuthRestore: true,
 		"a suspension by a judge": true, "a suspension by a rule": true, "an approved event": true, "an approved amendment": true,
+		catalog.KindChainRedact: true,
 	}
 	stories := rapid.Custom(tell)
-	for seed := 0; len(missing) > 0 && seed < 500; seed++ {
+	for seed := 0; len(missing) > 0 && seed < 1000; seed++ {
 		r := stories.Example(seed).leader
+		if r.View().Rules() != rules {
+			continue
+		}
 		for seq := range r.store.Meta().Head.Size {
 			h := r.header(seq)
 			approved := h.Verdict != nil && h.Verdict.Request != 0
@@ -96,6 +106,6 @@ func TestStoriesGovern(t *testing.T) {
 		}
 	}
 	if len(missing) > 0 {
-		t.Errorf("no story has %v", missing)
+		t.Errorf("no story under rules version %d has %v", rules, missing)
 	}
 }

@@ -46,6 +46,7 @@ func tell(t *rapid.T) *story {
 		{ID: "test.flood", Branch: gates.Executive, Severity: gates.Blocking, When: "gate == 'tool.execute' && rate(2) * risk >= 9000"},
 		{ID: "test.odd", Branch: gates.Judicial, Severity: gates.Critical, When: "1 / (minute % 5) > 0 && first_time && risk > 3000"},
 	}
+	h.version = rapid.SampledFrom([]uint64{0, gates.ArchiveRules}).Draw(t, "rules version")
 	h.governed = rapid.Bool().Draw(t, "governed")
 	h.protected = h.governed && rapid.Bool().Draw(t, "protected")
 	env := rapid.SampledFrom([]gates.Environment{gates.Development, gates.Staging, gates.Production}).Draw(t, "environment")
@@ -155,6 +156,14 @@ func batchOf(t *rapid.T, h *history, leader *replica) *raft.Log {
 				h.judge(v, &p)
 			}
 			events = append(events, p)
+		}
+	}
+	for i := range events {
+		p := &events[i]
+		if act := gates.ActOf(p.Workspace, p.Kind); act.Redacts && h.version >= gates.ArchiveRules {
+			target, _ := act.Target(p.Payload)
+			record, _ := leader.store.Record(target) // it may not exist
+			p.Target = record.Header
 		}
 	}
 	revision := v.Revision()

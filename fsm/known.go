@@ -9,22 +9,6 @@ import (
 	"github.com/exonode/exonode/gates/fields"
 )
 
-// answerKnown answers a proposal whose key is taken. It doesn't change the state.
-func (a *applier) answerKnown(p *Proposal, slot Slot, r *Result) error {
-	if p.withheld() {
-		// Another event with the same ID was in flight. The leader still has the payload, and
-		// answers with Known.
-		*r = Result{Status: Stale}
-		return nil
-	}
-	record, err := a.record(slot.Sequence)
-	if err != nil {
-		return err
-	}
-	*r, err = Known(p, slot, &record)
-	return err
-}
-
 // Known answers a proposal whose key is taken. slot is the key's state, and record is the entry
 // that took it.
 func Known(p *Proposal, slot Slot, record *chain.Record) (Result, error) {

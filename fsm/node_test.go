@@ -40,6 +40,8 @@ type replica struct {
 	catchup *fsm.Catchup
 	fetcher *peerFetcher
 	fatal   error
+	// down is set while reads of entries fail; see archived.
+	down bool
 }
 
 // layoutKeeper keeps the layouts of committed entries, as a node does for its replay.
@@ -60,7 +62,7 @@ func newReplica(t tb, store *ledgertest.Memory) *replica {
 	r := &replica{t: t, store: store, fetcher: &peerFetcher{}, layouts: map[uint64]chain.Layout{}}
 	var err error
 	r.FSM, err = fsm.New(fsm.Config{
-		Store: layoutKeeper{store, r.layouts}, Staging: store, ChainID: testID, NodeID: "n1",
+		Store: layoutKeeper{archived{store, &r.down}, r.layouts}, Staging: archived{store, &r.down}, ChainID: testID, NodeID: "n1",
 		Fatal:  func(err error) { r.fatal = err },
 		Logger: slog.New(slog.DiscardHandler),
 	})
@@ -113,6 +115,9 @@ func (r *replica) header(seq uint64) chain.Header {
 	}
 	return h
 }
+
+// target implements fsm.Replay.Target.
+func (r *replica) target(seq uint64) (*chain.Header, error) { return new(r.header(seq)), nil }
 
 func (r *replica) payload(seq uint64) map[string]any {
 	r.t.Helper()
@@ -250,6 +255,8 @@ type history struct {
 	index uint64
 	stamp int64
 	salts uint64
+	// version is the rules version that the chain starts with; 0 means the first.
+	version uint64
 	// recoveries counts the recoveries. In each of them, n1 is the survivor and gets a new server
 	// ID.
 	recoveries int
@@ -338,7 +345,7 @@ func (h *history) genesis(env gates.Environment) *raft.Log {
 	if err != nil {
 		h.t.Fatalf("genesis: %v", err)
 	}
-	return h.command(fsm.Command{Genesis: &fsm.GenesisCommand{Stamp: h.stamp, Node: "n1", Document: document, LogKey: [32]byte{1, 2, 3}}})
+	return h.command(fsm.Command{Genesis: &fsm.GenesisCommand{Rules: h.version, Stamp: h.stamp, Node: "n1", Document: document, LogKey: [32]byte{1, 2, 3}}})
 }
 
 func testGenesis(t tb, env gates.Environment, rules ...gates.Rule) *fsm.Genesis {
@@ -375,7 +382,7 @@ func (h *history) next() int64 { return h.stamp + 1000 }
 func (h *history) batch(revision uint64, events ...fsm.Proposal) *raft.Log {
 	h.t.Helper()
 	h.stamp = h.next()
-	return h.command(fsm.Command{Batch: &fsm.Batch{Stamp: h.stamp, Node: "n1", Revision: revision, Events: events}})
+	return h.command(fsm.Command{Batch: &fsm.Batch{Rules: h.version, Stamp: h.stamp, Node: "n1", Revision: revision, Events: events}})
 }
 
 func (h *history) salt() *[chain.SaltSize]byte {
@@ -449,7 +456,7 @@ func (r *replica) verify() fsm.ReplayReport {
 	r.t.Helper()
 	meta := r.store.Meta()
 	replay := fsm.NewReplay()
-	replay.Lookup = r.store.Find
+	replay.Lookup, replay.Target = r.store.Find, r.target
 	id, used := testID, make(map[fsm.Use]uint64)
 	check := func(e *chain.Entry) error {
 		own, about, err := fsm.UsesOf(e)

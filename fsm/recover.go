@@ -190,7 +190,7 @@ func (a *applier) ahead(now int64) (gates.Ahead, error) {
 	}
 	from := a.head.Size
 	for ; from > 0; from-- {
-		r, err := a.record(from - 1)
+		r, err := a.f.cfg.Store.Record(from - 1) // a recovery is not a command, and has sealed nothing yet
 		if err != nil {
 			return gates.Ahead{}, err
 		}

@@ -71,11 +71,13 @@ func (s *state) decided(h *chain.Header) error {
 
 // Redactable returns nil if an entry can be redacted now. Otherwise it returns ErrNotRedactable,
 // ErrHeld, ErrUndecided or ErrUnderReview.
-func (v *View) Redactable(h *chain.Header) error {
-	if _, err := v.state.redaction(h); err != nil {
+func (v *View) Redactable(h *chain.Header) error { return v.state.redactable(h) }
+
+func (s *state) redactable(h *chain.Header) error {
+	if _, err := s.redaction(h); err != nil {
 		return err
 	}
-	return v.state.decided(h)
+	return s.decided(h)
 }
 
 // redactTarget returns the sequence of the entry that a redaction deletes, which must be an earlier one.

@@ -28,6 +28,9 @@ type Replay struct {
 	// RootAt, if not nil, returns the Merkle root over the first size entries. Replay compares
 	// recorded checkpoints with it. chain.Verify makes this check by itself.
 	RootAt func(size uint64) (chain.Hash, error)
+	// Target, if not nil, returns the header of an earlier entry that a redaction names, or nil if it doesn't know it.
+	// Replay checks that no hold or review covered that entry. It only calls Target while one is in force.
+	Target func(seq uint64) (*chain.Header, error)
 	// Wrong, if not nil, is called for each entry whose verdict doesn't follow from the chain, or
 	// whose event should not have been let in, held back or denied. Check then continues with the
 	// recorded outcome. If Wrong is nil, Check returns the error instead.

@@ -31,6 +31,9 @@ func (r *Replay) checkEvent(e *chain.Entry, about subject, payload []byte) error
 	if err := r.checkSigned(e, about); err != nil {
 		return err
 	}
+	if err := r.checkRedaction(h, payload); err != nil {
+		return err
+	}
 	if about.state == Sealed {
 		return r.checkApproved(e)
 	}

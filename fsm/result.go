@@ -33,6 +33,10 @@ const (
 	Refused Status = 9
 	// DeniedBefore means that the same event was denied earlier (the governance.deny entry).
 	DeniedBefore Status = 10
+	// Taken means that another event has this key, or the same one. From gates.ArchiveRules on, it replaces the
+	// statuses that need a comparison. Read the entry that took the key, and call Known. Only Sequence and Slot are
+	// set.
+	Taken Status = 11
 )
 
 // Result is the outcome of one proposal.
@@ -45,6 +49,8 @@ type Result struct {
 	// Kind is the kind of the entry that took the key. It is set for NotComparable and
 	// DeniedBefore.
 	Kind string
+	// Slot is the state of the key. It is set for Taken.
+	Slot SlotState
 	// Verdict is the entry's verdict, or nil if no gate was evaluated.
 	Verdict *chain.Verdict
 	// Err is set for Refused, and for DeniedNow if an approved event could not be sealed.

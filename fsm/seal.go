@@ -18,6 +18,8 @@ const (
 	contentTypeJSON = "application/json"
 	// sealedSchema is the schema version of these entries' payloads.
 	sealedSchema = 1
+	// requestPrefix begins the IDs of governance.escalate entries.
+	requestPrefix = "escalate-"
 	// contextSalt is the BLAKE3 derive-key context for their salts.
 	contextSalt = "exonode 2026 v1 derived salt"
 )
@@ -97,19 +99,6 @@ func (a *applier) seal(in *chain.SealInput, beside []byte) error {
 	return nil
 }
 
-// earlier returns the header of an entry in this update or in the store.
-func (a *applier) earlier(seq uint64) (*chain.Header, error) {
-	record, err := a.record(seq)
-	if err != nil {
-		return nil, &fatalError{err}
-	}
-	h, err := chain.DecodeHeader(record.Header)
-	if err != nil {
-		return nil, &fatalError{fmt.Errorf("entry %d: %w", seq, err)}
-	}
-	return &h, nil
-}
-
 // systemEvent returns an event that the state machine itself creates. Its salt is derived from the
 // current head.
 func (a *applier) systemEvent(source, id, kind string, payload []byte, causes []uint64, salt uint64) *chain.Event {
@@ -149,7 +138,7 @@ func (a *applier) escalate(b *Batch, p *Proposal) error {
 	if err != nil {
 		return err
 	}
-	return a.governance(b, p, catalog.KindGovernanceEscalate, "escalate-", payload, beside)
+	return a.governance(b, p, catalog.KindGovernanceEscalate, requestPrefix, payload, beside)
 }
 
 // governance seals an entry in place of an event that isn't sealed. It has the header fields that

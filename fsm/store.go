@@ -17,7 +17,7 @@ type Store interface {
 	// FindAll sets slots[i] to the slot of keys[i], or to the zero Slot if the key is unknown. Both
 	// slices have the same length.
 	FindAll(keys []chain.Key, slots []Slot) error
-	// Record returns an entry below Meta().Head.Size.
+	// Record returns an entry below Meta().Head.Size. From gates.ArchiveRules on, no command needs it.
 	Record(seq uint64) (chain.Record, error)
 	// Commit applies one Update atomically. If the Update has entries, Commit also drops everything
 	// that is staged, because it no longer links to the head. The caller reuses the slice Entries

@@ -26,6 +26,8 @@ const (
 	CallRules = 5
 	// ExpiryRules adds the retain list of policies, and the acts chain.expire and chain.expire.resume.
 	ExpiryRules = 5
+	// ArchiveRules applies commands without reading earlier entries, which may then be in an archive.
+	ArchiveRules = 5
 )
 
 // laterActs has the rules version of each act that came after FirstRules. State.Admit refuses the act until

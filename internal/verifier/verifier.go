@@ -3,7 +3,7 @@
 // and the uniqueness of IDs.
 //
 // The commands verify, backup verify, restore, audit report and audit verify call this package, so they
-// reject the same chains. It prints nothing, and needs a temporary file only for a long chain's IDs.
+// reject the same chains. It prints nothing, and needs a temporary file only for a long chain.
 package verifier
 
 import (
@@ -61,7 +61,8 @@ func verify(ctx context.Context, c Chain, o Observer, mostIDs int) (*Result, err
 	r := &Result{source: c.Source}
 	p := &pass{Observer: o, result: r, audit: fsm.NewAudit(), ids: newUsedIDs(mostIDs)}
 	defer p.ids.close()
-	p.audit.Lookup = c.Lookup
+	defer p.erased.close()
+	p.audit.Lookup, p.audit.Target = c.Lookup, p.target
 	p.audit.Wrong = func(seq uint64, err error) { r.found(&seq, chain.PartCheck, err) }
 
 	r.From = c.From()
@@ -93,6 +94,7 @@ type pass struct {
 	result *Result
 	audit  *fsm.Audit
 	ids    *usedIDs
+	erased erased
 	// failed is an error that isn't the chain's fault. chain.Verify blames the entry for any error.
 	failed error
 }
@@ -115,11 +117,20 @@ func (p *pass) entry(e *chain.Entry) error {
 		if err := p.audit.Check(e); err != nil {
 			return err
 		}
+		if p.failed = cmp.Or(p.failed, p.erased.note(e)); p.failed != nil {
+			return p.failed
+		}
 	}
 	if p.After != nil && len(r.Problems) == 0 {
 		p.failed = p.After(e, p.audit)
 	}
 	return p.failed
+}
+
+// target implements fsm.Replay.Target. It keeps an error from the replay, which would blame the chain.
+func (p *pass) target(seq uint64) (h *chain.Header, _ error) {
+	h, p.failed = p.erased.header(seq)
+	return h, nil
 }
 
 // finish completes the result. ended is the error that ended the pass, or nil. finish returns it

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"time"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
@@ -19,6 +20,9 @@ var progressFile = fmt.Sprintf("judged-%d", fsm.ReplayVersion)
 // keepEvery is the number of entries between writes of progressFile. Verifying that many again
 // after a crash takes less than patience. The file is small compared to the entries.
 const keepEvery = 1 << 16
+
+// keepSoon entries are enough for a write after keepWithin. After a crash, the node then needs no entry from the archive.
+const keepSoon, keepWithin = 1 << 10, 10 * time.Second
 
 func (p *replayer) path() string { return filepath.Join(p.cfg.Signed, progressFile) }
 

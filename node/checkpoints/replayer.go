@@ -61,6 +61,16 @@ func (p *replayer) begin(replay *fsm.Replay) {
 		}
 		return root, err
 	}
+	replay.Target = func(seq uint64) (*chain.Header, error) {
+		for r, err := range p.entries(context.Background(), seq, seq+1) {
+			if err != nil {
+				return nil, err
+			}
+			h, err := chain.DecodeHeader(r.Header)
+			return &h, err
+		}
+		return nil, fmt.Errorf("entry %d: %w", seq, chain.ErrNotFound)
+	}
 	p.replay = replay
 }
 
@@ -84,12 +94,15 @@ func (p *replayer) run(ctx context.Context) {
 	p.stopped = ctx.Done()
 	next := uint64(0)
 	earlier, at := p.earlier()
+	var soon <-chan time.Time
 	for {
 		if earlier != nil && p.cfg.Tree.Size() >= at.Size {
 			next, earlier = p.resume(earlier, at, next), nil
 		}
 		var bad error
-		for r, err := range p.entries(ctx, next, p.cfg.Tree.Size()) {
+		// The first entries may be in an archive that is down. Don't wait for them if the saved progress can be used.
+		resumable := func() bool { return earlier != nil && p.cfg.Tree.Size() >= at.Size }
+		for r, err := range p.entriesUnless(ctx, next, p.cfg.Tree.Size(), resumable) {
 			if ctx.Err() != nil {
 				break
 			}
@@ -107,7 +120,7 @@ func (p *replayer) run(ctx context.Context) {
 			if next >= p.kept+p.every {
 				p.keep(next)
 			}
-			if earlier != nil && p.cfg.Tree.Size() >= at.Size {
+			if resumable() {
 				break
 			}
 		}
@@ -115,10 +128,16 @@ func (p *replayer) run(ctx context.Context) {
 			<-ctx.Done()
 			return
 		}
+		if soon == nil && next >= p.kept+keepSoon {
+			soon = time.After(keepWithin)
+		}
 		select {
 		case <-ctx.Done():
 			p.keep(next)
 			return
+		case <-soon:
+			soon = nil
+			p.keep(next)
 		case <-p.cfg.Grown(next):
 		}
 	}
@@ -127,6 +146,11 @@ func (p *replayer) run(ctx context.Context) {
 // entries yields the entries of [from, to): from memory if they are still there, and otherwise from
 // the ledger. Each one is valid until the next.
 func (p *replayer) entries(ctx context.Context, from, to uint64) iter.Seq2[*Recent, error] {
+	return p.entriesUnless(ctx, from, to, func() bool { return false })
+}
+
+// entriesUnless is like entries, but ends early if a read has failed and giveUp returns true.
+func (p *replayer) entriesUnless(ctx context.Context, from, to uint64, giveUp func() bool) iter.Seq2[*Recent, error] {
 	return func(yield func(*Recent, error) bool) {
 		for from < to && p.cfg.Recent != nil {
 			recent := p.cfg.Recent(from)
@@ -143,6 +167,9 @@ func (p *replayer) entries(ctx context.Context, from, to uint64) iter.Seq2[*Rece
 		for again := from < to; again; {
 			again = false
 			for r, err := range p.cfg.Records(ctx, from, to) {
+				if err != nil && giveUp() {
+					return
+				}
 				if again = p.awaitRepair(err); again {
 					break
 				}

@@ -368,3 +368,37 @@ func TestDamagedRead(t *testing.T) {
 		}
 	})
 }
+
+// TestCrashNeedsNoArchive crashes a quiet node, whose ledger loses its end, while the first entries can't be read.
+func TestCrashNeedsNoArchive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		c.grow(keepSoon)
+		all, disk := c.members["n1"].entries(), &files{m: map[string][]byte{}}
+		_, stop, _ := newPrefix(all).replay(t, disk, keepEvery)
+		<-time.After(keepWithin + time.Second)
+		crashed := disk.clone()
+		stop()
+
+		ledger, down := newPrefix(all[:len(all)-5]), errors.New("the archive is down")
+		records := func(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
+			if from >= keepSoon/2 {
+				return ledger.records(ctx, from, to)
+			}
+			return func(yield func(chain.Record, error) bool) { yield(chain.Record{}, down) }
+		}
+		p := newReplayer(&Config{
+			Signed: "signed", FS: crashed, Now: time.Now, Log: slog.New(slog.DiscardHandler),
+			Ledger: Ledger{Tree: ledger, Records: records, Grown: ledger.grown, Damaged: func(err error) bool { return errors.Is(err, down) }},
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		go p.run(ctx)
+		synctest.Wait()
+		ledger.grow(all)
+		p.await(ctx, ledger.Size())
+		if err := p.upto(ledger.Size()); err != nil {
+			t.Error(err)
+		}
+	})
+}

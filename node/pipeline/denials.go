@@ -159,31 +159,3 @@ func (p *Pipeline) deniedByAppliedState(e *fsm.Proposal, now int64) bool {
 	v := p.cfg.View().Evaluate(e, now)
 	return v != nil && slices.Equal(v.Reasons, e.Verdict.Reasons)
 }
-
-// answerIfKnown answers an event if the applied chain already uses its ID, and reports whether the
-// item is finished. This keeps a duplicate's payload out of raft's log, where an earlier redaction
-// would not remove it. A duplicate reaches the state machine only if it is in flight together with
-// the original, and so before any redaction.
-func (p *Pipeline) answerIfKnown(it *item) bool {
-	r, err := p.lookUp(&it.proposal)
-	switch {
-	case err != nil:
-		it.fail(&api.Error{Code: api.Internal, Message: fmt.Sprintf("look up the event by its id: %v", err)})
-	case r != nil:
-		it.finish(ackOf(p.cfg.View(), &it.proposal, r))
-	}
-	return err != nil || r != nil
-}
-
-func (p *Pipeline) lookUp(e *fsm.Proposal) (*fsm.Result, error) {
-	slot, taken, err := p.cfg.Find(e.Key())
-	if err != nil || !taken {
-		return nil, err
-	}
-	record, err := p.cfg.Record(slot.Sequence)
-	if err != nil {
-		return nil, err
-	}
-	r, err := fsm.Known(e, slot, &record)
-	return &r, err
-}

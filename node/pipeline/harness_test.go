@@ -96,6 +96,7 @@ func newGroupUnder(t testing.TB, policy *gates.Policy, people ...func(*fsm.Genes
 	conf := raft.Configuration{Servers: []raft.Server{{ID: "n1.0", Address: "n1"}}}
 	g.append(raft.LogConfiguration, raft.EncodeConfiguration(conf))
 	b, err := (&fsm.Command{Genesis: &fsm.GenesisCommand{
+		Rules: gates.NewestRules,
 		Stamp: time.Now().UnixNano(), Node: "n1", Document: document, LogKey: [ed25519.PublicKeySize]byte{2},
 	}}).AppendBinary(nil)
 	if err != nil {

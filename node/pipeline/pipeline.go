@@ -72,7 +72,7 @@ type Config struct {
 	Peer   Peer
 	// View returns the folded state that this node has applied.
 	View func() *fsm.View
-	// Record returns an entry that this node has applied.
+	// Record returns an entry that this node has applied. It may be slow, so the dispatcher never calls it.
 	Record func(seq uint64) (chain.Record, error)
 	// Find looks up a key among the entries that this node has applied.
 	Find func(chain.Key) (chain.Slot, bool, error)
@@ -149,6 +149,7 @@ type Pipeline struct {
 	turns turnstile
 	// denials is only used by the dispatcher.
 	denials denials
+	retries retries
 	stats   Stats
 	shadows shadows
 
@@ -205,6 +206,7 @@ func New(cfg Config) *Pipeline {
 
 		urgentSlots: make(chan struct{}, cfg.Limits.InFlight),
 	}
+	p.retries.lanes = make(map[uint64]*lane)
 	p.reads.init()
 	p.turns.init()
 	p.forwarding.init()
@@ -361,7 +363,13 @@ func (p *Pipeline) enqueue(ctx context.Context, items []item, from origin) (*Pen
 				continue
 			}
 		}
-		it.size = fsm.ProposalSize(&it.proposal)
+		if it.internal {
+			if err := p.readAhead(it); err != nil {
+				it.fail(err)
+				continue
+			}
+		}
+		it.size = fsm.ProposalSize(&it.proposal) + len(it.target)
 		it.urgent = it.internal && it.proposal.Kind == catalog.KindChainEmergency || view.Urgent(&it.proposal)
 		accepted = append(accepted, it)
 	}
@@ -407,6 +415,7 @@ func (p *Pipeline) stop(reaper *sync.WaitGroup) {
 	close(p.commands)
 	reaper.Wait()
 	fail() // items that came back from attempts that failed meanwhile
+	p.retries.stop()
 }
 
 func stopError(it *item) *api.Error {

@@ -106,6 +106,9 @@ func (p *Pipeline) encode(view *fsm.View, items []*item, now int64) ([]byte, err
 	salt(items)
 	for i, it := range items {
 		batch.Events[i] = it.proposal
+		if batch.Events[i].Target = nil; batch.Rules >= gates.ArchiveRules && !postponed(it) {
+			batch.Events[i].Target = it.target
+		}
 		if err := view.Permit(&batch.Events[i]); err != nil {
 			return nil, err
 		}
@@ -235,6 +238,10 @@ func (p *Pipeline) answer(c command, result *fsm.BatchResult) {
 			stale = append(stale, it)
 			continue
 		}
+		if r.Status == fsm.Taken {
+			p.compare(retry{it, chain.Slot{State: r.Slot, Sequence: r.Sequence}})
+			continue
+		}
 		if r.Status == fsm.DeniedNow && r.Err != nil {
 			p.cfg.Logger.Warn("denied an approved event that cannot take effect", "request", it.request, "error", r.Err)
 		}
@@ -266,7 +273,7 @@ func ackOf(view *fsm.View, p *fsm.Proposal, r *fsm.Result) nodeapi.Ack {
 		if r.Kind == catalog.KindGovernanceDeny { // the submitter may not have got that answer
 			hint = "if this is a retry, the denial is its result; use a new id only for another event"
 		}
-		ack.Err = about(api.NotComparable, fmt.Sprintf("id %q from source %q in workspace %q is already used: %s", p.ID, p.Source, p.Workspace, earlierOutcome(r)), hint)
+		ack.Err = about(api.NotComparable, fmt.Sprintf("id %q from source %q in workspace %q is already used: %s", p.ID, p.Source, p.Workspace, earlierOutcome(view, r)), hint)
 	case fsm.DeniedNow, fsm.DeniedBefore:
 		ack.Duplicate = r.Status == fsm.DeniedBefore
 		ack.Err = about(api.GateDenied, Denied(view.Findings(p, r.Verdict), r.Verdict, actionOf(p)),
@@ -292,8 +299,12 @@ func ackOf(view *fsm.View, p *fsm.Proposal, r *fsm.Result) nodeapi.Ack {
 
 // earlierOutcome describes the outcome of an earlier event with the same ID, if it can't be compared
 // with the new event.
-func earlierOutcome(r *fsm.Result) string {
-	how := cmp.Or(gates.ActOf(SystemWorkspace, r.Kind).Outcome, "is redacted")
+func earlierOutcome(view *fsm.View, r *fsm.Result) string {
+	erased := "is redacted"
+	if view.Expiry() != nil {
+		erased = "is redacted or has expired"
+	}
+	how := cmp.Or(gates.ActOf(SystemWorkspace, r.Kind).Outcome, erased)
 	return fmt.Sprintf("its event %s (entry %d)", how, r.Sequence)
 }
 

@@ -2,8 +2,8 @@ package pipeline
 
 import (
 	"fmt"
+	"slices"
 
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/nodeapi"
 )
@@ -32,41 +32,44 @@ func (p *Pipeline) requestItem(request uint64) (*item, error) {
 	if err != nil {
 		return nil, err
 	}
+	read := item{proposal: proposal}
+	if err := p.readAhead(&read); err != nil {
+		return nil, err
+	}
+	return p.itemFor(request, proposal, read.target), nil
+}
+
+// itemFor returns a new item for the event of a request.
+func (p *Pipeline) itemFor(request uint64, proposal fsm.Proposal, target []byte) *item {
 	pending := &Pending{items: make([]item, 1), acks: make([]nodeapi.Ack, 1), done: make(chan struct{}), forget: p.queue.forget, unsentError: p.noLeader}
 	pending.left.Store(1)
 	it := &pending.items[0]
-	it.proposal, it.pending, it.request = proposal, pending, request
+	it.proposal, it.target, it.pending, it.request = proposal, target, pending, request
 	it.internal, it.bound = true, true
-	it.size = fsm.ProposalSize(&it.proposal)
-	return it, nil
+	it.size = fsm.ProposalSize(&it.proposal) + len(target)
+	return it
 }
 
 // releasedBy returns the event that an approval releases, or nil if approvals are still missing.
 // The event is evaluated against the state after the approval, and travels in the same command.
 func (p *Pipeline) releasedBy(view *fsm.View, approval *item, now int64) *item {
-	if approval.proposal.Kind != catalog.KindGovernanceApprove || approval.proposal.Workspace != SystemWorkspace {
+	it := approval.approves
+	if it == nil {
 		return nil
 	}
 	next, err := view.After(&approval.proposal, now)
 	if err != nil {
 		return nil // the state machine refuses it too, and says why
 	}
-	before, after := view.Gates(), next.Gates()
-	for _, request := range after.Due().Release {
-		if before.Granted(request) == nil {
-			continue
-		}
-		it, err := p.requestItem(request)
-		if err != nil {
-			p.cfg.Logger.Error("failed to read an approved event", "request", request, "error", err)
-			return nil
-		}
-		it.state.Store(sent)
-		if len(p.evaluate(next.Forecast(nil), []*item{it}, now)) == 0 {
-			p.cfg.Logger.Warn("an approved event was rejected", "request", request, "error", it.pending.acks[0].Err)
-			return nil
-		}
-		return it
+	if view.Gates().Granted(it.request) == nil || !slices.Contains(next.Gates().Due().Release, it.request) {
+		return nil
 	}
-	return nil
+	// The approval may be evaluated again, while an earlier copy of the event is back in the queue.
+	it = p.itemFor(it.request, it.proposal, it.target)
+	it.state.Store(sent)
+	if len(p.evaluate(next.Forecast(nil), []*item{it}, now)) == 0 {
+		p.cfg.Logger.Warn("an approved event was rejected", "request", it.request, "error", it.pending.acks[0].Err)
+		return nil
+	}
+	return it
 }

@@ -1,0 +1,43 @@
+package pipeline
+
+import (
+	"fmt"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/fields"
+)
+
+// readAhead reads the earlier entries that an act needs, before it is queued. They may be in a slow archive, so the
+// dispatcher must not read them: every other event would wait.
+func (p *Pipeline) readAhead(it *item) *api.Error {
+	e := &it.proposal
+	switch act := gates.ActOf(e.Workspace, e.Kind); {
+	case act.Redacts && !p.role.Load().Leading:
+		return errNotLeading // this node may lack the target
+	case act.Redacts:
+		seq, err := act.Target(e.Payload)
+		if err != nil || seq >= p.cfg.Head().Size {
+			return nil // the state machine refuses it, and says why
+		}
+		record, err := p.cfg.Record(seq)
+		if err != nil {
+			return &api.Error{
+				Code: api.NotReady, Message: fmt.Sprintf("read entry %d, which is to be redacted: %v", seq, err),
+				Hint: "retry; if it persists, run `exonode status`", RetryAfterMillis: longRetry.Milliseconds(),
+			}
+		}
+		it.target = record.Header
+	case e.Workspace == SystemWorkspace && e.Kind == catalog.KindGovernanceApprove:
+		request := fields.Read(e.Payload).Number("request_seq")
+		if _, pending := p.cfg.View().Gates().Request(request); !pending {
+			return nil
+		}
+		var err error
+		if it.approves, err = p.requestItem(request); err != nil { // the approval counts, and Release is tried later
+			p.cfg.Logger.Warn("failed to read the event of a request; will retry if it is approved", "request", request, "error", err)
+		}
+	}
+	return nil
+}
