@@ -28,7 +28,7 @@ func (n *Node) openForwarder() {
 			}
 			return theirs, err
 		},
-	}, forwardChain{n.reader, n.store.ledger.Header}, n.cfg.Forward)
+	}, forwardChain{n.reader, n.store.headers}, n.cfg.Forward)
 	n.host.pause = n.forwarder.Pause
 }
 
@@ -68,7 +68,7 @@ func (c *Config) unusableFiles() (flags []string) {
 // forwardChain implements forward.Chain.
 type forwardChain struct {
 	*reader
-	header func(sequence uint64) ([]byte, error)
+	headers *oldHeaders
 }
 
 func (c forwardChain) Extent() (epoch, size uint64) {
@@ -77,11 +77,7 @@ func (c forwardChain) Extent() (epoch, size uint64) {
 }
 
 func (c forwardChain) Header(sequence uint64) (chain.Header, error) {
-	b, err := c.header(sequence)
-	if err != nil {
-		return chain.Header{}, err
-	}
-	return chain.DecodeHeader(b)
+	return c.headers.decoded(sequence)
 }
 
 // recordedSources returns the sources for boot.config. They name each destination, so that the chain shows where

@@ -148,9 +148,7 @@ func (l *leadership) lead(ctx context.Context, r *instance, term uint64) error {
 			return err
 		}
 	}
-	if err := l.planner.begin(ctx); err != nil {
-		return err
-	}
+	l.planner.begin()
 	defer l.planner.end()
 	defer l.pipeline.SetRole(pipeline.Role{})
 	l.pipeline.SetRole(pipeline.Role{Leading: true, Term: term})

@@ -20,7 +20,6 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
-	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
@@ -66,33 +65,55 @@ func (p *planner) init() *planner {
 	return p
 }
 
-// begin starts a term as the leader. It reads the members' recorded states, which carryOut keeps up to date
-// from then on. The caller must call end.
-func (p *planner) begin(ctx context.Context) error {
-	noted, full := make(map[string]membership.PeerState), make(map[string]int)
-	var failed error
-	servers := len(p.members.configuration().Servers)
-	err := newest(ctx, p.store, p.store.head().Size, func(seq uint64, s catalog.ClusterPeerState) bool {
-		if _, member := p.members.server(s.NodeID); !member || noted[s.NodeID] != "" {
-			return true
-		}
-		if noted[s.NodeID] = membership.PeerState(s.To); noted[s.NodeID] == membership.PeerFailed {
-			failed = newest(ctx, p.store, seq, func(_ uint64, c catalog.ClusterConfig) bool {
-				full[s.NodeID] = len(c.Voters)
-				return false
-			})
-		}
-		return failed == nil && len(noted) < servers
-	})
-	// A damaged entry must not keep this node from leading. At worst, a state is recorded again.
-	if err := cmp.Or(err, failed); err != nil && !ledger.IsEntryDamage(err) {
-		return err
-	}
+// begin starts a term as the leader. The caller must call end.
+func (p *planner) begin() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.since, p.noted, p.full = time.Now(), noted, full
+	p.since, p.noted, p.full = time.Now(), make(map[string]membership.PeerState), make(map[string]int)
 	clear(p.silent)
-	return nil
+}
+
+// recall reads at most recallStates entries, and is waited for at most recallFor.
+const recallStates, recallFor = 1000, 2 * time.Second
+
+// recall reads the members' recorded states, which carryOut keeps up to date from then on. Entries that are damaged,
+// or in an archive that is down, must not keep this node from planning. At worst, a state is recorded again.
+func (p *planner) recall(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, recallFor)
+	defer cancel()
+	// keep changes the states unless recall has returned.
+	keep := func(change func()) bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if ctx.Err() == nil {
+			change()
+		}
+		return ctx.Err() == nil
+	}
+	go func() { // a read may hang beyond ctx
+		defer cancel()
+		seen, read, servers := make(map[string]bool), 0, len(p.members.configuration().Servers)
+		var failed error
+		err := newest(ctx, p.store, p.store.head().Size, func(seq uint64, s catalog.ClusterPeerState) bool {
+			read++
+			if _, member := p.members.server(s.NodeID); !member || seen[s.NodeID] {
+				return read < recallStates
+			}
+			seen[s.NodeID] = true
+			state := membership.PeerState(s.To)
+			if keep(func() { p.noted[s.NodeID] = state }) && state == membership.PeerFailed {
+				failed = newest(ctx, p.store, seq, func(_ uint64, c catalog.ClusterConfig) bool {
+					keep(func() { p.full[s.NodeID] = len(c.Voters) })
+					return false
+				})
+			}
+			return failed == nil && len(seen) < servers && read < recallStates
+		})
+		if err := cmp.Or(err, failed); err != nil && ctx.Err() == nil {
+			p.log.Warn("failed to read the recorded states of the members", "error", err)
+		}
+	}()
+	<-ctx.Done()
 }
 
 func (p *planner) end() {
@@ -181,6 +202,7 @@ func (p promoting) AddVoter(id raft.ServerID, addr raft.ServerAddress, previous 
 
 // runPlans carries out membership plans until ctx ends.
 func (p *planner) runPlans(ctx context.Context, r *instance) {
+	p.recall(ctx)
 	changer := membership.NewChanger(promoting{r, p.checkpoints.Want}, p.sealChange, p.log)
 	pilot := membership.Autopilot{Changer: changer, Input: p.planInput, Stats: p.serverStats, Reconcile: reconcileEvery, Log: p.log}
 	defer spawn(ctx, pilot.Run)()

@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/pipeline"
 )
 
@@ -75,8 +76,9 @@ func openPurge(store *storage, host *raftHost) (*purge, error) {
 	if err := json.Unmarshal(b, &last); err != nil {
 		return p, nil // repeating the work is harmless
 	}
-	h, err := store.ledger.Header(last.Sequence)
-	if err != nil || chain.HeaderHash(h) != last.Hash {
+	// If the entry is in an archive that is down, it is old, and raft's log has long lost what it redacted.
+	h, err := store.headers.encoded(last.Sequence)
+	if away := ledger.IsEntryDamage(err) || errors.Is(err, errHeaderLate); !away && (err != nil || chain.HeaderHash(h) != last.Hash) {
 		return p, nil
 	}
 	p.last, p.size = last, last.Sequence+1

@@ -2,10 +2,8 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"time"
 
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/shared"
 )
@@ -30,10 +28,6 @@ func (c tokenChain) Tokens() ([]gates.Token, uint64) {
 }
 
 func (c tokenChain) TimeOf(sequence uint64) (int64, error) {
-	b, err := c.store.ledger.Header(sequence)
-	if err != nil {
-		return 0, fmt.Errorf("read entry %d: %w", sequence, err)
-	}
-	h, err := chain.DecodeHeader(b)
+	h, err := c.store.headers.decoded(sequence)
 	return h.Time, err
 }

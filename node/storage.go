@@ -33,6 +33,7 @@ type storage struct {
 	stores   *raftstore.Stores
 	ledger   *ledger.Store
 	recent   *recent
+	headers  *oldHeaders
 	fsm      *fsm.FSM
 	repairs  *repairLog
 	// rebuild is set if open must rebuild the ledger's database.
@@ -115,6 +116,7 @@ func (s *storage) open() (err error) {
 	if err := s.openLedger(); err != nil {
 		return err
 	}
+	s.headers = newOldHeaders(s.ledger.Header)
 	head := s.ledger.Meta().Head
 	s.growth, s.clock, s.recent = newGrowth(head.Size), newChainClock(head, s.faults.Now()), &recent{Store: s.ledger.Patient()}
 	s.fsm, err = fsm.New(fsm.Config{
@@ -335,10 +337,10 @@ func (s *storage) recoveredBy() (string, error) {
 	var header []byte
 	slot, ok, err := s.ledger.Find(key)
 	if err == nil && ok {
-		header, err = s.ledger.Header(slot.Sequence)
+		header, err = s.headers.encoded(slot.Sequence)
 	}
-	if ledger.IsEntryDamage(err) {
-		return "", nil // that must not prevent the start, after which a peer supplies the entry
+	if ledger.IsEntryDamage(err) || errors.Is(err, errHeaderLate) {
+		return "", nil // that must not prevent the start
 	}
 	if err != nil || !ok {
 		return "", err

@@ -9,7 +9,6 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/handover"
 	"github.com/exonode/exonode/ledger"
 )
@@ -48,13 +47,11 @@ func (v *vitals) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// ledgerBegan returns the time of entry 0, or 0 if the node can't read it yet. It never waits for a repair.
+// ledgerBegan returns the time of entry 0, or 0 if the node can't read it yet.
 func (v *vitals) ledgerBegan() int64 {
 	if v.began.Load() == 0 {
-		for r, err := range v.store.ledger.Intact(0, 1) {
-			if h, invalid := chain.DecodeHeader(r.Header); err == nil && invalid == nil {
-				v.began.Store(h.Time)
-			}
+		if h, err := v.store.headers.decoded(0); err == nil {
+			v.began.Store(h.Time)
 		}
 	}
 	return v.began.Load()

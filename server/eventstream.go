@@ -91,7 +91,9 @@ func (ids *eventIDs) update() error {
 	head, err := ids.node.Head(ids.ctx)
 	if rules := ids.node.View().Rules(); err == nil && (head.Epoch != ids.epoch || rules != ids.rules) {
 		ids.epoch, ids.rules = head.Epoch, rules
-		ids.limit, err = bareLimit(ids.ctx, ids.node)
+		if ids.limit, err = bareLimit(ids.ctx, ids.node); api.CodeOf(err) == api.NotReady {
+			ids.limit, err = 0, nil // an old entry can't be read, and an ID with an epoch is always valid
+		}
 	}
 	return err
 }

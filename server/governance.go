@@ -30,10 +30,7 @@ func (s *service) ListRequests(ctx context.Context, req *exonodev1.ListRequestsR
 	if err != nil {
 		return nil, err
 	}
-	summary, err := s.summariser(ctx, view)
-	if err != nil {
-		return nil, err
-	}
+	summary := s.summariser(ctx, view)
 	out := &exonodev1.ListRequestsResponse{Partial: !s.node.sight(ctx).docket()}
 	for _, r := range view.Gates().Requests() {
 		if s.node.shows(ctx, requestItem(r), r.Sequence) {

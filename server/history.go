@@ -108,6 +108,9 @@ func bareLimit(ctx context.Context, node Reader) (uint64, error) {
 		}
 		return otherwise
 	}
-	limit := max(first(catalog.KindChainRecover, math.MaxUint64), first(catalog.KindClusterRules, 0))
+	limit := first(catalog.KindChainRecover, math.MaxUint64)
+	if limit != math.MaxUint64 && err == nil { // most chains read no entry here, so they don't need their archive
+		limit = max(limit, first(catalog.KindClusterRules, 0))
+	}
 	return limit, err
 }

@@ -17,9 +17,9 @@ import (
 // may have a megabyte.
 type summaries struct {
 	mu sync.Mutex // guards the fields below
-	// redaction is the newest redaction that the texts reflect.
-	redaction uint64
-	texts     map[summaryKey]string
+	// searched is the number of entries whose redactions the texts reflect.
+	searched uint64
+	texts    map[summaryKey]string
 }
 
 // summaryKey identifies a request. A recovery can reuse its sequence.
@@ -30,26 +30,19 @@ type summaryKey struct {
 
 // summariser returns a function that returns the summary of a pending request, or "" if the caller may not see its
 // event. It doesn't record a read: showing the request does.
-func (s *service) summariser(ctx context.Context, view *fsm.View) (func(*gates.Request) string, error) {
-	var redaction uint64
-	for _, act := range gates.Acts() {
-		if !act.Redacts || len(view.Gates().Requests()) == 0 {
-			continue
-		}
-		for r, err := range s.node.Node.Scan(ctx, chain.Filter{Workspace: catalog.SystemWorkspace, Kind: act.Kind}, 0, view.Head().Size, true) {
-			if err != nil {
-				return nil, err
-			}
-			redaction = max(redaction, r.Sequence)
-			break
-		}
-	}
-	v, known := s.node.sight(ctx), &s.summaries
+func (s *service) summariser(ctx context.Context, view *fsm.View) func(*gates.Request) string {
+	v, known, size := s.node.sight(ctx), &s.summaries, view.Head().Size
+	known.mu.Lock()
+	searched, empty := known.searched, len(known.texts) == 0
+	known.mu.Unlock()
+	// An empty cache needs no search, so a start reads no old redaction.
+	outdated := searched < size && (empty || s.mayRedact(ctx, searched, size))
 	known.mu.Lock()
 	defer known.mu.Unlock()
-	if known.texts == nil || known.redaction != redaction {
-		known.redaction, known.texts = redaction, make(map[summaryKey]string)
+	if outdated || known.texts == nil {
+		known.texts = make(map[summaryKey]string)
 	}
+	known.searched = max(known.searched, size)
 	texts := known.texts // a newer redaction replaces the map, so this caller can't add a stale text to that one
 	maps.DeleteFunc(texts, func(k summaryKey, _ string) bool {
 		_, pending := view.Gates().Request(k.sequence)
@@ -73,7 +66,20 @@ func (s *service) summariser(ctx context.Context, view *fsm.View) (func(*gates.R
 			known.mu.Unlock()
 		}
 		return text
-	}, nil
+	}
+}
+
+// mayRedact reports whether the entries [from, to) have a redaction, or can't be searched for one.
+func (s *service) mayRedact(ctx context.Context, from, to uint64) bool {
+	for _, act := range gates.Acts() {
+		if !act.Redacts {
+			continue
+		}
+		for range s.node.Node.Scan(ctx, chain.Filter{Workspace: catalog.SystemWorkspace, Kind: act.Kind}, from, to, true) {
+			return true
+		}
+	}
+	return false
 }
 
 // summaryOf returns the summary of a request, whether or not the caller may see it.

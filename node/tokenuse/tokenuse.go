@@ -40,7 +40,7 @@ type Chain interface {
 	Now() time.Time
 	// Tokens returns the tokens that exist after the first size entries, for the current size.
 	Tokens() (tokens []gates.Token, size uint64)
-	// TimeOf returns the time of an entry, in Unix nanoseconds.
+	// TimeOf returns the time of an entry, in Unix nanoseconds. It fails rather than take long.
 	TimeOf(sequence uint64) (int64, error)
 }
 
@@ -107,11 +107,8 @@ func (t *Tracker) TokenUse(ctx context.Context) (map[string]nodeapi.TokenUse, er
 	for _, token := range tokens {
 		u := nodeapi.TokenUse{Last: record.last(&token)}
 		if u.Last == 0 {
-			issued, err := t.chain.TimeOf(token.Sequence)
-			if err != nil {
-				return nil, err
-			}
-			if issued < since {
+			// Operators must be able to list and revoke tokens even if an entry can't be read.
+			if issued, err := t.chain.TimeOf(token.Sequence); err != nil || issued < since {
 				u.UnknownBefore = since
 			}
 		}
