@@ -47,7 +47,8 @@ func (c *Client) Ask(ctx context.Context, call api.Call, wait time.Duration) (ap
 	}
 }
 
-// Tell reports the outcome of a call that Ask has permitted. Repeating a report has no effect.
+// Tell reports the outcome of a call that Ask has permitted. Repeating a report has no effect. A report that
+// contradicts the chain fails with api.Conflict.
 func (c *Client) Tell(ctx context.Context, permit uint64, report api.CallReport) (api.CallReported, error) {
 	return postAs[api.CallReported](ctx, c, idempotent, fmt.Sprintf("%s/%d/outcome", api.PermitsPath, permit), func(context.Context) any { return report })
 }

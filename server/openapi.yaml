@@ -349,7 +349,9 @@ paths:
       operationId: reportOutcome
       tags: [permits]
       summary: Report what became of a permitted call
-      description: Requires the role submitter. Repeating a report has no effect.
+      description: |
+        Requires the role submitter. Repeating a report has no effect. A report that contradicts the chain gets 409 with the code
+        `conflict`, such as `not-run` after `succeeded`, or `succeeded` for a permit that was never taken or was given back.
       parameters:
         - {name: sequence, in: path, required: true, description: The sequence of the permit., schema: {$ref: '#/components/schemas/Position'}}
       requestBody:
@@ -1345,7 +1347,7 @@ components:
         application/json:
           schema: {$ref: '#/components/schemas/Error'}
     Conflict:
-      description: "`escalated`: it needs approval, and `sequence` is the request. `conflict`, `not_comparable` or `taken`: the ID is used."
+      description: "`escalated`: it needs approval, and `sequence` is the request. `conflict`, `not_comparable` or `taken`: the ID is used. For an outcome, `conflict` means that the report contradicts the chain."
       content:
         application/json:
           schema: {$ref: '#/components/schemas/Error'}

@@ -32,7 +32,7 @@ func (a *Acts) Tell(ctx context.Context, caller nodeapi.Caller, seq uint64, r ap
 		return ack, err
 	}
 	if r.Outcome == api.NotRun {
-		return a.Seal(ctx, caller, nodeapi.Act{ID: forgoKey(seq).ID, Payload: catalog.GovernanceForgo{PermitSeq: int64(seq)}, Cause: seq})
+		return a.forgo(ctx, caller, seq)
 	}
 	call, err := a.callOf(ctx, &permit.Header)
 	if err != nil {
@@ -42,7 +42,7 @@ func (a *Acts) Tell(ctx context.Context, caller nodeapi.Caller, seq uint64, r ap
 		return ack, errorAt(seq, api.Precondition, fmt.Sprintf("permit %d does not belong to a call", seq), "submit its event with the permit as a cause")
 	}
 	if holder, err := a.holder(ctx, &permit); err != nil || holder == "" || a.used(forgoKey(seq)) {
-		return ack, cmp.Or[error](err, errorAt(seq, api.Precondition, fmt.Sprintf("permit %d was never taken, or was given back", seq), "ask for the call, and run it only after it is permitted"))
+		return ack, cmp.Or[error](err, errorAt(seq, api.Conflict, fmt.Sprintf("permit %d was never taken, or was given back", seq), "ask for the call, and run it only after it is permitted"))
 	}
 	arguments := object{text: []byte("{}")}
 	if call.Envelope != nil {
@@ -84,7 +84,24 @@ func (a *Acts) Tell(ctx context.Context, caller nodeapi.Caller, seq uint64, r ap
 	if err != nil {
 		return ack, err
 	}
+	if e := api.AsError(acks[0].Err); e != nil && e.Code == api.Conflict { // its hint, a new ID, would run the call again
+		return acks[0], errorAt(e.Sequence, api.Conflict, e.Message, fmt.Sprintf("run `exonode get %d` to see that entry; a recorded outcome can't be changed", e.Sequence))
+	}
 	return acks[0], acks[0].Err
+}
+
+// forgo gives a permit back. If the permit is already closed, the report contradicts the chain, which is a conflict.
+func (a *Acts) forgo(ctx context.Context, caller nodeapi.Caller, seq uint64) (nodeapi.Ack, error) {
+	ack, err := a.Seal(ctx, caller, nodeapi.Act{ID: forgoKey(seq).ID, Payload: catalog.GovernanceForgo{PermitSeq: int64(seq)}, Cause: seq})
+	if api.CodeOf(err) != api.Precondition {
+		return ack, err
+	}
+	view, stale := a.current(ctx) // another report may have closed the permit just now
+	if stale != nil || view.Gates().Permit(seq) != nil {
+		return ack, cmp.Or(stale, err)
+	}
+	return ack, errorAt(seq, api.Conflict, fmt.Sprintf("permit %d is already closed, so it can't be given back", seq),
+		fmt.Sprintf("run `exonode list --cause %d` to see what was recorded", seq))
 }
 
 // ownPermit returns the entry of a caller's permit, once this node has all that was acknowledged about it.

@@ -71,7 +71,7 @@ class Taken(Refused):
 
 
 class Conflict(Refused):
-    """The ID belongs to an event or call with other content."""
+    """The ID belongs to an event or call with other content, or a reported outcome contradicts the chain."""
 
 
 class Unauthorized(Refused):
