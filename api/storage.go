@@ -42,8 +42,11 @@ type StorageStatus struct {
 	// DiskFree and DiskSize describe the file system of the data directory. DiskSize is 0 if it is unknown.
 	DiskFree uint64 `json:"disk_free_bytes"`
 	DiskSize uint64 `json:"disk_size_bytes"`
-	// DiskFullSeconds is the time until the disk is full at the current rate, or 0 if free space isn't shrinking.
+	// DiskFullSeconds is the time until the disk is full at the current rate, or 0 if that isn't known, or is over
+	// ten years.
 	DiskFullSeconds int64 `json:"disk_full_seconds,omitempty"`
+	// Usage says what takes the space. It is nil from older builds.
+	Usage *DiskUsage `json:"usage,omitempty"`
 }
 
 // ScrubbedSince reports whether the node has completed a scrub that began no earlier than t.
@@ -67,6 +70,7 @@ func StorageToProto(s *StorageStatus) *exonodev1.StorageStatus {
 		Unrepaired: s.Unrepaired, FirstUnrepaired: s.FirstUnrepaired,
 		Repairs: s.Repairs, LastRepair: strings.ToValidUTF8(s.LastRepair, "\uFFFD"), LastRepairAt: stamp(s.LastRepairAt),
 		Rejoining: s.Rejoining, Forked: strings.ToValidUTF8(s.Forked, "\uFFFD"), DiskFree: s.DiskFree, DiskSize: s.DiskSize,
+		Usage: usageToProto(s.Usage),
 	}
 	if s.Scrubbing {
 		p.Scrub = &exonodev1.Progress{Have: s.ScrubDone, Want: s.ScrubTotal}
@@ -95,5 +99,6 @@ func StorageFromProto(p *exonodev1.StorageStatus) *StorageStatus {
 		Repairs: p.GetRepairs(), LastRepair: p.GetLastRepair(), LastRepairAt: at(p.GetLastRepairAt()),
 		Rejoining: p.GetRejoining(), Forked: p.GetForked(),
 		DiskFree: p.GetDiskFree(), DiskSize: p.GetDiskSize(), DiskFullSeconds: p.GetDiskFullIn().GetSeconds(),
+		Usage: usageFromProto(p.GetUsage()),
 	}
 }

@@ -2095,6 +2095,49 @@ components:
         disk_free_bytes: {$ref: '#/components/schemas/Count'}
         disk_size_bytes: {$ref: '#/components/schemas/Count', description: 0 if it is unknown.}
         disk_full_seconds: {type: integer, format: int64, description: The time until the disk is full at the current rate.}
+        usage: {$ref: '#/components/schemas/DiskUsage'}
+    DiskUsage:
+      type: object
+      description: What takes the space in a node's data directory, and how fast that grows.
+      required: [plain, compressed, archived, index_bytes, raft_bytes]
+      properties:
+        plain: {$ref: '#/components/schemas/Tier'}
+        compressed: {$ref: '#/components/schemas/Tier'}
+        archived: {$ref: '#/components/schemas/Tier', description: The entries that are only in the archive.}
+        index_bytes: {$ref: '#/components/schemas/Count'}
+        raft_bytes: {$ref: '#/components/schemas/Count'}
+        growth: {$ref: '#/components/schemas/Growth'}
+        problem: {type: string, description: Why the node can't compress or rewrite its segments.}
+        archive: {$ref: '#/components/schemas/ArchiveStatus'}
+    Tier:
+      type: object
+      description: A part of the chain, with the space that it takes on the node's disk.
+      required: [entries, bytes]
+      properties:
+        entries: {$ref: '#/components/schemas/Count'}
+        bytes: {$ref: '#/components/schemas/Count'}
+    Growth:
+      type: object
+      description: The ledger's average growth. It is absent until the node has measured a whole day.
+      required: [bytes_per_day, days]
+      properties:
+        bytes_per_day: {type: integer, format: int64, description: Negative if the ledger has shrunk.}
+        days: {type: integer, description: The number of days that were measured.}
+    ArchiveStatus:
+      type: object
+      description: The archive as the node last saw it.
+      required: [location, entries, bytes]
+      properties:
+        location: {type: string}
+        entries: {$ref: '#/components/schemas/Count', description: The entries whose copies the node has checked.}
+        bytes: {$ref: '#/components/schemas/Count', description: The size of the objects.}
+        problems: {type: array, items: {$ref: '#/components/schemas/ArchiveProblem'}}
+    ArchiveProblem:
+      type: object
+      required: [kind, text]
+      properties:
+        kind: {type: string, description: "`unavailable`, `object`, `erasure` or `owner`. Later versions may add more."}
+        text: {type: string}
     NodeAnswer:
       type: object
       required: [status]

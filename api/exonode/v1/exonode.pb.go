@@ -3740,8 +3740,10 @@ type StorageStatus struct {
 	DiskFree uint64 `protobuf:"varint,13,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`
 	// The size of that file system in bytes; 0 if unknown.
 	DiskSize uint64 `protobuf:"varint,14,opt,name=disk_size,json=diskSize,proto3" json:"disk_size,omitempty"`
-	// The time until it is full at the current rate; unset unless free space is shrinking.
-	DiskFullIn    *durationpb.Duration `protobuf:"bytes,15,opt,name=disk_full_in,json=diskFullIn,proto3" json:"disk_full_in,omitempty"`
+	// The time until it is full at the current rate; unset if that isn't known, or is over ten years.
+	DiskFullIn *durationpb.Duration `protobuf:"bytes,15,opt,name=disk_full_in,json=diskFullIn,proto3" json:"disk_full_in,omitempty"`
+	// What takes the space; unset from older builds.
+	Usage         *DiskUsage `protobuf:"bytes,16,opt,name=usage,proto3" json:"usage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3881,6 +3883,362 @@ func (x *StorageStatus) GetDiskFullIn() *durationpb.Duration {
 	return nil
 }
 
+func (x *StorageStatus) GetUsage() *DiskUsage {
+	if x != nil {
+		return x.Usage
+	}
+	return nil
+}
+
+// DiskUsage says what takes the space in a node's data directory, and how fast that grows.
+type DiskUsage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The newest entries, which aren't compressed yet.
+	Plain *Tier `protobuf:"bytes,1,opt,name=plain,proto3" json:"plain,omitempty"`
+	// The entries in compressed segments on this disk.
+	Compressed *Tier `protobuf:"bytes,2,opt,name=compressed,proto3" json:"compressed,omitempty"`
+	// The entries that are only in the archive. The bytes are those that the node keeps to find and check them.
+	Archived *Tier `protobuf:"bytes,3,opt,name=archived,proto3" json:"archived,omitempty"`
+	// The size of the ledger's indexes.
+	IndexBytes uint64 `protobuf:"varint,4,opt,name=index_bytes,json=indexBytes,proto3" json:"index_bytes,omitempty"`
+	// The size of Raft's files.
+	RaftBytes uint64 `protobuf:"varint,5,opt,name=raft_bytes,json=raftBytes,proto3" json:"raft_bytes,omitempty"`
+	// Unset until the node has measured a whole day.
+	Growth *Growth `protobuf:"bytes,6,opt,name=growth,proto3" json:"growth,omitempty"`
+	// Why the node can't compress or rewrite its segments; empty if it can.
+	Problem string `protobuf:"bytes,7,opt,name=problem,proto3" json:"problem,omitempty"`
+	// Unset if the node has no archive.
+	Archive       *ArchiveStatus `protobuf:"bytes,8,opt,name=archive,proto3" json:"archive,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskUsage) Reset() {
+	*x = DiskUsage{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskUsage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskUsage) ProtoMessage() {}
+
+func (x *DiskUsage) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskUsage.ProtoReflect.Descriptor instead.
+func (*DiskUsage) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *DiskUsage) GetPlain() *Tier {
+	if x != nil {
+		return x.Plain
+	}
+	return nil
+}
+
+func (x *DiskUsage) GetCompressed() *Tier {
+	if x != nil {
+		return x.Compressed
+	}
+	return nil
+}
+
+func (x *DiskUsage) GetArchived() *Tier {
+	if x != nil {
+		return x.Archived
+	}
+	return nil
+}
+
+func (x *DiskUsage) GetIndexBytes() uint64 {
+	if x != nil {
+		return x.IndexBytes
+	}
+	return 0
+}
+
+func (x *DiskUsage) GetRaftBytes() uint64 {
+	if x != nil {
+		return x.RaftBytes
+	}
+	return 0
+}
+
+func (x *DiskUsage) GetGrowth() *Growth {
+	if x != nil {
+		return x.Growth
+	}
+	return nil
+}
+
+func (x *DiskUsage) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *DiskUsage) GetArchive() *ArchiveStatus {
+	if x != nil {
+		return x.Archive
+	}
+	return nil
+}
+
+// Tier is a part of the chain.
+type Tier struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of its entries.
+	Entries uint64 `protobuf:"varint,1,opt,name=entries,proto3" json:"entries,omitempty"`
+	// The space that it takes on the node's disk.
+	Bytes         uint64 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Tier) Reset() {
+	*x = Tier{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Tier) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Tier) ProtoMessage() {}
+
+func (x *Tier) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Tier.ProtoReflect.Descriptor instead.
+func (*Tier) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *Tier) GetEntries() uint64 {
+	if x != nil {
+		return x.Entries
+	}
+	return 0
+}
+
+func (x *Tier) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+// Growth is the average growth of a node's ledger. Plain entries count with the size that they will have once
+// compressed.
+type Growth struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Negative if the ledger has shrunk.
+	BytesPerDay int64 `protobuf:"varint,1,opt,name=bytes_per_day,json=bytesPerDay,proto3" json:"bytes_per_day,omitempty"`
+	// The number of days that were measured.
+	Days          uint32 `protobuf:"varint,2,opt,name=days,proto3" json:"days,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Growth) Reset() {
+	*x = Growth{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Growth) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Growth) ProtoMessage() {}
+
+func (x *Growth) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Growth.ProtoReflect.Descriptor instead.
+func (*Growth) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *Growth) GetBytesPerDay() int64 {
+	if x != nil {
+		return x.BytesPerDay
+	}
+	return 0
+}
+
+func (x *Growth) GetDays() uint32 {
+	if x != nil {
+		return x.Days
+	}
+	return 0
+}
+
+// ArchiveStatus describes the archive as a node last saw it.
+type ArchiveStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// s3://BUCKET/PREFIX or a directory.
+	Location string `protobuf:"bytes,1,opt,name=location,proto3" json:"location,omitempty"`
+	// The number of entries whose copies the node has checked.
+	Entries uint64 `protobuf:"varint,2,opt,name=entries,proto3" json:"entries,omitempty"`
+	// The size of the objects.
+	Bytes uint64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// At most one of each kind.
+	Problems      []*ArchiveProblem `protobuf:"bytes,4,rep,name=problems,proto3" json:"problems,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ArchiveStatus) Reset() {
+	*x = ArchiveStatus{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ArchiveStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ArchiveStatus) ProtoMessage() {}
+
+func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ArchiveStatus.ProtoReflect.Descriptor instead.
+func (*ArchiveStatus) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *ArchiveStatus) GetLocation() string {
+	if x != nil {
+		return x.Location
+	}
+	return ""
+}
+
+func (x *ArchiveStatus) GetEntries() uint64 {
+	if x != nil {
+		return x.Entries
+	}
+	return 0
+}
+
+func (x *ArchiveStatus) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *ArchiveStatus) GetProblems() []*ArchiveProblem {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+// ArchiveProblem is something that keeps the archive from its job.
+type ArchiveProblem struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "unavailable": a request failed. "object": an object is missing or changed. "erasure": redacted or expired
+	// payloads are still in the archive. "owner": another epoch owns it. Later versions may add more.
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// The details.
+	Text          string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ArchiveProblem) Reset() {
+	*x = ArchiveProblem{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ArchiveProblem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ArchiveProblem) ProtoMessage() {}
+
+func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ArchiveProblem.ProtoReflect.Descriptor instead.
+func (*ArchiveProblem) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *ArchiveProblem) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *ArchiveProblem) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 // Destination is a receiver of entries: syslog, a webhook or a directory.
 type Destination struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3913,7 +4271,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3925,7 +4283,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3938,7 +4296,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Destination) GetName() string {
@@ -4031,7 +4389,7 @@ type ForgottenToken struct {
 
 func (x *ForgottenToken) Reset() {
 	*x = ForgottenToken{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4043,7 +4401,7 @@ func (x *ForgottenToken) String() string {
 func (*ForgottenToken) ProtoMessage() {}
 
 func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4056,7 +4414,7 @@ func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenToken.ProtoReflect.Descriptor instead.
 func (*ForgottenToken) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ForgottenToken) GetId() string {
@@ -4097,7 +4455,7 @@ type CheckpointStatus struct {
 
 func (x *CheckpointStatus) Reset() {
 	*x = CheckpointStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4109,7 +4467,7 @@ func (x *CheckpointStatus) String() string {
 func (*CheckpointStatus) ProtoMessage() {}
 
 func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4122,7 +4480,7 @@ func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointStatus.ProtoReflect.Descriptor instead.
 func (*CheckpointStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CheckpointStatus) GetFinalSize() uint64 {
@@ -4187,7 +4545,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4199,7 +4557,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4212,7 +4570,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Progress) GetHave() uint64 {
@@ -4274,7 +4632,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4286,7 +4644,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4299,7 +4657,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Member) GetNodeId() string {
@@ -4437,7 +4795,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4449,7 +4807,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4462,7 +4820,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -4476,7 +4834,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4488,7 +4846,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4501,7 +4859,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -4522,7 +4880,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4534,7 +4892,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4547,7 +4905,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -4566,7 +4924,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4578,7 +4936,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4591,7 +4949,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -4605,7 +4963,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4617,7 +4975,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4630,7 +4988,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -4649,7 +5007,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4661,7 +5019,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4674,7 +5032,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -4688,7 +5046,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4700,7 +5058,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4713,7 +5071,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -4732,7 +5090,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4744,7 +5102,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4757,7 +5115,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -4769,7 +5127,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4781,7 +5139,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4794,7 +5152,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -4808,7 +5166,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4820,7 +5178,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4833,7 +5191,7 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
@@ -4854,7 +5212,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4866,7 +5224,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4879,7 +5237,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ScrubRequest) GetNodeId() string {
@@ -4901,7 +5259,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4913,7 +5271,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4926,7 +5284,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ScrubResponse) GetStorage() *StorageStatus {
@@ -4959,7 +5317,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4971,7 +5329,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4984,7 +5342,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Kind) GetName() string {
@@ -5047,7 +5405,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5059,7 +5417,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5072,7 +5430,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -5093,7 +5451,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5105,7 +5463,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5118,7 +5476,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -5140,7 +5498,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5152,7 +5510,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5165,7 +5523,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -5186,7 +5544,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5198,7 +5556,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5211,7 +5569,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -5234,7 +5592,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5246,7 +5604,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5259,7 +5617,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -5287,7 +5645,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5299,7 +5657,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5312,7 +5670,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -5599,7 +5957,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x16\n" +
 	"\x06remedy\x18\x03 \x01(\tR\x06remedy\x125\n" +
-	"\bduration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\x8c\x05\n" +
+	"\bduration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\xb9\x05\n" +
 	"\rStorageStatus\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x124\n" +
 	"\astarted\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x12*\n" +
@@ -5622,7 +5980,35 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\tdisk_free\x18\r \x01(\x04R\bdiskFree\x12\x1b\n" +
 	"\tdisk_size\x18\x0e \x01(\x04R\bdiskSize\x12;\n" +
 	"\fdisk_full_in\x18\x0f \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"diskFullIn\"\xd6\x02\n" +
+	"diskFullIn\x12+\n" +
+	"\x05usage\x18\x10 \x01(\v2\x15.exonode.v1.DiskUsageR\x05usage\"\xce\x02\n" +
+	"\tDiskUsage\x12&\n" +
+	"\x05plain\x18\x01 \x01(\v2\x10.exonode.v1.TierR\x05plain\x120\n" +
+	"\n" +
+	"compressed\x18\x02 \x01(\v2\x10.exonode.v1.TierR\n" +
+	"compressed\x12,\n" +
+	"\barchived\x18\x03 \x01(\v2\x10.exonode.v1.TierR\barchived\x12\x1f\n" +
+	"\vindex_bytes\x18\x04 \x01(\x04R\n" +
+	"indexBytes\x12\x1d\n" +
+	"\n" +
+	"raft_bytes\x18\x05 \x01(\x04R\traftBytes\x12*\n" +
+	"\x06growth\x18\x06 \x01(\v2\x12.exonode.v1.GrowthR\x06growth\x12\x18\n" +
+	"\aproblem\x18\a \x01(\tR\aproblem\x123\n" +
+	"\aarchive\x18\b \x01(\v2\x19.exonode.v1.ArchiveStatusR\aarchive\"6\n" +
+	"\x04Tier\x12\x18\n" +
+	"\aentries\x18\x01 \x01(\x04R\aentries\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"@\n" +
+	"\x06Growth\x12\"\n" +
+	"\rbytes_per_day\x18\x01 \x01(\x03R\vbytesPerDay\x12\x12\n" +
+	"\x04days\x18\x02 \x01(\rR\x04days\"\x93\x01\n" +
+	"\rArchiveStatus\x12\x1a\n" +
+	"\blocation\x18\x01 \x01(\tR\blocation\x12\x18\n" +
+	"\aentries\x18\x02 \x01(\x04R\aentries\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x126\n" +
+	"\bproblems\x18\x04 \x03(\v2\x1a.exonode.v1.ArchiveProblemR\bproblems\"8\n" +
+	"\x0eArchiveProblem\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"\xd6\x02\n" +
 	"\vDestination\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x1a\n" +
@@ -5787,7 +6173,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -5835,160 +6221,172 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*StatusResponse)(nil),              // 43: exonode.v1.StatusResponse
 	(*WebhookFailure)(nil),              // 44: exonode.v1.WebhookFailure
 	(*StorageStatus)(nil),               // 45: exonode.v1.StorageStatus
-	(*Destination)(nil),                 // 46: exonode.v1.Destination
-	(*ForgottenToken)(nil),              // 47: exonode.v1.ForgottenToken
-	(*CheckpointStatus)(nil),            // 48: exonode.v1.CheckpointStatus
-	(*Progress)(nil),                    // 49: exonode.v1.Progress
-	(*Member)(nil),                      // 50: exonode.v1.Member
-	(*MembersRequest)(nil),              // 51: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 52: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 53: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 54: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 55: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 56: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 57: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 58: exonode.v1.TransferResponse
-	(*RotateLogKeyRequest)(nil),         // 59: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 60: exonode.v1.RotateLogKeyResponse
-	(*ScrubRequest)(nil),                // 61: exonode.v1.ScrubRequest
-	(*ScrubResponse)(nil),               // 62: exonode.v1.ScrubResponse
-	(*Kind)(nil),                        // 63: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 64: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 65: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 66: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 67: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 68: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 69: exonode.v1.RetireKindResponse
-	nil,                                 // 70: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 71: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 72: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 73: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 74: google.protobuf.Duration
+	(*DiskUsage)(nil),                   // 46: exonode.v1.DiskUsage
+	(*Tier)(nil),                        // 47: exonode.v1.Tier
+	(*Growth)(nil),                      // 48: exonode.v1.Growth
+	(*ArchiveStatus)(nil),               // 49: exonode.v1.ArchiveStatus
+	(*ArchiveProblem)(nil),              // 50: exonode.v1.ArchiveProblem
+	(*Destination)(nil),                 // 51: exonode.v1.Destination
+	(*ForgottenToken)(nil),              // 52: exonode.v1.ForgottenToken
+	(*CheckpointStatus)(nil),            // 53: exonode.v1.CheckpointStatus
+	(*Progress)(nil),                    // 54: exonode.v1.Progress
+	(*Member)(nil),                      // 55: exonode.v1.Member
+	(*MembersRequest)(nil),              // 56: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 57: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 58: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 59: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 60: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 61: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 62: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 63: exonode.v1.TransferResponse
+	(*RotateLogKeyRequest)(nil),         // 64: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 65: exonode.v1.RotateLogKeyResponse
+	(*ScrubRequest)(nil),                // 66: exonode.v1.ScrubRequest
+	(*ScrubResponse)(nil),               // 67: exonode.v1.ScrubResponse
+	(*Kind)(nil),                        // 68: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 69: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 70: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 71: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 72: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 73: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 74: exonode.v1.RetireKindResponse
+	nil,                                 // 75: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 76: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 77: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 78: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 79: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
-	7,  // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	70, // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
-	19, // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
-	9,  // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
-	5,  // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
-	8,  // 5: exonode.v1.AppendResponse.ack:type_name -> exonode.v1.Ack
-	5,  // 6: exonode.v1.AppendBatchRequest.events:type_name -> exonode.v1.Event
-	8,  // 7: exonode.v1.AppendBatchResponse.acks:type_name -> exonode.v1.Ack
-	5,  // 8: exonode.v1.AppendStreamRequest.events:type_name -> exonode.v1.Event
-	8,  // 9: exonode.v1.AppendStreamResponse.acks:type_name -> exonode.v1.Ack
-	0,  // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
-	18, // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
-	5,  // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	73, // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
-	19, // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
-	2,  // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
-	7,  // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
-	7,  // 17: exonode.v1.Verdict.effective:type_name -> exonode.v1.Effect
-	20, // 18: exonode.v1.Verdict.rules:type_name -> exonode.v1.RuleOutcome
-	21, // 19: exonode.v1.Verdict.counts:type_name -> exonode.v1.Count
-	16, // 20: exonode.v1.GetRequest.consistency:type_name -> exonode.v1.Consistency
-	1,  // 21: exonode.v1.GetRequest.form:type_name -> exonode.v1.EntryForm
-	17, // 22: exonode.v1.GetResponse.entry:type_name -> exonode.v1.Entry
-	16, // 23: exonode.v1.LookupRequest.consistency:type_name -> exonode.v1.Consistency
-	1,  // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
-	3,  // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
-	17, // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	73, // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	73, // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	73, // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
-	73, // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
-	26, // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
-	16, // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
-	1,  // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
-	17, // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
-	26, // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
-	1,  // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	74, // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
-	17, // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
-	33, // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
-	16, // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
-	33, // 41: exonode.v1.HeadResponse.head:type_name -> exonode.v1.ChainHead
-	16, // 42: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
-	16, // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
-	33, // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
-	49, // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	73, // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
-	50, // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
-	48, // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	74, // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
-	47, // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
-	46, // 51: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
-	45, // 52: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
-	44, // 53: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
-	74, // 54: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
-	73, // 55: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
-	73, // 56: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
-	49, // 57: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
-	73, // 58: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
-	73, // 59: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
-	73, // 60: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
-	74, // 61: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
-	74, // 62: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	73, // 63: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	71, // 64: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	72, // 65: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,  // 66: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	74, // 67: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	45, // 68: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	50, // 69: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	45, // 70: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	63, // 71: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	63, // 72: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,  // 73: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10, // 74: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12, // 75: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14, // 76: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22, // 77: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24, // 78: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27, // 79: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29, // 80: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31, // 81: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34, // 82: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36, // 83: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38, // 84: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40, // 85: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42, // 86: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	51, // 87: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	53, // 88: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	55, // 89: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	57, // 90: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	59, // 91: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	61, // 92: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	64, // 93: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	66, // 94: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	68, // 95: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11, // 96: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13, // 97: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15, // 98: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23, // 99: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25, // 100: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28, // 101: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30, // 102: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32, // 103: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35, // 104: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37, // 105: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39, // 106: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41, // 107: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43, // 108: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	52, // 109: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	54, // 110: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	56, // 111: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	58, // 112: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	60, // 113: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	62, // 114: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	65, // 115: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	67, // 116: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	69, // 117: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	96, // [96:118] is the sub-list for method output_type
-	74, // [74:96] is the sub-list for method input_type
-	74, // [74:74] is the sub-list for extension type_name
-	74, // [74:74] is the sub-list for extension extendee
-	0,  // [0:74] is the sub-list for field type_name
+	7,   // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
+	75,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	19,  // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
+	9,   // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
+	5,   // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
+	8,   // 5: exonode.v1.AppendResponse.ack:type_name -> exonode.v1.Ack
+	5,   // 6: exonode.v1.AppendBatchRequest.events:type_name -> exonode.v1.Event
+	8,   // 7: exonode.v1.AppendBatchResponse.acks:type_name -> exonode.v1.Ack
+	5,   // 8: exonode.v1.AppendStreamRequest.events:type_name -> exonode.v1.Event
+	8,   // 9: exonode.v1.AppendStreamResponse.acks:type_name -> exonode.v1.Ack
+	0,   // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
+	18,  // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
+	5,   // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
+	78,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	19,  // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
+	2,   // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
+	7,   // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
+	7,   // 17: exonode.v1.Verdict.effective:type_name -> exonode.v1.Effect
+	20,  // 18: exonode.v1.Verdict.rules:type_name -> exonode.v1.RuleOutcome
+	21,  // 19: exonode.v1.Verdict.counts:type_name -> exonode.v1.Count
+	16,  // 20: exonode.v1.GetRequest.consistency:type_name -> exonode.v1.Consistency
+	1,   // 21: exonode.v1.GetRequest.form:type_name -> exonode.v1.EntryForm
+	17,  // 22: exonode.v1.GetResponse.entry:type_name -> exonode.v1.Entry
+	16,  // 23: exonode.v1.LookupRequest.consistency:type_name -> exonode.v1.Consistency
+	1,   // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
+	3,   // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
+	17,  // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
+	78,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	78,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	78,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	78,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	26,  // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
+	16,  // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
+	1,   // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
+	17,  // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
+	26,  // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
+	1,   // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
+	79,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	17,  // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
+	33,  // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
+	16,  // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
+	33,  // 41: exonode.v1.HeadResponse.head:type_name -> exonode.v1.ChainHead
+	16,  // 42: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
+	16,  // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
+	33,  // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
+	54,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
+	78,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	55,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
+	53,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
+	79,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	52,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
+	51,  // 51: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
+	45,  // 52: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
+	44,  // 53: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
+	79,  // 54: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
+	78,  // 55: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	78,  // 56: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	54,  // 57: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
+	78,  // 58: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	78,  // 59: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	78,  // 60: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	79,  // 61: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	46,  // 62: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
+	47,  // 63: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
+	47,  // 64: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
+	47,  // 65: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
+	48,  // 66: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
+	49,  // 67: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
+	50,  // 68: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
+	79,  // 69: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	78,  // 70: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	76,  // 71: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	77,  // 72: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,   // 73: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	79,  // 74: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	45,  // 75: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
+	55,  // 76: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	45,  // 77: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	68,  // 78: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	68,  // 79: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 80: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 81: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 82: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 83: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 84: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 85: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 86: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 87: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 88: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 89: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 90: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 91: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 92: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 93: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	56,  // 94: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	58,  // 95: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	60,  // 96: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	62,  // 97: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	64,  // 98: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	66,  // 99: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	69,  // 100: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	71,  // 101: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	73,  // 102: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 103: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 104: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 105: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 106: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 107: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 108: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 109: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 110: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 111: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 112: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 113: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 114: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 115: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	57,  // 116: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	59,  // 117: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	61,  // 118: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	63,  // 119: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	65,  // 120: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	67,  // 121: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	70,  // 122: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	72,  // 123: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	74,  // 124: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	103, // [103:125] is the sub-list for method output_type
+	81,  // [81:103] is the sub-list for method input_type
+	81,  // [81:81] is the sub-list for extension type_name
+	81,  // [81:81] is the sub-list for extension extendee
+	0,   // [0:81] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -6011,7 +6409,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   68,
+			NumMessages:   73,
 			NumExtensions: 0,
 			NumServices:   3,
 		},
