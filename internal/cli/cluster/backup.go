@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain/backup"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/outfile"
 )
@@ -35,6 +36,9 @@ directory, and each later run adds a file with the new entries. The command refu
 series from which a file is missing. If you prefer to name the files yourself, use --out
 and --after.
 
+All three flags also take s3://BUCKET/PATH, and then need no room on the local disk. The
+credentials come from the usual places, such as AWS_ACCESS_KEY_ID (see docs/BUCKETS.md).
+
 The command verifies the entries as it reads them. The file appears only once it is
 complete. If the file already exists and has entries that the node lacks, the command
 doesn't replace it.
@@ -44,9 +48,13 @@ within --timeout, the command backs up the entries that the node has, and exits 
 status 4.`,
 		Example: `  exonode backup --out full.backup
   exonode backup --series /backup/exonode
+  exonode backup --series s3://acme-backups/exonode
   exonode backup --after full.backup --out - | gzip > monday.backup.gz`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := checkLocations(out, after, series); err != nil {
+				return err
+			}
 			switch {
 			case (out == "") == (series == ""):
 				return cli.Usagef("set either --out to a file or -, or --series to a directory")
@@ -54,10 +62,12 @@ status 4.`,
 				return cli.Usagef("--after is for --out: a series continues its newest file")
 			case out == "-" && cli.IsTerminal(a.Stdout):
 				return cli.Usagef("--out is -, but standard output is a terminal: redirect it")
-			case sameFile(out, after):
+			case namesFolder(out):
+				return cli.Usagef("--out needs the name of an object, as in s3://BUCKET/full.backup; for a folder, use --series")
+			case sameFile(out, after) || sameObject(out, after):
 				return cli.Usagef("--out would replace --after: name a new file")
 			}
-			if series != "" {
+			if series != "" && !bucket.IsS3(series) {
 				unlock, err := lockSeries(series)
 				if err != nil {
 					return err
@@ -67,8 +77,9 @@ status 4.`,
 			b := &backingUp{app: a}
 			after, out := after, out // the flags must stay as typed, for ExplainSort
 			err := b.findStart(cmd.Context(), series, after)
-			if series != "" {
-				after, out = series, filepath.Join(series, fmt.Sprintf("%012d%s", b.start.Head.Size, partSuffix))
+			if series != "" && err == nil {
+				after = series
+				out, err = partPath(series, b.start.Head.Size)
 			}
 			if err == nil {
 				err = b.open(cmd.Context(), node, after, out)
@@ -86,9 +97,9 @@ status 4.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&node, "node", "", "`node` to read from: its name, address, ID or the start of its ID (default: the first that responds)")
-	flags.StringVar(&out, "out", "", "output `file`, or - for standard output")
+	flags.StringVar(&out, "out", "", "output `file`, s3://BUCKET/NAME, or - for standard output")
 	flags.StringVar(&after, "after", "", "write only the entries that are newer than this earlier backup `file`")
-	flags.StringVar(&series, "series", "", "`directory` of an incremental series, created if missing")
+	flags.StringVar(&series, "series", "", "`directory` of an incremental series, created if missing, or s3://BUCKET/PREFIX")
 	cmd.AddCommand(backupVerifyCommand(a))
 	return cmd
 }
@@ -119,7 +130,7 @@ type backingUp struct {
 func (b *backingUp) findStart(ctx context.Context, series, after string) error {
 	switch {
 	case series != "":
-		parts, err := partsIn(series)
+		parts, err := partsIn(ctx, series)
 		if len(parts) == 0 {
 			return err
 		}
@@ -170,10 +181,18 @@ func (b *backingUp) open(ctx context.Context, node, after, out string) (err erro
 // mayReplace returns an error if a file is a backup with entries that the node lacks. After a cluster has
 // lost its disks and begun an empty ledger, a scheduled backup must not destroy the last copy.
 func (b *backingUp) mayReplace(ctx context.Context, path string) error {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+	file := backupFile(path)
+	if bucket.IsS3(path) {
+		var err error
+		if file, err = findObject(ctx, path); errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err != nil {
+			return bucketError(err)
+		}
+	} else if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	old, err := backup.Open(ctx, []backup.File{backupFile(path)})
+	old, err := backup.Open(ctx, []backup.File{file})
 	if errors.Is(err, backup.ErrDamaged) {
 		return nil // no backup that could be restored
 	} else if err != nil {
@@ -285,6 +304,8 @@ func (b *backingUp) run(ctx context.Context, out string, series bool) (err error
 		out = ""
 	case out == "-":
 		err, report.Stdout = b.write(ctx, b.app.Stdout), b.app.Stderr
+	case bucket.IsS3(out):
+		err = upload(ctx, out, series, b.write)
 	default:
 		err = outfile.Write(ctx, out, 0o600, func(f *os.File) error { return b.write(ctx, f) })
 	}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/chain/backup"
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/outfile"
@@ -23,7 +25,11 @@ func backupFile(path string) backup.File {
 }
 
 // partsIn returns the files of a series. It skips hidden ones, which other programs leave in copies.
-func partsIn(dir string) (parts []backup.File, err error) {
+func partsIn(ctx context.Context, dir string) (parts []backup.File, err error) {
+	if bucket.IsS3(dir) {
+		parts, err = partsAt(ctx, dir)
+		return parts, bucketError(err)
+	}
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), partSuffix) && !strings.HasPrefix(e.Name(), ".") {
@@ -31,6 +37,19 @@ func partsIn(dir string) (parts []backup.File, err error) {
 		}
 	}
 	return parts, err
+}
+
+// partPath returns the path or location of the part of a series that starts with an entry.
+func partPath(series string, from uint64) (string, error) {
+	name := fmt.Sprintf("%012d%s", from, partSuffix)
+	if !bucket.IsS3(series) {
+		return filepath.Join(series, name), nil
+	}
+	b, err := bucket.OpenS3(series)
+	if err != nil {
+		return "", err
+	}
+	return b.Locate(name), nil
 }
 
 // lockSeries creates a series' directory, and keeps other backups out of it. It removes the unfinished
@@ -53,9 +72,12 @@ func lockSeries(dir string) (unlock func() error, err error) {
 	return unlock, nil
 }
 
-// openBackup opens the files and directories that a user names. A backup is read several times, so a
-// stream is copied to a temporary file, which done frees.
+// openBackup opens the files, directories and s3:// locations that a user names. A backup is read several
+// times, so a stream is copied to a temporary file, which done frees.
 func openBackup(ctx context.Context, a *cli.App, args []string) (s *backup.Series, done func(), err error) {
+	if err := checkLocations(args...); err != nil {
+		return nil, nil, err
+	}
 	var files []backup.File
 	var temporary []*outfile.ScratchFile
 	free := func() {
@@ -71,6 +93,13 @@ func openBackup(ctx context.Context, a *cli.App, args []string) (s *backup.Serie
 	for _, arg := range args {
 		info, err := os.Stat(arg)
 		switch {
+		case bucket.IsS3(arg):
+			objects, err := objectsAt(ctx, arg)
+			if err != nil {
+				return nil, nil, err
+			}
+			files = append(files, objects...)
+			continue
 		case arg == "-" && cli.IsTerminal(a.Stdin):
 			return nil, nil, cli.Usagef("the backup is -, but standard input is a terminal: redirect it")
 		case arg == "-" || err == nil && !info.IsDir() && !info.Mode().IsRegular():
@@ -87,7 +116,7 @@ func openBackup(ctx context.Context, a *cli.App, args []string) (s *backup.Serie
 			}
 		case err == nil && info.IsDir():
 			var parts []backup.File
-			if parts, err = partsIn(arg); err == nil && len(parts) == 0 {
+			if parts, err = partsIn(ctx, arg); err == nil && len(parts) == 0 {
 				err = errors.New(arg + " contains no file whose name ends with " + partSuffix)
 			}
 			if err := backup.Sort(ctx, parts); err != nil {

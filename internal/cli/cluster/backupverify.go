@@ -18,8 +18,9 @@ func backupVerifyCommand(a *cli.App) *cobra.Command {
 		Use:   "verify BACKUP...",
 		Short: "Verify a backup offline",
 		Long: `Verify a backup without a cluster. BACKUP is the directory of a series, its files in
-order, or - for standard input. The command checks all checksums, and that each file
-continues the previous one. It then verifies the chain, as "exonode verify" does.
+order, or - for standard input. Directories and files can also be at s3://BUCKET/PATH. The
+command checks all checksums, and that each file continues the previous one. It then
+verifies the chain, as "exonode verify" does.
 
 With --trust, the backup's checkpoint must cover every entry. It must also be signed by
 the keys in the trust file, or by keys that the chain records as their successors.

@@ -28,7 +28,8 @@ func restoreBackupCommand(a *cli.App) *cobra.Command {
 every node has lost its disk. Otherwise, "exonode cluster recover" loses fewer entries.
 
 BACKUP is the directory of a series, its files in order, or - for standard input. The
-command copies standard input to a temporary file.
+command copies standard input to a temporary file. Directories and files can also be at
+s3://BUCKET/PATH, and then need no local copy.
 
 The first --data-dir becomes the founder: the only member of the new cluster. The founder
 begins a new epoch, with a new key for the log. The epoch's number comes from this
