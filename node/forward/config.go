@@ -12,9 +12,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/certfile"
 	"github.com/exonode/exonode/internal/reread"
 	"github.com/exonode/exonode/internal/yamldoc"
@@ -43,6 +45,8 @@ type Destination struct {
 	sink      sink
 	// batch is the maximum number of messages per send.
 	batch int
+	// maxAge is how long entries accumulate for one object in a bucket. It is 0 for other destinations.
+	maxAge time.Duration
 	// overhead is the part of max-size that the sink needs for itself.
 	overhead int
 	// framingUnset marks syslog with the default framing, which some receivers drop in silence.
@@ -63,6 +67,7 @@ var (
 		{[]string{"syslog", "framing", "ca", "cert", "key"}, (*Destination).toSyslog},
 		{[]string{"webhook", "secret-file"}, (*Destination).toWebhook},
 		{[]string{"directory"}, (*Destination).toDirectory},
+		{[]string{"bucket", "max-age"}, (*Destination).toBucket},
 	}
 )
 
@@ -198,17 +203,20 @@ func (d *Destination) configure(s *settings) (err error) {
 		if err := kind.open(d, s); err != nil {
 			return err
 		}
-		digested := fmt.Appendln(nil, d.Target, s.filter.Encode(), d.format)
+		digested := fmt.Appendf(nil, "%s %s {%t %d}\n", d.Target, s.filter.Encode(), d.format.payloads, d.format.limit)
 		if framing(s.values["framing"]) == byLines { // otherwise, builds without this setting get the same digest
 			digested = append(digested, byLines...)
 		}
 		d.Settings = fmt.Sprintf("%.8x", sha256.Sum256(digested))
 		return nil
 	}
-	return errors.New("set one of syslog, webhook and directory")
+	return errors.New("set one of syslog, webhook, directory and bucket")
 }
 
 func (d *Destination) toDirectory(s *settings) error {
+	if bucket.IsS3(s.values["directory"]) {
+		return errors.New("directory: for an s3:// location, use the setting bucket")
+	}
 	d.Target, d.sink = s.path("directory"), newDirectory(s.path("directory"), d.Name)
 	return nil
 }

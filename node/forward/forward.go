@@ -1,5 +1,5 @@
-// Package forward copies entries to syslog, webhooks and files. The leader sends them in order, and never
-// skips one. It only reads the chain, so it can't delay commits, and needs no queue: a destination that is
+// Package forward copies entries to syslog, webhooks, files and buckets. The leader sends them in order, and
+// never skips one. It only reads the chain, so it can't delay commits, and needs no queue: a destination that is
 // down just falls behind. A quorum stores the position after each batch, so a crash repeats at most the batch
 // in flight. Package node calls it.
 package forward
@@ -162,6 +162,7 @@ func (f *Forwarder) follow(ctx context.Context, s route, leads func() bool, deli
 	if agreed != nil {
 		return agreed
 	}
+	var patience time.Duration // the first batch doesn't wait, so that wrong settings show at once
 	for saved, count := next, 1; ctx.Err() == nil; {
 		if p := f.Get()[s.Name]; p.Epoch == epoch { // the previous leader's last position can arrive late
 			next = max(next, p.Next)
@@ -173,7 +174,7 @@ func (f *Forwarder) follow(ctx context.Context, s route, leads func() bool, deli
 			_ = wait.On(ctx, f.chain.Grown(next)) && wait.For(ctx, gather)
 			continue
 		}
-		batch, end, err := f.read(ctx, s.Destination, next, min(size, next+window), count)
+		batch, end, err := f.read(ctx, s.Destination, next, min(size, next+window), limits{count: count, bytes: batchBytes})
 		if err != nil {
 			return fmt.Errorf("read entries from %d: %w", next, err)
 		}
@@ -187,6 +188,14 @@ func (f *Forwarder) follow(ctx context.Context, s route, leads func() bool, deli
 			continue
 		}
 		s.update(func(st *Status) { st.Next = batch[0].sequence })
+		if s.maxAge > 0 {
+			if batch, end, err = f.readObject(ctx, s.Destination, &batch[0], patience); err != nil {
+				return fmt.Errorf("read entries from %d: %w", next, err)
+			} else if len(batch) == 0 { // after a redaction, the entry no longer matches
+				continue
+			}
+			patience = s.maxAge
+		}
 		began := time.Now()
 		switch err := f.pass(ctx, s, leads, batch, Position{epoch, end}); {
 		case errors.Is(err, errDeposed): // ctx is about to end, unless a transfer fails
@@ -194,6 +203,7 @@ func (f *Forwarder) follow(ctx context.Context, s route, leads func() bool, deli
 			continue
 		case err != nil:
 			return err
+		case s.maxAge > 0: // count stays 1, to find the first entry of the next object
 		case time.Since(began) < brisk:
 			count = min(2*count, s.batch)
 		default:
@@ -230,8 +240,25 @@ func (f *Forwarder) pass(ctx context.Context, s route, leads func() bool, batch 
 	return cmp.Or(err, f.agree(ctx))
 }
 
-// read returns up to count messages among the entries [from, to), and the sequence at which the next batch starts.
-func (f *Forwarder) read(ctx context.Context, d *Destination, from, to uint64, count int) (batch []message, next uint64, _ error) {
+// readObject waits until an entry has reached an age, and returns the batch for an object that starts with it. It
+// reads the entries only then, so they take no memory meanwhile.
+func (f *Forwarder) readObject(ctx context.Context, d *Destination, first *message, age time.Duration) (batch []message, next uint64, _ error) {
+	if left := age - max(f.chain.Now().Sub(time.Unix(0, first.time)), 0); left > 0 && !wait.For(ctx, left) {
+		return nil, 0, ctx.Err()
+	}
+	_, size := f.chain.Extent()
+	return f.read(ctx, d, first.sequence, min(size, first.sequence+objectWindow), objectLimits)
+}
+
+// limits say where a batch ends.
+type limits struct {
+	count, bytes int
+	// together reports whether two messages may share a batch. It may be nil.
+	together func(a, b *message) bool
+}
+
+// read returns a batch among the entries [from, to), and the sequence at which the next batch starts.
+func (f *Forwarder) read(ctx context.Context, d *Destination, from, to uint64, l limits) (batch []message, next uint64, _ error) {
 	size := 0
 	for record, err := range f.chain.Scan(ctx, d.selection.Filter(), from, to, false) {
 		if err != nil {
@@ -248,8 +275,11 @@ func (f *Forwarder) read(ctx context.Context, d *Destination, from, to uint64, c
 			return nil, 0, err
 		}
 		m := d.format.message(&entry)
+		if len(batch) > 0 && l.together != nil && !l.together(&batch[0], &m) {
+			return batch, record.Sequence, nil
+		}
 		batch, size = append(batch, m), size+len(m.json)
-		if len(batch) == count || size >= batchBytes {
+		if len(batch) == l.count || size >= l.bytes {
 			return batch, record.Sequence + 1, nil
 		}
 	}

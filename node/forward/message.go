@@ -8,6 +8,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // message is an entry that is ready to send.
@@ -30,6 +31,8 @@ type format struct {
 	payloads bool
 	// limit is the maximum size of the JSON in bytes, or 0.
 	limit int
+	// strict sends a JSON payload as Base64 if it has half of a surrogate pair, on which query engines fail.
+	strict bool
 }
 
 // full is an entry as /v1/entries shows it. Omitted is "payload" if the payloads were removed.
@@ -57,6 +60,11 @@ func (f format) message(e *chain.Entry) message {
 		m.decision = h.Verdict.Decision
 	}
 	v := view.New(e)
+	for _, d := range []*view.Data{&v.Payload.Data, v.Beside} {
+		if f.strict && d != nil && plaintext.HalfSurrogate(d.JSON) {
+			*d = view.Data{Base64: d.JSON}
+		}
+	}
 	bare := full{Entry: v}
 	if len(v.Payload.JSON)+len(v.Payload.Base64) > 0 || v.Beside != nil {
 		bare.Payload.Data, bare.Beside, bare.Omitted = view.Data{}, nil, "payload"

@@ -44,11 +44,11 @@ func TestOmissions(t *testing.T) {
 		omitted          string
 		shortened        bool
 	}{
-		{format{true, 0}, 1 << 20, 1000, "", false},
-		{format{true, limit}, 10, 10, "", false},
-		{format{true, limit}, 1000, 10, "payload", true},
-		{format{true, limit}, 10, 1000, "entry", true},
-		{format{false, 0}, 10, 10, "payload", false},
+		{format{payloads: true, limit: 0}, 1 << 20, 1000, "", false},
+		{format{payloads: true, limit: limit}, 10, 10, "", false},
+		{format{payloads: true, limit: limit}, 1000, 10, "payload", true},
+		{format{payloads: true, limit: limit}, 10, 1000, "entry", true},
+		{format{payloads: false, limit: 0}, 10, 10, "payload", false},
 	} {
 		e := entry(t, 0, 1<<60, fmt.Sprintf("%q", strings.Repeat("#", c.payload)))
 		e.Header.Subject, e.Beside = strings.Repeat("s", c.subject), &chain.Envelope{Payload: []byte("#")}

@@ -14,7 +14,8 @@ type Status = nodeapi.Destination
 // Status returns the state of all destinations.
 func (f *Forwarder) Status() (all []Status) {
 	for _, s := range f.allStreams() {
-		if d, _ := s.destination(); d == nil {
+		d, _ := s.destination()
+		if d == nil {
 			continue
 		}
 		var st Status
@@ -23,7 +24,7 @@ func (f *Forwarder) Status() (all []Status) {
 		if _, size := f.chain.Extent(); st.Sending && st.Next < size {
 			st.Behind = size - st.Next
 			if h, err := f.chain.Header(st.Next); err == nil { // follow reports the error
-				st.Lag = max(f.chain.Now().Sub(time.Unix(0, h.Time)), 0)
+				st.Lag = max(f.chain.Now().Sub(time.Unix(0, h.Time))-d.maxAge, 0)
 			}
 		}
 		all = append(all, st)
@@ -45,7 +46,7 @@ func (f *Forwarder) Collect(ch chan<- prometheus.Metric) {
 		report("exonode_forward_failures_total", "Attempts to forward entries that failed.", prometheus.CounterValue, float64(s.Failures))
 		if s.Sending {
 			report("exonode_forward_lag_entries", "Entries after the destination's position, whether or not they match its filter.", prometheus.GaugeValue, float64(s.Behind))
-			report("exonode_forward_lag_seconds", "Age of the oldest entry after the destination's position; 0 if there is none.", prometheus.GaugeValue, s.Lag.Seconds())
+			report("exonode_forward_lag_seconds", "Age of the oldest entry after the destination's position, less a bucket's max-age; 0 if there is none.", prometheus.GaugeValue, s.Lag.Seconds())
 		}
 	}
 }

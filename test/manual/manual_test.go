@@ -27,6 +27,7 @@ var runElsewhere = map[string]string{
 	"import.md":            "integrations/import_recipes_test.go",
 	"kinds-by-pattern.md":  "integrations/senders_test.go",
 	"opentelemetry.md":     "integrations/senders_test.go",
+	"query-history.md":     "s3/history_test.go",
 	"require-approval.md":  "e2e/govern_walk_test.go",
 	"syslog-collectors.md": "integrations/forward_collectors_test.go",
 	"webhooks.md":          "integrations/import_recipes_test.go",

@@ -1,0 +1,99 @@
+package s3_test
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/s3"
+)
+
+// TestQueryHistory follows docs/guides/query-history.md with DuckDB, while leaders are killed in the middle of
+// uploads. Only the server's address and max-age differ from the page.
+func TestQueryHistory(t *testing.T) {
+	const page = "guides/query-history.md"
+	s := startAcme(t)
+	config := filepath.Join(t.TempDir(), "forward.yaml")
+	must(t, os.WriteFile(config, []byte(blocks(t, page, "yaml forward.yaml")[0]+"  max-age: 1s\n"), 0o600))
+	s.Restrict(t, blocks(t, "BUCKETS.md", "json")[0])
+	s.SetFull(acme, true)
+	c := startCluster(t, lab.Config{Nodes: 3, Args: []string{"--forward", config}})
+	await(t, func() error {
+		if out, _ := c.command("status").CombinedOutput(); !strings.Contains(string(out), "the bucket is full") {
+			return fmt.Errorf("the status doesn't name the problem:\n%s", out)
+		}
+		return nil
+	})
+	s.SetFull(acme, false)
+
+	// Payloads of every shape share the table with the orders.
+	c.submit("odd.shape", `"cut \ud83d"`, `{"amount":"text","amount":1e999}`, `[18446744073709551616]`, `null`, `"a\u0000\u2028b"`,
+		strings.Repeat("[", 60)+strings.Repeat("]", 60), `"`+strings.Repeat("x", 900_000)+`"`)
+	orders := slices.Repeat([]string{`{"customer":"anna","amount":10.25}`, `{"customer":"ben","amount":1}`}, 50)
+	const kills = 4
+	for round := range kills {
+		reached := make(chan struct{}, 100)
+		s.Inject(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+			if r.Method != http.MethodPut {
+				server.ServeHTTP(w, r)
+				return
+			}
+			defer func() { reached <- struct{}{} }()
+			[]s3.Fault{s3.LoseAnswers, s3.Down}[round%2](w, r, server)
+		})
+		c.submit("order.paid", orders...)
+		<-reached
+		leader := c.leader()
+		must(t, c.Kill(leader))
+		s.Inject(nil)
+		c.submit("order.paid", orders...)
+		must(t, c.StartAll(t.Context()))
+	}
+
+	recipe := strings.Join(blocks(t, page, "sql duckdb"), "")
+	if !strings.Contains(recipe, "ENDPOINT 'localhost:9000'") {
+		t.Fatal("the recipe has no endpoint to replace")
+	}
+	recipe = strings.Replace(recipe, "localhost:9000", strings.TrimPrefix(s.URL, "http://"), 1)
+	s3.Isolate(t, s.URL)
+	want := fmt.Sprintf("true\nanna,%d,%d.00\nben,%[1]d,%[1]d.00\n0,0\n\"\"\"cut \\ud83d\"\"\"\n", kills*100, kills*1025)
+	await(t, func() error {
+		duckdb := exec.Command(s3.Tool(t, "duckdb"), "-bail", "-csv", "-noheader", "-init", os.DevNull,
+			"-cmd", "SET autoinstall_known_extensions = false; LOAD '"+s3.Tool(t, "httpfs.duckdb_extension")+"'")
+		duckdb.Stdin = strings.NewReader(recipe + `SELECT decode(from_base64(payload->>'data_base64')) FROM entries WHERE kind = 'odd.shape' AND json_exists(payload, 'data_base64');`)
+		var complaints strings.Builder
+		duckdb.Stderr = &complaints
+		if out, err := duckdb.Output(); err != nil || string(out) != want {
+			return fmt.Errorf("DuckDB: %v\n%s%s\nwant:\n%s", err, out, &complaints, want)
+		}
+		return nil
+	})
+	for _, v := range s.Versions(acme) {
+		if !v.Current {
+			t.Errorf("%s was replaced", v.Key)
+		}
+	}
+}
+
+// leader returns the name of the node that leads.
+func (c *cluster) leader() (name string) {
+	await(c.t, func() error {
+		for i, n := range c.Nodes() {
+			node, err := c.client.On(c.Addrs()[i])
+			must(c.t, err)
+			if s, err := node.Status(c.t.Context()); err == nil && s.Leader == s.NodeID {
+				name = n.Name
+				return nil
+			}
+		}
+		return errors.New("no node leads")
+	})
+	return name
+}
