@@ -25,7 +25,7 @@ var (
 	writing         = operation{"write", "s3:PutObject"}
 	locking         = operation{"write and lock", "s3:PutObject, s3:PutObjectRetention and s3:GetBucketObjectLockConfiguration"}
 	listingVersions = operation{"list the versions of", "s3:ListBucketVersions"}
-	dropping        = operation{"delete old versions of", "s3:DeleteObjectVersion"}
+	dropping        = operation{"delete old versions of", "s3:DeleteObjectVersion, and on MinIO s3:DeleteObject"}
 )
 
 // explain adds the object, the cause and the remedy to an error. It returns nil for nil.
