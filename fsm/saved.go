@@ -66,6 +66,10 @@ func encodeSaved(state []byte, entries uint64) []byte {
 	return cbor.AppendBytes(cbor.AppendUint(cbor.AppendArray(b, 2), entries), state)
 }
 
+// SaveState stores the applied state, so that a start doesn't read the entries that exist now. It is safe for
+// concurrent use.
+func (f *FSM) SaveState() error { return f.saveNow() }
+
 // saveNow stores the applied state. A manifest follows, after which raft's log no longer has the earlier
 // entries. If a start had to fold them, it would fail for a damaged header that nothing local can restore.
 func (f *FSM) saveNow() error {

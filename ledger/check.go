@@ -33,7 +33,7 @@ func (s *Store) load(version int, m mode) error {
 	if err != nil {
 		return err
 	}
-	s.tree, err = chain.OpenTree(v.meta.Head.Size, edge(s, v, m))
+	s.tree, err = s.openTree(v, m != reading)
 	if err != nil {
 		if m != reading {
 			return err
@@ -174,49 +174,6 @@ func (s *Store) check(v *view) error {
 	return s.checkIndexes(v)
 }
 
-// edge returns the reader from which the right edge of the tree is loaded.
-func edge(s *Store, v *view, m mode) chain.TileReader {
-	if m == reading {
-		return edgeTiles{s, v}
-	}
-	return derivedTiles{s, v}
-}
-
-// derivedTiles is like edgeTiles, but computes a full tile from the level below if it is damaged.
-type derivedTiles struct {
-	store *Store
-	view  *view
-}
-
-// ReadTile implements chain.TileReader.
-func (r derivedTiles) ReadTile(level int, index uint64, width int) ([]byte, error) {
-	tile, err := edgeTiles(r).ReadTile(level, index, width)
-	if !isCorrupt(err) || width < chain.TileWidth {
-		return tile, err
-	}
-	tile = make([]byte, 0, chain.TileSize)
-	for n := index * chain.TileWidth; len(tile) < chain.TileSize; n++ {
-		hash, err := r.hash(level, n)
-		if err != nil {
-			return nil, err
-		}
-		tile = append(tile, hash[:]...)
-	}
-	return tile, nil
-}
-
-// hash computes hash n of a tile level from the level below.
-func (r derivedTiles) hash(level int, n uint64) (chain.Hash, error) {
-	if level == 0 {
-		return r.store.hashBelow(r.view, 0, n)
-	}
-	below, err := r.ReadTile(level-1, n, chain.TileWidth)
-	if err != nil {
-		return chain.Hash{}, err
-	}
-	return fullRoot(below)
-}
-
 // checkHead checks the last header against head.
 func (s *Store) checkHead(v *view, head chain.Head) error {
 	if head.Size == 0 {
@@ -270,7 +227,7 @@ func (s *Store) checkTiles(v *view) error {
 		}
 		for i := range uint64(chain.TileWidth) {
 			n := index*chain.TileWidth + i
-			want, err := s.hashBelow(v, level, n)
+			want, err := s.hashBelow(v, level, n, false)
 			if err != nil {
 				return err
 			}
@@ -282,39 +239,6 @@ func (s *Store) checkTiles(v *view) error {
 	}
 	return nil
 }
-
-// hashBelow computes hash n of a tile level from the level below.
-func (s *Store) hashBelow(v *view, level int, n uint64) (chain.Hash, error) {
-	if level == 0 {
-		b, err := s.header(v, n)
-		if err != nil {
-			return chain.Hash{}, err
-		}
-		return chain.LeafHash(b), nil
-	}
-	below, err := s.fullTile(v, level-1, n)
-	if err != nil {
-		return chain.Hash{}, err
-	}
-	return fullRoot(below)
-}
-
-// fullRoot returns the root over a full tile's hashes.
-func fullRoot(tile []byte) (chain.Hash, error) {
-	const half = chain.TileWidth / 2
-	left, err := chain.RootAt(half, oneTile(tile[:chain.TileSize/2]))
-	if err != nil {
-		return chain.Hash{}, err
-	}
-	right, err := chain.RootAt(half, oneTile(tile[chain.TileSize/2:]))
-	return chain.NodeHash(left, right), err
-}
-
-// oneTile is a tree of one tile.
-type oneTile []byte
-
-// ReadTile implements chain.TileReader.
-func (t oneTile) ReadTile(int, uint64, int) ([]byte, error) { return t, nil }
 
 // checkIndexes checks that the indexes contain the last entries, and nothing beyond the head.
 func (s *Store) checkIndexes(v *view) error {
@@ -394,7 +318,7 @@ func (s *Store) loadStaging(main *view) error {
 			return corruptAt("staging", from, nil, "it links to %s, the head is %s", h.Previous, main.meta.Head.Hash)
 		}
 	}
-	if st.tree, err = chain.OpenTree(head.Size, derivedTiles{s, v}); err != nil {
+	if st.tree, err = s.openTree(v, true); err != nil {
 		return err
 	}
 	if st.redacted, err = s.loadRedacted(stagingSpace, head.Size); err != nil {

@@ -10,8 +10,8 @@ import (
 )
 
 // Commit applies one Update atomically. If the Update has entries, it first discards the staged
-// ones, since staged entries must link to the head. Redacted envelopes are gone from the disk when
-// it returns.
+// ones, since staged entries must link to the head. When it returns, redacted envelopes are hidden,
+// and gone from plain segments.
 //
 // Commit point: the batch. It stays in memory for a while, and so do the entries. A crash before
 // the next sync loses this batch and all later ones. Raft then applies them again.
@@ -73,6 +73,7 @@ func (s *Store) publish(w *writer, state []byte, redacted places, opts *pebble.W
 		if err := s.erase(redacted); err != nil {
 			return err
 		}
+		s.redacting(redacted)
 	}
 	s.hasState = row.hasState
 	s.view.Store(next)

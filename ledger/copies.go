@@ -96,6 +96,9 @@ func (u supplier) fetch(ctx context.Context, seq uint64, need segments.Part) (*e
 		return c, nil
 	}
 	peers, cuts := h.Peers(), g.cutCount()
+	if u.store.Archives(seq) {
+		peers = append(slices.Clip(peers), u.store.FromArchive)
+	}
 	if len(peers) == 0 {
 		return nil, fmt.Errorf("%w: this node knows no other", errNoCopy)
 	}

@@ -3,12 +3,11 @@ package ledger
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -22,12 +21,12 @@ func (s *Store) part(v *view, seq uint64, p segments.Part) (b []byte, err error)
 		return nil, errBeyond(seq, v.meta.Head.Size)
 	}
 	place := segments.Place{Sequence: seq, Part: p}
-	if v.hidden.has(place) || s.healing.unerased().has(place) {
+	if s.hides(v, place) {
 		return nil, nil
 	}
 	if v.inRows {
 		b, err = s.partInRows(v, seq, p)
-	} else {
+	} else if err = s.mayRead(v, seq); err == nil {
 		b, err = s.files.Part(seq, p)
 	}
 	if err == nil {
@@ -37,6 +36,23 @@ func (s *Store) part(v *view, seq uint64, p segments.Part) (b []byte, err error)
 		return s.substitute(v, d, p)
 	}
 	return nil, readError(partNames[p], seq, err)
+}
+
+// hides reports whether an envelope is redacted, but may not be erased yet.
+func (s *Store) hides(v *view, p segments.Place) bool {
+	return v.hidden.has(p) || s.healing.unerased().has(p)
+}
+
+// mayRead returns an error if an entry is archived, and the read would make commits wait for the archive.
+func (s *Store) mayRead(v *view, seq uint64) error {
+	if !v.exclusive {
+		return nil
+	}
+	segment, err := s.files.At(seq)
+	if segment.Tier == segments.Archived {
+		return &segments.ArchiveError{Sequence: seq, Object: segment.String(), Err: errors.New("redactions have interrupted the read")}
+	}
+	return err
 }
 
 func (s *Store) header(v *view, seq uint64) ([]byte, error) { return s.part(v, seq, segments.Header) }
@@ -64,9 +80,14 @@ func (s *Store) records(v *view, entries span, reverse bool, last segments.Part)
 	}
 	out := make([]chain.Record, 0, entries.to-entries.from)
 	add := func(seq uint64, e *segments.Entry) {
+		for _, p := range [...]segments.Part{segments.Envelope, segments.Beside} {
+			if e[p] != nil && s.hides(v, segments.Place{Sequence: seq, Part: p}) {
+				e[p] = nil
+			}
+		}
 		out = append(out, chain.Record{Sequence: seq, Header: e[segments.Header], Envelope: e[segments.Envelope], Beside: e[segments.Beside]})
 	}
-	if !v.inRows && len(v.hidden) == 0 && len(s.healing.unerased()) == 0 {
+	if !v.inRows && s.mayRead(v, seq) == nil {
 		limit := int64(scanBytes)
 		if last == segments.Header {
 			limit = headerScanBytes
@@ -97,6 +118,11 @@ func (s *Store) entry(v *view, seq uint64, last segments.Part) (e segments.Entry
 
 // appendEntries adds entries to the segments, and their headers to the tree.
 func (s *Store) appendEntries(entries []chain.Sealing, tree *chain.Tree) error {
+	defer func(closed uint64) {
+		if s.files.Closed() != closed {
+			wait.Wake(s.tiers.wakeCompressor, struct{}{})
+		}
+	}(s.files.Closed())
 	var tiles []byte
 	full := func(_ int, _ uint64, tile []byte) { tiles = append(tiles, tile...) }
 	for i := range entries {
@@ -133,63 +159,6 @@ func (s *Store) cutAt(size uint64) error {
 	s.cut = true
 	s.healing.cut(size)
 	return readError("header", size, s.files.Cut(size))
-}
-
-// places is a set of envelopes.
-type places map[segments.Place]struct{}
-
-// with adds a redaction's envelope, and returns the set. A nil set is empty.
-func (set places) with(r chain.Redaction) places {
-	if set == nil {
-		set = places{}
-	}
-	set[placeOf(r)] = struct{}{}
-	return set
-}
-
-func (set places) has(p segments.Place) bool {
-	_, ok := set[p]
-	return ok
-}
-
-func placeOf(r chain.Redaction) segments.Place {
-	if r.Beside {
-		return segments.Place{Sequence: r.Sequence, Part: segments.Beside}
-	}
-	return segments.Place{Sequence: r.Sequence, Part: segments.Envelope}
-}
-
-// erase overwrites redacted envelopes, and then deletes their rows in table r. These rows must be
-// durable: without them, a crash could leave a damaged envelope, or one that is missing although
-// the ledger lacks its redaction.
-//
-// If an entry's record is damaged, its envelope can't be found. It then keeps its row, and stays
-// hidden until the record is repaired. Callers hold mu.
-func (s *Store) erase(redacted places) error {
-	var missed []segments.Place
-	err := s.files.Erase(slices.Collect(maps.Keys(redacted)))
-	if e, ok := errors.AsType[*segments.EraseError](err); ok {
-		missed = e.Missed
-	} else if err != nil {
-		return err
-	}
-	unerased := places{}
-	maps.Copy(unerased, s.healing.unerased())
-	maps.DeleteFunc(unerased, func(p segments.Place, _ struct{}) bool { return redacted.has(p) })
-	for _, p := range missed {
-		unerased[p] = struct{}{}
-	}
-	w := writer{batch: s.db.NewBatch()}
-	for p := range redacted {
-		if !unerased.has(p) {
-			w.delete(appendRedactedKey(nil, mainSpace, p))
-		}
-	}
-	s.healing.hidden.Store(&unerased)
-	for p := range unerased {
-		s.healing.note(span{p.Sequence, p.Sequence + 1})
-	}
-	return w.apply(s.db, pebble.NoSync)
 }
 
 func errBeyond(seq, size uint64) error {

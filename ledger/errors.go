@@ -36,12 +36,15 @@ var ErrReadOnly = errors.New("ledger: opened read-only")
 // ErrFailingDisk fails a store whose repairs don't last. Replace the disk.
 var ErrFailingDisk = errors.New("the disk keeps failing")
 
-// IsEntryDamage reports whether a read failed because an entry is damaged, and no peer supplied it.
-// The store hasn't failed. Retry later, or ask another node.
+// IsEntryDamage reports whether a read failed because an entry is damaged, and no peer supplied it, or
+// because the archive didn't supply it. The store hasn't failed. Retry later, or ask another node.
 func IsEntryDamage(err error) bool {
 	d, failed := errors.AsType[*damage.Error](err)
-	return damagedFile(err) != "" && (!failed || d.Remedy == damage.Fetch)
+	return (damagedFile(err) != "" || IsArchiveFailure(err)) && (!failed || d.Remedy == damage.Fetch)
 }
+
+// IsArchiveFailure reports whether a read failed because the archive didn't supply an entry.
+func IsArchiveFailure(err error) bool { return errors.As(err, new(*segments.ArchiveError)) }
 
 // damagedFile returns the name of the segment file whose damage caused err, or "".
 func damagedFile(err error) string {

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/ledger/segments"
 )
 
 // Find returns the slot of a key, as of the time of the call or later. It verifies the slot first.
@@ -84,10 +85,14 @@ func (s *Store) verifySlot(key chain.Key, slot chain.Slot, v *view) error {
 	if slot.Sequence >= v.meta.Head.Size {
 		return corruptAt("index", slot.Sequence, nil, "the slot of key %q points beyond the head", key)
 	}
-	if slot.State != chain.SlotSealed {
-		return nil
+	// Applying a command must not need the archive. Keyed digests of 128 bits don't collide by chance.
+	if segment, err := s.files.At(slot.Sequence); err != nil || slot.State != chain.SlotSealed || segment.Tier == segments.Archived {
+		return err
 	}
 	header, err := s.currentHeader(slot.Sequence)
+	if IsArchiveFailure(err) { // it has just been evicted
+		return nil
+	}
 	if err != nil {
 		return err
 	}

@@ -56,7 +56,7 @@ type healer struct {
 // healing is what a store knows about its damaged entries.
 type healing struct {
 	healer atomic.Pointer[healer]
-	// hidden has the redacted envelopes that erase couldn't find. Changes need Store.mu.
+	// hidden has the redacted envelopes that erase has left. Changes need Store.mu.
 	hidden atomic.Pointer[places]
 	// indexerWaits is set if the indexer has ended for lack of a healer; guarded by Store.mu.
 	indexerWaits bool
@@ -118,7 +118,8 @@ func (g *healing) replace(h *healer) {
 	}
 }
 
-// Unerased returns the number of redacted envelopes that stay on disk until their entries are repaired.
+// Unerased returns the number of redacted envelopes that stay on disk until their entries are repaired, or
+// their segments rewritten.
 func (s *Store) Unerased() int { return len(s.healing.unerased()) }
 
 func (g *healing) unerased() places {
@@ -240,7 +241,7 @@ func (u supplier) read(ctx context.Context, seq uint64, p segments.Part) ([]byte
 	return u.supply(ctx, seq, p)
 }
 
-// supply returns the substitute for a part. It is empty, but not nil, if the part is redacted. If the
+// supply returns the substitute for a part. It is empty, but not nil, if the part is gone. If the
 // error wraps errNoCopy, a later call may succeed.
 //
 // A redaction may overtake the call. Callers repeat it if Store.rewrites changes.
@@ -255,6 +256,9 @@ func (u supplier) supply(ctx context.Context, seq uint64, p segments.Part) ([]by
 	case p == segments.Beside && c.redactable != p:
 		return nil, nil
 	case p != segments.Header && c.redactable == p:
+		if u.store.tiers.expiry.Load().CoversRecord(&chain.Record{Sequence: seq, Header: c.entry[segments.Header], Envelope: c.entry[segments.Envelope]}) {
+			return []byte{}, nil
+		}
 		if redacted, err := u.redacted(ctx, seq); err != nil || redacted {
 			return []byte{}, err
 		}
@@ -298,7 +302,7 @@ func (u supplier) hashBelow(ctx context.Context, level int, last, seq uint64, ow
 	if len(tiles) < level*chain.TileSize {
 		return chain.Hash{}, corruptAt("tile", last, nil, "its tile of level %d is missing", level-1)
 	}
-	return fullRoot(tiles[(level-1)*chain.TileSize : level*chain.TileSize])
+	return segments.TileRoot(tiles[(level-1)*chain.TileSize:]), nil
 }
 
 // redactions has the targets of the redactions among the entries of searched, and maybe others.

@@ -20,7 +20,6 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/ledger/segments"
 )
 
 // FormatVersion is the version of the directory layout that this package writes, and the newest
@@ -222,6 +221,10 @@ func lockDB(fs vfs.FS, dir string) (*pebble.Lock, error) {
 func openDB(root, name string, o Options, readOnly bool, check func() error) (_ *Store, err error) {
 	fs := o.fs()
 	dir := fs.PathJoin(root, name)
+	archive, err := o.openArchive(root)
+	if err != nil {
+		return nil, err
+	}
 	lock, err := lockDB(fs, dir)
 	if err != nil {
 		return nil, err
@@ -235,8 +238,10 @@ func openDB(root, name string, o Options, readOnly bool, check func() error) (_ 
 		failed:   make(chan struct{}),
 		fs:       fs,
 		dir:      root,
-		files:    segments.Open(fs, fs.PathJoin(root, entriesDir)),
+		archive:  archive,
 	}
+	s.files = archive.files(fs, root, s.gone)
+	s.tiers.init()
 	close(s.moved)
 	s.healing.repairing = make(chan struct{}, 1)
 	s.unwritten.generation = o.generation()

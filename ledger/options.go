@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/conns"
 )
 
@@ -36,6 +37,11 @@ type Options struct {
 	// MemTableBytes is the size of one memtable. 0 means 8 MiB. Up to three exist at a time, and
 	// Open may have to replay that much of the log.
 	MemTableBytes int
+	// Archive is the location of the archive: s3://BUCKET/PREFIX, or a directory. "" means the one that the
+	// ledger was last archived to, if any.
+	Archive string
+	// OpenBucket, if not nil, replaces bucket.Open. It exists to inject faults.
+	OpenBucket func(location string) (bucket.Bucket, error)
 }
 
 const (

@@ -52,6 +52,9 @@ func patiently[T any](s *Store, read func() (T, error)) (T, error) {
 		}
 		h := s.healing.healer.Load()
 		if h == nil || len(h.Peers()) == 0 || time.Since(began) > applyPatience {
+			if IsArchiveFailure(err) {
+				return result, err
+			}
 			return result, &damage.Error{Path: path, Remedy: damage.Fetch, Err: err}
 		}
 		wait.For(h.ctx, firstRepairPause)

@@ -35,7 +35,7 @@ func CheckRebuild(dir string, o Options, f Folder) error {
 	o.Write = nil
 	err := checkRebuildable(o.fs(), dir)
 	if err == nil {
-		_, err = refold(o.fs(), dir, f, func(*segments.Files, *chain.Update) error { return nil })
+		_, err = refold(o, dir, f, func(*segments.Files, *chain.Update) error { return nil })
 	}
 	if err != nil {
 		return &OpenError{dir, err}
@@ -80,7 +80,7 @@ func rebuild(dir string, o Options, f Folder, progress func(uint64)) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.derive(f, progress), s.Close()); err != nil {
+	if err := errors.Join(s.derive(o, f, progress), s.Close()); err != nil {
 		if _, missing := fs.Stat(old); missing != nil {
 			return errors.Join(err, emptyDir(fs, next)) // the directory shows that this is a ledger
 		}
@@ -136,15 +136,14 @@ func emptyDir(fs vfs.FS, dir string) error {
 
 // derive writes the rows of the entries up to f's target into a new database. It bypasses Commit, which
 // would cut the segments at the empty chain.
-func (s *Store) derive(f Folder, progress func(uint64)) error {
-	state, err := refold(s.fs, s.dir, f, func(files *segments.Files, u *chain.Update) error {
+func (s *Store) derive(o Options, f Folder, progress func(uint64)) error {
+	state, err := refold(o, s.dir, f, func(files *segments.Files, u *chain.Update) error {
 		w := writer{batch: s.db.NewBatchWithSize(batchSize(u)), keys: s.keys, known: func(keyDigest) {}}
 		w.slots(u)
 		w.postings(u.Entries)
 		for _, r := range u.Redact {
 			// Open erases an envelope that is still there, or half erased.
-			p := placeOf(r)
-			if b, err := files.Part(p.Sequence, p.Part); b != nil || err != nil {
+			if p := placeOf(r); !files.Erased(p) {
 				w.set(appendRedactedKey(nil, mainSpace, p), nil)
 			}
 		}
@@ -169,12 +168,18 @@ func (s *Store) derive(f Folder, progress func(uint64)) error {
 
 // refold passes the entries up to f's target to f, and the results to write. It returns the folded state
 // once everything matches the target.
-func refold(fs vfs.FS, dir string, f Folder, write func(*segments.Files, *chain.Update) error) ([]byte, error) {
-	dir = fs.PathJoin(dir, entriesDir)
-	files := segments.Open(fs, dir)
+func refold(o Options, root string, f Folder, write func(*segments.Files, *chain.Update) error) ([]byte, error) {
+	archive, err := o.openArchive(root)
+	if err != nil {
+		return nil, err
+	}
+	defer archive.close()
+	fs := o.fs()
+	// The archive may have lost envelopes to redactions and sweeps since the node stopped.
+	dir, files := fs.PathJoin(root, entriesDir), archive.files(fs, root, func(*chain.Erasable) bool { return true })
 	defer files.Close() // nothing was written
 	refuse := func(err error) ([]byte, error) {
-		if err = readError("header", 0, err); isSystemError(err) {
+		if err = readError("header", 0, err); isSystemError(err) || IsArchiveFailure(err) {
 			return nil, err
 		}
 		return nil, &damage.Error{Path: fs.PathJoin(dir, damagedFile(err)), Remedy: damage.Rejoin, Err: err}
@@ -200,7 +205,7 @@ func refold(fs vfs.FS, dir string, f Folder, write func(*segments.Files, *chain.
 			}
 			var tiles []byte
 			tree.Append(r.Header, func(_ int, _ uint64, tile []byte) { tiles = append(tiles, tile...) })
-			if stored := e[segments.Tiles]; len(stored) >= len(tiles) && !bytes.HasPrefix(stored, tiles) {
+			if stored := e[segments.Tiles]; len(stored) >= len(tiles) && !sameTiles(stored, tiles) {
 				return refuse(corruptAt("tile", seq, nil, "the tiles that it completes do not match the headers"))
 			}
 		}
@@ -217,6 +222,14 @@ func refold(fs vfs.FS, dir string, f Folder, write func(*segments.Files, *chain.
 		return refuse(corrupt("state", err, "cannot be folded from the entries"))
 	}
 	return state, nil
+}
+
+// sameTiles reports whether the stored tiles of an entry begin with the computed ones.
+func sameTiles(stored, tiles []byte) bool {
+	if len(tiles) > 0 && segments.IsShort(stored) {
+		return segments.TileRoot(stored) == segments.TileRoot(tiles) && bytes.HasPrefix(stored[chain.TileSize:], tiles[chain.TileSize:])
+	}
+	return bytes.HasPrefix(stored, tiles)
 }
 
 // readAround returns the first entries of a range, at least one. If the first one is damaged but has its

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,9 +48,7 @@ func (s *Store) runRepairs(h *healer) {
 				failure = err
 			}
 		}
-		if len(s.healing.unerased()) > 0 {
-			_ = s.locked("erase", func() error { return s.erase(s.healing.unerased()) }) // an error has failed the store
-		}
+		_ = s.eraseAgain() // an error has failed the store
 		var again <-chan time.Time
 		if count, first := s.Unrepaired(); count == 0 {
 			pauses.Reset()
@@ -127,13 +126,20 @@ func (r *repairer) run(ctx context.Context) (err error) {
 		case errors.Is(err, errLacking):
 			skipped = err
 			r.left.from++
-		case errors.Is(err, errNoCopy), errors.Is(err, segments.ErrNoPlace), errors.Is(err, segments.ErrMisfit):
+		case isTransient(err):
 			return err
 		default:
 			return s.failRead(err)
 		}
 	}
 	return skipped
+}
+
+// isTransient reports whether an error of a repair leaves the store usable.
+func isTransient(err error) bool {
+	return slices.ContainsFunc([]error{errNoCopy, errNoRewrite, segments.ErrNoPlace, segments.ErrMisfit, segments.ErrOvertaken}, func(target error) bool {
+		return errors.Is(err, target)
+	})
 }
 
 // survey widens left, which has one entry, to the adjacent damaged entries of its segment. It empties
@@ -161,10 +167,11 @@ func (r *repairer) survey(ctx context.Context) (err error) {
 		r.left.from = r.left.to
 		return err
 	}
-	for r.left.from%segments.Length != 0 && damaged(r.left.from-1) {
+	segment, _ := s.files.At(seq) // the layout is loaded
+	for r.left.from > segment.From && segment.Tier != segments.Archived && damaged(r.left.from-1) {
 		r.left.from--
 	}
-	for r.left.to%segments.Length != 0 && damaged(r.left.to) {
+	for r.left.to < segment.To && segment.Tier != segments.Archived && damaged(r.left.to) {
 		r.left.to++
 	}
 	s.healing.note(r.left)
@@ -180,7 +187,16 @@ func (r *repairer) step(ctx context.Context) error {
 		r.left.from = r.left.to
 		return nil
 	}
-	entries, found, err := r.gather(ctx, before.view, span{from, min(r.left.to, size)})
+	segment, err := s.files.At(from)
+	switch {
+	case err != nil:
+		return err
+	case segment.Tier == segments.Compressed:
+		return r.recompress(ctx, before.view, segment.Range)
+	case segment.Tier == segments.Archived:
+		return r.dropStub(ctx, segment)
+	}
+	entries, found, err := r.gather(ctx, before.view, span{from, min(r.left.to, size, segment.To)})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.moment()
@@ -199,7 +215,7 @@ func (r *repairer) step(ctx context.Context) error {
 		return fmt.Errorf("%w: entries from %d on are damaged again after %d repairs: %v", ErrFailingDisk, from, maxRepairs, found)
 	}
 	if err := s.files.Rewrite(from, entries, now.view.meta.Head.Size); err != nil {
-		if errors.Is(err, segments.ErrNoPlace) || errors.Is(err, segments.ErrMisfit) || isHarmless(err) {
+		if isTransient(err) || isHarmless(err) {
 			return err
 		}
 		return s.fail(fmt.Errorf("rewrite entries: %w", err))
@@ -225,32 +241,88 @@ func (r *repairer) step(ctx context.Context) error {
 // gather returns the first entries of a span with substitutes for their damaged parts, and describes
 // the damage. It stops before an entry that is intact, or that it can't complete.
 func (r *repairer) gather(ctx context.Context, v *view, from span) (entries []segments.Entry, found *damage.Error, err error) {
-	s := r.store
-	u := supplier{s, r.healer, v}
 	for seq, bytes := from.from, 0; seq < from.to && bytes < repairBytes; seq++ {
-		remains, err := s.files.Salvage(seq)
-		if err != nil || remains.Damage == nil {
+		e, damaged, err := r.complete(ctx, v, seq, &found)
+		if err != nil || !damaged {
 			return entries, found, err
 		}
-		fetched := false
-		for p := segments.Header; p <= segments.Tiles; p++ {
-			if remains.Lost[p] {
-				if remains.Entry[p], err = u.supply(ctx, seq, p); err != nil {
-					return entries, found, err
-				}
-				fetched = fetched || p != segments.Tiles
-			}
-			bytes += len(remains.Entry[p])
+		for _, part := range e {
+			bytes += len(part)
 		}
-		if d := remains.Damage; found == nil {
-			found = &damage.Error{Path: s.fs.PathJoin(s.path(entriesDir), d.File), Remedy: damage.Rebuild, Err: entryError(d)}
-		}
-		if fetched {
-			found.Remedy = damage.Fetch
-		}
-		entries = append(entries, remains.Entry)
+		entries = append(entries, e)
 	}
 	return entries, found, nil
+}
+
+// complete returns an entry with substitutes for its damaged parts, and adds the damage to found.
+func (r *repairer) complete(ctx context.Context, v *view, seq uint64, found **damage.Error) (_ segments.Entry, damaged bool, err error) {
+	s := r.store
+	remains, err := s.files.Salvage(seq)
+	if err != nil || remains.Damage == nil {
+		return remains.Entry, false, err
+	}
+	fetched := false
+	for p := segments.Header; p <= segments.Tiles; p++ {
+		if remains.Lost[p] {
+			if remains.Entry[p], err = (supplier{s, r.healer, v}).supply(ctx, seq, p); err != nil {
+				return remains.Entry, true, err
+			}
+			fetched = fetched || p != segments.Tiles
+		}
+	}
+	if d := remains.Damage; *found == nil {
+		*found = &damage.Error{Path: s.fs.PathJoin(s.path(entriesDir), d.File), Remedy: damage.Rebuild, Err: entryError(d)}
+	}
+	if fetched {
+		(*found).Remedy = damage.Fetch
+	}
+	return remains.Entry, true, nil
+}
+
+// errNoRewrite means that a compressed segment couldn't be written anew.
+var errNoRewrite = errors.New("the segment cannot be rewritten yet")
+
+// recompress writes a whole compressed segment anew, with substitutes for all its damaged parts.
+func (r *repairer) recompress(ctx context.Context, v *view, segment segments.Range) error {
+	s, rewritten := r.store, r.left
+	if s.healing.exhausted(rewritten) {
+		return fmt.Errorf("%w: entries from %d on are damaged again after %d repairs", ErrFailingDisk, rewritten.from, maxRepairs)
+	}
+	var found *damage.Error
+	read := s.files.Source()
+	err := s.withDraft(segment, func(seq, to uint64, yield func(uint64, *segments.Entry)) error {
+		next := seq
+		err := read(seq, to, func(seq uint64, e *segments.Entry) { next++; yield(seq, e) })
+		if next > seq || !errors.As(err, new(*segments.DamageError)) {
+			return cmp.Or(ctx.Err(), err)
+		}
+		e, _, err := r.complete(ctx, v, seq, &found)
+		if err == nil {
+			rewritten = span{min(rewritten.from, seq), max(rewritten.to, seq+1)}
+			yield(seq, &e)
+		}
+		return err
+	}, s.replace)
+	if err != nil {
+		// The text only, since no entry can be skipped.
+		return fmt.Errorf("%w: %v", errNoRewrite, err)
+	}
+	s.healing.forget(span{segment.From, segment.To})
+	r.left.from = r.left.to
+	if found != nil {
+		r.done = append(r.done, repair{rewritten, found, time.Now()})
+	}
+	s.tiers.erase() // erasures may have waited for the repair
+	return nil
+}
+
+// dropStub removes the damaged stub of a segment. Its entries are then missing, and are fetched like any others.
+func (r *repairer) dropStub(ctx context.Context, segment segments.Segment) error {
+	if err := r.store.files.Forget(segment); err != nil {
+		return err
+	}
+	r.left.to = r.left.from + 1
+	return r.survey(ctx)
 }
 
 // exhausted reports whether one of the entries was repaired too often. Callers hold repairing.

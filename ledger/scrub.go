@@ -15,7 +15,7 @@ import (
 // scrubBytes is roughly how much Scrub reads per step.
 const scrubBytes = 1 << 20
 
-// Scrub reads everything that the store had when it began: the entries, the database's files and the
+// Scrub reads everything that the store had on disk when it began: the entries, the database's files and the
 // indexes. It may run beside all other calls. It repairs damaged entries, and continues past those that
 // it can't repair, which Unrepaired then reports. Other damage fails the store.
 //
@@ -74,10 +74,20 @@ func (c *scrub) entries() error {
 	var previous chain.Hash // zero after a skipped entry
 	var tried uint64        // the end of the entries that were found damaged
 	for seq, opened := uint64(0), uint64(0); seq < c.size; {
+		segment, err := s.files.At(seq)
+		if err == nil && segment.Tier == segments.Archived {
+			seq, previous = segment.To, chain.Hash{}
+			err = c.stub(segment)
+		}
+		if err != nil {
+			return err
+		} else if segment.Tier == segments.Archived {
+			continue
+		}
 		var batch []segments.Entry
-		err := s.reading(func() (err error) {
+		err = s.reading(func() (err error) {
 			if seq >= opened {
-				opened = seq - seq%segments.Length + segments.Length
+				opened = segment.To
 				if err := s.files.Reopen(); err != nil {
 					return err
 				}
@@ -87,7 +97,9 @@ func (c *scrub) entries() error {
 				return err
 			})
 		})
-		if err != nil {
+		if IsArchiveFailure(err) { // the segment has just been evicted
+			continue
+		} else if err != nil {
 			return err
 		}
 		if len(batch) == 0 && seq >= tried {
@@ -116,6 +128,25 @@ func (c *scrub) entries() error {
 		return s.fail(corruptAt("header", head.Size-1, nil, "its hash is %s, want the head's hash %s", previous, head.Hash))
 	}
 	return nil
+}
+
+// stub checks the stub of an archived segment. Archive watches the objects, which aren't downloaded again.
+func (c *scrub) stub(segment segments.Segment) error {
+	s := c.store
+	var stored segments.Copy
+	err := s.reading(func() (err error) {
+		if err = s.files.Reopen(); err == nil {
+			stored, err = s.files.CopyOf(segment)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if stored.Name == "" {
+		c.repair(segment.From)
+	}
+	return c.advance(segment.To, int(s.files.Bytes(segment)))
 }
 
 // read returns the intact entries from seq on. It returns none if that entry is damaged.
@@ -243,13 +274,14 @@ func (c *scrub) rows(t table, done *uint64, check func(key, value []byte, size u
 	return nil
 }
 
-// sections compares the search index with the headers, except where these are damaged.
+// sections compares the search index with the headers, except where these are damaged or archived.
 func (c *scrub) sections() error {
 	s := c.store
 	var b sectionBuilder
 	for section := range min(s.indexed.Load(), c.size/sectionSize) {
 		entries := span{section * sectionSize, (section + 1) * sectionSize}
-		if _, damaged := s.healing.overlap(entries); damaged {
+		segment, _ := s.files.At(entries.from) // the layout is loaded
+		if _, damaged := s.healing.overlap(entries); damaged || segment.Tier == segments.Archived {
 			continue
 		}
 		if err := s.reading(func() error { return s.checkSection(&b, section) }); err != nil && !IsEntryDamage(err) {

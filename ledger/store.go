@@ -21,7 +21,7 @@ import (
 // DropStaging. All other methods are safe for concurrent use, also while one of these runs.
 //
 // Any error means that the store has failed, except chain.ErrNotFound, ErrClosed, ErrReadOnly, and a
-// read that was cancelled, met a damaged entry, or ran out of file descriptors or memory. Every later
+// read that was cancelled, met a damaged entry, needed the archive, or ran out of file descriptors or memory. Every later
 // call then returns this error, Failed is closed, and the node must stop. If the cause is damage, the
 // error wraps a *damage.Error.
 type Store struct {
@@ -59,6 +59,9 @@ type Store struct {
 	unwritten unwritten
 	// healing is the state of repairs.
 	healing healing
+	// tiers is the state of compression and archiving. archive is nil if there is none.
+	tiers   tiers
+	archive *remote
 	// syncing is set while a goroutine syncs the segments.
 	syncing atomic.Bool
 
@@ -113,6 +116,8 @@ type view struct {
 	inRows bool
 	// local is set if reads must not wait for a peer's copy of a damaged entry.
 	local bool
+	// exclusive is set if they must not wait for the archive either, since the reader holds Store.mu.
+	exclusive bool
 }
 
 // withoutPeers returns the view with local set.
@@ -197,7 +202,7 @@ func (s *Store) consistent(read func(*view) error) (err error) {
 				return err
 			}
 		}
-		// The writer must not wait for a peer. If the read needs one, it starts again.
+		// The writer must not wait for a peer or the archive. If the read needs one, it starts again.
 		if err = s.exclusive(read); !IsEntryDamage(err) {
 			break
 		}
@@ -209,7 +214,9 @@ func (s *Store) consistent(read func(*view) error) (err error) {
 func (s *Store) exclusive(read func(*view) error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return read(s.view.Load().withoutPeers())
+	v := s.view.Load().withoutPeers()
+	v.exclusive = true
+	return read(v)
 }
 
 // Flush returns once all commits so far are durable. It only syncs Pebble's log, which syncs the
@@ -245,6 +252,7 @@ func (s *Store) Close() error {
 	s.closing.Do(func() {
 		close(s.stop)
 		s.healing.replace(nil)
+		s.archive.close()
 		s.background.Wait()
 		// A write may have started more background work in the meantime. It ends when it sees
 		// closed.

@@ -13,8 +13,8 @@ func tileSpan(level int, index uint64) span {
 	return span{index << shift, (index + 1) << shift}
 }
 
-// fullTile reads a full tile. It is stored with the entry that completed it.
-func (s *Store) fullTile(v *view, level int, index uint64) ([]byte, error) {
+// storedTile reads a full tile, which may be in its short form. It is stored with the entry that completed it.
+func (s *Store) storedTile(v *view, level int, index uint64) ([]byte, error) {
 	under := tileSpan(level, index)
 	tiles, err := s.part(v, under.to-1, segments.Tiles)
 	if err != nil {
@@ -25,6 +25,30 @@ func (s *Store) fullTile(v *view, level int, index uint64) ([]byte, error) {
 		return nil, corruptAt("tile", under.from, nil, "tile %d of level %d is missing", index, level)
 	}
 	return tiles[from:to:to], nil
+}
+
+// fullTile reads a full tile, or computes it from the headers if only its root is stored.
+func (s *Store) fullTile(v *view, level int, index uint64) ([]byte, error) {
+	stored, err := s.storedTile(v, level, index)
+	if err != nil || level > 0 || !segments.IsShort(stored) {
+		return stored, err
+	}
+	under, tile := tileSpan(0, index), make([]byte, 0, chain.TileSize)
+	for left := under; left.from < left.to; {
+		records, err := s.records(v, left, false, segments.Header)
+		if err != nil {
+			return nil, err
+		}
+		for i := range records {
+			leaf := chain.LeafHash(records[i].Header)
+			tile = append(tile, leaf[:]...)
+		}
+		left.from += uint64(len(records))
+	}
+	if segments.TileRoot(tile) != segments.TileRoot(stored) {
+		return nil, corruptAt("tile", under.from, nil, "the root of tile %d of level 0 does not match the headers", index)
+	}
+	return tile, nil
 }
 
 // storedTiles reads full tiles below the head. It is safe for concurrent use;
@@ -43,32 +67,43 @@ func (r storedTiles) ReadTile(level int, index uint64, _ int) (tile []byte, err 
 	return tile, err
 }
 
-// edgeTiles reads what the right edge of the tree is rebuilt from: full tiles,
-// and the lowest partial tile, computed from its headers.
-type edgeTiles struct {
-	store *Store
-	view  *view
+// openTree rebuilds the right edge of the tree from the headers under the lowest partial tile, and the roots of
+// full tiles. So it needs no other entries, which may be archived. If derive is set, it computes the root of a
+// damaged tile from the level below.
+func (s *Store) openTree(v *view, derive bool) (*chain.Tree, error) {
+	var edge []chain.Hash
+	for level := range chain.TileLevels {
+		end := v.meta.Head.Size >> (chain.TileHeight * level)
+		for n := end - end%chain.TileWidth; n < end; n++ {
+			hash, err := s.hashBelow(v, level, n, derive)
+			if err != nil {
+				return nil, err
+			}
+			edge = append(edge, hash)
+		}
+	}
+	return chain.NewTree(v.meta.Head.Size, edge)
 }
 
-// ReadTile implements chain.TileReader.
-func (r edgeTiles) ReadTile(level int, index uint64, width int) ([]byte, error) {
-	under := tileSpan(level, index)
-	if under.to <= r.view.meta.Head.Size {
-		return r.store.fullTile(r.view, level, index)
+// hashBelow computes hash n of a tile level from the level below. derive is as for openTree.
+func (s *Store) hashBelow(v *view, level int, n uint64, derive bool) (chain.Hash, error) {
+	if level == 0 {
+		header, err := s.header(v, n)
+		return chain.LeafHash(header), err
 	}
-	if level != 0 {
-		return nil, fmt.Errorf("tile %d of level %d is not full in a tree of %d", index, level, r.view.meta.Head.Size)
-	}
-	tile := make([]byte, 0, chain.TileSize)
-	for seq := under.from; seq < under.from+uint64(width); seq++ {
-		header, err := r.store.header(r.view, seq)
-		if err != nil {
-			return nil, err
+	below, err := s.storedTile(v, level-1, n)
+	if derive && isCorrupt(err) {
+		below, err = nil, nil
+		for i := n * chain.TileWidth; len(below) < chain.TileSize && err == nil; i++ {
+			var hash chain.Hash
+			hash, err = s.hashBelow(v, level-1, i, derive)
+			below = append(below, hash[:]...)
 		}
-		leaf := chain.LeafHash(header)
-		tile = append(tile, leaf[:]...)
 	}
-	return tile, nil
+	if err != nil {
+		return chain.Hash{}, err
+	}
+	return segments.TileRoot(below), nil
 }
 
 // ReadTile returns the first width hashes of a tile, or more of them: it

@@ -157,7 +157,7 @@ type API struct {
 	Lab server.Lab `json:"-"`
 }
 
-// Storage configures raft's log, snapshots and repairs.
+// Storage configures raft's log, snapshots, repairs, compression and the archive.
 type Storage struct {
 	// LogBackend is the backend of raft's log. "" means the one that the data directory was
 	// created with, or raftstore.WAL in a new directory.
@@ -171,6 +171,7 @@ type Storage struct {
 	// snapshot; 0 means 64 MiB and 16,384 entries.
 	SnapshotBytes, SnapshotLogs uint64
 	Repair                      Repair
+	Tiers                       Tiers `json:",omitzero"`
 }
 
 // Repair configures how the node finds and repairs damaged files.
@@ -260,7 +261,7 @@ func (c *Config) validate() error {
 	if err := server.CheckListen(c.API.Listen, c.API.TLS != nil, c.API.Insecure); err != nil {
 		return fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	return c.checkExposure()
+	return cmp.Or(c.Storage.Tiers.validate(), c.checkExposure())
 }
 
 // isHost reports whether a text is a host name, or an IP address that others can reach.

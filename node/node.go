@@ -249,6 +249,8 @@ func (n *Node) Run(ctx context.Context) error {
 	run("fork", n.stopOnFork)
 	work("scrub", n.store.runScrubs)
 	work("unrepaired", n.store.watchUnrepaired)
+	work("compression", n.runCompression)
+	work("archive", n.runArchive)
 	run("peer listener", n.net.trans.Run)
 	run("API", n.server.Run)
 	run("ledger", n.store.watchLedger)

@@ -59,6 +59,8 @@ const (
 	purgeEvery = time.Second
 	// purgeAgain is the delay before a failed attempt is repeated.
 	purgeAgain = 2 * time.Second
+	// purgePoll is the interval at which the ledger is asked whether it has finished.
+	purgePoll = 100 * time.Millisecond
 )
 
 // openPurge reads what is already done.
@@ -163,9 +165,8 @@ func (p *purge) purgeNew(ctx context.Context) error {
 			}
 			p.forgotten = last.Sequence
 		}
-		// The ledger can't erase a payload whose place it has lost, until a peer has supplied that entry.
-		if p.store.ledger.Unerased() > 0 {
-			return errors.New("a redacted entry is damaged, and must be repaired first")
+		if err := p.awaitLedger(ctx, meta.Head.Size); err != nil {
+			return err
 		}
 		last.At = p.faults.Now()
 		b, err := json.Marshal(last)
@@ -181,6 +182,22 @@ func (p *purge) purgeNew(ctx context.Context) error {
 	defer p.mu.Unlock()
 	p.size, p.last = meta.Head.Size, last
 	return nil
+}
+
+// awaitLedger returns once the ledger has carried out the redactions and sweeps among its first entries, in
+// compressed segments and in the archive too. It returns an error if something prevents that.
+func (p *purge) awaitLedger(ctx context.Context, size uint64) error {
+	if err := p.store.growth.await(ctx, size); err != nil { // the ledger then knows the sweeps
+		return err
+	}
+	for {
+		if pending, obstacle := p.store.ledger.Erasing(); !pending || obstacle != nil {
+			return obstacle
+		}
+		if !wait.For(ctx, purgePoll) {
+			return ctx.Err()
+		}
+	}
 }
 
 // methodPurged is the call that asks a member for the state of its purge.

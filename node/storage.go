@@ -126,6 +126,7 @@ func (s *storage) open() (err error) {
 	if err != nil {
 		return err
 	}
+	s.ledger.SetExpiry(s.view().Expiry())
 	if err := errors.Join(s.checkOwnID(), s.checkBoot()); err != nil {
 		return err
 	}
@@ -157,6 +158,9 @@ func (s *storage) rebuildProgress() func(done, total uint64) {
 // openLedger opens the ledger, or creates it if the node never had one. It returns an error if
 // the ledger is missing but raft's state exists.
 func (s *storage) openLedger() (err error) {
+	if err := s.leaveArchive(); err != nil {
+		return err
+	}
 	dir, options := s.dir.sub("ledger"), s.ledgerOptions()
 	s.ledger, err = ledger.Open(dir, options)
 	if errors.Is(err, ledger.ErrNotExist) {
@@ -280,6 +284,7 @@ func (s *storage) applied(v *fsm.View) {
 	if err := s.keepOlderOut(v); err != nil {
 		s.cfg.Fatal(err)
 	}
+	s.ledger.SetExpiry(v.Expiry())
 	s.clock.set(v.Head())
 	s.growth.set(v.Head().Size)
 	// Every change to the node records creates a new slice, so there is no need to compare the contents.

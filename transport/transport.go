@@ -22,6 +22,8 @@ type Transport struct {
 	cert     atomic.Pointer[tls.Certificate] // replaced by SetIdentity
 	joinKey  atomic.Pointer[[]byte]          // replaced by SetSecret
 	counters counters
+	// peerRules is the highest rules version in force that a peer has reported.
+	peerRules atomic.Uint64
 
 	// ctx ends when the transport closes.
 	ctx    context.Context

@@ -1,7 +1,14 @@
-// Package segments stores a chain's entries by sequence, in files that only grow.
+// Package segments stores a chain's entries by sequence.
 //
-// A segment has 65,536 entries and two files, which are named after its first sequence. The index
-// file has one record of 28 bytes per entry. Numbers are little-endian:
+// A segment has adjacent entries, and never crosses a multiple of 65,536. It begins *plain*: entries are
+// appended to its files. Once it is closed, it can be *compressed* (block.go), and its files can be replaced by a
+// stub that points to a copy in an *archive* (archived.go). The names of the files say which entries they have
+// (layout.go).
+//
+// # Plain segments
+//
+// A plain segment has two files, which are named after its first sequence. The index file has one record of
+// 28 bytes per entry. Numbers are little-endian:
 //
 //	offset:8  size of each part:4×4  checksum:4
 //
@@ -35,7 +42,7 @@ const (
 	// Beside is the second envelope of an escalation.
 	Beside
 	// Tiles are the Merkle tiles that the entry completes, starting with level 0. Zeros may
-	// follow them (see Files.Rewrite).
+	// follow them (see Files.Rewrite). The tile of level 0 may be in its short form (see IsShort).
 	Tiles
 	parts
 )
@@ -44,7 +51,7 @@ const (
 type Entry [parts][]byte
 
 const (
-	// Length is the number of entries in a full segment.
+	// Length is the greatest number of entries in a segment.
 	Length = 1 << 16
 	// maxPart keeps a forged index from exhausting memory. It is far above the limit for payloads.
 	maxPart    = 1 << 28
@@ -72,7 +79,7 @@ func (e *DamageError) Error() string {
 	return fmt.Sprintf("bytes in %s are missing, unreadable or do not match their checksum", e.File)
 }
 
-// file identifies one of a segment's two files.
+// file identifies one of a plain segment's two files.
 type file int
 
 const (
@@ -81,9 +88,9 @@ const (
 	files
 )
 
-// name returns the name of the file that contains an entry.
-func (k file) name(seq uint64) string {
-	return fmt.Sprintf("%016d.%s", seq-seq%Length, [...]string{"index", "data"}[k])
+// name returns the file's name in the segment that begins at first.
+func (k file) name(first uint64) string {
+	return fmt.Sprintf("%016d.%s", first, [...]string{"index", "data"}[k])
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -95,6 +102,8 @@ func checksum(seq uint64, p Part, b []byte) uint32 {
 
 // location is a record in the index.
 type location struct {
+	// first is the first sequence of the segment.
+	first  uint64
 	seq    uint64
 	offset int64
 	sizes  [parts]uint32
@@ -112,7 +121,7 @@ func (l *location) start(p Part) int64 {
 }
 
 // recordOffset returns the offset of an entry's record in the index file.
-func recordOffset(seq uint64) int64 { return int64(seq%Length) * int64(recordSize) }
+func recordOffset(first, seq uint64) int64 { return int64(seq-first) * int64(recordSize) }
 
 func (l *location) appendRecord(b []byte) []byte {
 	b = binary.LittleEndian.AppendUint64(b, uint64(l.offset))
@@ -123,9 +132,9 @@ func (l *location) appendRecord(b []byte) []byte {
 }
 
 // decodeRecord decodes the record at the start of b.
-func decodeRecord(seq uint64, b []byte) (l location, ok bool) {
+func decodeRecord(first, seq uint64, b []byte) (l location, ok bool) {
 	const body = recordSize - sumSize
-	l = location{seq: seq, offset: int64(binary.LittleEndian.Uint64(b))}
+	l = location{first: first, seq: seq, offset: int64(binary.LittleEndian.Uint64(b))}
 	for p := range l.sizes {
 		l.sizes[p] = binary.LittleEndian.Uint32(b[8+4*p:])
 	}
@@ -149,7 +158,7 @@ func (l *location) part(p Part, data []byte, base int64) ([]byte, error) {
 			return nil, nil
 		}
 	}
-	return nil, &DamageError{l.seq, p, dataFile.name(l.seq)}
+	return nil, &DamageError{l.seq, p, dataFile.name(l.first)}
 }
 
 // erased returns the bytes that replace a part and its checksum.

@@ -4,14 +4,27 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"slices"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // Part returns one part of an entry.
-func (f *Files) Part(seq uint64, p Part) ([]byte, error) {
-	found, err := f.locate(seq, seq+1)
+func (f *Files) Part(seq uint64, p Part) (b []byte, err error) {
+	err = f.reading(seq, func(s Segment) error {
+		b, err = f.partIn(s, seq, p)
+		return err
+	})
+	return b, err
+}
+
+func (f *Files) partIn(s Segment, seq uint64, p Part) ([]byte, error) {
+	if s.Tier != Plain {
+		b, err := (&packReader{files: f, pack: s.pack}).part(seq, p)
+		return slices.Clone(b), err
+	}
+	found, err := f.locate(s.From, seq, seq+1)
 	if err != nil {
 		return nil, err
 	}
@@ -22,32 +35,58 @@ func (f *Files) partAt(l *location, p Part) ([]byte, error) {
 	if l.sizes[p] == 0 {
 		return nil, nil
 	}
-	data, err := f.load(dataFile, l.seq, l.start(p), l.start(p+1))
+	data, err := f.load(dataFile, l.first, l.start(p), l.start(p+1))
 	if err != nil {
-		return nil, loadError(dataFile, l.seq, p, err)
+		return nil, loadError(dataFile.name(l.first), l.seq, p, err)
 	}
 	return l.part(p, data, l.start(p))
 }
 
 // loadError turns the error of a read into a *DamageError if the bytes are lost.
-func loadError(k file, seq uint64, p Part, err error) error {
+func loadError(name string, seq uint64, p Part, err error) error {
 	if unreadable(err) {
-		return &DamageError{seq, p, k.name(seq)}
+		return &DamageError{seq, p, name}
 	}
 	return err
 }
 
 // Read calls yield for the entries of [from, to), in order or in reverse, with their parts up to
-// last. It stops early at the border of a segment, or after about limit bytes, but yields at least
+// last. It stops early at the border of a segment or block, or after about limit bytes, but yields at least
 // one entry. yield may keep the parts, which share their memory. If the disk can't read a part of
 // the range, the error names its first entry.
 func (f *Files) Read(from, to uint64, reverse bool, last Part, limit int64, yield func(uint64, *Entry)) error {
+	seq := from
 	if reverse {
-		from = max(from, (to-1)-(to-1)%Length)
-	} else {
-		to = min(to, from-from%Length+Length)
+		seq = to - 1
 	}
-	found, err := f.locate(from, to)
+	return f.reading(seq, func(s Segment) error {
+		left := Range{max(from, s.From), min(to, s.To)}
+		if s.Tier != Plain {
+			return f.readPack(s.pack, left, reverse, last, limit, yield)
+		}
+		return f.readPlain(s.From, left.From, left.To, reverse, last, limit, func(seq uint64, e *Entry) {
+			// If the read is repeated, it continues after this entry.
+			if reverse {
+				to = seq
+			} else {
+				from = seq + 1
+			}
+			yield(seq, e)
+		})
+	})
+}
+
+// maxLocate is the number of records that one read of a plain segment looks at.
+const maxLocate = 1024
+
+// readPlain is Read for the plain segment that begins at first.
+func (f *Files) readPlain(first, from, to uint64, reverse bool, last Part, limit int64, yield func(uint64, *Entry)) error {
+	if reverse {
+		from = max(from, to-min(to, maxLocate))
+	} else {
+		to = min(to, from+maxLocate)
+	}
+	found, err := f.locate(first, from, to)
 	if len(found) == 0 || err != nil && reverse {
 		return err
 	}
@@ -60,9 +99,9 @@ func (f *Files) Read(from, to uint64, reverse bool, last Part, limit int64, yiel
 		}
 	}
 	base := found[0].offset
-	data, err := f.load(dataFile, from, base, found[len(found)-1].start(last+1))
+	data, err := f.load(dataFile, first, base, found[len(found)-1].start(last+1))
 	if err != nil {
-		return loadError(dataFile, found[0].seq, Header, err)
+		return loadError(dataFile.name(first), found[0].seq, Header, err)
 	}
 	var e Entry
 	for i := range found {
@@ -79,30 +118,30 @@ func (f *Files) Read(from, to uint64, reverse bool, last Part, limit int64, yiel
 	return nil
 }
 
-// locate returns the locations of the entries of [from, to), which must lie in one segment. If a
-// record is damaged, it returns the earlier ones with the error.
-func (f *Files) locate(from, to uint64) ([]location, error) {
-	index, err := f.load(indexFile, from, recordOffset(from), recordOffset(to-1)+int64(recordSize))
+// locate returns the locations of the entries of [from, to), in the plain segment that begins at
+// first. If a record is damaged, it returns the earlier ones with the error.
+func (f *Files) locate(first, from, to uint64) ([]location, error) {
+	index, err := f.load(indexFile, first, recordOffset(first, from), recordOffset(first, to))
 	if err != nil {
-		return nil, loadError(indexFile, from, Header, err)
+		return nil, loadError(indexFile.name(first), from, Header, err)
 	}
 	found := make([]location, 0, to-from)
 	for seq := from; seq < to; seq, index = seq+1, index[recordSize:] {
-		l, ok := decodeRecord(seq, index)
+		l, ok := decodeRecord(first, seq, index)
 		if !ok || seq > from && l.offset != found[len(found)-1].start(parts) {
-			return found, &DamageError{seq, Header, indexFile.name(seq)}
+			return found, &DamageError{seq, Header, indexFile.name(first)}
 		}
 		found = append(found, l)
 	}
 	return found, nil
 }
 
-// load returns the bytes [from, to) of the file that contains an entry, including its tail. Missing
+// load returns the bytes [from, to) of a file of a plain segment, including its tail. Missing
 // bytes are zeros, so that the checksum of the first affected entry fails.
-func (f *Files) load(k file, seq uint64, from, to int64) ([]byte, error) {
+func (f *Files) load(k file, first uint64, from, to int64) ([]byte, error) {
 	b := make([]byte, to-from)
 	f.mu.Lock()
-	if tail, written := f.tail[k], f.written[k]; len(tail) > 0 && seq/Length == f.first/Length && to > written {
+	if tail, written := f.tail[k], f.written[k]; len(tail) > 0 && first == f.first && to > written {
 		to = max(from, written)
 		copy(b[to-from:], tail[min(to-written, int64(len(tail))):])
 	}
@@ -110,7 +149,7 @@ func (f *Files) load(k file, seq uint64, from, to int64) ([]byte, error) {
 	if to == from {
 		return b, nil
 	}
-	err := f.readAt(k, seq, b[:to-from], from)
+	_, err := f.readAt(k.name(first), b[:to-from], from)
 	if errors.Is(err, io.EOF) || errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
@@ -123,38 +162,31 @@ const maxOpen = 32
 // readers has the files that are open for reading.
 type readers struct {
 	mu   sync.RWMutex // held for reading while a file is in use
-	open map[readerKey]vfs.File
+	open map[string]vfs.File
 	// closes counts the calls of close.
 	closes uint64
 }
 
-type readerKey struct {
-	file    file
-	segment uint64
-}
-
-func (f *Files) readAt(k file, seq uint64, b []byte, at int64) (err error) {
-	r, key := &f.readers, readerKey{k, seq / Length}
+func (f *Files) readAt(name string, b []byte, at int64) (int, error) {
+	r := &f.readers
 	r.mu.RLock()
-	if open := r.open[key]; open != nil {
+	if open := r.open[name]; open != nil {
 		defer r.mu.RUnlock()
-		_, err = open.ReadAt(b, at)
-		return err
+		return open.ReadAt(b, at)
 	}
 	closes := r.closes
 	r.mu.RUnlock()
-	open, err := f.fs.Open(f.path(k, seq))
+	open, err := f.fs.Open(f.path(name))
 	if err != nil {
-		return err
+		return 0, err
 	}
-	_, err = open.ReadAt(b, at)
-	r.keep(key, open, closes)
-	return err
+	defer r.keep(name, open, closes)
+	return open.ReadAt(b, at)
 }
 
 // keep adds a file, and closes an arbitrary one if there are too many. A file that was opened before
 // the last close may have been replaced, and isn't kept.
-func (r *readers) keep(key readerKey, file vfs.File, closes uint64) {
+func (r *readers) keep(key string, file vfs.File, closes uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if closes != r.closes {
@@ -162,7 +194,7 @@ func (r *readers) keep(key readerKey, file vfs.File, closes uint64) {
 		return
 	}
 	if r.open == nil {
-		r.open = make(map[readerKey]vfs.File)
+		r.open = make(map[string]vfs.File)
 	}
 	for other, open := range r.open {
 		if other == key || len(r.open) >= maxOpen {

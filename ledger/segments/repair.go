@@ -28,13 +28,8 @@ type Remains struct {
 
 // Salvage reads the intact parts of an entry. Damage is no error.
 func (f *Files) Salvage(seq uint64) (r Remains, err error) {
-	found, err := f.locate(seq, seq+1)
-	if errors.As(err, &r.Damage) {
-		r.Lost = [parts]bool{true, true, true, true}
-		return r, nil
-	}
 	for p := Header; p < parts && err == nil; p++ {
-		r.Entry[p], err = f.partAt(&found[0], p)
+		r.Entry[p], err = f.Part(seq, p)
 		if damage, ok := errors.AsType[*DamageError](err); ok {
 			if r.Lost[p], err = true, nil; r.Damage == nil {
 				r.Damage = damage
@@ -44,14 +39,16 @@ func (f *Files) Salvage(seq uint64) (r Remains, err error) {
 	return r, err
 }
 
-// Reopen makes later reads and writes open their files by name. An open file hides that it was removed.
+// Reopen makes later reads and writes open their files by name. An open file hides that it was removed,
+// and the cache hides damage.
 func (f *Files) Reopen() error {
 	f.writing.Lock()
 	defer f.writing.Unlock()
+	f.cache.drop(func(*pack) bool { return true })
 	return f.closeFiles()
 }
 
-// Rewrite durably replaces the entries from from on, which must lie in one segment. The files have
+// Rewrite durably replaces the entries from from on, which must lie in one plain segment. The files have
 // size entries. An envelope that is empty, but not nil, is known to be redacted. Like Erase, Rewrite
 // must not run beside Cut or Append.
 //
@@ -65,7 +62,14 @@ func (f *Files) Rewrite(from uint64, entries []Entry, size uint64) error {
 	if err := f.Sync(); err != nil {
 		return err
 	}
-	places, open, err := f.place(from, entries, size)
+	s, err := f.At(from)
+	if err != nil {
+		return err
+	}
+	if s.Tier != Plain || from+uint64(len(entries)) > s.To {
+		return ErrOvertaken
+	}
+	places, open, err := f.place(Range{s.From, min(s.To, size)}, from, entries)
 	if err != nil {
 		return err
 	}
@@ -78,7 +82,7 @@ func (f *Files) Rewrite(from uint64, entries []Entry, size uint64) error {
 		}
 	}
 	return f.write(func() error {
-		err := f.change(dataFile, from, func(w vfs.File) error {
+		err := f.change(dataFile, s.From, func(w vfs.File) error {
 			if _, err := w.WriteAt(content[dataFile], places[0].offset); err != nil || !open {
 				return err
 			}
@@ -88,8 +92,8 @@ func (f *Files) Rewrite(from uint64, entries []Entry, size uint64) error {
 		if err != nil {
 			return err
 		}
-		err = f.change(indexFile, from, func(w vfs.File) error {
-			_, err := w.WriteAt(content[indexFile], recordOffset(from))
+		err = f.change(indexFile, s.From, func(w vfs.File) error {
+			_, err := w.WriteAt(content[indexFile], recordOffset(s.From, from))
 			return err
 		})
 		return errors.Join(err, f.syncDir(), f.closeFiles())
@@ -113,13 +117,13 @@ func (l *location) appendParts(b []byte, e *Entry) ([]byte, error) {
 	return b, nil
 }
 
-// place returns adjacent locations for entries. open is set if the last one got a new record, and
+// place returns adjacent locations for entries in a segment. open is set if the last one got a new record, and
 // nothing follows it in the data file.
-func (f *Files) place(from uint64, entries []Entry, size uint64) (places []location, open bool, err error) {
+func (f *Files) place(segment Range, from uint64, entries []Entry) (places []location, open bool, err error) {
 	var at int64 // the end of the previous entry, or -1
-	if from%Length != 0 {
+	if from != segment.From {
 		at = -1
-		if previous, err := f.locate(from-1, from); err == nil {
+		if previous, err := f.locate(segment.From, from-1, from); err == nil {
 			at = previous[0].start(parts)
 		}
 	}
@@ -127,7 +131,7 @@ func (f *Files) place(from uint64, entries []Entry, size uint64) (places []locat
 	for i := range entries {
 		seq := from + uint64(i)
 		if i == 0 || next.seq < seq {
-			if next, err = f.nextRecord(seq, size); err != nil {
+			if next, err = f.nextRecord(segment, seq); err != nil {
 				return nil, false, err
 			}
 		}
@@ -139,7 +143,7 @@ func (f *Files) place(from uint64, entries []Entry, size uint64) (places []locat
 		case at < 0:
 			return nil, false, fmt.Errorf("entry %d: %w", seq, ErrNoPlace)
 		default:
-			l = f.layOut(seq, at, &entries[i])
+			l = f.layOut(location{first: segment.From, seq: seq, offset: at}, &entries[i])
 			if next.offset >= 0 && !l.fit(&next) {
 				return nil, false, fmt.Errorf("entry %d: %w", seq, ErrMisfit)
 			}
@@ -150,13 +154,13 @@ func (f *Files) place(from uint64, entries []Entry, size uint64) (places []locat
 	return places, open, nil
 }
 
-// nextRecord returns the first intact record from seq on. If the segment has none below size, the
+// nextRecord returns the first intact record from seq on. If the segment has none, the
 // result has the sequence at which the segment ends. Its offset is where Append continues, or -1.
-func (f *Files) nextRecord(seq, size uint64) (location, error) {
-	end := min(size, seq-seq%Length+Length)
+func (f *Files) nextRecord(segment Range, seq uint64) (location, error) {
+	first, end := segment.From, segment.To
 	for step := uint64(1); seq < end; {
 		to := min(end, seq+step)
-		index, err := f.load(indexFile, seq, recordOffset(seq), recordOffset(to-1)+int64(recordSize))
+		index, err := f.load(indexFile, first, recordOffset(first, seq), recordOffset(first, to))
 		switch {
 		case err != nil && !unreadable(err):
 			return location{}, err
@@ -168,7 +172,7 @@ func (f *Files) nextRecord(seq, size uint64) (location, error) {
 			continue
 		}
 		for ; seq < to; seq, index = seq+1, index[recordSize:] {
-			if l, ok := decodeRecord(seq, index); ok {
+			if l, ok := decodeRecord(first, seq, index); ok {
 				return l, nil
 			}
 		}
@@ -176,15 +180,14 @@ func (f *Files) nextRecord(seq, size uint64) (location, error) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.next == end && end%Length != 0 {
+	if f.next == end && f.first == first {
 		return location{seq: end, offset: f.written[dataFile]}, nil
 	}
 	return location{seq: end, offset: -1}, nil
 }
 
-// layOut returns the location of an entry at an offset.
-func (f *Files) layOut(seq uint64, offset int64, e *Entry) location {
-	l := location{seq: seq, offset: offset}
+// layOut adds the sizes of an entry to its location.
+func (f *Files) layOut(l location, e *Entry) location {
 	for p := Header; p < parts; p++ {
 		if l.sizes[p] = uint32(len(e[p])); e[p] != nil && len(e[p]) == 0 {
 			l.sizes[p] = f.erasedSize(l, p)
@@ -201,7 +204,7 @@ func (f *Files) erasedSize(l location, p Part) uint32 {
 	}
 	const step = 64 << 10
 	for zeros := int64(0); zeros < maxPart; zeros += step {
-		b, err := f.load(dataFile, l.seq, l.start(p)+zeros, l.start(p)+zeros+step)
+		b, err := f.load(dataFile, l.first, l.start(p)+zeros, l.start(p)+zeros+step)
 		if err != nil {
 			break
 		}

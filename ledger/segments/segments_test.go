@@ -104,11 +104,11 @@ func TestEveryByteIsChecked(t *testing.T) {
 	if b, err := f.Part(4, Envelope); b != nil || err != nil {
 		t.Fatalf("an erased envelope reads as %q, %v", b, err)
 	}
-	found, err := f.locate(0, size)
+	found, err := f.locate(0, 0, size)
 	must(t, err)
 	damaged := func(k file, seq uint64, at int64, change func([]byte) []byte, n int64) {
 		t.Helper()
-		w, err := disk.OpenReadWrite(f.path(k, 0), vfs.WriteCategoryUnspecified)
+		w, err := disk.OpenReadWrite(f.path(k.name(0)), vfs.WriteCategoryUnspecified)
 		must(t, err)
 		old, err := f.load(k, 0, at, at+n)
 		must(t, err)
@@ -130,7 +130,7 @@ func TestEveryByteIsChecked(t *testing.T) {
 			damaged(dataFile, l.seq, at, flip, 1)
 		}
 		for i := range int64(recordSize) {
-			damaged(indexFile, l.seq, recordOffset(l.seq)+i, flip, 1)
+			damaged(indexFile, l.seq, recordOffset(0, l.seq)+i, flip, 1)
 		}
 	}
 	l := found[6]
@@ -139,12 +139,12 @@ func TestEveryByteIsChecked(t *testing.T) {
 
 // FuzzRecord checks that a record has only one encoding, and that its parts have valid offsets.
 func FuzzRecord(f *testing.F) {
-	f.Add((&location{7, 300, [parts]uint32{9, 0, 3, 8192}}).appendRecord(nil))
+	f.Add((&location{0, 7, 300, [parts]uint32{9, 0, 3, 8192}}).appendRecord(nil))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) < recordSize {
 			return
 		}
-		if l, ok := decodeRecord(7, data); ok && (!bytes.HasPrefix(data, l.appendRecord(nil)) || l.start(parts) <= l.offset) {
+		if l, ok := decodeRecord(0, 7, data); ok && (!bytes.HasPrefix(data, l.appendRecord(nil)) || l.start(parts) <= l.offset) {
 			t.Errorf("%x decodes as %+v", data, l)
 		}
 	})

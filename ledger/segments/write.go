@@ -1,17 +1,16 @@
 package segments
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/pagecache"
 )
@@ -23,8 +22,8 @@ const (
 	keepCached = 4 << 20
 )
 
-// Files are the segments in one directory. Only one goroutine at a time may call Cut, Append, Erase
-// and Rewrite. Sync and all reads are safe for concurrent use. Callers must not read entries beyond the
+// Files are the segments in one directory. Only one goroutine at a time may call Cut, Append, CloseSegment,
+// Erase, Rewrite and Draft.Replace. All other methods are safe for concurrent use. Callers must not read entries beyond the
 // last one, and must repeat a read that overlapped with Erase.
 //
 // After a write has failed, all later writes fail too.
@@ -32,13 +31,36 @@ type Files struct {
 	fs      vfs.FS
 	dir     string
 	readers readers
+	current atomic.Pointer[layout]
 
-	// writing is held during each write to the disk. It guards active, trail and err.
+	codec   zstdCodec
+	cache   cache
+	archive Archive
+	gone    func(*chain.Erasable) bool
+	// unchecked is the pack that Unchecked has read last.
+	unchecked atomic.Pointer[pack]
+
+	writer
+	tailing
+}
+
+// writer is the state of writes.
+type writer struct {
+	// writing is held during each write to the disk. It guards the other fields, and changes of the layout.
 	writing sync.Mutex
 	// active has the files of the tail's segment, once they are open.
 	active [files]vfs.File
 	trail  pagecache.Trail
 	err    error
+	// drafts are those that exist. drafted counts all of them, and cuts the calls of Cut.
+	drafts        []*Draft
+	drafted, cuts uint64
+}
+
+// tailing is the end of the newest segment.
+type tailing struct {
+	// limit is the size of a data file at which its segment is closed, or 0.
+	limit atomic.Int64
 
 	// mu guards the fields below. It is never held during a write to the disk.
 	mu sync.Mutex
@@ -53,9 +75,37 @@ type Files struct {
 
 // Open returns the segments in a directory, without touching the disk. Call Cut before the first
 // Append.
-func Open(fs vfs.FS, dir string) *Files { return &Files{fs: fs, dir: dir} }
+func Open(fs vfs.FS, dir string) *Files { return OpenWith(fs, dir, nil, nil) }
 
-func (f *Files) path(k file, seq uint64) string { return f.fs.PathJoin(f.dir, k.name(seq)) }
+// OpenWith is like Open. archive has the archived segments. gone reports whether an envelope is redacted or
+// has expired, although it may still be stored. Both may be nil.
+func OpenWith(fs vfs.FS, dir string, archive Archive, gone func(*chain.Erasable) bool) *Files {
+	if gone == nil {
+		gone = func(*chain.Erasable) bool { return false }
+	}
+	return &Files{fs: fs, dir: dir, codec: newCodec(), archive: archive, gone: gone}
+}
+
+func (f *Files) path(name string) string { return f.fs.PathJoin(f.dir, name) }
+
+// SetLimit makes Append close a segment once it has this many bytes. Older versions can't read such segments.
+func (f *Files) SetLimit(bytes int64) { f.limit.Store(bytes) }
+
+// CloseSegment ends the newest segment, unless it is empty. Like Append, it must follow Cut. After a crash
+// before the next entry is durable, the segment is open again.
+func (f *Files) CloseSegment() error {
+	return f.write(func() error { return f.continueAt(f.next, f.next, 0) })
+}
+
+// Closed returns the number of entries in closed segments, as of the last call of Cut, Append or CloseSegment.
+func (f *Files) Closed() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.first
+}
+
+// isActive reports whether Append may add to the segment that begins at first.
+func (f *Files) isActive(first uint64) bool { return f.cuts > 0 && first >= f.Closed() }
 
 // Append adds the next entry. It can be read at once, and is durable after Sync.
 func (f *Files) Append(e *Entry) error {
@@ -77,9 +127,9 @@ func (f *Files) Append(e *Entry) error {
 	f.tail = [files][]byte{l.appendRecord(f.tail[indexFile]), data}
 	f.next++
 	f.mu.Unlock()
-	switch {
-	case (l.seq+1)%Length == 0:
-		return f.write(func() error { return f.continueAt(l.seq+1, 0) })
+	switch limit := f.limit.Load(); {
+	case (l.seq+1)%Length == 0 || limit > 0 && l.start(parts) >= limit:
+		return f.CloseSegment()
 	case len(data) > maxTail:
 		return f.Sync()
 	}
@@ -118,7 +168,7 @@ func (f *Files) writeTail() (err error) {
 	}
 	if f.active[indexFile] == nil {
 		for k := range files {
-			if f.active[k], err = f.fs.OpenReadWrite(f.path(k, first), vfs.WriteCategoryUnspecified); err != nil {
+			if f.active[k], err = f.fs.OpenReadWrite(f.path(k.name(first)), vfs.WriteCategoryUnspecified); err != nil {
 				return err
 			}
 		}
@@ -144,10 +194,11 @@ func (f *Files) writeTail() (err error) {
 	return nil
 }
 
-// continueAt sets the sequence and offset of the next entry. The tail must be empty.
-func (f *Files) continueAt(seq uint64, offset int64) error {
+// continueAt sets the segment, sequence and offset of the next entry. The tail must be empty.
+func (f *Files) continueAt(first, seq uint64, offset int64) error {
+	f.addStart(first)
 	f.mu.Lock()
-	f.next, f.first, f.written = seq, seq-seq%Length, [files]int64{recordOffset(seq), offset}
+	f.next, f.first, f.written = seq, first, [files]int64{recordOffset(first, seq), offset}
 	f.mu.Unlock()
 	if data := f.active[dataFile]; data != nil {
 		f.trail.End(data)
@@ -155,128 +206,10 @@ func (f *Files) continueAt(seq uint64, offset int64) error {
 	return closeAll(&f.active)
 }
 
-// Cut durably destroys everything after the first size entries, so that no second copy of an
-// envelope survives Erase. Append then continues there. A crash leaves those entries intact.
-func (f *Files) Cut(size uint64) error {
-	return f.write(func() error {
-		var end int64
-		if size%Length != 0 {
-			last, err := f.locate(size-1, size)
-			if err != nil {
-				return err
-			}
-			end = last[0].start(parts)
-			for k, from := range [files]int64{recordOffset(size), end} {
-				if err := f.change(file(k), size, func(w vfs.File) error { return clearFrom(w, from) }); err != nil {
-					return err
-				}
-			}
-		}
-		return errors.Join(f.continueAt(size, end), f.removeFrom(size))
-	})
-}
-
-// clearFrom overwrites the end of a file with zeros, since vfs.File can't truncate.
-func clearFrom(w vfs.File, from int64) error {
-	info, err := w.Stat()
-	if err != nil || from >= info.Size() {
-		return err
-	}
-	zeros := make([]byte, min(info.Size()-from, 1<<20))
-	for ; from < info.Size() && err == nil; from += int64(len(zeros)) {
-		_, err = w.WriteAt(zeros[:min(int64(len(zeros)), info.Size()-from)], from)
-	}
-	return err
-}
-
-// removeFrom removes the segments that start at seq or later.
-func (f *Files) removeFrom(seq uint64) error {
-	names, err := f.fs.List(f.dir)
-	if err != nil {
-		return err
-	}
-	if err := f.readers.close(); err != nil {
-		return err
-	}
-	removed := false
-	for _, name := range names {
-		number, _, _ := strings.Cut(name, ".")
-		first, err := strconv.ParseUint(number, 10, 64)
-		if err != nil || first < seq || name != indexFile.name(first) && name != dataFile.name(first) {
-			continue
-		}
-		if err := f.fs.Remove(f.fs.PathJoin(f.dir, name)); err != nil {
-			return err
-		}
-		removed = true
-	}
-	if !removed {
-		return nil
-	}
-	return f.syncDir()
-}
-
-// Place identifies a part of an entry.
-type Place struct {
-	Sequence uint64
-	Part     Part
-}
-
-// EraseError means that Erase missed some envelopes, since their entries' records are damaged. It has
-// overwritten the others, and later writes are still possible.
-type EraseError struct {
-	Missed []Place
-	// Damage describes one of the records.
-	Damage *DamageError
-}
-
-// Error implements error.
-func (e *EraseError) Error() string {
-	return fmt.Sprintf("%d envelopes were not erased: %v", len(e.Missed), e.Damage)
-}
-
-// Unwrap returns Damage.
-func (e *EraseError) Unwrap() error { return e.Damage }
-
-// Erase durably overwrites envelopes. A crash can leave them damaged: call it again before reading them.
-func (f *Files) Erase(places []Place) error {
-	places = slices.SortedFunc(slices.Values(places), func(a, b Place) int { return cmp.Compare(a.Sequence, b.Sequence) })
-	var missed EraseError
-	err := f.write(func() (err error) {
-		for len(places) > 0 && err == nil {
-			first := places[0].Sequence
-			err = f.change(dataFile, first, func(w vfs.File) error {
-				for ; len(places) > 0 && places[0].Sequence/Length == first/Length; places = places[1:] {
-					if err := f.erase(w, places[0]); errors.As(err, &missed.Damage) {
-						missed.Missed = append(missed.Missed, places[0])
-					} else if err != nil {
-						return err
-					}
-				}
-				return nil
-			})
-		}
-		// A file that was removed would still show the envelope to its readers.
-		return errors.Join(err, f.readers.close())
-	})
-	if err == nil && missed.Damage != nil {
-		return &missed
-	}
-	return err
-}
-
-func (f *Files) erase(w vfs.File, p Place) error {
-	l, err := f.locate(p.Sequence, p.Sequence+1)
-	if err != nil || l[0].sizes[p.Part] == 0 {
-		return err
-	}
-	_, err = w.WriteAt(l[0].erased(p.Part), l[0].start(p.Part))
-	return err
-}
-
-// change opens the file that contains an entry, lets edit write to it, and syncs it.
-func (f *Files) change(k file, seq uint64, edit func(vfs.File) error) error {
-	w, err := f.fs.OpenReadWrite(f.path(k, seq), vfs.WriteCategoryUnspecified)
+// change opens a file of a plain segment, lets edit write to it, and syncs it. Callers hold writing.
+func (f *Files) change(k file, first uint64, edit func(vfs.File) error) error {
+	f.addStart(first)
+	w, err := f.fs.OpenReadWrite(f.path(k.name(first)), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
 	}
@@ -301,4 +234,11 @@ func closeAll(open *[files]vfs.File) (err error) {
 		}
 	}
 	return err
+}
+
+// Size returns the number of entries, or 0 before the first call of Cut.
+func (f *Files) Size() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.next
 }

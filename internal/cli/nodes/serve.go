@@ -58,6 +58,7 @@ type serveFlags struct {
 	exitWithStdin                  bool
 	webhook                        webhookFlags
 	forward                        forwardFlag
+	tiers                          tierFlags
 	// pair is the current certificate of tlsCert and tlsKey; nil without them.
 	pair                                  *certfile.Pair
 	pprof, chaos, chaosPlan, chaosJournal string
@@ -191,6 +192,7 @@ func (f *serveFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&f.witnessName, "witness-name", "", "`name` of the key with which this node witnesses other logs (default: exonode/witness/ followed by the node's ID)")
 	f.webhook.register(flags)
 	f.forward.register(flags)
+	f.tiers.register(flags)
 	hooksFlag(flags, &f.hooks)
 	flags.IntVar(&f.queueEvents, "queue-events", 1<<16, "maximum number of events queued on this node")
 	flags.IntVar(&f.queueBytes, "queue-bytes", 64<<20, "maximum bytes of events queued on this node")
@@ -325,6 +327,9 @@ func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error
 	}
 	cfg.Timing = timing()
 	var err error
+	if cfg.Storage.Tiers, err = f.tiers.tiers(); err != nil {
+		return cfg, err
+	}
 	if cfg.Webhook, err = f.webhook.endpoint(&a.Files); err != nil {
 		return cfg, err
 	}

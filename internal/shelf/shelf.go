@@ -1,0 +1,126 @@
+// Package shelf names and lists the objects that one chain has in an archive. It trusts none of them.
+//
+//	CHAIN/segments/FIRST-LAST-HASH.headers    a compressed segment (see ledger/segments); HASH is the
+//	CHAIN/segments/FIRST-LAST-HASH.payloads   beginning of the hash of entry LAST
+//	CHAIN/checkpoints/SIZE-HASH.txt           a final checkpoint; HASH is that of the object
+//	CHAIN/owners/NUMBER-EPOCH                 the epoch with the highest number may write
+//
+// Because of the hashes, two histories of one chain never use the same name for different entries.
+package shelf
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/bucket"
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+// Shelf is one chain's part of a bucket.
+type Shelf struct {
+	bucket.Bucket
+	ChainID string
+}
+
+// Pack is a compressed segment of which the archive has at least one object.
+type Pack struct {
+	segments.Range
+	// Name is that of its objects, without their suffixes.
+	Name string
+	// Headers and Payloads are zero if they are missing.
+	Headers, Payloads bucket.Object
+}
+
+// Tags changes whenever one of the objects does.
+func (p *Pack) Tags() string { return p.Headers.Tag + " " + p.Payloads.Tag }
+
+// Object returns the name of the object that has a part.
+func (p *Pack) Object(part segments.Part) string { return segments.Copy{Name: p.Name}.Object(part) }
+
+// Listing is what a shelf had at one time.
+type Listing struct {
+	// Packs are sorted by their names, and so by their first entries.
+	Packs []Pack
+	// Checkpoint is the size of the newest checkpoint.
+	Checkpoint uint64
+	// Owner is the epoch that may write. Owners is the number of its claim, or 0 if there is none.
+	Owner, Owners uint64
+	Bytes         int64
+}
+
+// Name returns the name of the pack whose last entry has a hash.
+func (s Shelf) Name(entries segments.Range, last chain.Hash) string {
+	return fmt.Sprintf("%s/segments/%v-%x", s.ChainID, entries, last[:8])
+}
+
+// Read lists the shelf. It ignores objects with other names.
+func (s Shelf) Read(ctx context.Context) (*Listing, error) {
+	l, packs := &Listing{}, map[string]*Pack{}
+	for object, err := range s.List(ctx, s.ChainID+"/") {
+		if err != nil {
+			return nil, err
+		}
+		l.Bytes += object.Size
+		folder, file, _ := strings.Cut(strings.TrimPrefix(object.Name, s.ChainID+"/"), "/")
+		base, suffix, _ := strings.Cut(file, ".")
+		dash := max(0, strings.LastIndexByte(base, '-'))
+		number, _ := strconv.ParseUint(base[:dash], 10, 63)
+		switch entries, isRange := segments.ParseRange(base[:dash]); {
+		case folder == "segments" && isRange:
+			name := strings.TrimSuffix(object.Name, "."+suffix)
+			p := cmp.Or(packs[name], &Pack{Range: entries, Name: name})
+			switch object.Name {
+			case p.Object(segments.Header):
+				p.Headers, packs[name] = object, p
+			case p.Object(segments.Envelope):
+				p.Payloads, packs[name] = object, p
+			}
+		case folder == "checkpoints":
+			l.Checkpoint = max(l.Checkpoint, number)
+		case folder == "owners" && number > 0 && number >= l.Owners:
+			if epoch, err := strconv.ParseUint(base[dash+1:], 10, 64); err == nil {
+				l.Owner, l.Owners = epoch, number
+			}
+		}
+	}
+	for _, p := range packs {
+		l.Packs = append(l.Packs, *p)
+	}
+	slices.SortFunc(l.Packs, func(a, b Pack) int { return strings.Compare(a.Name, b.Name) })
+	return l, nil
+}
+
+// With returns a complete pack that has an entry, or nil. l may be nil.
+func (l *Listing) With(seq uint64) *Pack {
+	if l == nil {
+		return nil
+	}
+	i := sort.Search(len(l.Packs), func(i int) bool { return l.Packs[i].From > seq })
+	for i--; i >= 0 && l.Packs[i].From/segments.Length == seq/segments.Length; i-- {
+		if p := &l.Packs[i]; seq < p.To && p.Headers.Name != "" && p.Payloads.Name != "" {
+			return p
+		}
+	}
+	return nil
+}
+
+// Claim makes an epoch the owner, in place of the one in a listing.
+func (s Shelf) Claim(ctx context.Context, l *Listing, epoch uint64) error {
+	text := fmt.Sprintf("Epoch %d of chain %s may change this archive.\n", epoch, s.ChainID)
+	return s.Put(ctx, fmt.Sprintf("%s/owners/%06d-%d", s.ChainID, l.Owners+1, epoch), strings.NewReader(text), int64(len(text)), time.Time{})
+}
+
+// PutCheckpoint stores a signed checkpoint of a size. lockUntil is as for Put.
+func (s Shelf) PutCheckpoint(ctx context.Context, size uint64, note []byte, lockUntil time.Time) error {
+	hash := sha256.Sum256(note)
+	return s.Put(ctx, fmt.Sprintf("%s/checkpoints/%016d-%x.txt", s.ChainID, size, hash[:8]), bytes.NewReader(note), int64(len(note)), lockUntil)
+}

@@ -1,0 +1,263 @@
+package ledger
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/backoff"
+	"github.com/exonode/exonode/internal/shelf"
+	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+// Archive works in rounds. Each round compares a listing of the bucket with the local files, and does what is
+// missing. So it doesn't matter where a crash or a change of leader has interrupted the previous round.
+//
+//  1. Every node examines the packs that are new or have changed, or whose envelopes have gone (archive_packs.go).
+//     The leader replaces those that are wrong, or have envelopes that are gone.
+//  2. The leader uploads the compressed segments that the bucket lacks, and a checkpoint.
+//  3. Every node evicts the segments that have left its window (archive_evict.go).
+
+// Archiving configures Archive. All functions are required.
+type Archiving struct {
+	ChainID string
+	// Window says what stays on disk. The zero value keeps everything.
+	Window Window
+	// Lock is for how long new headers and checkpoints get Object Lock, or 0.
+	Lock time.Duration
+	Now  func() time.Time
+	// Epoch returns the chain's current epoch.
+	Epoch func() uint64
+	// Leads reports whether this node leads, and has applied everything that was committed before the call.
+	Leads func(context.Context) bool
+	// Checkpoint returns the newest final checkpoint, or nil.
+	Checkpoint func() (size uint64, note []byte)
+	// Release is called before entries are evicted. Afterwards, a start must not need those that exist now.
+	Release func() error
+}
+
+// archiveState is the result of the last round.
+type archiveState struct {
+	// listing is nil until the bucket has answered. tried is set once it has been asked.
+	listing *shelf.Listing
+	tried   bool
+	bytes   int64
+	// behind is set if the round has left packs for the next one.
+	behind   bool
+	problems []ArchiveProblem
+	// clean is what tiers.erasures was before the last round that found no envelope that is gone. obstacle says
+	// why the last round left some.
+	clean    uint64
+	obstacle error
+}
+
+const (
+	// The pauses between rounds begin with firstRoundPause if work is left, and end with lastRoundPause.
+	firstRoundPause = 250 * time.Millisecond
+	lastRoundPause  = 30 * time.Second
+	// listRest is how much longer a listing is used than it took to read. Ten years take about 100 requests.
+	listRest = 20
+	// roundPacks is the number of packs that one step of a round downloads or uploads, so that the other steps
+	// keep up with it.
+	roundPacks = 4
+)
+
+// Archive keeps the archive up to date, and evicts segments, until ctx ends or the store fails. It returns at
+// once if there is no archive. Compress must run too. Call it at most once at a time.
+//
+// Errors of the bucket only delay the work. Usage and Erasing report them.
+func (s *Store) Archive(ctx context.Context, c Archiving) error {
+	if s.archive == nil {
+		return nil
+	}
+	if err := s.write("remember the archive", s.rememberArchive); err != nil {
+		return err
+	}
+	a := newArchiver(s, c)
+	pauses := backoff.Delays{First: firstRoundPause, Max: lastRoundPause}
+	for ctx.Err() == nil && s.Err() == nil {
+		if a.round(ctx).behind {
+			pauses.Reset()
+			continue
+		}
+		select {
+		case <-ctx.Done():
+		case <-s.tiers.wakeArchiver:
+			pauses.Reset()
+		case <-time.After(pauses.Next()):
+		}
+	}
+	return s.Err()
+}
+
+// archiver is the state of Archive.
+type archiver struct {
+	Archiving
+	store *Store
+	shelf shelf.Shelf
+	pacer pacer
+	// recent is a listing that may be used again until stale.
+	recent *shelf.Listing
+	stale  time.Time
+	// findings has what is known about packs, by name. They count while the segments aren't cut.
+	findings map[string]*finding
+	cuts     uint64
+	// names has the name in each stub.
+	names map[segments.Segment]string
+}
+
+func newArchiver(s *Store, c Archiving) *archiver {
+	return &archiver{Archiving: c, store: s, shelf: shelf.Shelf{Bucket: s.archive.bucket, ChainID: c.ChainID}, pacer: pacer{store: s}}
+}
+
+// round is the state of one round.
+type round struct {
+	*archiver
+	archiveState
+	// head is the chain's size, and size includes the staged entries.
+	head, size uint64
+	// owns is set if the archive is this epoch's, and leads if this node led when the round began.
+	owns, leads bool
+	// packs are those of this chain's history, in order.
+	packs []*shelf.Pack
+	// unclean is set if envelopes that are gone may be left, and failed if a request failed.
+	unclean, failed bool
+}
+
+func (a *archiver) round(ctx context.Context) archiveState {
+	s, t := a.store, &a.store.tiers
+	r := &round{archiver: a, leads: a.Leads(ctx)}
+	erasures := t.erasures.Load()
+	if cuts := s.healing.cutCount(); a.findings == nil || cuts != a.cuts {
+		a.findings, a.names, a.cuts = map[string]*finding{}, nil, cuts
+	}
+	r.head, r.size = s.Meta().Head.Size, s.Staged().Size
+	for _, step := range []func(context.Context) error{r.list, r.settleAll, r.upload, r.checkpoint, r.evict} {
+		if err := step(ctx); err != nil {
+			if !errors.Is(err, errNotLeading) && !errors.Is(err, segments.ErrOvertaken) {
+				r.report(ArchiveUnavailable, err)
+			}
+			r.failed, r.behind, a.stale = true, false, time.Time{}
+		}
+		if r.listing == nil || ctx.Err() != nil {
+			r.unclean = true
+			break
+		}
+	}
+	_ = s.eraseAgain() // an error has failed the store
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if ctx.Err() != nil {
+		return archiveState{}
+	}
+	r.log(t.archive.problems)
+	if r.clean = erasures; r.unclean {
+		r.clean = t.archive.clean
+	}
+	if r.listing == nil {
+		r.listing, r.bytes = t.archive.listing, t.archive.bytes
+	}
+	r.tried = true
+	t.archive = r.archiveState
+	return r.archiveState
+}
+
+// report adds a problem, unless there is one of its kind. The first problem counts as the obstacle to erasures.
+func (r *round) report(kind ArchiveProblemKind, err error) {
+	if !slices.ContainsFunc(r.problems, func(p ArchiveProblem) bool { return p.Kind == kind }) {
+		r.problems = append(r.problems, ArchiveProblem{kind, err.Error()})
+	}
+	r.obstacle = cmp.Or(r.obstacle, fmt.Errorf("archive: %w", err))
+}
+
+// log reports the kinds of problem that have begun or ended.
+func (r *round) log(before []ArchiveProblem) {
+	for _, p := range r.problems {
+		if !slices.ContainsFunc(before, func(old ArchiveProblem) bool { return old.Kind == p.Kind }) {
+			r.store.log.Warn("the archive has a problem; will retry", "archive", r.shelf.String(), "kind", p.Kind, "error", p.Text)
+		}
+	}
+	if len(before) > 0 && len(r.problems) == 0 {
+		r.store.log.Info("the archive has no more problems", "archive", r.shelf.String())
+	}
+}
+
+// list reads the listing, and finds out who owns the archive. The first leader to find no owner becomes it.
+func (r *round) list(ctx context.Context) (err error) {
+	a := r.archiver
+	if began := time.Now(); !began.Before(a.stale) {
+		if a.recent, err = a.shelf.Read(ctx); err != nil {
+			return err
+		}
+		a.stale = began.Add(min(listRest*time.Since(began), lastRoundPause))
+	}
+	l, epoch := a.recent, a.Epoch()
+	r.listing, r.bytes, r.owns = l, l.Bytes, l.Owners > 0 && l.Owner == epoch
+	switch {
+	case l.Owners == 0 && r.leads:
+		r.behind, a.stale = true, time.Time{}
+		return a.shelf.Claim(ctx, l, epoch)
+	case l.Owners > 0 && !r.owns && r.head > 0:
+		r.unclean = len(l.Packs) > 0
+		r.report(ArchiveOwner, fmt.Errorf("%v belongs to epoch %d, so this cluster, in epoch %d, changes nothing in it", a.shelf, l.Owner, epoch))
+	}
+	return nil
+}
+
+// Archives reports whether the archive had an entry when it was last listed.
+func (s *Store) Archives(seq uint64) bool { return s.archiveState().listing.With(seq) != nil }
+
+func (s *Store) archiveState() archiveState {
+	s.tiers.mu.Lock()
+	defer s.tiers.mu.Unlock()
+	return s.tiers.archive
+}
+
+// FromArchive is a Peer. It yields the archive's entries as they are, without checking them, and ends at the
+// first one that the archive doesn't have.
+func (s *Store) FromArchive(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
+	return func(yield func(chain.Record, error) bool) {
+		l, more := s.archiveState().listing, true
+		for p := l.With(from); p != nil && from < to && more; p = l.With(from) {
+			err := s.files.Unchecked(segments.Copy{Name: p.Name, Tags: p.Tags()}, p.Range, segments.Range{From: from, To: min(to, p.To)}, func(r chain.Record) bool {
+				more = ctx.Err() == nil && yield(r, nil)
+				return more
+			})
+			if err != nil {
+				yield(chain.Record{}, err)
+				return
+			}
+			from = p.To
+		}
+	}
+}
+
+// AwaitRoom lets compression and eviction keep up with a catch-up, so that the node needs no room for the whole
+// chain. It returns once they have, or after a minute.
+func (s *Store) AwaitRoom(ctx context.Context) {
+	const poll, patience, backlog = 20 * time.Millisecond, time.Minute, 2
+	for began := time.Now(); time.Since(began) < patience; {
+		list, err := s.files.Below(s.files.Closed())
+		state := s.archiveState()
+		archiving := s.archive != nil && (!state.tried || state.behind)
+		if err != nil || countPlain(list) <= backlog && !archiving || !s.tiers.compressing() || !wait.For(ctx, poll) {
+			return
+		}
+	}
+}
+
+// compressing reports whether Compress runs, and its last pass succeeded.
+func (t *tiers) compressing() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.running.Load() && t.failure == nil
+}
+
+// errNotLeading ends a write to the archive.
+var errNotLeading = errors.New("this node no longer leads")

@@ -1,0 +1,373 @@
+package ledger
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/shelf"
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+const (
+	// examineAgain is the pause before a wrong pack is downloaded again although its objects haven't changed.
+	examineAgain = 10 * time.Second
+	// leaderPatience is how long a node expects that it and the leader will soon agree about an erasure.
+	leaderPatience = time.Minute
+)
+
+// finding is what a node knows about a pack in the archive.
+type finding struct {
+	// foreign is set if the pack belongs to another history of the chain.
+	foreign bool
+	// tags identifies the objects that were last examined, at this time and with this expiry. The time is zero
+	// if that was before the start.
+	tags   string
+	at     time.Time
+	expiry *chain.Expiry
+	// wrong is set if they lacked something, and surplus if they had envelopes that are gone.
+	wrong   *segments.ArchiveError
+	surplus bool
+	// unsettled is the pack's stub while the archive may have such envelopes, in old versions too.
+	unsettled *segments.Stub
+	// since is when the pack was first found wrong or unsettled.
+	since time.Time
+}
+
+// settleAll settles the packs that are listed, or have stubs.
+func (r *round) settleAll(ctx context.Context) error {
+	packs, stubs, err := r.known()
+	if err != nil {
+		return err
+	}
+	examined := 0
+	for _, p := range packs {
+		stub, adopted := stubs[p.Name]
+		ours, err := r.isOurs(p, adopted)
+		if err == nil && ours {
+			r.packs = append(r.packs, p)
+			f := r.findings[p.Name]
+			var due bool
+			if due, err = r.due(p, f, stub, adopted); due && examined == roundPacks {
+				r.behind, r.unclean = true, true
+				continue
+			} else if due {
+				err = r.examine(ctx, p)
+			}
+			if due && f.wrong == nil { // a wrong one must not keep the others waiting
+				examined++
+			}
+			if err == nil {
+				err = r.settle(ctx, p, adopted && !r.holdsGone(stub) && f.expiry == r.store.tiers.expiry.Load())
+			}
+		}
+		if err == nil {
+			continue
+		}
+		if r.unclean = true; !ours || damagedFile(err) == "" {
+			r.packs = nil
+			return err
+		}
+		r.report(ArchiveUnavailable, err) // a local entry awaits its repair
+	}
+	return nil
+}
+
+// known returns the packs of the listing and of the stubs in order, and the stubs by name.
+func (r *round) known() (packs []*shelf.Pack, stubs map[string]segments.Segment, err error) {
+	list, err := r.store.files.Stubs()
+	if err != nil {
+		return nil, nil, err
+	}
+	names, listed := make(map[segments.Segment]string, len(list)), map[string]bool{}
+	for _, p := range r.listing.Packs {
+		packs, listed[p.Name] = append(packs, &p), true
+	}
+	stubs = make(map[string]segments.Segment, len(list))
+	for _, stub := range list {
+		name, ok := r.names[stub]
+		if !ok {
+			stored, err := r.store.files.CopyOf(stub)
+			if err != nil {
+				return nil, nil, err
+			}
+			if name = stored.Name; r.findings[name] == nil {
+				r.findings[name] = &finding{tags: stored.Tags}
+			}
+		}
+		if names[stub] = name; name == "" { // damaged: it is made anew, or the repair of its entries removes it
+			continue
+		}
+		if stubs[name] = stub; !listed[name] {
+			packs = append(packs, &shelf.Pack{Range: stub.Range, Name: name})
+		}
+	}
+	r.names = names
+	slices.SortFunc(packs, func(a, b *shelf.Pack) int { return strings.Compare(a.Name, b.Name) })
+	return packs, stubs, nil
+}
+
+// isOurs reports whether a pack belongs to this node's chain.
+func (r *round) isOurs(p *shelf.Pack, adopted bool) (bool, error) {
+	f := r.findings[p.Name]
+	switch {
+	case adopted:
+		return true, nil
+	case p.Payloads.Name == "": // its upload has begun, or was interrupted
+		return false, nil
+	case p.To > r.size:
+		if !r.leads {
+			return false, nil
+		}
+		f = &finding{foreign: true}
+	case f == nil:
+		header, err := r.store.files.Part(p.To-1, segments.Header)
+		if err != nil {
+			return false, r.store.noted(err)
+		}
+		f = &finding{foreign: r.shelf.Name(p.Range, chain.HeaderHash(header)) != p.Name}
+		r.findings[p.Name] = f
+	}
+	if f.foreign && r.owns {
+		r.unclean = true
+		r.report(ArchiveErasure, fmt.Errorf("%s belongs to a history that this cluster has left, so redactions and sweeps don't reach it: move or delete it",
+			p.Object(segments.Envelope)))
+	}
+	return !f.foreign, nil
+}
+
+// due reports whether a pack must be examined.
+func (r *round) due(p *shelf.Pack, f *finding, stub segments.Segment, adopted bool) (bool, error) {
+	expiry := r.store.tiers.expiry.Load()
+	switch {
+	case f.tags != p.Tags():
+		return true, nil
+	case f.wrong != nil:
+		return time.Since(f.at) >= min(max(examineAgain, f.at.Sub(f.since)), time.Hour), nil
+	case !adopted || r.holdsGone(stub):
+		return true, nil
+	case f.expiry == expiry:
+		return false, nil
+	}
+	reached, err := r.store.files.Reached(stub, expiry)
+	if err == nil && !reached {
+		f.expiry = expiry
+	}
+	return reached, err
+}
+
+// holdsGone reports whether a stub expects a redacted envelope.
+func (r *round) holdsGone(stub segments.Segment) bool {
+	for p := range r.store.healing.unerased() {
+		if r.store.files.Holds(stub, p) {
+			return true
+		}
+	}
+	return false
+}
+
+// examine downloads a pack, and compares it with the chain. If nothing is missing, it saves the pack's stub.
+func (r *round) examine(ctx context.Context, p *shelf.Pack) error {
+	s, f := r.store, r.findings[p.Name]
+	next := finding{tags: p.Tags(), at: time.Now(), expiry: s.tiers.expiry.Load(), since: f.since}
+	stub, err := s.files.Expect(p.Range, p.Name, r.pacer.source(ctx))
+	if err == nil && r.shelf.Name(p.Range, stub.Last) != p.Name {
+		err = segments.ErrOvertaken
+	}
+	if err == nil {
+		next.surplus, err = stub.Compare(func() error { return r.pacer.step(ctx) })
+	}
+	if wrong, ok := errors.AsType[*segments.ArchiveError](err); ok && wrong.Wrong() {
+		next.wrong, err = wrong, nil
+	} else if err == nil {
+		// The stub has no tags yet. So a start examines the pack again, even if the redactions' rows are gone.
+		next.unsettled, err = stub, stub.Save("")
+	}
+	if err != nil {
+		return s.noted(err)
+	}
+	if next.since.IsZero() {
+		next.since = next.at
+	}
+	*f = next
+	return nil
+}
+
+// settle corrects an examined pack if this node may, and reports what remains wrong with it. harmless is set if
+// no envelope of the pack has gone since it was last right.
+func (r *round) settle(ctx context.Context, p *shelf.Pack, harmless bool) error {
+	f := r.findings[p.Name]
+	if err := r.correct(ctx, p, f); err != nil {
+		return err
+	}
+	if f.wrong == nil && f.unsettled == nil {
+		return nil
+	}
+	var obstacle error
+	if f.wrong == nil && !f.surplus {
+		var done bool
+		if done, obstacle = r.dropVersions(ctx, p); done {
+			err := f.unsettled.Save(f.tags)
+			f.unsettled, f.since = nil, time.Time{}
+			return err
+		}
+	}
+	r.unclean = r.unclean || f.wrong == nil || !harmless
+	patient := time.Since(f.since) < leaderPatience
+	switch {
+	case !r.owns:
+	case f.wrong != nil && !(patient && errors.Is(f.wrong, segments.ErrLacks) && !r.leads):
+		r.report(ArchiveObject, fmt.Errorf("%s, with entries %d to %d: %w", f.wrong.Object, p.From, p.To-1, f.wrong.Err))
+	case obstacle != nil:
+		r.report(ArchiveErasure, obstacle)
+	case f.wrong == nil && !patient:
+		r.report(ArchiveErasure, fmt.Errorf("the leader has not removed redacted or expired payloads from %s, or from its old versions", p.Object(segments.Envelope)))
+	}
+	return nil
+}
+
+// mayWrite reports whether this node may try to write a range.
+func (r *round) mayWrite(entries segments.Range) bool {
+	return r.owns && r.leads && !r.failed && entries.To <= r.head
+}
+
+// correct replaces the objects of a pack that are wrong, or have envelopes that are gone.
+func (r *round) correct(ctx context.Context, p *shelf.Pack, f *finding) error {
+	for range 2 { // each object may be wrong
+		if f.wrong == nil && !f.surplus || !r.mayWrite(p.Range) {
+			break
+		}
+		part := segments.Envelope
+		if f.wrong != nil && f.wrong.Object == p.Object(segments.Header) {
+			part = segments.Header
+		}
+		if f.wrong != nil && !r.isLocal(p.Range) {
+			break // this node has no other copy
+		}
+		if f.wrong != nil {
+			r.store.log.Warn("replacing an object of the archive that is missing or changed", "object", f.wrong.Object, "error", f.wrong.Err)
+		}
+		if err := r.put(ctx, p, part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isLocal reports whether all entries of a range are on disk.
+func (r *round) isLocal(entries segments.Range) bool {
+	for seq := entries.From; seq < entries.To; {
+		segment, err := r.store.files.At(seq)
+		if seq = segment.To; err != nil || segment.Tier == segments.Archived {
+			return false
+		}
+	}
+	return true
+}
+
+// dropVersions reports whether a pack's payloads have no old versions. The leader deletes them.
+func (r *round) dropVersions(ctx context.Context, p *shelf.Pack) (bool, error) {
+	name := p.Object(segments.Envelope)
+	n, err := r.shelf.OldVersions(ctx, name)
+	if err == nil && n > 0 && r.mayWrite(p.Range) {
+		// If the object has been replaced since it was examined, an old version may be the only right one.
+		if now, err := r.shelf.Stat(ctx, name); err != nil || now.Tag != p.Payloads.Tag {
+			return false, err
+		}
+		n, err = 0, r.shelf.DropOldVersions(ctx, name)
+	}
+	if err != nil {
+		return false, fmt.Errorf("old versions of %s may have redacted or expired payloads: %w", name, err)
+	}
+	return n == 0, nil
+}
+
+// put uploads objects of a pack, in the given order, and then examines it. That also finds the redactions that
+// came during the upload. If the pack has no name yet, put sets it.
+func (r *round) put(ctx context.Context, p *shelf.Pack, parts ...segments.Part) error {
+	r.stale = time.Time{}
+	err := r.store.withDraft(p.Range, r.pacer.source(ctx), func(d *segments.Draft) error {
+		p.Name = r.shelf.Name(p.Range, d.Last)
+		for _, part := range parts {
+			object, lock := &p.Payloads, time.Time{}
+			if part == segments.Header {
+				object, lock = &p.Headers, r.lockUntil()
+			}
+			if !r.Leads(ctx) {
+				return errNotLeading
+			}
+			err := d.Send(part, func(content io.Reader, size int64) error {
+				return r.shelf.Put(ctx, p.Object(part), content, size, lock)
+			})
+			if err == nil {
+				*object, err = r.shelf.Stat(ctx, p.Object(part))
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if r.findings[p.Name] == nil {
+		r.findings[p.Name] = &finding{}
+	}
+	return r.examine(ctx, p)
+}
+
+func (r *round) lockUntil() time.Time {
+	if r.Lock == 0 {
+		return time.Time{}
+	}
+	// Not the node's adjustable clock: a lock can't be shortened.
+	return time.Now().Add(r.Lock)
+}
+
+// upload adds the compressed entries that no pack has. The headers go first, so that an interrupted upload never
+// leaves payloads that no erasure knows of.
+func (r *round) upload(ctx context.Context) error {
+	list, err := r.store.files.Below(r.head)
+	uploaded, next, packs := 0, uint64(0), r.packs
+	for _, segment := range list {
+		for next = max(next, segment.From); err == nil && segment.Tier == segments.Compressed && next < segment.To; {
+			if len(packs) > 0 && packs[0].From <= next {
+				next, packs = max(next, packs[0].To), packs[1:]
+				continue
+			}
+			p := &shelf.Pack{Range: segments.Range{From: next, To: segment.To}}
+			if len(packs) > 0 {
+				p.To = min(p.To, packs[0].From)
+			}
+			if !r.mayWrite(p.Range) {
+				return nil
+			}
+			// The next round settles the pack, and may evict it.
+			if r.behind, r.unclean = true, true; uploaded == roundPacks {
+				return nil
+			}
+			uploaded, next, err = uploaded+1, p.To, r.put(ctx, p, segments.Header, segments.Envelope)
+		}
+	}
+	return err
+}
+
+// checkpoint uploads a final checkpoint over all packs, unless the archive has one.
+func (r *round) checkpoint(ctx context.Context) error {
+	if len(r.packs) == 0 || r.behind {
+		return nil
+	}
+	last := r.packs[len(r.packs)-1].Range
+	size, note := r.Checkpoint()
+	if note == nil || size < last.To || r.listing.Checkpoint >= last.To || !r.mayWrite(last) {
+		return nil
+	}
+	r.stale = time.Time{}
+	return r.shelf.PutCheckpoint(ctx, size, note, r.lockUntil())
+}

@@ -1,0 +1,472 @@
+package ledger
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"iter"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/bucket"
+	"github.com/exonode/exonode/ledger/ledgertest"
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+// memoryBucket is a bucket with versions. Package test/s3 tests the archive with a real server.
+type memoryBucket struct {
+	mu sync.Mutex
+	// objects has each object's versions, oldest first.
+	objects map[string][]string
+	locked  map[string]bool
+	// hook, if not nil, is called before each request, and may fail it.
+	hook func(op string) error
+}
+
+func (m *memoryBucket) clone() *memoryBucket {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return &memoryBucket{objects: maps.Clone(m.objects), locked: maps.Clone(m.locked)}
+}
+
+func (m *memoryBucket) do(op, name string, request func(versions []string) error) error {
+	if m.hook != nil {
+		if err := m.hook(op); err != nil {
+			return err
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.objects[name] == nil && op != "put" && op != "list" {
+		return fs.ErrNotExist
+	}
+	return request(m.objects[name])
+}
+
+func objectOf(name string, versions []string) bucket.Object {
+	content := versions[len(versions)-1]
+	return bucket.Object{Name: name, Size: int64(len(content)), Tag: chain.EnvelopeHash([]byte(content)).String()}
+}
+
+func (m *memoryBucket) Put(_ context.Context, name string, r io.Reader, _ int64, lockUntil time.Time) error {
+	content, err := io.ReadAll(r)
+	return errors.Join(err, m.do("put", name, func(versions []string) error {
+		m.objects[name], m.locked[name] = append(slices.Clip(versions), string(content)), m.locked[name] || !lockUntil.IsZero()
+		return nil
+	}))
+}
+
+func (m *memoryBucket) Get(_ context.Context, name string, offset, length int64) (body io.ReadCloser, err error) {
+	err = m.do("get", name, func(versions []string) error {
+		body = io.NopCloser(io.NewSectionReader(strings.NewReader(versions[len(versions)-1]), offset, length))
+		return nil
+	})
+	return body, err
+}
+
+func (m *memoryBucket) Stat(_ context.Context, name string) (o bucket.Object, err error) {
+	err = m.do("stat", name, func(versions []string) error { o = objectOf(name, versions); return nil })
+	return o, err
+}
+
+func (m *memoryBucket) List(context.Context, string) iter.Seq2[bucket.Object, error] {
+	return func(yield func(bucket.Object, error) bool) {
+		err := m.do("list", "", func([]string) error {
+			for _, name := range slices.Sorted(maps.Keys(m.objects)) {
+				yield(objectOf(name, m.objects[name]), nil)
+			}
+			return nil
+		})
+		if err != nil {
+			yield(bucket.Object{}, err)
+		}
+	}
+}
+
+func (m *memoryBucket) OldVersions(_ context.Context, name string) (n int, err error) {
+	err = m.do("versions", name, func(versions []string) error { n = len(versions) - 1; return nil })
+	return n, err
+}
+
+func (m *memoryBucket) DropOldVersions(_ context.Context, name string) error {
+	return m.do("drop", name, func(versions []string) error {
+		if m.locked[name] {
+			return errors.New("a version is locked")
+		}
+		m.objects[name] = versions[len(versions)-1:]
+		return nil
+	})
+}
+
+func (m *memoryBucket) String() string { return "memory" }
+
+// names returns the objects with a suffix, in order.
+func (m *memoryBucket) names(suffix string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.objects)), func(name string) bool { return !strings.HasSuffix(name, suffix) })
+}
+
+func (m *memoryBucket) options(disk vfs.FS) Options {
+	o := small(disk)
+	o.Archive, o.OpenBucket = "memory", func(string) (bucket.Bucket, error) { return m, nil }
+	return o
+}
+
+// member is a store with an archive.
+type member struct {
+	*victim
+	bucket   *memoryBucket
+	archiver *archiver
+	leads    bool
+	epoch    uint64
+}
+
+// newMember returns a leader with about 1,500 entries in closed segments that can be evicted. ends says where
+// else they end, which differs between nodes.
+func newMember(t *testing.T, b *memoryBucket, inject errorfs.InjectorFunc, ends ...int) *member {
+	p := newVictim(t, 600, nil)
+	for _, end := range append(ends, 1500, 1500+keepEntries) {
+		p.closeSegment()
+		p.commit(p.b.NextN(end-len(p.want), 40))
+	}
+	ok(t, p.compress(), p.Close())
+	if b == nil {
+		b = &memoryBucket{objects: map[string][]string{}, locked: map[string]bool{}}
+	}
+	var disk vfs.FS = p.disk
+	if inject != nil {
+		disk = errorfs.Wrap(disk, inject)
+	}
+	var err error
+	p.Store, err = Open("ledger", b.options(disk))
+	ok(t, err)
+	return p.join(b)
+}
+
+func (p *victim) join(b *memoryBucket) *member {
+	m := &member{victim: p, bucket: b, leads: true}
+	ok(p.t, p.write("remember", p.rememberArchive))
+	m.archiver = newArchiver(p.Store, Archiving{
+		ChainID: "chain", Window: Window{Bytes: 1}, Lock: time.Hour, Now: time.Now, Release: func() error { return nil },
+		Epoch: func() uint64 { return m.epoch }, Leads: func(context.Context) bool { return m.leads },
+		Checkpoint: func() (uint64, []byte) { return p.Meta().Head.Size, []byte("note") },
+	})
+	return m
+}
+
+// sync does all the work that is due, and returns the problems.
+func (m *member) sync() (problems string) {
+	m.t.Helper()
+	ok(m.t, m.compress())
+	for range 2 {
+		m.archiver.stale = time.Time{}
+		for rounds := 0; m.archiver.round(m.t.Context()).behind; rounds++ {
+			if rounds > 20 {
+				m.t.Fatal("the rounds don't end")
+			}
+		}
+	}
+	for _, p := range m.Usage().Archive.Problems {
+		problems += fmt.Sprintf("%s: %s\n", p.Kind, p.Text)
+	}
+	return problems
+}
+
+func (m *member) expect(problem string, archived uint64, erasing bool) {
+	m.t.Helper()
+	problems := m.sync()
+	pending, obstacle := m.Erasing()
+	if got := m.Usage().Archived.Entries; !strings.Contains(problems, problem) || problem == "" && problems != "" || got != archived || pending != erasing {
+		m.t.Fatalf("problems: %q, %d entries only in the archive, erasing: %t (%v); want %q, %d, %t", problems, got, pending, obstacle, problem, archived, erasing)
+	}
+}
+
+func (m *member) hasRightObjects() {
+	m.t.Helper()
+	m.hasRightEnvelopes(slices.Concat(slices.Collect(maps.Values(m.bucket.objects))...), span{0, 1500})
+	m.hasRightFiles()
+}
+
+// read returns an entry, bypassing the cache.
+func (m *member) read(seq uint64) (chain.Record, error) {
+	ok(m.t, m.files.Reopen())
+	return m.Record(seq)
+}
+
+func TestArchive(t *testing.T) {
+	leader := newMember(t, nil, nil, 1000)
+	follower := newMember(t, leader.bucket, nil, 700, 1200)
+	follower.leads = false
+	follower.expect("", 0, false)
+	if len(leader.bucket.objects) > 0 {
+		t.Fatalf("a follower wrote %v", leader.bucket.names(""))
+	}
+	both := []*member{leader, follower}
+	for _, m := range both {
+		m.expect("", 1500, false)
+		m.readsAll()
+		ok(t, m.scrub())
+	}
+	for _, name := range leader.bucket.names("") {
+		if want := strings.HasSuffix(name, ".headers") || strings.Contains(name, "checkpoints"); leader.bucket.locked[name] != want {
+			t.Errorf("%s is locked: %t", name, !want)
+		}
+	}
+	if n := len(leader.bucket.names(".txt")); n != 1 {
+		t.Errorf("the archive has %d checkpoints", n)
+	}
+	for _, m := range both {
+		m.redact(10)
+		m.redact(301)
+		m.expire("agent.*", 1100)
+	}
+	// The follower waits for the leader's work, also after a restart. It does that work once it leads.
+	follower.expect("", 1500, true)
+	ok(t, follower.Close())
+	follower = follower.reopened(follower.disk, leader.bucket.options(nil)).join(leader.bucket)
+	follower.SetExpiry(leader.tiers.expiry.Load())
+	leader.leads = false
+	for _, m := range []*member{follower, leader} {
+		m.expect("", 1500, false)
+		m.readsAll()
+		m.hasRightObjects()
+	}
+}
+
+// TestArchiveIsNotTrusted replaces evicted objects. Each fault is named, and none yields a wrong entry.
+func TestArchiveIsNotTrusted(t *testing.T) {
+	m := newMember(t, nil, nil)
+	m.expect("", 1500, false)
+	before := m.bucket.clone()
+	m.redact(20)
+	m.expect("", 1500, false)
+	// Well-formed objects that lack a payload, or have other entries.
+	thinner := newMember(t, nil, nil)
+	thinner.redact(21)
+	thinner.sync()
+	forged := &victim{t: t, disk: vfs.NewCrashableMem(), b: ledgertest.NewBuilder(1)}
+	var err error
+	forged.Store, err = Create("ledger", small(forged.disk))
+	ok(t, err)
+	forged.commit(forged.b.NextN(607, 41))
+	forged.closeSegment()
+	ok(t, forged.compress(), forged.Close())
+
+	headers, payloads := m.bucket.names(".headers")[0], m.bucket.names(".payloads")[0]
+	flipped := []byte(m.bucket.objects[payloads][0])
+	flipped[30] ^= 1
+	for _, test := range []struct {
+		name     string
+		versions []string
+		want     error
+	}{
+		{headers, nil, fs.ErrNotExist},
+		{payloads, nil, fs.ErrNotExist},
+		{payloads, []string{string(flipped)}, segments.ErrChanged},
+		{payloads, []string{""}, segments.ErrChanged},
+		{payloads, thinner.bucket.objects[payloads], segments.ErrLacks},
+		{headers, []string{forged.entryFiles()["0000000000000000-0000000000000606.headers"]}, segments.ErrChanged},
+		{payloads, []string{forged.entryFiles()["0000000000000000-0000000000000606.payloads"]}, segments.ErrChanged},
+	} {
+		right := m.bucket.objects[test.name]
+		if m.bucket.objects[test.name] = test.versions; test.versions == nil {
+			delete(m.bucket.objects, test.name)
+		}
+		if r, err := m.read(21); !errors.Is(err, test.want) || !IsEntryDamage(err) || m.Err() != nil {
+			t.Errorf("with a wrong %s, read %v, %v; want %v", test.name, r, err, test.want)
+		}
+		m.expect("object: "+test.name, 1500, false)
+		m.bucket.objects[test.name] = right
+		m.expect("", 1500, false)
+	}
+	// An old version doesn't bring a redacted payload back, and is replaced.
+	m.bucket.objects[payloads] = before.objects[payloads]
+	if r, err := m.read(20); err != nil || r.Envelope != nil {
+		t.Errorf("read %v, %v", r, err)
+	}
+	m.expect("", 1500, false)
+	m.hasRightObjects()
+}
+
+// TestEvictionNeedsRightCopy changes an object after it was checked. The follower keeps its segment, and the leader
+// replaces the object.
+func TestEvictionNeedsRightCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMember(t, nil, nil)
+		m.archiver.Window = Window{}
+		m.expect("", 0, false)
+		name := m.bucket.names(".payloads")[0]
+		m.bucket.objects[name] = []string{"changed"}
+		m.archiver.Window, m.leads = Window{Bytes: 1}, false
+		m.expect("object: "+name, 893, false)
+		m.readsAll()
+		m.leads = true
+		m.expect("", 1500, false)
+		m.readsAll()
+	})
+}
+
+func TestArchiveDown(t *testing.T) {
+	m := newMember(t, nil, nil)
+	m.expect("", 1500, false)
+	m.bucket.hook = func(string) error { return errors.New("connection refused") }
+	if _, err := m.read(30); !IsEntryDamage(err) || !strings.Contains(err.Error(), "connection refused") {
+		t.Errorf("read: %v", err)
+	}
+	// Lookups, commits, redactions, the scrub and a start don't need the archive.
+	m.redact(30)
+	m.expect("unavailable: connection refused", 1500, true)
+	ok(t, m.scrub(), m.Close())
+	m = m.reopened(m.disk, m.bucket.options(nil)).join(m.bucket)
+	h, _ := chain.DecodeHeader(m.want[40].Header)
+	if slot, _, err := m.Find(h.Key()); err != nil || slot.Sequence != 40 {
+		t.Errorf("found %v, %v", slot, err)
+	}
+	m.bucket.hook = nil
+	m.bucket.locked[m.bucket.names(".payloads")[0]] = true
+	m.expect("erasure: old versions", 1500, true)
+	clear(m.bucket.locked)
+	m.expect("", 1500, false)
+	m.hasRightObjects()
+}
+
+func TestRedactionDuringUpload(t *testing.T) {
+	m := newMember(t, nil, nil)
+	puts := 0
+	m.bucket.hook = func(op string) error {
+		if op == "put" {
+			if puts++; puts == 3 { // after the claim and the headers
+				m.redact(50)
+			}
+		}
+		return nil
+	}
+	m.expect("", 1500, false)
+	m.hasRightObjects()
+}
+
+func TestArchiveOfAnotherEpoch(t *testing.T) {
+	old := newMember(t, nil, nil)
+	old.closeSegment()
+	old.expect("", 1500, false)
+	// The restored cluster has fewer entries, and continues differently.
+	restored := newMember(t, old.bucket, nil, 900)
+	old.commit(old.b.NextN(10, 40))
+	old.closeSegment()
+	old.sync()
+	before := old.bucket.clone()
+	restored.epoch = 7
+	restored.redact(60)
+	restored.commit(restored.b.NextN(20, 41))
+	restored.closeSegment()
+	restored.expect("owner: memory belongs to epoch 0", 0, true)
+	if !maps.EqualFunc(before.objects, old.bucket.objects, slices.Equal) {
+		t.Fatal("the archive has changed")
+	}
+	ok(t, restored.archiver.shelf.Claim(t.Context(), restored.archiver.recent, 7))
+	restored.expect("a history that this cluster has left", 1500, true)
+	if problems := old.sync(); !strings.Contains(problems, "belongs to epoch 7") {
+		t.Errorf("the old cluster has problems %q", problems)
+	}
+	for _, name := range before.names("") {
+		if strings.Contains(name, "0000000000005596-") {
+			delete(old.bucket.objects, name)
+		}
+	}
+	restored.expect("", 1500, false)
+	restored.readsAll()
+	restored.hasRightObjects()
+}
+
+// TestArchiveCrash crashes at every write to the disk or the bucket, while segments are uploaded, erased and evicted.
+func TestArchiveCrash(t *testing.T) {
+	crashes := &crasher{rng: rand.New(rand.NewPCG(2, 2))}
+	m := newMember(t, nil, crashes.inject)
+	var buckets []*memoryBucket
+	crashes.also = func() { buckets = append(buckets, m.bucket.clone()) }
+	m.bucket.hook = func(op string) error {
+		if op == "put" || op == "drop" {
+			crashes.crash()
+		}
+		return nil
+	}
+	disks := crashes.during(m.disk, func() {
+		m.sync()
+		m.redact(70)
+		m.sync()
+	})
+	if len(disks) < 60 {
+		t.Fatalf("only %d crashes", len(disks))
+	}
+	for i, disk := range disks {
+		q := m.reopened(disk, buckets[i].options(nil)).join(buckets[i])
+		if len(q.want) < len(m.want) {
+			q.want[70] = q.unredacted[70]
+		}
+		q.expect("", 1500, false)
+		q.want = q.want[:1500]
+		for r, err := range q.Scan(chain.Filter{}, 0, 1500, false) {
+			if ok(t, err); string(r.Envelope) != string(q.want[r.Sequence].Envelope) {
+				t.Fatalf("crash %d: entry %d is wrong", i, r.Sequence)
+			}
+		}
+		q.unredacted = q.unredacted[:1500]
+		q.hasRightObjects()
+		ok(t, q.Close())
+	}
+}
+
+// TestLostStub loses the stub of evicted entries, on a node without peers. The archive supplies them.
+func TestLostStub(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMember(t, nil, nil)
+		m.expect("", 1500, false)
+		ok(t, replaceFile(m.disk, "ledger/entries", "0000000000000000-0000000000000606.archived", []byte("damaged")))
+		m.heal(true)
+		ok(t, m.scrub())
+		synctest.Wait()
+		m.readsAll()
+		m.expect("", 1500, false)
+		m.readsAll()
+	})
+}
+
+// TestCatchUpFromArchive stages the archive's entries, and evicts them before they are promoted.
+func TestCatchUpFromArchive(t *testing.T) {
+	leader := newMember(t, nil, nil)
+	leader.closeSegment()
+	leader.sync()
+	p := &victim{t: t, disk: vfs.NewCrashableMem(), b: leader.b, want: leader.want, unredacted: leader.unredacted}
+	var err error
+	p.Store, err = Create("ledger", leader.bucket.options(p.disk))
+	ok(t, err)
+	defer p.Close()
+	m := p.join(leader.bucket)
+	m.leads, m.epoch = false, 99 // it doesn't know the epoch yet
+	m.sync()
+	for r, err := range m.FromArchive(t.Context(), 0, 1<<20) {
+		ok(t, err)
+		h, _ := chain.DecodeHeader(r.Header)
+		e := chain.Sealing{Record: r, Hash: chain.HeaderHash(r.Header), Time: h.Time, Key: h.Key(), Kind: h.Kind, Principal: h.Principal}
+		if ok(t, m.Stage(&chain.Update{Entries: []chain.Sealing{e}})); r.Sequence%500 == 499 {
+			m.closeSegment()
+		}
+	}
+	m.expect("", 1500, false)
+	ok(t, m.Promote([]byte("state"), 1, 1, 0))
+	m.readsAll()
+	if err := errors.Join(m.Close(), LeaveArchive("ledger", small(p.disk))); err == nil || !strings.Contains(err.Error(), "only in the archive") {
+		t.Errorf("leave the archive: %v", err)
+	}
+}

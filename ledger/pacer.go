@@ -1,0 +1,67 @@
+package ledger
+
+import (
+	"context"
+	"time"
+
+	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+const (
+	// A chain is busy if it grows by more than busyRate entries per second. A sample takes at least busySample.
+	busyRate   = 2000
+	busySample = 20 * time.Millisecond
+	// While it is, background work rests busyRest times as long as it works, or behindRest times once more than
+	// maxBehind segments wait.
+	busyRest   = 59
+	behindRest = 19
+	maxBehind  = 16
+)
+
+// pacer makes work on segments yield to commits. One goroutine uses it.
+type pacer struct {
+	store *Store
+	// behind is the number of segments that wait for the work.
+	behind int
+	// size is the chain's size at the time sampled, and busy the result of that sample.
+	size    uint64
+	sampled time.Time
+	busy    bool
+	// resumed is when the work last began or rested.
+	resumed time.Time
+}
+
+// step rests if the chain is busy, unless a redaction waits.
+func (p *pacer) step(ctx context.Context) error {
+	now := time.Now()
+	if elapsed := now.Sub(p.sampled); elapsed >= busySample {
+		size := p.store.Meta().Head.Size
+		p.busy, p.size, p.sampled = float64(size-p.size) > busyRate*elapsed.Seconds(), size, now
+	}
+	rest := time.Duration(busyRest)
+	if p.behind > maxBehind {
+		rest = behindRest
+	}
+	if p.busy && len(p.store.healing.unerased()) == 0 {
+		// A long step has mostly waited, for the disk, the network or the processor.
+		wait.For(ctx, rest*min(now.Sub(p.resumed), 5*time.Millisecond))
+	}
+	p.resumed = time.Now()
+	return ctx.Err()
+}
+
+// source returns the store's own entries, with a step before each batch.
+func (p *pacer) source(ctx context.Context) segments.Source {
+	read := p.store.files.Source()
+	return func(from, to uint64, yield func(uint64, *segments.Entry)) error {
+		if err := p.step(ctx); err != nil {
+			return err
+		}
+		if err := p.store.enter(); err != nil {
+			return err
+		}
+		defer p.store.leave()
+		return read(from, to, yield)
+	}
+}

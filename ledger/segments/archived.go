@@ -1,0 +1,361 @@
+package segments
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/zeebo/blake3"
+
+	"github.com/exonode/exonode/chain"
+)
+
+// The archive has packs too, but isn't trusted. For each of them, a node keeps a *stub*: a table that it has
+// made from its own entries. Blocks of headers must match the stub's digests, and envelopes their headers. The
+// stub also says which envelopes exist, so the archive can neither withhold one nor bring one back.
+
+const stubSuffix = "archived"
+
+// Archive reads objects. It must be safe for concurrent use, and must not hang. The error for a missing object
+// wraps fs.ErrNotExist.
+type Archive interface {
+	Size(object string) (int64, error)
+	// ReadAt fills b, or returns io.EOF.
+	ReadAt(object string, b []byte, at int64) error
+}
+
+// Copy describes a pack in the archive.
+type Copy struct {
+	// Name is the name of its objects, without their suffixes.
+	Name string `cbor:"1,keyasint"`
+	// Tags identifies the versions that were found right, and free of envelopes that are gone. It is empty
+	// if they weren't.
+	Tags string `cbor:"2,keyasint"`
+}
+
+// Object returns the name of the object that has a part.
+func (c Copy) Object(p Part) string { return c.Name + "." + packSuffixes[halfOf(p)] }
+
+// These are the causes of an ArchiveError, other than the errors of the Archive itself.
+var (
+	ErrNoArchive = errors.New("this node has no archive configured")
+	ErrChanged   = errors.New("its content does not match this node's chain")
+	// ErrLacks can also mean that this node hasn't applied a redaction or a sweep yet.
+	ErrLacks = errors.New("it lacks a payload that this node's chain has neither redacted nor expired")
+)
+
+// ArchiveError means that the archive couldn't supply an entry. The local files are intact.
+type ArchiveError struct {
+	Sequence uint64
+	Object   string
+	Err      error
+}
+
+// Error implements error.
+func (e *ArchiveError) Error() string {
+	return fmt.Sprintf("read entry %d from the archive: object %s: %v", e.Sequence, e.Object, e.Err)
+}
+
+// Unwrap returns Err.
+func (e *ArchiveError) Unwrap() error { return e.Err }
+
+// Wrong reports whether the archive has answered, but the object is missing or wrong.
+func (e *ArchiveError) Wrong() bool {
+	return errors.Is(e.Err, fs.ErrNotExist) || errors.Is(e.Err, ErrChanged) || errors.Is(e.Err, ErrLacks)
+}
+
+// chunkBytes is how much is requested from the archive at a time: about 10,000 typical entries.
+const chunkBytes = 1 << 20
+
+// object reads an object of the archive through the cache.
+type object struct {
+	files *Files
+	pack  *pack
+	half  half
+	name  string
+	size  int64
+	table *table
+}
+
+// ReadAt implements io.ReaderAt.
+func (o *object) ReadAt(b []byte, at int64) (n int, err error) {
+	for n < len(b) {
+		if at >= o.size {
+			return n, io.EOF
+		}
+		start := at - at%chunkBytes
+		chunk, err := cached(&o.files.cache, cacheKey{o.pack, o.half, cachedChunk, start}, func() ([]byte, int, error) {
+			chunk := make([]byte, min(chunkBytes, o.size-start))
+			return chunk, len(chunk), o.files.archive.ReadAt(o.name, chunk, start)
+		})
+		if err != nil {
+			return n, err
+		}
+		copied := copy(b[n:], chunk[at-start:])
+		n, at = n+copied, at+int64(copied)
+	}
+	return n, nil
+}
+
+// openObject returns a half of an archived pack, with its own table, which only says where the blocks are.
+func (f *Files) openObject(p *pack, h half, name string) (*object, error) {
+	if f.archive == nil {
+		return nil, ErrNoArchive
+	}
+	return cached(&f.cache, cacheKey{pack: p, half: h, what: cachedTable}, func() (_ *object, size int, err error) {
+		o := &object{files: f, pack: p, half: h, name: name}
+		if o.size, err = f.archive.Size(name); err == nil {
+			o.table, size, err = readTable(o, o.size, p.Range, h)
+		}
+		return o, size, err
+	})
+}
+
+// fetchBlock returns a block of an object. check is as for readBlock.
+func (f *Files) fetchBlock(p *pack, h half, seq uint64, c Copy, check func(*block, []byte) error) (b *block, err error) {
+	name := c.Object(Part(h))
+	// The leader may have replaced the object since a piece of it was cached.
+	for range 2 {
+		var o *object
+		if o, err = f.openObject(p, h, name); err == nil {
+			b, err = f.readBlock(p, h, seq, o.table, o, check)
+		}
+		if !errors.Is(err, errMalformed) {
+			break
+		}
+		f.cache.drop(func(q *pack) bool { return q == p })
+	}
+	if errors.Is(err, errMalformed) {
+		err = ErrChanged
+	}
+	if err != nil && !errors.As(err, new(*ArchiveError)) {
+		err = &ArchiveError{seq, name, err}
+	}
+	return b, err
+}
+
+// archivedBlock returns a block after checking it against a stub.
+func (f *Files) archivedBlock(p *pack, h half, seq uint64, stub *table) (*block, error) {
+	return f.fetchBlock(p, h, seq, stub.Copy, func(b *block, content []byte) error {
+		if h == headers {
+			digest, at := blake3.Sum256(content), blockIndex(p.Range, b.From)*hashSize
+			if b.From != max(p.From, b.From-b.From%blockEntries) || !bytes.HasPrefix(stub.Digests[min(at, len(stub.Digests)):], digest[:]) {
+				return errMalformed
+			}
+			return nil
+		}
+		r := packReader{files: f, pack: p}
+		for seq := b.From; seq < b.To; seq++ {
+			header, err := r.part(seq, Header)
+			if err != nil {
+				return err
+			}
+			if at := 2 * (seq - b.From); !matches(chain.Record{Sequence: seq, Header: header, Envelope: b.parts[at], Beside: b.parts[at+1]}) {
+				return errMalformed
+			}
+		}
+		return nil
+	})
+}
+
+// matches reports whether the envelopes that a record has are those that its header names.
+func matches(r chain.Record) bool {
+	if r.Beside != nil {
+		_, err := r.Check()
+		return err == nil
+	}
+	h, err := chain.DecodeHeader(r.Header)
+	return err == nil && (r.Envelope == nil || chain.EnvelopeHash(r.Envelope) == h.Envelope.Hash)
+}
+
+// expected returns an archived envelope if it should exist, and nil if it shouldn't.
+func (r *packReader) expected(place Place, envelope []byte) ([]byte, error) {
+	stub, err := r.files.table(r.pack, payloads)
+	switch {
+	case err != nil || !stub.has(r.pack.Range, place):
+		return nil, err
+	case envelope != nil:
+		return envelope, nil
+	}
+	record := chain.Record{Sequence: place.Sequence}
+	if record.Header, err = r.part(place.Sequence, Header); err == nil && place.Part == Beside {
+		record.Envelope, err = r.part(place.Sequence, Envelope)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if e, ok, _ := chain.ErasableOf(&record); ok && ErasablePlace(&e) == place && r.files.gone(&e) {
+		return nil, nil
+	}
+	r.files.cache.drop(func(p *pack) bool { return p == r.pack }) // the next read sees a corrected object
+	return nil, &ArchiveError{place.Sequence, stub.Copy.Object(Envelope), ErrLacks}
+}
+
+// Unchecked yields some entries of a pack in the archive, as they are. The caller must verify them. The
+// records are valid until yield returns.
+func (f *Files) Unchecked(c Copy, whole, entries Range, yield func(chain.Record) bool) error {
+	p := f.unchecked.Load()
+	if p == nil || p.Range != whole || p.unsaved.Copy != c {
+		p = &pack{Range: whole, archived: true, unsaved: &table{Copy: c}}
+		f.unchecked.Store(p)
+	}
+	var blocks [halves]*block
+	for seq := entries.From; seq < entries.To; seq++ {
+		for h, b := range blocks {
+			if b == nil || !b.contains(seq) {
+				var err error
+				if blocks[h], err = f.fetchBlock(p, half(h), seq, c, nil); err != nil {
+					return err
+				}
+			}
+		}
+		envelopes := blocks[payloads].parts[2*(seq-blocks[payloads].From):]
+		if !yield(chain.Record{Sequence: seq, Header: blocks[headers].parts[seq-blocks[headers].From], Envelope: envelopes[0], Beside: envelopes[1]}) {
+			break
+		}
+	}
+	return nil
+}
+
+// Stub describes what a pack in the archive must contain.
+type Stub struct {
+	// Last is the hash of the last header.
+	Last chain.Hash
+
+	files *Files
+	pack  *pack
+	cuts  uint64
+}
+
+// Expect returns the stub for a range, without the envelopes that are gone.
+func (f *Files) Expect(entries Range, name string, source Source) (*Stub, error) {
+	f.writing.Lock()
+	cuts := f.cuts
+	f.writing.Unlock()
+	b := builder{Range: entries, gone: f.gone, emit: func(half, Range, []byte) error { return nil }}
+	if err := b.run(source); err != nil {
+		return nil, err
+	}
+	b.table.Copy.Name = name
+	return &Stub{b.last, f, &pack{Range: entries, archived: true, unsaved: &b.table}, cuts}, nil
+}
+
+// Compare downloads the whole pack, and returns an *ArchiveError unless it has everything that the stub
+// expects. surplus is set if it has other envelopes too. Compare calls step after each block.
+func (s *Stub) Compare(step func() error) (surplus bool, err error) {
+	f, p := s.files, s.pack
+	defer f.cache.drop(func(q *pack) bool { return q == p })
+	r := packReader{files: f, pack: p}
+	for seq := p.From; seq < p.To; seq++ {
+		for part := Header; part <= Beside; part++ {
+			b, err := r.part(seq, part)
+			if err != nil {
+				return false, err
+			}
+			if stored := r.recent[halfOf(part)]; b == nil && stored.parts[2*(seq-stored.From)+uint64(part-Envelope)] != nil {
+				surplus = true
+			}
+		}
+		if (seq+1)%blockEntries == 0 {
+			if err := step(); err != nil {
+				return false, err
+			}
+		}
+	}
+	return surplus, nil
+}
+
+// Save durably adds the stub, or replaces the one of its range. tags is as in Copy.
+func (s *Stub) Save(tags string) error {
+	f, p, t := s.files, &pack{Range: s.pack.Range, archived: true}, *s.pack.unsaved
+	t.Copy.Tags = tags
+	content, err := t.encode(p.From, headers)
+	if err != nil {
+		return err
+	}
+	path := f.path(p.file(headers))
+	file, err := f.fs.Create(path+draftSuffix, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(content)
+	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
+		return err
+	}
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	if f.cuts != s.cuts {
+		return ErrOvertaken
+	}
+	if err := f.fs.Rename(path+draftSuffix, path); err != nil {
+		return err
+	}
+	err = errors.Join(f.readers.close(), f.syncDir())
+	f.rearrange(func(l *layout) { l.stubs = withPack(l.stubs, p) })
+	return err
+}
+
+// Stubs returns the archived packs that this node knows, in order.
+func (f *Files) Stubs() (list []Segment, err error) {
+	l, err := f.layout()
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range l.stubs {
+		list = append(list, Segment{p.Range, Archived, p})
+	}
+	return list, nil
+}
+
+// CopyOf returns what the stub of an archived segment says about its objects. A damaged stub says nothing.
+func (f *Files) CopyOf(s Segment) (Copy, error) {
+	t, err := f.table(s.pack, headers)
+	if err != nil {
+		return Copy{}, err
+	}
+	return t.Copy, nil
+}
+
+// Forget durably removes the stub of an archived segment. Entries that had no other copy are then missing.
+func (f *Files) Forget(s Segment) error {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	if !slices.Contains(f.current.Load().stubs, s.pack) {
+		return nil
+	}
+	f.rearrange(func(l *layout) { l.stubs = without(l.stubs, func(p *pack) bool { return p == s.pack }) })
+	return f.remove(s.pack.files())
+}
+
+// Evict removes the files of a compressed segment. Its entries must be covered by stubs, and must not follow a
+// plain segment, which would seem to extend over them.
+func (f *Files) Evict(s Segment) error {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	next := *f.current.Load()
+	if !slices.Contains(next.packs, s.pack) {
+		return ErrOvertaken
+	}
+	next.packs = without(next.packs, func(p *pack) bool { return p == s.pack })
+	if !next.archives(s.Range) {
+		return ErrOvertaken
+	}
+	f.current.Store(&next)
+	return f.remove(s.pack.files())
+}
+
+// archives reports whether reads of all entries of a range use the archive.
+func (l *layout) archives(r Range) bool {
+	for r.From < r.To {
+		s := l.at(r.From)
+		if s.Tier != Archived {
+			return false
+		}
+		r.From = s.To
+	}
+	return true
+}

@@ -1,0 +1,146 @@
+package segments
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/zeebo/blake3"
+
+	"github.com/exonode/exonode/chain"
+)
+
+// Source calls yield for the entries from from on, with all their parts. It yields at least one entry, or
+// returns an error. It must not go beyond to.
+type Source func(from, to uint64, yield func(uint64, *Entry)) error
+
+// Source returns the files' own entries.
+func (f *Files) Source() Source {
+	return func(from, to uint64, yield func(uint64, *Entry)) error {
+		return f.Read(from, to, false, Tiles, blockBytes, yield)
+	}
+}
+
+// builder turns the entries of a range into the content of blocks, and describes them in a table. It leaves
+// out the envelopes that are gone.
+type builder struct {
+	Range
+	gone func(*chain.Erasable) bool
+	// emit receives each complete block. It must not keep the content.
+	emit func(h half, entries Range, content []byte) error
+
+	table table
+	// last is the hash of the newest header, and dropped the number of envelopes that were left out.
+	last    chain.Hash
+	dropped int
+
+	content [halves][]byte
+	first   [halves]uint64
+	oldest  map[[2]string]int64
+}
+
+func (b *builder) run(source Source) (err error) {
+	b.first, b.oldest = [halves]uint64{b.From, b.From}, map[[2]string]int64{}
+	b.table.Present = make([]byte, (b.To-b.From+3)/4)
+	for next := b.From; next < b.To && err == nil; {
+		failed := source(next, b.To, func(seq uint64, e *Entry) {
+			if next++; err == nil {
+				err = b.add(seq, *e)
+			}
+		})
+		err = cmp.Or(err, failed)
+	}
+	for class, time := range b.oldest {
+		b.table.Oldest = append(b.table.Oldest, oldest{Workspace: class[0], Kind: class[1], Time: time})
+	}
+	slices.SortFunc(b.table.Oldest, func(x, y oldest) int {
+		return cmp.Or(cmp.Compare(x.Workspace, y.Workspace), cmp.Compare(x.Kind, y.Kind))
+	})
+	return err
+}
+
+// ErasablePlace returns the place of an erasable envelope.
+func ErasablePlace(e *chain.Erasable) Place {
+	if e.Beside {
+		return Place{e.Sequence, Beside}
+	}
+	return Place{e.Sequence, Envelope}
+}
+
+func (b *builder) add(seq uint64, e Entry) error {
+	if err := b.thin(seq, &e); err != nil {
+		return fmt.Errorf("entry %d: %w", seq, err)
+	}
+	var linked bool
+	if b.content[headers], linked = appendHeader(b.content[headers], e[Header], &b.last); !linked {
+		return fmt.Errorf("entry %d does not link to the previous one", seq)
+	}
+	b.last = chain.HeaderHash(e[Header])
+	for _, p := range [...]Part{Envelope, Beside} {
+		if b.content[payloads] = appendEnvelope(b.content[payloads], e[p]); len(e[p]) > 0 {
+			i, bit := presentBit(b.Range, Place{seq, p})
+			b.table.Present[i] |= bit
+		}
+	}
+	if err := b.addTiles(seq, e[Tiles]); err != nil {
+		return err
+	}
+	if seq+1 == b.To {
+		h, err := chain.DecodeHeader(e[Header])
+		if err != nil {
+			return fmt.Errorf("entry %d: %w", seq, err)
+		}
+		b.table.Newest = h.Time
+	}
+	if (seq+1)%blockEntries == 0 || seq+1 == b.To {
+		digest := blake3.Sum256(b.content[headers])
+		b.table.Digests = append(b.table.Digests, digest[:]...)
+		return cmp.Or(b.endBlock(headers, seq+1), b.endBlock(payloads, seq+1))
+	}
+	if len(b.content[payloads]) >= blockBytes {
+		return b.endBlock(payloads, seq+1)
+	}
+	return nil
+}
+
+// thin removes an entry's erasable envelope if it is gone, and otherwise notes its time.
+func (b *builder) thin(seq uint64, e *Entry) error {
+	erasable, ok, err := chain.ErasableOf(&chain.Record{Sequence: seq, Header: e[Header], Envelope: e[Envelope], Beside: e[Beside]})
+	p := ErasablePlace(&erasable).Part
+	switch {
+	case err != nil || !ok || len(e[p]) == 0:
+	case b.gone(&erasable):
+		e[p] = nil
+		b.dropped++
+	default:
+		class := [2]string{erasable.Workspace, erasable.Kind}
+		if time, known := b.oldest[class]; !known || erasable.Time < time {
+			b.oldest[class] = erasable.Time
+		}
+	}
+	return err
+}
+
+func (b *builder) addTiles(seq uint64, tiles []byte) error {
+	size := 0
+	for n := seq + 1; n%chain.TileWidth == 0; n /= chain.TileWidth {
+		size += chain.TileSize
+	}
+	if len(tiles) < size {
+		return fmt.Errorf("entry %d lacks the tiles that it completes", seq)
+	}
+	if size > 0 {
+		root := TileRoot(tiles)
+		b.table.Roots, b.table.Upper = append(b.table.Roots, root[:]...), slices.Clone(tiles[chain.TileSize:size])
+	}
+	return nil
+}
+
+func (b *builder) endBlock(h half, to uint64) error {
+	entries, content := Range{b.first[h], to}, b.content[h]
+	if len(content) > maxBlock/2 {
+		return fmt.Errorf("entries %d to %d take %d bytes, which is too much for a block", entries.From, to-1, len(content))
+	}
+	b.first[h], b.content[h] = to, content[:0]
+	return b.emit(h, entries, content)
+}

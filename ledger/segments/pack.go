@@ -1,0 +1,253 @@
+package segments
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"slices"
+	"sync/atomic"
+
+	"github.com/exonode/exonode/chain"
+)
+
+var packSuffixes = [halves]string{"headers", "payloads"}
+
+// pack is a compressed segment, on disk or in the archive.
+type pack struct {
+	Range
+	archived bool
+	// unsaved is the stub of an archived pack that is still being examined.
+	unsaved *table
+	// bytes is the size of the local files, once it is known.
+	bytes atomic.Int64
+}
+
+// file returns the name of the local file that stands for a half.
+func (p *pack) file(h half) string {
+	if p.archived {
+		return p.String() + "." + stubSuffix
+	}
+	return p.String() + "." + packSuffixes[h]
+}
+
+func (p *pack) files() []string { return slices.Compact([]string{p.file(headers), p.file(payloads)}) }
+
+// block is a decoded block.
+type block struct {
+	Range
+	// parts has one header, or two envelopes, for each entry.
+	parts [][]byte
+}
+
+// localFile reads a file of the directory. A missing file is empty.
+type localFile struct {
+	files *Files
+	name  string
+}
+
+// ReadAt implements io.ReaderAt.
+func (l localFile) ReadAt(b []byte, at int64) (int, error) {
+	n, err := l.files.readAt(l.name, b, at)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = io.EOF
+	}
+	return n, err
+}
+
+// localTable reads the table of a local file.
+func (f *Files) localTable(p *pack, h half) (*table, int, error) {
+	info, err := f.fs.Stat(f.path(p.file(h)))
+	if errors.Is(err, fs.ErrNotExist) || unreadable(err) {
+		return nil, 0, errMalformed
+	} else if err != nil {
+		return nil, 0, err
+	}
+	return readTable(localFile{f, p.file(h)}, info.Size(), p.Range, h)
+}
+
+// table returns what this node knows about a half, without asking the archive.
+func (f *Files) table(p *pack, h half) (*table, error) {
+	if p.unsaved != nil {
+		return p.unsaved, nil
+	}
+	key := cacheKey{pack: p, half: h, what: cachedTable}
+	if p.archived {
+		key = cacheKey{pack: p, what: cachedStub}
+	}
+	return cached(&f.cache, key, func() (*table, int, error) {
+		t, size, err := f.localTable(p, key.half)
+		switch {
+		case !errors.Is(err, errMalformed):
+			return t, size, err
+		case p.archived:
+			return &table{damaged: true}, 0, nil
+		}
+		t, err = walkBlocks(localFile{f, p.file(h)}, p.Range)
+		return t, 8 << 10, err
+	})
+}
+
+// block returns the block of a half that has an entry.
+func (f *Files) block(p *pack, h half, seq uint64) (*block, error) {
+	t, err := f.table(p, h)
+	if err != nil {
+		return nil, err
+	}
+	var b *block
+	switch {
+	case !p.archived:
+		b, err = f.readBlock(p, h, seq, t, localFile{f, p.file(h)}, nil)
+	case t.damaged:
+		err = errMalformed
+	default:
+		return f.archivedBlock(p, h, seq, t)
+	}
+	if errors.Is(err, errMalformed) {
+		return nil, &DamageError{seq, Part(h), p.file(h)}
+	}
+	return b, err
+}
+
+// readBlock is like block, for a file with a given table. check, if not nil, sees the block before it is used.
+func (f *Files) readBlock(p *pack, h half, seq uint64, t *table, file io.ReaderAt, check func(b *block, content []byte) error) (*block, error) {
+	info, ok := t.blockOf(seq)
+	if !ok {
+		return nil, errMalformed
+	}
+	return cached(&f.cache, cacheKey{p, h, cachedBlock, int64(info.first)}, func() (*block, int, error) {
+		stored := make([]byte, info.Size)
+		if err := readFull(file, stored, info.offset); err != nil {
+			return nil, 0, err
+		}
+		b, n := &block{Range: Range{info.first, info.first + uint64(info.Entries)}}, int(info.Entries)
+		content, ok := f.codec.content(h, info.first, stored)
+		if ok && h == headers {
+			b.parts = splitHeaders(content, n)
+		} else if ok {
+			b.parts = splitEnvelopes(content, n)
+		}
+		var err error
+		if b.parts == nil {
+			err = errMalformed
+		} else if check != nil {
+			err = check(b, content)
+		}
+		return b, len(content) + 64*n, err
+	})
+}
+
+// packReader reads the parts of a pack's entries. Its results belong to the cache.
+type packReader struct {
+	files *Files
+	pack  *pack
+	// recent has the block of each half that was used last.
+	recent [halves]*block
+}
+
+func (r *packReader) part(seq uint64, p Part) (_ []byte, err error) {
+	if p == Tiles {
+		return r.tiles(seq)
+	}
+	h := halfOf(p)
+	if r.recent[h] == nil || !r.recent[h].contains(seq) {
+		if r.recent[h], err = r.files.block(r.pack, h, seq); err != nil {
+			if damage, ok := errors.AsType[*DamageError](err); ok {
+				damage.Part = p
+			}
+			return nil, err
+		}
+	}
+	b := r.recent[h]
+	if p == Header {
+		return b.parts[seq-b.From], nil
+	}
+	envelope := b.parts[2*(seq-b.From)+uint64(p-Envelope)]
+	if r.pack.archived {
+		return r.expected(Place{seq, p}, envelope)
+	}
+	return envelope, nil
+}
+
+// tiles returns the tiles that an entry completes. For the last entry, it checks both tables.
+func (r *packReader) tiles(seq uint64) ([]byte, error) {
+	p, completes := r.pack, (seq+1)%chain.TileWidth == 0
+	for _, h := range [...]half{payloads, headers} {
+		if seq+1 != p.To && (h == payloads || !completes) {
+			continue
+		}
+		t, err := r.files.table(p, h)
+		if err != nil {
+			return nil, err
+		}
+		tiles, ok := t.tiles(p.Range, seq)
+		if t.damaged || h == headers && completes && !ok {
+			return nil, &DamageError{seq, Tiles, p.file(h)}
+		}
+		if h == headers && completes {
+			return tiles, nil
+		}
+	}
+	return nil, nil
+}
+
+// readPack is Read for a pack. It stops at a multiple of blockEntries.
+func (f *Files) readPack(p *pack, entries Range, reverse bool, last Part, limit int64, yield func(uint64, *Entry)) error {
+	r, seq := packReader{files: f, pack: p}, entries.From
+	if reverse {
+		seq = entries.To - 1
+	}
+	aligned := seq - seq%blockEntries
+	entries = Range{max(entries.From, aligned), min(entries.To, aligned+blockEntries)}
+	found, size := make([]Entry, 0, entries.To-entries.From), 0
+	step := uint64(1)
+	if reverse {
+		step = ^uint64(0)
+	}
+	var err error
+	for at := seq; entries.contains(at) && int64(size) <= limit && err == nil; at += step {
+		var e Entry
+		for part := Header; part <= last && err == nil; part++ {
+			e[part], err = r.part(at, part)
+			size += len(e[part])
+		}
+		if err == nil {
+			found = append(found, e)
+		}
+	}
+	// Callers may keep the parts, and must not pin whole blocks by that.
+	own := make([]byte, 0, size)
+	for i := range found {
+		for part, b := range found[i] {
+			if b != nil {
+				own = append(own, b...)
+				found[i][part] = own[len(own)-len(b) : len(own) : len(own)]
+			}
+		}
+		yield(seq+step*uint64(i), &found[i])
+	}
+	if len(found) > 0 {
+		return nil // the next call reports the error
+	}
+	return err
+}
+
+// Reached reports whether a compressed or archived segment may have an envelope that x covers.
+func (f *Files) Reached(s Segment, x *chain.Expiry) (bool, error) {
+	t, err := f.table(s.pack, payloads)
+	if err != nil {
+		return false, err
+	}
+	return t.damaged || slices.ContainsFunc(t.Oldest, func(o oldest) bool { return x.Reaches(o.Workspace, o.Kind, o.Time) }), nil
+}
+
+// Newest returns the time of a compressed segment's last entry, in Unix nanoseconds.
+func (f *Files) Newest(s Segment) (int64, error) {
+	t, err := f.table(s.pack, headers)
+	if err != nil {
+		return 0, err
+	}
+	if t.damaged {
+		return 0, &DamageError{s.To - 1, Tiles, s.pack.file(headers)}
+	}
+	return t.Newest, nil
+}

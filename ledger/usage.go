@@ -1,0 +1,143 @@
+package ledger
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+// tiers is what Compress and Archive share with the rest of the store.
+type tiers struct {
+	wakeCompressor, wakeArchiver chan struct{}
+	// expiry is the newest one, and swept the newest that all local segments obey.
+	expiry, swept atomic.Pointer[chain.Expiry]
+	// erasures counts the occasions on which envelopes of closed segments have gone. The start is one.
+	erasures atomic.Uint64
+	// running is set while Compress runs.
+	running atomic.Bool
+
+	mu sync.Mutex // guards the fields below
+	// failure is why the last pass of Compress left work undone.
+	failure error
+	archive archiveState
+}
+
+func (t *tiers) init() {
+	t.wakeCompressor, t.wakeArchiver = make(chan struct{}, 1), make(chan struct{}, 1)
+	t.erasures.Store(1)
+}
+
+// compressed records how a pass of Compress ended, and reports whether that is news.
+func (t *tiers) compressed(failure error) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	news := text(t.failure) != text(failure)
+	t.failure = failure
+	return news
+}
+
+func text(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}
+
+// Usage says where a ledger's entries are, and how much space they take.
+type Usage struct {
+	// Each entry counts in one tier: the one that reads use. So Archived has the entries that are only in the
+	// archive, and its Bytes are those of the stubs on this disk.
+	Plain, Compressed, Archived Tier
+	// IndexBytes is the size of the database, with its logs.
+	IndexBytes int64
+	// Problem says why segments aren't compressed or rewritten, or is empty.
+	Problem string
+	// Archive is nil if the ledger has none.
+	Archive *ArchiveUsage
+}
+
+// Tier is a part of Usage.
+type Tier struct {
+	Entries uint64
+	// Bytes is the space on this node's disk.
+	Bytes int64
+}
+
+// ArchiveUsage describes the archive as this node last saw it.
+type ArchiveUsage struct {
+	Location string
+	// Entries is the number of entries whose copies this node has checked. Bytes is the size of the objects.
+	Entries  uint64
+	Bytes    int64
+	Problems []ArchiveProblem
+}
+
+// ArchiveProblem is something that keeps the archive from its job. There is at most one of each kind.
+type ArchiveProblem struct {
+	Kind ArchiveProblemKind
+	Text string
+}
+
+// ArchiveProblemKind says what an operator should do about an ArchiveProblem.
+type ArchiveProblemKind string
+
+// These are the kinds of problem.
+const (
+	// ArchiveUnavailable: a request failed. Check the bucket, its space and the credentials.
+	ArchiveUnavailable ArchiveProblemKind = "unavailable"
+	// ArchiveObject: an object is missing or changed. Restore it, or let a node that has its entries lead.
+	ArchiveObject ArchiveProblemKind = "object"
+	// ArchiveErasure: payloads that are gone are still in the archive. The text says what prevents their removal.
+	ArchiveErasure ArchiveProblemKind = "erasure"
+	// ArchiveOwner: another epoch owns the archive. Hand it over, or use another location.
+	ArchiveOwner ArchiveProblemKind = "owner"
+)
+
+// Usage returns the current usage. It asks neither peers nor the archive.
+func (s *Store) Usage() (u Usage) {
+	if s.enter() != nil {
+		return u
+	}
+	defer s.leave()
+	size := s.stagedSize()
+	list, _ := s.files.Below(size) // the layout is loaded unless there are no entries
+	for _, segment := range list {
+		tier := [...]*Tier{&u.Plain, &u.Compressed, &u.Archived}[segment.Tier]
+		if tier.Entries += min(segment.To, size) - segment.From; segment.Tier != segments.Archived {
+			tier.Bytes += s.files.Bytes(segment)
+		}
+	}
+	u.Plain.Bytes += int64(s.files.Unsynced())
+	stubs, _ := s.files.Stubs()
+	for _, stub := range stubs {
+		u.Archived.Bytes += s.files.Bytes(stub)
+	}
+	names, _ := s.fs.List(s.path(dbDir))
+	for _, name := range names {
+		if info, err := s.fs.Stat(s.fs.PathJoin(s.dir, dbDir, name)); err == nil {
+			u.IndexBytes += info.Size()
+		}
+	}
+	t := &s.tiers
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if u.Problem = text(t.failure); s.archive != nil {
+		u.Archive = &ArchiveUsage{s.archive.bucket.String(), covered(stubs), t.archive.bytes, slices.Clone(t.archive.problems)}
+	}
+	return u
+}
+
+// stagedSize returns the number of entries, including staged ones, without waiting for the writer.
+func (s *Store) stagedSize() uint64 { return max(s.Meta().Head.Size, s.files.Size()) }
+
+// covered returns the number of entries in sorted segments that may overlap.
+func covered(list []segments.Segment) (n uint64) {
+	var end uint64
+	for _, segment := range list {
+		n, end = n+max(end, segment.To)-max(end, segment.From), max(end, segment.To)
+	}
+	return n
+}
