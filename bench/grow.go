@@ -2,11 +2,9 @@ package bench
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"strconv"
+	"os"
 	"time"
 
 	"github.com/exonode/exonode/bench/limits"
@@ -50,6 +48,10 @@ type Stage struct {
 	NodeCPU   float64 `json:"node_cpu_us_per_event"`
 	Network   float64 `json:"network_bytes_per_event"`
 	Footprint
+	// Ledger is for a node that keeps all entries. ArchivedLedger is for one with a window, and is zero in a
+	// cluster of one node.
+	Ledger         LedgerUse `json:"ledger"`
+	ArchivedLedger LedgerUse `json:"archived_ledger"`
 	// AfterKill and AfterStop are the times from starting all nodes until all of them serve.
 	AfterKill Millis `json:"restart_after_kill_ms"`
 	AfterStop Millis `json:"restart_after_stop_ms"`
@@ -67,6 +69,7 @@ const maxEvents = 1_000_000_000
 
 // Grow starts a cluster and streams events to it. It measures the cluster's costs at 10,000 events, at
 // every further power of ten, and at the end. After an error, it returns the stages that are complete.
+// With a cfg.Payload of 256, the events are typical ones. With other sizes, their payloads are mostly random.
 // It uses cfg.Duration for the limits, and ignores Addresses, Writers, Only and ProfileDir.
 func Grow(ctx context.Context, cfg Config, events uint64) (*Growth, error) {
 	if events < 1 || events > maxEvents {
@@ -111,7 +114,10 @@ func (g *grower) run(ctx context.Context, stages []uint64) (err error) {
 	}
 	g.result.Disk = disk.PerSecond * block
 
-	if err := g.start(ctx, lab.Config{Dir: g.dir, NodeArgs: func(lab.Node) []string { return g.args }}); err != nil {
+	if err := os.Mkdir(g.archiveDir(), 0o700); err != nil {
+		return err
+	}
+	if err := g.start(ctx, lab.Config{Dir: g.dir, NodeArgs: g.nodeArgs}); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, g.lab.Close()) }()
@@ -126,7 +132,7 @@ func (g *grower) run(ctx context.Context, stages []uint64) (err error) {
 		name := plural.Long(events, "event")
 		g.next(name)
 		s := Stage{Events: events}
-		for _, step := range []func(context.Context, *Stage) error{g.fill, g.restart, g.catchUp} {
+		for _, step := range []func(context.Context, *Stage) error{g.fill, g.restart, g.ledgers, g.catchUp} {
 			if err := step(ctx, &s); err != nil {
 				return fmt.Errorf("at %s: %w", name, err)
 			}
@@ -185,15 +191,14 @@ func (g *grower) fill(ctx context.Context, s *Stage) error {
 	return nil
 }
 
-// submit streams n events to the leader. Their payloads are mostly random, so compression gains little.
+// submit streams n events to the leader.
 func (g *grower) submit(ctx context.Context, n uint64) (last receipt, err error) {
 	c, err := client.New(client.Config{Addresses: g.addrs, Workspace: workspace, Source: g.acked.source})
 	if err != nil {
 		return last, err
 	}
 	defer c.Close()
-	const before, after = `{"hash":"`, `","size":10,"content_type":"text/plain"}`
-	first, source, random := g.acked.count, rand.NewChaCha8([32]byte{0: byte(g.done)}), make([]byte, g.cfg.Payload)
+	first, events := g.acked.count, newGrowEvents(g.acked.count)
 	err = pump(ctx, c, func(r receipt) {
 		if g.acked.count++; g.acked.count%max(1, n/100) == 0 {
 			g.acked.samples = append(g.acked.samples, r)
@@ -201,10 +206,11 @@ func (g *grower) submit(ctx context.Context, n uint64) (last receipt, err error)
 		last = r
 	}, func(yield func(chain.Event, error) bool) {
 		for i := range n {
-			_, _ = source.Read(random) // it never fails
-			data := base64.RawURLEncoding.AppendEncode([]byte(before), random)
-			data = append(data[:g.cfg.Payload-len(after)], after...)
-			if !yield(chain.Event{ID: strconv.FormatUint(first+i, 10), Kind: "artifact.store", Payload: data}, nil) {
+			e := events.typical
+			if g.cfg.Payload != typicalPayload {
+				e = func() chain.Event { return events.random(first+i, g.cfg.Payload) }
+			}
+			if !yield(e(), nil) {
 				return
 			}
 		}

@@ -26,6 +26,8 @@ func (g *Growth) Text(w io.Writer) error {
 	row("network bytes per event", func(s Stage) string { return number(s.Network) })
 	row("peak memory per node, MB", func(s Stage) string { return megabytes(s.Memory) })
 	row("disk per node, MB", func(s Stage) string { return megabytes(s.Disk) })
+	row("ledger, bytes per further event", func(s Stage) string { return number(s.Ledger.PerEvent) })
+	row("the same with an archive and a window of "+growWindow, func(s Stage) string { return optional("%.0f", s.ArchivedLedger.PerEvent) })
 	row("snapshot, ms", func(s Stage) string { return s.Snapshot.text() })
 	row("snapshot, bytes", func(s Stage) string { return plural.Grouped(s.SnapshotBytes) })
 	row("restart after a kill, s", func(s Stage) string { return seconds(s.AfterKill) })

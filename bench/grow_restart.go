@@ -24,25 +24,28 @@ type CatchUp struct {
 	Memory    uint64  `json:"peak_resident_bytes"`
 }
 
-// restart measures restarts and snapshots.
-func (g *grower) restart(ctx context.Context, s *Stage) (err error) {
-	stop := func(name string) error {
+// stopper returns a function that stops a node in order.
+func (g *grower) stopper(ctx context.Context) func(name string) error {
+	return func(name string) error {
 		ctx, cancel := context.WithTimeout(ctx, stuckAfter)
 		defer cancel()
 		return g.lab.Stop(ctx, name)
 	}
+}
+
+// restart measures restarts and snapshots. The next step must restart the nodes again.
+func (g *grower) restart(ctx context.Context, s *Stage) (err error) {
 	if s.AfterKill, err = g.restartAll(ctx, g.lab.Kill); err != nil {
 		return err
 	}
 	// By default, a short chain has no snapshots. For this part only, every entry makes one due.
-	if s.AfterStop, err = g.restartAll(ctx, stop, "--snapshot-logs", "1"); err != nil {
+	if s.AfterStop, err = g.restartAll(ctx, g.stopper(ctx), "--snapshot-logs", "1"); err != nil {
 		return err
 	}
 	if err := g.snapshots(ctx, s); err != nil {
 		return fmt.Errorf("measure snapshots: %w", err)
 	}
-	_, err = g.restartAll(ctx, stop)
-	return err
+	return nil
 }
 
 // restartAll ends all nodes, starts them with args, and returns how long they take to serve.

@@ -15,7 +15,7 @@ func TestBenchGrow(t *testing.T) {
 	if len(g.Stages) != 1 || g.Check.InChain < 500 || g.EntryBytes <= 256 {
 		t.Fatalf("%+v, checked %+v", g, g.Check)
 	}
-	if s := g.Stages[0]; s.PerSecond == 0 || s.Disk == 0 || s.Snapshot == 0 || s.SnapshotBytes == 0 || s.AfterKill == 0 || s.CatchUp.PerSecond == 0 {
+	if s := g.Stages[0]; s.PerSecond == 0 || s.Disk == 0 || s.Ledger.PerEvent <= 0 || s.ArchivedLedger.Bytes == 0 || s.Snapshot == 0 || s.SnapshotBytes == 0 || s.AfterKill == 0 || s.CatchUp.PerSecond == 0 {
 		t.Errorf("some figures are missing: %+v", s)
 	}
 }

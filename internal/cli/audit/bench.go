@@ -35,7 +35,7 @@ cluster, in the workspace bench.
 With --against, it measures this build and another one alternately, and prints the ratios.
 
 With --grow, it measures memory, disk, snapshots, restarts and catch-up as the chain
-grows.`,
+grows. It then submits typical events, or random payloads if you change --payload.`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cfg.Nodes < 1 {

@@ -1,0 +1,94 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/internal/wait"
+)
+
+// One run measures the disk both with and without an archive. All nodes of the cluster archive into a directory,
+// but only the last one of several has a window. The others keep every segment, as they would by default.
+const growWindow = "8MiB"
+
+// LedgerUse is the size of a node's folder ledger/, once its background work is done.
+type LedgerUse struct {
+	Bytes uint64 `json:"bytes"`
+	// PerEvent is its growth per event since the previous stage.
+	PerEvent float64 `json:"bytes_per_event"`
+}
+
+func (g *grower) archiveDir() string { return filepath.Join(g.dir, "archive") }
+
+// nodeArgs implements lab.Config.NodeArgs.
+func (g *grower) nodeArgs(n lab.Node) []string {
+	args := slices.Clone(g.args)
+	if !n.Joins { // a new node catches up from its peers
+		args = append(args, "--archive", g.archiveDir())
+	}
+	if g.cfg.Nodes > 1 && n.Name == fmt.Sprint("n", g.cfg.Nodes) {
+		args = append(args, "--local-window", growWindow)
+	}
+	return args
+}
+
+// ledgers measures the ledgers. It has the nodes close their newest segments first, which would otherwise add up to
+// 40 MB, depending on where the stage ends.
+func (g *grower) ledgers(ctx context.Context, s *Stage) error {
+	if _, err := g.restartAll(ctx, g.stopper(ctx), "--segment-age", "1s"); err != nil {
+		return err
+	}
+	for _, p := range g.nodes() {
+		if err := g.awaitCompressed(ctx, p.name); err != nil {
+			return err
+		}
+	}
+	if err := g.awaitIdle(ctx, "the cluster", g.nodes()); err != nil {
+		return err
+	}
+	s.Memory = max(s.Memory, g.footprint().Memory)
+	if _, err := g.restartAll(ctx, g.stopper(ctx)); err != nil {
+		return err
+	}
+	var previous Stage
+	if n := len(g.result.Stages); n > 0 {
+		previous = g.result.Stages[n-1]
+	}
+	measure := func(p *process, before LedgerUse) LedgerUse {
+		bytes := fileBytes(filepath.Join(g.lab.DataDir(p.name), "ledger"))
+		return LedgerUse{bytes, (float64(bytes) - float64(before.Bytes)) / float64(s.Events-previous.Events)}
+	}
+	if s.Ledger = measure(g.nodes()[0], previous.Ledger); g.cfg.Nodes > 1 {
+		s.ArchivedLedger = measure(g.nodes()[g.cfg.Nodes-1], previous.ArchivedLedger)
+	}
+	return nil
+}
+
+// awaitCompressed waits until a node's plain segments are small. It gives up if they stop shrinking.
+func (g *grower) awaitCompressed(ctx context.Context, name string) error {
+	const small = 64 << 10
+	for least, shrank := int64(-1), time.Now(); time.Since(shrank) < stuckAfter; {
+		files, _ := filepath.Glob(filepath.Join(g.lab.DataDir(name), "ledger", "entries", "*.data"))
+		var plain int64
+		for _, file := range files {
+			if info, err := os.Stat(file); err == nil {
+				plain += info.Size()
+			}
+		}
+		if plain <= small {
+			return nil
+		}
+		if least < 0 || plain < least {
+			least, shrank = plain, time.Now()
+		}
+		if !wait.For(ctx, idleEvery) {
+			return ctx.Err()
+		}
+	}
+	return fmt.Errorf("%s has stopped compressing its segments", name)
+}
