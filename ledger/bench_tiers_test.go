@@ -12,7 +12,8 @@ import (
 )
 
 // BenchmarkCompressed reads the same entries from plain and from compressed segments, in turns. There are many
-// more than the store's cache takes. The operating system's cache has the files.
+// more than the store's cache takes. As on a node, plain segments have left the operating system's cache,
+// so only the first scan of a run reads them from the disk.
 func BenchmarkCompressed(b *testing.B) {
 	const size = 6 * segments.Length
 	var stores [2]*Store

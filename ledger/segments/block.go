@@ -9,6 +9,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/lanes"
 )
 
 // A compressed segment, or pack, has two halves: one file for the headers, and one for the envelopes. Each is a
@@ -23,7 +24,9 @@ import (
 //
 //	length:uvarint  place:uvarint  bytes:length
 //
-// The hash of the previous header is left out, and belongs at that place. The first header of a block is whole.
+// The hash of the previous header is left out, and belongs at that place. Every 16th header of a block is whole,
+// starting with the first, so that a reader can hash 16 runs of headers at once.
+//
 // The other half has two envelopes for each entry, which are empty if they are absent or erased:
 //
 //	length:uvarint  envelope:length  length:uvarint  beside:length
@@ -105,20 +108,26 @@ func (c zstdCodec) content(h half, first uint64, block []byte) (content []byte, 
 	return content, err == nil
 }
 
-// appendHeader appends a header without the hash of its predecessor, unless it is the first of its block. ok is
-// false if the header doesn't contain that hash.
-func appendHeader(content, header []byte, previous *chain.Hash) (_ []byte, ok bool) {
-	if len(content) == 0 {
-		return append(append(binary.AppendUvarint(nil, uint64(len(header))), 0), header...), true
-	}
+// runEntries is the distance between the whole headers of a block.
+const runEntries = blockEntries / lanes.Width
+
+// appendHeader appends header i of a block. ok is false if the header doesn't contain the hash of its predecessor,
+// which is unknown for the first one.
+func appendHeader(content []byte, i uint64, header []byte, previous *chain.Hash) (_ []byte, ok bool) {
 	before, after, ok := bytes.Cut(header, previous[:])
+	if i%runEntries == 0 {
+		before, after = nil, header
+	}
 	content = binary.AppendUvarint(content, uint64(len(before)+len(after)))
-	return append(append(binary.AppendUvarint(content, uint64(len(before))), before...), after...), ok
+	return append(append(binary.AppendUvarint(content, uint64(len(before))), before...), after...), ok || i == 0
 }
+
+var headerHasher = lanes.DeriveKey(chain.ContextHeader)
 
 // splitHeaders restores the n headers of a block. It returns nil if the content is malformed.
 func splitHeaders(content []byte, n int) [][]byte {
 	list, whole := make([][]byte, n), make([]byte, 0, len(content)+n*hashSize)
+	var places [blockEntries]uint64
 	for i := range list {
 		length, a := binary.Uvarint(content)
 		if a <= 0 {
@@ -128,14 +137,26 @@ func splitHeaders(content []byte, n int) [][]byte {
 		if b <= 0 || length == 0 || length > uint64(len(content)-a-b) || place > length {
 			return nil
 		}
-		content = content[a+b:]
+		content, places[i] = content[a+b:], place
 		start := len(whole)
-		if whole = append(whole, content[:place]...); i > 0 {
-			previous := chain.HeaderHash(list[i-1])
-			whole = append(whole, previous[:]...)
+		if whole = append(whole, content[:place]...); i%runEntries != 0 {
+			whole = whole[:len(whole)+hashSize]
 		}
 		whole, content = append(whole, content[place:length]...), content[length:]
 		list[i] = whole[start:]
+	}
+	var inputs [lanes.Width][]byte
+	var sums [lanes.Width][hashSize]byte
+	for step := 1; step < runEntries; step++ {
+		runs := 0
+		for i := step; i < n; i, runs = i+runEntries, runs+1 {
+			inputs[runs] = list[i-1]
+		}
+		headerHasher.SumAll(sums[:], inputs[:runs])
+		for run := range runs {
+			i := run*runEntries + step
+			copy(list[i][places[i]:], sums[run][:])
+		}
 	}
 	return list
 }

@@ -72,7 +72,7 @@ func (b *builder) add(seq uint64, e Entry) error {
 		return fmt.Errorf("entry %d: %w", seq, err)
 	}
 	var linked bool
-	if b.content[headers], linked = appendHeader(b.content[headers], e[Header], &b.last); !linked {
+	if b.content[headers], linked = appendHeader(b.content[headers], seq-b.first[headers], e[Header], &b.last); !linked {
 		return fmt.Errorf("entry %d does not link to the previous one", seq)
 	}
 	b.last = chain.HeaderHash(e[Header])
