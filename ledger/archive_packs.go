@@ -175,6 +175,7 @@ func (r *round) holdsGone(stub segments.Segment) bool {
 func (r *round) examine(ctx context.Context, p *shelf.Pack) error {
 	s, f := r.store, r.findings[p.Name]
 	next := finding{tags: p.Tags(), at: time.Now(), expiry: s.tiers.expiry.Load(), since: f.since}
+	defer s.files.Hold(p.Range)()
 	stub, err := s.files.Expect(p.Range, p.Name, r.pacer.source(ctx))
 	if err == nil && r.shelf.Name(p.Range, stub.Last) != p.Name {
 		err = segments.ErrOvertaken

@@ -470,3 +470,18 @@ func TestCatchUpFromArchive(t *testing.T) {
 		t.Errorf("leave the archive: %v", err)
 	}
 }
+
+// TestRedactionDuringDownload erases the local copy of an envelope while its pack is being examined.
+func TestRedactionDuringDownload(t *testing.T) {
+	m := newMember(t, nil, nil)
+	m.bucket.hook = func(op string) error {
+		if op == "get" && m.want[50].Envelope != nil {
+			m.redact(50)
+			return m.compress()
+		}
+		return nil
+	}
+	m.expect("", 1500, false)
+	m.readsAll()
+	m.hasRightObjects()
+}

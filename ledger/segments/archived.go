@@ -231,7 +231,8 @@ type Stub struct {
 	cuts  uint64
 }
 
-// Expect returns the stub for a range, without the envelopes that are gone.
+// Expect returns the stub for a range, without the envelopes that are gone. Hold the range until the stub is
+// saved: a redaction in the meantime would otherwise seem complete, although the stub expects its envelope.
 func (f *Files) Expect(entries Range, name string, source Source) (*Stub, error) {
 	f.writing.Lock()
 	cuts := f.cuts

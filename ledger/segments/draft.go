@@ -32,6 +32,9 @@ type Draft struct {
 	cuts uint64
 }
 
+// Hold makes Erase leave a range's envelopes for later, as a draft does, until release is called.
+func (f *Files) Hold(entries Range) (release func()) { return f.newDraft(entries).release }
+
 // Draft compresses a range, which must not cross a multiple of Length. Its errors leave later writes possible.
 // The caller must call Discard.
 func (f *Files) Draft(entries Range, source Source) (*Draft, error) {
@@ -155,10 +158,15 @@ func (d *Draft) Discard() error {
 			err = errors.Join(err, failed)
 		}
 	}
+	d.release()
+	return err
+}
+
+func (d *Draft) release() {
+	f := d.files
 	f.writing.Lock()
 	defer f.writing.Unlock()
 	f.drafts = without(f.drafts, func(other *Draft) bool { return other == d })
-	return err
 }
 
 // remove durably removes files that the layout no longer has. Callers hold writing.
