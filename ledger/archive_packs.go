@@ -63,7 +63,7 @@ func (r *round) settleAll(ctx context.Context) error {
 				examined++
 			}
 			if err == nil {
-				err = r.settle(ctx, p, adopted && !r.holdsGone(stub) && f.expiry == r.store.tiers.expiry.Load())
+				err = r.settle(ctx, p, f.wrong != nil && adopted && r.wasClean(stub))
 			}
 		}
 		if err == nil {
@@ -161,6 +161,16 @@ func (r *round) due(p *shelf.Pack, f *finding, stub segments.Segment, adopted bo
 	return reached, err
 }
 
+// wasClean reports whether a pack was found free of envelopes that are gone, and none has gone since.
+func (r *round) wasClean(stub segments.Segment) bool {
+	stored, err := r.store.files.CopyOf(stub)
+	if err != nil || stored.Tags == "" || r.holdsGone(stub) {
+		return false
+	}
+	reached, err := r.store.files.Reached(stub, r.store.tiers.expiry.Load())
+	return err == nil && !reached
+}
+
 // holdsGone reports whether a stub expects a redacted envelope.
 func (r *round) holdsGone(stub segments.Segment) bool {
 	for p := range r.store.healing.unerased() {
@@ -200,7 +210,7 @@ func (r *round) examine(ctx context.Context, p *shelf.Pack) error {
 }
 
 // settle corrects an examined pack if this node may, and reports what remains wrong with it. harmless is set if
-// no envelope of the pack has gone since it was last right.
+// the pack is wrong, but can't have envelopes that are gone.
 func (r *round) settle(ctx context.Context, p *shelf.Pack, harmless bool) error {
 	f := r.findings[p.Name]
 	if err := r.correct(ctx, p, f); err != nil {
@@ -218,7 +228,7 @@ func (r *round) settle(ctx context.Context, p *shelf.Pack, harmless bool) error 
 			return err
 		}
 	}
-	r.unclean = r.unclean || f.wrong == nil || !harmless
+	r.unclean = r.unclean || !harmless
 	patient := time.Since(f.since) < leaderPatience
 	switch {
 	case !r.owns:

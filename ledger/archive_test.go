@@ -485,3 +485,13 @@ func TestRedactionDuringDownload(t *testing.T) {
 	m.readsAll()
 	m.hasRightObjects()
 }
+
+// TestWrongPackWithExpiredPayloads loses the headers of a pack. Its payloads then can't be rewritten.
+func TestWrongPackWithExpiredPayloads(t *testing.T) {
+	m := newMember(t, nil, nil)
+	m.expect("", 1500, false)
+	name := m.bucket.names(".headers")[0]
+	delete(m.bucket.objects, name)
+	m.expire("agent.*", 500)
+	m.expect("object: "+name, 1500, true)
+}
