@@ -110,6 +110,8 @@ type archiver struct {
 	cuts     uint64
 	// names has the name in each stub.
 	names map[segments.Segment]string
+	// led is set if this node led in the last round.
+	led bool
 }
 
 func newArchiver(s *Store, c Archiving) *archiver {
@@ -126,6 +128,8 @@ type round struct {
 	owns, leads bool
 	// packs are those of this chain's history, in order.
 	packs []*shelf.Pack
+	// examined counts those that settleAll has downloaded.
+	examined int
 	// unclean is set if envelopes that are gone may be left, and failed if a request failed.
 	unclean, failed bool
 }
@@ -137,10 +141,16 @@ func (a *archiver) round(ctx context.Context) archiveState {
 	if cuts := s.healing.cutCount(); a.findings == nil || cuts != a.cuts {
 		a.findings, a.names, a.cuts = map[string]*finding{}, nil, cuts
 	}
+	if r.leads && !a.led { // what a follower had to wait for is now this node's job
+		for _, f := range a.findings {
+			f.versions = setback{}
+		}
+	}
+	a.led = r.leads
 	r.head, r.size = s.Meta().Head.Size, s.Staged().Size
 	for _, step := range []func(context.Context) error{r.list, r.settleAll, r.upload, r.checkpoint, r.evict} {
 		if err := step(ctx); err != nil {
-			if !errors.Is(err, errNotLeading) && !errors.Is(err, segments.ErrOvertaken) {
+			if !isInterruption(err) {
 				r.report(ArchiveUnavailable, err)
 			}
 			r.failed, r.behind, a.stale = true, false, time.Time{}
@@ -261,3 +271,8 @@ func (t *tiers) compressing() bool {
 
 // errNotLeading ends a write to the archive.
 var errNotLeading = errors.New("this node no longer leads")
+
+// isInterruption reports whether an error only means that the round must begin again.
+func isInterruption(err error) bool {
+	return errors.Is(err, errNotLeading) || errors.Is(err, segments.ErrOvertaken)
+}

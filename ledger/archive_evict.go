@@ -82,7 +82,7 @@ func (r *round) evictIfSafe(ctx context.Context, segment segments.Segment) (bool
 		}
 		f := r.findings[p.Name]
 		// Staged entries can be dropped, and with them a stub that reaches back into the chain.
-		if p.From > next || f.wrong != nil || p.From < r.head && r.head < p.To {
+		if p.From > next || f.wrong != nil || f.work.err != nil || p.From < r.head && r.head < p.To {
 			return false, nil
 		}
 		if f.tags != p.Tags() || time.Since(f.at) > freshFor {

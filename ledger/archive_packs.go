@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,49 +34,83 @@ type finding struct {
 	// wrong is set if they lacked something, and surplus if they had envelopes that are gone.
 	wrong   *segments.ArchiveError
 	surplus bool
-	// unsettled is the pack's stub while the archive may have such envelopes, in old versions too.
-	unsettled *segments.Stub
+	// unsettled is set while the archive may have such envelopes, in old versions too.
+	unsettled bool
 	// since is when the pack was first found wrong or unsettled.
 	since time.Time
+	// work is the last attempt to examine and correct the pack, and versions that to remove its old versions.
+	work, versions setback
 }
 
-// settleAll settles the packs that are listed, or have stubs.
+// setback makes attempts rare once they have failed for a while. Each may cost several requests, for each of
+// thousands of packs.
+type setback struct {
+	err          error
+	since, until time.Time
+}
+
+// try runs work, or returns its last error.
+func (b *setback) try(work func() error) error {
+	if time.Now().Before(b.until) {
+		return b.err
+	}
+	if err := work(); err == nil || isInterruption(err) {
+		*b = setback{}
+		return err
+	} else if b.err = err; b.since.IsZero() {
+		b.since = time.Now()
+	}
+	if age := time.Since(b.since); age > leaderPatience {
+		b.until = time.Now().Add(min(age/4, 10*time.Minute))
+	}
+	return b.err
+}
+
+// settleAll settles the packs that are listed, or have stubs. It continues past those for which that fails, such
+// as objects in cold storage, unless the failures take so long that the bucket seems to be down.
 func (r *round) settleAll(ctx context.Context) error {
 	packs, stubs, err := r.known()
-	if err != nil {
-		return err
-	}
-	examined := 0
-	for _, p := range packs {
+	var wasted time.Duration
+	for i := 0; i < len(packs) && err == nil; i++ {
+		p, began := packs[i], time.Now()
 		stub, adopted := stubs[p.Name]
-		ours, err := r.isOurs(p, adopted)
-		if err == nil && ours {
-			r.packs = append(r.packs, p)
-			f := r.findings[p.Name]
-			var due bool
-			if due, err = r.due(p, f, stub, adopted); due && examined == roundPacks {
-				r.behind, r.unclean = true, true
-				continue
-			} else if due {
-				err = r.examine(ctx, p)
-			}
-			if due && f.wrong == nil { // a wrong one must not keep the others waiting
-				examined++
-			}
-			if err == nil {
-				err = r.settle(ctx, p, f.wrong != nil && adopted && r.wasClean(stub))
-			}
-		}
-		if err == nil {
+		var ours bool
+		if ours, err = r.isOurs(p, adopted); !ours {
 			continue
 		}
-		if r.unclean = true; !ours || damagedFile(err) == "" {
-			r.packs = nil
+		r.packs = append(r.packs, p)
+		if err = r.findings[p.Name].work.try(func() error { return r.attend(ctx, p, stub, adopted) }); err == nil {
+			continue
+		}
+		if wasted += time.Since(began); wasted < archivePatience && !isInterruption(err) && ctx.Err() == nil {
+			r.report(ArchiveUnavailable, err)
+			r.unclean, err = true, nil
+		}
+	}
+	if err != nil {
+		r.packs, r.unclean = nil, true
+	}
+	return err
+}
+
+// attend examines a pack if that is due, and settles it.
+func (r *round) attend(ctx context.Context, p *shelf.Pack, stub segments.Segment, adopted bool) error {
+	f := r.findings[p.Name]
+	switch due, err := r.due(p, f, stub, adopted); {
+	case err != nil:
+		return err
+	case due && r.examined == roundPacks:
+		r.behind, r.unclean = true, true
+		return nil
+	case due:
+		if err := r.examine(ctx, p); err != nil {
 			return err
 		}
-		r.report(ArchiveUnavailable, err) // a local entry awaits its repair
+		if f.wrong == nil { // a wrong one must not keep the others waiting
+			r.examined++
+		}
 	}
-	return nil
+	return r.settle(ctx, p, f.wrong != nil && adopted && r.wasClean(stub))
 }
 
 // known returns the packs of the listing and of the stubs in order, and the stubs by name.
@@ -184,7 +219,7 @@ func (r *round) holdsGone(stub segments.Segment) bool {
 // examine downloads a pack, and compares it with the chain. If nothing is missing, it saves the pack's stub.
 func (r *round) examine(ctx context.Context, p *shelf.Pack) error {
 	s, f := r.store, r.findings[p.Name]
-	next := finding{tags: p.Tags(), at: time.Now(), expiry: s.tiers.expiry.Load(), since: f.since}
+	next := finding{tags: p.Tags(), at: time.Now(), expiry: s.tiers.expiry.Load(), since: f.since, work: f.work}
 	defer s.files.Hold(p.Range)()
 	stub, err := s.files.Expect(p.Range, p.Name, r.pacer.source(ctx))
 	if err == nil && r.shelf.Name(p.Range, stub.Last) != p.Name {
@@ -197,7 +232,7 @@ func (r *round) examine(ctx context.Context, p *shelf.Pack) error {
 		next.wrong, err = wrong, nil
 	} else if err == nil {
 		// The stub has no tags yet. So a start examines the pack again, even if the redactions' rows are gone.
-		next.unsettled, err = stub, stub.Save("")
+		next.unsettled, err = true, stub.Save("")
 	}
 	if err != nil {
 		return s.noted(err)
@@ -216,16 +251,14 @@ func (r *round) settle(ctx context.Context, p *shelf.Pack, harmless bool) error 
 	if err := r.correct(ctx, p, f); err != nil {
 		return err
 	}
-	if f.wrong == nil && f.unsettled == nil {
+	if f.wrong == nil && !f.unsettled {
 		return nil
 	}
 	var obstacle error
 	if f.wrong == nil && !f.surplus {
-		var done bool
-		if done, obstacle = r.dropVersions(ctx, p); done {
-			err := f.unsettled.Save(f.tags)
-			f.unsettled, f.since = nil, time.Time{}
-			return err
+		if obstacle = f.versions.try(func() error { return r.dropVersions(ctx, p) }); obstacle == nil {
+			f.unsettled, f.since = false, time.Time{}
+			return r.store.files.SetTags(p.Range, f.tags)
 		}
 	}
 	r.unclean = r.unclean || !harmless
@@ -234,7 +267,7 @@ func (r *round) settle(ctx context.Context, p *shelf.Pack, harmless bool) error 
 	case !r.owns:
 	case f.wrong != nil && !(patient && errors.Is(f.wrong, segments.ErrLacks) && !r.leads):
 		r.report(ArchiveObject, fmt.Errorf("%s, with entries %d to %d: %w", f.wrong.Object, p.From, p.To-1, f.wrong.Err))
-	case obstacle != nil:
+	case obstacle != nil && !errors.Is(obstacle, errVersionsRemain):
 		r.report(ArchiveErasure, obstacle)
 	case f.wrong == nil && !patient:
 		r.report(ArchiveErasure, fmt.Errorf("the leader has not removed redacted or expired payloads from %s, or from its old versions", p.Object(segments.Envelope)))
@@ -249,8 +282,10 @@ func (r *round) mayWrite(entries segments.Range) bool {
 
 // correct replaces the objects of a pack that are wrong, or have envelopes that are gone.
 func (r *round) correct(ctx context.Context, p *shelf.Pack, f *finding) error {
-	for range 2 { // each object may be wrong
-		if f.wrong == nil && !f.surplus || !r.mayWrite(p.Range) {
+	for puts := 0; (f.wrong != nil || f.surplus) && r.mayWrite(p.Range); puts++ {
+		if puts == 2 && f.wrong != nil { // each object may be wrong once
+			return fmt.Errorf("%s is wrong right after its upload: %w", f.wrong.Object, f.wrong.Err)
+		} else if puts == 2 {
 			break
 		}
 		part := segments.Envelope
@@ -281,21 +316,27 @@ func (r *round) isLocal(entries segments.Range) bool {
 	return true
 }
 
-// dropVersions reports whether a pack's payloads have no old versions. The leader deletes them.
-func (r *round) dropVersions(ctx context.Context, p *shelf.Pack) (bool, error) {
+// errVersionsRemain means that old versions wait for the leader, or for the next round.
+var errVersionsRemain = errors.New("old versions remain")
+
+// dropVersions returns nil if a pack's payloads have no old versions. The leader deletes them.
+func (r *round) dropVersions(ctx context.Context, p *shelf.Pack) error {
 	name := p.Object(segments.Envelope)
 	n, err := r.shelf.OldVersions(ctx, name)
 	if err == nil && n > 0 && r.mayWrite(p.Range) {
 		// If the object has been replaced since it was examined, an old version may be the only right one.
 		if now, err := r.shelf.Stat(ctx, name); err != nil || now.Tag != p.Payloads.Tag {
-			return false, err
+			return cmp.Or(err, errVersionsRemain)
 		}
 		n, err = 0, r.shelf.DropOldVersions(ctx, name)
 	}
 	if err != nil {
-		return false, fmt.Errorf("old versions of %s may have redacted or expired payloads: %w", name, err)
+		return fmt.Errorf("old versions of %s may have redacted or expired payloads: %w", name, err)
 	}
-	return n == 0, nil
+	if n > 0 {
+		return errVersionsRemain
+	}
+	return nil
 }
 
 // put uploads objects of a pack, in the given order, and then examines it. That also finds the redactions that

@@ -33,6 +33,8 @@ type memoryBucket struct {
 	locked  map[string]bool
 	// hook, if not nil, is called before each request, and may fail it.
 	hook func(op string) error
+	// refuse is like hook, for the requests about an object.
+	refuse func(op, name string) error
 }
 
 func (m *memoryBucket) clone() *memoryBucket {
@@ -44,6 +46,11 @@ func (m *memoryBucket) clone() *memoryBucket {
 func (m *memoryBucket) do(op, name string, request func(versions []string) error) error {
 	if m.hook != nil {
 		if err := m.hook(op); err != nil {
+			return err
+		}
+	}
+	if m.refuse != nil {
+		if err := m.refuse(op, name); err != nil {
 			return err
 		}
 	}
@@ -494,4 +501,44 @@ func TestWrongPackWithExpiredPayloads(t *testing.T) {
 	delete(m.bucket.objects, name)
 	m.expire("agent.*", 500)
 	m.expect("object: "+name, 1500, true)
+}
+
+// TestRefusedObject has one object in cold storage, and one with a locked version. The other work continues, and
+// the attempts become rare.
+func TestRefusedObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMember(t, nil, nil, 1000)
+		m.expect("", 1500, false)
+		names, refused, drops := m.bucket.names(".payloads"), 0, 0
+		m.bucket.locked[names[1]] = true
+		m.bucket.refuse = func(op, name string) error {
+			if op == "drop" {
+				drops++
+			} else if op == "get" && name == names[0] {
+				refused++
+				return errors.New("it is in cold storage")
+			}
+			return nil
+		}
+		for _, seq := range []uint64{10, 700, 1200} {
+			m.redact(seq)
+		}
+		m.closeSegment()
+		m.expect("cold storage", 1500, true)
+		if m.Unerased() != 1 || len(m.bucket.names(".payloads")) == len(names) {
+			t.Fatalf("%d redactions wait, and the archive has %v", m.Unerased(), m.bucket.names(".payloads"))
+		}
+		for range 200 {
+			<-time.After(lastRoundPause)
+			m.archiver.round(t.Context())
+		}
+		if m.expect("a version is locked", 1500, true); refused > 50 || drops > 50 {
+			t.Errorf("%d downloads and %d deletions were tried", refused, drops)
+		}
+		m.bucket.refuse = nil
+		clear(m.bucket.locked)
+		<-time.After(time.Hour)
+		m.expect("", 1500, false)
+		m.hasRightObjects()
+	})
 }

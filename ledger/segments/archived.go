@@ -300,6 +300,22 @@ func (s *Stub) Save(tags string) error {
 	return err
 }
 
+// SetTags durably changes the tags in the stub of a range, unless it is missing or damaged.
+func (f *Files) SetTags(entries Range, tags string) error {
+	f.writing.Lock()
+	stubs, cuts := f.current.Load().stubs, f.cuts
+	f.writing.Unlock()
+	i, found := slices.BinarySearchFunc(stubs, &pack{Range: entries}, byRange)
+	if !found {
+		return nil
+	}
+	t, err := f.table(stubs[i], headers)
+	if err != nil || t.damaged {
+		return err
+	}
+	return (&Stub{files: f, pack: &pack{Range: entries, unsaved: t}, cuts: cuts}).Save(tags)
+}
+
 // Stubs returns the archived packs that this node knows, in order.
 func (f *Files) Stubs() (list []Segment, err error) {
 	l, err := f.layout()
