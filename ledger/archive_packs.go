@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -349,6 +350,15 @@ func (r *round) put(ctx context.Context, p *shelf.Pack, parts ...segments.Part) 
 			object, lock := &p.Payloads, time.Time{}
 			if part == segments.Header {
 				object, lock = &p.Headers, r.lockUntil()
+			}
+			// An interrupted upload has left the headers. Another version of them would be locked too.
+			if part == segments.Header && len(parts) > 1 {
+				if found, err := r.shelf.Stat(ctx, p.Object(part)); err == nil {
+					*object = found
+					continue
+				} else if !errors.Is(err, fs.ErrNotExist) {
+					return err
+				}
 			}
 			if !r.Leads(ctx) {
 				return errNotLeading

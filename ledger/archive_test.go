@@ -542,3 +542,20 @@ func TestRefusedObject(t *testing.T) {
 		m.hasRightObjects()
 	})
 }
+
+// TestFullBucketGetsHeadersOnce matters since nobody can delete a locked version.
+func TestFullBucketGetsHeadersOnce(t *testing.T) {
+	m := newMember(t, nil, nil)
+	m.bucket.refuse = func(op, name string) error {
+		if op == "put" && strings.HasSuffix(name, ".payloads") {
+			return errors.New("the bucket is full")
+		}
+		return nil
+	}
+	m.expect("the bucket is full", 0, false)
+	m.bucket.refuse = nil
+	m.expect("", 1500, false)
+	if n := len(m.bucket.objects[m.bucket.names(".headers")[0]]); n != 1 {
+		t.Errorf("the headers have %d versions", n)
+	}
+}
