@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -557,5 +558,21 @@ func TestFullBucketGetsHeadersOnce(t *testing.T) {
 	m.expect("", 1500, false)
 	if n := len(m.bucket.objects[m.bucket.names(".headers")[0]]); n != 1 {
 		t.Errorf("the headers have %d versions", n)
+	}
+}
+
+func TestBrokenConnectionIsNoChange(t *testing.T) {
+	m := newMember(t, nil, nil)
+	m.expect("", 1500, false)
+	for _, cause := range []error{io.EOF, syscall.EIO} {
+		m.bucket.refuse = func(op, _ string) error {
+			if op == "get" {
+				return fmt.Errorf("download: %w", cause)
+			}
+			return nil
+		}
+		if _, err := m.read(30); !IsArchiveFailure(err) || !strings.Contains(err.Error(), "download") {
+			t.Errorf("after %v, the error is: %v", cause, err)
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -78,6 +79,10 @@ func (r *remote) ask(request func(context.Context) error) error {
 	err := request(ctx)
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("%v has not answered within %v", r.bucket, archivePatience)
+	}
+	// The segments take these causes for a short or damaged file. A closed connection has them too.
+	if err != io.EOF && (errors.Is(err, io.EOF) || errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EBADMSG)) {
+		return errors.New(err.Error())
 	}
 	return err
 }
