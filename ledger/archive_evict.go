@@ -47,6 +47,10 @@ func (r *round) evict(ctx context.Context) error {
 		if segment.Tier == segments.Archived || !r.owns && segment.From < r.head {
 			continue
 		}
+		// During a catch-up, a start also needs the end of the chain, and the first staged entry.
+		if segment.From <= r.head && r.head < segment.To+keepEntries {
+			continue
+		}
 		newest, err := s.files.Newest(segment)
 		if err != nil {
 			_ = s.noted(err) // the repair reports it

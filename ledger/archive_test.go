@@ -471,8 +471,15 @@ func TestCatchUpFromArchive(t *testing.T) {
 			m.closeSegment()
 		}
 	}
+	m.expect("", 1000, false)
+	// A start needs no archive, although staged entries are only there.
+	down := m.bucket.clone()
+	down.hook = func(string) error { return errors.New("connection refused") }
+	s, err := Open("ledger", down.options(p.disk.CrashClone(vfs.CrashCloneCfg{})))
+	ok(t, err)
+	ok(t, s.Close(), m.Promote([]byte("state"), 1, 1, 0))
+	m.epoch = 0
 	m.expect("", 1500, false)
-	ok(t, m.Promote([]byte("state"), 1, 1, 0))
 	m.readsAll()
 	if err := errors.Join(m.Close(), LeaveArchive("ledger", small(p.disk))); err == nil || !strings.Contains(err.Error(), "only in the archive") {
 		t.Errorf("leave the archive: %v", err)
