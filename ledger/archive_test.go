@@ -583,3 +583,18 @@ func TestBrokenConnectionIsNoChange(t *testing.T) {
 		}
 	}
 }
+
+func TestSearchByTimeWithoutArchive(t *testing.T) {
+	m := newMember(t, nil, nil)
+	m.expect("", 1500, false)
+	m.bucket.hook = func(string) error { return errors.New("connection refused") }
+	ok(t, m.files.Reopen())
+	h, _ := chain.DecodeHeader(m.want[1510].Header)
+	for r, err := range m.Scan(chain.Filter{TimeFrom: h.Time}, 0, 1600, false) {
+		if err != nil || r.Sequence != 1510 {
+			t.Errorf("the first result is entry %d, %v", r.Sequence, err)
+		}
+		return
+	}
+	t.Error("nothing was found")
+}

@@ -62,6 +62,8 @@ type Store struct {
 	// tiers is the state of compression and archiving. archive is nil if there is none.
 	tiers   tiers
 	archive *remote
+	// rises has the results of risesFrom by epoch, since finding one may need the archive.
+	rises sync.Map
 	// syncing is set while a goroutine syncs the segments.
 	syncing atomic.Bool
 

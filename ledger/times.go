@@ -4,6 +4,7 @@ import (
 	"sort"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/ledger/segments"
 )
 
 // within narrows [from, to) to the entries that may match a filter's times. If sorted is true, they
@@ -43,6 +44,21 @@ func (s *Store) within(f *chain.Filter, from, to uint64) (first, last uint64, so
 // is entry 0, or the last recovery that moved the time back.
 func (s *Store) risesFrom(end uint64) (uint64, error) {
 	last, err := s.headerAt(end - 1)
+	if err != nil || last.Epoch == 0 {
+		return 0, err
+	}
+	if first, ok := s.rises.Load(last.Epoch); ok {
+		return first.(uint64), nil
+	}
+	first, err := s.findRise(last, end)
+	if err == nil {
+		s.rises.Store(last.Epoch, first)
+	}
+	return first, err
+}
+
+// findRise is risesFrom without its memory. last is the header before end.
+func (s *Store) findRise(last chain.Header, end uint64) (_ uint64, err error) {
 	for err == nil && last.Epoch > 0 {
 		var begin uint64
 		begin, err = s.search(0, end, func(h *chain.Header) bool { return h.Epoch >= last.Epoch })
@@ -70,6 +86,22 @@ func (s *Store) seekTime(t int64, from, to uint64) (uint64, error) {
 // search returns the first entry of [from, to) that satisfies there. All later entries must satisfy
 // it too.
 func (s *Store) search(from, to uint64, there func(*chain.Header) bool) (uint64, error) {
+	// Most searches are for recent entries, and shouldn't need the archive. So try the oldest local entry first.
+	local := from + uint64(sort.Search(int(to-from), func(i int) bool {
+		segment, _ := s.files.At(from + uint64(i)) // the read reports the error
+		return segment.Tier != segments.Archived
+	}))
+	if from < local && local < to {
+		h, err := s.headerAt(local)
+		if err != nil {
+			return 0, err
+		}
+		if there(&h) {
+			to = local
+		} else {
+			from = local + 1
+		}
+	}
 	var failed error
 	n := sort.Search(int(to-from), func(i int) bool {
 		if failed != nil {
