@@ -39,9 +39,13 @@ func (r *round) evict(ctx context.Context) error {
 		}
 	}
 	evicted := 0
-	for _, segment := range list {
-		if segment.Tier == segments.Plain || segment.To+keepEntries > r.size {
+	for i, segment := range list {
+		if segment.To+keepEntries > r.size {
 			break
+		}
+		// Damage can keep a segment plain. It would seem to extend over its successor if that left the disk.
+		if segment.Tier == segments.Plain || i > 0 && list[i-1].Tier == segments.Plain {
+			continue
 		}
 		// Another epoch's leader may change the archive at will. A new node has no choice but to rely on it.
 		if segment.Tier == segments.Archived || !r.owns && segment.From < r.head {

@@ -410,11 +410,17 @@ func (r *round) upload(ctx context.Context) error {
 			if !r.mayWrite(p.Range) {
 				return nil
 			}
-			// The next round settles the pack, and may evict it.
-			if r.behind, r.unclean = true, true; uploaded == roundPacks {
+			if uploaded == roundPacks {
 				return nil
 			}
-			uploaded, next, err = uploaded+1, p.To, r.put(ctx, p, segments.Header, segments.Envelope)
+			next = p.To
+			if _, damaged := r.store.healing.overlap(span{p.From, p.To}); damaged {
+				r.report(ArchiveUnavailable, fmt.Errorf("entries %d to %d can't be uploaded until the damage on this node's disk is repaired", p.From, p.To-1))
+				continue
+			}
+			// The next round settles the pack, and may evict it.
+			r.behind, r.unclean = true, true
+			uploaded, err = uploaded+1, r.put(ctx, p, segments.Header, segments.Envelope)
 		}
 	}
 	return err

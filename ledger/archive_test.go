@@ -598,3 +598,11 @@ func TestSearchByTimeWithoutArchive(t *testing.T) {
 	}
 	t.Error("nothing was found")
 }
+
+// TestArchivePastDamage has a damaged segment, and no peer. The later segments must still leave the disk.
+func TestArchivePastDamage(t *testing.T) {
+	m := newMember(t, nil, nil)
+	ok(t, replaceFile(m.disk, "ledger/entries", "0000000000000000-0000000000000606.payloads", nil), m.files.Reopen())
+	m.sync() // finds the damage
+	m.expect("unavailable: entries 0 to 606", 893, false)
+}
