@@ -606,3 +606,12 @@ func TestArchivePastDamage(t *testing.T) {
 	m.sync() // finds the damage
 	m.expect("unavailable: entries 0 to 606", 893, false)
 }
+
+// TestRepairAfterEviction evicts a segment after the repair has found damage in it.
+func TestRepairAfterEviction(t *testing.T) {
+	m := newMember(t, nil, nil)
+	m.expect("", 1500, false)
+	r := repairer{store: m.Store, left: span{5, 6}}
+	ok(t, r.step(t.Context()))
+	m.readsAll()
+}

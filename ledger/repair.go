@@ -318,7 +318,12 @@ func (r *repairer) recompress(ctx context.Context, v *view, segment segments.Ran
 
 // dropStub removes the damaged stub of a segment. Its entries are then missing, and are fetched like any others.
 func (r *repairer) dropStub(ctx context.Context, segment segments.Segment) error {
-	if err := r.store.files.Forget(segment); err != nil {
+	// The stub is intact if the damage was in a segment that has been evicted since.
+	stored, err := r.store.files.CopyOf(segment)
+	if err == nil && stored.Name == "" {
+		err = r.store.files.Forget(segment)
+	}
+	if err != nil {
 		return err
 	}
 	r.left.to = r.left.from + 1
