@@ -114,7 +114,8 @@ func (f *Files) readBlock(p *pack, h half, seq uint64, t *table, file io.ReaderA
 	if !ok {
 		return nil, errMalformed
 	}
-	return cached(&f.cache, cacheKey{p, h, cachedBlock, int64(info.first)}, func() (*block, int, error) {
+	// After a rewrite, a block that begins at the same entry may end elsewhere.
+	return cached(&f.cache, cacheKey{p, h, cachedBlock, int64(info.first-p.From)<<16 | int64(info.Entries)}, func() (*block, int, error) {
 		stored := make([]byte, info.Size)
 		if err := readFull(file, stored, info.offset); err != nil {
 			return nil, 0, err
