@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"time"
 
@@ -128,6 +129,8 @@ type round struct {
 	owns, leads bool
 	// packs are those of this chain's history, in order.
 	packs []*shelf.Pack
+	// redacted has the redactions that waited when the round began, in order. Later ones cause another round.
+	redacted []segments.Place
 	// examined counts those that settleAll has downloaded.
 	examined int
 	// unclean is set if envelopes that are gone may be left, and failed if a request failed.
@@ -138,6 +141,7 @@ func (a *archiver) round(ctx context.Context) archiveState {
 	s, t := a.store, &a.store.tiers
 	r := &round{archiver: a, leads: a.Leads(ctx)}
 	erasures := t.erasures.Load()
+	r.redacted = slices.SortedFunc(maps.Keys(s.healing.unerased()), bySequence)
 	if cuts := s.healing.cutCount(); a.findings == nil || cuts != a.cuts {
 		a.findings, a.names, a.cuts = map[string]*finding{}, nil, cuts
 	}

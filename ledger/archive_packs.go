@@ -197,6 +197,8 @@ func (r *round) due(p *shelf.Pack, f *finding, stub segments.Segment, adopted bo
 	return reached, err
 }
 
+func bySequence(a, b segments.Place) int { return cmp.Compare(a.Sequence, b.Sequence) }
+
 // wasClean reports whether a pack was found free of envelopes that are gone, and none has gone since.
 func (r *round) wasClean(stub segments.Segment) bool {
 	stored, err := r.store.files.CopyOf(stub)
@@ -209,8 +211,9 @@ func (r *round) wasClean(stub segments.Segment) bool {
 
 // holdsGone reports whether a stub expects a redacted envelope.
 func (r *round) holdsGone(stub segments.Segment) bool {
-	for p := range r.store.healing.unerased() {
-		if r.store.files.Holds(stub, p) {
+	i, _ := slices.BinarySearchFunc(r.redacted, segments.Place{Sequence: stub.From}, bySequence)
+	for ; i < len(r.redacted) && r.redacted[i].Sequence < stub.To; i++ {
+		if r.store.files.Holds(stub, r.redacted[i]) {
 			return true
 		}
 	}

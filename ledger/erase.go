@@ -57,9 +57,13 @@ func (s *Store) erase(redacted places) error {
 	} else if err != nil {
 		return err
 	}
-	unerased := places{}
-	maps.Copy(unerased, s.healing.unerased())
-	maps.DeleteFunc(unerased, func(p segments.Place, _ struct{}) bool { return redacted.has(p) })
+	unerased := maps.Clone(s.healing.unerased())
+	if unerased == nil {
+		unerased = places{}
+	}
+	for p := range redacted {
+		delete(unerased, p)
+	}
 	for _, p := range slices.Concat(missed, kept) {
 		unerased[p] = struct{}{}
 	}
@@ -78,14 +82,17 @@ func (s *Store) erase(redacted places) error {
 
 // eraseAgain forgets the redactions whose envelopes have left all files by now.
 func (s *Store) eraseAgain() error {
-	if len(s.healing.unerased()) == 0 {
+	// Commits must not wait while thousands of redactions are found to be still pending.
+	ready := maps.Clone(s.healing.unerased())
+	maps.DeleteFunc(ready, func(p segments.Place, _ struct{}) bool { return s.files.Packed(p) })
+	if len(ready) == 0 {
 		return nil
 	}
 	return s.locked("erase", func() error {
 		// A read that began with an old file must not end without the row that hides its envelope.
 		s.rewrites.Add(1)
 		defer s.rewrites.Add(1)
-		return s.erase(s.healing.unerased())
+		return s.erase(ready)
 	})
 }
 

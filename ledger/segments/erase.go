@@ -89,7 +89,12 @@ func (f *Files) eraseIn(l *layout, s Segment, places []Place, left *EraseError) 
 	})
 }
 
-// packed reports whether a pack or a stub may have an envelope.
+// Packed reports whether a pack or a stub may have an envelope.
+func (f *Files) Packed(p Place) bool {
+	l, err := f.layout()
+	return err != nil || f.packed(l, p)
+}
+
 func (f *Files) packed(l *layout, p Place) bool {
 	packs := l.stubsOver(Range{p.Sequence, p.Sequence + 1})
 	if s := l.at(p.Sequence); s.Tier == Compressed {
