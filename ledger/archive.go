@@ -257,13 +257,26 @@ func (s *Store) FromArchive(ctx context.Context, from, to uint64) iter.Seq2[chai
 func (s *Store) AwaitRoom(ctx context.Context) {
 	const poll, patience, backlog = 20 * time.Millisecond, time.Minute, 2
 	for began := time.Now(); time.Since(began) < patience; {
-		list, err := s.files.Below(s.files.Closed())
 		state := s.archiveState()
-		archiving := s.archive != nil && (!state.tried || state.behind)
-		if err != nil || countPlain(list) <= backlog && !archiving || !s.tiers.compressing() || !wait.For(ctx, poll) {
+		// A short catch-up needs little room, and must not wait for work on older segments.
+		oldest, long := s.stagedSegment(backlog)
+		behind := long && (oldest.Tier == segments.Plain || state.behind)
+		if !behind && (s.archive == nil || state.tried) || !s.tiers.compressing() || !wait.For(ctx, poll) {
 			return
 		}
 	}
+}
+
+// stagedSegment returns the closed segment that n others follow, and whether it has staged entries.
+func (s *Store) stagedSegment(n int) (segment segments.Segment, ok bool) {
+	head := s.Meta().Head.Size
+	for segment.From = s.files.Closed(); n >= 0; n-- {
+		if segment.From <= head {
+			return segment, false
+		}
+		segment, _ = s.files.At(segment.From - 1) // the layout is loaded
+	}
+	return segment, true
 }
 
 // compressing reports whether Compress runs, and its last pass succeeded.

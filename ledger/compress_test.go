@@ -379,3 +379,23 @@ func TestReadsDuringRewrites(t *testing.T) {
 		t.Errorf("%d entries seem damaged", n)
 	}
 }
+
+// TestAwaitRoom has a backlog of plain segments, as after an upgrade. Only a long catch-up waits for it.
+func TestAwaitRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newVictim(t, 20, nil)
+		p.tiers.running.Store(true)
+		for range 3 {
+			p.commit(p.b.NextN(1, 40))
+			p.closeSegment()
+		}
+		for staged, want := range []time.Duration{0, 0, 0, time.Minute} {
+			began := time.Now()
+			if p.AwaitRoom(t.Context()); time.Since(began) != want {
+				t.Errorf("with %d staged segments, it waited for %v", staged, time.Since(began))
+			}
+			ok(t, p.Stage(p.b.NextN(1, 40)))
+			p.closeSegment()
+		}
+	})
+}
