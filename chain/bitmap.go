@@ -1,10 +1,5 @@
 package chain
 
-import (
-	"math/bits"
-	"slices"
-)
-
 // bitmap is a set of sequences. Each block of 65,536 numbers that contains any uses a bit per
 // number. The zero value is empty.
 type bitmap struct{ blocks map[uint64]*bitmapBlock }
@@ -50,22 +45,4 @@ func (b *bitmap) remove(seq uint64) bool {
 		delete(b.blocks, seq>>16)
 	}
 	return true
-}
-
-// first returns the smallest number in the set.
-func (b *bitmap) first() (uint64, bool) {
-	if len(b.blocks) == 0 {
-		return 0, false
-	}
-	keys := make([]uint64, 0, len(b.blocks))
-	for k := range b.blocks {
-		keys = append(keys, k)
-	}
-	k := slices.Min(keys)
-	for i, w := range b.blocks[k].words {
-		if w != 0 {
-			return k<<16 | uint64(i)<<6 | uint64(bits.TrailingZeros64(w)), true
-		}
-	}
-	return 0, false
 }

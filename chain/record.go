@@ -5,7 +5,7 @@ type Record struct {
 	Sequence uint64
 	// Header is the encoded header, which is hashed.
 	Header []byte
-	// Envelope is the encoded envelope, or nil if it was redacted.
+	// Envelope is the encoded envelope, or nil if it was redacted or has expired.
 	Envelope []byte
 	// Beside is the second envelope of a governance.escalate entry: that of the event that waits
 	// for approval. It is nil for other entries, and if it was redacted.

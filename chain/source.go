@@ -24,8 +24,8 @@ type Indexed interface {
 	CheckIndexes(ctx context.Context) error
 }
 
-// Growing is a Source whose chain is still growing. An entry is redacted by a later one. If an
-// envelope is missing and no redaction of it was found up to the end, Verify asks for a newer end
+// Growing is a Source whose chain is still growing. An entry is redacted or swept by a later one. If an
+// envelope is missing and no such entry was found up to the end, Verify asks for a newer end
 // and continues there.
 type Growing interface {
 	Source
@@ -44,7 +44,7 @@ const (
 	PartLink     Part = "link"     // the link to the previous entry
 	PartTime     Part = "time"     // not later than the previous entry's time
 	PartEpoch    Part = "epoch"    // changed without chain.recover, or to a wrong number
-	PartEnvelope Part = "envelope" // altered, or missing without a redaction (for the second envelope, too)
+	PartEnvelope Part = "envelope" // altered, or missing without a redaction or sweep (for the second envelope, too)
 	PartBeside   Part = "beside"   // the second envelope of a governance.escalate entry, altered or out of place
 	PartTile     Part = "tile"     // a stored tile differs from the headers
 	PartHead     Part = "head"     // the chain doesn't end in the expected head
@@ -125,6 +125,9 @@ type VerifyOptions struct {
 	Progress func(Progress)
 	// Workers is the number of goroutines that decode and hash. 0 means GOMAXPROCS.
 	Workers int
+	// Scratch creates a temporary file, if a great many envelopes are absent. With nil, each takes about
+	// 8 bytes of memory.
+	Scratch func() (Scratch, error)
 }
 
 // Progress describes how far a verification has come.
@@ -147,6 +150,8 @@ type VerifyReport struct {
 	// because of a valid redaction. Tiles and Checkpoints count the stored tiles and the recorded
 	// checkpoints whose hashes were compared.
 	Entries, Bytes, Redacted, Tiles, Checkpoints uint64
+	// Expired counts the other entries without an envelope, which a sweep covers.
+	Expired uint64
 	// ReadOn counts the entries after the source's initial Size. Only a Growing source has them.
 	ReadOn uint64
 }

@@ -9,11 +9,11 @@ import (
 )
 
 // Verify checks a chain from opts.Start to the end of the source, as docs/FORMAT.md describes step
-// by step: encodings, links, times, epochs, envelopes, redactions, the tree, and finally the
+// by step: encodings, links, times, epochs, envelopes, redactions, sweeps, the tree, and finally the
 // indexes of an Indexed source. It may read a Growing source beyond its initial size.
 //
 // Verify uses all cores and constant memory: a few megabytes per core, and one bit per entry near
-// those that lack an envelope or must keep it.
+// those that lack an envelope or must keep it. [Absences] says what else it keeps about absent envelopes.
 //
 // It stops at the first error. A [*BadEntryError] means that the chain is bad, and identifies the
 // first bad entry, which doesn't depend on the number of workers. If an entry's link doesn't match
@@ -22,6 +22,7 @@ import (
 // error.
 func Verify(ctx context.Context, src Source, opts VerifyOptions) (VerifyReport, error) {
 	v := newVerifier(&opts)
+	defer v.absent.Close()
 	from, to := v.head.Size, src.Size()
 	if to < from {
 		return v.report(), v.bad(to, PartHead, fmt.Errorf("the chain has only %d entries, but verification starts at %d", to, from))
@@ -64,8 +65,8 @@ func (v *verifier) run(ctx context.Context, src Source, to uint64) error {
 	return v.finish(to)
 }
 
-// errUnredacted may only mean that the redaction comes after the chosen end.
-var errUnredacted = errors.New("it is missing, but no " + kindRedact + " entry names it")
+// errUnredacted may only mean that the redaction or the sweep comes after the chosen end.
+var errUnredacted = errors.New("it is missing, but no " + kindRedact + " entry names it, and no " + ExpireKind + " entry covers it")
 
 // maxReadOn limits how often readOn asks for a newer end. Each round has less to read, so fewer
 // entries are redacted in the meantime.
@@ -102,10 +103,10 @@ type verifier struct {
 	head    Head
 	tree    *Tree
 	lately  recentTiles
-	missing bitmap // entries without an envelope whose redaction hasn't been found yet
+	absent  Absences
 	kept    bitmap // entries that can't be redacted
 
-	bytes, redacted, tiles, checkpoints uint64
+	bytes, tiles, checkpoints uint64
 
 	// suspects is set if an entry's link doesn't match the previous header. The next entry shows
 	// which of the two was altered.
@@ -134,6 +135,7 @@ func (s *suspects) blame(vouched bool) error {
 
 func newVerifier(opts *VerifyOptions) *verifier {
 	v := &verifier{opts: opts, chainID: opts.ChainID, tree: &Tree{}, lately: make(recentTiles)}
+	v.absent.Scratch = opts.Scratch
 	if s := opts.Start; s != nil {
 		v.epoch, v.head = s.Epoch, s.Head
 		if s.Tree != nil {
@@ -154,7 +156,8 @@ func (v *verifier) bad(seq uint64, part Part, err error) error {
 func (v *verifier) report() VerifyReport {
 	r := VerifyReport{
 		Epoch: v.epoch, Head: v.head, Root: v.tree.Root(), Tree: v.tree,
-		Entries: v.head.Size - v.first, Bytes: v.bytes, Redacted: v.redacted, Tiles: v.tiles, Checkpoints: v.checkpoints,
+		Entries: v.head.Size - v.first, Bytes: v.bytes, Tiles: v.tiles, Checkpoints: v.checkpoints,
+		Redacted: v.absent.redacted, Expired: v.absent.expired,
 	}
 	if v.chainID != nil {
 		r.ChainID = *v.chainID
@@ -297,7 +300,7 @@ func (v *verifier) header(h *Header, seq uint64) error {
 	return nil
 }
 
-// envelope records which entries lack their envelope, and which redactions allow that.
+// envelope records which entries lack their envelope, and which redactions and sweeps allow that.
 func (v *verifier) envelope(e *Entry) error {
 	h := &e.Header
 	if h.Workspace == systemWorkspace {
@@ -324,15 +327,9 @@ func (v *verifier) envelope(e *Entry) error {
 			if v.kept.has(target) {
 				return v.bad(e.Record.Sequence, PartEnvelope, fmt.Errorf("target_seq %d is in workspace system, so it can't be redacted", target))
 			}
-			if v.missing.remove(target) {
-				v.redacted++
-			}
 		}
 	}
-	if e.Lacks() {
-		v.missing.add(e.Record.Sequence)
-	}
-	return nil
+	return v.absent.Add(e)
 }
 
 // recentTiles are the newest full tiles of each level. The roots of earlier trees are computed from
@@ -446,7 +443,9 @@ func (v *verifier) finish(to uint64) error {
 	if v.head.Size != to {
 		return v.bad(v.head.Size, PartRecord, fmt.Errorf("the source ended before entry %d: %w", to, ErrNotFound))
 	}
-	if seq, ok := v.missing.first(); ok {
+	if seq, found, err := v.absent.Unexplained(); err != nil {
+		return err
+	} else if found {
 		return v.bad(seq, PartEnvelope, errUnredacted)
 	}
 	if err := v.ends(); err != nil {

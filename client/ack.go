@@ -83,9 +83,12 @@ type Entry struct {
 	chain.Record
 	Hash   chain.Hash
 	Header chain.Header
-	// Envelope is nil if it was redacted. Only `exonode verify`, which sees the whole chain, can
-	// check that the redaction is legitimate.
+	// Envelope is nil if it was redacted or has expired. Only `exonode verify`, which sees the whole chain, can
+	// check that its deletion is legitimate.
 	Envelope *chain.Envelope
+	// Expired is set if the node says that the payload is gone because its retention period is over. For a request,
+	// that is the payload in Record.Beside.
+	Expired bool
 }
 
 // Lookup is the outcome of an event.

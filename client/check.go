@@ -34,7 +34,7 @@ func checkEntry(m *exonodev1.Entry, address string) (Entry, error) {
 	if err != nil {
 		return bad(fmt.Sprintf("its header can't be decoded: %v", err))
 	}
-	e.Header = h
+	e.Header, e.Expired = h, m.GetExpired() && (e.Record.Envelope == nil || e.Record.Beside == nil)
 	if h.Sequence != seq {
 		return bad(fmt.Sprintf("its header is that of entry %d", h.Sequence))
 	}

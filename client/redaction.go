@@ -107,3 +107,9 @@ func (r Reader) Holds(ctx context.Context) ([]Hold, error) {
 		}
 	})
 }
+
+// ResumeExpiry lets payloads expire again after the chain's time has jumped, and returns the sequence of the
+// chain.expire.resume entry. The chain records the reason. The caller needs the operator role.
+func (c *Client) ResumeExpiry(ctx context.Context, reason string) (uint64, error) {
+	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).ResumeExpiry, &exonodev1.ResumeExpiryRequest{Reason: reason}))
+}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -249,7 +250,7 @@ func (c *Catchup) there(t *target) (bool, error) {
 		if err != nil {
 			return false, &fatalError{err}
 		}
-		if len(p.missing) > 0 {
+		if p.unexplained() != nil {
 			if err := c.resume(staged); err != nil {
 				return false, err
 			}
@@ -277,7 +278,7 @@ func (c *Catchup) resume(staged chain.Head) error {
 
 // fetch fetches, checks and stages the entries before to.
 func (c *Catchup) fetch(ctx context.Context, to uint64) error {
-	chunk := newChunk(c)
+	chunk := newChunk(c, foresight(ctx, c.fetcher))
 	for record, err := range c.fetcher.Fetch(ctx, c.at.Size, to) {
 		if err == nil {
 			err = chunk.add(&record)
@@ -341,10 +342,11 @@ type chunk struct {
 	changed bool         // fold changed since the last stage
 	update  Update
 	bytes   int
+	foresee func() *chain.Expiry
 }
 
-func newChunk(c *Catchup) *chunk {
-	return &chunk{c: c, head: c.at, fold: c.fold.clone(), owner: new(gates.Owner)}
+func newChunk(c *Catchup, foresee func() *chain.Expiry) *chunk {
+	return &chunk{c: c, foresee: foresee, head: c.at, fold: c.fold.clone(), owner: new(gates.Owner)}
 }
 
 func (k *chunk) full() bool {
@@ -366,9 +368,11 @@ func (k *chunk) add(record *chain.Record) error {
 		return err
 	}
 	k.changed = k.changed || folded.changed
-	if e.lacks {
-		k.fold.missing = append(k.fold.missing, e.header.Sequence)
+	if e.lacks && k.fold.lack(record, k.foresee) {
 		k.changed = true
+	}
+	if isAct(&e.header, chain.ExpireKind) {
+		k.fold.swept(e.payload)
 	}
 	for _, r := range folded.redact {
 		if i, found := slices.BinarySearch(k.fold.missing, r.Sequence); found {
@@ -459,14 +463,17 @@ func (k *chunk) stage() error {
 }
 
 // progress is the state that staging stores: the folded state, and the entries that arrived without
-// an envelope and that no staged entry redacts. It is encoded as [state, [sequence…]].
+// an envelope and that no staged entry redacts. It is encoded as [state, [sequence…]]. If sweeps are
+// promised, their payloads follow as a third element.
 type progress struct {
 	state   state
 	missing []uint64 // ascending
+	// promised are the sweeps that cover the other entries without an envelope, and that aren't staged yet.
+	promised []*chain.Sweep
 }
 
 func (p *progress) clone() progress {
-	return progress{state: p.state, missing: slices.Clone(p.missing)}
+	return progress{state: p.state, missing: slices.Clone(p.missing), promised: slices.Clone(p.promised)}
 }
 
 func (p *progress) encode() ([]byte, error) {
@@ -474,14 +481,33 @@ func (p *progress) encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return codec.Encode(nil, codec.CBOR, func(c *codec.Coder) { p.code(c, &encoded) }), nil
+	return codec.Encode(nil, codec.CBOR, func(c *codec.Coder) { p.code(c, &encoded, len(p.promised) > 0) }), nil
 }
 
 // code defines the encoding of p. state is the encoding of p.state.
-func (p *progress) code(c *codec.Coder, state *[]byte) {
-	c.Tuple(2)
+func (p *progress) code(c *codec.Coder, state *[]byte, promises bool) {
+	if promises {
+		c.Tuple(3)
+	} else {
+		c.Tuple(2)
+	}
 	c.Bytes(state)
 	codec.Sorted(c, &p.missing, codec.Unlimited, cmp.Compare[uint64], func(seq *uint64, c *codec.Coder) { c.Uint(seq) })
+	if !promises {
+		return
+	}
+	codec.List(c, &p.promised, codec.Unlimited, func(s **chain.Sweep, c *codec.Coder) {
+		var payload []byte
+		if *s != nil {
+			payload = (*s).Encode()
+		}
+		c.Bytes(&payload)
+		c.Check(func() (err error) {
+			*s, err = chain.ParseSweep(payload, math.MaxUint64)
+			return err
+		})
+	})
+	c.Require(len(p.promised) > 0, "no sweep is promised")
 }
 
 // staged returns the state folded up to the end of staging. The caller holds f.mu.
@@ -504,7 +530,8 @@ func (f *FSM) staged() (progress, error) {
 // decodeProgress accepts only what encode writes.
 func decodeProgress(encoded []byte) (p progress, err error) {
 	var stateBytes []byte
-	if err := codec.Decode(encoded, codec.CBOR, func(c *codec.Coder) { p.code(c, &stateBytes) }); err != nil {
+	promises := len(encoded) > 0 && encoded[0] == 0x83 // an array of three
+	if err := codec.Decode(encoded, codec.CBOR, func(c *codec.Coder) { p.code(c, &stateBytes, promises) }); err != nil {
 		return progress{}, err
 	}
 	p.state, err = decodeState(stateBytes)

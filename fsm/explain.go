@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/exonode/exonode/chain"
@@ -11,24 +12,23 @@ import (
 )
 
 // errMissingEnvelopes means that all entries are staged, but some arrived without an envelope, and
-// no entry up to the manifest's head redacts them.
+// no entry up to the manifest's head redacts them or is known to let them expire.
 var errMissingEnvelopes = errors.New("fsm: envelopes are missing")
 
 // maxFailedSearches is how often findRedactions may fail before catch-up starts again. A single
 // failure is harmless: the peer may not have applied a redaction yet.
 const maxFailedSearches = 3
 
-// findRedactions looks beyond the manifest's head for redactions of the entries that arrived
-// without an envelope. If the peers have redacted them since, no node can provide the envelopes any
+// findRedactions looks beyond the manifest's head for redactions and sweeps of the entries that arrived
+// without an envelope. If the peers have erased them since, no node can provide the envelopes any
 // more. The entries that it reads must link to the manifest's head. If none of them redacts the
 // missing envelopes, the peer withheld these, and findRedactions drops the entries that the peer
 // sent.
 func (c *Catchup) findRedactions(ctx context.Context) error {
-	missing, err := c.scanBeyondHead(ctx)
-	if err != nil {
+	ahead := c.fold.clone()
+	if err := c.scanBeyondHead(ctx, &ahead); err != nil {
 		c.failedSearches++
-		err = fmt.Errorf("fsm: entry %d and %d more are missing their envelopes, but no entry redacts them: %w",
-			missing[0], len(missing)-1, err)
+		err = fmt.Errorf("fsm: %w: %w", ahead.unexplained(), err)
 		if c.failedSearches < maxFailedSearches {
 			return err
 		}
@@ -61,39 +61,71 @@ func (c *Catchup) findRedactions(ctx context.Context) error {
 	return err
 }
 
-// scanBeyondHead reads entries after the staged head until it has found a redaction for each
-// missing envelope. If it can't, it returns the entries that still lack one, and the error that
-// ended the search.
-func (c *Catchup) scanBeyondHead(ctx context.Context) ([]uint64, error) {
-	head, epoch, missing := c.at, c.fold.state.epoch, slices.Clone(c.fold.missing)
+// scanBeyondHead reads entries after the staged head until it has found a redaction or a sweep for each
+// missing envelope. If it can't, p has those that still lack one, and the error says what ended the search.
+func (c *Catchup) scanBeyondHead(ctx context.Context, p *progress) error {
+	head, owner := c.at, new(gates.Owner)
+	var absent []chain.Erasable // describes p.missing, once the chain has a sweep
+	for swept := p.state.gates.Expiry() != nil; ; {
+		if swept && absent == nil {
+			var err error
+			absent, err = c.dropExpired(p, func(from, to uint64) iter.Seq2[chain.Record, error] { return c.fetcher.Fetch(ctx, from, to) })
+			if err != nil {
+				return err
+			}
+		} else if swept {
+			absent = slices.DeleteFunc(absent, func(e chain.Erasable) bool {
+				_, missing := slices.BinarySearch(p.missing, e.Sequence)
+				return !missing || p.state.gates.Expiry().Covers(e)
+			})
+			p.keepMissing(absent)
+		}
+		if p.unexplained() == nil {
+			return nil
+		}
+		var err error
+		if swept, err = c.scanToSweep(ctx, p, &head, owner); err != nil {
+			return err
+		}
+	}
+}
+
+// scanToSweep folds the entries after head into p. It stops after a sweep, or once nothing is missing.
+func (c *Catchup) scanToSweep(ctx context.Context, p *progress, head *chain.Head, owner *gates.Owner) (swept bool, err error) {
 	for {
 		to := head.Size + fetchEntries
 		for record, err := range c.fetcher.Fetch(ctx, head.Size, to) {
 			if err != nil {
-				return missing, err
+				return false, err
 			}
-			e, err := checkRecord(&record, c.fsm.cfg.ChainID, head, epoch)
+			e, err := checkRecord(&record, c.fsm.cfg.ChainID, *head, p.state.epoch)
 			if err != nil {
-				return missing, err
+				return false, err
 			}
 			h := &e.header
-			epoch = h.Epoch
-			head = chain.Head{Size: h.Sequence + 1, Hash: e.hash, Time: h.Time}
+			if _, err := p.state.fold(fact{header: h, hash: e.hash, payload: e.payload, owner: owner}); err != nil {
+				return false, err
+			}
+			*head = chain.Head{Size: h.Sequence + 1, Hash: e.hash, Time: h.Time}
+			if isAct(h, chain.ExpireKind) {
+				p.swept(e.payload)
+				return true, nil
+			}
 			if !gates.ActOf(h.Workspace, h.Kind).Redacts {
 				continue
 			}
 			target, err := redactTarget(h, e.payload)
 			if err != nil {
-				return missing, err
+				return false, err
 			}
 			// checkRecord has ensured that missing envelopes may be redacted.
-			missing = slices.DeleteFunc(missing, func(seq uint64) bool { return seq == target })
-			if len(missing) == 0 {
-				return nil, nil
+			p.missing = slices.DeleteFunc(p.missing, func(seq uint64) bool { return seq == target })
+			if p.unexplained() == nil {
+				return false, nil
 			}
 		}
 		if head.Size < to {
-			return missing, fmt.Errorf("the chain ends at entry %d", head.Size)
+			return false, fmt.Errorf("the chain ends at entry %d", head.Size)
 		}
 	}
 }

@@ -51,7 +51,7 @@ func (f *FSM) position(m *Manifest) (position, error) {
 	if err != nil {
 		return 0, err
 	}
-	if root != m.Root || digest != m.Digest || len(progress.missing) > 0 {
+	if root != m.Root || digest != m.Digest || progress.unexplained() != nil {
 		return isBefore, nil
 	}
 	return isReady, nil

@@ -14,7 +14,7 @@ type checkedEntry struct {
 	header  chain.Header
 	hash    chain.Hash
 	payload []byte
-	// lacks is set if an envelope is missing. Only a redaction may remove it.
+	// lacks is set if an envelope is missing. Only a redaction or a sweep may remove it.
 	lacks bool
 }
 

@@ -12,8 +12,8 @@ import (
 // Refold verifies and folds a node's own entries up to a manifest, so that its store can be rebuilt. It
 // implements ledger.Folder.
 //
-// Unlike catch-up, it doesn't ask why an envelope is missing. The node has erased it for a redaction that
-// may follow the manifest, and raft applies that redaction again.
+// Unlike catch-up, it doesn't ask why an envelope is missing. The node has erased it for a redaction or a sweep
+// that may follow the manifest, and raft applies that entry again.
 type Refold struct {
 	chainID  chain.ID
 	manifest *Manifest // nil if there is none

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/exonode/exonode/chain"
@@ -20,7 +21,7 @@ func (f *FSM) Import(ctx context.Context, source chain.Source, head chain.Head, 
 	if err := c.locked(func() error { return c.resume(f.cfg.Staging.Staged()) }); err != nil {
 		return err
 	}
-	chunk := newChunk(c)
+	chunk := newChunk(c, foresight(ctx, source))
 	keep := func() error {
 		if err := chunk.stage(); err != nil {
 			return err
@@ -46,7 +47,16 @@ func (f *FSM) Import(ctx context.Context, source chain.Source, head chain.Head, 
 			return fmt.Errorf("fsm: import entry %d: %w", chunk.head.Size, err)
 		}
 	}
-	if chunk.head != head || len(chunk.fold.missing) > 0 {
+	if err := chunk.stage(); err != nil {
+		return err
+	}
+	if len(chunk.fold.missing) > 0 && chunk.fold.state.gates.Expiry() != nil {
+		read := func(from, to uint64) iter.Seq2[chain.Record, error] { return source.Records(ctx, from, to) }
+		if _, err := c.dropExpired(&chunk.fold, read); err != nil {
+			return fmt.Errorf("fsm: import: %w", err)
+		}
+	}
+	if chunk.head != head || chunk.fold.unexplained() != nil {
 		return fmt.Errorf("fsm: the imported entries do not lead to %d entries with hash %v, or lack payloads: %w", head.Size, head.Hash, ErrDiverged)
 	}
 	return keep()

@@ -87,6 +87,9 @@ func NewShadowTrial(from, to uint64) *Trial {
 // Report returns what was found so far.
 func (t *Trial) Report() TrialReport { return t.found.sorted() }
 
+// View returns the chain's own state after the entries checked so far.
+func (t *Trial) View() *View { return t.replay.View() }
+
 // Check compares the next entry's verdict, and checks the entry as Replay does.
 func (t *Trial) Check(e *chain.Entry) error {
 	if decidedAlone(e.Header.Verdict) {

@@ -18,21 +18,22 @@ func init() {
 	})
 }
 
-// MaxTimeGap is the longest plausible time between two acts while payloads can expire. A running leader
+// MaxTimeGap is the longest plausible time between two recorded checkpoints while payloads can expire. A running leader
 // records a checkpoint every day, so a longer gap means that the cluster was off, or that its clock is wrong.
 const MaxTimeGap = 7 * 24 * time.Hour
 
 // retention is the state of expiry.
 type retention struct {
 	expiry *chain.Expiry
-	// paced is the time of the newest act that changed the state. It is 0 unless the policy lets payloads expire.
+	// paced is the time of the newest chain.checkpoint entry, or of the later entry that let payloads expire.
+	// It is 0 unless the policy lets payloads expire.
 	paced int64
 	jump  Jump
 }
 
 // Jump is an implausible jump of the chain's time. The zero value means none.
 type Jump struct {
-	// Sequence is the act that showed the jump. From and To are in Unix nanoseconds.
+	// Sequence is the chain.checkpoint entry that showed the jump. From and To are in Unix nanoseconds.
 	Sequence uint64
 	From, To int64
 }
@@ -54,18 +55,19 @@ func (s State) Jump() (Jump, bool) { return s.retention.jump, s.retention.jump !
 // Paced returns the time from which MaxTimeGap counts, or 0 if the policy lets nothing expire.
 func (s State) Paced() int64 { return s.retention.paced }
 
-// Marked returns the sequence and time of the newest chain.checkpoint entry. Covered reaches that time once a
-// checkpoint of a greater size is recorded.
-func (s State) Marked() (sequence uint64, time int64) { return s.mark.sequence, s.mark.time }
-
 // pace notes the time of an act. A second jump replaces the first, so that an operator's earlier word doesn't
 // count for it.
 func (s *State) pace(f *Fact) {
 	r := &s.retention
-	if r.paced != 0 && f.Time-r.paced > int64(MaxTimeGap) {
-		r.jump = Jump{Sequence: f.Sequence, From: r.paced, To: f.Time}
-	}
-	if r.paced = 0; s.policy.Expires() {
+	switch {
+	case !s.policy.Expires():
+		r.paced = 0
+	case r.paced == 0:
+		r.paced = f.Time
+	case f.Kind == catalog.KindChainCheckpoint:
+		if f.Time-r.paced > int64(MaxTimeGap) {
+			r.jump = Jump{Sequence: f.Sequence, From: r.paced, To: f.Time}
+		}
 		r.paced = f.Time
 	}
 }

@@ -90,8 +90,12 @@ type Due struct {
 // that a clock has passed takes effect. That takes two checkpoints: one with a time after the
 // deadline, and one that covers the first.
 func (s State) WantsCheckpoint(size uint64, now int64) bool {
-	next := s.Due().Next
-	if next == 0 || now < next {
+	return s.WantsCheckpointFor(s.Due().Next, size, now)
+}
+
+// WantsCheckpointFor is WantsCheckpoint for a given deadline. 0 means none.
+func (s State) WantsCheckpointFor(next int64, size uint64, now int64) bool {
+	if next <= s.docket.covered || now < next {
 		return false
 	}
 	m := s.docket.mark

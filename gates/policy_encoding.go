@@ -25,7 +25,7 @@ const PolicyVersion = 1
 //	 [,"separation":"static"|"dynamic"|"none"] [,"rules":[RULE...]] [,"approvals":[APPROVAL...]]
 //	 [,"read_logging":[WORKSPACE...]] [,"kinds_wait":true]
 //	 [,"protect":[PROTECTION...]] [,"teams":{NAME:[PRINCIPAL...]...}] [,"kinds":{NAME:KIND...}]
-//	 [,"sign_in":[ITEM...]] [,"retain":[{"what":SELECTOR[,"for":SECONDS]}...]]}
+//	 [,"sign_in":[ITEM...]] [,"retain":[{"what":SELECTOR,"for":"SECONDSs"|"forever"}...]]}
 //
 // EFFECT is an object of all five dimensions in order, DECIMAL is the shortest decimal of at
 // most four places, and OVERRIDE is

@@ -2,7 +2,7 @@ package gates
 
 import (
 	"errors"
-	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -83,29 +83,17 @@ func (p *Policy) Cutoffs(clock int64) []chain.Cutoff {
 	return rules
 }
 
-// Period returns the item's period as a policy file has it, such as "400d", "90m" or "forever".
-func (r *Retention) Period() string {
-	const day = 24 * time.Hour
-	switch {
-	case r.For == Forever:
-		return "forever"
-	case r.For%day == 0:
-		return fmt.Sprintf("%dd", r.For/day)
-	case r.For%time.Hour == 0:
-		return fmt.Sprintf("%dh", r.For/time.Hour)
-	case r.For%time.Minute == 0:
-		return fmt.Sprintf("%dm", r.For/time.Minute)
-	}
-	return fmt.Sprintf("%ds", r.For/time.Second)
-}
-
 func (r *Retention) write(w *policyWriter) {
 	w.text("what", r.What)
-	if r.For != Forever {
-		w.integer("for", int64(r.For/time.Second))
+	if r.For == Forever {
+		w.text("for", "forever")
+	} else {
+		w.text("for", strconv.FormatInt(int64(r.For/time.Second), 10)+"s")
 	}
 }
 
+// readRetention isn't strict: DecodePolicy encodes the result again and compares it.
 func readRetention(r *fields.Reader) Retention {
-	return Retention{What: r.Text("what"), For: time.Duration(r.Integer("for", int64(MaxRetention/time.Second))) * time.Second}
+	seconds, _ := strconv.ParseUint(strings.TrimSuffix(r.Text("for"), "s"), 10, 32) // "forever" is 0
+	return Retention{What: r.Text("what"), For: time.Duration(seconds) * time.Second}
 }

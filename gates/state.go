@@ -61,12 +61,17 @@ type Fact struct {
 	// Asked is set if others still have to approve the entry. It is folded as if all branches
 	// had approved it.
 	Asked bool
-	// approved are the branches that approved the request of Basis.
-	approved []Branch
-	// waited is how long that request was pending, in nanoseconds.
-	waited int64
+	grantedRequest
 	// Reader reads the payload of an act. Fold sets it.
 	*fields.Reader
+}
+
+// grantedRequest is what the fold knows about the request of a Fact's Basis.
+type grantedRequest struct {
+	// approved are the branches that approved it.
+	approved []Branch
+	// waited is how long it was pending, in nanoseconds.
+	waited int64
 }
 
 // Basis names the entries that let an event through, in place of its gate or because the gate

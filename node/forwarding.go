@@ -76,6 +76,8 @@ func (c forwardChain) Extent() (epoch, size uint64) {
 	return view.Epoch(), view.Head().Size
 }
 
+func (c forwardChain) Expiry() *chain.Expiry { return c.view().Expiry() }
+
 func (c forwardChain) Header(sequence uint64) (chain.Header, error) {
 	return c.headers.decoded(sequence)
 }

@@ -20,7 +20,7 @@ import (
 )
 
 // leadership follows who leads, and tells the pipeline. While this node leads, it runs the planner, the
-// docket, the webhook and the forwarder, and watches its disk.
+// docket, the sweeper, the webhook and the forwarder, and watches its disk.
 type leadership struct {
 	*process
 	store       *storage
@@ -160,6 +160,7 @@ func (l *leadership) lead(ctx context.Context, r *instance, term uint64) error {
 	}
 	defer spawn(ctx, l.runDocket)()
 	defer spawn(ctx, l.runRules)()
+	defer spawn(ctx, l.runSweeps)()
 	defer spawn(ctx, func(ctx context.Context) { l.slowDisk.watch(ctx, r) })()
 	defer spawn(ctx, l.webhook.Lead)()
 	defer spawn(ctx, func(ctx context.Context) { l.forwarder.Lead(ctx, r.stillLeads) })()

@@ -101,6 +101,7 @@ func (n *network) listen(share conns.Shares) (err error) {
 	n.trans.Handle(transport.ClassJoin, methodAbout, n.about)
 	n.secret.exchange = serve(n.trans, n.id, methodSecret, n.secret.answer)
 	n.trans.Handle(transport.ClassFetch, methodRange, n.unlessForked(n.secret.guard(ranges(n.store.ledger))))
+	n.trans.Handle(transport.ClassFetch, methodSweeps, n.unlessForked(n.secret.guard(sweeps(n.store.view))))
 	n.catchup, err = fsm.NewCatchup(n.store.fsm, &archiveFirst{peers: &fetcher{trans: n.trans, peers: n.members.fetchPeers}, ledger: n.store.ledger})
 	return err
 }

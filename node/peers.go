@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/transport"
@@ -203,6 +205,43 @@ func (f *fetcher) call(ctx context.Context, peer transport.PeerRef, request []by
 	}
 	reply, _, err := f.trans.Call(ctx, transport.ClassFetch, peer, methodRange, request)
 	return reply, err
+}
+
+// methodSweeps asks a peer what has expired, over connections of the fetch class. The answer is
+// chain.Expiry.Sweeps as JSON.
+const methodSweeps = "sweeps"
+
+// sweeps returns the handler of methodSweeps.
+func sweeps(view func() *fsm.View) transport.Handler {
+	return func(context.Context, transport.Peer, []byte) ([]byte, error) {
+		return json.Marshal(view().Expiry().Sweeps())
+	}
+}
+
+// Foresee tells catch-up what has expired at the peer whose turn it is.
+func (f *fetcher) Foresee(ctx context.Context) (*chain.Expiry, error) {
+	peers := f.peers()
+	if len(peers) == 0 {
+		return nil, errNoPeers
+	}
+	ctx, cancel := context.WithTimeout(ctx, askFor)
+	defer cancel()
+	reply, _, err := f.trans.Call(ctx, transport.ClassFetch, peers[f.turn%len(peers)], methodSweeps, nil)
+	if err != nil {
+		return nil, err
+	}
+	var sent []chain.Sweep
+	if err := json.Unmarshal(reply, &sent); err != nil {
+		return nil, err
+	}
+	list := make([]*chain.Sweep, len(sent))
+	for i := range sent {
+		// Catch-up stores them, and must be able to read them again.
+		if list[i], err = chain.ParseSweep(sent[i].Encode(), math.MaxUint64); err != nil {
+			return nil, err
+		}
+	}
+	return chain.NewExpiry(list), nil
 }
 
 // memberCall calls a method of a member, which may be this node. Request and answer travel as JSON.

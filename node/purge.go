@@ -9,15 +9,15 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/pipeline"
 )
 
-// purge removes the bytes of redacted envelopes from this node's disk, in the background.
+// purge removes the bytes of redacted and expired envelopes from this node's disk, in the background.
 // The ledger erases them when the redaction is applied, but they are then still in raft's log.
+// A sweep counts as a redaction: a retry can put even an old payload into raft's log again.
 // The outbox isn't affected: it only contains events for
 // workspace system, which can't be redacted.
 //
@@ -139,17 +139,14 @@ func (p *purge) purgeNew(ctx context.Context) error {
 	p.mu.Unlock()
 	meta := p.store.ledger.Meta()
 	targets := 0
-	for r, err := range p.store.ledger.Scan(chain.Filter{Workspace: pipeline.SystemWorkspace, Kind: catalog.KindOf(catalog.ChainRedact{})}, from, meta.Head.Size, false) {
-		if err != nil {
-			return fmt.Errorf("look for redactions: %w", err)
-		}
-		e, err := r.Decode()
-		if err != nil {
-			return fmt.Errorf("look for redactions: %w", err)
-		}
-		if _, ok := e.Redacts(); ok {
-			targets++
-			last.Sequence, last.Hash = r.Sequence, chain.HeaderHash(r.Header)
+	for _, kind := range []string{chain.RedactKind, chain.ExpireKind} {
+		for r, err := range p.store.ledger.Scan(chain.Filter{Workspace: pipeline.SystemWorkspace, Kind: kind}, from, meta.Head.Size, false) {
+			if err != nil {
+				return fmt.Errorf("look for redactions and sweeps: %w", err)
+			}
+			if targets++; r.Sequence > last.Sequence {
+				last.Sequence, last.Hash = r.Sequence, chain.HeaderHash(r.Header)
+			}
 		}
 	}
 	if targets > 0 && p.board.State().Rejoining {

@@ -180,7 +180,21 @@ func (r *reader) Record(_ context.Context, seq uint64) (chain.Record, error) {
 			Message: fmt.Sprintf("entry %d does not exist; this node has %d entries", seq, r.store.Meta().Head.Size),
 		}
 	}
-	return rec, readError(err)
+	return r.withoutExpired(rec), readError(err)
+}
+
+// withoutExpired hides a payload that has expired. The ledger erases it only later.
+func (r *reader) withoutExpired(rec chain.Record) chain.Record {
+	expiry := r.view().Expiry()
+	if expiry == nil || rec.Envelope == nil {
+		return rec
+	}
+	if e, ok, _ := chain.ErasableOf(&rec); ok && expiry.Covers(e) {
+		if rec.Beside = nil; !e.Beside {
+			rec.Envelope = nil
+		}
+	}
+	return rec
 }
 
 // Lookup implements nodeapi.Reader.
@@ -205,7 +219,7 @@ func (r *reader) Scan(ctx context.Context, f chain.Filter, from, to uint64, reve
 			if i, ok := errors.AsType[*ledger.Interrupted](err); ok {
 				err = &nodeapi.Interrupted{Next: i.Next, Err: i.Err}
 			}
-			if !yield(rec, readError(err)) || err != nil {
+			if !yield(r.withoutExpired(rec), readError(err)) || err != nil {
 				return
 			}
 		}

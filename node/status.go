@@ -48,6 +48,11 @@ func (o *operator) Status(context.Context) (nodeapi.Status, error) {
 	}
 	s.Warning = o.net.withMismatches(s.Warning)
 	s.Rules = o.store.view().Rules()
+	if state := o.store.view().Gates(); state.Paced() != 0 {
+		if jump, paused := state.Jump(); paused {
+			s.ExpiryPaused = &jump
+		}
+	}
 	s.Destinations, s.UnusableFiles = o.forwarder.Status(), o.cfg.unusableFiles()
 	s.Storage, s.WebhookFailure = o.net.condition.status(), webhookFailure(o.net.webhook)
 	s.Joined = o.net.joined.Load()

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/nodeapi"
@@ -119,7 +118,7 @@ func (n *Node) stillLeads(ctx context.Context) bool {
 // archiveFirst is an fsm.Fetcher that takes entries from the archive if they are there, and otherwise from peers.
 // It tries the archive only once for each entry, so a wrong object can't block a catch-up.
 type archiveFirst struct {
-	peers  fsm.Fetcher
+	peers  *fetcher
 	ledger *ledger.Store
 	// untried is the first entry that hasn't been requested yet.
 	untried uint64
@@ -145,4 +144,9 @@ func (f *archiveFirst) Fetch(ctx context.Context, from, to uint64) iter.Seq2[cha
 			f.peers.Fetch(ctx, from, to)(yield)
 		}
 	}
+}
+
+// Foresee tells catch-up what has expired, which the archive doesn't say.
+func (f *archiveFirst) Foresee(ctx context.Context) (*chain.Expiry, error) {
+	return f.peers.Foresee(ctx)
 }

@@ -19,6 +19,7 @@ It does not check:
   - anything that depends on the state computed from earlier entries (section 9): who may submit events and register
     keys, whether policy requires a signature, whether recorded checkpoints name all voters, proofs of possession, the
     rest of a recovery, the genesis document, and the payloads of requests, denials and configurations;
+  - that a sweep spares the arguments of calls that have a permit and no outcome yet;
   - that the catalog contains an event's kind, and that the payload matches its schema;
   - that the policy file belongs to this cluster. You must trust the file;
   - the readable view in JSON lines. It is ignored;
@@ -223,6 +224,136 @@ def trailer_line(size: int, last: bytes, nanoseconds: int, root: bytes) -> bytes
     return b'{"size":%d,"hash":"%s"%s,"root":"%s"}' % (size, last.hex().encode(), moment.encode(), root.hex().encode())
 
 
+# --- Section 9: expiry.
+
+class Absent(NamedTuple):
+    """An envelope that is absent. The first of its names is the event's workspace, source and kind."""
+    time: int
+    emergency: Optional[int]
+    names: list[tuple[Any, ...]]
+
+
+def absent(header: Fields, kind: Optional[str], envelope: Fields) -> Absent:
+    names = [(header["workspace"], header["source"], header["kind"])]
+    if kind == "governance.escalate":
+        event = event_of(header, kind, envelope)
+        names.insert(0, tuple(event.get(name, "") for name in ("workspace", "source", "kind")))
+    elif header["kind"] == "governance.call":
+        names.insert(0, (header["workspace"], header["source"], (header["subject"] or "").partition(" ")[0]))
+    return Absent(header["time"], (header["verdict"] or {}).get(12), names)
+
+
+def includes(wide: str, narrow: str) -> bool:
+    return wide == narrow or wide.endswith("*") and narrow.startswith(wide[:-1])
+
+
+def selects(what: str, workspace: str, kinds: str) -> bool:
+    own_workspace, _, own_kinds = what.rpartition("/")
+    return own_workspace in ("", workspace) and includes(own_kinds, kinds)
+
+
+def covers(sweep: Fields, sequence: int, gone: Absent) -> bool:
+    workspace, _, kind = gone.names[0]
+    rules = {rule["what"]: rule["before"] for rule in sweep["rules"] if selects(rule["what"], workspace, kind)}
+    narrowest = [before for what, before in rules.items()
+                 if not any(other != what and selects(what, *other.rpartition("/")[::2]) for other in rules)]
+    held = any(hold["from"] <= gone.time and (hold["to"] == 0 or gone.time < hold["to"])
+               and hold["workspace"] in ("", w) and hold["source"] in ("", s) and includes(hold["kind"] or "*", k)
+               for hold in sweep["holds"] for w, s, k in gone.names)
+    return (workspace != "system" and sequence < sweep["size"] and gone.time < min(narrowest, default=0)
+            and not held and sequence not in sweep["open"] and gone.emergency not in sweep["open"])
+
+
+class Retention:
+    """The part of the state that says which sweeps are allowed."""
+
+    ENDS = {"governance.reject": "request_seq", "governance.withdraw": "request_seq", "governance.expire": "request_seq",
+            "governance.veto": "target", "chain.redact": "target_seq"}
+
+    def __init__(self) -> None:
+        self.periods: dict[str, Optional[int]] = {}  # in nanoseconds; None is for ever
+        self.holds: dict[str, Fields] = {}
+        self.requests: dict[int, list[int]] = {}  # the entries that each pending request needs
+        self.reviews: dict[str, int] = {}
+        self.clock, self.mark, self.marked, self.paced, self.jump = 0, 0, 0, 0, 0
+        self.sweeps: list[Fields] = []
+
+    def learn(self, header: Fields, kind: Optional[str], envelope: Fields) -> None:
+        sequence, now = header["sequence"], header["time"]
+        self.requests.pop((header["verdict"] or {}).get(9, 0), None)
+        if kind is None or not kind.startswith(("chain.", "governance.")):
+            return
+        try:
+            self.act(header, kind, envelope, json_object(envelope["payload"]))
+        except (AttributeError, KeyError, TypeError, ValueError) as err:
+            raise Bad("its payload lacks a member, or has one of the wrong type: %r" % err)
+        if not any(self.periods.values()):
+            self.paced = 0
+        elif self.paced == 0 or kind == "chain.checkpoint":
+            if self.paced and now - self.paced > 7 * 86400 * 10**9:
+                self.jump = sequence
+            self.paced = now
+
+    def act(self, header: Fields, kind: str, envelope: Fields, said: Fields) -> None:
+        sequence, now = header["sequence"], header["time"]
+        if kind in ("governance.genesis", "governance.amend", "governance.supersede"):
+            self.periods = {item["what"]: None if item["for"] == "forever" else int(item["for"][:-1]) * 10**9
+                            for item in said.get("policy", {}).get("retain", ())}
+        elif kind == "chain.hold":
+            self.holds[said["hold_id"]] = {**{name: said.get(name, "") for name in ("hold_id", "workspace", "source", "kind")},
+                                           **{name: int(said.get(name, 0)) for name in ("from", "to")}}
+        elif kind == "chain.release":
+            self.holds.pop(said["hold_id"], None)
+        elif kind == "governance.escalate":
+            call = said.get("workspace") == "system" and said.get("kind") in ("governance.permit", "governance.warn")
+            causes = header["causes"] or []
+            self.requests[sequence] = [sequence] + (causes if call and len(causes) == 1 else [])
+        elif kind in self.ENDS:
+            self.requests.pop(int(said.get(self.ENDS[kind], 0)), None)
+        elif kind == "chain.emergency":
+            self.reviews[said["review_id"]] = sequence
+        elif kind == "governance.review.close":
+            self.reviews.pop(said["review_id"], None)
+        elif kind == "chain.checkpoint":
+            if self.mark < int(said["tree_size"]):
+                self.clock = max(self.clock, self.marked)
+            self.mark, self.marked = sequence, now
+        elif kind == "chain.recover" and "ahead_by" in said:
+            self.clock, self.marked = (t - int(said["ahead_by"]) if t > now else t for t in (self.clock, self.marked))
+            self.paced, self.jump = min(self.paced, now), self.jump if self.jump < int(said.get("ahead_from", 0)) else 0
+        elif kind == "chain.expire.resume":
+            need(self.jump == int(said["jump_seq"]) > 0, "it resumes expiry after a jump that did not pause it")
+            self.jump = 0
+        elif kind == "chain.expire":
+            self.sweep(int(said["size"]), int(said["clock"]), sorted({int(n) for n in said["open"]}), envelope["payload"])
+
+    def sweep(self, size: int, clock: int, spared: list[int], payload: bytes) -> None:
+        need(any(self.periods.values()), "it is a sweep, but the policy lets nothing expire")
+        need(not self.jump, "it is a sweep, but the chain's time jumped at entry %d", self.jump)
+        need(0 < clock <= self.clock and 0 <= size <= self.mark, "its sweep is ahead of the final checkpoints")
+        needed = {n for entries in (*self.requests.values(), self.reviews.values()) for n in entries if n < size}
+        need(needed <= set(spared), "its sweep doesn't spare an entry that an open request or review needs")
+        sweep = {
+            "size": size, "clock": clock,
+            "rules": [{"what": what, "before": max(clock - period, 0) if period else 0} for what, period in self.periods.items()],
+            "holds": [self.holds[name] for name in sorted(self.holds, key=lambda name: name.encode("utf-8", "replace"))],
+            "open": [n for n in spared if 0 <= n < size],
+        }
+        need(payload == canonical(sweep).encode("utf-8", "replace"), "its sweep doesn't match the policy and the legal holds")
+        self.sweeps.append(sweep)
+
+
+def canonical(value: Any) -> str:
+    """Returns JSON without white space, and with only the necessary escapes."""
+    if type(value) is dict:
+        return "{%s}" % ",".join("%s:%s" % (canonical(name), canonical(member)) for name, member in value.items())
+    if type(value) is list:
+        return "[%s]" % ",".join(map(canonical, value))
+    if type(value) is str:
+        return '"%s"' % "".join("\\" + c if c in '"\\' else "\\u%04x" % ord(c) if c < " " else c for c in value)
+    return str(value)
+
+
 # --- Section 8: verification of a chain, step by step by its numbers.
 
 # The kinds that only the state machine creates, by source (section 4). A judge can also suspend a principal.
@@ -253,8 +384,8 @@ class Chain:
         self.headers: list[bytes] = []
         self.leaves: list[bytes] = []
         self.redactable: list[bool] = []  # for each entry, whether it may be redacted
-        self.missing: set[int] = set()
-        self.redacted = 0
+        self.missing: dict[int, Absent] = {}
+        self.retention, self.redacted, self.expired = Retention(), 0, 0
         self.used: dict[tuple[Any, ...], int] = {}  # the entry with an event's workspace, source and id
         self.clients, self.signatures = Clients(), 0
         self.voters, self.checkpoints = Voters(), 0
@@ -266,8 +397,10 @@ def verify_chain(export: Export) -> Chain:
     for sequence, record in enumerate(export.records):
         with entry(sequence):
             verify_entry(chain, export, sequence, *record)
-    if chain.missing:
-        raise Bad("its envelope is missing, but no redaction names it", min(chain.missing))  # 16
+    for sequence, gone in chain.missing.items():  # 16
+        if not any(covers(sweep, sequence, gone) for sweep in reversed(chain.retention.sweeps)):
+            raise Bad("its envelope is missing, but no redaction names it, and no sweep covers it", sequence)
+    chain.expired = len(chain.missing)
     size, chain.root = len(chain.leaves), tree_root(chain.leaves)
     with entry(size - 1 if size else None):
         need(export.trailer == export.write_trailer(size, chain.head, chain.time, chain.root),  # 17
@@ -307,7 +440,7 @@ def verify_entry(chain: Chain, export: Export, sequence: int, number: int, encod
         envelope = checked_envelope(header, encoded_envelope)
     else:  # 9
         need(not system, "its envelope is missing, but entries in workspace system can't be redacted")
-        chain.missing.add(sequence)
+        chain.missing[sequence] = absent(header, kind, envelope)
     if encoded_beside is not None:  # 10
         need(kind == "governance.escalate", "only a governance.escalate entry can have a second envelope")
         need(written(envelope, "envelope_hash") == ['"%s"' % envelope_hash(encoded_beside).hex()],
@@ -317,7 +450,7 @@ def verify_entry(chain: Chain, export: Export, sequence: int, number: int, encod
              == event_digest(header, header["epoch"], event_of(header, kind, envelope), beside).hex(),
              "the event in its second envelope does not match the digest that approvers sign")
     elif kind == "governance.escalate":
-        chain.missing.add(sequence)
+        chain.missing[sequence] = absent(header, kind, envelope)
     use_ids(chain, header, kind, envelope)
     chain.redactable.append(not system or kind == "governance.escalate")
     if kind == "chain.redact":  # 11
@@ -327,7 +460,7 @@ def verify_entry(chain: Chain, export: Export, sequence: int, number: int, encod
         need(target < sequence, "it redacts entry %d, which is not an earlier entry", target)
         need(chain.redactable[target], "it redacts entry %d, but entries in workspace system can't be redacted", target)
         chain.redacted += target in chain.missing
-        chain.missing.discard(target)
+        chain.missing.pop(target, None)
     if kind == "chain.recover":  # 12
         recovery = [str(header["epoch"]), str(sequence - 1), '"%s"' % chain.head.hex()]
         need(written(envelope, "epoch", "last_seq", "head_hash") == recovery, "its payload does not match the chain")
@@ -339,6 +472,7 @@ def verify_entry(chain: Chain, export: Export, sequence: int, number: int, encod
         chain.signatures += chain.clients.signed(header, kind, envelope, beside)
     if kind in ("chain.genesis", "chain.recover", "auth.key.register", "auth.key.revoke"):
         chain.clients.learn(kind, envelope)
+    chain.retention.learn(header, kind, envelope)  # section 9, expiry
     chain.headers.append(encoded_header)  # 15
     chain.leaves.append(leaf_hash(encoded_header))
     chain.head, chain.time, chain.epoch = digest, header["time"], header["epoch"]
@@ -472,6 +606,8 @@ def main() -> int:
             print("chain %s: %d entries, %d of them redacted, %d signed by clients, %d with checkpoints; "
                   "head %s, root %s" % (export.chain.hex(), len(chain.leaves), chain.redacted, chain.signatures,
                                         chain.checkpoints, chain.head.hex(), chain.root.hex()))
+            if chain.expired:
+                print("expired: %d payloads, as the policy allowed" % chain.expired)
             if data.startswith(b"{"):
                 print("warning: this script ignores the readable text of each line (`entry`), which may be altered; "
                       "`exonode verify --file` checks it")

@@ -150,11 +150,12 @@ var needs = map[string]need{
 	"/exonode.v1.PolicyService/GetPolicy": anybody,
 	"/exonode.v1.PolicyService/Amend":     {roles: []gates.Role{gates.Legislator}, acts: true},
 
-	"/exonode.v1.RedactionService/Redact":      operates,
-	"/exonode.v1.RedactionService/GetPurge":    governs,
-	"/exonode.v1.RedactionService/AddHold":     {roles: []gates.Role{gates.Operator, gates.Judge}, everywhere: true, acts: true},
-	"/exonode.v1.RedactionService/ReleaseHold": {roles: []gates.Role{gates.Judge}, everywhere: true, acts: true},
-	"/exonode.v1.RedactionService/ListHolds":   governs,
+	"/exonode.v1.RedactionService/Redact":       operates,
+	"/exonode.v1.RedactionService/GetPurge":     governs,
+	"/exonode.v1.RedactionService/AddHold":      {roles: []gates.Role{gates.Operator, gates.Judge}, everywhere: true, acts: true},
+	"/exonode.v1.RedactionService/ReleaseHold":  {roles: []gates.Role{gates.Judge}, everywhere: true, acts: true},
+	"/exonode.v1.RedactionService/ListHolds":    governs,
+	"/exonode.v1.RedactionService/ResumeExpiry": operates,
 
 	"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo":      anybody,
 	"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo": anybody,

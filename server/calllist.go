@@ -32,6 +32,7 @@ type callJSON struct {
 	Subject   string `json:"subject,omitempty"`
 	Summary   string `json:"summary"`
 	Redacted  bool   `json:"redacted,omitempty"`
+	Expired   bool   `json:"expired,omitempty"`
 
 	Verdict   *callVerdictJSON `json:"verdict,omitempty"`
 	Decisions []decisionJSON   `json:"decisions,omitempty"`
@@ -285,7 +286,8 @@ func (s *service) describeCall(ctx context.Context, call *chain.Entry, known pol
 	g, h := s.node, &call.Header
 	out := callJSON{
 		Sequence: h.Sequence, Time: view.Time(h.Time), Principal: h.Principal, Session: describe.Session(h),
-		Workspace: h.Workspace, Source: h.Source, Summary: callSummary(call), Redacted: call.Envelope == nil,
+		Workspace: h.Workspace, Source: h.Source, Summary: g.callSummary(call), Redacted: call.Envelope == nil,
+		Expired: call.Envelope == nil && g.expired(&call.Record),
 	}
 	out.Kind, out.Subject, _ = describe.Called(h)
 	c, err := g.courseOfCall(ctx, h)

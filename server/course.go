@@ -185,7 +185,7 @@ func (g *guarded) reportOf(ctx context.Context, permit *chain.Header) (fate, err
 	if err != nil {
 		return fate{}, err
 	} else if reports(e) {
-		return reported(e), nil
+		return g.reported(e), nil
 	}
 	if e, err = g.entryWith(ctx, apiKey(fmt.Sprint("forgo/", permit.Sequence))); err != nil {
 		return fate{}, err
@@ -201,16 +201,18 @@ func (g *guarded) reportOf(ctx context.Context, permit *chain.Header) (fate, err
 		if e, err := record.Decode(); err != nil {
 			return fate{}, err
 		} else if reports(&e) {
-			return reported(&e), nil
+			return g.reported(&e), nil
 		}
 	}
 	return fate{}, nil
 }
 
 // reported reads the outcome in the event that reports an operation.
-func reported(e *chain.Entry) fate {
+func (g *guarded) reported(e *chain.Entry) fate {
 	h := &e.Header
-	if e.Envelope == nil {
+	if e.Envelope == nil && g.expired(&e.Record) {
+		return fate{"reported", "was reported, but the report has expired", h}
+	} else if e.Envelope == nil {
 		return fate{"reported", "was reported, but the report was redacted", h}
 	}
 	members, _ := catalog.ReadObject(e.Envelope.Payload) // other payloads name no outcome

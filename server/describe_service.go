@@ -120,6 +120,9 @@ func (s *service) describeEvent(ctx context.Context, out *exonodev1.DescribeRequ
 	case api.CodeOf(err) == api.Unauthorized:
 		out.Unseen = "the event " + describe.NotVisible
 		return nil
+	case errors.Is(err, fsm.ErrRedacted) && s.node.expired(record):
+		out.Unseen = "the event has expired"
+		return nil
 	case errors.Is(err, fsm.ErrRedacted):
 		out.Unseen = "the event was redacted"
 		return nil
@@ -152,7 +155,8 @@ func (s *service) describeEvent(ctx context.Context, out *exonodev1.DescribeRequ
 		}
 		call, read = &e, e.Envelope
 		out.Call = &exonodev1.CallArguments{Sequence: e.Header.Sequence, Redacted: read == nil, Session: describe.Session(&e.Header)}
-		if out.Request.Summary = callSummary(call); read != nil {
+		out.Call.Expired = read == nil && s.node.expired(linked)
+		if out.Request.Summary = s.node.callSummary(call); read != nil {
 			out.Call.Arguments = read.Payload
 		}
 	}

@@ -95,7 +95,7 @@ func (s *service) GetRequested(ctx context.Context, req *exonodev1.GetRequestedR
 	if err != nil {
 		return nil, err
 	}
-	entry, err := api.RecordToProto(record, exonodev1.EntryForm_ENTRY_FORM_RAW)
+	entry, err := entryOf(s.node, record, exonodev1.EntryForm_ENTRY_FORM_RAW)
 	out := &exonodev1.GetRequestedResponse{Entry: entry}
 	p, unread := fsm.Requested(&record)
 	if err != nil || unread != nil { // the caller finds that error in the entry
@@ -103,7 +103,7 @@ func (s *service) GetRequested(ctx context.Context, req *exonodev1.GetRequestedR
 	}
 	call, err := s.node.callOf(ctx, &p.Event, p.Principal)
 	if call != nil {
-		out.Call, err = api.RecordToProto(*call, exonodev1.EntryForm_ENTRY_FORM_RAW)
+		out.Call, err = entryOf(s.node, *call, exonodev1.EntryForm_ENTRY_FORM_RAW)
 	}
 	return out, err
 }

@@ -49,7 +49,7 @@ func (s *service) entry(ctx context.Context, seq uint64, form exonodev1.EntryFor
 	if err != nil {
 		return nil, err
 	}
-	return api.RecordToProto(record, form)
+	return entryOf(s.node, record, form)
 }
 
 // Lookup implements exonodev1connect.LedgerServiceHandler.

@@ -201,7 +201,7 @@ func (p *pager) scan(ctx, limited context.Context, node Reader) (complete bool, 
 			return true, nil
 		}
 		if moved = true; found {
-			if err := p.take(&record); err != nil {
+			if err := p.take(node, &record); err != nil {
 				return false, err
 			}
 		}
@@ -211,11 +211,11 @@ func (p *pager) scan(ctx, limited context.Context, node Reader) (complete bool, 
 }
 
 // take adds a match to the page.
-func (p *pager) take(record *chain.Record) error {
+func (p *pager) take(node Reader, record *chain.Record) error {
 	if p.count != nil {
 		return p.count(record)
 	}
-	entry, err := api.RecordToProto(*record, p.form)
+	entry, err := entryOf(node, *record, p.form)
 	p.entries, p.bytes = append(p.entries, entry), p.bytes+recordSize(*record)
 	return err
 }

@@ -1689,6 +1689,7 @@ components:
         subject: {type: string}
         summary: {type: string, description: "The command, or the amount and other arguments. A long one is shortened, and says so."}
         redacted: {type: boolean}
+        expired: {type: boolean}
         verdict: {$ref: '#/components/schemas/CallVerdict'}
         decisions: {type: array, items: {$ref: '#/components/schemas/CallDecision'}}
         outcome: {$ref: '#/components/schemas/CallState'}
@@ -1830,6 +1831,7 @@ components:
         data_schema: {type: string}
         size: {$ref: '#/components/schemas/Count', description: In bytes.}
         redacted: {type: boolean, description: The payload was deleted.}
+        expired: {type: boolean, description: The payload was deleted because its retention period is over.}
         envelope_hash: {$ref: '#/components/schemas/Hash'}
     Extra:
       type: object

@@ -54,11 +54,11 @@ func searchFrom(p *exonodev1.Filter) (*search, error) {
 }
 
 // entry returns a record in the given form, or nil if it doesn't match.
-func (s *search) entry(ctx context.Context, r chain.Record, form exonodev1.EntryForm) (*exonodev1.Entry, error) {
+func (s *search) entry(ctx context.Context, node Reader, r chain.Record, form exonodev1.EntryForm) (*exonodev1.Entry, error) {
 	if ok, err := s.matches(ctx, &r); !ok {
 		return nil, err
 	}
-	return api.RecordToProto(r, form)
+	return entryOf(node, r, form)
 }
 
 // matches reports whether a payload of the entry satisfies the search. A request for approval has two: its own,

@@ -90,7 +90,7 @@ func (g *guarded) summaryOf(ctx context.Context, request uint64) (string, error)
 	}
 	p, err := fsm.Requested(&record)
 	if errors.Is(err, fsm.ErrRedacted) {
-		return describe.Redacted, nil
+		return g.erased(&record), nil
 	} else if err != nil {
 		return "", err
 	}
@@ -99,12 +99,20 @@ func (g *guarded) summaryOf(ctx context.Context, request uint64) (string, error)
 		return describe.Summary(&p.Event), err
 	}
 	e, err := call.Decode()
-	return callSummary(&e), err
+	return g.callSummary(&e), err
 }
 
-func callSummary(call *chain.Entry) string {
+// erased returns the summary of a payload that is gone.
+func (g *guarded) erased(r *chain.Record) string {
+	if g.expired(r) {
+		return describe.Expired
+	}
+	return describe.Redacted
+}
+
+func (g *guarded) callSummary(call *chain.Entry) string {
 	if call.Envelope == nil {
-		return describe.Redacted
+		return g.erased(&call.Record)
 	}
 	return describe.Summarise(call.Envelope.Payload)
 }

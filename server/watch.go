@@ -180,7 +180,7 @@ func (w *watch) deliver(ctx context.Context, to uint64) error {
 		if err != nil {
 			return err
 		}
-		entry, err := w.search.entry(ctx, record, w.form)
+		entry, err := w.search.entry(ctx, w.node, record, w.form)
 		if err != nil {
 			return err
 		}

@@ -145,7 +145,9 @@ func entryJSON(p *exonodev1.Entry) (view.Entry, error) {
 	if err != nil {
 		return view.Entry{}, err
 	}
-	return d.JSON(), nil
+	v := d.JSON()
+	v.Payload.Expired = d.Redacted && p.GetExpired()
+	return v, nil
 }
 
 func (s *service) getHead(r *http.Request) (any, error) {

@@ -13,7 +13,7 @@ import (
 
 // rules find the problems, most urgent first. They only use the nodes' answers, without a clock.
 var rules = []func(*cluster) []Problem{
-	forks, unformed, leaderless, rivals, builds, missing, cutOff, unrepaired, warnings, clocks, snapshots, disks, strangers, unreachable,
+	forks, unformed, leaderless, rivals, builds, missing, cutOff, unrepaired, warnings, clocks, expiry, snapshots, disks, strangers, unreachable,
 	rejoining, catchingUp, repairs, checkpoints, webhook, forwarding, framings, destinations, unusableFiles, small, open, forgotten,
 }
 
@@ -170,6 +170,19 @@ func clocks(c *cluster) (out []Problem) {
 		})
 	}
 	return out
+}
+
+// expiry reports that no payloads expire, because the chain's time has jumped.
+func expiry(c *cluster) []Problem {
+	jump := c.view.GetExpiryPaused()
+	if jump == nil {
+		return nil
+	}
+	return []Problem{{
+		Warning, "", fmt.Sprintf("expiry is paused, since the chain's time jumped from %s to %s at entry %d",
+			jump.GetFrom().AsTime().Format(time.RFC3339), jump.GetTo().AsTime().Format(time.RFC3339), jump.GetSequence()),
+		"Check the nodes' clocks. If the later time is right, as after a long shutdown, run `exonode expiry resume`. Otherwise, see docs/guides/expire.md.",
+	}}
 }
 
 // strangers reports nodes that answer but aren't members.

@@ -34,6 +34,8 @@ type collector struct {
 	asked       map[uint64]string // the details of pending requests
 	// deleted has the entries whose payload is gone, until the redaction that explains it.
 	deleted map[uint64]deleted
+	// brief has the retention periods of less than a year that were reported.
+	brief   map[briefRule]bool
 	queues  queues
 	signers *Signers
 	genesis fsm.GenesisFacts
@@ -52,7 +54,7 @@ type deleted struct {
 func newCollector(in *Input, p period, out Output) (*collector, error) {
 	c := &collector{
 		Input: in, period: p, checks: make(map[string]*Check), draws: make(map[string]*draw), by: make(map[string]uint64),
-		permits: make(map[uint64]permit), deleted: make(map[uint64]deleted), queues: make(queues),
+		permits: make(map[uint64]permit), deleted: make(map[uint64]deleted), queues: make(queues), brief: make(map[briefRule]bool),
 		asked: make(map[uint64]string), format: formats[in.Format], names: names{make(map[string]node), make(map[string]string)},
 	}
 	if !c.format.first {
@@ -124,9 +126,10 @@ func (c *collector) entry(e *chain.Entry, state verifier.State) error {
 			return err
 		}
 	}
-	if e.Lacks() {
+	if e.Lacks() && c.named[h.Sequence] {
 		c.deleted[h.Sequence] = deleted{h.Time, h.Kind, h.Principal}
 	}
+	c.expired(e)
 	if c.has(h.Sequence) {
 		c.checks[checkWhole].Number++
 		c.checks[checkRunning].Number++

@@ -93,6 +93,30 @@ func (c *collector) redacted(e *chain.Entry, target uint64) {
 	}
 }
 
+// briefRule is an item of the policy's retain list.
+type briefRule struct {
+	what   string
+	period time.Duration
+}
+
+// expired counts a payload that expired in the period, and compares the periods of a sweep with what standards require.
+func (c *collector) expired(e *chain.Entry) {
+	h := &e.Header
+	if c.expiredLast.CoversRecord(&e.Record) && !c.expiredFirst.CoversRecord(&e.Record) {
+		c.checks[checkKept].Number++
+	}
+	sweep, _ := e.Sweep() // it is verified
+	if sweep == nil || !c.has(h.Sequence) {
+		return
+	}
+	for _, r := range sweep.Rules {
+		if rule := (briefRule{r.What, time.Duration(sweep.Clock - r.Before)}); r.Before != 0 && rule.period < year && !c.brief[rule] {
+			c.brief[rule] = true
+			c.except(checkKept, h.Sequence, h.Time, h.Principal, "by policy, the contents of %s expired after %s", r.What, plural.Long(uint64(rule.period/day), "day"))
+		}
+	}
+}
+
 // periodEnds keeps what the report says as of the end of the period.
 func (c *collector) periodEnds() {
 	c.atEnd = c.state.View().Gates()

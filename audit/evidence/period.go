@@ -3,8 +3,10 @@ package evidence
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"time"
 
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/export"
 )
@@ -19,11 +21,15 @@ type period struct {
 	// head is the hash of the last entry in the period. It decides about samples, so it has to be
 	// known before the entries are collected.
 	head chain.Hash
+	// named has the entries that a redaction or a request for one may name.
+	named map[uint64]bool
+	// expiredFirst and expiredLast are what had expired when the period began and ended.
+	expiredFirst, expiredLast *chain.Expiry
 }
 
 // findPeriod reads the headers. It verifies nothing: the collector does.
 func findPeriod(ctx context.Context, in *Input) (period, error) {
-	p := period{from: nanos(in.From), to: nanos(in.To)}
+	p := period{from: nanos(in.From), to: nanos(in.To), named: make(map[uint64]bool)}
 	if formats[in.Format].first {
 		p.from, p.to = in.From.UnixNano(), in.To.UnixNano()
 	}
@@ -51,6 +57,9 @@ func findPeriod(ctx context.Context, in *Input) (period, error) {
 			if p.has(rec.Sequence) {
 				last = append(last[:0], rec.Header...)
 			}
+			if h.Workspace == catalog.SystemWorkspace {
+				p.noteErasure(&rec, &h)
+			}
 		}
 		return nil
 	})
@@ -62,6 +71,25 @@ func findPeriod(ctx context.Context, in *Input) (period, error) {
 	}
 	p.head = chain.HeaderHash(last)
 	return p, nil
+}
+
+// noteErasure takes note of an act that erases payloads, or asks to.
+func (p *period) noteErasure(r *chain.Record, h *chain.Header) {
+	if seq, err := strconv.ParseUint(h.Subject, 10, 64); err == nil {
+		p.named[seq] = true
+	}
+	if h.Kind != chain.RedactKind && h.Kind != chain.ExpireKind {
+		return
+	}
+	e, _ := r.Decode()
+	if target, ok := e.Redacts(); ok {
+		p.named[target] = true
+	}
+	if sweep, _ := e.Sweep(); sweep != nil && r.Sequence < p.end {
+		if p.expiredLast = p.expiredLast.With(sweep); r.Sequence < p.first {
+			p.expiredFirst = p.expiredLast
+		}
+	}
 }
 
 // nanos returns a time in Unix nanoseconds, or the nearest one that they can hold: people write 9999-12-31

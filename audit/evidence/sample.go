@@ -28,7 +28,7 @@ type part struct {
 	Title string
 	// Receipt is a file name, or "" if no signed checkpoint covers the entry.
 	Receipt string
-	// Deleted: its content was redacted.
+	// Deleted: its content was redacted or has expired.
 	Deleted  bool
 	By, Time string
 	JSON     string

@@ -33,6 +33,7 @@ type Series struct {
 
 	files    []File
 	redacted map[uint64]bool
+	expiry   *chain.Expiry
 }
 
 var _ chain.Source = (*Series)(nil)
@@ -51,6 +52,9 @@ func Open(ctx context.Context, files []File) (*Series, error) {
 			if e, err := r.Decode(); err == nil { // otherwise, chain.Verify rejects the entry
 				if target, ok := e.Redacts(); ok {
 					s.redacted[target] = true
+				}
+				if sweep, _ := e.Sweep(); sweep != nil {
+					s.expiry = s.expiry.With(sweep)
 				}
 			}
 		}
@@ -106,18 +110,21 @@ func (s *Series) end(t export.Trailer, note []byte) (err error) {
 // Size implements chain.Source.
 func (s *Series) Size() uint64 { return s.End.Head.Size }
 
+// Foresee returns what has expired by the end of the series. The sweeps aren't verified. The error is always nil.
+func (s *Series) Foresee(context.Context) (*chain.Expiry, error) { return s.expiry, nil }
+
 // errEnough ends a pass early.
 var errEnough = errors.New("enough entries were read")
 
-// Records implements chain.Source. It omits each payload that the series redacts, even if an earlier
-// part still contains it.
+// Records implements chain.Source. It omits each payload that the series redacts or lets expire, even if
+// an earlier part still contains it.
 func (s *Series) Records(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
 		p := pass{entry: func(r *chain.Record) error {
 			if r.Sequence < from {
 				return nil
 			}
-			if s.redacted[r.Sequence] {
+			if s.redacted[r.Sequence] || s.expiry.CoversRecord(r) {
 				redact(r)
 			}
 			if r.Sequence >= to || !yield(*r, nil) {

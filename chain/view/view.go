@@ -45,10 +45,14 @@ type Data struct {
 // Payload is an entry's payload, and what the header says about it.
 type Payload struct {
 	Data
-	ContentType  string     `json:"content_type,omitempty"`
-	DataSchema   string     `json:"data_schema,omitempty"`
-	Size         uint64     `json:"size"`
-	Redacted     bool       `json:"redacted,omitempty"`
+	ContentType string `json:"content_type,omitempty"`
+	DataSchema  string `json:"data_schema,omitempty"`
+	Size        uint64 `json:"size"`
+	// Redacted is set if the payload is gone, for any reason.
+	Redacted bool `json:"redacted,omitempty"`
+	// Expired is set if it is gone because its retention period is over. An entry alone doesn't show that, so New
+	// never sets it.
+	Expired      bool       `json:"expired,omitempty"`
 	EnvelopeHash chain.Hash `json:"envelope_hash"`
 }
 

@@ -97,6 +97,7 @@ func valuesOf(p *gates.Policy) *values {
 	v.section++
 	v.add("read_logging", strings.Join(p.ReadLogging, ", "))
 	v.signIns(p.SignIn)
+	v.retain(p.Retain)
 	return v
 }
 

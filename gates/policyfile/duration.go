@@ -38,6 +38,11 @@ func (r *reader) duration(n *yaml.Node, path string) time.Duration {
 
 // ParseDuration reads the output of FormatDuration. It also accepts larger numbers: 24h is 1d.
 func ParseDuration(text string) (time.Duration, error) {
+	return parseDuration(text, 10*gates.MaxWait, gates.MaxWait) // far above every limit, and far below an overflow
+}
+
+// parseDuration refuses a duration with a part above most, and names a limit then.
+func parseDuration(text string, most, limit time.Duration) (time.Duration, error) {
 	var sum time.Duration
 	rest := text
 	for _, unit := range durationUnits {
@@ -49,9 +54,8 @@ func ParseDuration(text string) (time.Duration, error) {
 		if err != nil {
 			return 0, errDuration
 		}
-		// Far above every limit, and far below an overflow.
-		if v > uint64(10*gates.MaxWait/unit.of) {
-			return 0, errors.New("is too long: the limit is " + FormatDuration(gates.MaxWait))
+		if v > uint64(most/unit.of) || sum > gates.MaxRetention { // the sum must not overflow
+			return 0, errors.New("is too long: the limit is " + FormatDuration(limit))
 		}
 		sum, rest = sum+time.Duration(v)*unit.of, after
 	}

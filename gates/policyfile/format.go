@@ -72,6 +72,7 @@ func document(p, builtIn *gates.Policy) *mapping {
 		root.add("read_logging", flow(p.ReadLogging))
 	}
 	writeSignIns(root, p.SignIn)
+	writeRetain(root, p.Retain)
 	return root
 }
 

@@ -18,7 +18,7 @@ import (
 var (
 	policyFields = []string{
 		"version", "environment", "protect", "teams", "kinds", "elevate", "norm", "reject", "unknown_kinds", "separation",
-		"overrides", "rules", "approvals", "read_logging", "kinds_wait", "sign_in",
+		"overrides", "rules", "approvals", "read_logging", "kinds_wait", "sign_in", "retain",
 	}
 	overrideValues = []string{"elevate", "norm", "reject", "at_least", "signed"}
 	overrideFields = slices.Concat([]string{"gate", "workspace", "kind"}, overrideValues, []string{"remove"})
@@ -73,6 +73,7 @@ func (r *reader) policy(root *yaml.Node) gates.Policy {
 		r.problem(n, "kinds_wait", "want true: events of a kind that approvals name wait")
 	}
 	r.signIns(m, &p)
+	r.retain(m, &p)
 	if r.builtIn {
 		r.together(&p)
 	}
@@ -145,6 +146,7 @@ func (r *reader) together(p *gates.Policy) {
 	r.doubtOwn(p)
 	r.doubtRedactions(p)
 	r.doubtProtection(p)
+	r.doubtRetain(p)
 	for _, lock := range p.CheckAmendable() {
 		_, ok := r.places["reject"]
 		switch {

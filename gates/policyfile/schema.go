@@ -51,6 +51,7 @@ func Schema() ([]byte, error) {
 		"approvals":     list("What requests need: those of a gate, of a kind, or all others. Events of the kinds named here always wait for approval.", gates.MaxOverrides, approvalSchema()),
 		"kinds_wait":    object{"description": "Events of the kinds named in approvals always wait. The canonical form of a policy has this field; a document doesn't need it.", "const": true},
 		"sign_in":       signInSchema(),
+		"retain":        retainSchema(),
 		"read_logging":  list("Workspaces for which the chain records who reads entries.", gates.MaxReadLogging, workspace("A workspace.")),
 	})
 	schema["$schema"] = "https://json-schema.org/draft/2020-12/schema"

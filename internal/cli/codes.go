@@ -101,7 +101,7 @@ var known = []struct {
 	hint string
 }{
 	{client.ErrAddress, CodeUsage, ""},
-	{verifier.ErrTemporary, "", "a chain of over a million entries needs about 24 bytes per entry in the temporary directory: free some space, or set TMPDIR"},
+	{verifier.ErrTemporary, "", "a chain of over a million entries needs 24 to 32 bytes per entry in the temporary directory: free some space, or set TMPDIR"},
 	{syscall.ENOSPC, CodeDiskFull, "free disk space (a node needs about 100 MB to start), and run the command again: no acknowledged event is lost"},
 	{syscall.EDQUOT, CodeDiskFull, "raise the quota or free disk space (a node needs about 100 MB to start), and run the command again: no acknowledged event is lost"},
 	{syscall.EMFILE, CodeFailed, "raise the limit on open files (ulimit -n, or LimitNOFILE in a systemd unit), and start again"},

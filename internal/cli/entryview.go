@@ -20,7 +20,9 @@ func EntryView(e *client.Entry) (view.Entry, error) {
 	if err != nil {
 		return view.Entry{}, fmt.Errorf("entry %d: %w", e.Sequence, err)
 	}
-	return view.New(&decoded), nil
+	v := view.New(&decoded)
+	v.Payload.Expired = v.Payload.Redacted && e.Expired
+	return v, nil
 }
 
 // PrintEntry prints an entry for people.
@@ -53,7 +55,9 @@ func PrintEntry(p *Page, v view.Entry) {
 	if v.Payload.ContentType != "" {
 		payload += ", " + v.Payload.ContentType
 	}
-	if v.Payload.Redacted {
+	if v.Payload.Expired {
+		payload += ", expired"
+	} else if v.Payload.Redacted {
 		payload += ", redacted"
 	}
 	p.Field("payload", payload)

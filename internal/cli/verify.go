@@ -52,6 +52,7 @@ type Verification struct {
 	Root     chain.Hash `json:"root"`
 	Time     string     `json:"time,omitempty"`
 	Redacted uint64     `json:"redacted"`
+	Expired  uint64     `json:"expired,omitempty"`
 	// ReadOn counts entries beyond the head at which verification should have ended.
 	ReadOn uint64 `json:"read_on"`
 	Tiles  uint64 `json:"tiles_compared"`
@@ -109,7 +110,8 @@ func (a *App) Verify(ctx context.Context, t *Target) (*Verification, error) {
 	bar.Done()
 	v := &Verification{
 		Source: t.Name, Chain: r.ChainID, Epoch: r.Epoch, From: r.From, Bytes: r.Bytes, Seconds: time.Since(began).Seconds(),
-		Size: r.Head.Size, Hash: r.Head.Hash, Root: r.Root, Redacted: r.Redacted, ReadOn: r.ReadOn, Tiles: r.Tiles, Checkpoints: r.Checkpoints,
+		Size: r.Head.Size, Hash: r.Head.Hash, Root: r.Root, Redacted: r.Redacted, Expired: r.Expired,
+		ReadOn: r.ReadOn, Tiles: r.Tiles, Checkpoints: r.Checkpoints,
 		Replayed: r.Replayed(), Verdicts: r.Replay.Verdicts, Unknown: r.Replay.Unknown, Signed: r.Replay.Signatures,
 		Cosigned: r.Replay.Cosigned, Unrecorded: r.Replay.Unrecorded,
 		Payloads: r.Payloads, UnknownPayloads: r.UnknownPayloads, Recoveries: r.Recoveries, Ahead: t.Ahead,
@@ -188,8 +190,11 @@ func (v *Verification) Print(p *Page) {
   root       %s
   redacted   %d
 `, v.Source, v.Chain, v.Epoch, v.Entries, v.Bytes, v.Seconds, rate, v.Size, v.Hash, OrDash(v.Time), v.Root, v.Redacted)
+	if v.Expired > 0 {
+		p.Printf("  expired    %d\n", v.Expired)
+	}
 	if v.ReadOn > 0 {
-		p.Printf("  read on    by %d, to the redaction of a payload that was deleted meanwhile\n", v.ReadOn)
+		p.Printf("  read on    by %d, to the redaction or expiry of a payload that was deleted meanwhile\n", v.ReadOn)
 	}
 	if v.Checkpoints > 0 {
 		p.Printf("  recorded   %s in the chain, consistent with it\n", plural.Of(v.Checkpoints, "checkpoint"))
@@ -213,7 +218,7 @@ func (v *Verification) Print(p *Page) {
 	if v.Replayed {
 		p.Printf("  payloads   none breaks its kind's schema")
 		if v.UnknownPayloads > 0 {
-			p.Printf("; %d had nothing to check (no schema, or redacted or withheld)", v.UnknownPayloads)
+			p.Printf("; %d had nothing to check (no schema, or %s or withheld)", v.UnknownPayloads, strings.Replace(v.erased(), " or", ",", 1))
 		}
 		p.Printf("\n  verdicts   %s\n", v.verdicts())
 	} else {
@@ -228,10 +233,10 @@ func (v *Verification) Print(p *Page) {
 func (v *Verification) verdicts() string {
 	text := fmt.Sprintf("%d evaluated again, with the same result", v.Verdicts)
 	if v.Unknown > 0 {
-		text += fmt.Sprintf(", %d cannot be checked, since the payload is redacted", v.Unknown)
+		text += fmt.Sprintf(", %d cannot be checked, since the payload is %s", v.Unknown, v.erased())
 	}
 	if v.Cosigned > 0 {
-		text += fmt.Sprintf("; results of conditions that rest on the cosigners alone, since the payload is redacted: %d", v.Cosigned)
+		text += fmt.Sprintf("; results of conditions that rest on the cosigners alone, since the payload is %s: %d", v.erased(), v.Cosigned)
 	}
 	if v.Unrecorded > 0 {
 		text += fmt.Sprintf("; results that rest on the leader alone, since the payload was never recorded: %d", v.Unrecorded)

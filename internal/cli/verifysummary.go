@@ -38,6 +38,9 @@ func (v *Verification) summary() string {
 	if v.Redacted > 0 {
 		text += fmt.Sprintf("The content of %s was erased on request (redacted), so it could not be checked.\n", plural.Of(v.Redacted, "entry"))
 	}
+	if v.Expired > 0 {
+		text += fmt.Sprintf("The content of %s was erased at the end of its retention period (expired), so it could not be checked.\n", plural.Of(v.Expired, "entry"))
+	}
 	return text
 }
 
@@ -54,4 +57,12 @@ func (v *Verification) failure() string {
 		return fmt.Sprintf("Don't rely on this copy of the ledger: at entry %d, it was changed, is damaged, or breaks its own rules.\n", *at) +
 			"This check doesn't show whether that was an accident, and may have stopped at that entry.\n"
 	}
+}
+
+// erased says why payloads of the chain are gone.
+func (v *Verification) erased() string {
+	if v.Expired > 0 {
+		return "redacted or expired"
+	}
+	return "redacted"
 }

@@ -47,6 +47,8 @@ type Status struct {
 	Warning string `json:"-"`
 	// SnapshotProblem says why the node can't take a snapshot, or is "".
 	SnapshotProblem string `json:"-"`
+	// ExpiryPaused is the jump of the chain's time because of which no payloads expire, or nil.
+	ExpiryPaused *gates.Jump `json:"-"`
 	// Rules is the rules version in force.
 	Rules uint64 `json:"-"`
 	// Joined is set if the node has joined a running cluster since its start.
@@ -154,6 +156,9 @@ func StatusToProto(s Status) *exonodev1.StatusResponse {
 		p.ClockAhead = durationpb.New(*s.ClockAhead)
 	}
 	p.Warning, p.SnapshotProblem, p.Open, p.UnusableFiles = s.Warning, s.SnapshotProblem, s.Open, s.UnusableFiles
+	if j := s.ExpiryPaused; j != nil {
+		p.ExpiryPaused = &exonodev1.TimeJump{Sequence: j.Sequence, From: optionalTime(time.Unix(0, j.From)), To: optionalTime(time.Unix(0, j.To))}
+	}
 	for _, d := range s.Destinations {
 		p.Destinations = append(p.Destinations, &exonodev1.Destination{
 			Name: d.Name, Target: d.Target, Settings: d.Settings,

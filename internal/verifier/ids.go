@@ -15,9 +15,9 @@ import (
 	"github.com/exonode/exonode/internal/outfile"
 )
 
-// ErrTemporary means that the temporary file for a long chain's IDs can't be written or read. It says
+// ErrTemporary means that a temporary file for a long chain can't be written or read. It says
 // nothing about the chain. Free some space, or use another temporary directory.
-var ErrTemporary = errors.New("compare IDs in a temporary file")
+var ErrTemporary = errors.New("use a temporary file for a long chain")
 
 // idsInMemory is the number of used ids to sort in memory. They take 24 MB.
 const idsInMemory = 1 << 20

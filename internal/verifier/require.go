@@ -31,6 +31,16 @@ type verified struct {
 	head chain.Head
 }
 
+// Foresee passes on the sweeps of a source that knows them in advance, which saves an import memory.
+func (v verified) Foresee(ctx context.Context) (*chain.Expiry, error) {
+	if s, ok := v.Source.(interface {
+		Foresee(context.Context) (*chain.Expiry, error)
+	}); ok {
+		return s.Foresee(ctx)
+	}
+	return nil, nil
+}
+
 // prefix is the first entries of a source.
 type prefix struct {
 	chain.Source

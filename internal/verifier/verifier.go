@@ -1,5 +1,5 @@
 // Package verifier decides whether a chain is valid. It combines all checks: those of package chain
-// (encodings, links, times, redactions, the tree), the replay of governance, the schemas of payloads,
+// (encodings, links, times, redactions, sweeps, the tree), the replay of governance, the schemas of payloads,
 // and the uniqueness of IDs.
 //
 // The commands verify, backup verify, restore, audit report and audit verify call this package, so they
@@ -81,7 +81,7 @@ func (c Chain) From() uint64 {
 
 // read runs the checks of package chain, and those of an export's frame. It passes each entry to check.
 func (c Chain) read(ctx context.Context, check func(*chain.Entry) error, progress func(chain.Progress)) (chain.VerifyReport, error) {
-	options := chain.VerifyOptions{Head: c.Head, Root: c.Root, Tiles: c.Tiles, Check: check, Progress: progress}
+	options := chain.VerifyOptions{Head: c.Head, Root: c.Root, Tiles: c.Tiles, Check: check, Progress: progress, Scratch: Scratch}
 	if file, ok := c.Source.(*export.Reader); ok {
 		return export.Verify(ctx, file, options)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/verifier"
 )
 
 // Errors of Follow, in addition to those for a chain that fails verification.
@@ -322,7 +323,7 @@ func foldRecorded(ctx context.Context, source chain.Source, found []recorded, tr
 		at[size] = append(at[size], &found[i].chainState)
 	}
 	report, err := chain.Verify(ctx, source, chain.VerifyOptions{
-		Progress: progress,
+		Progress: progress, Scratch: verifier.Scratch,
 		Check: func(e *chain.Entry) error {
 			if err := replay.Check(e); err != nil {
 				return err

@@ -35,7 +35,7 @@ func (s *Service) round(ctx context.Context, wg *sync.WaitGroup, asked bool) {
 	}
 	size := view.Head().Size
 	if f := s.Final(); f != nil && f.Note.Checkpoint.Origin == view.Origin() && f.Note.Checkpoint.Size >= size && !asked &&
-		!view.Gates().WantsCheckpoint(size, s.cfg.Now().UnixNano()) {
+		!s.due(view, size) {
 		return
 	}
 	note, err := s.sign(view, size)
@@ -67,6 +67,16 @@ func (s *Service) round(ctx context.Context, wg *sync.WaitGroup, asked bool) {
 	s.keep(final)
 	s.publish(ctx, wg, final.Bytes)
 	s.record(view, final)
+}
+
+// AdvanceTo makes the leader record checkpoints until deadlines have passed up to a time, in Unix nanoseconds. It
+// replaces the previous call's time. 0 means none.
+func (s *Service) AdvanceTo(time int64) { s.awaited.Store(time) }
+
+// due reports whether a deadline, or a caller of AdvanceTo, needs a checkpoint of size entries in the chain.
+func (s *Service) due(view *fsm.View, size uint64) bool {
+	now := s.cfg.Now().UnixNano()
+	return view.Gates().WantsCheckpoint(size, now) || view.Gates().WantsCheckpointFor(s.awaited.Load(), size, now)
 }
 
 // askOutside sends a final checkpoint to the outside witnesses if this node leads. All
@@ -111,7 +121,7 @@ func (s *Service) record(view *fsm.View, f *Final) {
 		cosigners = append(cosigners, f.Voters[i].cosigner())
 	}
 	slices.Sort(cosigners)
-	due := s.cfg.View().Gates().WantsCheckpoint(f.Note.Checkpoint.Size, s.cfg.Now().UnixNano())
+	due := s.due(s.cfg.View(), f.Note.Checkpoint.Size)
 	if !due && !confirms(view, f.Voters) {
 		return
 	}

@@ -172,6 +172,8 @@ type Service struct {
 	heard   atomic.Pointer[time.Time]
 	against atomic.Pointer[checkpoint.Note]
 	written written
+	// awaited is the time of AdvanceTo.
+	awaited atomic.Int64
 
 	mu sync.Mutex // guards the fields below
 	// logKey is the log key that this node used last, or nil.

@@ -240,6 +240,12 @@ func (f *Forwarder) pass(ctx context.Context, s route, leads func() bool, batch 
 	return cmp.Or(err, f.agree(ctx))
 }
 
+// expired reports whether a record's payload has expired. Chain has no such method, since others may implement it.
+func (f *Forwarder) expired(r *chain.Record) bool {
+	c, ok := f.chain.(interface{ Expiry() *chain.Expiry })
+	return ok && c.Expiry().CoversRecord(r)
+}
+
 // readObject waits until an entry has reached an age, and returns the batch for an object that starts with it. It
 // reads the entries only then, so they take no memory meanwhile.
 func (f *Forwarder) readObject(ctx context.Context, d *Destination, first *message, age time.Duration) (batch []message, next uint64, _ error) {
@@ -274,7 +280,7 @@ func (f *Forwarder) read(ctx context.Context, d *Destination, from, to uint64, l
 		if err != nil {
 			return nil, 0, err
 		}
-		m := d.format.message(&entry)
+		m := d.format.message(&entry, entry.Envelope == nil && f.expired(&record))
 		if len(batch) > 0 && l.together != nil && !l.together(&batch[0], &m) {
 			return batch, record.Sequence, nil
 		}

@@ -59,6 +59,7 @@ var refusals = []struct {
 	{gates.ErrUntried, api.Precondition, "amend with `shadow: true` first, check its effect with `exonode policy try`, then amend again", ""},
 	{gates.ErrNoPermit, api.Precondition, "run `exonode permit list` to see the open permits", ""},
 	{gates.ErrOlderRules, api.Precondition, "upgrade all nodes; `exonode status` shows their versions", ""},
+	{gates.ErrNoJump, api.Precondition, "run `exonode status` to see whether expiry is still paused", ""},
 	{gates.ErrNoReview, api.NotFound, "run `exonode review list` to see the open reviews", ""},
 }
 

@@ -44,6 +44,11 @@ class Entry:
     raw: Mapping[str, Any] = dataclasses.field(repr=False, compare=False)
     """The whole entry in the API's JSON form, with its verdict and extensions."""
 
+    @property
+    def expired(self) -> bool:
+        """Whether the payload is gone because its retention period is over. Then `redacted` is true too."""
+        return bool(self.raw["payload"].get("expired", False))
+
 
 def entry(said: Mapping[str, Any]) -> Entry:
     payload = said["payload"]

@@ -66,6 +66,7 @@ declare namespace v1 {
 		sequence: string;
 		arguments?: string;
 		redacted?: boolean;
+		expired?: boolean;
 		session?: string;
 	}
 

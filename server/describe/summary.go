@@ -24,6 +24,9 @@ const (
 // Redacted is the summary of arguments or a payload that were redacted.
 const Redacted = "(redacted)"
 
+// Expired is the summary of arguments or a payload that have expired.
+const Expired = "(expired)"
+
 // member is a member of a JSON object.
 type member struct {
 	name  string

@@ -71,7 +71,7 @@ var may = map[string][]string{
 		"ledger", "discovery", "membership", "outbox", "internal/handover", "internal/logtail", "internal/sums", "internal/verifier",
 	},
 	"node/acts":         {"node/pipeline", "transport", "internal/idtoken"},
-	"node/checkpoints":  {"node/signing", "internal/nodeapi", "transport", "faults", "internal/wait"},
+	"node/checkpoints":  {"node/signing", "internal/nodeapi", "internal/verifier", "transport", "faults", "internal/wait"},
 	"node/clocks":       {"internal/wait"},
 	"node/forward":      {"node/webhook", "server", "internal/bucket", "internal/certfile"}, // it selects entries as a search does
 	"node/pipeline":     {"internal/nodeapi"},

@@ -1252,12 +1252,15 @@ type Entry struct {
 	Hash []byte `protobuf:"bytes,2,opt,name=hash,proto3" json:"hash,omitempty"`
 	// The encoded header: what is hashed.
 	Header []byte `protobuf:"bytes,3,opt,name=header,proto3" json:"header,omitempty"`
-	// The encoded envelope; empty where it is redacted.
+	// The encoded envelope; empty where it is redacted or has expired.
 	Envelope []byte `protobuf:"bytes,4,opt,name=envelope,proto3" json:"envelope,omitempty"`
 	// The encoded envelope of the event that an escalation reserves.
 	Beside []byte `protobuf:"bytes,5,opt,name=beside,proto3" json:"beside,omitempty"`
 	// The same, decoded.
-	Readable      *ReadableEntry `protobuf:"bytes,6,opt,name=readable,proto3" json:"readable,omitempty"`
+	Readable *ReadableEntry `protobuf:"bytes,6,opt,name=readable,proto3" json:"readable,omitempty"`
+	// The envelope is gone because its retention period is over; ReadableEntry.redacted is set too.
+	// In an escalation, this is about beside.
+	Expired       bool `protobuf:"varint,7,opt,name=expired,proto3" json:"expired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1332,6 +1335,13 @@ func (x *Entry) GetReadable() *ReadableEntry {
 		return x.Readable
 	}
 	return nil
+}
+
+func (x *Entry) GetExpired() bool {
+	if x != nil {
+		return x.Expired
+	}
+	return false
 }
 
 // ReadableEntry is an entry decoded. Hashes and identifiers are lower-case hex.
@@ -3411,8 +3421,10 @@ type StatusResponse struct {
 	UnusableFiles []string `protobuf:"bytes,26,rep,name=unusable_files,json=unusableFiles,proto3" json:"unusable_files,omitempty"`
 	// Set if the leader's last attempt to notify approvers failed. Other nodes know it only with ask_members.
 	WebhookFailure *WebhookFailure `protobuf:"bytes,27,opt,name=webhook_failure,json=webhookFailure,proto3" json:"webhook_failure,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Set while no payloads expire, because the chain's time has jumped.
+	ExpiryPaused  *TimeJump `protobuf:"bytes,28,opt,name=expiry_paused,json=expiryPaused,proto3" json:"expiry_paused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -3634,6 +3646,77 @@ func (x *StatusResponse) GetWebhookFailure() *WebhookFailure {
 	return nil
 }
 
+func (x *StatusResponse) GetExpiryPaused() *TimeJump {
+	if x != nil {
+		return x.ExpiryPaused
+	}
+	return nil
+}
+
+// TimeJump is an implausible jump of the chain's time.
+type TimeJump struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The entry that showed it.
+	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// The chain's time before the jump.
+	From *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	// The chain's time after the jump.
+	To            *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TimeJump) Reset() {
+	*x = TimeJump{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TimeJump) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TimeJump) ProtoMessage() {}
+
+func (x *TimeJump) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TimeJump.ProtoReflect.Descriptor instead.
+func (*TimeJump) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *TimeJump) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *TimeJump) GetFrom() *timestamppb.Timestamp {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *TimeJump) GetTo() *timestamppb.Timestamp {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
 // WebhookFailure says why the leader's messages about requests don't arrive.
 type WebhookFailure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3651,7 +3734,7 @@ type WebhookFailure struct {
 
 func (x *WebhookFailure) Reset() {
 	*x = WebhookFailure{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3663,7 +3746,7 @@ func (x *WebhookFailure) String() string {
 func (*WebhookFailure) ProtoMessage() {}
 
 func (x *WebhookFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3676,7 +3759,7 @@ func (x *WebhookFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookFailure.ProtoReflect.Descriptor instead.
 func (*WebhookFailure) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{39}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *WebhookFailure) GetOrigin() string {
@@ -3750,7 +3833,7 @@ type StorageStatus struct {
 
 func (x *StorageStatus) Reset() {
 	*x = StorageStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3762,7 +3845,7 @@ func (x *StorageStatus) String() string {
 func (*StorageStatus) ProtoMessage() {}
 
 func (x *StorageStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3775,7 +3858,7 @@ func (x *StorageStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageStatus.ProtoReflect.Descriptor instead.
 func (*StorageStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *StorageStatus) GetAt() *timestamppb.Timestamp {
@@ -3915,7 +3998,7 @@ type DiskUsage struct {
 
 func (x *DiskUsage) Reset() {
 	*x = DiskUsage{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3927,7 +4010,7 @@ func (x *DiskUsage) String() string {
 func (*DiskUsage) ProtoMessage() {}
 
 func (x *DiskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3940,7 +4023,7 @@ func (x *DiskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUsage.ProtoReflect.Descriptor instead.
 func (*DiskUsage) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DiskUsage) GetPlain() *Tier {
@@ -4012,7 +4095,7 @@ type Tier struct {
 
 func (x *Tier) Reset() {
 	*x = Tier{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4024,7 +4107,7 @@ func (x *Tier) String() string {
 func (*Tier) ProtoMessage() {}
 
 func (x *Tier) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4037,7 +4120,7 @@ func (x *Tier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tier.ProtoReflect.Descriptor instead.
 func (*Tier) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Tier) GetEntries() uint64 {
@@ -4068,7 +4151,7 @@ type Growth struct {
 
 func (x *Growth) Reset() {
 	*x = Growth{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4080,7 +4163,7 @@ func (x *Growth) String() string {
 func (*Growth) ProtoMessage() {}
 
 func (x *Growth) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4093,7 +4176,7 @@ func (x *Growth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Growth.ProtoReflect.Descriptor instead.
 func (*Growth) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Growth) GetBytesPerDay() int64 {
@@ -4127,7 +4210,7 @@ type ArchiveStatus struct {
 
 func (x *ArchiveStatus) Reset() {
 	*x = ArchiveStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4139,7 +4222,7 @@ func (x *ArchiveStatus) String() string {
 func (*ArchiveStatus) ProtoMessage() {}
 
 func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4152,7 +4235,7 @@ func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveStatus.ProtoReflect.Descriptor instead.
 func (*ArchiveStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ArchiveStatus) GetLocation() string {
@@ -4197,7 +4280,7 @@ type ArchiveProblem struct {
 
 func (x *ArchiveProblem) Reset() {
 	*x = ArchiveProblem{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4209,7 +4292,7 @@ func (x *ArchiveProblem) String() string {
 func (*ArchiveProblem) ProtoMessage() {}
 
 func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4222,7 +4305,7 @@ func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveProblem.ProtoReflect.Descriptor instead.
 func (*ArchiveProblem) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ArchiveProblem) GetKind() string {
@@ -4271,7 +4354,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4283,7 +4366,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4296,7 +4379,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Destination) GetName() string {
@@ -4389,7 +4472,7 @@ type ForgottenToken struct {
 
 func (x *ForgottenToken) Reset() {
 	*x = ForgottenToken{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4401,7 +4484,7 @@ func (x *ForgottenToken) String() string {
 func (*ForgottenToken) ProtoMessage() {}
 
 func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4414,7 +4497,7 @@ func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenToken.ProtoReflect.Descriptor instead.
 func (*ForgottenToken) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ForgottenToken) GetId() string {
@@ -4455,7 +4538,7 @@ type CheckpointStatus struct {
 
 func (x *CheckpointStatus) Reset() {
 	*x = CheckpointStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4467,7 +4550,7 @@ func (x *CheckpointStatus) String() string {
 func (*CheckpointStatus) ProtoMessage() {}
 
 func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4480,7 +4563,7 @@ func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointStatus.ProtoReflect.Descriptor instead.
 func (*CheckpointStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CheckpointStatus) GetFinalSize() uint64 {
@@ -4545,7 +4628,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4557,7 +4640,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4570,7 +4653,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Progress) GetHave() uint64 {
@@ -4632,7 +4715,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4644,7 +4727,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4657,7 +4740,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Member) GetNodeId() string {
@@ -4795,7 +4878,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4807,7 +4890,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4820,7 +4903,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -4834,7 +4917,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4846,7 +4929,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4859,7 +4942,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -4880,7 +4963,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4892,7 +4975,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4905,7 +4988,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -4924,7 +5007,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4936,7 +5019,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4949,7 +5032,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -4963,7 +5046,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4975,7 +5058,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4988,7 +5071,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -5007,7 +5090,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5019,7 +5102,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5032,7 +5115,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -5046,7 +5129,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5058,7 +5141,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5071,7 +5154,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -5090,7 +5173,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5102,7 +5185,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5115,7 +5198,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -5127,7 +5210,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5139,7 +5222,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5152,7 +5235,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -5166,7 +5249,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5178,7 +5261,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5191,7 +5274,7 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
@@ -5212,7 +5295,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5224,7 +5307,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5237,7 +5320,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ScrubRequest) GetNodeId() string {
@@ -5259,7 +5342,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5271,7 +5354,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5284,7 +5367,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ScrubResponse) GetStorage() *StorageStatus {
@@ -5317,7 +5400,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5329,7 +5412,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5342,7 +5425,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Kind) GetName() string {
@@ -5405,7 +5488,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5417,7 +5500,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5430,7 +5513,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -5451,7 +5534,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5463,7 +5546,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5476,7 +5559,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -5498,7 +5581,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5510,7 +5593,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5523,7 +5606,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -5544,7 +5627,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5556,7 +5639,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5569,7 +5652,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -5592,7 +5675,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5604,7 +5687,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5617,7 +5700,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -5645,7 +5728,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5657,7 +5740,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5670,7 +5753,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -5753,14 +5836,15 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x04acks\x18\x01 \x03(\v2\x0f.exonode.v1.AckR\x04acks\"]\n" +
 	"\vConsistency\x122\n" +
 	"\x05level\x18\x01 \x01(\x0e2\x1c.exonode.v1.ConsistencyLevelR\x05level\x12\x1a\n" +
-	"\bsequence\x18\x02 \x01(\x04R\bsequence\"\xba\x01\n" +
+	"\bsequence\x18\x02 \x01(\x04R\bsequence\"\xd4\x01\n" +
 	"\x05Entry\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12\x16\n" +
 	"\x06header\x18\x03 \x01(\fR\x06header\x12\x1a\n" +
 	"\benvelope\x18\x04 \x01(\fR\benvelope\x12\x16\n" +
 	"\x06beside\x18\x05 \x01(\fR\x06beside\x125\n" +
-	"\breadable\x18\x06 \x01(\v2\x19.exonode.v1.ReadableEntryR\breadable\"\xd4\x04\n" +
+	"\breadable\x18\x06 \x01(\v2\x19.exonode.v1.ReadableEntryR\breadable\x12\x18\n" +
+	"\aexpired\x18\a \x01(\bR\aexpired\"\xd4\x04\n" +
 	"\rReadableEntry\x12'\n" +
 	"\x05event\x18\x01 \x01(\v2\x11.exonode.v1.EventR\x05event\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x1c\n" +
@@ -5920,7 +6004,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\"0\n" +
 	"\rStatusRequest\x12\x1f\n" +
 	"\vask_members\x18\x01 \x01(\bR\n" +
-	"askMembers\"\xad\b\n" +
+	"askMembers\"\xe8\b\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x14\n" +
@@ -5952,7 +6036,12 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\fdestinations\x18\x18 \x03(\v2\x17.exonode.v1.DestinationR\fdestinations\x123\n" +
 	"\astorage\x18\x19 \x01(\v2\x19.exonode.v1.StorageStatusR\astorage\x12%\n" +
 	"\x0eunusable_files\x18\x1a \x03(\tR\runusableFiles\x12C\n" +
-	"\x0fwebhook_failure\x18\x1b \x01(\v2\x1a.exonode.v1.WebhookFailureR\x0ewebhookFailure\"\x8d\x01\n" +
+	"\x0fwebhook_failure\x18\x1b \x01(\v2\x1a.exonode.v1.WebhookFailureR\x0ewebhookFailure\x129\n" +
+	"\rexpiry_paused\x18\x1c \x01(\v2\x14.exonode.v1.TimeJumpR\fexpiryPaused\"\x82\x01\n" +
+	"\bTimeJump\x12\x1a\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12.\n" +
+	"\x04from\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
+	"\x02to\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\"\x8d\x01\n" +
 	"\x0eWebhookFailure\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x16\n" +
@@ -6173,7 +6262,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -6219,46 +6308,47 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*GetTrustPolicyResponse)(nil),      // 41: exonode.v1.GetTrustPolicyResponse
 	(*StatusRequest)(nil),               // 42: exonode.v1.StatusRequest
 	(*StatusResponse)(nil),              // 43: exonode.v1.StatusResponse
-	(*WebhookFailure)(nil),              // 44: exonode.v1.WebhookFailure
-	(*StorageStatus)(nil),               // 45: exonode.v1.StorageStatus
-	(*DiskUsage)(nil),                   // 46: exonode.v1.DiskUsage
-	(*Tier)(nil),                        // 47: exonode.v1.Tier
-	(*Growth)(nil),                      // 48: exonode.v1.Growth
-	(*ArchiveStatus)(nil),               // 49: exonode.v1.ArchiveStatus
-	(*ArchiveProblem)(nil),              // 50: exonode.v1.ArchiveProblem
-	(*Destination)(nil),                 // 51: exonode.v1.Destination
-	(*ForgottenToken)(nil),              // 52: exonode.v1.ForgottenToken
-	(*CheckpointStatus)(nil),            // 53: exonode.v1.CheckpointStatus
-	(*Progress)(nil),                    // 54: exonode.v1.Progress
-	(*Member)(nil),                      // 55: exonode.v1.Member
-	(*MembersRequest)(nil),              // 56: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 57: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 58: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 59: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 60: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 61: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 62: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 63: exonode.v1.TransferResponse
-	(*RotateLogKeyRequest)(nil),         // 64: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 65: exonode.v1.RotateLogKeyResponse
-	(*ScrubRequest)(nil),                // 66: exonode.v1.ScrubRequest
-	(*ScrubResponse)(nil),               // 67: exonode.v1.ScrubResponse
-	(*Kind)(nil),                        // 68: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 69: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 70: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 71: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 72: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 73: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 74: exonode.v1.RetireKindResponse
-	nil,                                 // 75: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 76: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 77: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 78: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 79: google.protobuf.Duration
+	(*TimeJump)(nil),                    // 44: exonode.v1.TimeJump
+	(*WebhookFailure)(nil),              // 45: exonode.v1.WebhookFailure
+	(*StorageStatus)(nil),               // 46: exonode.v1.StorageStatus
+	(*DiskUsage)(nil),                   // 47: exonode.v1.DiskUsage
+	(*Tier)(nil),                        // 48: exonode.v1.Tier
+	(*Growth)(nil),                      // 49: exonode.v1.Growth
+	(*ArchiveStatus)(nil),               // 50: exonode.v1.ArchiveStatus
+	(*ArchiveProblem)(nil),              // 51: exonode.v1.ArchiveProblem
+	(*Destination)(nil),                 // 52: exonode.v1.Destination
+	(*ForgottenToken)(nil),              // 53: exonode.v1.ForgottenToken
+	(*CheckpointStatus)(nil),            // 54: exonode.v1.CheckpointStatus
+	(*Progress)(nil),                    // 55: exonode.v1.Progress
+	(*Member)(nil),                      // 56: exonode.v1.Member
+	(*MembersRequest)(nil),              // 57: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 58: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 59: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 60: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 61: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 62: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 63: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 64: exonode.v1.TransferResponse
+	(*RotateLogKeyRequest)(nil),         // 65: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 66: exonode.v1.RotateLogKeyResponse
+	(*ScrubRequest)(nil),                // 67: exonode.v1.ScrubRequest
+	(*ScrubResponse)(nil),               // 68: exonode.v1.ScrubResponse
+	(*Kind)(nil),                        // 69: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 70: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 71: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 72: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 73: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 74: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 75: exonode.v1.RetireKindResponse
+	nil,                                 // 76: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 77: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 78: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 79: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 80: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,   // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	75,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	76,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
 	19,  // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
 	9,   // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
 	5,   // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
@@ -6270,7 +6360,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,   // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18,  // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,   // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	78,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	79,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19,  // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,   // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,   // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -6284,17 +6374,17 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,   // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,   // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17,  // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	78,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	78,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	78,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
-	78,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	79,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	79,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	79,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	79,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
 	26,  // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
 	16,  // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
 	1,   // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
 	17,  // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
 	26,  // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
 	1,   // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	79,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	80,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
 	17,  // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
 	33,  // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
 	16,  // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
@@ -6302,91 +6392,94 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	16,  // 42: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
 	16,  // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
 	33,  // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
-	54,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	78,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
-	55,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
-	53,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	79,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
-	52,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
-	51,  // 51: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
-	45,  // 52: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
-	44,  // 53: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
-	79,  // 54: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
-	78,  // 55: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
-	78,  // 56: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
-	54,  // 57: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
-	78,  // 58: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
-	78,  // 59: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
-	78,  // 60: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
-	79,  // 61: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
-	46,  // 62: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
-	47,  // 63: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
-	47,  // 64: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
-	47,  // 65: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
-	48,  // 66: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
-	49,  // 67: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
-	50,  // 68: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
-	79,  // 69: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	78,  // 70: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	76,  // 71: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	77,  // 72: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,   // 73: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	79,  // 74: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	45,  // 75: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	55,  // 76: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	45,  // 77: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	68,  // 78: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	68,  // 79: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,   // 80: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10,  // 81: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12,  // 82: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14,  // 83: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22,  // 84: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24,  // 85: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27,  // 86: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29,  // 87: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31,  // 88: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34,  // 89: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36,  // 90: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38,  // 91: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40,  // 92: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42,  // 93: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	56,  // 94: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	58,  // 95: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	60,  // 96: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	62,  // 97: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	64,  // 98: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	66,  // 99: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	69,  // 100: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	71,  // 101: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	73,  // 102: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11,  // 103: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13,  // 104: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15,  // 105: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23,  // 106: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25,  // 107: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28,  // 108: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30,  // 109: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32,  // 110: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35,  // 111: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37,  // 112: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39,  // 113: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41,  // 114: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43,  // 115: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	57,  // 116: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	59,  // 117: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	61,  // 118: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	63,  // 119: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	65,  // 120: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	67,  // 121: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	70,  // 122: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	72,  // 123: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	74,  // 124: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	103, // [103:125] is the sub-list for method output_type
-	81,  // [81:103] is the sub-list for method input_type
-	81,  // [81:81] is the sub-list for extension type_name
-	81,  // [81:81] is the sub-list for extension extendee
-	0,   // [0:81] is the sub-list for field type_name
+	55,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
+	79,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	56,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
+	54,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
+	80,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	53,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
+	52,  // 51: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
+	46,  // 52: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
+	45,  // 53: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
+	44,  // 54: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
+	79,  // 55: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
+	79,  // 56: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
+	80,  // 57: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
+	79,  // 58: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	79,  // 59: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	55,  // 60: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
+	79,  // 61: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	79,  // 62: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	79,  // 63: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	80,  // 64: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	47,  // 65: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
+	48,  // 66: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
+	48,  // 67: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
+	48,  // 68: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
+	49,  // 69: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
+	50,  // 70: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
+	51,  // 71: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
+	80,  // 72: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	79,  // 73: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	77,  // 74: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	78,  // 75: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,   // 76: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	80,  // 77: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	46,  // 78: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
+	56,  // 79: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	46,  // 80: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	69,  // 81: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	69,  // 82: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 83: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 84: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 85: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 86: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 87: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 88: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 89: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 90: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 91: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 92: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 93: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 94: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 95: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 96: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	57,  // 97: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	59,  // 98: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	61,  // 99: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	63,  // 100: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	65,  // 101: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	67,  // 102: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	70,  // 103: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	72,  // 104: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	74,  // 105: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 106: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 107: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 108: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 109: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 110: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 111: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 112: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 113: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 114: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 115: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 116: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 117: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 118: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	58,  // 119: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	60,  // 120: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	62,  // 121: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	64,  // 122: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	66,  // 123: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	68,  // 124: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	71,  // 125: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	73,  // 126: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	75,  // 127: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	106, // [106:128] is the sub-list for method output_type
+	84,  // [84:106] is the sub-list for method input_type
+	84,  // [84:84] is the sub-list for extension type_name
+	84,  // [84:84] is the sub-list for extension extendee
+	0,   // [0:84] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -6409,7 +6502,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   73,
+			NumMessages:   74,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

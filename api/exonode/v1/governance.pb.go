@@ -1041,7 +1041,9 @@ type CallArguments struct {
 	// Whether the payload was redacted.
 	Redacted bool `protobuf:"varint,3,opt,name=redacted,proto3" json:"redacted,omitempty"`
 	// The agent's session, if it named one.
-	Session       string `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`
+	Session string `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`
+	// Whether the payload has expired. Then redacted is set too.
+	Expired       bool `protobuf:"varint,5,opt,name=expired,proto3" json:"expired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1102,6 +1104,13 @@ func (x *CallArguments) GetSession() string {
 		return x.Session
 	}
 	return ""
+}
+
+func (x *CallArguments) GetExpired() bool {
+	if x != nil {
+		return x.Expired
+	}
+	return false
 }
 
 // RequestDecision is an approval or a rejection.
@@ -2624,12 +2633,13 @@ const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\x04call\x18\x0e \x01(\v2\x19.exonode.v1.CallArgumentsR\x04call\x12\x1a\n" +
 	"\bfindings\x18\x0f \x03(\tR\bfindings\x129\n" +
 	"\tdecisions\x18\x10 \x03(\v2\x1b.exonode.v1.RequestDecisionR\tdecisions\x124\n" +
-	"\aoutcome\x18\x11 \x01(\v2\x1a.exonode.v1.RequestOutcomeR\aoutcome\"\x7f\n" +
+	"\aoutcome\x18\x11 \x01(\v2\x1a.exonode.v1.RequestOutcomeR\aoutcome\"\x99\x01\n" +
 	"\rCallArguments\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1c\n" +
 	"\targuments\x18\x02 \x01(\fR\targuments\x12\x1a\n" +
 	"\bredacted\x18\x03 \x01(\bR\bredacted\x12\x18\n" +
-	"\asession\x18\x04 \x01(\tR\asession\"\xa5\x01\n" +
+	"\asession\x18\x04 \x01(\tR\asession\x12\x18\n" +
+	"\aexpired\x18\x05 \x01(\bR\aexpired\"\xa5\x01\n" +
 	"\x0fRequestDecision\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1a\n" +

@@ -761,6 +761,98 @@ func (x *ListHoldsResponse) GetPartial() bool {
 	return false
 }
 
+// ResumeExpiryRequest confirms that the chain's time is right.
+type ResumeExpiryRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For the record; required.
+	Reason        string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeExpiryRequest) Reset() {
+	*x = ResumeExpiryRequest{}
+	mi := &file_exonode_v1_redaction_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeExpiryRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeExpiryRequest) ProtoMessage() {}
+
+func (x *ResumeExpiryRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_redaction_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeExpiryRequest.ProtoReflect.Descriptor instead.
+func (*ResumeExpiryRequest) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ResumeExpiryRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// ResumeExpiryResponse tells where the confirmation is.
+type ResumeExpiryResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The chain.expire.resume entry's sequence.
+	Sequence      uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeExpiryResponse) Reset() {
+	*x = ResumeExpiryResponse{}
+	mi := &file_exonode_v1_redaction_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeExpiryResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeExpiryResponse) ProtoMessage() {}
+
+func (x *ResumeExpiryResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_redaction_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeExpiryResponse.ProtoReflect.Descriptor instead.
+func (*ResumeExpiryResponse) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ResumeExpiryResponse) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
 var File_exonode_v1_redaction_proto protoreflect.FileDescriptor
 
 const file_exonode_v1_redaction_proto_rawDesc = "" +
@@ -809,13 +901,18 @@ const file_exonode_v1_redaction_proto_rawDesc = "" +
 	"\x10ListHoldsRequest\"U\n" +
 	"\x11ListHoldsResponse\x12&\n" +
 	"\x05holds\x18\x01 \x03(\v2\x10.exonode.v1.HoldR\x05holds\x12\x18\n" +
-	"\apartial\x18\x02 \x01(\bR\apartial2\x88\x03\n" +
+	"\apartial\x18\x02 \x01(\bR\apartial\"-\n" +
+	"\x13ResumeExpiryRequest\x12\x16\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\"2\n" +
+	"\x14ResumeExpiryResponse\x12\x1a\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence2\xdd\x03\n" +
 	"\x10RedactionService\x12A\n" +
 	"\x06Redact\x12\x19.exonode.v1.RedactRequest\x1a\x1a.exonode.v1.RedactResponse\"\x00\x12J\n" +
 	"\bGetPurge\x12\x1b.exonode.v1.GetPurgeRequest\x1a\x1c.exonode.v1.GetPurgeResponse\"\x03\x90\x02\x01\x12D\n" +
 	"\aAddHold\x12\x1a.exonode.v1.AddHoldRequest\x1a\x1b.exonode.v1.AddHoldResponse\"\x00\x12P\n" +
 	"\vReleaseHold\x12\x1e.exonode.v1.ReleaseHoldRequest\x1a\x1f.exonode.v1.ReleaseHoldResponse\"\x00\x12M\n" +
-	"\tListHolds\x12\x1c.exonode.v1.ListHoldsRequest\x1a\x1d.exonode.v1.ListHoldsResponse\"\x03\x90\x02\x01B5Z3github.com/exonode/exonode/api/exonode/v1;exonodev1b\x06proto3"
+	"\tListHolds\x12\x1c.exonode.v1.ListHoldsRequest\x1a\x1d.exonode.v1.ListHoldsResponse\"\x03\x90\x02\x01\x12S\n" +
+	"\fResumeExpiry\x12\x1f.exonode.v1.ResumeExpiryRequest\x1a .exonode.v1.ResumeExpiryResponse\"\x00B5Z3github.com/exonode/exonode/api/exonode/v1;exonodev1b\x06proto3"
 
 var (
 	file_exonode_v1_redaction_proto_rawDescOnce sync.Once
@@ -829,7 +926,7 @@ func file_exonode_v1_redaction_proto_rawDescGZIP() []byte {
 	return file_exonode_v1_redaction_proto_rawDescData
 }
 
-var file_exonode_v1_redaction_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_exonode_v1_redaction_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_exonode_v1_redaction_proto_goTypes = []any{
 	(*RedactRequest)(nil),         // 0: exonode.v1.RedactRequest
 	(*RedactResponse)(nil),        // 1: exonode.v1.RedactResponse
@@ -844,14 +941,16 @@ var file_exonode_v1_redaction_proto_goTypes = []any{
 	(*ReleaseHoldResponse)(nil),   // 10: exonode.v1.ReleaseHoldResponse
 	(*ListHoldsRequest)(nil),      // 11: exonode.v1.ListHoldsRequest
 	(*ListHoldsResponse)(nil),     // 12: exonode.v1.ListHoldsResponse
-	(*timestamppb.Timestamp)(nil), // 13: google.protobuf.Timestamp
+	(*ResumeExpiryRequest)(nil),   // 13: exonode.v1.ResumeExpiryRequest
+	(*ResumeExpiryResponse)(nil),  // 14: exonode.v1.ResumeExpiryResponse
+	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
 }
 var file_exonode_v1_redaction_proto_depIdxs = []int32{
 	2,  // 0: exonode.v1.RedactResponse.redactions:type_name -> exonode.v1.Redaction
 	5,  // 1: exonode.v1.GetPurgeResponse.members:type_name -> exonode.v1.MemberPurge
-	13, // 2: exonode.v1.MemberPurge.gone:type_name -> google.protobuf.Timestamp
-	13, // 3: exonode.v1.Hold.from:type_name -> google.protobuf.Timestamp
-	13, // 4: exonode.v1.Hold.to:type_name -> google.protobuf.Timestamp
+	15, // 2: exonode.v1.MemberPurge.gone:type_name -> google.protobuf.Timestamp
+	15, // 3: exonode.v1.Hold.from:type_name -> google.protobuf.Timestamp
+	15, // 4: exonode.v1.Hold.to:type_name -> google.protobuf.Timestamp
 	6,  // 5: exonode.v1.AddHoldRequest.hold:type_name -> exonode.v1.Hold
 	6,  // 6: exonode.v1.ListHoldsResponse.holds:type_name -> exonode.v1.Hold
 	0,  // 7: exonode.v1.RedactionService.Redact:input_type -> exonode.v1.RedactRequest
@@ -859,13 +958,15 @@ var file_exonode_v1_redaction_proto_depIdxs = []int32{
 	7,  // 9: exonode.v1.RedactionService.AddHold:input_type -> exonode.v1.AddHoldRequest
 	9,  // 10: exonode.v1.RedactionService.ReleaseHold:input_type -> exonode.v1.ReleaseHoldRequest
 	11, // 11: exonode.v1.RedactionService.ListHolds:input_type -> exonode.v1.ListHoldsRequest
-	1,  // 12: exonode.v1.RedactionService.Redact:output_type -> exonode.v1.RedactResponse
-	4,  // 13: exonode.v1.RedactionService.GetPurge:output_type -> exonode.v1.GetPurgeResponse
-	8,  // 14: exonode.v1.RedactionService.AddHold:output_type -> exonode.v1.AddHoldResponse
-	10, // 15: exonode.v1.RedactionService.ReleaseHold:output_type -> exonode.v1.ReleaseHoldResponse
-	12, // 16: exonode.v1.RedactionService.ListHolds:output_type -> exonode.v1.ListHoldsResponse
-	12, // [12:17] is the sub-list for method output_type
-	7,  // [7:12] is the sub-list for method input_type
+	13, // 12: exonode.v1.RedactionService.ResumeExpiry:input_type -> exonode.v1.ResumeExpiryRequest
+	1,  // 13: exonode.v1.RedactionService.Redact:output_type -> exonode.v1.RedactResponse
+	4,  // 14: exonode.v1.RedactionService.GetPurge:output_type -> exonode.v1.GetPurgeResponse
+	8,  // 15: exonode.v1.RedactionService.AddHold:output_type -> exonode.v1.AddHoldResponse
+	10, // 16: exonode.v1.RedactionService.ReleaseHold:output_type -> exonode.v1.ReleaseHoldResponse
+	12, // 17: exonode.v1.RedactionService.ListHolds:output_type -> exonode.v1.ListHoldsResponse
+	14, // 18: exonode.v1.RedactionService.ResumeExpiry:output_type -> exonode.v1.ResumeExpiryResponse
+	13, // [13:19] is the sub-list for method output_type
+	7,  // [7:13] is the sub-list for method input_type
 	7,  // [7:7] is the sub-list for extension type_name
 	7,  // [7:7] is the sub-list for extension extendee
 	0,  // [0:7] is the sub-list for field type_name
@@ -882,7 +983,7 @@ func file_exonode_v1_redaction_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_redaction_proto_rawDesc), len(file_exonode_v1_redaction_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/verifier"
 )
 
 func exportCommand(a *cli.App) *cobra.Command {
@@ -130,11 +131,12 @@ type exporting struct {
 
 	start chain.Start // the start of the range, once it is reached
 	out   *export.Writer
-	// lacking contains exported entries without a payload whose redaction has not been read yet. The
-	// file can end only when there are none. whole is the first such end at or after to, or 0 before
-	// it is reached. last is the entry that was redacted last.
-	lacking     map[uint64]struct{}
+	// lacking has the exported entries without a payload. The file can end only when it has the redaction or
+	// the sweep for each of them. whole is the first such end at or after to, or 0 before it is reached.
+	// last is the entry that was explained last, and how says by what.
+	lacking     chain.Absences
 	whole, last uint64
+	how         string
 }
 
 // bounds determines where the export ends.
@@ -158,10 +160,10 @@ func (x *exporting) bounds() error {
 // Size implements chain.Source.
 func (x *exporting) Size() uint64 { return x.to }
 
-// Grow implements chain.Growing. It extends the file if an entry's redaction is still missing.
+// Grow implements chain.Growing. It extends the file if an entry's redaction or sweep is still missing.
 func (x *exporting) Grow(ctx context.Context) (chain.Head, chain.Hash, error) {
 	head, root, err := x.Growing.Grow(ctx)
-	if err == nil && !x.fixed && len(x.lacking) > 0 && x.whole == 0 {
+	if err == nil && !x.fixed && x.whole == 0 {
 		x.to = max(x.to, head.Size)
 		x.out.Extend(x.file, x.to)
 	}
@@ -170,9 +172,10 @@ func (x *exporting) Grow(ctx context.Context) (chain.Head, chain.Hash, error) {
 
 // write verifies the chain and writes the requested range.
 func (x *exporting) write(ctx context.Context) error {
-	x.start.Tree, x.lacking = new(chain.Tree), make(map[uint64]struct{})
+	x.start.Tree, x.lacking.Scratch = new(chain.Tree), verifier.Scratch
+	defer x.lacking.Close()
 	options := chain.VerifyOptions{
-		Tiles: x.target.Tiles, Check: x.entry,
+		Tiles: x.target.Tiles, Check: x.entry, Scratch: verifier.Scratch,
 		Progress: func(p chain.Progress) { x.bar.Set(p.Done) },
 	}
 	if x.to == x.Growing.Size() {
@@ -192,7 +195,7 @@ func (x *exporting) write(ctx context.Context) error {
 		}
 	}
 	if x.whole > x.to {
-		return cli.Usagef("entry %d is redacted by entry %d, which the file must include: use --to %d, or omit --to", x.last, x.whole-1, x.whole)
+		return cli.Usagef("entry %d %s entry %d, which the file must include: use --to %d, or omit --to", x.last, x.how, x.whole-1, x.whole)
 	}
 	return x.out.Close()
 }
@@ -223,16 +226,24 @@ func (x *exporting) entry(e *chain.Entry) error {
 			return writeError{err}
 		}
 	}
-	if e.Lacks() {
-		x.lacking[h.Sequence] = struct{}{}
+	if err := x.lacking.Add(e); err != nil {
+		return writeError{err}
+	}
+	if h.Sequence+1 < x.to {
+		return nil
+	}
+	first, lacks, err := x.lacking.Unexplained()
+	if err != nil {
+		return writeError{err}
+	}
+	if lacks {
+		x.last, x.how = first, "has expired through the sweep in"
+		return nil
 	}
 	if target, ok := e.Redacts(); ok {
-		delete(x.lacking, target)
-		x.last = target
+		x.last, x.how = target, "is redacted by"
 	}
-	if h.Sequence+1 >= x.to && len(x.lacking) == 0 {
-		x.whole = h.Sequence + 1
-	}
+	x.whole = h.Sequence + 1
 	return nil
 }
 

@@ -83,7 +83,7 @@ file requires outside witnesses, use --wait witnessed.`,
 					return err
 				}
 				if envelope && r.Envelope == nil {
-					a.Note("entry %d is redacted: the receipt has no envelope", seq)
+					a.Note("entry %d is redacted or has expired: the receipt has no envelope", seq)
 				}
 				if file == "-" {
 					_, err := a.Stdout.Write(r.Bytes())

@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/verifier"
 )
 
 func backupCommand(a *cli.App) *cobra.Command {
@@ -271,7 +272,7 @@ func (b *backingUp) write(ctx context.Context, w io.Writer) (err error) {
 	end, root := b.end, b.root
 	var failed error // a full disk says nothing about the entry
 	_, err = chain.Verify(ctx, b, chain.VerifyOptions{
-		Start: &b.start, Head: &end, Root: &root, Progress: func(p chain.Progress) { bar.Set(p.Done) },
+		Start: &b.start, Head: &end, Root: &root, Progress: func(p chain.Progress) { bar.Set(p.Done) }, Scratch: verifier.Scratch,
 		Check: func(e *chain.Entry) error {
 			failed = b.out.Write(e)
 			return failed

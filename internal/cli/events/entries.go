@@ -122,7 +122,11 @@ func printConditions(ctx context.Context, p *cli.Page, c *client.Client, h *chai
 
 func printPayload(a *cli.App, e *client.Entry) error {
 	if e.Envelope == nil {
-		return &api.Error{Code: api.Redacted, Message: fmt.Sprintf("the payload of entry %d was redacted", e.Sequence), Hint: "omit --payload to see the rest of the entry"}
+		how := "was redacted"
+		if e.Expired {
+			how = "has expired"
+		}
+		return &api.Error{Code: api.Redacted, Message: fmt.Sprintf("the payload of entry %d %s", e.Sequence, how), Hint: "omit --payload to see the rest of the entry"}
 	}
 	_, err := a.Stdout.Write(e.Envelope.Payload)
 	return err

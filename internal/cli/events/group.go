@@ -1,5 +1,5 @@
-// Package events has the commands that submit events and read entries: catalog, get, head, hold, list,
-// lookup, mapping, redact, submit and tail.
+// Package events has the commands that submit events and read entries: catalog, expiry, get, head, hold,
+// list, lookup, mapping, redact, submit and tail.
 package events
 
 import (
@@ -13,6 +13,6 @@ import (
 var Group = cli.Group{Title: "Events and entries", Commands: func(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
 		submit.Command(a), getCommand(a), listCommand(a), tailCommand(a), headCommand(a),
-		lookupCommand(a), catalogCommand(a), mappingCommand(a), redactCommand(a), holdCommand(a),
+		lookupCommand(a), catalogCommand(a), mappingCommand(a), redactCommand(a), holdCommand(a), expiryCommand(a),
 	}
 }}

@@ -25,8 +25,8 @@ func addHoldCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add --reason TEXT",
 		Short: "Place a legal hold",
-		Long: `Place a legal hold, which protects entries from redaction until it is released. The hold
-covers all entries that match the flags, including future entries. If you pass only
+		Long: `Place a legal hold, which protects entries from redaction and expiry until it is released.
+The hold covers all entries that match the flags, including future entries. If you pass only
 --reason, it covers every entry.`,
 		Example: "  exonode hold add --workspace trials --from 2026-01-01T00:00:00Z --reason 'case 7'",
 		Args:    cli.NoArgs,

@@ -3,6 +3,7 @@ package govern
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/verifier"
 )
 
 func policyTryCommand(a *cli.App) *cobra.Command {
@@ -20,7 +22,8 @@ func policyTryCommand(a *cli.App) *cobra.Command {
 		Short: "Replay past verdicts under another policy",
 		Long: `Show what the policy in FILE would have decided. The command evaluates past events again
 under that policy, and lists those whose verdict would differ. It changes nothing in the
-cluster.
+cluster. If the policy has a retain list, the command also shows, for each item, how many
+payloads would expire now.
 
 Without FILE, the command tries the current policy's rules that are in shadow mode, and so
 not enforced yet. It lists the verdicts that those rules would have changed since the
@@ -36,12 +39,19 @@ entry 0. See docs/guides/change-policy.md.`,
 				return err
 			}
 			tried := fsm.NewShadowTrial
+			var expiry *expiryTrial
 			if len(args) == 1 {
 				p, _, err := a.ReadPolicyText(args[0])
 				if err != nil {
 					return err
 				}
 				tried = func(from, to uint64) *fsm.Trial { return fsm.NewTrial(p, from, to) }
+				if len(p.Retain) > 0 {
+					if expiry, err = newExpiryTrial(p, time.Now()); err != nil {
+						return fmt.Errorf("%w: %w", verifier.ErrTemporary, err)
+					}
+					defer expiry.file.Close()
+				}
 			}
 			s, err := a.OpenTarget(cmd.Context(), &t)
 			if err != nil {
@@ -62,18 +72,25 @@ entry 0. See docs/guides/change-policy.md.`,
 			bar := a.NewProgress("trying on "+s.Name, int64(size), false)
 			_, err = chain.Verify(cmd.Context(), s.Source, chain.VerifyOptions{
 				Check: func(e *chain.Entry) error {
-					if e.Header.Sequence >= to {
+					if expiry != nil {
+						expiry.add(e) // it needs the holds at the end of the chain
+					} else if e.Header.Sequence >= to {
 						return nil // still read: it may redact earlier entries
 					}
 					return trial.Check(e)
 				},
-				Progress: func(p chain.Progress) { bar.Set(p.Done) },
+				Progress: func(p chain.Progress) { bar.Set(p.Done) }, Scratch: verifier.Scratch,
 			})
 			bar.Done()
 			if err != nil {
 				return err
 			}
 			v := newTrialView(trial.From, to, trial.Report())
+			if expiry != nil {
+				if v.Expiry, err = expiry.report(trial.View().Gates()); err != nil {
+					return fmt.Errorf("%w: %w", verifier.ErrTemporary, err)
+				}
+			}
 			return a.Show(v, v.print)
 		},
 	}
@@ -90,6 +107,8 @@ type trialView struct {
 	Verdicts uint64       `json:"verdicts"`
 	Differ   uint64       `json:"differ"`
 	Changes  []changeView `json:"changes"`
+	// Expiry has a row for each item of the retain list.
+	Expiry []expiryView `json:"expiry,omitempty"`
 }
 
 // changeView is a group of verdicts that would differ.
@@ -118,9 +137,15 @@ func newTrialView(from, to uint64, r fsm.TrialReport) *trialView {
 
 func (v *trialView) print(p *cli.Page) {
 	p.Printf("%d of %s of entries %d to %d would differ\n", v.Differ, plural.Of(v.Verdicts, "verdict"), v.From, v.To)
-	if v.Differ == 0 {
-		return
+	if v.Differ > 0 {
+		v.printChanges(p)
 	}
+	if len(v.Expiry) > 0 {
+		printExpiry(p, v.Expiry)
+	}
+}
+
+func (v *trialView) printChanges(p *cli.Page) {
 	rows := [][]string{{"COUNT", "GATE", "KIND", "WAS", "WOULD BE", "BECAUSE", "SUCH AS ENTRY"}}
 	for _, c := range v.Changes {
 		rows = append(rows, []string{

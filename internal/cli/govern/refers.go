@@ -172,7 +172,9 @@ func (v *refersView) print(p *cli.Page) {
 		line("id", e.ID)
 		line("subject", e.Subject)
 		line("by", e.Principal)
-		if e.Payload.Redacted {
+		if e.Payload.Expired {
+			line("data", "has expired already")
+		} else if e.Payload.Redacted {
 			line("data", "is redacted already")
 		} else {
 			line("data", e.Payload.ContentType)

@@ -131,7 +131,9 @@ func waitingRequest(ctx context.Context, c *client.Client, seq uint64) (*request
 		return nil, err
 	}
 	p, err := fsm.Requested(&e.Record)
-	if errors.Is(err, fsm.ErrRedacted) {
+	if errors.Is(err, fsm.ErrRedacted) && e.Expired {
+		return v.hide(api.Precondition, "has expired"), nil
+	} else if errors.Is(err, fsm.ErrRedacted) {
 		return v.hide(api.Precondition, "was redacted"), nil
 	}
 	if err != nil {

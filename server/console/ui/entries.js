@@ -15,7 +15,7 @@ import { nodeName } from "./session.js";
  * @property {string} kind
  * @property {string} [subject]
  * @property {string} principal
- * @property {{data?: any, data_base64?: string, content_type?: string, data_schema?: string, size: number, redacted?: boolean}} payload
+ * @property {{data?: any, data_base64?: string, content_type?: string, data_schema?: string, size: number, redacted?: boolean, expired?: boolean}} payload
  * @property {{data?: any, data_base64?: string}} [beside]
  * @property {{decision: string, request?: number, permit?: number, emergency?: number}} [verdict]
  * @property {number[]} [causes]
@@ -97,7 +97,7 @@ const maxSummary = 240;
  */
 export function summary(e, entry) {
 	const act = e.workspace === "system" ? e.payload.data : undefined;
-	if (e.payload.redacted) return "(redacted)";
+	if (e.payload.redacted) return e.payload.expired ? "(expired)" : "(redacted)";
 	if (act && e.kind === "governance.escalate" && (!e.beside || act.workspace === "system")) return ""; // the node describes these
 	if (act && e.kind === "governance.deny") return act.reasons?.join("; ") ?? "";
 	if (act && /^governance\.(approve|reject|veto|withdraw|expire)$/.test(e.kind)) return act.reason ?? "";

@@ -47,6 +47,9 @@ const (
 	// RedactionServiceListHoldsProcedure is the fully-qualified name of the RedactionService's
 	// ListHolds RPC.
 	RedactionServiceListHoldsProcedure = "/exonode.v1.RedactionService/ListHolds"
+	// RedactionServiceResumeExpiryProcedure is the fully-qualified name of the RedactionService's
+	// ResumeExpiry RPC.
+	RedactionServiceResumeExpiryProcedure = "/exonode.v1.RedactionService/ResumeExpiry"
 )
 
 // RedactionServiceClient is a client for the exonode.v1.RedactionService service.
@@ -65,6 +68,8 @@ type RedactionServiceClient interface {
 	ReleaseHold(context.Context, *v1.ReleaseHoldRequest) (*v1.ReleaseHoldResponse, error)
 	// ListHolds returns the holds that stand.
 	ListHolds(context.Context, *v1.ListHoldsRequest) (*v1.ListHoldsResponse, error)
+	// ResumeExpiry lets payloads expire again after a jump of the chain's time, for an operator.
+	ResumeExpiry(context.Context, *v1.ResumeExpiryRequest) (*v1.ResumeExpiryResponse, error)
 }
 
 // NewRedactionServiceClient constructs a client for the exonode.v1.RedactionService service. By
@@ -110,16 +115,23 @@ func NewRedactionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		resumeExpiry: connect.NewClient[v1.ResumeExpiryRequest, v1.ResumeExpiryResponse](
+			httpClient,
+			baseURL+RedactionServiceResumeExpiryProcedure,
+			connect.WithSchema(redactionServiceMethods.ByName("ResumeExpiry")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // redactionServiceClient implements RedactionServiceClient.
 type redactionServiceClient struct {
-	redact      *connect.Client[v1.RedactRequest, v1.RedactResponse]
-	getPurge    *connect.Client[v1.GetPurgeRequest, v1.GetPurgeResponse]
-	addHold     *connect.Client[v1.AddHoldRequest, v1.AddHoldResponse]
-	releaseHold *connect.Client[v1.ReleaseHoldRequest, v1.ReleaseHoldResponse]
-	listHolds   *connect.Client[v1.ListHoldsRequest, v1.ListHoldsResponse]
+	redact       *connect.Client[v1.RedactRequest, v1.RedactResponse]
+	getPurge     *connect.Client[v1.GetPurgeRequest, v1.GetPurgeResponse]
+	addHold      *connect.Client[v1.AddHoldRequest, v1.AddHoldResponse]
+	releaseHold  *connect.Client[v1.ReleaseHoldRequest, v1.ReleaseHoldResponse]
+	listHolds    *connect.Client[v1.ListHoldsRequest, v1.ListHoldsResponse]
+	resumeExpiry *connect.Client[v1.ResumeExpiryRequest, v1.ResumeExpiryResponse]
 }
 
 // Redact calls exonode.v1.RedactionService.Redact.
@@ -167,6 +179,15 @@ func (c *redactionServiceClient) ListHolds(ctx context.Context, req *v1.ListHold
 	return nil, err
 }
 
+// ResumeExpiry calls exonode.v1.RedactionService.ResumeExpiry.
+func (c *redactionServiceClient) ResumeExpiry(ctx context.Context, req *v1.ResumeExpiryRequest) (*v1.ResumeExpiryResponse, error) {
+	response, err := c.resumeExpiry.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // RedactionServiceHandler is an implementation of the exonode.v1.RedactionService service.
 type RedactionServiceHandler interface {
 	// Redact deletes the envelopes of entries on every member, and keeps their headers.
@@ -183,6 +204,8 @@ type RedactionServiceHandler interface {
 	ReleaseHold(context.Context, *v1.ReleaseHoldRequest) (*v1.ReleaseHoldResponse, error)
 	// ListHolds returns the holds that stand.
 	ListHolds(context.Context, *v1.ListHoldsRequest) (*v1.ListHoldsResponse, error)
+	// ResumeExpiry lets payloads expire again after a jump of the chain's time, for an operator.
+	ResumeExpiry(context.Context, *v1.ResumeExpiryRequest) (*v1.ResumeExpiryResponse, error)
 }
 
 // NewRedactionServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -224,6 +247,12 @@ func NewRedactionServiceHandler(svc RedactionServiceHandler, opts ...connect.Han
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	redactionServiceResumeExpiryHandler := connect.NewUnaryHandlerSimple(
+		RedactionServiceResumeExpiryProcedure,
+		svc.ResumeExpiry,
+		connect.WithSchema(redactionServiceMethods.ByName("ResumeExpiry")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/exonode.v1.RedactionService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case RedactionServiceRedactProcedure:
@@ -236,6 +265,8 @@ func NewRedactionServiceHandler(svc RedactionServiceHandler, opts ...connect.Han
 			redactionServiceReleaseHoldHandler.ServeHTTP(w, r)
 		case RedactionServiceListHoldsProcedure:
 			redactionServiceListHoldsHandler.ServeHTTP(w, r)
+		case RedactionServiceResumeExpiryProcedure:
+			redactionServiceResumeExpiryHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -263,4 +294,8 @@ func (UnimplementedRedactionServiceHandler) ReleaseHold(context.Context, *v1.Rel
 
 func (UnimplementedRedactionServiceHandler) ListHolds(context.Context, *v1.ListHoldsRequest) (*v1.ListHoldsResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("exonode.v1.RedactionService.ListHolds is not implemented"))
+}
+
+func (UnimplementedRedactionServiceHandler) ResumeExpiry(context.Context, *v1.ResumeExpiryRequest) (*v1.ResumeExpiryResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("exonode.v1.RedactionService.ResumeExpiry is not implemented"))
 }

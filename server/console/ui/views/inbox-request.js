@@ -120,7 +120,7 @@ function course({ decisions = [] }, o) {
  * @param {v1.Arguments} call @param {HTMLElement} end
  */
 function callArguments(call, end) {
-	if (call.redacted) return h("p", null, "The call's arguments were redacted.", end);
+	if (call.redacted) return h("p", null, call.expired ? "The call's arguments have expired." : "The call's arguments were redacted.", end);
 	const parts = elements(textOf(call.arguments) ?? "");
 	const pairs = parts.flatMap((name, i) => (i % 2 ? [] : [[JSON.parse(name), parts[i + 1]]]));
 	const command = pairs.find(([name, value]) => name === "command" && value[0] === '"');

@@ -10,6 +10,7 @@ import { code, severities } from "../verdict.js";
  * @typedef {Record<string, number>} Effect
  * @typedef {{environment: string, unknown_kinds: string, separation?: string, elevate: Effect, norm: number, reject: Effect, read_logging?: string[],
  *   protect?: {what: string, if?: string, approvals: number, by?: string[], ttl?: number, deny?: string}[],
+ *   retain?: {what: string, for: string}[],
  *   teams?: Record<string, string[]>,
  *   overrides: (Selector & {elevate?: Effect, norm?: number, reject?: Effect, at_least?: string, signed?: boolean})[],
  *   approvals?: (Selector & {count: number, roles: string[], branches: string[], ttl: number, wait: number})[],
@@ -79,6 +80,13 @@ export function protection(p) {
 			code(item.what), item.if ? ["if ", code(item.if)] : "always",
 			item.deny ? visible(`denied: “${item.deny}”`) : [`${plural(item.approvals, "approval")} by ${item.by ? list(item.by.map(team), "or") : "any approver or team member"}`, item.ttl ? `, within ${period(item.ttl)}` : ""],
 		])));
+}
+
+/** @param {Policy} p */
+export function retention(p) {
+	return p.retain && h("section", null, h("h2", null, "Retention"),
+		h("p", null, "Payloads are deleted after these periods; headers stay. A narrower item overrides a wider one. Otherwise, the longest period applies."),
+		table(["What", "Kept for"], p.retain.map((item) => [code(item.what), item.for === "forever" ? "ever" : period(parseInt(item.for, 10))])));
 }
 
 /** @param {Policy} p */

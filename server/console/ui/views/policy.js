@@ -9,7 +9,7 @@ import { failure, loading, state } from "../states.js";
 import { local } from "./inbox-docket.js";
 import { editor } from "./policy-editor.js";
 import { gatePanel, gateTable } from "./policy-gates.js";
-import { approvals, overrides, protection, rules, settings, split } from "./policy-lists.js";
+import { approvals, overrides, protection, retention, rules, settings, split } from "./policy-lists.js";
 
 /**
  * @typedef {{revision: number, sequence: number, time: string, document: string,
@@ -55,7 +55,7 @@ export function show(root, route, signal) {
 		const open = route.item !== unfolded && Boolean(route.item);
 		unfolded = route.item;
 		patch(body,
-			h("div", { class: "sections" }, lead(shown, own, revision, waiting), protection(shown.policy), approvals(own), rules(own), overrides(own), settings(shown.policy, shown.built_in),
+			h("div", { class: "sections" }, lead(shown, own, revision, waiting), protection(shown.policy), retention(shown.policy), approvals(own), rules(own), overrides(own), settings(shown.policy, shown.built_in),
 				h("details", { class: "built-in", "data-key": "built-in", open }, h("summary", null, "Built-in gates and rules"),
 					h("p", null, `Every ${shown.policy.environment} policy starts with these. The gates show what results together with your own rules.`),
 					gateTable(shown.gates, route.item, query), approvals(builtIn), rules(builtIn), overrides(builtIn))),

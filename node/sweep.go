@@ -1,0 +1,111 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/node/checkpoints"
+)
+
+const (
+	// sweepAgain is the delay before a failed sweep is repeated.
+	sweepAgain = 2 * time.Second
+	// heartbeatEvery is the longest time without a recorded checkpoint while payloads can expire. It must be well
+	// below gates.MaxTimeGap.
+	heartbeatEvery = 24 * time.Hour
+)
+
+// sweepEvery returns the interval between sweeps. A payload outlives its period by at most this much.
+func sweepEvery(p *gates.Policy) time.Duration { return min(p.ShortestRetention()/4, 24*time.Hour) }
+
+// sweeper lets payloads expire. It runs on the leader. A sweep takes three entries: two checkpoints, which advance the
+// time by which deadlines pass, and the chain.expire.
+type sweeper struct {
+	*leadership
+	// done covers only payloads that have expired. It is the last sweep, or a later one that would have added nothing.
+	done *chain.Sweep
+	// due is the time that final checkpoints must reach, or 0. sweeping is set if a sweep follows.
+	due      int64
+	sweeping bool
+	attempts int
+}
+
+func (l *leadership) runSweeps(ctx context.Context) {
+	s := &sweeper{leadership: l}
+	if sweeps := l.store.view().Expiry().Sweeps(); len(sweeps) > 0 {
+		s.done = sweeps[len(sweeps)-1]
+	}
+	defer l.checkpoints.AdvanceTo(0)
+	tick := cmp.Or(l.cfg.Checkpoints.Interval, checkpoints.DefaultInterval)
+	for {
+		pause := tick
+		if err := s.step(ctx); err != nil && ctx.Err() == nil {
+			// A hold, a request or an amendment may have come first.
+			l.log.Warn("failed to let payloads expire; will retry", "error", err)
+			pause = sweepAgain
+		}
+		if !wait.For(ctx, pause) {
+			return
+		}
+	}
+}
+
+func (s *sweeper) step(ctx context.Context) error {
+	view := s.store.view()
+	state := view.Gates()
+	if state.Paced() == 0 {
+		s.due, s.sweeping = 0, false
+		s.checkpoints.AdvanceTo(0)
+		return nil
+	}
+	if s.due == 0 {
+		s.plan(ctx, view)
+		s.checkpoints.AdvanceTo(s.due)
+	}
+	if s.due == 0 || state.Covered() < s.due {
+		return nil
+	}
+	if sweep := state.NextSweep(); sweep != nil && s.sweeping {
+		if err := s.commit(ctx, sweep); err != nil {
+			return err
+		}
+		s.done = sweep
+		s.log.Info("swept expired payloads", "clock", time.Unix(0, sweep.Clock).UTC())
+	}
+	s.due, s.sweeping = 0, false
+	return nil
+}
+
+// plan decides whether to sweep, or to record a checkpoint that shows that time passes plausibly.
+func (s *sweeper) plan(ctx context.Context, view *fsm.View) {
+	state, now := view.Gates(), s.clocks.Time().UnixNano()
+	policy := state.Policy()
+	next := state.SweepAt(policy, view.Head().Size, now)
+	_, jumped := state.Jump()
+	if !jumped && (loosens(s.done, next) || now-s.done.Clock >= int64(sweepEvery(policy))) {
+		if s.sweeping = addsTo(ctx, s.store.ledger, view.Expiry(), s.done, next); !s.sweeping {
+			s.done = next
+		}
+	}
+	if s.sweeping || now-state.Paced() >= int64(heartbeatEvery) {
+		s.due = now
+	}
+}
+
+func (s *sweeper) commit(ctx context.Context, sweep *chain.Sweep) error {
+	s.attempts++
+	id := s.journal.id(fmt.Sprintf("expire/%d/%d", sweep.Clock, s.attempts))
+	n := note{Kind: catalog.KindChainExpire, ID: id, Time: s.journal.clock().UnixNano(), Payload: sweep.Encode()}
+	acks, err := submit(ctx, s.pipeline, []fsm.Proposal{n.proposal(s.id)})
+	if err != nil {
+		return err
+	}
+	return acks[0].Err
+}
