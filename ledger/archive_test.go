@@ -401,8 +401,7 @@ func TestArchiveOfAnotherEpoch(t *testing.T) {
 func TestArchiveCrash(t *testing.T) {
 	crashes := &crasher{rng: rand.New(rand.NewPCG(2, 2))}
 	m := newMember(t, nil, crashes.inject)
-	var buckets []*memoryBucket
-	crashes.also = func() { buckets = append(buckets, m.bucket.clone()) }
+	crashes.bucket = m.bucket
 	m.bucket.hook = func(op string) error {
 		if op == "put" || op == "drop" {
 			crashes.crash()
@@ -414,11 +413,11 @@ func TestArchiveCrash(t *testing.T) {
 		m.redact(70)
 		m.sync()
 	})
-	if len(disks) < 60 {
+	if len(disks) < 20 {
 		t.Fatalf("only %d crashes", len(disks))
 	}
 	for i, disk := range disks {
-		q := m.reopened(disk, buckets[i].options(nil)).join(buckets[i])
+		q := m.reopened(disk, crashes.buckets[i].options(nil)).join(crashes.buckets[i])
 		if len(q.want) < len(m.want) {
 			q.want[70] = q.unredacted[70]
 		}

@@ -3,6 +3,7 @@ package ledger
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"maps"
 	"math/rand/v2"
@@ -185,7 +186,7 @@ func TestCompressCrash(t *testing.T) {
 	p.redact(1150)
 	ok(t, p.Flush())
 	disks := crashes.during(p.disk, func() { ok(t, p.compress()) })
-	if len(disks) < 30 {
+	if len(disks) < 6 {
 		t.Fatalf("only %d crashes", len(disks))
 	}
 	for _, disk := range disks {
@@ -204,14 +205,16 @@ func TestCompressCrash(t *testing.T) {
 	}
 }
 
-// crasher clones a disk at each write to the segments.
+// crasher clones a disk at each write to the segments. It keeps the clones that differ in more than their drafts.
 type crasher struct {
 	mu    sync.Mutex
 	rng   *rand.Rand
 	disk  *vfs.MemFS
 	disks []*vfs.MemFS
-	// also, if not nil, is called at each crash.
-	also func()
+	// bucket, if not nil, is cloned too.
+	bucket  *memoryBucket
+	buckets []*memoryBucket
+	seen    map[string]bool
 }
 
 func (c *crasher) inject(op errorfs.Op) error {
@@ -227,15 +230,35 @@ func (c *crasher) crash() {
 	if c.disk == nil {
 		return
 	}
-	c.disks = append(c.disks, c.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50 * c.rng.IntN(3), RNG: c.rng}))
-	if c.also != nil {
-		c.also()
+	for _, percent := range []int{0, 100, 50} {
+		c.keep(c.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: c.rng}))
+	}
+}
+
+func (c *crasher) keep(disk *vfs.MemFS) {
+	state, b := map[string]int64{}, c.bucket
+	names, _ := disk.List("ledger/entries")
+	for _, name := range names {
+		if info, err := disk.Stat("ledger/entries/" + name); strings.HasSuffix(name, ".tmp") {
+			state["draft"] = 0
+		} else if err == nil {
+			state[name] = info.Size()
+		}
+	}
+	if b != nil {
+		b = b.clone()
+		for name, versions := range b.objects {
+			state[name] = int64(len(versions)<<32 + len(versions[0]))
+		}
+	}
+	if key := fmt.Sprint(state); !c.seen[key] {
+		c.seen[key], c.disks, c.buckets = true, append(c.disks, disk), append(c.buckets, b)
 	}
 }
 
 func (c *crasher) during(disk *vfs.MemFS, work func()) []*vfs.MemFS {
 	c.mu.Lock()
-	c.disk = disk
+	c.disk, c.seen = disk, map[string]bool{}
 	c.mu.Unlock()
 	work()
 	c.mu.Lock()
