@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/pipeline"
@@ -188,6 +189,10 @@ func (p *purge) awaitLedger(ctx context.Context, size uint64) error {
 		return err
 	}
 	for {
+		// Before these rules, the archive is unused, and no round would ever find it clean.
+		if p.store.view().Rules() < gates.RepairRules && p.store.ledger.Unerased() == 0 {
+			return nil
+		}
 		if pending, obstacle := p.store.ledger.Erasing(); !pending || obstacle != nil {
 			return obstacle
 		}
