@@ -24,7 +24,7 @@ type Action struct {
 	// Groups are groups of selectors for the affected nodes. Most verbs take one group. slow, drop,
 	// reorder and throttle affect all links of one group, or the links between two.
 	Groups [][]string
-	// Delay, Jitter and Offset belong to slow, disk and clock. Part, from 0 to 1, belongs to drop
+	// Delay, Jitter and Offset belong to slow, disk, archive and clock. Part, from 0 to 1, belongs to drop
 	// and reorder, and Rate, in bytes per second, to throttle.
 	Delay, Jitter, Offset time.Duration
 	Part                  float64
@@ -45,6 +45,8 @@ type Action struct {
 	For time.Duration
 	// Fault is the ID of the only fault that heal undoes. With 0, it undoes all.
 	Fault int
+	// Archive is the fault of the archive: down, slow, full, changed or missing.
+	Archive string
 }
 
 // Selectors other than node names. They are resolved when the action runs.
@@ -187,6 +189,7 @@ var verbs = map[string]verb{
 		}
 		return err
 	}},
+	verbArchive: {"archive down|slow DELAY|full|changed|missing", parseArchive},
 	verbCorrupt: {"corrupt NODE [FILE] [flip|zero|cut|remove] [seed SEED]", parseCorrupt},
 	"transfer": {"transfer [NODE]", func(a *Action, w []string) error {
 		if len(w) == 0 {
@@ -455,6 +458,11 @@ func (a Action) String() string {
 		}
 		if a.Store != "" {
 			words = append(words, string(a.Store))
+		}
+	case verbArchive: // it has no group
+		words = []string{a.Verb, a.Archive}
+		if a.Archive == archiveSlow {
+			words = append(words, a.Delay.String())
 		}
 	case "clock":
 		words = append(words, a.Offset.String())

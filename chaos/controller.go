@@ -53,6 +53,8 @@ type Controller struct {
 	untold bool
 	// patients has the nodes that were ever damaged.
 	patients map[string]*patient
+	// spoiled has the faults whose objects in the archive haven't been restored.
+	spoiled []*Active
 
 	// careful prevents damage that the cluster can't repair, for runs with random faults. It is set
 	// before the first action.
@@ -76,6 +78,7 @@ type Active struct {
 
 	groups [][]string // the resolved groups of the action
 	since  time.Time
+	object *spoiled // of a fault that changes or removes an object of the archive
 }
 
 // NewController returns a controller for a lab whose nodes were started for chaos. The caller must
@@ -254,6 +257,11 @@ func (c *Controller) begin(a *Action, leader string) (act *Active, started []str
 		return nil, nil, fmt.Errorf("%w: %s", errDown, strings.Join(nodesOf(groups), ", "))
 	}
 	act = &Active{Action: *a, groups: groups, Nodes: nodesOf(groups), since: time.Now()}
+	if a.Verb == verbArchive {
+		if err := c.breakArchive(act); err != nil {
+			return nil, nil, err
+		}
+	}
 	act.Text = act.say(c.members())
 	switch a.Verb {
 	case "heal":
@@ -496,7 +504,7 @@ func (c *Controller) held(name string) bool {
 // nodes; the others still have to get their plans. The caller holds c.mu. Plans are written before
 // any node starts, since the old plan could make it crash.
 func (c *Controller) arrange() (started []string, err error) {
-	errs := []error{c.write()}
+	errs := []error{c.write(), c.restoreObjects()}
 	for _, name := range c.Names() {
 		switch {
 		case !c.lab.Running(name):

@@ -77,7 +77,7 @@ func (c *Controller) paused(name string) bool {
 
 // planOf returns all faults of a node: the sum of all actions.
 func (c *Controller) planOf(name string) faults.Plan {
-	p := faults.Plan{Links: make(map[string]faults.Link)}
+	p := faults.Plan{Links: make(map[string]faults.Link), Archive: c.archiveFaults()}
 	for _, other := range append(c.Names(), App) {
 		l, id := c.linkOf(name, other), c.ids[other]
 		if other == App { // the node delays its answers by the time of both directions

@@ -159,7 +159,7 @@ func Run(ctx context.Context, cfg RunConfig) (result *history.Result, err error)
 func (r *run) start(ctx context.Context) (err error) {
 	r.lab, err = lab.New(ctx, lab.Config{
 		Binary: r.cfg.Binary, Nodes: r.cfg.Scenario.Nodes, Dir: r.cfg.Dir, Environment: r.cfg.Environment,
-		Args: r.cfg.Scenario.Args, Chaos: true, Principals: true,
+		Args: r.cfg.Scenario.Args, Archive: r.cfg.Scenario.Archives(), Chaos: true, Principals: true,
 	})
 	if err != nil {
 		return err

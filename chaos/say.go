@@ -64,6 +64,8 @@ func (a *Active) say(all []string) string {
 		}
 		what := map[string]string{"slow": fmt.Sprintf("is %v slower", a.Delay), "hang": "hangs", "eio": "fails (EIO)", "enospc": "is full (ENOSPC)"}[a.Disk]
 		return fmt.Sprintf("the %s of %s %s", cmp.Or(string(a.Store), "disk"), nodes, what)
+	case verbArchive:
+		return a.sayArchive()
 	case "clock":
 		return fmt.Sprintf("the clock of %s is off by %v", nodes, a.Offset)
 	case "crash":

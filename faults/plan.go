@@ -16,7 +16,8 @@ type Plan struct {
 	Crash Crash           `json:"crash,omitzero"`
 	// LoseAnswers makes the node commit some of the application's events, and then reset the connection
 	// instead of answering. The answer to a duplicate is never lost, so a retry with the same ID succeeds.
-	LoseAnswers bool `json:"lose_answers,omitempty"`
+	LoseAnswers bool    `json:"lose_answers,omitempty"`
+	Archive     Archive `json:"archive,omitzero"`
 }
 
 // Link describes the faults of what this node sends to another one. Connections lose and reorder
@@ -133,6 +134,9 @@ func (p *Plan) Validate() error {
 	}
 	if p.Disk.Slow < 0 {
 		return fmt.Errorf("disk.slow: it must not be negative")
+	}
+	if p.Archive.Slow < 0 {
+		return fmt.Errorf("archive.slow: it must not be negative")
 	}
 	if _, ok := diskErrors[p.Disk.Error]; !ok && p.Disk.Error != "" && p.Disk.Error != noFiles {
 		return fmt.Errorf("disk.error: %q is invalid; use EIO, ENOSPC or EMFILE", p.Disk.Error)

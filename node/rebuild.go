@@ -20,7 +20,7 @@ import (
 
 // ledgerOptions returns the options with which this node opens its ledger.
 func (s *storage) ledgerOptions() ledger.Options {
-	options := ledger.Options{Logger: s.log, Write: s.ledgerWrite(), Archive: s.cfg.Storage.Tiers.location()}
+	options := ledger.Options{Logger: s.log, Write: s.ledgerWrite(), Archive: s.cfg.Storage.Tiers.location(), OpenBucket: s.openArchive}
 	if s.cfg.Platform.Ledger != nil {
 		s.cfg.Platform.Ledger(&options)
 	}

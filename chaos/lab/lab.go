@@ -65,6 +65,8 @@ type Config struct {
 	Port int
 	// Chaos starts the nodes with support for fault injection.
 	Chaos bool
+	// Archive gives the nodes a directory as their archive, and makes them close a segment every two seconds.
+	Archive bool
 }
 
 // Node is a node of the lab.
@@ -140,6 +142,9 @@ func New(ctx context.Context, cfg Config) (_ *Lab, err error) {
 	}
 	if err = l.prepare(ctx); err == nil {
 		err = l.secure()
+	}
+	if err == nil && cfg.Archive {
+		err = os.MkdirAll(l.Archive(), 0o700)
 	}
 	if err != nil {
 		return nil, errors.Join(err, l.ports.Close(), l.removeTemp())
@@ -259,6 +264,14 @@ func (l *Lab) Credentials() string { return filepath.Join(l.cfg.Dir, "credential
 
 // DataDir returns a node's data directory.
 func (l *Lab) DataDir(name string) string { return filepath.Join(l.cfg.Dir, name) }
+
+// Archive returns the directory of the nodes' archive, or "" if Config.Archive isn't set.
+func (l *Lab) Archive() string {
+	if !l.cfg.Archive {
+		return ""
+	}
+	return filepath.Join(l.cfg.Dir, "archive")
+}
 
 // LogFile returns the path of a node's log.
 func (l *Lab) LogFile(name string) string { return filepath.Join(l.cfg.Dir, name+".log") }
@@ -386,6 +399,9 @@ func (l *Lab) Start(name string) error {
 	}
 	if pair := filepath.Join(l.cfg.Dir, pairFile); l.cfg.TLS {
 		args = append(args, "--tls-cert", pair, "--tls-key", pair)
+	}
+	if l.cfg.Archive {
+		args = append(args, "--archive", l.Archive(), "--segment-age", "2s")
 	}
 	args = append(args, l.cfg.Args...)
 	if l.cfg.NodeArgs != nil {

@@ -77,6 +77,7 @@ var chaosHelp = map[string]struct{ short, example string }{
 	"kill":         {"Kill nodes (SIGKILL)", "kill leader"},
 	"pause":        {"Pause nodes (SIGSTOP)", "pause leader"},
 	"disk":         {"Make disks slow, hang or fail", "disk leader hang"},
+	"archive":      {"Make the archive fail or slow, or change or remove one of its objects", "archive down --for 10s\n  exonode chaos archive slow 500ms\n  exonode chaos archive missing"},
 	"clock":        {"Shift the clocks of nodes", "clock n1 1h"},
 	"crash":        {"Crash nodes at a named point in the code, after they have passed it TIMES times", "crash leader after-append"},
 	"corrupt":      {"Damage a file of a running or killed node", "corrupt n1\n  exonode chaos corrupt leader ledger/entries --kind zero\n  exonode chaos corrupt n2 'raft/*.db' --kind remove --seed 7"},

@@ -19,15 +19,16 @@ import (
 // labFlags are the flags that `dev` and `chaos up` share. They are no settings: EXONODE_POLICY and
 // EXONODE_PRINCIPALS may be meant for init or verify.
 type labFlags struct {
-	policy          string
-	principals, tls bool
-	port            int
+	policy                   string
+	principals, tls, archive bool
+	port                     int
 }
 
 func (f *labFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.policy, "policy", "", "policy `file` (YAML) instead of a built-in policy")
 	flags.BoolVar(&f.principals, "principals", false, "require a principal's token for every request")
 	flags.BoolVar(&f.tls, "tls", false, "serve the API with TLS; the command creates its own certificate authority")
+	flags.BoolVar(&f.archive, "with-archive", false, "archive entries in the cluster's directory every two seconds, for exonode chaos archive")
 	flags.IntVar(&f.port, "port", 0, "API `port` of the first node; the other nodes take the next ones")
 }
 
@@ -38,6 +39,7 @@ func configureLab(a *cli.App, cfg *lab.Config, f *labFlags) (*gates.Policy, erro
 	}
 	cfg.Chaos, cfg.Port, cfg.TLS, cfg.Tokens = true, f.port, f.tls, f.principals
 	cfg.Principals = cfg.Principals || f.principals || f.policy != ""
+	cfg.Archive = cfg.Archive || f.archive
 	return devPolicy(a, cfg, f.policy)
 }
 
@@ -45,6 +47,9 @@ func configureLab(a *cli.App, cfg *lab.Config, f *labFlags) (*gates.Policy, erro
 // standard input.
 func (f *labFlags) supervisorArgs() []string {
 	args := []string{"--port", strconv.Itoa(f.port), "--tls=" + strconv.FormatBool(f.tls), "--principals=" + strconv.FormatBool(f.principals)}
+	if f.archive {
+		args = append(args, "--with-archive")
+	}
 	if f.policy != "" {
 		args = append(args, "--policy", "-")
 	}

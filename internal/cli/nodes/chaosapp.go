@@ -96,7 +96,7 @@ func chaosTest(ctx context.Context, a *cli.App, f *chaosTestFlags, args []string
 	if _, err := exec.LookPath(args[0]); err != nil {
 		return cli.Misuse(cli.CodeUsage, "name a program in PATH, or give its path, such as ./shop; for a line of shell, use sh -c '...'", err)
 	}
-	cfg := lab.Config{Nodes: s.Nodes, Args: s.Args, Principals: true}
+	cfg := lab.Config{Nodes: s.Nodes, Args: s.Args, Archive: s.Archives(), Principals: true}
 	if _, err := configureLab(a, &cfg, &f.lab); err != nil {
 		return err
 	}
