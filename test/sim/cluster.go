@@ -231,6 +231,9 @@ func newCluster(cfg Config) (*cluster, error) {
 		cfg: cfg, file: file, dir: cfg.Dir, timing: timing(),
 		net: newNetwork(newSource(cfg.Seed, 1)), began: time.Now(), still: make(chan struct{}, 1), seen: newSeen(), shapes: shapes{kinds: make(map[string]string)},
 	}
+	if dir := c.tiers().Archive; dir != "" {
+		must(os.MkdirAll(dir, 0o700))
+	}
 	for range cfg.Nodes {
 		m := c.addMachine()
 		c.seeds = append(c.seeds, m.host+":"+peerPort)
@@ -312,6 +315,7 @@ func (c *cluster) run(out *Outcome) {
 	} else {
 		var damage sync.WaitGroup
 		damage.Go(func() { c.suffer(c.damages()) })
+		damage.Go(func() { c.suffer(c.outages()) })
 		c.suffer(c.schedule())
 		damage.Wait()
 	}

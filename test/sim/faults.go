@@ -63,6 +63,7 @@ var kinds = []struct {
 	{"replace", 2, (*cluster).replace},
 	{"lost-disk", 2, (*cluster).loseDisk},
 	{corrupted, 0, (*cluster).corrupt}, // it has a schedule of its own
+	{outage, 0, (*cluster).outage},     // so has this
 }
 
 // Kinds returns the names of all kinds of faults.

@@ -182,7 +182,7 @@ func (l *life) config(gossip *gossip) node.Config {
 		Discovery: node.Discovery{Seeds: seeds, Expect: m.expect()},
 		API:       node.API{Listen: net.JoinHostPort(m.host, apiPort), Insecure: true},
 		Storage: node.Storage{
-			WriteTimeout: m.c.cfg.WriteTimeout, SnapshotLogs: m.c.cfg.SnapshotLogs,
+			WriteTimeout: m.c.cfg.WriteTimeout, SnapshotLogs: m.c.cfg.SnapshotLogs, Tiers: m.c.tiers(),
 		},
 		Timing: m.c.timing, Checkpoints: node.Checkpoints{Interval: m.c.cfg.Checkpoints},
 		Logger: m.c.logger(m.name, m.lives), Fatal: l.failed, Chaos: true,

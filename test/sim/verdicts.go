@@ -32,6 +32,7 @@ func (c *cluster) end(load *load) *history.Final {
 		return nil
 	}
 	c.finalise(size)
+	c.checkArchive(size)
 	dirs := make(map[*machine]string)
 	for _, m := range c.all() {
 		if l := m.running(); l != nil {
