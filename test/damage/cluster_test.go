@@ -26,6 +26,8 @@ const (
 	patience = 2 * time.Minute
 	// webhookAddr is free in every namespace.
 	webhookAddr = "127.0.0.1:7000"
+	// In the lab's directory, forwardDir gets the forwarded events, and archiveDir is the nodes' archive.
+	forwardDir, archiveDir = "forwarded", "archive"
 )
 
 const policy = `environment: development
@@ -43,6 +45,8 @@ type cluster struct {
 	// client gives up soon, since nodes may never answer. Callers retry with await.
 	client *client.Client
 	truth  truth
+	// closing makes the nodes that start close a segment every second.
+	closing bool
 
 	mu       sync.Mutex // guards notified
 	notified []string   // the bodies that the webhook has received
@@ -62,10 +66,11 @@ func openCluster(t *testing.T, j job, f family) *cluster {
 	go webhook.Serve(listener)
 	t.Cleanup(func() { _ = webhook.Close() })
 
-	archive, forward, secret := filepath.Join(j.Dir, "archive"), filepath.Join(j.Dir, "forward.yaml"), filepath.Join(j.Dir, "webhook.secret")
+	sink, forward, secret := filepath.Join(j.Dir, forwardDir), filepath.Join(j.Dir, "forward.yaml"), filepath.Join(j.Dir, "webhook.secret")
 	must(t, errors.Join(
-		os.MkdirAll(archive, 0o700),
-		os.WriteFile(forward, fmt.Appendf(nil, "archive:\n  directory: %q\n  filter: {kind: %s}\n", archive, forwardedKind), 0o600),
+		os.MkdirAll(sink, 0o700),
+		os.MkdirAll(filepath.Join(j.Dir, archiveDir), 0o700),
+		os.WriteFile(forward, fmt.Appendf(nil, "sink:\n  directory: %q\n  filter: {kind: %s}\n", sink, forwardedKind), 0o600),
 		os.WriteFile(secret, []byte("whsec_"+strings.Repeat("abcd", 8)), 0o600),
 	))
 	c.Lab, err = lab.New(t.Context(), lab.Config{
@@ -74,6 +79,15 @@ func openCluster(t *testing.T, j job, f family) *cluster {
 			"--raft-log", f.Backend, "--snapshot-logs", "200", "--forward", forward,
 			"--webhook-url", "http://" + webhookAddr, "--webhook-secret-file", secret,
 			"--timing", "lan", // idle nodes cost less, and busy machines cause fewer elections
+		},
+		NodeArgs: func(lab.Node) (args []string) {
+			if f.Archive {
+				args = append(args, "--archive", filepath.Join(j.Dir, archiveDir), "--local-window", "1B")
+			}
+			if c.closing {
+				args = append(args, "--segment-age", "1s")
+			}
+			return args
 		},
 	})
 	must(t, err)

@@ -95,22 +95,3 @@ func fingerprint(t *testing.T, dir string) map[string][2]int64 {
 	}
 	return all
 }
-
-// fileWith returns a file in a directory that contains a text, or "".
-func fileWith(dir, text string) (found string, err error) {
-	files, err := corrupt.Files(vfs.Default, dir)
-	for _, file := range files {
-		var last []byte // the text may span two chunks
-		_, err = eachChunk(filepath.Join(dir, file), func(_ int64, chunk []byte) error {
-			last = append(last[max(0, len(last)-len(text)):], chunk...)
-			if bytes.Contains(last, []byte(text)) {
-				found = file
-			}
-			return nil
-		})
-		if err != nil {
-			break
-		}
-	}
-	return found, err
-}

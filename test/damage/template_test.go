@@ -6,10 +6,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -24,6 +26,8 @@ type family struct {
 	Nodes   int
 	Backend string
 	Events  int
+	// Archive is set if the nodes have an archive, which then has the only copy of the oldest entries.
+	Archive bool
 	// Dir contains the templates.
 	Dir string
 }
@@ -70,7 +74,7 @@ func prepare(t *testing.T, nodes []int, backends []string) (all []template) {
 	var wg sync.WaitGroup
 	for _, n := range nodes {
 		for _, backend := range backends {
-			f := family{Nodes: n, Backend: backend, Events: cmp.Or(*entries, defaultEntries), Dir: dir}
+			f := family{Nodes: n, Backend: backend, Events: cmp.Or(*entries, defaultEntries), Archive: backend == "wal", Dir: dir}
 			all = append(all, f.templates()...)
 			if _, err := os.Stat(filepath.Join(all[len(all)-1].dir(), truthFile)); err == nil {
 				continue
@@ -97,6 +101,7 @@ func prepareAll(t *testing.T) []template {
 func (f family) build(t *testing.T, j job) {
 	c, ctx := openCluster(t, j, f), t.Context()
 	c.truth.Redactions, c.truth.IDs = make(map[int]uint64), make(map[string]string)
+	c.closing = true
 	must(t, c.StartAll(ctx))
 	for _, name := range c.names() {
 		c.await("the ID of "+name, func() error {
@@ -108,12 +113,16 @@ func (f family) build(t *testing.T, j job) {
 	if s, err := c.status("n1"); s.Rules != gates.NewestRules || len(c.acts(catalog.KindClusterRules)) > 0 {
 		t.Fatalf("a new cluster doesn't begin with rules %d: %v", gates.NewestRules, err)
 	}
-	c.add(f.Events / 2)
+	c.add(early)
+	c.await("the first segments", func() error { return c.compressed(f) })
+	c.add(f.Events/2 - early)
 	c.rotateAll()
 	c.notify("first-release")
 	c.redact(7)
+	c.await("more segments", func() error { return c.compressed(f) })
 	// Each start moves Pebble's log into tables, and a stop saves what is only written in the background.
 	c.halt(false)
+	c.closing = false // the second half of the events stays in plain files
 	must(t, c.StartAll(ctx))
 	c.add(f.Events - f.Events/2)
 	for range 250 { // single events take one of Raft's entries each, and so cause a snapshot
@@ -133,7 +142,10 @@ func (f family) build(t *testing.T, j job) {
 		for range 10 {
 			c.add(5)
 		}
-		c.await("the archive", c.forwarded)
+		c.await("forwarding", c.forwarded)
+		if f.Archive {
+			c.await("an eviction", c.evicted)
+		}
 		c.await("a final checkpoint", c.final)
 		c.await("the head", func() (err error) {
 			c.truth.Tree, err = c.client.Head(ctx)
@@ -150,9 +162,54 @@ func (f family) build(t *testing.T, j job) {
 		must(t, copyTree(j.Dir, tp.dir()))
 		for _, name := range c.names() {
 			must(t, os.Remove(filepath.Join(tp.dir(), name+".log")))
+			if tp.Killed {
+				plantDraft(t, filepath.Join(tp.dir(), name))
+			}
 		}
 		must(t, writeJSON(filepath.Join(tp.dir(), truthFile), c.truth))
 	}
+}
+
+// early is the number of events in the segments that a node with an archive evicts. They include the redacted ones.
+const early = 20
+
+// segments returns the names of a node's files of entries that match a pattern, in order.
+func segments(dataDir, pattern string) []string {
+	names, _ := fs.Glob(os.DirFS(filepath.Join(dataDir, "ledger/entries")), pattern) // the patterns are valid
+	return names
+}
+
+// compressed returns nil if all nodes have compressed the acknowledged events, and have found them in the archive,
+// if there is one.
+func (c *cluster) compressed(f family) error {
+	for _, name := range c.running() {
+		names := segments(c.DataDir(name), map[bool]string{false: "*.payloads", true: "*.archived"}[f.Archive])
+		var first, last uint64
+		if len(names) > 0 {
+			_, _ = fmt.Sscanf(names[len(names)-1], "%d-%d", &first, &last) // another name leaves last at 0
+		}
+		if last+1 < c.truth.acknowledged() {
+			return fmt.Errorf("%s has only %q", name, names)
+		}
+	}
+	return nil
+}
+
+// evicted returns nil if the first entry is only in the archive.
+func (c *cluster) evicted() error {
+	for _, name := range c.running() {
+		if names := segments(c.DataDir(name), "0000000000000000-*"); len(names) == 0 || slices.ContainsFunc(names, func(n string) bool { return !strings.HasSuffix(n, ".archived") }) {
+			return fmt.Errorf("%s has %q", name, names)
+		}
+	}
+	return nil
+}
+
+// plantDraft adds the file that a kill leaves during the rewrite of a segment. It has a redacted payload, so
+// a trial fails if the node keeps it.
+func plantDraft(t *testing.T, dataDir string) {
+	name := segments(dataDir, "*.payloads")[0] + ".1.tmp"
+	must(t, os.WriteFile(filepath.Join(dataDir, "ledger/entries", name), event(7).Payload, 0o600))
 }
 
 // applied returns nil if all running nodes have applied the acknowledged events. Until then, damage to the

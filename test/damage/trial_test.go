@@ -24,6 +24,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/internal/corrupt"
 	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/test/residue"
 )
 
 // promised is the time in which a cluster with two healthy peers must be whole again.
@@ -249,7 +250,7 @@ func (s *scene) checkWhole() string {
 	count := len(s.truth.Sequences)
 	s.await("answers to retries", func() error { return s.retry(count) })
 	s.notify("next-release")
-	s.await("the archive", s.forwarded)
+	s.await("forwarding", s.forwarded)
 	s.await("every voter to cosign", func() error {
 		s.await("a final checkpoint", s.final)
 		st, err := s.status(s.victim)
@@ -271,7 +272,10 @@ func (s *scene) checkWhole() string {
 	outcome := s.remedy()
 	for n := range s.truth.Redactions {
 		s.await("redacted bytes to be gone", func() error {
-			file, err := fileWith(s.DataDir(s.victim), marker(n))
+			file, err := residue.Find(s.DataDir(s.victim), marker(n))
+			if file == "" && err == nil && s.Template.Family.Archive {
+				file, err = residue.Find(filepath.Join(s.Dir(), archiveDir), marker(n))
+			}
 			if file != "" {
 				err = fmt.Errorf("%s has the payload of event %d", file, n)
 			}

@@ -254,9 +254,9 @@ func (c *cluster) find(from client.Reader, size uint64, n int) error {
 	return nil
 }
 
-// forwarded returns nil if the archive has each acknowledged event of its kind once.
+// forwarded returns nil if the destination has each acknowledged event of its kind once.
 func (c *cluster) forwarded() error {
-	files, err := filepath.Glob(filepath.Join(c.Dir(), "archive", "*.jsonl"))
+	files, err := filepath.Glob(filepath.Join(c.Dir(), forwardDir, "*.jsonl"))
 	if err != nil {
 		return err
 	}
@@ -276,7 +276,7 @@ func (c *cluster) forwarded() error {
 	}
 	for n := 0; n < len(c.truth.Sequences); n += kinds {
 		if seq := c.truth.Sequences[n]; seq != 0 && copies[seq] != 1 {
-			return fmt.Errorf("the archive has event %d (entry %d) %d times", n, seq, copies[seq])
+			return fmt.Errorf("the destination has event %d (entry %d) %d times", n, seq, copies[seq])
 		}
 	}
 	return nil

@@ -1,15 +1,11 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"io/fs"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/test/residue"
 )
 
 // TestRedactWAL and TestRedactBoltDB look for redacted payloads in every file of every
@@ -91,7 +88,7 @@ func redact(t *testing.T, backend string) {
 	c.checkDisks()
 }
 
-// secret is a payload to look for, which compression leaves as it is.
+// secret is a payload to look for.
 type secret struct {
 	payload  string
 	sequence uint64
@@ -134,26 +131,9 @@ func (c *cluster) redact(name string, sequence uint64) (report redactReport) {
 }
 
 // hasOnDisk reports whether any file of a node has a payload.
-func (c *cluster) hasOnDisk(name string, s secret) (found bool) {
+func (c *cluster) hasOnDisk(name string, s secret) bool {
 	c.t.Helper()
-	must(c.t, filepath.WalkDir(c.DataDir(name), func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return ignoreGone(err)
-		}
-		b, err := os.ReadFile(path)
-		if bytes.Contains(b, []byte(s.payload)) {
-			found = true
-			return filepath.SkipAll
-		}
-		return ignoreGone(err)
-	}))
-	return found
-}
-
-// ignoreGone passes over files that a running node deletes meanwhile.
-func ignoreGone(err error) error {
-	if os.IsNotExist(err) {
-		return nil
-	}
-	return err
+	file, err := residue.Find(c.DataDir(name), s.payload)
+	must(c.t, err)
+	return file != ""
 }
