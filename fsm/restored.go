@@ -107,3 +107,11 @@ func (s *state) epochBefore(epoch uint64) (before uint64, ok bool) {
 	}
 	return s.restored[i-1], true
 }
+
+// StagedRules returns the rules version that is in force after the staged entries.
+func (f *FSM) StagedRules() (uint64, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p, err := f.staged()
+	return p.state.gates.Rules(), err
+}

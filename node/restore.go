@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/exonode/exonode/catalog"
@@ -17,6 +18,7 @@ import (
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/outfile"
 	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/raftstore"
@@ -226,11 +228,27 @@ func (d *dataDir) marked(name, mark string) bool {
 	return err == nil && string(b) == mark
 }
 
+// load stages the entries. From the point at which the chain's rules allow it, it compresses them as it goes, so
+// that a restore needs little more room than the old nodes did.
 func (r *restoring) load(ctx context.Context) error {
 	if r.head().Size > 0 {
 		return nil
 	}
-	return r.fsm.Import(ctx, r.cfg.Source, r.cfg.Head, r.cfg.Progress)
+	ctx, cancel := context.WithCancel(ctx)
+	var compression sync.WaitGroup
+	defer compression.Wait()
+	defer cancel()
+	compressing := false
+	return r.fsm.Import(ctx, r.cfg.Source, r.cfg.Head, func(done uint64) {
+		if !compressing {
+			rules, err := r.fsm.StagedRules() // Import meets the same error
+			if compressing = err == nil && rules >= gates.ArchiveRules; compressing {
+				compression.Go(func() { _ = r.ledger.Compress(ctx, ledger.Compression{}) }) // as above
+			}
+		}
+		r.ledger.AwaitRoom(ctx)
+		r.cfg.Progress(done)
+	})
 }
 
 func (r *restoring) adopt(context.Context) error {

@@ -67,7 +67,7 @@ func (s *storage) leaveArchive() error {
 // that from its peers, since it must compress the chain before it has applied it.
 func (n *Node) awaitTierRules(ctx context.Context) bool {
 	for {
-		if v := n.store.view(); v.Rules() >= gates.RepairRules || v.Head().Size == 0 && n.net.trans.PeerRules() >= gates.RepairRules {
+		if v := n.store.view(); v.Rules() >= gates.ArchiveRules || v.Head().Size == 0 && n.net.trans.PeerRules() >= gates.ArchiveRules {
 			return true
 		}
 		if !wait.For(ctx, planEvery) {
