@@ -62,6 +62,11 @@
 // A read that meets a damaged entry is answered from a peer's copy, and the entry is rewritten in the
 // background (heal.go). Scrub looks for damage that no read has met. Damage to the database fails the store.
 //
+// # Compression and the archive
+//
+// Compress and Archive move closed segments through the tiers, and remove the envelopes that are gone
+// (erase.go). The file ARCHIVE has the archive's location. docs/decisions/0018-tiers.md has the reasons.
+//
 // # Commit points
 //
 // Each Commit and Stage appends its entries to the segments, and then applies one atomic batch.
@@ -75,5 +80,5 @@
 // With the default Options, a store takes about 60 MiB under full load: 16 MiB of block cache, up to
 // three memtables of 8 MiB, 4 MiB of waiting slots, and some for compaction. The right edge of the
 // tree takes at most 64 KiB. The filter of absent keys takes 1.5 to 2.3 bytes per key: at least 1.5 MiB,
-// at most 96.
+// at most 96. Blocks of compressed and archived segments have a cache of 14 MiB.
 package ledger

@@ -5,9 +5,12 @@ import (
 	"sync"
 )
 
-// cacheBytes bounds the memory for decoded blocks, tables and pieces of archived objects. The cache isn't on
+// cacheBytes bounds the memory for each sort of cached value, so that a scan displaces no tables. The cache isn't on
 // disk, where redactions would have to reach it.
-const cacheBytes = 24 << 20
+var cacheBytes = [cachedSorts]int{cachedTable: 2 << 20, cachedStub: 2 << 20, cachedBlock: 2 << 20, cachedChunk: 8 << 20}
+
+// minCached values of each sort stay whatever their size. A scan would otherwise decode a large block for each entry.
+const minCached = 2
 
 // cacheKey identifies a cached value. A pack whose content changes gets a new pointer.
 type cacheKey struct {
@@ -23,6 +26,7 @@ const (
 	cachedStub
 	cachedBlock
 	cachedChunk
+	cachedSorts
 )
 
 type cacheItem struct {
@@ -35,8 +39,8 @@ type cacheItem struct {
 type cache struct {
 	mu    sync.Mutex
 	items map[cacheKey]*list.Element
-	order list.List // of *cacheItem, newest first
-	size  int
+	order [cachedSorts]list.List // of *cacheItem, newest first
+	size  [cachedSorts]int
 }
 
 // cached returns the value of a key. If it is absent, load supplies it with its size.
@@ -58,7 +62,7 @@ func (c *cache) get(key cacheKey) any {
 	if e == nil {
 		return nil
 	}
-	c.order.MoveToFront(e)
+	c.order[key.what].MoveToFront(e)
 	return e.Value.(*cacheItem).value
 }
 
@@ -71,16 +75,18 @@ func (c *cache) put(item *cacheItem) {
 	if c.items[item.key] != nil {
 		return
 	}
-	c.items[item.key] = c.order.PushFront(item)
-	for c.size += item.size; c.size > cacheBytes; {
-		c.remove(c.order.Back())
+	sort := item.key.what
+	c.items[item.key] = c.order[sort].PushFront(item)
+	for c.size[sort] += item.size; c.size[sort] > cacheBytes[sort] && c.order[sort].Len() > minCached; {
+		c.remove(c.order[sort].Back())
 	}
 }
 
 func (c *cache) remove(e *list.Element) {
-	item := c.order.Remove(e).(*cacheItem)
+	item := e.Value.(*cacheItem)
+	c.order[item.key.what].Remove(e)
 	delete(c.items, item.key)
-	c.size -= item.size
+	c.size[item.key.what] -= item.size
 }
 
 // drop removes the values of the packs that match.
