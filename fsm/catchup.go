@@ -408,10 +408,9 @@ func (k *chunk) earlier(seq uint64) (*chain.Header, error) {
 		if staging.Staged() != k.c.at {
 			return errMoved
 		}
-		if header, err = staging.StagedHeader(seq); err != nil {
-			return &fatalError{fmt.Errorf("fsm: read staged entry %d: %w", seq, err)}
-		}
-		return nil
+		// The entry may be in an archive that is down. If the store has failed, the next write says so.
+		header, err = staging.StagedHeader(seq)
+		return err
 	}); err != nil {
 		return nil, err
 	}

@@ -569,6 +569,24 @@ func TestRunTriesAgain(t *testing.T) {
 	})
 }
 
+// TestCatchUpRetriesEarlierEntry fails the read of a redaction's target, as an archive may.
+func TestCatchUpRetriesEarlierEntry(t *testing.T) {
+	leader, h := begun(t, gates.Development)
+	grow(leader, h, 20)
+	leader.results(h.batch(leader.View().Revision(), h.system(leader.View(), "redact", "chain.redact",
+		`{"target_seq":5,"payload_hash":"","reason":"r","method":"m"}`)))
+	r, manifest := follower(t, leader, h)
+	r.fetcher.dieAfter = 15
+	_ = r.catchup.Attempt(testContext) // stages the target
+	r.down = true
+	if err := r.catchup.Attempt(testContext); err == nil || fsm.IsFatal(err) {
+		t.Fatalf("attempt: %v", err)
+	}
+	r.down = false
+	catchUp(r)
+	restore(t, r, leader, manifest)
+}
+
 func TestStageThatFailsHalts(t *testing.T) {
 	for _, op := range []ledgertest.Op{ledgertest.OpStage, ledgertest.OpFlushStaging} {
 		leader, h := begun(t, gates.Development)

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"context"
+	"errors"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/cbor"
@@ -44,3 +45,6 @@ func ReadVerdicts(encoded ...[]byte) (verdicts []*chain.Verdict, err error) {
 	}
 	return verdicts, nil
 }
+
+// IsFatal reports whether an error of Attempt would halt the state machine.
+func IsFatal(err error) bool { return errors.As(err, new(*fatalError)) }

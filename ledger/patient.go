@@ -14,7 +14,7 @@ const applyPatience = 2 * time.Minute
 
 // Patient is a store for the state machine, which can't skip a read. If no peer supplies a damaged
 // entry, the reads below ask again for two minutes, or until the store has no healer. Their error then
-// wraps a *damage.Error.
+// wraps a *damage.Error. They don't wait for the archive, which only a catch-up needs.
 type Patient struct{ *Store }
 
 // Patient returns the store with reads that wait for repairs.
@@ -44,7 +44,7 @@ func patiently[T any](s *Store, read func() (T, error)) (T, error) {
 	if err == nil {
 		return result, nil
 	}
-	for began := time.Now(); IsEntryDamage(err); result, err = read() {
+	for began := time.Now(); IsEntryDamage(err) && !IsArchiveFailure(err); result, err = read() {
 		path := s.fs.PathJoin(s.path(entriesDir), damagedFile(err))
 		if errors.Is(err, errLacking) && time.Since(began) > lackingPatience {
 			// The peers have redacted the envelope since, so this node can't apply its own log.
@@ -52,9 +52,6 @@ func patiently[T any](s *Store, read func() (T, error)) (T, error) {
 		}
 		h := s.healing.healer.Load()
 		if h == nil || len(h.Peers()) == 0 || time.Since(began) > applyPatience {
-			if IsArchiveFailure(err) {
-				return result, err
-			}
 			return result, &damage.Error{Path: path, Remedy: damage.Fetch, Err: err}
 		}
 		wait.For(h.ctx, firstRepairPause)
