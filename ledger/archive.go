@@ -141,6 +141,7 @@ func (a *archiver) round(ctx context.Context) archiveState {
 	s, t := a.store, &a.store.tiers
 	r := &round{archiver: a, leads: a.Leads(ctx)}
 	erasures := t.erasures.Load()
+	defer func(redactions uint64) { a.pacer.attended = redactions }(t.redactions.Load())
 	r.redacted = slices.SortedFunc(maps.Keys(s.healing.unerased()), bySequence)
 	if cuts := s.healing.cutCount(); a.findings == nil || cuts != a.cuts {
 		a.findings, a.names, a.cuts = map[string]*finding{}, nil, cuts

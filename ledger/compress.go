@@ -142,6 +142,7 @@ func (k *compressor) due(segment segments.Segment, expiry *chain.Expiry) (bool, 
 // redact rewrites the compressed segments that have redacted envelopes, and forgets the redactions that are done.
 func (k *compressor) redact(ctx context.Context) (failure error) {
 	s := k.store
+	defer func(redactions uint64) { k.pacer.attended = redactions }(s.tiers.redactions.Load())
 	if len(s.healing.unerased()) == 0 {
 		return nil
 	}

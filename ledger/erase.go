@@ -101,6 +101,7 @@ func (s *Store) redacting(redacted places) {
 	closed := s.files.Closed()
 	for p := range redacted {
 		if p.Sequence < closed || s.healing.unerased().has(p) {
+			s.tiers.redactions.Add(1)
 			s.tiers.erase()
 			return
 		}

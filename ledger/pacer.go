@@ -24,6 +24,8 @@ type pacer struct {
 	store *Store
 	// behind is the number of segments that wait for the work.
 	behind int
+	// attended is what tiers.redactions was when the work last attended to all redactions.
+	attended uint64
 	// size is the chain's size at the time sampled, and busy the result of that sample.
 	size    uint64
 	sampled time.Time
@@ -32,7 +34,7 @@ type pacer struct {
 	resumed time.Time
 }
 
-// step rests if the chain is busy, unless a redaction waits.
+// step rests if the chain is busy, unless a new redaction waits.
 func (p *pacer) step(ctx context.Context) error {
 	now := time.Now()
 	if elapsed := now.Sub(p.sampled); elapsed >= busySample {
@@ -43,7 +45,7 @@ func (p *pacer) step(ctx context.Context) error {
 	if p.behind > maxBehind {
 		rest = behindRest
 	}
-	if p.busy && len(p.store.healing.unerased()) == 0 {
+	if p.busy && p.attended == p.store.tiers.redactions.Load() {
 		// A long step has mostly waited, for the disk, the network or the processor.
 		wait.For(ctx, rest*min(now.Sub(p.resumed), 5*time.Millisecond))
 	}

@@ -15,7 +15,8 @@ type tiers struct {
 	// expiry is the newest one, and swept the newest that all local segments obey.
 	expiry, swept atomic.Pointer[chain.Expiry]
 	// erasures counts the occasions on which envelopes of closed segments have gone. The start is one.
-	erasures atomic.Uint64
+	// redactions counts those that were redactions.
+	erasures, redactions atomic.Uint64
 	// running is set while Compress runs.
 	running atomic.Bool
 

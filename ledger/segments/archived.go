@@ -63,6 +63,9 @@ func (e *ArchiveError) Error() string {
 // Unwrap returns Err.
 func (e *ArchiveError) Unwrap() error { return e.Err }
 
+// Temporary reports that the same read may succeed later.
+func (e *ArchiveError) Temporary() bool { return true }
+
 // Wrong reports whether the archive has answered, but the object is missing or wrong.
 func (e *ArchiveError) Wrong() bool {
 	return errors.Is(e.Err, fs.ErrNotExist) || errors.Is(e.Err, ErrChanged) || errors.Is(e.Err, ErrLacks)
