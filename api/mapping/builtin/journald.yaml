@@ -12,6 +12,7 @@ pattern:
   - '(?:Accepted \S+|Failed \S+|attempts exceeded) for (?:invalid user )?(?P<user>\S+) from '
   - '(?:session (?:opened for|closed for|\S+ of)|[Ii]nvalid|authenticating|Disconnected from) user (?P<user>[^\s(]*[^\s(.])'
   - 'authentication failures?;.*? r?user=(?P<user>\S+)'
+  - 'Too many authentication failures for (?:invalid user )?(?P<user>\S+)'
   - '\((?P<user>\S+)\) CMD '
 
 kind-from: "journald.{.SYSLOG_IDENTIFIER|._COMM|.syslog.identifier|'log'}"

@@ -21,6 +21,7 @@ pattern:
   - '(?:Accepted \S+|Failed \S+|attempts exceeded) for (?:invalid user )?(?P<user>\S+) from '
   - '(?:session (?:opened for|closed for|\S+ of)|[Ii]nvalid|authenticating|Disconnected from) user (?P<user>[^\s(]*[^\s(.])'
   - 'authentication failures?;.*? r?user=(?P<user>\S+)'
+  - 'Too many authentication failures for (?:invalid user )?(?P<user>\S+)'
   - '\((?P<user>\S+)\) CMD '
 
 # Fluent Bit, Fluentd and Vector have their own names for the parts of a message that they have parsed.
