@@ -59,7 +59,7 @@ E2E_LIMITS := ^(TestChaosExample)$$
 # leaves them to make race-long. make test runs them as usual.
 RACE_LONG := ^Test(AppendDecided|Crash|CrashAtEveryStepOfAnInstall|DamagedState|Do|FilterKnowsAllKeys|LargeStateInSnapshot|Levels
 RACE_LONG := $(RACE_LONG)|OtherFilesAreNamed|ProposerResumes|RecordedCheckpoints|ReportsReplay|Restores|ScanTimes|SearchIndex
-RACE_LONG := $(RACE_LONG)|VerdictsAfterAModel|WaitingSlotsSurviveCrashes)$$
+RACE_LONG := $(RACE_LONG)|ThirteenMonths|VerdictsAfterAModel|WaitingSlotsSurviveCrashes)$$
 
 # Checks run in the order in which they are listed, and Go already uses all cores.
 .NOTPARALLEL:
@@ -78,7 +78,7 @@ demo: build ## run three nodes with a git history, and kill the leader (REPO=pat
 	@$(GO) run ./scripts/demo --binary $(BIN) --repo $(REPO) $(ARGS)
 
 test: ## run the tests, except clusters of processes and other slow suites
-	$(INMEM) $(GOTEST) -p 4 -parallel 4 -skip '^(TestScriptsE2E|TestTrap)$$' $$(scripts/packages.sh test) # four at a time, since some mostly wait
+	$(INMEM) $(GOTEST) -p 4 -parallel 4 -skip '^(TestScriptsE2E|TestThirteenMonths|TestTrap)$$' $$(scripts/packages.sh test) # four at a time, since some mostly wait
 
 check: lint types lint-modules generate-check test ## run lint, types, generate-check and the tests; do this before each commit
 
@@ -140,7 +140,7 @@ race-long: ## run the race detector on the long tests that make race leaves out
 	$(INMEM) CGO_ENABLED=1 $(GOTEST) -race -short ./audit/source
 
 e2e: ## run the long scripts, and test clusters of processes that are killed, paused and damaged
-	$(INMEM) $(GOTEST) -count=1 -run TestScriptsE2E -skip 'TestScriptsE2E/^interrupted$$' ./cmd/exonode
+	$(INMEM) $(GOTEST) -count=1 -run 'TestScriptsE2E|TestThirteenMonths' -skip 'TestScriptsE2E/^interrupted$$' ./cmd/exonode
 	$(INMEM) $(GOTEST) -count=1 -timeout 20m -skip '$(E2E_LIMITS)' ./test/e2e
 
 e2e-limits: ## run the process tests that limit pauses and rates; a busy machine can fail them

@@ -268,7 +268,9 @@ type history struct {
 	protected bool
 	// approvals are in force in addition to those of the environment.
 	approvals []gates.Approval
-	who       string // the principal who submits events
+	// retain is the policy's retain list.
+	retain []gates.Retention
+	who    string // the principal who submits events
 	// ahead is the forecast for the view in since, with the proposals judged against it so far.
 	ahead *fsm.Forecast
 	since *fsm.View
@@ -329,12 +331,12 @@ func (h *history) genesis(env gates.Environment) *raft.Log {
 	if h.governed {
 		people(h.t, g)
 	}
-	if len(h.approvals) > 0 || h.protected {
+	if len(h.approvals) > 0 || h.protected || h.retain != nil {
 		policy, err := gates.DecodePolicy(g.Policy)
 		if err != nil {
 			h.t.Fatalf("policy: %v", err)
 		}
-		policy.Approvals = append(policy.Approvals, h.approvals...)
+		policy.Approvals, policy.Retain = append(policy.Approvals, h.approvals...), h.retain
 		if h.protected {
 			policy.Protect, policy.Teams = []gates.Protection{{What: "agent.exit", If: "a > 1", Approvals: 1}}, []gates.Team{{Name: "sre", Members: []string{"luis"}}}
 		}

@@ -31,9 +31,10 @@ type retention struct {
 	jump  Jump
 }
 
-// Jump is an implausible jump of the chain's time. The zero value means none.
+// Jump is an implausible jump of the chain's time, or a recovery. The zero value means none.
 type Jump struct {
-	// Sequence is the chain.checkpoint entry that showed the jump. From and To are in Unix nanoseconds.
+	// Sequence is the chain.checkpoint entry that showed the jump, or the chain.recover entry. From and To are in
+	// Unix nanoseconds. For a recovery, they are equal.
 	Sequence uint64
 	From, To int64
 }
@@ -64,6 +65,8 @@ func (s *State) pace(f *Fact) {
 		r.paced = 0
 	case r.paced == 0:
 		r.paced = f.Time
+	case f.Kind == catalog.KindChainRecover: // it may have lost legal holds and amendments
+		r.paced, r.jump = f.Time, Jump{Sequence: f.Sequence, From: f.Time, To: f.Time}
 	case f.Kind == catalog.KindChainCheckpoint:
 		if f.Time-r.paced > int64(MaxTimeGap) {
 			r.jump = Jump{Sequence: f.Sequence, From: r.paced, To: f.Time}
@@ -116,7 +119,7 @@ func foldSweep(s *State, f *Fact) error {
 		return err
 	}
 	if jump, jumped := s.Jump(); jumped {
-		return fmt.Errorf("%w: the chain's time jumped at entry %d, and no operator has confirmed it", ErrSweep, jump.Sequence)
+		return fmt.Errorf("%w: expiry was paused at entry %d, and no operator has resumed it", ErrSweep, jump.Sequence)
 	}
 	if !s.policy.Expires() {
 		return fmt.Errorf("%w: the policy lets nothing expire", ErrSweep)
@@ -162,12 +165,4 @@ func resumed(s *State, subject string) error {
 		return ErrNoJump
 	}
 	return nil
-}
-
-// back forgets a jump that a recovery has undone.
-func (r *retention) back(a Ahead, now int64) {
-	if r.jump.Sequence >= a.From {
-		r.jump = Jump{}
-	}
-	r.paced = min(r.paced, now)
 }

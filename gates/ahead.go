@@ -50,7 +50,6 @@ func (s State) Back(a Ahead, now int64) State {
 	for i := range p.suspensions {
 		deadline(&p.suspensions[i].Until, p.suspensions[i].Sequence)
 	}
-	s.retention.back(a, now)
 	s.tally = s.tally.reset(minuteOf(now))
 	return s
 }

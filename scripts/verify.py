@@ -289,8 +289,8 @@ class Retention:
             raise Bad("its payload lacks a member, or has one of the wrong type: %r" % err)
         if not any(self.periods.values()):
             self.paced = 0
-        elif self.paced == 0 or kind == "chain.checkpoint":
-            if self.paced and now - self.paced > 7 * 86400 * 10**9:
+        elif self.paced == 0 or kind in ("chain.checkpoint", "chain.recover"):
+            if self.paced and (kind == "chain.recover" or now - self.paced > 7 * 86400 * 10**9):
                 self.jump = sequence
             self.paced = now
 
@@ -320,7 +320,6 @@ class Retention:
             self.mark, self.marked = sequence, now
         elif kind == "chain.recover" and "ahead_by" in said:
             self.clock, self.marked = (t - int(said["ahead_by"]) if t > now else t for t in (self.clock, self.marked))
-            self.paced, self.jump = min(self.paced, now), self.jump if self.jump < int(said.get("ahead_from", 0)) else 0
         elif kind == "chain.expire.resume":
             need(self.jump == int(said["jump_seq"]) > 0, "it resumes expiry after a jump that did not pause it")
             self.jump = 0
@@ -329,7 +328,7 @@ class Retention:
 
     def sweep(self, size: int, clock: int, spared: list[int], payload: bytes) -> None:
         need(any(self.periods.values()), "it is a sweep, but the policy lets nothing expire")
-        need(not self.jump, "it is a sweep, but the chain's time jumped at entry %d", self.jump)
+        need(not self.jump, "it is a sweep, but expiry was paused at entry %d", self.jump)
         need(0 < clock <= self.clock and 0 <= size <= self.mark, "its sweep is ahead of the final checkpoints")
         needed = {n for entries in (*self.requests.values(), self.reviews.values()) for n in entries if n < size}
         need(needed <= set(spared), "its sweep doesn't spare an entry that an open request or review needs")

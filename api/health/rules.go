@@ -172,16 +172,20 @@ func clocks(c *cluster) (out []Problem) {
 	return out
 }
 
-// expiry reports that no payloads expire, because the chain's time has jumped.
+// expiry reports that no payloads expire, because of a jump of the chain's time, or a recovery.
 func expiry(c *cluster) []Problem {
 	jump := c.view.GetExpiryPaused()
 	if jump == nil {
 		return nil
 	}
+	from, to := jump.GetFrom().AsTime(), jump.GetTo().AsTime()
+	text := fmt.Sprintf("expiry is paused, since the chain's time jumped from %s to %s at entry %d", from.Format(time.RFC3339), to.Format(time.RFC3339), jump.GetSequence())
+	if from.Equal(to) {
+		text = fmt.Sprintf("expiry is paused, since the cluster was restored or recovered at entry %d", jump.GetSequence())
+	}
 	return []Problem{{
-		Warning, "", fmt.Sprintf("expiry is paused, since the chain's time jumped from %s to %s at entry %d",
-			jump.GetFrom().AsTime().Format(time.RFC3339), jump.GetTo().AsTime().Format(time.RFC3339), jump.GetSequence()),
-		"Check the nodes' clocks. If the later time is right, as after a long shutdown, run `exonode expiry resume`. Otherwise, see docs/guides/expire.md.",
+		Warning, "", text,
+		"Check that the nodes' clocks are right, and that no legal hold or amendment was lost. Then run `exonode expiry resume` (docs/guides/expire.md).",
 	}}
 }
 

@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -135,15 +136,71 @@ func (f *forger) forgeries() []forgedEntry {
 // reason. The forger has the keys of all nodes, so hashes and checkpoints reveal nothing.
 func TestForgedChains(t *testing.T) {
 	f := newForger()
+	f.test(t, f.forgeries())
+}
+
+// testForgedSweeps is TestForgedChains for a chain with sweeps, which TestThirteenMonths makes. verify.py must
+// reject these forgeries too. keys is a pattern for the nodes' key files.
+func testForgedSweeps(t *testing.T, exported, trust, keys string) {
+	var files [][]byte
+	for _, name := range sure(filepath.Glob(keys)) {
+		files = append(files, sure(os.ReadFile(name)))
+	}
+	f := forgerOf(exported, trust, files)
+	// find returns the last entry of a kind, but not the chain's last one.
+	find := func(kind, workspace string) (seq uint64) {
+		for seq = f.last() - 1; f.entry(seq).Header.Kind != kind || f.entry(seq).Header.Workspace != workspace; seq-- {
+		}
+		return seq
+	}
+	atSweep := find(chain.ExpireKind, "system")
+	sweep := func(change func(*chain.Sweep)) func(*chain.Entry) {
+		return func(e *chain.Entry) {
+			s := sure(e.Sweep())
+			change(s)
+			e.Envelope.Payload = s.Encode()
+		}
+	}
+	drop := func(_ *chain.Header, r *chain.Record) { r.Envelope = nil }
+	f.whole = true
+	forgeries := []forgedEntry{
+		{"a later cut-off", atSweep, sweep(func(s *chain.Sweep) { s.Rules[0].Before++ }), nil, "but the policy's are"},
+		{"a rule that the policy lacks", atSweep, sweep(func(s *chain.Sweep) { s.Rules[0].What = "*" }), nil, "but the policy's are"},
+		{"a sweep without an exception", atSweep, sweep(func(s *chain.Sweep) { s.Rules = slices.Delete(s.Rules, 1, 2) }), nil, "but the policy's are"},
+		{"a sweep without a hold", atSweep, sweep(func(s *chain.Sweep) { s.Holds = s.Holds[1:] }), nil, "legal holds in force"},
+		{"a sweep ahead of the checkpoints", atSweep, sweep(func(s *chain.Sweep) {
+			s.Clock++
+			for i := range s.Rules {
+				s.Rules[i].Before += min(s.Rules[i].Before, 1)
+			}
+		}), nil, "final checkpoints have reached"},
+		{"a sweep with a second meaning", atSweep, inPayload(`{"size"`, `{"Size":1,"size"`), nil, "canonical form"},
+		{"a payload missing before its time", find("other.trace", "debug"), nil, drop, "no chain.expire entry covers it"},
+		{"a held payload missing", f.first("suspect"), nil, drop, "no chain.expire entry covers it"},
+	}
+	f.test(t, forgeries)
+	t.Run("verify.py", func(t *testing.T) {
+		for _, test := range forgeries {
+			dir := t.TempDir()
+			f.write(dir, test)
+			if out, err := verifyPy(t, filepath.Join(dir, "chain.bin")); err == nil || !strings.Contains(out, fmt.Sprintf("entry %d:", test.at)) || !strings.Contains(out, "sweep") {
+				t.Errorf("%s: %v: %s", test.name, err, out)
+			}
+		}
+	})
+}
+
+// test checks that all commands accept the genuine chain, and reject each forgery.
+func (f *forger) test(t *testing.T, forgeries []forgedEntry) {
 	genuine := t.TempDir()
-	f.write(genuine, forgedEntry{at: atNodeEvent})
+	f.write(genuine, forgedEntry{at: f.last()})
 	for _, args := range verifyingCommands(genuine) {
 		if status, out := runForged(t, args); status != 0 {
 			t.Fatalf("the genuine chain: %v: exit status %d\n%s", args, status, out)
 		}
 	}
 
-	for _, test := range f.forgeries() {
+	for _, test := range forgeries {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
@@ -208,33 +265,46 @@ func sure[T any](v T, err error) T {
 	return v
 }
 
-// forger rewrites the chain in forgedFrom.
+// forger rewrites a chain.
 type forger struct {
 	records []chain.Record
 	policy  *checkpoint.Policy
 	// signers are the log and its voters, in this order.
 	signers []*checkpoint.Signer
+	// whole keeps the rest of the chain after a forged entry, since its sweeps explain earlier entries.
+	whole bool
 }
 
 func (*forger) check(err error) { sure(0, err) }
 
+// newForger returns a forger of the chain in forgedFrom.
 func newForger() *forger {
-	f := &forger{policy: sure(checkpoint.ParsePolicy(sure(os.ReadFile(forgedFrom + "policy.txt"))))}
+	var keys [][]byte
+	files := tar.NewReader(sure(gzip.NewReader(bytes.NewReader(sure(os.ReadFile(forgedFrom + "city.tar.gz"))))))
+	for file, err := files.Next(); err != io.EOF; file, err = files.Next() {
+		if is, _ := path.Match("city/*/keys/*.key", sure(file, err).Name); is {
+			keys = append(keys, sure(io.ReadAll(files)))
+		}
+	}
+	f := forgerOf(forgedFrom+"chain.bin", forgedFrom+"policy.txt", keys)
 	f.policy.Size = atCheckpoint // so that it fits shorter chains
-	r := sure(export.NewReader(bytes.NewReader(sure(os.ReadFile(forgedFrom + "chain.bin")))))
+	return f
+}
+
+// forgerOf returns a forger of an export, given its trust file and the contents of its nodes' key files.
+func forgerOf(exported, trust string, keyFiles [][]byte) *forger {
+	f := &forger{policy: sure(checkpoint.ParsePolicy(sure(os.ReadFile(trust))))}
+	r := sure(export.NewReader(bytes.NewReader(sure(os.ReadFile(exported)))))
 	for rec, err := range r.Records(context.Background(), 0, r.Size()) {
 		f.check(err)
 		f.records = append(f.records, chain.Record{Sequence: rec.Sequence, Header: bytes.Clone(rec.Header), Envelope: bytes.Clone(rec.Envelope), Beside: bytes.Clone(rec.Beside)})
 	}
 
 	keys := make(map[string]ed25519.PrivateKey) // by public key
-	files := tar.NewReader(sure(gzip.NewReader(bytes.NewReader(sure(os.ReadFile(forgedFrom + "city.tar.gz"))))))
-	for file, err := files.Next(); err != io.EOF; file, err = files.Next() {
-		if is, _ := path.Match("city/*/keys/*.key", sure(file, err).Name); is {
-			block, _ := pem.Decode(sure(io.ReadAll(files)))
-			key := sure(x509.ParsePKCS8PrivateKey(block.Bytes)).(ed25519.PrivateKey)
-			keys[string(key.Public().(ed25519.PublicKey))] = key
-		}
+	for _, file := range keyFiles {
+		block, _ := pem.Decode(file)
+		key := sure(x509.ParsePKCS8PrivateKey(block.Bytes)).(ed25519.PrivateKey)
+		keys[string(key.Public().(ed25519.PublicKey))] = key
 	}
 	log := f.policy.Logs[0].Key
 	f.signers = append(f.signers, sure(checkpoint.NewLogSigner(log.Name, keys[string(log.Public)])))
@@ -246,11 +316,21 @@ func newForger() *forger {
 
 func (f *forger) entry(seq uint64) chain.Entry { return sure(f.records[seq].Decode()) }
 
+func (f *forger) last() uint64 { return uint64(len(f.records)) - 1 }
+
+// first returns the first entry of a source.
+func (f *forger) first(source string) (seq uint64) {
+	for f.entry(seq).Header.Source != source {
+		seq++
+	}
+	return seq
+}
+
 // sign returns a final checkpoint.
 func (f *forger) sign(c checkpoint.Checkpoint) *checkpoint.Note {
 	note := &checkpoint.Note{Checkpoint: c}
 	for _, s := range f.signers {
-		note.Add(sure(s.Sign(&c, uint64(f.entry(atNodeEvent).Header.Time/1e9))))
+		note.Add(sure(s.Sign(&c, uint64(f.entry(f.last()).Header.Time/1e9))))
 	}
 	sure(f.policy.Verify(note))
 	return note
@@ -258,7 +338,10 @@ func (f *forger) sign(c checkpoint.Checkpoint) *checkpoint.Note {
 
 // forge returns the forged chain, with the links that follow from the change.
 func (f *forger) forge(how forgedEntry) []chain.Record {
-	records := slices.Clone(f.records[:min(how.at+2, atNodeEvent+1)])
+	records := slices.Clone(f.records)
+	if !f.whole {
+		records = records[:min(how.at+2, f.last()+1)]
+	}
 	for i := how.at; i < uint64(len(records)); i++ {
 		rec, e := &records[i], f.entry(i)
 		h := &e.Header

@@ -3421,7 +3421,7 @@ type StatusResponse struct {
 	UnusableFiles []string `protobuf:"bytes,26,rep,name=unusable_files,json=unusableFiles,proto3" json:"unusable_files,omitempty"`
 	// Set if the leader's last attempt to notify approvers failed. Other nodes know it only with ask_members.
 	WebhookFailure *WebhookFailure `protobuf:"bytes,27,opt,name=webhook_failure,json=webhookFailure,proto3" json:"webhook_failure,omitempty"`
-	// Set while no payloads expire, because the chain's time has jumped.
+	// Set while no payloads expire, because the chain's time has jumped. After a recovery, from and to are equal.
 	ExpiryPaused  *TimeJump `protobuf:"bytes,28,opt,name=expiry_paused,json=expiryPaused,proto3" json:"expiry_paused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

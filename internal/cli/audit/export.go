@@ -29,8 +29,8 @@ func exportCommand(a *cli.App) *cobra.Command {
 readable JSON lines, or a compact binary format. The command verifies the chain from entry
 0. The file appears only once it is complete.
 
-If an exported entry was redacted, the file must also contain the later entry that records
-the redaction. Without --to, the file may therefore end with entries that were added
+If an exported entry was redacted or has expired, the file must also contain the later entry
+that records this. Without --to, the file may therefore end with entries that were added
 during the export. If --to would cut off such an entry, the export fails, and suggests a
 value that works.
 

@@ -17,12 +17,12 @@ func resumeExpiryCommand(a *cli.App) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "resume --reason TEXT",
-		Short: "Resume expiry after the chain's time has jumped",
-		Long: `Let payloads expire again. If the chain's time jumps by more than 7 days, a clock may be
-wrong, so expiry pauses, and "exonode status" says so.
+		Short: "Resume expiry after a jump in time, a restore or a recovery",
+		Long: `Let payloads expire again. Expiry pauses if the chain's time jumps by more than 7 days, and
+after a restore or a recovery. "exonode status" then says so.
 
-Check the nodes' clocks first. All payloads that are past their period by the new time are
-deleted within seconds. See docs/guides/expire.md.`,
+First check the nodes' clocks and the legal holds: all payloads that are past their period
+are deleted within seconds. See docs/guides/expire.md.`,
 		Example: "  exonode expiry resume --reason 'the cluster was off in August'",
 		Args:    cli.NoArgs,
 		RunE: a.Online(func(ctx context.Context, c *client.Client, _ []string) error {
