@@ -138,7 +138,7 @@ func (a *applier) commit() error {
 	for i := range a.update.Entries {
 		f.saved.since += bytesOf(&a.update.Entries[i].Record)
 	}
-	if a.changed || f.saved.due(a.head) {
+	if a.changed || f.saved.due() {
 		var err error
 		if a.update.State, err = f.save(&a.state, a.head.Size); err != nil {
 			return err

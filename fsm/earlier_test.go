@@ -216,32 +216,3 @@ func TestTargetNeedsItsRules(t *testing.T) {
 		t.Errorf("decoded under the first rules: %v", err)
 	}
 }
-
-// TestStartReadsOnlyRecentEntries checks that small entries don't pile up behind the saved state.
-func TestStartReadsOnlyRecentEntries(t *testing.T) {
-	r, h := archiving(t, gates.Development, false)
-	for i := range 10 {
-		events := make([]fsm.Proposal, 500)
-		for k := range events {
-			events[k] = h.event(fmt.Sprint(i, "/", k), `{}`)
-		}
-		r.results(h.batch(r.View().Revision(), events...))
-	}
-	recent := newest{r.store, r.store.Meta().Head.Size - 2048}
-	if _, err := fsm.New(fsm.Config{Store: recent, Staging: recent, ChainID: testID, Fatal: func(error) {}, Logger: testLogger()}); err != nil {
-		t.Error(err)
-	}
-}
-
-// newest is a store whose headers before a sequence can't be read.
-type newest struct {
-	*ledgertest.Memory
-	from uint64
-}
-
-func (n newest) StagedHeader(seq uint64) ([]byte, error) {
-	if seq < n.from {
-		return nil, fmt.Errorf("entry %d: %w", seq, errArchiveDown)
-	}
-	return n.Memory.StagedHeader(seq)
-}

@@ -1,10 +1,8 @@
 package fsm
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
@@ -24,32 +22,20 @@ import (
 //
 // The store keeps [entries, state]. Version 0.1 sometimes kept only the state.
 
-// The state is written once the entries since the last copy reach saveTimes times the size of that copy, and either
-// saveAfter bytes or saveEntries entries. A start must not need an entry that is old enough for the archive. So even a
-// large state is written after saveEntries entries, once saveAge has passed on the chain.
+// The state is written once the entries since the last copy reach both saveAfter bytes and
+// saveTimes times the size of that copy.
 const (
-	saveAfter   = 4 << 20
-	saveTimes   = 4
-	saveEntries = 2048
-	saveAge     = time.Minute
+	saveAfter = 4 << 20
+	saveTimes = 4
 )
 
 // saved describes the store's copy of the state.
 type saved struct {
 	size  int // of the copy, in bytes
 	since int // bytes of entries that aren't folded into it
-	// entries is the number of entries that are folded into it. began is the chain's time at the first commit after
-	// them, or 0.
-	entries uint64
-	began   int64
 }
 
-// due reports whether a commit that ends at head must write the state.
-func (s *saved) due(head chain.Head) bool {
-	s.began = cmp.Or(s.began, head.Time)
-	many := head.Size-s.entries >= saveEntries
-	return s.since >= saveTimes*s.size && (many || s.since >= saveAfter) || many && head.Time-s.began >= int64(saveAge)
-}
+func (s *saved) due() bool { return s.since >= max(saveAfter, saveTimes*s.size) }
 
 // save encodes a state for the store. entries is how many entries are folded into it.
 func (f *FSM) save(s *state, entries uint64) ([]byte, error) {
@@ -57,7 +43,7 @@ func (f *FSM) save(s *state, entries uint64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.saved = saved{size: len(encoded), entries: entries}
+	f.saved = saved{size: len(encoded)}
 	return encodeSaved(encoded, entries), nil
 }
 
@@ -124,7 +110,7 @@ func (f *FSM) loadState(saved []byte, size uint64) (state, error) {
 	if err != nil {
 		return state{}, err
 	}
-	f.saved.size, f.saved.entries = len(saved), entries
+	f.saved.size = len(saved)
 	return foldOn(s, func(yield func(chain.Record, error) bool) {
 		for seq := entries; seq < size; seq++ {
 			if seq > entries && (seq-entries)%foldEvery == 0 {
