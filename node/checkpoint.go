@@ -89,10 +89,11 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 
 // recorded implements checkpoints.Ledger.Recorded. It ends at a damaged entry, which must not prevent the
 // start: only a running node can fetch it.
-func (n *notary) recorded() iter.Seq2[chain.Record, error] {
+func (n *notary) recorded(from uint64) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
 		filter := chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindChainCheckpoint}
-		for r, err := range n.store.ledger.Scan(filter, 0, n.store.ledger.Meta().Head.Size, true) {
+		size := n.store.ledger.Meta().Head.Size
+		for r, err := range n.store.ledger.Scan(filter, min(from, size), size, true) {
 			if ledger.IsEntryDamage(err) || !yield(r, err) {
 				return
 			}

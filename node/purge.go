@@ -139,21 +139,28 @@ func (p *purge) purgeNew(ctx context.Context) error {
 	from, last := p.size, p.last
 	p.mu.Unlock()
 	meta := p.store.ledger.Meta()
-	targets := 0
+	// A purge covers all that came before it, so only the newest entry of each kind is read. One that is in an archive
+	// that is down must not delay the purge for the other.
+	var found bool
+	var failed error
 	for _, kind := range []string{chain.RedactKind, chain.ExpireKind} {
-		for r, err := range p.store.ledger.Scan(chain.Filter{Workspace: pipeline.SystemWorkspace, Kind: kind}, from, meta.Head.Size, false) {
+		for r, err := range p.store.ledger.Scan(chain.Filter{Workspace: pipeline.SystemWorkspace, Kind: kind}, from, meta.Head.Size, true) {
 			if err != nil {
-				return fmt.Errorf("look for redactions and sweeps: %w", err)
-			}
-			if targets++; r.Sequence > last.Sequence {
+				failed = err
+			} else {
+				found, from = true, r.Sequence+1
 				last.Sequence, last.Hash = r.Sequence, chain.HeaderHash(r.Header)
 			}
+			break
 		}
 	}
-	if targets > 0 && p.board.State().Rejoining {
+	if failed != nil && !found {
+		return fmt.Errorf("look for redactions and sweeps: %w", failed)
+	}
+	if found && p.board.State().Rejoining {
 		return errors.New("the node's previous state stays on its disk until it has caught up")
 	}
-	if targets > 0 {
+	if found {
 		began := time.Now()
 		// Raft's log contains the events as they were submitted. Each is in an earlier command
 		// than its redaction.
@@ -174,7 +181,7 @@ func (p *purge) purgeNew(ctx context.Context) error {
 		if err := p.store.dir.replace(purgedFile, b); err != nil {
 			return err
 		}
-		p.log.Info("purged redacted payloads from disk", "entries", targets, "took", time.Since(began).Round(time.Millisecond))
+		p.log.Info("purged redacted payloads from disk", "through", last.Sequence, "took", time.Since(began).Round(time.Millisecond))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -93,7 +93,7 @@ func (n *Node) runArchive(ctx context.Context) error {
 	t := &n.cfg.Storage.Tiers
 	_ = n.store.ledger.Archive(ctx, ledger.Archiving{ // as in runCompression
 		ChainID: n.cfg.Cluster.Genesis.ChainID.String(), Window: t.Window, Lock: t.Lock,
-		Now: n.faults.Now, Epoch: n.store.epoch, Leads: n.stillLeads, Release: n.store.fsm.SaveState,
+		Now: n.faults.Now, Epoch: n.store.epoch, Leads: n.stillLeads, Release: n.release,
 		Checkpoint: func() (uint64, []byte) {
 			if final := n.notary.checkpoints.Final(); final != nil {
 				return final.Note.Checkpoint.Size, final.Bytes
@@ -102,6 +102,14 @@ func (n *Node) runArchive(ctx context.Context) error {
 		},
 	})
 	return nil
+}
+
+// release implements ledger.Archiving.Release.
+func (n *Node) release() error {
+	if !n.cfg.Checkpoints.Off && n.phase.Load() == Ready { // until then, nothing is verified
+		n.notary.checkpoints.SaveProgress()
+	}
+	return n.store.fsm.SaveState()
 }
 
 // stillLeads implements ledger.Archiving.Leads.

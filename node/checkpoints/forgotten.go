@@ -62,7 +62,13 @@ func (s *Service) outdated(own *ownKeys) (bool, error) {
 	}
 	last, _ := s.own.memory.Last(view.Origin())
 	keys := own.cosigner.Keys()
-	for r, err := range s.cfg.Recorded() {
+	// Older entries may be in an archive that is down, and can't have such a signature: an entry records a tree that
+	// ends before it, and a node signs nothing before it joins.
+	from := last.Size + 1
+	if self, ok := view.Node(s.cfg.Identity.NodeID()); ok && last.Size == 0 {
+		from = self.Sequence
+	}
+	for r, err := range s.cfg.Recorded(from) {
 		if err != nil {
 			return false, fmt.Errorf("checkpoints: read those in the chain: %w", err)
 		}

@@ -294,9 +294,9 @@ func (m *member) records(_ context.Context, from, to uint64) iter.Seq2[chain.Rec
 	}
 }
 
-func (m *member) recorded() iter.Seq2[chain.Record, error] {
+func (m *member) recorded(from uint64) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
-		for seq := m.Size(); seq > 0; seq-- {
+		for seq := m.Size(); seq > from; seq-- {
 			r, err := m.store.Record(seq - 1)
 			m.c.must(err)
 			h, err := chain.DecodeHeader(r.Header)

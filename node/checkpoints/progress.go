@@ -1,15 +1,16 @@
 package checkpoints
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"time"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/wait"
 )
 
 // progressFile, in Config.Signed, contains the verification progress and the state at that point:
@@ -20,9 +21,6 @@ var progressFile = fmt.Sprintf("judged-%d", fsm.ReplayVersion)
 // keepEvery is the number of entries between writes of progressFile. Verifying that many again
 // after a crash takes less than patience. The file is small compared to the entries.
 const keepEvery = 1 << 16
-
-// keepSoon entries are enough for a write after keepWithin. After a crash, the node then needs no entry from the archive.
-const keepSoon, keepWithin = 1 << 10, 10 * time.Second
 
 func (p *replayer) path() string { return filepath.Join(p.cfg.Signed, progressFile) }
 
@@ -94,4 +92,20 @@ func (p *replayer) keep(size uint64) {
 		p.cfg.Log.Warn("failed to save verification progress", "error", err)
 	}
 	p.kept = size
+}
+
+// SaveProgress saves how far the chain is verified, so that the node can cosign after a crash without reading the
+// entries that exist now. It gives up if verification lags, or doesn't run.
+func (s *Service) SaveProgress() { s.replayer.save() }
+
+func (p *replayer) save() {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	p.await(ctx, p.cfg.Tree.Size())
+	saved := make(chan struct{})
+	select {
+	case p.asked <- saved:
+		wait.On(ctx, saved)
+	case <-ctx.Done():
+	}
 }

@@ -39,6 +39,8 @@ type replayer struct {
 	kept, every uint64
 	replay      *fsm.Replay
 	stopped     <-chan struct{} // closed when run must end
+	// asked has requests to save the progress. run closes each when that is done.
+	asked chan chan struct{}
 
 	mu    sync.Mutex // guards the fields below
 	size  uint64     // this many entries are valid
@@ -47,7 +49,7 @@ type replayer struct {
 }
 
 func newReplayer(cfg *Config) *replayer {
-	p := &replayer{cfg: cfg, every: keepEvery, moved: make(chan struct{})}
+	p := &replayer{cfg: cfg, every: keepEvery, asked: make(chan chan struct{}), moved: make(chan struct{})}
 	p.begin(fsm.NewReplay())
 	return p
 }
@@ -94,7 +96,6 @@ func (p *replayer) run(ctx context.Context) {
 	p.stopped = ctx.Done()
 	next := uint64(0)
 	earlier, at := p.earlier()
-	var soon <-chan time.Time
 	for {
 		if earlier != nil && p.cfg.Tree.Size() >= at.Size {
 			next, earlier = p.resume(earlier, at, next), nil
@@ -128,16 +129,13 @@ func (p *replayer) run(ctx context.Context) {
 			<-ctx.Done()
 			return
 		}
-		if soon == nil && next >= p.kept+keepSoon {
-			soon = time.After(keepWithin)
-		}
 		select {
 		case <-ctx.Done():
 			p.keep(next)
 			return
-		case <-soon:
-			soon = nil
+		case saved := <-p.asked:
 			p.keep(next)
+			close(saved)
 		case <-p.cfg.Grown(next):
 		}
 	}

@@ -373,16 +373,17 @@ func TestDamagedRead(t *testing.T) {
 func TestCrashNeedsNoArchive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, nil)
-		c.grow(keepSoon)
+		c.grow(20)
 		all, disk := c.members["n1"].entries(), &files{m: map[string][]byte{}}
-		_, stop, _ := newPrefix(all).replay(t, disk, keepEvery)
-		<-time.After(keepWithin + time.Second)
+		whole := newPrefix(all)
+		before := newReplayer(&Config{Signed: "signed", FS: disk, Ledger: Ledger{Tree: whole, Records: whole.records, Grown: whole.grown}})
+		go before.run(t.Context())
+		before.save()
 		crashed := disk.clone()
-		stop()
 
 		ledger, down := newPrefix(all[:len(all)-5]), errors.New("the archive is down")
 		records := func(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
-			if from >= keepSoon/2 {
+			if from >= 10 {
 				return ledger.records(ctx, from, to)
 			}
 			return func(yield func(chain.Record, error) bool) { yield(chain.Record{}, down) }

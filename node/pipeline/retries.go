@@ -2,7 +2,6 @@ package pipeline
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -17,9 +16,9 @@ const (
 	laneEntries = 1024
 	// maxLanes limits the reads in progress.
 	maxLanes = 1024
-	// slowRead is how long forwarded retries wait for one read. A follower has only a few groups in flight, and its
-	// other events wait behind them.
-	slowRead = 250 * time.Millisecond
+	// slowRead is how long retries wait for one read. A client's stream is answered in order, and a follower has only
+	// a few groups in flight, so other events wait behind them. The read goes on, and fills the ledger's cache.
+	slowRead = 500 * time.Millisecond
 )
 
 // retries compares events with the entries that have taken their IDs. Such an entry may be in a slow archive, so the
@@ -66,7 +65,7 @@ func (p *Pipeline) compare(r retry) {
 	switch {
 	case all.lanes == nil:
 		r.fail(errStoppingUnknown)
-	case l != nil && l.slow && r.forwarded():
+	case l != nil && l.slow:
 		r.fail(r.uncompared(tooSlow))
 	case l == nil && len(all.lanes) >= maxLanes, all.items >= limits.QueueEvents, all.bytes >= limits.QueueBytes:
 		r.fail(r.uncompared("too many retries are waiting"))
@@ -82,9 +81,6 @@ func (p *Pipeline) compare(r retry) {
 }
 
 const tooSlow = "the entry is slow to read"
-
-// forwarded reports whether a follower waits for the item as part of a group.
-func (it *item) forwarded() bool { return it.bound && !it.internal }
 
 // uncompared returns the error for a retry whose entry isn't at hand. Clients repeat the event.
 func (r retry) uncompared(why string) *api.Error {
@@ -111,19 +107,16 @@ func (p *Pipeline) runLane(number uint64, l *lane) {
 			defer all.mu.Unlock()
 			if reading {
 				l.slow = true
-				all.fail(l, tooSlow, retry.forwarded)
+				all.fail(l, tooSlow)
 			}
 		})
 		record, err := p.cfg.Record(seq)
 		timer.Stop()
 
 		all.mu.Lock()
-		if err != nil && l.slow { // the others would each take as long to fail
-			all.fail(l, err.Error(), func(retry) bool { return true })
-		}
 		reading, l.slow = false, false
 		var r retry
-		if len(l.waiting) > 0 && l.waiting[0].slot.Sequence == seq { // otherwise, it has failed in the meantime
+		if len(l.waiting) > 0 { // otherwise, it has failed in the meantime
 			r = all.pop(l)
 		}
 		all.mu.Unlock()
@@ -172,16 +165,12 @@ func (all *retries) pop(l *lane) retry {
 	return r
 }
 
-// fail removes and fails the retries of a lane that match. The caller holds all.mu.
-func (all *retries) fail(l *lane, why string, match func(retry) bool) {
-	l.waiting = slices.DeleteFunc(l.waiting, func(r retry) bool {
-		if !match(r) {
-			return false
-		}
-		all.items, all.bytes = all.items-1, all.bytes-r.size
+// fail removes and fails the retries of a lane. The caller holds all.mu.
+func (all *retries) fail(l *lane, why string) {
+	for len(l.waiting) > 0 {
+		r := all.pop(l)
 		r.fail(r.uncompared(why))
-		return true
-	})
+	}
 }
 
 // stop fails all retries, and later ones too.
@@ -189,7 +178,7 @@ func (all *retries) stop() {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for _, l := range all.lanes {
-		all.fail(l, "the node is stopping", func(retry) bool { return true })
+		all.fail(l, "the node is stopping")
 	}
 	all.lanes = nil
 }

@@ -82,7 +82,7 @@ func (a *archive) goesOn(t *testing.T, p *pipeline.Pipeline, limit time.Duration
 
 // TestOnlyTheRetryWaits retries archived events, more often than there are slots, while the archive hangs.
 func TestOnlyTheRetryWaits(t *testing.T) {
-	for at, limit := range map[string]time.Duration{"leader": 0, "follower": 250 * time.Millisecond} {
+	for at, limit := range map[string]time.Duration{"leader": 0, "follower": 500 * time.Millisecond} {
 		t.Run(at, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				a := newArchive(t)
@@ -101,8 +101,8 @@ func TestOnlyTheRetryWaits(t *testing.T) {
 						t.Errorf("the retry got %v", e)
 					}
 				}
-				if took := time.Since(began); took > hang {
-					t.Errorf("the retries took %v, longer than one read", took)
+				if took := time.Since(began); took > time.Second {
+					t.Errorf("the retries took %v, which would hold up their clients' streams", took)
 				}
 				a.down.Store(false)
 				<-time.After(hang)
