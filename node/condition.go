@@ -11,34 +11,59 @@ import (
 	"github.com/exonode/exonode/ledger"
 )
 
-// diskInterval is the time between samples of the disk's free space.
+// diskInterval is the shortest time between samples of the disk.
 const diskInterval = 5 * time.Second
 
 // condition reports the state of the node's files and disk: what other parts post on the board, and
-// its own samples of free space. It is safe for concurrent use.
+// its own samples of the disk. It is safe for concurrent use.
 type condition struct {
 	*process
+	store *storage
+	// current reports whether the node has caught up. Fetching the chain isn't growth.
+	current func() bool
 
-	mu         sync.Mutex // guards the fields below
-	free, size uint64     // size is 0 if the last sample failed
-	trend      diskspace.Trend
+	mu         sync.Mutex     // guards the fields below
+	free, size uint64         // size is 0 if the last sample failed
+	left       time.Duration  // until the disk is full, or 0
+	usage      *api.DiskUsage // never changed in place
 }
 
-// run samples the free space until ctx ends.
+// run samples the disk until ctx ends. A ledger with many files is sampled less often.
 func (c *condition) run(ctx context.Context) error {
-	for c.sample(); wait.For(ctx, diskInterval); {
-		c.sample()
+	forecast := diskspace.Forecast{History: c.store.dir.readGrowth()}
+	for {
+		began := time.Now()
+		news := c.sample(&forecast)
+		took := time.Since(began)
+		if news {
+			if err := c.store.dir.writeGrowth(&forecast.History); err != nil {
+				c.log.Warn("failed to save the ledger's growth", "error", err)
+			}
+		}
+		if !wait.For(ctx, min(max(diskInterval, 100*took), time.Minute)) {
+			return nil
+		}
 	}
-	return nil
 }
 
-func (c *condition) sample() {
+// sample measures the disk, and reports whether the forecast's history has changed.
+func (c *condition) sample(f *diskspace.Forecast) (news bool) {
+	usage := c.store.usage()
+	now := sampleOf(usage, time.Now(), &f.History)
+	news = c.current() && f.History.Add(now)
+	usage.Growth = growthOf(&f.History)
 	free, size, err := ledger.DiskSpace(c.cfg.DataDir)
+	var left time.Duration
+	if err == nil {
+		f.Observe(free, now)
+		if estimate, ok := f.TimeLeft(); ok {
+			left = max(estimate, time.Second)
+		}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.free, c.size = free, size; err == nil {
-		c.trend.Add(time.Now(), free)
-	}
+	c.free, c.size, c.left, c.usage = free, size, left, usage
+	return news
 }
 
 // status returns the current state. It doesn't touch the disk.
@@ -56,9 +81,6 @@ func (c *condition) status() *api.StorageStatus {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s.DiskFree, s.DiskSize = c.free, c.size
-	if left, ok := c.trend.TimeLeft(); ok && c.size > 0 {
-		s.DiskFullSeconds = max(int64(left/time.Second), 1)
-	}
+	s.DiskFree, s.DiskSize, s.DiskFullSeconds, s.Usage = c.free, c.size, int64(c.left/time.Second), c.usage
 	return s
 }

@@ -1,10 +1,14 @@
 package node
 
 import (
+	"cmp"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/exonode/exonode/api"
 )
 
 // Describe implements prometheus.Collector. It describes nothing, so that registration reads nothing.
@@ -38,5 +42,34 @@ func (c *condition) Collect(ch chan<- prometheus.Metric) {
 	if s.DiskFullSeconds > 0 {
 		left = float64(s.DiskFullSeconds)
 	}
-	gauge("exonode_disk_full_seconds", "Time until the disk is full at the current rate; +Inf unless free space is shrinking.", left)
+	gauge("exonode_disk_full_seconds", "Time until the disk is full at the current rate; +Inf if that isn't known, or is over ten years.", left)
+	if s.Usage != nil {
+		collectUsage(ch, s.Usage)
+	}
+}
+
+func collectUsage(ch chan<- prometheus.Metric, u *api.DiskUsage) {
+	gauge := func(name, help string, labels prometheus.Labels, value float64) {
+		ch <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, labels), prometheus.GaugeValue, value)
+	}
+	one := map[bool]float64{true: 1}
+	for part, bytes := range map[string]uint64{
+		"plain": u.Plain.Bytes, "compressed": u.Compressed.Bytes, "archived": u.Archived.Bytes, "index": u.IndexBytes, "raft": u.RaftBytes,
+	} {
+		gauge("exonode_disk_used_bytes", "Space that a part of the data directory takes.", prometheus.Labels{"part": part}, float64(bytes))
+	}
+	for name, tier := range map[string]api.Tier{"plain": u.Plain, "compressed": u.Compressed, "archived": u.Archived} {
+		gauge("exonode_tier_entries", "Entries by the tier that reads use. Archived entries are only in the archive.", prometheus.Labels{"tier": name}, float64(tier.Entries))
+	}
+	if u.Growth != nil {
+		gauge("exonode_disk_daily_growth_bytes", "Average growth of the ledger per day, over up to a week; absent until a day has been measured.", nil, float64(u.Growth.BytesPerDay))
+	}
+	gauge("exonode_compression_failing", "1 if the node can't compress or rewrite its segments.", nil, one[u.Problem != ""])
+	a := cmp.Or(u.Archive, new(api.ArchiveStatus))
+	gauge("exonode_archive_entries", "Entries whose copies in the archive this node has checked.", nil, float64(a.Entries))
+	gauge("exonode_archive_bytes", "Size of the archive's objects.", nil, float64(a.Bytes))
+	for _, kind := range []string{api.ArchiveUnavailable, api.ArchiveObject, api.ArchiveErasure, api.ArchiveOwner} {
+		has := slices.ContainsFunc(a.Problems, func(p api.ArchiveProblem) bool { return p.Kind == kind })
+		gauge("exonode_archive_problem", "1 if the archive has a problem of this kind. `exonode status` describes it.", prometheus.Labels{"kind": kind}, one[has])
+	}
 }

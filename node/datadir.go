@@ -57,6 +57,7 @@ var (
 //	retired.json   what a backup says about secrets, until the restored node first starts
 //	cluster.json   a cluster file with a new secret, from a restore
 //	purged.json    the newest redaction whose bytes have been removed from this disk
+//	growth.json    the ledger's size during the last week
 //	secret.json    the cluster's secret, once it has been rotated
 //	tokens.json    when tokens were last used
 //	webhook.json   which of the webhook's messages were delivered

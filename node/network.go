@@ -96,7 +96,10 @@ func (n *network) listen(share conns.Shares) (err error) {
 		return err
 	}
 	n.host.attach = func() (raftSession, error) { return n.trans.AttachRaft() }
-	n.condition = &condition{process: n.process}
+	n.condition = &condition{process: n.process, store: n.store, current: func() bool {
+		_, _, behind := n.catchup.Progress()
+		return n.phase.Load() == Ready && !behind
+	}}
 	n.stats = serve(n.trans, n.id, methodStats, n.localStats)
 	n.trans.Handle(transport.ClassJoin, methodAbout, n.about)
 	n.secret.exchange = serve(n.trans, n.id, methodSecret, n.secret.answer)

@@ -44,6 +44,7 @@ var smallFiles = []smallFile{
 	{pattern: "signed/judged-*[0-9]", remedy: damage.Reset},
 	{pattern: "formation/promise.json", remedy: damage.Reset},
 	{pattern: purgedFile, remedy: damage.Reset},
+	{pattern: growthFile, remedy: damage.Reset},
 	{pattern: restoredFile, remedy: damage.Reset},
 	{pattern: secretFile, remedy: damage.Reset, voters: 2, stays: true},
 	{pattern: "tokens.json", remedy: damage.Reset, stays: true},

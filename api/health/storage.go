@@ -108,6 +108,9 @@ func disks(c *cluster) (out []Problem) {
 		default:
 			continue
 		}
+		if u := s.GetUsage(); shrinks && u != nil && u.GetArchived().GetEntries() == 0 {
+			p.Remedy += " To slow the growth, let payloads expire, or move old entries to an archive (--archive and --local-window)."
+		}
 		if shrinks {
 			p.Text += fmt.Sprintf(", and will be full in %s at the current rate", diskspace.Roughly(left))
 		}

@@ -9,6 +9,27 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 )
 
+// archive returns the storage of a node whose archive has some kinds of problem.
+func archive(kinds ...string) api.StorageStatus {
+	a := new(api.ArchiveStatus)
+	for _, kind := range kinds {
+		a.Problems = append(a.Problems, api.ArchiveProblem{Kind: kind, Text: "why"})
+	}
+	return api.StorageStatus{Usage: &api.DiskUsage{Archive: a}}
+}
+
+// TestArchiveProblemIsReportedOnce checks that an outage that all nodes see is one problem.
+func TestArchiveProblemIsReportedOnce(t *testing.T) {
+	got := Judge([]Answer{said("A", "A", "ABC", "ABC", func(s *exonodev1.StatusResponse) {
+		for _, m := range s.Members {
+			m.Storage = api.StorageToProto(new(archive(api.ArchiveUnavailable)))
+		}
+	})})
+	if len(got.Problems) != 1 || !strings.Contains(got.Problems[0].Text, "seen by nA, nB, nC") {
+		t.Errorf("%+v", got)
+	}
+}
+
 // TestStorage checks each problem of node C, whether C tells the caller or only tells another node.
 func TestStorage(t *testing.T) {
 	const mib, gib, day = 1 << 20, 1 << 30, 86400
@@ -31,6 +52,13 @@ func TestStorage(t *testing.T) {
 		{"days left", api.StorageStatus{DiskFree: 150 * gib, DiskSize: 1000 * gib, DiskFullSeconds: 3 * day}, Healthy, "full in 3 days"},
 		{"minutes left", api.StorageStatus{DiskFree: 9 * gib, DiskSize: 1000 * gib, DiskFullSeconds: 600}, Degraded, "full in 10 minutes"},
 		{"low and idle", api.StorageStatus{DiskFree: 500 * mib, DiskSize: 100 * gib}, Healthy, "500 MiB of 100 GiB left"},
+		{"a working archive", archive(), Healthy, ""},
+		{"bucket down", archive(api.ArchiveUnavailable), Degraded, "the archive is unavailable (seen by nC): why"},
+		{"wrong object", archive(api.ArchiveObject), Degraded, "missing or changed"},
+		{"erasure blocked", archive(api.ArchiveErasure), Degraded, "payloads are still in the archive"},
+		{"another owner", archive(api.ArchiveOwner), Degraded, "belongs to another epoch"},
+		{"a later build's problem", archive("new"), Degraded, "the archive has a problem (seen by nC): why"},
+		{"no compression", api.StorageStatus{Usage: &api.DiskUsage{Problem: "why"}}, Degraded, "can't compress"},
 		{"almost full and idle", api.StorageStatus{DiskFree: 20 * mib, DiskSize: 300 * mib}, Degraded, "20 MiB of 300 MiB left"},
 	} {
 		test.storage.At = now

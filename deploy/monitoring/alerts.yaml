@@ -73,7 +73,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left.'
-          description: Enlarge the disk. The chain never shrinks.
+          description: Enlarge the disk, let payloads expire, or move old entries to an archive.
 
       - alert: ExonodeDiskAlmostFull
         expr: exonode_disk_free_bytes{job="exonode"} < 512 * 1024 * 1024
@@ -90,6 +90,46 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} will be full in {{ $value | humanizeDuration }} at the current rate.
           description: Enlarge the disk. A node stops when its disk is full.
+
+      - alert: ExonodeCompressionFailing
+        expr: exonode_compression_failing{job="exonode"} == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} can''t compress its entries, or erase payloads from compressed ones.'
+          description: Check its disk. `exonode status` shows the cause.
+
+      - alert: ExonodeArchiveUnavailable
+        expr: max by (job) (exonode_archive_problem{job="exonode", kind="unavailable"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The archive is unavailable, so the disks fill faster, and old entries may be unreadable.
+          description: Check the bucket, its free space and the nodes' credentials. `exonode status` shows the error.
+
+      - alert: ExonodeArchiveDamaged
+        expr: max by (job) (exonode_archive_problem{job="exonode", kind="object"}) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: An object in the archive is missing or changed. It may be the only copy of its entries.
+          description: Restore the object that `exonode status` names.
+
+      - alert: ExonodeArchiveErasureBlocked
+        expr: max by (job) (exonode_archive_problem{job="exonode", kind="erasure"}) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Redacted or expired payloads are still in the archive.
+          description: Allow the nodes to delete objects and their old versions. `exonode status` says what prevents it.
+
+      - alert: ExonodeArchiveNotOwned
+        expr: max by (job) (exonode_archive_problem{job="exonode", kind="owner"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The archive belongs to another epoch, so nothing is archived or erased there.
+          description: Hand the archive over to this cluster, or use another location.
 
       - alert: ExonodeForked
         expr: exonode_forked{job="exonode"} == 1

@@ -115,6 +115,27 @@ tests:
         exp_samples:
           - {labels: '{alertname="ExonodeDiskFilling"}', value: 1}
 
+  - name: the archive has each problem, which two nodes see, and one node can't compress
+    interval: 1m
+    input_series:
+      - {series: 'up{job="exonode", instance="a"}', values: 1x80}
+      - {series: 'exonode_archive_problem{job="exonode", instance="a", kind="unavailable"}', values: 0x4 1x75}
+      - {series: 'exonode_archive_problem{job="exonode", instance="b", kind="unavailable"}', values: 0x4 1x75}
+      - {series: 'exonode_archive_problem{job="exonode", instance="a", kind="object"}', values: 0x4 1x75}
+      - {series: 'exonode_archive_problem{job="exonode", instance="a", kind="erasure"}', values: 0x4 1x75}
+      - {series: 'exonode_archive_problem{job="exonode", instance="a", kind="owner"}', values: 0x4 1x75}
+      - {series: 'exonode_compression_failing{job="exonode", instance="a"}', values: 0x4 1x75}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 2m, exp_samples: []}
+      - expr: *firing
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{alertname="ExonodeArchiveUnavailable"}', value: 1}
+          - {labels: '{alertname="ExonodeArchiveDamaged"}', value: 1}
+          - {labels: '{alertname="ExonodeArchiveErasureBlocked"}', value: 1}
+          - {labels: '{alertname="ExonodeArchiveNotOwned"}', value: 1}
+          - {labels: '{alertname="ExonodeCompressionFailing"}', value: 1}
+
   - name: after an outage, nodes with new addresses begin an empty ledger, which outgrows the old one; then a backup is restored
     interval: 1m
     input_series:

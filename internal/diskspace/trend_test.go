@@ -9,7 +9,6 @@ import (
 const (
 	mib = 1 << 20
 	gib = 1 << 30
-	day = 24 * time.Hour
 )
 
 // usage returns the bytes in use at a time after the start.

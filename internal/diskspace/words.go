@@ -23,7 +23,7 @@ func Size(bytes uint64) string {
 
 // Roughly returns a duration for people, such as "3 days". It rounds down.
 func Roughly(d time.Duration) string {
-	const day, year = 24 * time.Hour, 365 * 24 * time.Hour
+	const year = 365 * day
 	switch {
 	case d >= 2*year:
 		return plural.Of(int(d/year), "year")

@@ -28,6 +28,7 @@ func TestOverview(t *testing.T) {
 	p.until(`document.querySelectorAll(".map .node").length == 3 && document.querySelectorAll(".map .link.feeds").length == 2`)
 	c.orders(500)
 	p.until(`[...document.querySelectorAll(".chart")].filter((c) => /at most [1-9]/.test(c.ariaLabel)).length == 2`)
+	p.sees("MiB Raft", "growth not known yet")
 	p.looks("overview")
 
 	must(t, c.Kill("n3"))

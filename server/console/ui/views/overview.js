@@ -7,10 +7,11 @@ import { ago, entryLink, list, number, plural } from "../format.js";
 import { byName, map } from "../map.js";
 import { ask, changes, origins, session } from "../session.js";
 import { failure, loading, state } from "../states.js";
+import { disks } from "./overview-disks.js";
 
 /**
  * @typedef {{severity: string, node?: string, problem: string, remedy?: string}} Problem
- * @typedef {{scrubbing: boolean, scrub_done?: number, scrub_total?: number, scrub_ended?: string}} Storage
+ * @typedef {{scrubbing: boolean, scrub_done?: number, scrub_total?: number, scrub_ended?: string} & import("./overview-disks.js").Disk} Storage
  * @typedef {{id: string, name: string, votes: boolean, state: string, entries: number, reaches?: string[], storage?: Storage}} Node
  * @typedef {{state: string, summary: string, voters: number, voters_working: number, view: string, problems?: Problem[], nodes: Node[]}} Health
  * @typedef {{interval_seconds: number, intervals: {start: string, entries: number, commit_p99_seconds?: number}[]}} Activity
@@ -28,13 +29,13 @@ export function show(root, _, signal) {
 	root.classList.add("page");
 	/** @type {Node[]} */
 	let nodes = [];
-	const [top, table, facts, waiting, error] = [h("div", null, loading()), h("div"), h("div"), h("dl", { class: "facts" }), h("div")];
+	const [top, table, facts, waiting, space, error] = [h("div", null, loading()), h("div"), h("div"), h("dl", { class: "facts" }), h("div"), h("div")];
 	const picture = svg("svg", { class: "map", role: "img", "aria-label": "Map of the nodes. The table beside it has the same facts." });
 	const redraw = canvas(picture, signal, (width, height) =>
 		map(nodes.map((n) => ({ name: visible(n.name), kind: kinds[n.state], word: n.state })), (a, b) => reaches(nodes[a], nodes[b]), width, height));
 	const rate = figure("Events per second", "", signal);
 	const latency = figure("Commit time, 99th percentile", " ms", signal);
-	root.append(error, top, h("div", { class: "split" }, picture, h("section", { class: "nodes" }, table, facts, waiting)), h("div", { class: "charts" }, rate.element, latency.element));
+	root.append(error, top, h("div", { class: "split" }, picture, h("section", { class: "nodes" }, table, facts, waiting)), h("div", { class: "charts" }, rate.element, latency.element), space);
 	const failed = (/** @type {unknown} */ e) => patch(error, failure(e, "The overview is not up to date"));
 
 	/** @param {{health: Health, status: Status}} answer */
@@ -44,6 +45,7 @@ export function show(root, _, signal) {
 		patch(top, headline(health), problems(health));
 		patch(table, nodeTable(nodes, status));
 		patch(facts, finality(status, nodes));
+		patch(space, disks(nodes));
 		redraw();
 	}
 

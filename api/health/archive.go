@@ -1,0 +1,68 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/exonode/exonode/api"
+)
+
+// archiveProblems says what each kind of problem means, and what to do.
+var archiveProblems = map[string]struct{ what, remedy string }{
+	api.ArchiveUnavailable: {
+		"the archive is unavailable",
+		"Check the bucket, its free space, and the nodes' credentials and network. New events are still accepted. " +
+			"Until the archive is back, the disks fill faster, and reads and retries of entries that are only there fail.",
+	},
+	api.ArchiveObject: {
+		"an object in the archive is missing or changed",
+		"Restore the object from an old version or a copy of the bucket. If a node still has these entries on its disk, " +
+			"make it the leader instead, and it uploads them again (`exonode cluster transfer`).",
+	},
+	api.ArchiveErasure: {
+		"redacted or expired payloads are still in the archive",
+		"Allow the nodes to delete objects and their old versions, and keep locks and the bucket's default retention off the payloads. The leader retries automatically.",
+	},
+	api.ArchiveOwner: {
+		"the archive belongs to another epoch, so nothing is archived or erased there",
+		"If the cluster that wrote it still runs, give this one another --archive. If this cluster replaces it, hand the archive over (`exonode cluster take-archive LOCATION`).",
+	},
+}
+
+// archives reports each kind of problem with the archive once, with the nodes that have it.
+func archives(c *cluster) (out []Problem) {
+	var kinds []string
+	nodes, texts := make(map[string][]string), make(map[string]string)
+	for _, s := range c.stores {
+		for _, p := range s.GetUsage().GetArchive().GetProblems() {
+			if !slices.Contains(kinds, p.GetKind()) {
+				kinds, texts[p.GetKind()] = append(kinds, p.GetKind()), p.GetText()
+			}
+			nodes[p.GetKind()] = append(nodes[p.GetKind()], s.title)
+		}
+	}
+	for _, kind := range kinds {
+		known := archiveProblems[kind]
+		out = append(out, Problem{
+			Warning, nodes[kind][0],
+			fmt.Sprintf("%s (seen by %s): %s", cmp.Or(known.what, "the archive has a problem"), strings.Join(nodes[kind], ", "), texts[kind]),
+			cmp.Or(known.remedy, "Check the node's log."),
+		})
+	}
+	return out
+}
+
+// compression reports nodes that can't compress or rewrite their segments.
+func compression(c *cluster) (out []Problem) {
+	for _, s := range c.stores {
+		if why := s.GetUsage().GetProblem(); why != "" {
+			out = append(out, Problem{
+				Warning, s.title, fmt.Sprintf("%s can't compress its entries, or erase payloads from compressed ones: %s", s.title, why),
+				"Check the disk with its data directory, and its free space. The node retries automatically.",
+			})
+		}
+	}
+	return out
+}
