@@ -52,10 +52,29 @@ func (x *Expiry) CoversRecord(r *Record) bool {
 	return ok && err == nil && x.Covers(e)
 }
 
-// Reaches reports whether Covers could be true for an Erasable with a workspace and kind, whose time is the
-// given one or later.
-func (x *Expiry) Reaches(workspace, kind string, time int64) bool {
-	return slices.ContainsFunc(x.Sweeps(), func(s *Sweep) bool { return time < s.cutoff(workspace, kind) })
+// Adds reports whether x may cover an Erasable that older doesn't. It considers those with a workspace and kind, whose
+// sequence is below end, and whose time is from first to last. older may be nil.
+func (x *Expiry) Adds(older *Expiry, workspace, kind string, end uint64, first, last int64) bool {
+	return slices.ContainsFunc(x.Sweeps(), func(s *Sweep) bool {
+		cutoff := s.cutoff(workspace, kind)
+		if first >= cutoff || slices.Contains(older.Sweeps(), s) {
+			return false
+		}
+		return !slices.ContainsFunc(older.Sweeps(), func(o *Sweep) bool {
+			return o.Size >= min(s.Size, end) && o.cutoff(workspace, kind) > min(cutoff-1, last) && s.sparesAll(o, end)
+		})
+	})
+}
+
+// sparesAll reports whether s has all holds of another sweep, and its open entries below end.
+func (s *Sweep) sparesAll(o *Sweep, end uint64) bool {
+	return !slices.ContainsFunc(o.Open, func(seq uint64) bool { return seq < end && !s.lists(seq) }) &&
+		!slices.ContainsFunc(o.Holds, func(h SweepHold) bool { return !s.has(h) })
+}
+
+func (s *Sweep) has(hold SweepHold) bool {
+	i, found := slices.BinarySearchFunc(s.Holds, hold.ID, func(h SweepHold, id string) int { return strings.Compare(h.ID, id) })
+	return found && s.Holds[i] == hold
 }
 
 // supersedes reports whether s covers all that an older sweep covers. The folded state depends on the
@@ -74,8 +93,7 @@ func (s *Sweep) supersedes(old *Sweep) bool {
 		latest = max(latest, r.Before)
 	}
 	for _, h := range s.Holds {
-		i, found := slices.BinarySearchFunc(old.Holds, h.ID, func(h SweepHold, id string) int { return strings.Compare(h.ID, id) })
-		if h.From < latest && (!found || old.Holds[i] != h) {
+		if h.From < latest && !old.has(h) {
 			return false
 		}
 	}

@@ -105,7 +105,7 @@ func TestExpiryForgetsNothing(t *testing.T) {
 				for at := range int64(12) {
 					e := chain.Erasable{Sequence: uint64(at), Time: at, Workspace: workspace, Kind: kind}
 					want := slices.ContainsFunc(all, func(s *chain.Sweep) bool { return s.Covers(e) })
-					if x.Covers(e) != want || want && !x.Reaches(workspace, kind, at) {
+					if x.Covers(e) != want || want && !x.Adds(nil, workspace, kind, e.Sequence+1, at, at) {
 						t.Fatalf("%+v: covered is %v, want %v", e, x.Covers(e), want)
 					}
 				}

@@ -190,7 +190,7 @@ func (r *round) due(p *shelf.Pack, f *finding, stub segments.Segment, adopted bo
 	case f.expiry == expiry:
 		return false, nil
 	}
-	reached, err := r.store.files.Reached(stub, expiry)
+	reached, err := r.store.files.Reached(stub, expiry, f.expiry)
 	if err == nil && !reached {
 		f.expiry = expiry
 	}
@@ -205,7 +205,7 @@ func (r *round) wasClean(stub segments.Segment) bool {
 	if err != nil || stored.Tags == "" || r.holdsGone(stub) {
 		return false
 	}
-	reached, err := r.store.files.Reached(stub, r.store.tiers.expiry.Load())
+	reached, err := r.store.files.Reached(stub, r.store.tiers.expiry.Load(), nil)
 	return err == nil && !reached
 }
 

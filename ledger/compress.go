@@ -136,7 +136,7 @@ func (k *compressor) due(segment segments.Segment, expiry *chain.Expiry) (bool, 
 	if segment.Tier != segments.Compressed || expiry == nil || k.swept[segment] == expiry {
 		return segment.Tier == segments.Plain, nil
 	}
-	return k.store.files.Reached(segment, expiry)
+	return k.store.files.Reached(segment, expiry, k.swept[segment])
 }
 
 // redact rewrites the compressed segments that have redacted envelopes, and forgets the redactions that are done.

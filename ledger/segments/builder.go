@@ -3,6 +3,7 @@ package segments
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/zeebo/blake3"
@@ -36,11 +37,11 @@ type builder struct {
 
 	content [halves][]byte
 	first   [halves]uint64
-	oldest  map[[2]string]int64
+	oldest  map[[2]string]oldest
 }
 
 func (b *builder) run(source Source) (err error) {
-	b.first, b.oldest = [halves]uint64{b.From, b.From}, map[[2]string]int64{}
+	b.first, b.oldest = [halves]uint64{b.From, b.From}, map[[2]string]oldest{}
 	b.table.Present = make([]byte, (b.To-b.From+3)/4)
 	for next := b.From; next < b.To && err == nil; {
 		failed := source(next, b.To, func(seq uint64, e *Entry) {
@@ -50,10 +51,7 @@ func (b *builder) run(source Source) (err error) {
 		})
 		err = cmp.Or(err, failed)
 	}
-	for class, time := range b.oldest {
-		b.table.Oldest = append(b.table.Oldest, oldest{Workspace: class[0], Kind: class[1], Time: time})
-	}
-	slices.SortFunc(b.table.Oldest, func(x, y oldest) int {
+	b.table.Oldest = slices.SortedFunc(maps.Values(b.oldest), func(x, y oldest) int {
 		return cmp.Or(cmp.Compare(x.Workspace, y.Workspace), cmp.Compare(x.Kind, y.Kind))
 	})
 	return err
@@ -114,9 +112,12 @@ func (b *builder) thin(seq uint64, e *Entry) error {
 		b.dropped++
 	default:
 		class := [2]string{erasable.Workspace, erasable.Kind}
-		if time, known := b.oldest[class]; !known || erasable.Time < time {
-			b.oldest[class] = erasable.Time
+		o, known := b.oldest[class]
+		if !known {
+			o = oldest{Workspace: class[0], Kind: class[1], Time: erasable.Time}
 		}
+		o.Time, o.Last = min(o.Time, erasable.Time), max(o.Last, erasable.Time) // a recovery can set the time back
+		b.oldest[class] = o
 	}
 	return err
 }

@@ -232,13 +232,14 @@ func (f *Files) readPack(p *pack, entries Range, reverse bool, last Part, limit 
 	return err
 }
 
-// Reached reports whether a compressed or archived segment may have an envelope that x covers.
-func (f *Files) Reached(s Segment, x *chain.Expiry) (bool, error) {
+// Reached reports whether a compressed or archived segment may have an envelope that x covers, but older doesn't.
+// older may be nil. With it, payloads under a lasting hold aren't read again after every sweep.
+func (f *Files) Reached(s Segment, x, older *chain.Expiry) (bool, error) {
 	t, err := f.table(s.pack, payloads)
 	if err != nil {
 		return false, err
 	}
-	return t.damaged || slices.ContainsFunc(t.Oldest, func(o oldest) bool { return x.Reaches(o.Workspace, o.Kind, o.Time) }), nil
+	return t.damaged || slices.ContainsFunc(t.Oldest, func(o oldest) bool { return x.Adds(older, o.Workspace, o.Kind, s.To, o.Time, o.Last) }), nil
 }
 
 // Newest returns the time of a compressed segment's last entry, in Unix nanoseconds.

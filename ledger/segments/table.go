@@ -51,11 +51,11 @@ type blockInfo struct {
 	offset int64
 }
 
-// oldest is the earliest time of the erasable envelopes of one workspace and kind.
+// oldest has the earliest and the latest time of the erasable envelopes of one workspace and kind.
 type oldest struct {
 	_               struct{} `cbor:",toarray"`
 	Workspace, Kind string
-	Time            int64
+	Time, Last      int64
 }
 
 const (
