@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/fields"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/plural"
 )
@@ -47,7 +48,7 @@ func (a *Acts) Redact(ctx context.Context, caller nodeapi.Caller, seqs []uint64,
 			done = append(done, nodeapi.Redaction{Target: target, Sequence: slot.Sequence, Kept: kept, Stays: stays(h, c.decisions)})
 		default:
 			act := nodeapi.Act{ID: id, Payload: catalog.ChainRedact{
-				TargetSeq: int64(target), PayloadHash: c.hash.String(), Reason: reason, Method: "delete",
+				TargetSeq: int64(target), PayloadHash: c.hash, Reason: reason, Method: "delete",
 			}}
 			if err := refusal(view.Redactable(h)); err != nil {
 				return nil, a.refuse(caller, act.Payload, fmt.Sprint(target), err)
@@ -90,7 +91,7 @@ func redactionsWait(requests []uint64) error {
 // payloadCopy is an envelope to delete.
 type payloadCopy struct {
 	header *chain.Header
-	hash   chain.Hash
+	hash   string
 	// decisions are other entries whose verdicts have read the payload.
 	decisions []*chain.Header
 }
@@ -129,9 +130,9 @@ func (a *Acts) copiesOf(ctx context.Context, seqs []uint64, size uint64) (all []
 		if arguments != 0 && eventOf(&e).Workspace == catalog.SystemWorkspace {
 			continue
 		}
-		c := payloadCopy{header: &e.Header, hash: e.Header.Envelope.Hash}
-		if rec.Beside != nil {
-			c.hash = chain.EnvelopeHash(rec.Beside)
+		c := payloadCopy{header: &e.Header, hash: e.Header.Envelope.Hash.String()}
+		if isRequest(&e.Header) { // the envelope beside it may have expired
+			c.hash = fields.Read(e.Envelope.Payload).Text("envelope_hash")
 		}
 		if seq == arguments {
 			c.decisions = calls[arguments].decisions

@@ -111,3 +111,15 @@ func TestCopiesOfCalls(t *testing.T) {
 		}
 	}
 }
+
+// TestCopyOfExpiredRequest checks that a redaction names the event's envelope, even if that has expired.
+func TestCopyOfExpiredRequest(t *testing.T) {
+	c, want := &sealedChain{t: t}, chain.Hash{7}
+	c.add("cluster", chain.Event{Workspace: "system", Source: "api", Kind: "chain.genesis"})
+	payload, _ := json.Marshal(catalog.GovernanceEscalate{Workspace: "app", Source: "s", ID: "1", Kind: "app.x", EnvelopeHash: want.String()})
+	request := c.add("bot", chain.Event{Workspace: "system", Source: gates.SourceGovernance, Kind: catalog.KindGovernanceEscalate, Payload: payload})
+	copies, err := (&Acts{chain: c}).copiesOf(t.Context(), []uint64{request}, c.head.Size)
+	if err != nil || len(copies) != 1 || copies[0].hash != want.String() {
+		t.Errorf("got %+v, %v; want the hash %v", copies, err, want)
+	}
+}
