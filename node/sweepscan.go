@@ -32,7 +32,21 @@ func loosens(done, next *chain.Sweep) bool {
 }
 
 // addsTo reports whether next may let a payload expire that hasn't expired yet. All that done covers has expired.
+//
+// A read of the archive can't be cancelled, and a leader that steps down must not wait for one. So the search
+// runs in the background.
 func addsTo(ctx context.Context, ledger scanner, expired *chain.Expiry, done, next *chain.Sweep) bool {
+	found := make(chan bool, 1)
+	go func() { found <- findsDue(ctx, ledger, expired, done, next) }()
+	select {
+	case adds := <-found:
+		return adds
+	case <-ctx.Done():
+		return true
+	}
+}
+
+func findsDue(ctx context.Context, ledger scanner, expired *chain.Expiry, done, next *chain.Sweep) bool {
 	looks := 0
 	finds := func(f chain.Filter, from, to uint64) bool {
 		for r, err := range ledger.ScanContext(ctx, f, from, to, false) {
