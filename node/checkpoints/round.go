@@ -126,10 +126,11 @@ func (s *Service) record(view *fsm.View, f *Final) {
 		return
 	}
 	under := append(slices.Clone(cosigners), string(view.Genesis().LogKey[:]))
-	if !due && slices.Equal(under, s.written.recorded) && time.Since(s.written.recordedAt) < announceEvery {
+	// If the chain hasn't grown, the previous entry for this checkpoint is still on its way.
+	if fresh := due && f.Note.Checkpoint.Size != s.written.recordedSize; !fresh && slices.Equal(under, s.written.recorded) && time.Since(s.written.recordedAt) < announceEvery {
 		return
 	}
-	s.written.recorded, s.written.recordedAt = under, time.Now()
+	s.written.recorded, s.written.recordedSize, s.written.recordedAt = under, f.Note.Checkpoint.Size, time.Now()
 	if !sameVoters(f.Voters, Voters(s.cfg.View())) {
 		return // the voters have changed; the next round records the new ones
 	}

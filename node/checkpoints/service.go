@@ -200,6 +200,7 @@ type written struct {
 	announced               int      // how often this node has published its keys
 	announcedKeys           *ownKeys // the keys that it published last
 	recorded                []string // the voters and log key of the last recorded checkpoint
+	recordedSize            uint64   // its size
 	announcedAt, recordedAt time.Time
 }
 

@@ -155,7 +155,7 @@ watch_gap: # A watch skips some entries.
   checkers: [watches]
   edits:
   - in: server
-    find: "entry, err := w.search.entry(ctx, record, w.form)"
+    find: "entry, err := w.search.entry(ctx, w.node, record, w.form)"
     before: |
       if planted("watch_gap") && record.Sequence%512 == 511 { continue }
 
