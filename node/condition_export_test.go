@@ -3,8 +3,10 @@ package node
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 
 	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/diskspace"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
 )
@@ -23,3 +25,12 @@ func (n *Node) AskAsJoiner(ctx context.Context, other *Node) (fetch, begin, comm
 
 // HaltRaft stops raft, as a fork does.
 func (n *Node) HaltRaft() error { return n.host.stop() }
+
+// SaveGrowth replaces the history of a stopped node's ledger.
+func (cfg Config) SaveGrowth(h *diskspace.History) error {
+	dir, err := lockDataDir(cfg.DataDir, cfg.Cluster.Hash.String())
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.writeGrowth(h), dir.Close())
+}

@@ -12,6 +12,8 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/diskspace"
+	"github.com/exonode/exonode/internal/wait"
 )
 
 // TestForkedNodeIsFenced checks what peers and clients get from a node that has posted a fork.
@@ -62,5 +64,38 @@ func TestForkedNodeIsFenced(t *testing.T) {
 	defer c.Close()
 	if before, err := c.Scrub(ctx, forked.NodeID()); err != nil || before.Forked != "at size 9" {
 		t.Errorf("a request that the leader relays: %+v, %v", before, err)
+	}
+}
+
+// TestGrowthSurvivesARestart starts a node whose ledger grew by a terabyte per day before it was stopped.
+func TestGrowthSurvivesARestart(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	n := leader(t, ctx, startCluster(t, gates.Development, 1, nil))
+	for round := range 2 {
+		status, err := n.Status(ctx)
+		for err == nil && status.Storage.Usage == nil && wait.For(ctx, 10*time.Millisecond) {
+			status, err = n.Status(ctx)
+		}
+		if err != nil || status.Storage.Usage == nil {
+			t.Fatalf("no usage: %v", err)
+		}
+		s := status.Storage
+		if round == 1 {
+			if g := s.Usage.Growth; g == nil || g.BytesPerDay != 1e12 || g.Days != 2 || s.DiskFullSeconds == 0 || s.Usage.RaftBytes == 0 {
+				t.Errorf("after the restart: %+v, %+v, growth %+v", s, s.Usage, g)
+			}
+			return
+		}
+		if s.Usage.Growth != nil || s.DiskFullSeconds != 0 {
+			t.Errorf("a new node guesses: %+v, %+v", s, s.Usage.Growth)
+		}
+		now := time.Now()
+		n.stop(t)
+		if err := n.cfg.SaveGrowth(&diskspace.History{Samples: []diskspace.Sample{{At: now.Add(-48 * time.Hour)}, {At: now, OtherBytes: 2e12}}}); err != nil {
+			t.Fatal(err)
+		}
+		n = leader(t, ctx, []*testNode{n.again()})
 	}
 }
