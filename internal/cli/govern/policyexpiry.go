@@ -60,6 +60,17 @@ func (t *expiryTrial) add(e *chain.Entry) {
 	t.failed = t.out.Encode(overdue{erasable, size})
 }
 
+// checkChainTime returns an error if the chain's time is well ahead of the clock by which a trial counts. Sweeps count
+// by the chain's time, and a jump pauses them only if the policy already had a period.
+func checkChainTime(newest, now time.Time) error {
+	if newest.Sub(now) <= time.Hour {
+		return nil
+	}
+	return cli.Failf("", "check this machine's clock and the nodes' clocks before you amend; see docs/guides/expire.md",
+		"can't tell what would expire: the chain's time is %s, but this machine's is only %s",
+		newest.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+}
+
 // expiryView is what would expire under one item of the retain list.
 type expiryView struct {
 	What     string `json:"what"`

@@ -70,7 +70,7 @@ entry 0. See docs/guides/change-policy.md.`,
 			}
 			trial := tried(from, to)
 			bar := a.NewProgress("trying on "+s.Name, int64(size), false)
-			_, err = chain.Verify(cmd.Context(), s.Source, chain.VerifyOptions{
+			read, err := chain.Verify(cmd.Context(), s.Source, chain.VerifyOptions{
 				Check: func(e *chain.Entry) error {
 					if expiry != nil {
 						expiry.add(e) // it needs the holds at the end of the chain
@@ -87,6 +87,9 @@ entry 0. See docs/guides/change-policy.md.`,
 			}
 			v := newTrialView(trial.From, to, trial.Report())
 			if expiry != nil {
+				if err := checkChainTime(time.Unix(0, read.Head.Time), time.Now()); err != nil {
+					return err
+				}
 				if v.Expiry, err = expiry.report(trial.View().Gates()); err != nil {
 					return fmt.Errorf("%w: %w", verifier.ErrTemporary, err)
 				}
