@@ -102,7 +102,7 @@ func (c *cluster) says(status int, words string, args ...string) {
 // await polls until a function succeeds.
 func await(t *testing.T, try func() error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute) // nodes wait two minutes for a silent bucket
 	defer cancel()
 	for tick := time.Tick(200 * time.Millisecond); ; <-tick {
 		err := try()
