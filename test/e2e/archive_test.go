@@ -1,0 +1,79 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/residue"
+)
+
+// TestArchive uses entries that only a directory has: it reads and redacts them, and lets a new node take them.
+// test/s3 has the faults, with a real bucket.
+func TestArchive(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, lab.Config{Archive: true, Args: append([]string{"--local-window", "1s"}, shortLogs...)})
+	gone, kept := c.submitSecret("gone"), c.submitSecret("kept")
+	inArchive := func(s secret) bool {
+		file, err := residue.Find(c.Archive(), s.payload)
+		must(t, err)
+		return file != ""
+	}
+	evicted := func(name string) {
+		c.await(name+" to evict", func(context.Context) (bool, error) {
+			files := c.entryFiles(name, "*")
+			file, err := residue.Find(filepath.Join(c.DataDir(name), "ledger"), kept.payload)
+			return file == "" && err == nil && slices.ContainsFunc(files, func(f string) bool { return strings.HasSuffix(f, ".archived") }), fmt.Errorf("it has %q", files)
+		})
+	}
+	c.await("the upload", func(context.Context) (bool, error) { return inArchive(gone) && inArchive(kept), nil })
+	load := c.startLoad("archive", 1)
+	c.pump("newer", 4200, 10) // nodes keep the newest 4,096 entries
+	leader := c.leader()
+	c.kill(leader)
+	c.start(leader)
+	load.progress(300) // Raft's log loses its beginning
+	load.stop()
+	for _, name := range c.running() {
+		evicted(name)
+	}
+
+	if report := c.redact("n1", gone.sequence); !report.Complete || inArchive(gone) || !inArchive(kept) {
+		t.Errorf("redact says %+v; the archive has that payload: %t, and the other: %t", report, inArchive(gone), inArchive(kept))
+	}
+	joiner, err := c.Add()
+	must(t, err)
+	c.client = c.newClient(0)
+	c.start(joiner.Name)
+	c.pump("newest", 4200, 10) // the new node has put all earlier entries into one segment
+	evicted(joiner.Name)
+	if e, err := c.on(joiner.Name).Get(c.ctx, kept.sequence); err != nil || e.Envelope == nil || string(e.Envelope.Payload) != kept.payload {
+		t.Errorf("the new node reads %+v, %v", e.Envelope, err)
+	}
+	load.check()
+	c.checkIdentical()
+	c.checkDisks()
+}
+
+// entryFiles returns the names of a node's files of entries that match a pattern.
+func (c *cluster) entryFiles(name, pattern string) []string {
+	names, err := fs.Glob(os.DirFS(filepath.Join(c.DataDir(name), "ledger", "entries")), pattern)
+	must(c.t, err)
+	return names
+}
+
+// entryBytes returns the size of those files.
+func (c *cluster) entryBytes(name string) (total int64) {
+	for _, file := range c.entryFiles(name, "*") {
+		if info, err := os.Stat(filepath.Join(c.DataDir(name), "ledger", "entries", file)); err == nil { // it may just have been deleted
+			total += info.Size()
+		}
+	}
+	return total
+}
