@@ -6,11 +6,13 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"testing"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/ledger/segments"
 )
 
 // The last release, and the newest rules version that it supports.
@@ -19,8 +21,8 @@ const releasedCommit, releasedRules = "79cdd75", 4
 // buildReleased returns a build of the last release: the one that EXONODE_RELEASED names, or a new one
 // from the repository's history.
 func buildReleased(t *testing.T) string {
-	if path := os.Getenv("EXONODE_RELEASED"); path != "" {
-		return path
+	if program := os.Getenv("EXONODE_RELEASED"); program != "" {
+		return program
 	}
 	dir := t.TempDir()
 	for _, args := range [][]string{
@@ -38,19 +40,27 @@ func buildReleased(t *testing.T) string {
 }
 
 // TestUpgradeFromRelease upgrades a cluster of the last release node by node under load. It goes back while
-// the rules are held, and then completes the upgrade.
+// the rules are held, and then completes the upgrade. Only then may the nodes compress their entries.
 func TestUpgradeFromRelease(t *testing.T) {
 	long(t)
 	m := startBuilds(t, buildReleased(t), exonode, map[string]setup{})
+	m.pump("history", segments.Length, 100) // a full segment, which needs no flag to be compressed
 	l := m.startLoad("released", 4)
 	names := []string{"n1", "n2", "n3"}
 	waits := fmt.Sprintf("; version %d waits: ", gates.NewestRules)
 
-	m.restart(l, "n1", setup{next: true})
+	m.restart(l, "n1", setup{next: true, closing: true})
 	m.restart(l, "n2", setup{next: true})
 	m.expectRules(releasedRules, waits+"n3 runs an older build")
-	m.restart(l, "n3", setup{next: true, hold: true})
+	m.restart(l, "n3", setup{next: true, hold: true, closing: true})
 	m.expectRules(releasedRules, waits+"n3 runs with --hold-rules")
+
+	plain := map[string]int64{}
+	for _, name := range names {
+		if plain[name] = m.entryBytes(name); len(m.entryFiles(name, "*")) != 4 || len(m.entryFiles(name, "*-*")) > 0 {
+			t.Fatalf("%s has closed or compressed a segment while the rules are held: %q", name, m.entryFiles(name, "*"))
+		}
+	}
 
 	m.kill("n3") // the release must also read what a crash of this build leaves
 	for _, name := range []string{"n3", "n2", "n1"} {
@@ -62,6 +72,16 @@ func TestUpgradeFromRelease(t *testing.T) {
 		m.restart(l, name, setup{next: true})
 	}
 	m.expectRules(gates.NewestRules, "")
+	for _, name := range names {
+		m.await(name+" to compress", func(context.Context) (bool, error) {
+			files := m.entryFiles(name, "0000000000000000*")
+			return len(files) == 2 && path.Ext(files[0]) == ".headers" && path.Ext(files[1]) == ".payloads", fmt.Errorf("it has %q", files)
+		})
+		now := m.entryBytes(name)
+		if t.Logf("the entries of %s took %d bytes, and take %d", name, plain[name], now); now >= plain[name] {
+			t.Errorf("%s hasn't shrunk", name)
+		}
+	}
 
 	m.stop("n2")
 	before := fingerprint(t, m.DataDir("n2"))

@@ -34,8 +34,9 @@ var buildNext = sync.OnceValues(func() (string, error) {
 	return exonode + "-next", nil
 })
 
-// setup is how a node runs. A nonVoter has no cosigning keys, so it is never promoted.
-type setup struct{ next, hold, nonVoter bool }
+// setup is how a node runs. A nonVoter has no cosigning keys, so it is never promoted. With closing, it
+// closes a segment every second, if it may.
+type setup struct{ next, hold, nonVoter, closing bool }
 
 // mixed is a cluster whose nodes run an old build or the next one.
 type mixed struct {
@@ -62,7 +63,12 @@ func startBuilds(t *testing.T, old, next string, setups map[string]setup) *mixed
 			return old
 		},
 		NodeArgs: func(n lab.Node) []string {
-			return []string{fmt.Sprint("--hold-rules=", m.setups[n.Name].hold), fmt.Sprint("--no-checkpoints=", m.setups[n.Name].nonVoter)}
+			s := m.setups[n.Name]
+			args := []string{fmt.Sprint("--hold-rules=", s.hold), fmt.Sprint("--no-checkpoints=", s.nonVoter)}
+			if s.closing {
+				args = append(args, "--segment-age", "1s")
+			}
+			return args
 		},
 	})
 	return m
