@@ -25,12 +25,18 @@ exec cat
 // fake is a lab of processes that do nothing, and its controller. Nothing runs yet.
 func fake(t *testing.T, nodes int) (*lab.Lab, *Controller) {
 	t.Helper()
+	return fakeLab(t, lab.Config{Nodes: nodes})
+}
+
+func fakeLab(t *testing.T, cfg lab.Config) (*lab.Lab, *Controller) {
+	t.Helper()
 	dir := t.TempDir()
 	binary := filepath.Join(dir, "idle")
 	if err := os.WriteFile(binary, []byte(idle), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	l, err := lab.New(t.Context(), lab.Config{Binary: binary, Nodes: nodes, Dir: filepath.Join(dir, "lab"), Chaos: true})
+	cfg.Binary, cfg.Dir, cfg.Chaos = binary, filepath.Join(dir, "lab"), true
+	l, err := lab.New(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +70,12 @@ func listen(t *testing.T, addr string, s *http.Server) {
 // nobody leads.
 func running(t *testing.T, nodes int) (*lab.Lab, *Controller) {
 	t.Helper()
-	l, c := fake(t, nodes)
+	return runningLab(t, lab.Config{Nodes: nodes})
+}
+
+func runningLab(t *testing.T, cfg lab.Config) (*lab.Lab, *Controller) {
+	t.Helper()
+	l, c := fakeLab(t, cfg)
 	for _, n := range l.Nodes() {
 		listen(t, n.Chaos, &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })})
 		c.ids[n.Name] = "id of " + n.Name
