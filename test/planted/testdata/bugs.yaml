@@ -21,7 +21,7 @@ double: # An ID that is already in the chain is sealed again.
     before: |
       if planted("double") && slot.State == Sealed { slot.State = 0 }
   - in: node
-    find: "slot, taken, err := p.cfg.Find(e.Key())\n"
+    find: "slot, taken, err := p.cfg.Find(it.proposal.Key())\n"
     after: |
       if planted("double") && slot.State == chain.SlotSealed { taken = false }
 
