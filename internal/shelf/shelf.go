@@ -62,13 +62,21 @@ func (s Shelf) Name(entries segments.Range, last chain.Hash) string {
 	return fmt.Sprintf("%s/segments/%v-%x", s.ChainID, entries, last[:8])
 }
 
+// patience is how long a listing may stall. The bucket's own retries would hide an outage for minutes.
+const patience = 20 * time.Second
+
 // Read lists the shelf. It ignores objects with other names.
 func (s Shelf) Read(ctx context.Context) (*Listing, error) {
 	l, packs := &Listing{}, map[string]*Pack{}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stalled := time.AfterFunc(patience, func() { cancel(fmt.Errorf("%v has not answered within %v", s.Bucket, patience)) })
+	defer stalled.Stop()
 	for object, err := range s.List(ctx, s.ChainID+"/") {
 		if err != nil {
-			return nil, err
+			return nil, cmp.Or(context.Cause(ctx), err)
 		}
+		stalled.Reset(patience)
 		l.Bytes += object.Size
 		folder, file, _ := strings.Cut(strings.TrimPrefix(object.Name, s.ChainID+"/"), "/")
 		base, suffix, _ := strings.Cut(file, ".")
