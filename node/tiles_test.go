@@ -6,6 +6,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/ledger/ledgertest"
 )
@@ -22,7 +23,7 @@ func TestReaderTiles(t *testing.T) {
 	if err := s.Commit(ledgertest.NewBuilder(1).NextN(300, 10)); err != nil {
 		t.Fatal(err)
 	}
-	r := reader{store: s, growth: newGrowth(300)}
+	r := reader{store: s, growth: newGrowth(300), view: func() *fsm.View { return new(fsm.View) }}
 	ctx := t.Context()
 	size, err := r.TreeSize(ctx)
 	if err != nil || size < 300 {

@@ -234,7 +234,7 @@ class Absent(NamedTuple):
 
 
 def absent(header: Fields, kind: Optional[str], envelope: Fields) -> Absent:
-    names = [(header["workspace"], header["source"], header["kind"])]
+    names: list[tuple[Any, ...]] = [(header["workspace"], header["source"], header["kind"])]
     if kind == "governance.escalate":
         event = event_of(header, kind, envelope)
         names.insert(0, tuple(event.get(name, "") for name in ("workspace", "source", "kind")))
