@@ -62,8 +62,8 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 			Records: func(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
 				return ledger.ScanContext(ctx, chain.Filter{}, from, to, false)
 			},
-			Recent:   n.store.recent.since,
-			Recorded: n.recorded, Damaged: damaged,
+			Recent:       n.store.recent.since,
+			RecordedFrom: n.recorded, Damaged: damaged,
 		},
 		Cluster:   checkpoints.Cluster{Leading: leads, Leader: members.Leader, Members: members.others, Voter: members.Voter, Call: peerCaller{trans}.call},
 		Witnesses: n.cfg.Checkpoints.Witnesses, RenewWitnesses: n.cfg.Checkpoints.RenewWitnesses,
@@ -87,7 +87,7 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 	return n.openWitness()
 }
 
-// recorded implements checkpoints.Ledger.Recorded. It ends at a damaged entry, which must not prevent the
+// recorded implements checkpoints.Ledger.RecordedFrom. It ends at a damaged entry, which must not prevent the
 // start: only a running node can fetch it.
 func (n *notary) recorded(from uint64) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {

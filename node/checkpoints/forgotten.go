@@ -3,8 +3,10 @@ package checkpoints
 import (
 	"errors"
 	"fmt"
+	"iter"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/node/signing"
 )
 
@@ -68,7 +70,11 @@ func (s *Service) outdated(own *ownKeys) (bool, error) {
 	if self, ok := view.Node(s.cfg.Identity.NodeID()); ok && last.Size == 0 {
 		from = self.Sequence
 	}
-	for r, err := range s.cfg.Recorded(from) {
+	recorded := s.cfg.Recorded
+	if s.cfg.RecordedFrom != nil {
+		recorded = func() iter.Seq2[chain.Record, error] { return s.cfg.RecordedFrom(from) }
+	}
+	for r, err := range recorded() {
 		if err != nil {
 			return false, fmt.Errorf("checkpoints: read those in the chain: %w", err)
 		}

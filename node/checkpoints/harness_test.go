@@ -187,7 +187,7 @@ func (m *member) start(configure func(string, *Config)) {
 	m.c.t.Helper()
 	cfg := Config{
 		Identity: identity(m.id), Chain: testID, Keys: "keys", Signed: "signed", FS: m.disk,
-		Ledger: Ledger{View: m.fsm.View, Tree: m, Records: m.records, Recorded: m.recorded, Grown: m.grown, Consistency: m.consistency},
+		Ledger: Ledger{View: m.fsm.View, Tree: m, Records: m.records, RecordedFrom: m.recorded, Grown: m.grown, Consistency: m.consistency},
 		Cluster: Cluster{
 			Leading: func() bool { return m.c.leader() == m.id }, Leader: func() string { return nodeID(m.c.leader()) },
 			Members: func() []string {

@@ -126,8 +126,10 @@ type Ledger struct {
 	Recent func(seq uint64) []Recent
 	// Damaged, if not nil, reports whether a read failed because of a damaged entry, and may succeed later.
 	Damaged func(error) bool
-	// Recorded returns the chain.checkpoint entries from a sequence on, newest first.
-	Recorded func(from uint64) iter.Seq2[chain.Record, error]
+	// Recorded returns the chain.checkpoint entries, newest first. RecordedFrom, if not nil, is used in its place, and
+	// returns only those from a sequence on.
+	Recorded     func() iter.Seq2[chain.Record, error]
+	RecordedFrom func(from uint64) iter.Seq2[chain.Record, error]
 	// Grown returns a channel that is closed once there are more than size entries.
 	Grown func(size uint64) <-chan struct{}
 	// Consistency returns the RFC 6962 proof between two sizes that this node has applied.
