@@ -23,10 +23,10 @@ var fileSteps = []struct{ name, has, lacks string }{
 	{"half of a draft is in place", "data headers payloads.tmp", ""},
 	{"both forms exist", "data index headers payloads", ""},
 	{"half of the plain form is deleted", "data headers payloads", "index"},
-	{"a rewrite is written", "archived payloads headers.tmp payloads.tmp", ""},
-	{"half of a rewrite is in place", "archived payloads payloads.tmp", "headers.tmp"},
+	{"a compressed segment has a draft", "payloads headers.tmp payloads.tmp", ""},
+	{"it has half of a draft", "payloads payloads.tmp", "headers.tmp"},
 	{"a stub is written", "archived.tmp", ""},
-	{"half of a segment is evicted", "archived payloads", "headers"},
+	{"half of a segment is evicted", "payloads", "headers"},
 }
 
 var fileName = regexp.MustCompile(`^(\d+)[-\d]*\.([a-z]+)[.\d]*?(\.tmp)?$`)
