@@ -327,7 +327,7 @@ func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error
 	}
 	cfg.Timing = timing()
 	var err error
-	if cfg.Storage.Tiers, err = f.tiers.tiers(); err != nil {
+	if cfg.Storage.Tiers, err = f.tiers.tiers(f.data); err != nil {
 		return cfg, err
 	}
 	if cfg.Webhook, err = f.webhook.endpoint(&a.Files); err != nil {

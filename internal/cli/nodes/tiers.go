@@ -25,7 +25,12 @@ func (f *tierFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.lock, "archive-lock", "", "protect archived headers and checkpoints with Object Lock for this `period`, such as 3650d; a lock can't be undone")
 }
 
-func (f *tierFlags) tiers() (t node.Tiers, err error) {
+func (f *tierFlags) tiers(dataDir string) (t node.Tiers, err error) {
+	for flag, text := range map[string]string{"--local-window": f.window, "--archive-lock": f.lock} {
+		if minutesText.MatchString(text) {
+			return t, cli.Usagef("%s is %q, which could mean minutes, months or megabytes: write it as in 90d, 12h or 500MB", flag, text)
+		}
+	}
 	if t.SegmentAge, err = period("--segment-age", f.age); err != nil {
 		return t, err
 	}
@@ -40,16 +45,23 @@ func (f *tierFlags) tiers() (t node.Tiers, err error) {
 	if t.Archive = f.archive; f.archive == "" || f.archive == node.NoArchive || strings.Contains(f.archive, "://") {
 		return t, nil
 	}
-	// A missing directory is no error, since a node must start although its share isn't mounted.
-	return t, absolute(&t.Archive)
+	t.Archive, err = archiveDir(f.archive, dataDir)
+	return t, err
 }
 
-func absolute(dir *string) (err error) {
-	if info, err := os.Stat(*dir); err == nil && !info.IsDir() {
-		return cli.Usagef("--archive %s is a file: want a directory, or s3://BUCKET/PREFIX", *dir)
+// archiveDir returns the absolute path of an archive's directory. An absolute path may be missing, since a node must
+// start although its share isn't mounted. A relative one that is missing is probably a typo, such as "none" or "s3:/b".
+func archiveDir(dir, dataDir string) (string, error) {
+	if info, err := os.Stat(dir); err == nil && !info.IsDir() || err != nil && !filepath.IsAbs(dir) {
+		return "", cli.Usagef("--archive %s is not a directory: want an existing directory, s3://BUCKET/PREFIX, or off", dir)
 	}
-	*dir, err = filepath.Abs(*dir)
-	return err
+	abs, err := filepath.Abs(dir)
+	if data, failed := filepath.Abs(dataDir); failed == nil && dataDir != "" {
+		if rel, err := filepath.Rel(data, abs); err == nil && filepath.IsLocal(rel) {
+			return "", cli.Usagef("--archive %s is inside the data directory, and would be lost with it: choose another place", dir)
+		}
+	}
+	return abs, err
 }
 
 // period parses a duration such as 90d. It is 0 only if the text is empty.
@@ -69,7 +81,10 @@ func period(flag, text string) (time.Duration, error) {
 	return d, nil
 }
 
-var sizeText = regexp.MustCompile(`(?i)^(\d+(?:\.\d+)?) ?([kmgt]?)(i?)b$`)
+var (
+	minutesText = regexp.MustCompile(`^\d+m$`)
+	sizeText    = regexp.MustCompile(`(?i)^(\d+(?:\.\d+)?) ?([kmgt]?)(i?)b$`)
+)
 
 // parseSize returns the bytes of a size such as 20GB or 1.5TiB, or 0 for other text.
 func parseSize(text string) int64 {
