@@ -129,6 +129,7 @@ func (t *Transport) sendHello(c *conn, s *session, target raft.ServerID) error {
 	case err != nil:
 		return err
 	}
+	t.noteRules(w.rules)
 	return c.clearDeadlines()
 }
 

@@ -38,10 +38,16 @@ func (t *Transport) checkRules(class Class, peer Rules) error {
 		return fmt.Errorf("%w: this build is too old: it supports rules up to version %d, but version %d is in force", ErrVersion, own.Newest, peer.InForce)
 	case own.InForce > peer.Newest:
 		return fmt.Errorf("%w: the peer supports rules up to version %d, but version %d is in force", ErrVersion, peer.Newest, own.InForce)
-	case peer.InForce > t.peerRules.Load():
+	}
+	t.noteRules(peer)
+	return nil
+}
+
+// noteRules remembers the rules of a peer that has passed the handshake.
+func (t *Transport) noteRules(peer Rules) {
+	if peer.InForce > t.peerRules.Load() {
 		t.peerRules.Store(peer.InForce)
 	}
-	return nil
 }
 
 // PeerRules returns a rules version that is in force according to a peer, or 0. It is usually the highest one.

@@ -43,6 +43,10 @@ func TestRules(t *testing.T) {
 				if _, err := a.call(b, tc.class, "echo", ""); !errors.Is(err, tc.want) || outdated.Load() != tc.outdated {
 					t.Errorf("error %v, outdated by version %d; want %v and %d", err, outdated.Load(), tc.want, tc.outdated)
 				}
+				// A node that catches up only dials.
+				if got := a.PeerRules(); tc.want == nil && got != tc.acceptor.InForce {
+					t.Errorf("the dialer has learnt of version %d, want %d", got, tc.acceptor.InForce)
+				}
 			})
 		})
 	}
