@@ -25,13 +25,17 @@ type LedgerUse struct {
 
 func (g *grower) archiveDir() string { return filepath.Join(g.dir, "archive") }
 
+func (g *grower) hasWindow(name string) bool {
+	return g.cfg.Nodes > 1 && name == fmt.Sprint("n", g.cfg.Nodes)
+}
+
 // nodeArgs implements lab.Config.NodeArgs.
 func (g *grower) nodeArgs(n lab.Node) []string {
 	args := slices.Clone(g.args)
 	if !n.Joins { // a new node catches up from its peers
 		args = append(args, "--archive", g.archiveDir())
 	}
-	if g.cfg.Nodes > 1 && n.Name == fmt.Sprint("n", g.cfg.Nodes) {
+	if g.hasWindow(n.Name) {
 		args = append(args, "--local-window", growWindow)
 	}
 	return args
@@ -44,7 +48,12 @@ func (g *grower) ledgers(ctx context.Context, s *Stage) error {
 		return err
 	}
 	for _, p := range g.nodes() {
-		if err := g.awaitCompressed(ctx, p.name); err != nil {
+		err := g.awaitSmall(ctx, p.name, "*.data", 64<<10)
+		if err == nil && g.hasWindow(p.name) {
+			// This allows for the window, and for the segments with the newest entries, which are never evicted.
+			err = g.awaitSmall(ctx, p.name, "*.headers", 16<<20)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -69,26 +78,25 @@ func (g *grower) ledgers(ctx context.Context, s *Stage) error {
 	return nil
 }
 
-// awaitCompressed waits until a node's plain segments are small. It gives up if they stop shrinking.
-func (g *grower) awaitCompressed(ctx context.Context, name string) error {
-	const small = 64 << 10
+// awaitSmall waits until some of a node's segment files are small together. It gives up if they stop shrinking.
+func (g *grower) awaitSmall(ctx context.Context, name, pattern string, small int64) error {
 	for least, shrank := int64(-1), time.Now(); time.Since(shrank) < stuckAfter; {
-		files, _ := filepath.Glob(filepath.Join(g.lab.DataDir(name), "ledger", "entries", "*.data"))
-		var plain int64
+		files, _ := filepath.Glob(filepath.Join(g.lab.DataDir(name), "ledger", "entries", pattern))
+		var total int64
 		for _, file := range files {
 			if info, err := os.Stat(file); err == nil {
-				plain += info.Size()
+				total += info.Size()
 			}
 		}
-		if plain <= small {
+		if total <= small {
 			return nil
 		}
-		if least < 0 || plain < least {
-			least, shrank = plain, time.Now()
+		if least < 0 || total < least {
+			least, shrank = total, time.Now()
 		}
 		if !wait.For(ctx, idleEvery) {
 			return ctx.Err()
 		}
 	}
-	return fmt.Errorf("%s has stopped compressing its segments", name)
+	return fmt.Errorf("%s has stopped compressing or evicting its segments", name)
 }
