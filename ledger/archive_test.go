@@ -550,7 +550,7 @@ func TestRefusedObject(t *testing.T) {
 	})
 }
 
-// TestFullBucketGetsHeadersOnce matters since nobody can delete a locked version.
+// TestFullBucketGetsHeadersOnce matters since a locked version cannot be deleted.
 func TestFullBucketGetsHeadersOnce(t *testing.T) {
 	m := newMember(t, nil, nil)
 	m.bucket.refuse = func(op, name string) error {
