@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 )
 
@@ -55,7 +56,22 @@ type Event struct {
 func (s *Set) KeepJournal(w io.Writer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.journal = w
+	if s.journal = nil; w != nil {
+		s.journal = &journal{w: w}
+	}
+}
+
+// journal lets concurrent requests share a writer.
+type journal struct {
+	mu sync.Mutex
+	w  io.Writer
+}
+
+func (j *journal) write(b []byte) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	_, err := j.w.Write(b)
+	return err
 }
 
 // ReadJournal calls each for the notes of a journal. It skips a note that a crash has torn, since the
@@ -78,7 +94,7 @@ func ReadJournal(r io.Reader, each func(*Note)) error {
 // Request is a request of the application.
 type Request struct {
 	conn    *clientConn
-	journal io.Writer // may be nil
+	journal *journal // may be nil
 }
 
 type connKey struct{}
@@ -134,7 +150,7 @@ func (r *Request) note(stage Stage, events []Event) error {
 	}
 	line, err := json.Marshal(Note{time.Now(), stage, events})
 	if err == nil { // the line break comes first, so that it ends a note that a crash has torn
-		_, err = r.journal.Write(append([]byte{'\n'}, line...))
+		err = r.journal.write(append([]byte{'\n'}, line...))
 	}
 	if err != nil {
 		return fmt.Errorf("write the lab's journal: %w", err)

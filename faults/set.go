@@ -2,7 +2,6 @@ package faults
 
 import (
 	"fmt"
-	"io"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -34,8 +33,8 @@ type Set struct {
 	changed chan struct{}
 	// lost counts the answers that Plan.LoseAnswers has lost, and delivered the answers since the last of them.
 	lost, delivered int
-	// journal may be nil. It is safe for concurrent use.
-	journal io.Writer
+	// journal may be nil.
+	journal *journal
 }
 
 // New returns a Set without faults.
