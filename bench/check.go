@@ -2,6 +2,7 @@ package bench
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -162,12 +163,20 @@ func (b *bench) verify(ctx context.Context) (string, error) {
 	if err := b.lab.Stop(ctx, name); err != nil {
 		return "", err
 	}
+	return verifyNode(ctx, b.cfg.Binary, name, b.lab.DataDir(name))
+}
+
+// verifyNode runs `exonode verify` on a stopped node's directory.
+func verifyNode(ctx context.Context, binary, name, dir string) (string, error) {
 	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, b.cfg.Binary, "verify", "--data", b.lab.DataDir(name), "--output", "json")
+	cmd := exec.CommandContext(ctx, binary, "verify", "--data", dir, "--output", "json")
 	cmd.Env, cmd.Stderr = lab.Environment(), &stderr
 	out, err := cmd.Output()
-	if err != nil {
+	// Only status 1 is a finding. A command that was interrupted or killed says nothing about the chain.
+	if ctx.Err() == nil && cmd.ProcessState.ExitCode() == 1 {
 		return "", lost("verify the chain of %s: %v\n%s%s", name, err, out, stderr.Bytes())
+	} else if err != nil {
+		return "", fmt.Errorf("verify the chain of %s: %w", name, cmp.Or(ctx.Err(), err))
 	}
 	var v struct {
 		Entries  uint64  `json:"entries"`
