@@ -26,10 +26,13 @@ func (s *survivor) end() (index, term uint64, err error) {
 	return last.Index, last.Term, nil
 }
 
-// chainID returns the chain ID from entry 0, or from a genesis command that isn't applied yet.
+// chainID returns the chain ID from an entry, or from a genesis command that isn't applied yet.
 func (s *survivor) chainID() (chain.ID, error) {
-	if s.ledger.Meta().Head.Size > 0 {
-		rec, err := s.ledger.Record(0)
+	if size := s.ledger.Meta().Head.Size; size > 0 {
+		rec, err := s.ledger.Record(size - 1) // entry 0 may be in an archive that was lost with the other nodes
+		if err != nil {
+			rec, err = s.ledger.Record(0)
+		}
 		if err != nil {
 			return chain.ID{}, err
 		}

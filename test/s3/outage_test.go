@@ -101,6 +101,13 @@ func TestOutageOfTheArchive(t *testing.T) {
 		return usages(func(u *api.DiskUsage) bool { return len(u.Archive.Problems) == 0 })
 	})
 	c.says(0, "", "verify")
+
+	// The bucket may be lost with the other nodes.
+	s.Inject(s3.Down)
+	for _, n := range c.Nodes() {
+		must(t, c.Kill(n.Name))
+	}
+	c.says(0, "", "cluster", "recover", "--data-dir", c.DataDir("n1"), "--yes")
 }
 
 const outageStep = 9 * time.Second
