@@ -54,6 +54,22 @@ func archives(c *cluster) (out []Problem) {
 	return out
 }
 
+// withoutArchive reports nodes that lack the archive that others have. Only the leader writes to it. Locations aren't
+// compared, since hosts can reach one archive by different paths.
+func withoutArchive(c *cluster) (out []Problem) {
+	i := slices.IndexFunc(c.stores, func(s store) bool { return s.GetUsage().GetArchive() != nil })
+	for _, s := range c.stores {
+		if i >= 0 && s.GetUsage() != nil && s.GetUsage().GetArchive() == nil {
+			out = append(out, Problem{
+				Warning, s.title,
+				fmt.Sprintf("%s has no archive, but %s has one: while %[1]s leads, nothing is archived or erased there", s.title, c.stores[i].title),
+				"Restart it with the same --archive as the other nodes.",
+			})
+		}
+	}
+	return out
+}
+
 // compression reports nodes that can't compress or rewrite their segments.
 func compression(c *cluster) (out []Problem) {
 	for _, s := range c.stores {

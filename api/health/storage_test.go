@@ -30,6 +30,18 @@ func TestArchiveProblemIsReportedOnce(t *testing.T) {
 	}
 }
 
+// TestNodeWithoutArchive: B has an older build, which reports no usage.
+func TestNodeWithoutArchive(t *testing.T) {
+	got := Judge([]Answer{said("A", "A", "ABC", "ABC", func(s *exonodev1.StatusResponse) {
+		for i, storage := range []api.StorageStatus{archive(), {}, {Usage: new(api.DiskUsage)}} {
+			s.Members[i].Storage = api.StorageToProto(&storage)
+		}
+	})})
+	if len(got.Problems) != 1 || !strings.Contains(got.Problems[0].Text, "nC has no archive, but nA has one") {
+		t.Errorf("%+v", got)
+	}
+}
+
 // TestStorage checks each problem of node C, whether C tells the caller or only tells another node.
 func TestStorage(t *testing.T) {
 	const mib, gib, day = 1 << 20, 1 << 30, 86400
