@@ -166,3 +166,8 @@ func (s *S3) checkLockable(ctx context.Context) error {
 	s.lockable.Store(err == nil)
 	return err
 }
+
+// CheckLock returns an error unless the bucket has Object Lock.
+func (s *S3) CheckLock(ctx context.Context) error {
+	return s.explain(locking, "", s.checkLockable(ctx))
+}

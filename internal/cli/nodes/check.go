@@ -24,9 +24,9 @@ func checkCommand(a *cli.App) *cobra.Command {
 as "exonode serve", and run it as the same user. For each problem, it suggests a remedy.
 
 It checks the settings, the certificate, the ports, the data directory, the disk's space
-and speed, discovery, the other nodes' versions, and the clock. It changes nothing, apart
-from writing a temporary file to time the disk. It doesn't check the stored data: use
-"exonode verify --data-dir" for that.
+and speed, discovery, the other nodes' versions, the clock, and whether it can list the
+archive that --archive names. It changes nothing, apart from writing a temporary file to
+time the disk. It doesn't check the stored data: use "exonode verify --data-dir" for that.
 
 The command lists the nodes that it finds through --seeds and --mdns, and connects to
 each. If it finds none, it names the likely cause. With --mdns and --bootstrap-expect,
@@ -86,7 +86,11 @@ func (f *serveFlags) preflight(ctx context.Context, a *cli.App, exposed []string
 	if cfg.Cluster == nil || f.data == "" { // the finding about the settings says why
 		return found
 	}
-	return append(found, preflight.Cluster(ctx, cfg, f.cluster)...)
+	found = append(found, preflight.Cluster(ctx, cfg, f.cluster)...)
+	if err == nil {
+		found = append(found, preflight.Archive(ctx, cfg)...) // last, since it can use up the timeout
+	}
+	return found
 }
 
 // showFindings prints findings, and returns the error for the exit status.
