@@ -127,7 +127,7 @@ function cell(text) {
 }
 
 /** The first line of a CSV file, with the columns of `exonode list -o csv`. Its byte order mark makes Excel read UTF-8. */
-export const csvHeader = "\ufeffsequence,time,occurred,workspace,kind,verdict,subject,source,principal,id,causes,hash,redacted,payload,payload_base64,content_type,extensions\r\n";
+export const csvHeader = "\ufeffsequence,time,occurred,workspace,kind,verdict,subject,source,principal,id,causes,hash,redacted,payload,payload_base64,content_type,extensions,expired\r\n";
 
 /**
  * Returns an entry as a line of CSV.
@@ -141,6 +141,7 @@ export function csvLine(text) {
 	// If its cell changes the payload, the next one has the bytes.
 	const exact = harmless(data) === data ? e.payload.data_base64 : btoa(Array.from(new TextEncoder().encode(content(text).text), (b) => String.fromCharCode(b)).join(""));
 	const cells = [e.sequence, e.time, e.extra.client_time || e.time, e.workspace, e.kind, e.verdict?.decision, e.subject, e.source, e.principal, e.id,
-		e.causes?.join(" "), e.hash, Boolean(e.payload.redacted), data, exact, e.payload.content_type, members(parts.get("extra") ?? "{}").get("extensions")];
+		e.causes?.join(" "), e.hash, Boolean(e.payload.redacted), data, exact, e.payload.content_type, members(parts.get("extra") ?? "{}").get("extensions"),
+		Boolean(e.payload.expired)];
 	return cells.map((value) => cell(String(value ?? ""))).join(",") + "\r\n";
 }
