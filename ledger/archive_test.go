@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"iter"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -21,115 +19,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/ledger/segments"
 )
-
-// memoryBucket is a bucket with versions. Package test/s3 tests the archive with a real server.
-type memoryBucket struct {
-	mu sync.Mutex
-	// objects has each object's versions, oldest first.
-	objects map[string][]string
-	locked  map[string]bool
-	// hook, if not nil, is called before each request, and may fail it.
-	hook func(op string) error
-	// refuse is like hook, for the requests about an object.
-	refuse func(op, name string) error
-}
-
-func (m *memoryBucket) clone() *memoryBucket {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return &memoryBucket{objects: maps.Clone(m.objects), locked: maps.Clone(m.locked)}
-}
-
-func (m *memoryBucket) do(op, name string, request func(versions []string) error) error {
-	if m.hook != nil {
-		if err := m.hook(op); err != nil {
-			return err
-		}
-	}
-	if m.refuse != nil {
-		if err := m.refuse(op, name); err != nil {
-			return err
-		}
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.objects[name] == nil && op != "put" && op != "list" {
-		return fs.ErrNotExist
-	}
-	return request(m.objects[name])
-}
-
-func objectOf(name string, versions []string) bucket.Object {
-	content := versions[len(versions)-1]
-	return bucket.Object{Name: name, Size: int64(len(content)), Tag: chain.EnvelopeHash([]byte(content)).String()}
-}
-
-func (m *memoryBucket) Put(_ context.Context, name string, r io.Reader, _ int64, lockUntil time.Time) error {
-	content, err := io.ReadAll(r)
-	return errors.Join(err, m.do("put", name, func(versions []string) error {
-		m.objects[name], m.locked[name] = append(slices.Clip(versions), string(content)), m.locked[name] || !lockUntil.IsZero()
-		return nil
-	}))
-}
-
-func (m *memoryBucket) Get(_ context.Context, name string, offset, length int64) (body io.ReadCloser, err error) {
-	err = m.do("get", name, func(versions []string) error {
-		body = io.NopCloser(io.NewSectionReader(strings.NewReader(versions[len(versions)-1]), offset, length))
-		return nil
-	})
-	return body, err
-}
-
-func (m *memoryBucket) Stat(_ context.Context, name string) (o bucket.Object, err error) {
-	err = m.do("stat", name, func(versions []string) error { o = objectOf(name, versions); return nil })
-	return o, err
-}
-
-func (m *memoryBucket) List(context.Context, string) iter.Seq2[bucket.Object, error] {
-	return func(yield func(bucket.Object, error) bool) {
-		err := m.do("list", "", func([]string) error {
-			for _, name := range slices.Sorted(maps.Keys(m.objects)) {
-				yield(objectOf(name, m.objects[name]), nil)
-			}
-			return nil
-		})
-		if err != nil {
-			yield(bucket.Object{}, err)
-		}
-	}
-}
-
-func (m *memoryBucket) OldVersions(_ context.Context, name string) (n int, err error) {
-	err = m.do("versions", name, func(versions []string) error { n = len(versions) - 1; return nil })
-	return n, err
-}
-
-func (m *memoryBucket) DropOldVersions(_ context.Context, name string) error {
-	return m.do("drop", name, func(versions []string) error {
-		if m.locked[name] {
-			return errors.New("a version is locked")
-		}
-		m.objects[name] = versions[len(versions)-1:]
-		return nil
-	})
-}
-
-func (m *memoryBucket) String() string { return "memory" }
-
-// names returns the objects with a suffix, in order.
-func (m *memoryBucket) names(suffix string) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.objects)), func(name string) bool { return !strings.HasSuffix(name, suffix) })
-}
-
-func (m *memoryBucket) options(disk vfs.FS) Options {
-	o := small(disk)
-	o.Archive, o.OpenBucket = "memory", func(string) (bucket.Bucket, error) { return m, nil }
-	return o
-}
 
 // member is a store with an archive.
 type member struct {
