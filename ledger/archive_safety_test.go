@@ -1,0 +1,79 @@
+package ledger
+
+import (
+	"errors"
+	"io/fs"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// TestEvictionReadsBack loses an object long after it was checked, while the listing still shows it.
+func TestEvictionReadsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMember(t, nil, nil)
+		m.archiver.Window = Window{}
+		m.expect("", 0, false)
+		<-time.After(freshFor + time.Second)
+		lost := m.bucket.names(".payloads")[0]
+		m.bucket.refuse = func(op, name string) error {
+			if op == "get" && name == lost {
+				return fs.ErrNotExist
+			}
+			return nil
+		}
+		m.archiver.Window, m.leads = Window{Bytes: 1}, false
+		m.expect("object: "+lost, 893, false)
+		m.readsAll()
+	})
+}
+
+// TestEvictionNeedsSavedState matters since a start must not need the archive.
+func TestEvictionNeedsSavedState(t *testing.T) {
+	m := newMember(t, nil, nil)
+	m.archiver.Release = func() error { return errors.New("the state is not saved") }
+	m.expect("the state is not saved", 0, false)
+}
+
+// TestFormerLeaderChangesNothing ends a node's term during a round. An old version, a redaction and a checkpoint are
+// left for the next leader.
+func TestFormerLeaderChangesNothing(t *testing.T) {
+	m := newMember(t, nil, nil)
+	m.expect("", 1500, false)
+	m.bucket.locked[m.bucket.names(".payloads")[1]] = true
+	m.redact(700)
+	m.expect("a version is locked", 1500, true)
+	clear(m.bucket.locked)
+	delete(m.bucket.objects, m.bucket.names(".txt")[0])
+	m.redact(10)
+	m.bucket.hook = func(op string) error {
+		if m.leads = false; op == "put" || op == "drop" {
+			t.Errorf("a follower sent the request %q", op)
+		}
+		return nil
+	}
+	m.expect("", 1500, true)
+}
+
+// TestOldVersionMayBeTheOnlyCopy overwrites an object after it was checked, just before its old versions are deleted.
+func TestOldVersionMayBeTheOnlyCopy(t *testing.T) {
+	m := newMember(t, nil, nil)
+	m.expect("", 1500, false)
+	name := m.bucket.names(".payloads")[0]
+	m.bucket.refuse = func(op, _ string) error {
+		if op == "versions" {
+			m.bucket.objects[name], m.bucket.refuse = append(m.bucket.objects[name], "overwritten"), nil
+		}
+		return nil
+	}
+	m.redact(10)
+	m.expect("object: "+name, 1500, true)
+	versions := m.bucket.objects[name]
+	if len(versions) < 2 {
+		t.Fatal("the right version was deleted")
+	}
+	m.bucket.objects[name] = versions[:len(versions)-1]
+	m.expect("", 1500, false)
+	m.readsAll()
+	m.hasRightObjects()
+}
