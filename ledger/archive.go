@@ -17,8 +17,9 @@ import (
 	"github.com/exonode/exonode/ledger/segments"
 )
 
-// Archive works in rounds. Each round compares a listing of the bucket with the local files, and does what is
-// missing. So it doesn't matter where a crash or a change of leader has interrupted the previous round.
+// Archive works in rounds. Each round compares a listing of the bucket with the local files, and does the work that
+// is left. So a crash or a change of leader may interrupt a round at any point. A *pack* is a compressed segment in
+// the bucket.
 //
 //  1. Every node examines the packs that are new or have changed, or whose envelopes have gone (archive_packs.go).
 //     The leader replaces those that are wrong, or have envelopes that are gone.
@@ -28,9 +29,9 @@ import (
 // Archiving configures Archive. All functions are required.
 type Archiving struct {
 	ChainID string
-	// Window says what stays on disk. The zero value keeps everything.
+	// Window says which entries stay on disk. The zero value keeps everything.
 	Window Window
-	// Lock is for how long new headers and checkpoints get Object Lock, or 0.
+	// Lock is the period for which new headers and checkpoints get Object Lock, or 0.
 	Lock time.Duration
 	Now  func() time.Time
 	// Epoch returns the chain's current epoch.
@@ -39,7 +40,7 @@ type Archiving struct {
 	Leads func(context.Context) bool
 	// Checkpoint returns the newest final checkpoint, or nil.
 	Checkpoint func() (size uint64, note []byte)
-	// Release is called before entries are evicted. Afterwards, a start must not need those that exist now.
+	// Release is called before entries are evicted. Once it returns, a start must not need any existing entry.
 	Release func() error
 }
 
@@ -52,8 +53,8 @@ type archiveState struct {
 	// behind is set if the round has left packs for the next one.
 	behind   bool
 	problems []ArchiveProblem
-	// clean is what tiers.erasures was before the last round that found no envelope that is gone. obstacle says
-	// why the last round left some.
+	// clean counts the erasures (see tiers.erasures) that are known to have reached the archive. obstacle says why
+	// the last round couldn't complete the others.
 	clean    uint64
 	obstacle error
 }
@@ -62,7 +63,7 @@ const (
 	// The pauses between rounds begin with firstRoundPause if work is left, and end with lastRoundPause.
 	firstRoundPause = 250 * time.Millisecond
 	lastRoundPause  = 30 * time.Second
-	// listRest is how much longer a listing is used than it took to read. Ten years take about 100 requests.
+	// A listing is reused for listRest times as long as it took to read. Listing ten years takes about 100 requests.
 	listRest = 20
 	// roundPacks is the number of packs that one step of a round downloads or uploads, so that the other steps
 	// keep up with it.
@@ -106,10 +107,11 @@ type archiver struct {
 	// recent is a listing that may be used again until stale.
 	recent *shelf.Listing
 	stale  time.Time
-	// findings has what is known about packs, by name. They count while the segments aren't cut.
+	// findings has the finding for each pack, by name. cuts is the number of cuts of the segments so far. Another cut
+	// voids the findings.
 	findings map[string]*finding
 	cuts     uint64
-	// names has the name in each stub.
+	// names caches the name of the pack that each stub stands for.
 	names map[segments.Segment]string
 	// led is set if this node led in the last round.
 	led bool
@@ -131,7 +133,7 @@ type round struct {
 	packs []*shelf.Pack
 	// redacted has the redactions that waited when the round began, in order. Later ones cause another round.
 	redacted []segments.Place
-	// examined counts those that settleAll has downloaded.
+	// examined counts the packs that settleAll has downloaded.
 	examined int
 	// unclean is set if envelopes that are gone may be left, and failed if a request failed.
 	unclean, failed bool
@@ -146,7 +148,7 @@ func (a *archiver) round(ctx context.Context) archiveState {
 	if cuts := s.healing.cutCount(); a.findings == nil || cuts != a.cuts {
 		a.findings, a.names, a.cuts = map[string]*finding{}, nil, cuts
 	}
-	if r.leads && !a.led { // what a follower had to wait for is now this node's job
+	if r.leads && !a.led { // this node may now delete the old versions that it was waiting for
 		for _, f := range a.findings {
 			f.versions = setback{}
 		}
@@ -287,7 +289,7 @@ func (t *tiers) compressing() bool {
 	return t.running.Load() && t.failure == nil
 }
 
-// errNotLeading ends a write to the archive.
+// errNotLeading stops a write to the archive.
 var errNotLeading = errors.New("this node no longer leads")
 
 // isInterruption reports whether an error only means that the round must begin again.

@@ -21,15 +21,18 @@ type Window struct {
 const (
 	// keepEntries is the number of newest entries that are never evicted. A start and the search index need them.
 	keepEntries = sectionSize
-	// freshFor is how long before an eviction the packs may have been read back.
+	// A segment is evicted only if its packs were read back within freshFor.
 	freshFor = 10 * time.Minute
 )
 
 // evict removes the local segments that have left the window, and whose copies are right.
 func (r *round) evict(ctx context.Context) error {
+	if r.Window == (Window{}) {
+		return nil
+	}
 	s := r.store
 	list, err := s.files.Below(r.size)
-	if err != nil || r.Window == (Window{}) {
+	if err != nil {
 		return err
 	}
 	var local int64
@@ -77,7 +80,7 @@ func (r *round) evict(ctx context.Context) error {
 	return nil
 }
 
-// evictIfSafe evicts a segment if packs cover it, and have just been read back.
+// evictIfSafe evicts a segment if correct packs cover it. It reads them back first, unless that was done recently.
 func (r *round) evictIfSafe(ctx context.Context, segment segments.Segment) (bool, error) {
 	next := segment.From
 	first := sort.Search(len(r.packs), func(i int) bool { return r.packs[i].From >= next-next%segments.Length })
@@ -111,4 +114,13 @@ func (r *round) evictIfSafe(ctx context.Context, segment segments.Segment) (bool
 		return false, nil
 	}
 	return err == nil, err
+}
+
+// firstEvicted returns the first segment of a range that is only in the archive. The layout must be loaded.
+func firstEvicted(files *segments.Files, entries segments.Range) (segment segments.Segment, found bool) {
+	for seq := entries.From; seq < entries.To && !found; seq = segment.To {
+		segment, _ = files.At(seq)
+		found = segment.Tier == segments.Archived
+	}
+	return segment, found
 }

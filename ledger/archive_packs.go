@@ -23,28 +23,28 @@ const (
 	leaderPatience = time.Minute
 )
 
-// finding is what a node knows about a pack in the archive.
+// finding is the result of examining a pack in the archive.
 type finding struct {
 	// foreign is set if the pack belongs to another history of the chain.
 	foreign bool
-	// tags identifies the objects that were last examined, at this time and with this expiry. The time is zero
-	// if that was before the start.
+	// tags identifies the objects that were last examined. at and expiry are the time and the expiry of that
+	// examination. at is zero if it took place before the node started.
 	tags   string
 	at     time.Time
 	expiry *chain.Expiry
-	// wrong is set if they lacked something, and surplus if they had envelopes that are gone.
+	// wrong is set if an object was missing, changed or incomplete. surplus is set if it had envelopes that are gone.
 	wrong   *segments.ArchiveError
 	surplus bool
 	// unsettled is set while the archive may have such envelopes, in old versions too.
 	unsettled bool
 	// since is when the pack was first found wrong or unsettled.
 	since time.Time
-	// work is the last attempt to examine and correct the pack, and versions that to remove its old versions.
+	// work limits the attempts to examine and correct the pack, and versions the attempts to delete its old versions.
 	work, versions setback
 }
 
-// setback makes attempts rare once they have failed for a while. Each may cost several requests, for each of
-// thousands of packs.
+// setback spaces out attempts that have failed for a while. An attempt may cost several requests, and thousands of
+// packs may be affected.
 type setback struct {
 	err          error
 	since, until time.Time
@@ -55,10 +55,12 @@ func (b *setback) try(work func() error) error {
 	if time.Now().Before(b.until) {
 		return b.err
 	}
-	if err := work(); err == nil || isInterruption(err) {
+	err := work()
+	if err == nil || isInterruption(err) {
 		*b = setback{}
 		return err
-	} else if b.err = err; b.since.IsZero() {
+	}
+	if b.err = err; b.since.IsZero() {
 		b.since = time.Now()
 	}
 	if age := time.Since(b.since); age > leaderPatience {
@@ -67,8 +69,8 @@ func (b *setback) try(work func() error) error {
 	return b.err
 }
 
-// settleAll settles the packs that are listed, or have stubs. It continues past those for which that fails, such
-// as objects in cold storage, unless the failures take so long that the bucket seems to be down.
+// settleAll attends to every pack that is listed, or has a stub. If one fails, perhaps because it is in cold storage,
+// the others still get their turn. But if the failures take long, the bucket is probably down, and settleAll gives up.
 func (r *round) settleAll(ctx context.Context) error {
 	packs, stubs, err := r.known()
 	var wasted time.Duration
@@ -94,7 +96,7 @@ func (r *round) settleAll(ctx context.Context) error {
 	return err
 }
 
-// attend examines a pack if that is due, and settles it.
+// attend examines a pack if that is due, and settles it. adopted is set if the pack has a stub.
 func (r *round) attend(ctx context.Context, p *shelf.Pack, stub segments.Segment, adopted bool) error {
 	f := r.findings[p.Name]
 	switch due, err := r.due(p, f, stub, adopted); {
@@ -248,7 +250,7 @@ func (r *round) examine(ctx context.Context, p *shelf.Pack) error {
 	return nil
 }
 
-// settle corrects an examined pack if this node may, and reports what remains wrong with it. harmless is set if
+// settle corrects an examined pack if this node may write, and reports the problem that remains. harmless is set if
 // the pack is wrong, but can't have envelopes that are gone.
 func (r *round) settle(ctx context.Context, p *shelf.Pack, harmless bool) error {
 	f := r.findings[p.Name]
@@ -286,38 +288,28 @@ func (r *round) mayWrite(entries segments.Range) bool {
 
 // correct replaces the objects of a pack that are wrong, or have envelopes that are gone.
 func (r *round) correct(ctx context.Context, p *shelf.Pack, f *finding) error {
-	for puts := 0; (f.wrong != nil || f.surplus) && r.mayWrite(p.Range); puts++ {
-		if puts == 2 && f.wrong != nil { // each object may be wrong once
-			return fmt.Errorf("%s is wrong right after its upload: %w", f.wrong.Object, f.wrong.Err)
-		} else if puts == 2 {
-			break
+	for range 2 { // each of the two objects may be wrong
+		if f.wrong == nil && !f.surplus || !r.mayWrite(p.Range) {
+			return nil
 		}
 		part := segments.Envelope
-		if f.wrong != nil && f.wrong.Object == p.Object(segments.Header) {
-			part = segments.Header
-		}
-		if f.wrong != nil && !r.isLocal(p.Range) {
-			break // this node has no other copy
-		}
 		if f.wrong != nil {
+			if _, evicted := firstEvicted(r.store.files, p.Range); evicted {
+				return nil // this node has no other copy
+			}
+			if f.wrong.Object == p.Object(segments.Header) {
+				part = segments.Header
+			}
 			r.store.log.Warn("replacing an object of the archive that is missing or changed", "object", f.wrong.Object, "error", f.wrong.Err)
 		}
 		if err := r.put(ctx, p, part); err != nil {
 			return err
 		}
 	}
-	return nil
-}
-
-// isLocal reports whether all entries of a range are on disk.
-func (r *round) isLocal(entries segments.Range) bool {
-	for seq := entries.From; seq < entries.To; {
-		segment, err := r.store.files.At(seq)
-		if seq = segment.To; err != nil || segment.Tier == segments.Archived {
-			return false
-		}
+	if f.wrong != nil {
+		return fmt.Errorf("%s is wrong right after its upload: %w", f.wrong.Object, f.wrong.Err)
 	}
-	return true
+	return nil
 }
 
 // errVersionsRemain means that old versions wait for the leader, or for the next round.
@@ -354,7 +346,7 @@ func (r *round) put(ctx context.Context, p *shelf.Pack, parts ...segments.Part) 
 			if part == segments.Header {
 				object, lock = &p.Headers, r.lockUntil()
 			}
-			// An interrupted upload has left the headers. Another version of them would be locked too.
+			// An interrupted upload may have left the headers. A second version would be locked, and could never be deleted.
 			if part == segments.Header && len(parts) > 1 {
 				if found, err := r.shelf.Stat(ctx, p.Object(part)); err == nil {
 					*object = found
@@ -396,7 +388,7 @@ func (r *round) lockUntil() time.Time {
 }
 
 // upload adds the compressed entries that no pack has. The headers go first, so that an interrupted upload never
-// leaves payloads that no erasure knows of.
+// leaves payloads that erasures would miss.
 func (r *round) upload(ctx context.Context) error {
 	list, err := r.store.files.Below(r.head)
 	uploaded, next, packs := 0, uint64(0), r.packs
@@ -410,10 +402,7 @@ func (r *round) upload(ctx context.Context) error {
 			if len(packs) > 0 {
 				p.To = min(p.To, packs[0].From)
 			}
-			if !r.mayWrite(p.Range) {
-				return nil
-			}
-			if uploaded == roundPacks {
+			if !r.mayWrite(p.Range) || uploaded == roundPacks {
 				return nil
 			}
 			next = p.To

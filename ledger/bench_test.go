@@ -68,7 +68,7 @@ func filled(b *testing.B, n int) *ledger.Store {
 	return s
 }
 
-// BenchmarkFindMiss asks for absent keys: what exactly-once costs each event.
+// BenchmarkFindMiss looks up absent keys. Every event pays this cost to be committed exactly once.
 func BenchmarkFindMiss(b *testing.B) {
 	s := filled(b, 200_000)
 	key := chain.Key{Workspace: "team-1", Source: "host-1/agent"}

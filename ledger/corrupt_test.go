@@ -236,7 +236,7 @@ func TestOpenWithEnvelopesGone(t *testing.T) {
 	}
 }
 
-// TestVerifyChecksIndexes: rows that no entry has, behind what Open looks at.
+// TestVerifyChecksIndexes adds rows that belong to no entry, and that Open doesn't read.
 func TestVerifyChecksIndexes(t *testing.T) {
 	long(t)
 	const size = 1500
@@ -362,8 +362,8 @@ func readAll(t *testing.T, disk vfs.FS, name string) string {
 	return string(data)
 }
 
-// TestFlipAnywhere flips bytes in any file: nothing may panic, and what opens
-// and verifies is the chain.
+// TestFlipAnywhere flips bytes in any file: nothing may panic. A store that opens
+// and verifies must have the original chain.
 func TestFlipAnywhere(t *testing.T) {
 	long(t)
 	disk, meta := stopped(t, true)

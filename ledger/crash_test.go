@@ -20,8 +20,8 @@ import (
 	"github.com/exonode/exonode/ledger/ledgertest"
 )
 
-// TestCreateCrash crashes at every write, sync and rename of Create: what is
-// left either opens, or can be created anew.
+// TestCreateCrash crashes at every write, sync and rename of Create. The directory must
+// then either open, or allow another Create.
 func TestCreateCrash(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	disk := vfs.NewCrashableMem()
@@ -123,7 +123,7 @@ func TestCrashAtWrites(t *testing.T) {
 			_, err = chain.Verify(context.Background(), s.Source(), chain.VerifyOptions{Tiles: s.Source(), Head: &meta.Head, Root: &meta.Root})
 			must(t, err)
 			checkKeys(t, s, meta.Head.Size)
-			// It goes on where it is.
+			// The store must accept further commits.
 			again := ledgertest.NewBuilder(1)
 			again.Head, again.Index = s.Staged(), meta.Applied
 			must(t, s.Stage(again.NextN(10, 10)), s.Promote(nil, again.Index, 1, 0), s.Commit(again.NextN(10, 10)), s.Close())
@@ -311,9 +311,8 @@ func readOnce(s *ledger.Store, rng *rand.Rand) error {
 	return nil
 }
 
-// TestOpenOnFullDisk: a store whose log can't be brought into tables, for lack of room,
-// refuses to open and says why, where Pebble by itself tries again for ever. With room it
-// opens.
+// TestOpenOnFullDisk leaves no room to flush the log into tables. Pebble would retry for ever, but Open
+// must fail and say why. Once there is room, the store opens.
 func TestOpenOnFullDisk(t *testing.T) {
 	disk := vfs.NewCrashableMem()
 	s, err := ledger.Create("ledger", options(disk))
@@ -343,7 +342,7 @@ func TestOpenOnFullDisk(t *testing.T) {
 		}
 		return nil
 	}))
-	// What was abandoned holds its lock: the process ends, and so does its disk here.
+	// The abandoned attempt keeps its lock until the process ends. A clone of the disk simulates that.
 	later := clone(killed)
 	if s, err := ledger.Open("ledger", options(full)); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("opened on a full disk: %v, %v", s, err)
@@ -356,8 +355,8 @@ func TestOpenOnFullDisk(t *testing.T) {
 	must(t, s.Close())
 }
 
-// TestCloseOnFullDisk: a store that can't bring what it has into tables closes, and says
-// why. What raft's log covers is not lost.
+// TestCloseOnFullDisk leaves no room to flush the memtables. Close must return and say why. Raft's log
+// still has the entries.
 func TestCloseOnFullDisk(t *testing.T) {
 	disk := vfs.NewMem()
 	var full atomic.Bool

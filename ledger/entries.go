@@ -154,7 +154,7 @@ func (s *Store) startSync() {
 	})
 }
 
-// cutAt destroys what the segments have after size entries.
+// cutAt removes everything after the first size entries from the segments.
 func (s *Store) cutAt(size uint64) error {
 	s.cut = true
 	s.healing.cut(size)

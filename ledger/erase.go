@@ -102,7 +102,7 @@ func (s *Store) redacting(redacted places) {
 	for p := range redacted {
 		if p.Sequence < closed || s.healing.unerased().has(p) {
 			s.tiers.redactions.Add(1)
-			s.tiers.erase()
+			s.tiers.noteErasure()
 			return
 		}
 	}
@@ -113,12 +113,12 @@ func (s *Store) redacting(redacted places) {
 func (s *Store) SetExpiry(x *chain.Expiry) {
 	if s.tiers.expiry.Load() != x {
 		s.tiers.expiry.Store(x)
-		s.tiers.erase()
+		s.tiers.noteErasure()
 	}
 }
 
-// erase wakes the background work, since envelopes have gone.
-func (t *tiers) erase() {
+// noteErasure counts an erasure, and wakes the background work.
+func (t *tiers) noteErasure() {
 	t.erasures.Add(1)
 	wait.Wake(t.wakeCompressor, struct{}{})
 	wait.Wake(t.wakeArchiver, struct{}{})
@@ -129,8 +129,8 @@ func (s *Store) gone(e *chain.Erasable) bool {
 	return s.healing.unerased().has(segments.ErasablePlace(e)) || s.tiers.expiry.Load().Covers(*e)
 }
 
-// Erasing reports whether envelopes that are gone may still be in a file or in the archive. If more than time is
-// needed to remove them, obstacle says what.
+// Erasing reports whether envelopes that are gone may still be in a file or in the archive. If waiting won't
+// remove them, obstacle says why.
 func (s *Store) Erasing() (pending bool, obstacle error) {
 	t := &s.tiers
 	t.mu.Lock()

@@ -47,8 +47,7 @@ func TestFilterKnowsAllKeys(t *testing.T) {
 	for range 60 {
 		commit(37)
 	}
-	// What is staged is known before it is promoted, and so needs no moment
-	// in which it becomes so.
+	// The filter learns keys when they are staged, so a promotion needn't add them.
 	first := written.Load()
 	must(t, s.Stage(builder.NextN(500, 10)), s.Stage(builder.NextN(500, 10)))
 	for seq := first; seq < first+1000; seq++ {

@@ -8,8 +8,7 @@ import (
 	"github.com/exonode/exonode/chain"
 )
 
-// FuzzRows gives the bytes of a row to each decoder of one: what is read encodes
-// to the same bytes.
+// FuzzRows passes bytes to each decoder of rows. A decoded row must encode to the same bytes.
 func FuzzRows(f *testing.F) {
 	head := chain.Head{Size: 300, Hash: chain.Hash{1}, Time: 5}
 	meta := metaRow{chain.Meta{Head: head, Root: chain.Hash{2}, Applied: 7, AppliedTerm: 8, RaftEpoch: 9}, true}

@@ -136,7 +136,7 @@ const (
 	metaVersion = 1
 )
 
-// metaRow is what the row M holds.
+// metaRow is the value of row M.
 type metaRow struct {
 	chain.Meta
 	// hasState says that the row S exists.

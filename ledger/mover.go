@@ -22,8 +22,8 @@ func (s *Store) startMove() {
 // move copies the staging keyspace into the main one, chunk by chunk, and then
 // clears it. Reads look into staging until the last batch, which clears it and
 // ends the promoted range. Every step may be repeated: a crash or Close leaves
-// the work to the next Open, which starts at the front. That can't bring back
-// what has changed meanwhile, since a Commit during the move deletes the staged
+// the work to the next Open, which starts at the front. That can't restore
+// an outdated slot, since a Commit during the move deletes the staged
 // row of a slot that it replaces, in the same batch.
 func (s *Store) move() {
 	cursor := []byte{stagingPrefix}
@@ -43,7 +43,7 @@ func (s *Store) move() {
 }
 
 // moveChunk copies the rows after cursor and advances it. It holds mu from its
-// reads to its write, so that no Commit changes in between what it copies.
+// reads to its write, so that no Commit changes those rows in between.
 func (s *Store) moveChunk(cursor *[]byte) (done bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,7 +67,7 @@ func (s *Store) moveChunk(cursor *[]byte) (done bool, err error) {
 }
 
 // copyStaged puts the main keyspace's copies of a chunk of staged rows into b
-// and returns the last key it took; nil where there was none.
+// and returns the last key it took, or nil if there was none.
 func (s *Store) copyStaged(b *pebble.Batch, after []byte) (last []byte, err error) {
 	iter, err := s.db.NewIter(&pebble.IterOptions{
 		LowerBound: append(bytes.Clone(after), 0),

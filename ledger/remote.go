@@ -72,7 +72,7 @@ func (r *remote) close() {
 	}
 }
 
-// ask runs one request. Its timeout doesn't look like the end of a caller's context.
+// ask runs one request. If that times out, the error wraps no context's error, which callers would take for their own.
 func (r *remote) ask(request func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(r.ctx, archivePatience)
 	defer cancel()
@@ -80,7 +80,7 @@ func (r *remote) ask(request func(context.Context) error) error {
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("%v has not answered within %v", r.bucket, archivePatience)
 	}
-	// The segments take these causes for a short or damaged file. A closed connection has them too.
+	// A broken connection can cause these errors. Hide them, since package segments would report a changed object.
 	if err != io.EOF && (errors.Is(err, io.EOF) || errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EBADMSG)) {
 		return errors.New(err.Error())
 	}
@@ -137,11 +137,8 @@ func LeaveArchive(dir string, o Options) error {
 		return err
 	}
 	for _, stub := range stubs {
-		for seq := stub.From; seq < stub.To; {
-			segment, _ := files.At(seq) // the layout is loaded
-			if seq = segment.To; segment.Tier == segments.Archived {
-				return fmt.Errorf("entries %d to %d are only in the archive", segment.From, segment.To-1)
-			}
+		if segment, found := firstEvicted(files, stub.Range); found {
+			return fmt.Errorf("entries %d to %d are only in the archive", segment.From, segment.To-1)
 		}
 	}
 	for _, stub := range stubs {

@@ -52,7 +52,7 @@ func (k keyHasher) digests(n int, key func(i int) chain.Key) iter.Seq2[int, keyD
 	}
 }
 
-// appendKey appends what is hashed of a key.
+// appendKey appends the bytes from which a key's digest is computed.
 func appendKey(dst []byte, key chain.Key) []byte {
 	for _, f := range [...]string{key.Workspace, key.Source, key.ID} {
 		dst = append(binary.AppendUvarint(dst, uint64(len(f))), f...)

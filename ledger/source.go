@@ -9,9 +9,8 @@ import (
 	"github.com/exonode/exonode/chain"
 )
 
-// Source is the store as chain.Verify reads it: entries, and the stored tiles.
-// What can't be read because its bytes do not match their checksum is a
-// *chain.BadEntryError that names the first entry it belongs to.
+// Source lets chain.Verify read the store's entries and tiles. If bytes don't match their checksum, the
+// error is a *chain.BadEntryError that names the first affected entry.
 type Source struct{ store *Store }
 
 var (
@@ -24,8 +23,8 @@ var (
 // Source returns the store as a source of verification.
 func (s *Store) Source() Source { return Source{s} }
 
-// Size returns the number of entries; one more where the database's log shows
-// that there was another, which can't be read.
+// Size returns the number of entries. If the database's log shows that later entries were lost, it counts
+// one of them.
 func (src Source) Size() uint64 {
 	size := src.store.Meta().Head.Size
 	if src.store.lost != nil {
@@ -34,7 +33,7 @@ func (src Source) Size() uint64 {
 	return size
 }
 
-// Grow returns the head and root of now.
+// Grow returns the current head and root.
 func (src Source) Grow(context.Context) (chain.Head, chain.Hash, error) {
 	m := src.store.Meta()
 	return m.Head, m.Root, nil
@@ -129,7 +128,7 @@ func (src Source) CheckIndexes(ctx context.Context) error {
 	return badEntry(s.guardOpen(func() error { return s.checkRows(ctx, s.view.Load()) }))
 }
 
-// part returns what verification calls the part that a CorruptError names.
+// part converts CorruptError.Part to the verifier's name for it.
 func part(corrupt string) chain.Part {
 	switch corrupt {
 	case "header":
@@ -144,7 +143,7 @@ func part(corrupt string) chain.Part {
 	return chain.PartRecord
 }
 
-// badEntry makes of damage at a known entry what verification reports as such.
+// badEntry turns damage at a known entry into a *chain.BadEntryError.
 func badEntry(err error) error {
 	var c *CorruptError
 	if !errors.As(err, &c) || !c.HasSequence {

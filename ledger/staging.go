@@ -20,8 +20,7 @@ type staging struct {
 	redacted places
 }
 
-// Staged returns the head of the last staged entry; Meta().Head where nothing
-// is staged.
+// Staged returns the head of the last staged entry, or Meta().Head if nothing is staged.
 func (s *Store) Staged() chain.Head {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,8 +70,7 @@ func (s *Store) StagedRoot() (chain.Hash, error) {
 	return s.staging.tree.Root(), nil
 }
 
-// StagedState returns the State of the last staged Update that had one; nil
-// where there is none.
+// StagedState returns the State of the last staged Update that had one, or nil.
 func (s *Store) StagedState() ([]byte, error) {
 	if err := s.enter(); err != nil {
 		return nil, err

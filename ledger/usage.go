@@ -9,13 +9,13 @@ import (
 	"github.com/exonode/exonode/ledger/segments"
 )
 
-// tiers is what Compress and Archive share with the rest of the store.
+// tiers is the state that Compress and Archive share with the rest of the store.
 type tiers struct {
 	wakeCompressor, wakeArchiver chan struct{}
 	// expiry is the newest one, and swept the newest that all local segments obey.
 	expiry, swept atomic.Pointer[chain.Expiry]
-	// erasures counts the occasions on which envelopes of closed segments have gone. The start is one.
-	// redactions counts those that were redactions.
+	// erasures counts the sweeps, and the redactions that may concern closed segments. It starts at 1, since earlier
+	// ones may be unfinished. redactions counts only the redactions.
 	erasures, redactions atomic.Uint64
 	// running is set while Compress runs.
 	running atomic.Bool
@@ -31,7 +31,7 @@ func (t *tiers) init() {
 	t.erasures.Store(1)
 }
 
-// compressed records how a pass of Compress ended, and reports whether that is news.
+// compressed records how a pass of Compress ended, and reports whether the previous pass ended differently.
 func (t *tiers) compressed(failure error) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -76,7 +76,7 @@ type ArchiveUsage struct {
 	Problems []ArchiveProblem
 }
 
-// ArchiveProblem is something that keeps the archive from its job. There is at most one of each kind.
+// ArchiveProblem describes a fault of the archive. There is at most one of each kind.
 type ArchiveProblem struct {
 	Kind ArchiveProblemKind
 	Text string

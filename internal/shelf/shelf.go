@@ -46,7 +46,7 @@ func (p *Pack) Tags() string { return p.Headers.Tag + " " + p.Payloads.Tag }
 // Object returns the name of the object that has a part.
 func (p *Pack) Object(part segments.Part) string { return segments.Copy{Name: p.Name}.Object(part) }
 
-// Listing is what a shelf had at one time.
+// Listing describes the objects of a shelf at one time.
 type Listing struct {
 	// Packs are sorted by their names, and so by their first entries.
 	Packs []Pack
