@@ -55,6 +55,10 @@ INMEM = dir=$(MEMDIR)/exonode-$(firstword $(shell ls -di .))-$@ && trap "rm -rf 
 # These tests of test/e2e limit pauses or rates, so make e2e leaves them to make e2e-limits.
 E2E_LIMITS := ^(TestChaosExample)$$
 
+# With several threads, the race detector itself can crash in a synctest bubble: timers that are already due share
+# its state (golang/go#78156). Hence -cpu 1. It still finds races, since it checks ordering, not overlap in time.
+RACE = CGO_ENABLED=1 $(GOTEST) -race -short -cpu 1
+
 # These tests repeat the same steps many times, which takes minutes with the race detector. So make race
 # leaves them to make race-long. make test runs them as usual.
 RACE_LONG := ^Test(AppendDecided|Crash|CrashAtEveryStepOfAnInstall|DamagedState|Do|FilterKnowsAllKeys|LargeStateInSnapshot|Levels
@@ -133,11 +137,11 @@ audit: build ## list changes of state in Exonode that can succeed without a reco
 .PHONY: race race-long e2e e2e-limits e2e-kills e2e-long manual-test console-test signin chaostest example properties fuzz
 
 race: ## run the race detector on packages that start goroutines; it does not cover the commands and their processes
-	$(INMEM) CGO_ENABLED=1 $(GOTEST) -race -short -skip '$(RACE_LONG)' $$(scripts/packages.sh race)
+	$(INMEM) $(RACE) -skip '$(RACE_LONG)' $$(scripts/packages.sh race)
 
 race-long: ## run the race detector on the long tests that make race leaves out
-	$(INMEM) CGO_ENABLED=1 $(GOTEST) -race -short -run '$(RACE_LONG)' $$(scripts/packages.sh race)
-	$(INMEM) CGO_ENABLED=1 $(GOTEST) -race -short ./audit/source
+	$(INMEM) $(RACE) -run '$(RACE_LONG)' $$(scripts/packages.sh race)
+	$(INMEM) $(RACE) ./audit/source
 
 e2e: ## run the long scripts, and test clusters of processes that are killed, paused and damaged
 	$(INMEM) $(GOTEST) -count=1 -run 'TestScriptsE2E|TestThirteenMonths' -skip 'TestScriptsE2E/^interrupted$$' ./cmd/exonode
