@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // TestEvictionReadsBack loses an object long after it was checked, while the listing still shows it.
@@ -75,5 +77,17 @@ func TestOldVersionMayBeTheOnlyCopy(t *testing.T) {
 	m.bucket.objects[name] = versions[:len(versions)-1]
 	m.expect("", 1500, false)
 	m.readsAll()
+	m.hasRightObjects()
+}
+
+// TestRewriteOfEvictedSegmentNeedsRoom leaves room for the segment's stub, but not for a whole segment.
+func TestRewriteOfEvictedSegmentNeedsRoom(t *testing.T) {
+	m := newMember(t, nil, nil)
+	m.expect("", 1500, false)
+	m.disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: spareBytes + 1<<20})
+	m.redact(10)
+	m.expect("too little to rewrite a segment", 1500, true)
+	m.disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1 << 30})
+	m.expect("", 1500, false)
 	m.hasRightObjects()
 }

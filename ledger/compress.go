@@ -223,7 +223,11 @@ func (s *Store) withDraft(entries segments.Range, source segments.Source, use fu
 	if err != nil {
 		return err
 	}
-	if usage, err := s.fs.GetDiskUsage(s.dir); err == nil && usage.AvailBytes < uint64(s.files.Bytes(segment)+spareBytes) {
+	need := s.files.Bytes(segment)
+	if segment.Tier == segments.Archived {
+		need = segmentBytes // the stub says nothing about the size
+	}
+	if usage, err := s.fs.GetDiskUsage(s.dir); err == nil && usage.AvailBytes < uint64(need+spareBytes) {
 		return fmt.Errorf("the disk has only %d MiB free, which is too little to rewrite a segment", usage.AvailBytes>>20)
 	}
 	d, err := s.files.Draft(entries, source)
