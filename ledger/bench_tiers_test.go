@@ -59,12 +59,24 @@ func BenchmarkCompressed(b *testing.B) {
 		_, err := s.Record(rng.Uint64N(size))
 		return err
 	})
-	compare("scan", "ns/entry", size, func(s *Store) error {
-		for _, err := range s.Scan(chain.Filter{}, 0, size, false) {
-			if err != nil {
-				return err
+	scan := func(name string, f chain.Filter, use func(*chain.Record) error) {
+		compare(name, "ns/entry", size, func(s *Store) error {
+			for r, err := range s.Scan(f, 0, size, false) {
+				if err == nil {
+					err = use(&r)
+				}
+				if err != nil {
+					return err
+				}
 			}
-		}
-		return nil
+			return nil
+		})
+	}
+	ignore := func(*chain.Record) error { return nil }
+	scan("scan", chain.Filter{}, ignore)
+	scan("scan-and-check", chain.Filter{}, func(r *chain.Record) error {
+		_, err := r.Check()
+		return err
 	})
+	scan("scan-by-kind", chain.Filter{Kind: "agent.*"}, ignore)
 }

@@ -164,6 +164,25 @@ func TestCompressedErasure(t *testing.T) {
 	}
 }
 
+// TestRedactionDuringScan redacts an entry whose block the scan has decoded in advance.
+func TestRedactionDuringScan(t *testing.T) {
+	for _, rewrite := range []bool{false, true} {
+		p := newVictim(t, 1500, nil)
+		p.closeSegment()
+		ok(t, p.compress())
+		for r, err := range p.Scan(chain.Filter{}, 0, 1500, false) {
+			if want := p.want[r.Sequence]; err != nil || !bytes.Equal(r.Header, want.Header) || !bytes.Equal(r.Envelope, want.Envelope) {
+				t.Fatalf("entry %d is %v, %v; want %v", r.Sequence, r, err, want)
+			}
+			if r.Sequence == 200 {
+				if p.redact(700); rewrite {
+					ok(t, p.compress())
+				}
+			}
+		}
+	}
+}
+
 // TestRedactionDuringDraft redacts an entry that the draft has copied already.
 func TestRedactionDuringDraft(t *testing.T) {
 	p := newVictim(t, 600, nil)

@@ -97,14 +97,14 @@ func blockSize(head []byte) (entries uint16, size int64) {
 	return binary.LittleEndian.Uint16(head), blockHead + int64(binary.LittleEndian.Uint32(head[2:])) + sumSize
 }
 
-// content checks and decompresses a block.
-func (c zstdCodec) content(h half, first uint64, block []byte) (content []byte, ok bool) {
+// content checks a block, and decompresses it into an empty buffer.
+func (c zstdCodec) content(buffer []byte, h half, first uint64, block []byte) (content []byte, ok bool) {
 	end := len(block) - sumSize
 	decoder, err := c.decoder()
 	if err != nil || packChecksum(first, h, block[:end]) != binary.LittleEndian.Uint32(block[end:]) {
 		return nil, false
 	}
-	content, err = decoder.DecodeAll(block[blockHead:end], nil)
+	content, err = decoder.DecodeAll(block[blockHead:end], buffer)
 	return content, err == nil
 }
 

@@ -7,7 +7,7 @@ import (
 
 // cacheBytes bounds the memory for each sort of cached value, so that a scan displaces no tables. The cache isn't on
 // disk, where redactions would have to reach it.
-var cacheBytes = [cachedSorts]int{cachedTable: 2 << 20, cachedStub: 2 << 20, cachedBlock: 2 << 20, cachedChunk: 8 << 20}
+var cacheBytes = [cachedSorts]int{cachedTable: 2 << 20, cachedStub: 2 << 20, cachedBlock: 2 << 20, cachedAhead: 8 << 20, cachedChunk: 8 << 20}
 
 // minCached values of each sort stay whatever their size. A scan would otherwise decode a large block for each entry.
 const minCached = 2
@@ -25,6 +25,7 @@ const (
 	cachedTable = iota
 	cachedStub
 	cachedBlock
+	cachedAhead
 	cachedChunk
 	cachedSorts
 )
@@ -63,6 +64,18 @@ func (c *cache) get(key cacheKey) any {
 		return nil
 	}
 	c.order[key.what].MoveToFront(e)
+	return e.Value.(*cacheItem).value
+}
+
+// take removes a value and returns it, or returns nil.
+func (c *cache) take(key cacheKey) any {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.items[key]
+	if e == nil {
+		return nil
+	}
+	c.remove(e)
 	return e.Value.(*cacheItem).value
 }
 

@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/exonode/exonode/chain"
@@ -37,6 +38,8 @@ type block struct {
 	Range
 	// parts has one header, or two envelopes, for each entry.
 	parts [][]byte
+	// size is roughly the memory that the block takes.
+	size int
 }
 
 // localFile reads a file of the directory. A missing file is empty.
@@ -114,27 +117,88 @@ func (f *Files) readBlock(p *pack, h half, seq uint64, t *table, file io.ReaderA
 	if !ok {
 		return nil, errMalformed
 	}
-	// After a rewrite, a block that begins at the same entry may end elsewhere.
-	return cached(&f.cache, cacheKey{p, h, cachedBlock, int64(info.first-p.From)<<16 | int64(info.Entries)}, func() (*block, int, error) {
-		stored := make([]byte, info.Size)
-		if err := readFull(file, stored, info.offset); err != nil {
-			return nil, 0, err
+	return cached(&f.cache, info.key(p, h, cachedBlock), func() (*block, int, error) {
+		decode, ok := f.cache.take(info.key(p, h, cachedAhead)).(decoding)
+		if !ok {
+			var err error
+			if decode, err = f.loadBlock(h, info, file, check); err != nil {
+				return nil, 0, err
+			}
 		}
-		b, n := &block{Range: Range{info.first, info.first + uint64(info.Entries)}}, int(info.Entries)
-		content, ok := f.codec.content(h, info.first, stored)
-		if ok && h == headers {
-			b.parts = splitHeaders(content, n)
-		} else if ok {
-			b.parts = splitEnvelopes(content, n)
-		}
-		var err error
-		if b.parts == nil {
-			err = errMalformed
-		} else if check != nil {
-			err = check(b, content)
-		}
-		return b, len(content) + 64*n, err
+		b, err := decode()
+		return b, b.size, err
 	})
+}
+
+// key returns the key under which a block is cached. After a rewrite, a block that begins at the same entry may end elsewhere.
+func (b blockInfo) key(p *pack, h half, what byte) cacheKey {
+	return cacheKey{p, h, what, int64(b.first-p.From)<<16 | int64(b.Entries)}
+}
+
+// decoding returns a block, which it decodes at the first call. The block isn't nil, even with an error.
+type decoding func() (*block, error)
+
+// scratch has buffers for the content of blocks of headers.
+var scratch = sync.Pool{New: func() any { return new([]byte) }}
+
+// loadBlock reads a block, and leaves the decoding for later.
+func (f *Files) loadBlock(h half, info blockInfo, file io.ReaderAt, check func(*block, []byte) error) (decoding, error) {
+	stored := make([]byte, info.Size)
+	if err := readFull(file, stored, info.offset); err != nil {
+		return nil, err
+	}
+	return sync.OnceValues(func() (*block, error) {
+		b, n := &block{Range: Range{info.first, info.first + uint64(info.Entries)}}, int(info.Entries)
+		content, split := new([]byte), splitEnvelopes
+		if h == headers { // they are copied out of the content
+			content, split = scratch.Get().(*[]byte), splitHeaders
+			defer scratch.Put(content)
+		}
+		var ok bool
+		if *content, ok = f.codec.content((*content)[:0], h, info.first, stored); ok {
+			b.parts, b.size = split(*content, n), len(*content)+64*n
+		}
+		switch {
+		case b.parts == nil:
+			return b, errMalformed
+		case check != nil:
+			return b, check(b, *content)
+		}
+		return b, nil
+	}), nil
+}
+
+// aheadBlocks is the number of blocks that other cores decode ahead of a scan.
+const aheadBlocks = 3
+
+// readAhead starts to decode the blocks of a local pack that follow an entry's block, or precede it. Its goroutines
+// use no file, so they may outlive Close. It ignores errors, which the scan meets when it gets there.
+func (f *Files) readAhead(p *pack, seq uint64, reverse bool, last Part) {
+	for range aheadBlocks {
+		if reverse {
+			seq -= blockEntries
+		} else {
+			seq += blockEntries
+		}
+		for h := headers; h <= halfOf(min(last, Beside)); h++ {
+			t, err := f.table(p, h)
+			if err != nil {
+				return
+			}
+			// Blocks that end early have large envelopes, and would take too much memory.
+			info, ok := t.blockOf(seq)
+			if !ok || info.Entries != blockEntries || f.cache.get(info.key(p, h, cachedBlock)) != nil {
+				continue
+			}
+			_, _ = cached(&f.cache, info.key(p, h, cachedAhead), func() (decoding, int, error) {
+				decode, err := f.loadBlock(h, info, localFile{f, p.file(h)}, nil)
+				if err == nil {
+					go func() { _, _ = decode() }()
+				}
+				return decode, blockBytes, err
+			})
+		}
+	}
 }
 
 // packReader reads the parts of a pack's entries. Its results belong to the cache.
@@ -199,6 +263,11 @@ func (f *Files) readPack(p *pack, entries Range, reverse bool, last Part, limit 
 	}
 	aligned := seq - seq%blockEntries
 	entries = Range{max(entries.From, aligned), min(entries.To, aligned+blockEntries)}
+	// A long read up to the border of a block is probably part of a scan.
+	border := reverse && entries.From == aligned || !reverse && entries.To == aligned+blockEntries
+	if border && entries.To-entries.From >= blockEntries/4 && !p.archived {
+		f.readAhead(p, seq, reverse, last)
+	}
 	found, size := make([]Entry, 0, entries.To-entries.From), 0
 	step := uint64(1)
 	if reverse {
