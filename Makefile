@@ -61,9 +61,11 @@ RACE = CGO_ENABLED=1 $(GOTEST) -race -short -cpu 1
 
 # These tests repeat the same steps many times, which takes minutes with the race detector. So make race
 # leaves them to make race-long. make test runs them as usual.
-RACE_LONG := ^Test(AppendDecided|Crash|CrashAtEveryStepOfAnInstall|DamagedState|Do|FilterKnowsAllKeys|LargeStateInSnapshot|Levels
-RACE_LONG := $(RACE_LONG)|OtherFilesAreNamed|ProposerResumes|RecordedCheckpoints|ReportsReplay|Restores|ScanTimes|SearchIndex
-RACE_LONG := $(RACE_LONG)|ThirteenMonths|VerdictsAfterAModel|WaitingSlotsSurviveCrashes)$$
+RACE_LONG := ^Test(AppendDecided|ArchiveCrash|Compress|Crash|CrashAtEveryStepOfAnInstall|DamagedState|Do|FilterKnowsAllKeys
+RACE_LONG := $(RACE_LONG)|HealsAnyDamage|HealsClosedSegment|LargeStateInSnapshot|Levels|MigrationCrashes
+RACE_LONG := $(RACE_LONG)|NewNodesNeedLittleRoom|OpenFindsDisagreement|OtherFilesAreNamed|ProposerResumes|RecordedCheckpoints
+RACE_LONG := $(RACE_LONG)|ReportsReplay|Restores|ScanTimes|SearchIndex|ThirteenMonths|VerdictsAfterAModel
+RACE_LONG := $(RACE_LONG)|WaitingSlotsSurviveCrashes)$$
 
 # Checks run in the order in which they are listed, and Go already uses all cores.
 .NOTPARALLEL:
