@@ -43,6 +43,8 @@ type node struct {
 	change func(*exonodev1.Entry)
 	// onWatch, where set, changes the messages of a watch.
 	onWatch func(*exonodev1.WatchResponse)
+	// afterGreeting, if set, runs after a watch's first heartbeat. Its error ends the watch.
+	afterGreeting func(context.Context) error
 	// badRoot tells a root that is not the tree's.
 	badRoot bool
 	// watchLimit ends a watch after as many messages; 0 is never.
@@ -296,6 +298,12 @@ func (n *node) List(ctx context.Context, r *exonodev1.ListRequest) (*exonodev1.L
 func (n *node) Watch(ctx context.Context, r *exonodev1.WatchRequest, s *connect.ServerStream[exonodev1.WatchResponse]) error {
 	if err := n.before(ctx); err != nil {
 		return err
+	}
+	if n.afterGreeting != nil {
+		_ = s.Send(&exonodev1.WatchResponse{NextSequence: r.SequenceFrom})
+		if err := n.afterGreeting(ctx); err != nil {
+			return err
+		}
 	}
 	next := r.SequenceFrom
 	for messages := 1; ; messages++ {

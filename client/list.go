@@ -133,7 +133,8 @@ const watchHeartbeat = 3 * time.Second
 // Watch ends when the caller breaks out of the loop, or after an error. The error is that of ctx,
 // an [*UnreachableError] if no node answered for Config.RetryFor, or a [*VerifyError] if a node
 // skipped or repeated entries. Without a filter, Watch also checks that each entry links to the
-// previous one.
+// previous one. If the nodes answer, but can't read the next entry for Config.RetryFor, the error has
+// the code api.NotReady.
 //
 // Watch never skips entries in silence. If the caller loses the right to read some of them, the error has
 // the code api.Unauthorized. If a restore or recovery has dropped entries that were yielded, it has the code
@@ -182,11 +183,13 @@ func (w *watch) run(ctx context.Context, yield func(Entry, error) bool) error {
 	pace := pacer{rand: c.cfg.Rand}
 	tried := make([]Attempt, 0, n)
 	since := time.Now() // time of the last message
+	var stuck time.Time // time of the first failure to deliver entry Next
 	worked := false
 	for failures := 0; ; at++ {
 		ep := endpoints[at%n]
 		used := c.credential()
-		heard, err := w.session(ctx, ep, yield)
+		next := w.Next
+		messages, err := w.session(ctx, ep, yield)
 		if w.stopped {
 			return nil
 		}
@@ -197,9 +200,18 @@ func (w *watch) run(ctx context.Context, yield func(Entry, error) bool) error {
 			w.previous = chain.Hash{}
 			continue
 		}
-		if heard {
+		// A node that can't read the next entry, for example from its archive, still sends the first heartbeat.
+		switch blocked := messages == 1 && w.Next == next && (api.CodeOf(err) == api.NotReady || errors.Is(err, errStalled)); {
+		case blocked && stuck.IsZero():
+			stuck = time.Now()
+		case blocked && time.Since(stuck) > c.cfg.RetryFor:
+			return undelivered(next, err)
+		case !blocked && messages > 0:
 			pace.reset()
-			failures, tried, since, worked = 0, tried[:0], time.Now(), true
+			failures, stuck = 0, time.Time{}
+		}
+		if messages > 0 {
+			tried, since, worked = tried[:0], time.Now(), true
 		}
 		tried = appendAttempt(tried, ep.address, err)
 		if c.renewed(ctx, used, err, misdirected(tried, n), worked) {
@@ -224,8 +236,19 @@ func (w *watch) run(ctx context.Context, yield func(Entry, error) bool) error {
 	}
 }
 
-// session watches at one address until the stream ends. It reports whether it received any message.
-func (w *watch) session(ctx context.Context, ep *endpoint, yield func(Entry, error) bool) (heard bool, err error) {
+// undelivered returns the error of a watch that nodes accept, but that doesn't get past an entry.
+func undelivered(sequence uint64, last error) error {
+	if !errors.Is(last, errStalled) {
+		return last
+	}
+	return &api.Error{
+		Code: api.NotReady, Message: fmt.Sprintf("the nodes take too long to read the entries from %d on", sequence),
+		Hint: "run `exonode status` to check their disks and their archive",
+	}
+}
+
+// session watches at one address until the stream ends. It returns the number of messages that it received.
+func (w *watch) session(ctx context.Context, ep *endpoint, yield func(Entry, error) bool) (messages int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	limit := max(min(w.r.c.cfg.Stall, w.r.c.cfg.RetryFor), 2*watchHeartbeat)
@@ -240,22 +263,22 @@ func (w *watch) session(ctx context.Context, ep *endpoint, yield func(Entry, err
 	}
 	stream, err := ep.Watch(ctx, req)
 	if err != nil {
-		return false, silenced(ctx, err)
+		return 0, silenced(ctx, err)
 	}
 	defer stream.Close() // Err has already returned the error
 	for stream.Receive() {
 		// Only time the node, not the consumer.
 		silence.Stop()
-		heard = true
+		messages++
 		if err := w.deliver(stream.Msg(), ep, yield); err != nil || w.stopped {
-			return heard, err
+			return messages, err
 		}
 		silence.Reset(limit)
 	}
 	if err := stream.Err(); err != nil {
-		return heard, silenced(ctx, err)
+		return messages, silenced(ctx, err)
 	}
-	return heard, errors.New("the node ended the stream")
+	return messages, errors.New("the node ended the stream")
 }
 
 // silenced returns the reason why a call was cancelled, instead of the cancellation itself.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -323,6 +324,40 @@ func TestWatchEndsWithContext(t *testing.T) {
 			t.Errorf("the last error is %v", last)
 		}
 	})
+}
+
+// TestWatchNamesAnUnreadableEntry: nodes whose archive is down accept a watch, and then fail or fall silent.
+func TestWatchNamesAnUnreadableEntry(t *testing.T) {
+	down := api.ToConnect(&api.Error{Code: api.NotReady, Message: "the archive is down"})
+	for want, fail := range map[string]func(context.Context) error{
+		"the archive is down": func(context.Context) error { time.Sleep(time.Second); return down }, // in the bubble's time
+		"entries from 1 on":   func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },
+	} {
+		bubble(t, 2, func(t *testing.T, cl *cluster, c *client.Client) {
+			var back atomic.Int64 // when the archive returns
+			for _, n := range cl.nodes {
+				n.afterGreeting = func(ctx context.Context) error {
+					if time.Now().Unix() >= back.Load() {
+						return nil
+					}
+					return fail(ctx)
+				}
+			}
+			first := func(outage time.Duration) error {
+				back.Store(time.Now().Add(outage).Unix())
+				for _, err := range c.Watch(t.Context(), client.WatchQuery{From: 1}) {
+					return err
+				}
+				return errors.New("the watch has ended")
+			}
+			if err := first(15 * time.Second); err != nil {
+				t.Errorf("after a short outage: %v", err)
+			}
+			if err := first(time.Hour); api.CodeOf(err) != api.NotReady || !strings.Contains(err.Error(), want) {
+				t.Errorf("during a long outage: %v, want %q", err, want)
+			}
+		})
+	}
 }
 
 // TestWatchCatchesForks checks that a watch stops if the next entry doesn't link to the previous
