@@ -153,6 +153,7 @@ class Watch(Iterator[Entry]):
         raise http.client.HTTPException("the stream has ended")
 
     def __next__(self) -> Entry:
+        refusals = 0
         while not self._closed.is_set():
             try:
                 if found := next(self._stream, None):
@@ -160,6 +161,10 @@ class Watch(Iterator[Entry]):
             except FAILURES as error:
                 log.debug("watch at %s failed: %s", self._node.address, error)
                 self._transport.leave(self._node)
+                refusals += isinstance(error, Unavailable)
+                if refusals > len(self._transport.nodes):  # no node can read the next entry, as when the archive is down
+                    log.warning("the watch keeps trying: %s", error)
+                    refusals = 0
             if self._closed.wait(0.1):
                 break
             try:

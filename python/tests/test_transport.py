@@ -125,3 +125,10 @@ class Reading(Case):
             self.assertEqual([next(watch).sequence, next(watch).sequence], [4, 5])
             self.assertRaisesRegex(exonode.Unauthorized, "lost the right", next, watch)
         self.assertEqual([r.headers.get("Last-Event-ID") for r in seen], [None, "3-2", "4-2", "5-2"])
+
+    def test_watch_warns_of_an_unreadable_entry(self) -> None:
+        down = (200, b':\n\nevent: error\ndata: {"code": "not_ready", "message": "the archive is down"}\n\n', STREAM)
+        address, _ = self.serve(in_turn(down, down, (200, b":\n\n" + message(4), STREAM)))
+        with exonode.Client(address).watch() as watch, self.assertLogs("exonode", "WARNING") as logged:
+            self.assertEqual(next(watch).sequence, 4)
+        self.assertIn("the archive is down", logged.output[0])
