@@ -91,10 +91,14 @@ type reader struct {
 
 // readError is like nodeapi.StoreError, but lets the caller retry if an entry is damaged.
 func readError(err error) error {
-	if ledger.IsEntryDamage(err) {
-		return &api.Error{Code: api.NotReady, Message: err.Error(), Hint: "retry, or use another node", RetryAfterMillis: 200}
+	if !ledger.IsEntryDamage(err) {
+		return nodeapi.StoreError(err)
 	}
-	return nodeapi.StoreError(err)
+	hint := "retry, or use another node"
+	if ledger.IsArchiveFailure(err) {
+		hint = "retry later; `exonode status` shows the archive's problems, and what to do"
+	}
+	return &api.Error{Code: api.NotReady, Message: err.Error(), Hint: hint, RetryAfterMillis: 200}
 }
 
 // proofError converts the error of a proof if an entry is damaged. The server converts all others.
