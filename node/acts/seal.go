@@ -24,6 +24,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/idtoken"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/transport"
 )
@@ -152,9 +153,11 @@ func (a *Acts) seal(ctx context.Context, caller nodeapi.Caller, source string, a
 
 func sequenceOf(ack nodeapi.Ack) uint64 { return ack.Sequence }
 
-// throughLeader performs an operation that can be repeated, and retries while no leader is reachable. It returns
-// once this node has applied the entry that the answer or error names.
+// throughLeader performs an operation that can be repeated. It retries while no leader is reachable, and if the
+// leader changed before the outcome was known. It returns once this node has applied the entry that the answer or
+// error names.
 func throughLeader[Q, A any](ctx context.Context, a *Acts, do Operation[Q, A], caller nodeapi.Caller, q Q, sequence func(A) uint64) (A, error) {
+	var unknown error // of an attempt that may have committed
 	for {
 		answer, err := do(ctx, caller, q)
 		e := api.AsError(err)
@@ -163,14 +166,15 @@ func throughLeader[Q, A any](ctx context.Context, a *Acts, do Operation[Q, A], c
 			return answer, a.chain.AwaitSize(ctx, sequence(answer)+1)
 		case e.HasSequence:
 			_ = a.chain.AwaitSize(ctx, e.Sequence+1) // err says more than a timeout
-		case e.Code == api.NoLeader:
-			select {
-			case <-time.After(50 * time.Millisecond):
-				continue
-			case <-ctx.Done():
-			}
+			return answer, err
+		case e.Code == api.UnknownOutcome && pipeline.Retriable(e):
+			unknown = err
+		case e.Code != api.NoLeader:
+			return answer, cmp.Or(unknown, err)
 		}
-		return answer, err
+		if !wait.For(ctx, 50*time.Millisecond) {
+			return answer, cmp.Or(unknown, err)
+		}
 	}
 }
 

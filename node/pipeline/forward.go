@@ -129,7 +129,7 @@ func (p *Pipeline) sendGroup(run context.Context, end context.CancelFunc, leader
 	}
 	var failed []*item
 	for i, it := range items {
-		if e, ok := acks[i].Err.(*api.Error); ok && retriable(e) {
+		if e, ok := acks[i].Err.(*api.Error); ok && Retriable(e) {
 			it.uncertain = it.uncertain || e.Code == api.UnknownOutcome
 			failed = append(failed, it)
 			continue
@@ -144,9 +144,9 @@ func (p *Pipeline) sendGroup(run context.Context, end context.CancelFunc, leader
 // longRetry is the delay from which a follower returns the error to its caller instead of retrying.
 const longRetry = time.Second
 
-// retriable reports whether to retry the event within its caller's deadline. If the leader asks
+// Retriable reports whether to retry the event within its caller's deadline. If the leader asks
 // for a longer wait, the caller gets the error instead.
-func retriable(e *api.Error) bool {
+func Retriable(e *api.Error) bool {
 	return e.Code.Retryable() && e.RetryAfterMillis < longRetry.Milliseconds()
 }
 
