@@ -68,7 +68,7 @@ func (b *bench) contender(admin *client.Client, gated bool) contender {
 	short := *b
 	short.cfg.Duration /= roundsInCell
 	short.cfg.ProfileDir = ""
-	return contender{&short, admin, Cell{GoClient, Leader, gated, slices.Max(b.cfg.Writers)}}
+	return contender{&short, admin, Cell{Client: GoClient, Target: Leader, Gated: gated, Writers: slices.Max(b.cfg.Writers)}}
 }
 
 // compare makes one comparison.

@@ -28,6 +28,8 @@ type Entrant struct {
 	Version string `json:"version"`
 	// Check is only present for builds of Exonode.
 	Check *Check `json:"check,omitempty"`
+	// DurablePeer is copied from the System.
+	DurablePeer bool `json:"durable_peer,omitempty"`
 }
 
 // Heat has the results of all systems in one cell.
@@ -67,6 +69,24 @@ type Ratio struct {
 // the machine therefore affects all of them. After an error, it returns the cells that are complete.
 // It ignores the Addresses and ProfileDir of cfg.
 func Alternate(ctx context.Context, cfg Config, rounds int, systems ...System) (*Contest, error) {
+	return alternate(ctx, cfg, rounds, (*bench).cells, systems)
+}
+
+// AlternateCells is like [Alternate], but measures the given cells. It also ignores the Writers and Only
+// of cfg. It fails if a system's median latency is below a cell's RoundTrip: that system then didn't wait
+// for another node, or its traffic bypassed the delay.
+func AlternateCells(ctx context.Context, cfg Config, rounds int, cells []Cell, systems ...System) (*Contest, error) {
+	cfg.Writers = nil
+	for _, c := range cells {
+		if c.Client == HTTPBatch && (c.Batch < 1 || c.Target != Leader) {
+			return nil, fmt.Errorf("%s: a batch needs at least 1 event, and goes to the leader", c.Name())
+		}
+		cfg.Writers = append(cfg.Writers, c.Writers) // so that their range is checked
+	}
+	return alternate(ctx, cfg, rounds, func(*bench) []Cell { return cells }, systems)
+}
+
+func alternate(ctx context.Context, cfg Config, rounds int, cells func(*bench) []Cell, systems []System) (*Contest, error) {
 	if rounds < 1 {
 		return nil, fmt.Errorf("%d rounds are out of range: use at least 1", rounds)
 	}
@@ -76,13 +96,12 @@ func Alternate(ctx context.Context, cfg Config, rounds int, systems ...System) (
 		return nil, err
 	}
 	c := &Contest{Rounds: rounds}
-	err = errors.Join(c.run(ctx, b, systems), b.close())
+	err = errors.Join(c.run(ctx, b, cells(b), systems), b.close())
 	c.Setting, c.Warnings = b.report.Setting, b.report.Warnings
 	return c, err
 }
 
-func (c *Contest) run(ctx context.Context, b *bench, systems []System) (err error) {
-	cells := b.cells()
+func (c *Contest) run(ctx context.Context, b *bench, cells []Cell, systems []System) (err error) {
 	if b.total = len(cells); b.total == 0 {
 		return fmt.Errorf("no cell has a name that contains %s", strings.Join(b.cfg.Only, " or "))
 	}
@@ -147,6 +166,9 @@ func (e *entrant) turn(ctx context.Context, dir string, c Cell, prefix string) (
 	if e.cfg.Row != nil {
 		row.Name = e.Name
 		e.cfg.Row(row)
+	}
+	if row.P50 < c.RoundTrip {
+		return Result{}, fmt.Errorf("the median latency of %s ms is below the round trip between the nodes", row.P50.text())
 	}
 	r := Result{System: e.Name, PerSecond: row.PerSecond, P50: row.P50, P99: row.P99}
 	if len(e.servers) == 0 {

@@ -3,7 +3,9 @@ package bench
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/exonode/exonode/internal/plural"
 )
@@ -41,34 +43,29 @@ func (c *Contest) Text(w io.Writer) error {
 	return p.finish(w, c.Warnings)
 }
 
-// Markdown writes the contest for the manual, with a column per system. It names cells by their
-// writers alone.
+// Markdown writes the contest for the manual, with a column per system. Further columns compare the
+// first system's rate with those of other builds of Exonode, and with that of the best durable peer.
 func (c *Contest) Markdown(w io.Writer) error {
 	p := newPrinter()
 	p.line("%s.", c.summary())
-	table := func(title string, value func(*Result) string) {
-		head := []string{"writers"}
-		for _, s := range c.Systems {
-			head = append(head, s.Name)
+	table := func(title string, columns []column) {
+		head := []string{"load"}
+		for _, col := range columns {
+			head = append(head, col.name)
 		}
 		p.line("\n%s:\n\n| %s |\n|%s", title, strings.Join(head, " | "), strings.Repeat(" --- |", len(head)))
 		for _, h := range c.Heats {
-			row := []string{plural.Grouped(h.Writers)}
-			if h.Client == GoStream {
-				row[0] = plural.Of(h.Writers, "stream")
-			}
-			for _, r := range h.Results {
-				if r == nil {
-					row = append(row, "-")
-				} else {
-					row = append(row, value(r))
-				}
+			row := []string{h.label()}
+			for _, col := range columns {
+				row = append(row, orDash(col.text(h)))
 			}
 			p.line("| %s |", strings.Join(row, " | "))
 		}
 	}
-	table("Events per second, and median latency", func(r *Result) string { return fmt.Sprintf("%s (%s ms)", number(r.PerSecond), r.P50.text()) })
-	table("Processor time per event in µs, over all nodes", func(r *Result) string { return optional("%.0f", r.NodeCPU) })
+	table("Events per second, with the median and the 99th percentile of the latency in ms", append(c.figures(func(r *Result) string {
+		return fmt.Sprintf("%s (%s/%s)", number(r.PerSecond), r.P50.short(), r.P99.short())
+	}), c.ratios()...))
+	table("Processor time per event in µs, over all nodes", c.figures(func(r *Result) string { return optional("%.0f", r.NodeCPU) }))
 	spread := 0.0
 	for _, h := range c.Heats {
 		for _, r := range h.Results {
@@ -82,6 +79,83 @@ func (c *Contest) Markdown(w io.Writer) error {
 		p.line("- %s: %s", s.Name, s.Version)
 	}
 	return p.finish(w, c.Warnings)
+}
+
+// column is a column of a Markdown table. text returns "" if a row has no figure.
+type column struct {
+	name string
+	text func(Heat) string
+}
+
+// figures returns a column per system.
+func (c *Contest) figures(text func(*Result) string) (columns []column) {
+	for i, s := range c.Systems {
+		columns = append(columns, column{s.Name, func(h Heat) string {
+			if h.Results[i] == nil {
+				return ""
+			}
+			return text(h.Results[i])
+		}})
+	}
+	return columns
+}
+
+// ratios returns the columns that compare the first system's rate with others.
+func (c *Contest) ratios() (columns []column) {
+	for i, s := range c.Systems {
+		if i > 0 && s.Check != nil {
+			columns = append(columns, column{"ratio to " + s.Name, func(h Heat) string { return h.ratioTo(h.Results[i]) }})
+		}
+	}
+	if slices.ContainsFunc(c.Systems, func(s Entrant) bool { return s.DurablePeer }) {
+		columns = append(columns, column{"ratio to the best durable peer", func(h Heat) string { return h.ratioTo(c.bestPeer(h)) }})
+	}
+	return columns
+}
+
+// bestPeer returns the result of the durable peer with the highest rate, or nil if none ran the cell.
+func (c *Contest) bestPeer(h Heat) (best *Result) {
+	for i, r := range h.Results {
+		if r != nil && c.Systems[i].DurablePeer && (best == nil || r.PerSecond > best.PerSecond) {
+			best = r
+		}
+	}
+	return best
+}
+
+// ratioTo formats the first system's rate, divided by another. It returns "" if either is missing.
+func (h Heat) ratioTo(r *Result) string {
+	if r == nil || h.Results[0] == nil {
+		return ""
+	}
+	return fmt.Sprintf("%.2f", h.Results[0].PerSecond/r.PerSecond)
+}
+
+// label describes the load of a cell to a reader.
+func (c Cell) label() string {
+	text := plural.Long(c.Writers, "writer")
+	switch c.Client {
+	case GoStream:
+		text = plural.Of(c.Writers, "stream")
+	case HTTPBatch:
+		text = fmt.Sprintf("HTTP batches, %d × %s", c.Writers, plural.Grouped(c.Batch))
+	}
+	if c.RoundTrip > 0 {
+		text += fmt.Sprintf(", %s ms RTT", c.RoundTrip.short())
+	}
+	return text
+}
+
+// short formats a duration in milliseconds, with at least two significant digits from 0.1 on.
+func (m Millis) short() string {
+	switch ms := float64(m) / float64(time.Millisecond); {
+	case ms < 0.995:
+		return m.text()
+	case ms < 9.95:
+		return fmt.Sprintf("%.1f", ms)
+	default:
+		return number(ms)
+	}
 }
 
 // optional formats a figure that is 0 if it wasn't measured.

@@ -1,7 +1,9 @@
 package bench_test
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -23,7 +25,7 @@ import (
 type steady struct {
 	name    string
 	latency time.Duration
-	streams bool
+	streams bool // and takes batches
 	loses   bool
 	fails   error
 	turns   *[]string
@@ -53,6 +55,10 @@ func (s *steady) Connect(_ context.Context, writers int, _ []byte) (bench.Conn, 
 	}
 	c := bench.Conn{Submit: func(context.Context, int, string) error { return s.store() }, Close: func() error { return nil }}
 	if s.streams {
+		c.Batch = func(_ context.Context, ids []string) error {
+			s.stored.Add(uint64(len(ids) - 1))
+			return s.store()
+		}
 		c.Stream = func(_ context.Context, ids iter.Seq[string], acked func()) error {
 			for range ids {
 				if err := s.store(); err != nil {
@@ -109,6 +115,27 @@ func TestAlternate(t *testing.T) {
 	})
 }
 
+func TestAlternateCells(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		measure := func(roundTrip float64) (*bench.Contest, error) {
+			a, b := &steady{name: "a", latency: time.Millisecond, streams: true}, &steady{name: "b", latency: time.Millisecond}
+			cell := bench.Cell{Client: bench.HTTPBatch, Target: bench.Leader, Writers: 2, Batch: 10, RoundTrip: ms(roundTrip)}
+			return bench.AlternateCells(t.Context(), contestConfig(t), 1, []bench.Cell{cell}, a.system(), b.system())
+		}
+		c, err := measure(1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := []*bench.Result{{System: "a", PerSecond: 20_000, Slowest: 20_000, Fastest: 20_000, P50: ms(1), P99: ms(1)}, nil}
+		if d := cmp.Diff(want, c.Heats[0].Results, cmpopts.EquateApprox(1e-9, 0)); d != "" {
+			t.Errorf("results (-want +got):\n%s", d)
+		}
+		if _, err := measure(1.5); err == nil || !strings.Contains(err.Error(), "below the round trip") {
+			t.Errorf("a system that answers before a round trip: %v", err)
+		}
+	})
+}
+
 func TestAlternateFails(t *testing.T) {
 	broken := errors.New("broken")
 	for want, other := range map[string]bench.System{
@@ -149,4 +176,36 @@ func TestPrintContest(t *testing.T) {
 		},
 	}
 	golden(t, map[string]func(io.Writer) error{"contest.txt": c.Text, "contest.markdown": c.Markdown, "contest.json": asJSON(c)})
+}
+
+// TestPrintPeers prints a contest after a trip through JSON. The best durable peer differs between the
+// rows, and is never the fastest system.
+func TestPrintPeers(t *testing.T) {
+	heat := func(c bench.Cell, rates ...float64) bench.Heat {
+		h := bench.Heat{Cell: c, Results: make([]*bench.Result, len(rates))}
+		for i, rate := range rates {
+			if rate > 0 {
+				h.Results[i] = &bench.Result{PerSecond: rate, Slowest: rate, Fastest: rate, P50: ms(float64(1+i*i*4) / 2), P99: ms(1234)}
+			}
+		}
+		return h
+	}
+	saved := &bench.Contest{
+		Setting: setting(), Rounds: 1,
+		Systems: []bench.Entrant{
+			{Name: "new", Version: "5", Check: new(bench.Check)}, {Name: "old", Version: "4", Check: new(bench.Check)},
+			{Name: "a", Version: "3", DurablePeer: true}, {Name: "b & c", Version: "2", DurablePeer: true}, {Name: "unsafe", Version: "1"},
+		},
+		Heats: []bench.Heat{
+			heat(bench.Cell{Client: bench.GoClient, Writers: 1, RoundTrip: ms(20)}, 48, 24, 40, 32, 50),
+			heat(bench.Cell{Client: bench.HTTPBatch, Writers: 4, Batch: 1000}, 30_000, 40_000, 100, 60_000, 90_000),
+			heat(bench.Cell{Client: bench.GoStream, Writers: 1}, 1000, 1000, 0, 0, 2000),
+		},
+	}
+	var text bytes.Buffer
+	c := new(bench.Contest)
+	if err := errors.Join(asJSON(saved)(&text), json.Unmarshal(text.Bytes(), c)); err != nil {
+		t.Fatal(err)
+	}
+	golden(t, map[string]func(io.Writer) error{"peers.markdown": c.Markdown, "peers.svg": c.SVG})
 }

@@ -95,6 +95,30 @@ func (l *load) write(ctx context.Context, submit submitter, w int) error {
 	return nil
 }
 
+// writeBatches submits one batch after another until stop is set. Each event has its batch's latency.
+func (l *load) writeBatches(ctx context.Context, submit batcher, w, size int) error {
+	mine := tally{load: l, latencies: make([]int64, 0, tallySize)}
+	defer mine.flush(true)
+	id := append([]byte(l.prefix), strconv.Itoa(w)...)
+	id = append(id, '-')
+	ids := make([]string, size)
+	for n := 0; !l.stop.Load(); n++ {
+		for i := range ids {
+			ids[i] = string(strconv.AppendInt(id, int64(n*size+i), 10))
+		}
+		started, counts := time.Now(), l.measuring.Load()
+		receipts, err := submit(ctx, ids)
+		if err != nil {
+			return fmt.Errorf("writer %d, batch %d: %w", w, n, err)
+		}
+		took := time.Since(started)
+		for _, r := range receipts {
+			mine.count(r, counts, took)
+		}
+	}
+	return nil
+}
+
 // StreamWindow is the number of unanswered events on a stream, the default of Pump.
 const StreamWindow = 4096
 
@@ -129,8 +153,11 @@ func (l *load) pump(ctx context.Context, stream streamer, w int) error {
 // be called twice.
 func (l *load) start(ctx context.Context, c Cell, d *driver) (stop func() error) {
 	write := func(w int) error { return l.write(ctx, d.submit, w) }
-	if c.Client == GoStream {
+	switch c.Client {
+	case GoStream:
 		write = func(w int) error { return l.pump(ctx, d.stream, w) }
+	case HTTPBatch:
+		write = func(w int) error { return l.writeBatches(ctx, d.batch, w, c.Batch) }
 	}
 	var writers sync.WaitGroup
 	var first sync.Once

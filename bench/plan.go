@@ -3,6 +3,7 @@ package bench
 import (
 	"fmt"
 	"slices"
+	"time"
 )
 
 // Client is a way to submit events.
@@ -18,6 +19,8 @@ const (
 	GRPC Client = "grpc"
 	// HTTP is plain HTTP/1.1. It posts one CloudEvent in JSON to /v1/events at a time.
 	HTTP Client = "http"
+	// HTTPBatch is like HTTP, but posts Cell.Batch events at a time. Only AlternateCells measures it.
+	HTTPBatch Client = "http-batch"
 )
 
 // Target is the node that gets the events.
@@ -36,8 +39,12 @@ type Cell struct {
 	// Gated selects a kind with a gate.
 	Gated bool `json:"gated"`
 	// Writers is the number of events that wait for an answer at any time. For GoStream, it is the
-	// number of streams.
+	// number of streams, and for HTTPBatch the number of batches.
 	Writers int `json:"writers"`
+	// Batch is the number of events per request, for HTTPBatch.
+	Batch int `json:"batch,omitempty"`
+	// RoundTrip is the delay that the caller of AlternateCells has put between the nodes, there and back.
+	RoundTrip Millis `json:"round_trip_ms,omitempty"`
 }
 
 // Name returns the name of the cell for --only and benchstat.
@@ -46,7 +53,14 @@ func (c Cell) Name() string {
 	if c.Gated {
 		gate = "yes"
 	}
-	return fmt.Sprintf("client=%s/to=%s/gate=%s/writers=%d", c.Client, c.Target, gate, c.Writers)
+	name := fmt.Sprintf("client=%s/to=%s/gate=%s/writers=%d", c.Client, c.Target, gate, c.Writers)
+	if c.Batch > 0 {
+		name += fmt.Sprint("/batch=", c.Batch)
+	}
+	if c.RoundTrip > 0 {
+		name += fmt.Sprint("/round-trip=", time.Duration(c.RoundTrip))
+	}
+	return name
 }
 
 // cells returns the cells to measure, in order. All of them use events with a gate, except for the
@@ -65,7 +79,7 @@ func (b *bench) cells() []Cell {
 	}
 	for _, to := range targets {
 		for _, n := range b.cfg.Writers {
-			add(Cell{GoClient, to, true, n})
+			add(Cell{Client: GoClient, Target: to, Gated: true, Writers: n})
 		}
 	}
 	for _, to := range targets {
@@ -73,17 +87,17 @@ func (b *bench) cells() []Cell {
 		if to == All {
 			streams = nodes
 		}
-		add(Cell{GoStream, to, true, streams})
+		add(Cell{Client: GoStream, Target: to, Gated: true, Writers: streams})
 	}
 	most := slices.Max(b.cfg.Writers)
-	add(Cell{GoClient, Leader, false, most})
-	add(Cell{GoStream, Leader, false, 1})
+	add(Cell{Client: GoClient, Target: Leader, Writers: most})
+	add(Cell{Client: GoStream, Target: Leader, Writers: 1})
 	for _, c := range []Client{GRPC, HTTP} {
 		for _, n := range b.cfg.Writers {
-			add(Cell{c, Leader, true, n})
+			add(Cell{Client: c, Target: Leader, Gated: true, Writers: n})
 		}
 		if nodes > 1 {
-			add(Cell{c, All, true, most})
+			add(Cell{Client: c, Target: All, Gated: true, Writers: most})
 		}
 	}
 	return all

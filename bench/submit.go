@@ -53,10 +53,16 @@ type submitter func(ctx context.Context, w int, id string) (receipt, error)
 // for each event, in order. w is the number of the stream.
 type streamer func(ctx context.Context, w int, ids iter.Seq[string], acked func(receipt)) error
 
-// driver connects the writers of a cell to a cluster. Cells of GoStream use stream, and others submit.
+// batcher submits the payload once per id in one request, and waits for the answer. It is safe for
+// concurrent use.
+type batcher func(ctx context.Context, ids []string) ([]receipt, error)
+
+// driver connects the writers of a cell to a cluster. Cells of GoStream use stream, those of HTTPBatch
+// use batch, and others submit.
 type driver struct {
 	submit submitter
 	stream streamer
+	batch  batcher
 	close  func() error
 }
 
@@ -107,9 +113,15 @@ func (b *bench) connect(c Cell) (d *driver, err error) {
 	conns := new(connections)
 	ev := event{source: b.acked.source, kind: c.kind(), payload: payload(c.Gated, b.cfg.Payload)}
 	d = &driver{close: conns.close}
-	if c.Client == GoStream {
+	switch c.Client {
+	case GoStream:
 		d.stream, err = b.streamer(conns, c, ev)
-	} else {
+	case HTTPBatch:
+		plain, leader := conns.http(&http.Transport{MaxIdleConnsPerHost: c.Writers, TLSClientConfig: b.cfg.TLS.Clone()}), b.addrs[0]
+		d.batch = func(ctx context.Context, ids []string) ([]receipt, error) {
+			return postBatch(ctx, plain, leader, ev, ids)
+		}
+	default:
 		d.submit, err = b.submitter(conns, c, ev)
 	}
 	if err != nil {
@@ -201,33 +213,77 @@ func grpcSubmitter(conns *connections, addrs []string, cfg *tls.Config, ev event
 	}
 }
 
+// appendJSON appends the event as a CloudEvent.
+func (ev event) appendJSON(b []byte, id string) []byte {
+	return fmt.Appendf(b, `{"specversion":"1.0","id":%q,"source":%q,"type":%q,"workspace":%q,"datacontenttype":"application/json","data":%s}`,
+		id, ev.source, ev.kind, workspace, ev.payload)
+}
+
+// ackJSON is the answer for one event over HTTP.
+type ackJSON struct {
+	Sequence json.Number `json:"sequence"`
+	Hash     chain.Hash  `json:"hash"`
+}
+
+func (a ackJSON) receipt(id string) (receipt, error) {
+	seq, err := a.Sequence.Int64()
+	return receipt{id, uint64(seq), a.Hash}, err
+}
+
 // post posts a CloudEvent in structured mode.
 func post(ctx context.Context, c *http.Client, addr string, ev event, id string) (receipt, error) {
-	body := fmt.Appendf(nil, `{"specversion":"1.0","id":%q,"source":%q,"type":%q,"workspace":%q,"datacontenttype":"application/json","data":%s}`,
-		id, ev.source, ev.kind, workspace, ev.payload)
+	var ack ackJSON
+	if err := postJSON(ctx, c, addr, "application/cloudevents+json", ev.appendJSON(nil, id), &ack); err != nil {
+		return receipt{}, err
+	}
+	return ack.receipt(id)
+}
+
+// postBatch posts a CloudEvent per id, in batched mode.
+func postBatch(ctx context.Context, c *http.Client, addr string, ev event, ids []string) (_ []receipt, err error) {
+	body := append(make([]byte, 0, len(ids)*(len(ev.payload)+256)), '[')
+	for _, id := range ids {
+		body = append(ev.appendJSON(body, id), ',')
+	}
+	body[len(body)-1] = ']'
+	var answer struct {
+		Results []ackJSON `json:"results"`
+	}
+	if err := postJSON(ctx, c, addr, "application/cloudevents-batch+json", body, &answer); err != nil {
+		return nil, err
+	}
+	if len(answer.Results) != len(ids) {
+		return nil, fmt.Errorf("POST /v1/events: %d results for %d events", len(answer.Results), len(ids))
+	}
+	receipts := make([]receipt, len(ids))
+	for i, ack := range answer.Results {
+		if receipts[i], err = ack.receipt(ids[i]); err != nil {
+			return nil, err
+		}
+	}
+	return receipts, nil
+}
+
+// postJSON posts events, and decodes the answer. It fails unless all events are in the chain.
+func postJSON(ctx context.Context, c *http.Client, addr, contentType string, body []byte, answer any) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, baseURL(addr)+"/v1/events", bytes.NewReader(body))
 	if err != nil {
-		return receipt{}, err
+		return err
 	}
-	req.Header.Set("Content-Type", "application/cloudevents+json")
+	req.Header.Set("Content-Type", contentType)
 	res, err := c.Do(req)
 	if err != nil {
-		return receipt{}, err
+		return err
 	}
-	answer, err := io.ReadAll(res.Body)
+	text, err := io.ReadAll(res.Body)
 	if err = errors.Join(err, res.Body.Close()); err != nil {
-		return receipt{}, err
+		return err
 	}
-	if res.StatusCode/100 != 2 {
-		return receipt{}, fmt.Errorf("POST /v1/events: %s: %s", res.Status, bytes.TrimSpace(answer))
+	if res.StatusCode != http.StatusOK && res.StatusCode != http.StatusCreated {
+		return fmt.Errorf("POST /v1/events: %s: %.1000s", res.Status, bytes.TrimSpace(text))
 	}
-	var ack struct {
-		Sequence json.Number `json:"sequence"`
-		Hash     chain.Hash  `json:"hash"`
+	if err := json.Unmarshal(text, answer); err != nil {
+		return fmt.Errorf("POST /v1/events: %w: %.1000s", err, bytes.TrimSpace(text))
 	}
-	if err := json.Unmarshal(answer, &ack); err != nil {
-		return receipt{}, fmt.Errorf("POST /v1/events: %w: %s", err, bytes.TrimSpace(answer))
-	}
-	seq, err := ack.Sequence.Int64()
-	return receipt{id, uint64(seq), ack.Hash}, err
+	return nil
 }

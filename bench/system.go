@@ -19,15 +19,23 @@ type System struct {
 	// Start starts a cluster of another program, in a directory that doesn't exist yet. It is nil for
 	// Exonode.
 	Start func(ctx context.Context, dir string, nodes int) (Peer, error)
+	// DurablePeer marks another program that acknowledges an event only once a quorum has synced it.
+	// Reports compare the first system with the fastest of these.
+	DurablePeer bool
+	// Relay puts a proxy between Exonode's nodes. It may be nil. It gets the address at which the other
+	// nodes reach a node, and returns the address where that node listens instead. Both have the same port.
+	Relay func(addr string) (listen string, err error)
 }
 
 // Peer is a running cluster of another program.
 type Peer interface {
 	// Version returns the program's name and version.
 	Version() string
-	// PIDs returns the process ids of the nodes, or nil if they run in this process.
+	// PIDs returns the process ids of the nodes, or nil if they run in this process. A node's
+	// processor time includes that of its child processes.
 	PIDs() []int
-	// Connect connects writers to the leader. Every event has the same payload.
+	// Connect connects writers to the leader. Every event has the same payload. It returns
+	// errors.ErrUnsupported to skip the cell.
 	Connect(ctx context.Context, writers int, payload []byte) (Conn, error)
 	// Check returns an error unless the cluster holds the given number of events.
 	Check(ctx context.Context, acknowledged uint64) error
@@ -44,6 +52,9 @@ type Conn struct {
 	// event, in order and from one goroutine. It is nil if the program has no streams.
 	Stream func(ctx context.Context, ids iter.Seq[string], acked func()) error
 	Close  func() error
+	// Batch stores an event per id in one request, and waits for the answer. It must be safe for
+	// concurrent use. It is nil if the program has no batches.
+	Batch func(ctx context.Context, ids []string) error
 }
 
 // entrant is a running System.
@@ -59,17 +70,17 @@ type entrant struct {
 
 // enter starts a system in dir.
 func (b *bench) enter(ctx context.Context, s System, dir string) (*entrant, error) {
-	e := &entrant{bench: &bench{cfg: b.cfg, report: b.report, ports: b.ports}, Entrant: Entrant{Name: s.Name}}
+	e := &entrant{bench: &bench{cfg: b.cfg, report: b.report, ports: b.ports}, Entrant: Entrant{Name: s.Name, DurablePeer: s.DurablePeer}}
 	if s.Start != nil {
 		return e, e.startPeer(ctx, s, dir)
 	}
 	if s.Binary != "" {
 		e.cfg.Binary = s.Binary
 	}
-	return e, e.startExonode(ctx, dir)
+	return e, e.startExonode(ctx, s, dir)
 }
 
-func (e *entrant) startExonode(ctx context.Context, dir string) error {
+func (e *entrant) startExonode(ctx context.Context, s System, dir string) error {
 	version := exec.CommandContext(ctx, e.cfg.Binary, "version")
 	version.Env = lab.Environment()
 	out, err := version.Output()
@@ -79,8 +90,24 @@ func (e *entrant) startExonode(ctx context.Context, dir string) error {
 	if e.Version, _, _ = strings.Cut(string(out), "\n"); !strings.HasPrefix(e.Version, "exonode ") {
 		return fmt.Errorf("%s is not a build of exonode: its version is %q", e.cfg.Binary, e.Version)
 	}
-	if err := e.start(ctx, lab.Config{Dir: dir, Environment: "production"}); err != nil {
-		return err
+	cfg := lab.Config{Dir: dir, Environment: "production"}
+	var relayErr error
+	if s.Relay != nil {
+		cfg.NodeArgs = func(n lab.Node) []string {
+			listen, err := s.Relay(n.Peer)
+			if err != nil {
+				relayErr = err
+				return nil
+			}
+			host, _, _ := strings.Cut(n.Peer, ":")
+			return []string{"--peer-listen", listen, "--advertise", host}
+		}
+	}
+	if err := e.start(ctx, cfg); err != nil {
+		return errors.Join(relayErr, err)
+	}
+	if relayErr != nil {
+		return errors.Join(relayErr, e.lab.Close())
 	}
 	admin, err := e.begin()
 	if err != nil {
@@ -111,14 +138,14 @@ func (e *entrant) startPeer(ctx context.Context, s System, dir string) error {
 	}
 	e.Version, e.acked, e.stop = p.Version(), new(acked), p.Close
 	for _, pid := range p.PIDs() {
-		e.servers = append(e.servers, &process{pid: pid})
+		e.servers = append(e.servers, &process{pid: pid, parent: true})
 	}
 	e.open = func(ctx context.Context, c Cell) (*driver, error) {
 		conn, err := p.Connect(ctx, c.Writers, payload(c.Gated, e.cfg.Payload))
 		if err != nil {
 			return nil, err
 		}
-		if c.Client == GoStream && conn.Stream == nil {
+		if c.Client == GoStream && conn.Stream == nil || c.Client == HTTPBatch && conn.Batch == nil {
 			if err := conn.Close(); err != nil {
 				return nil, err
 			}
@@ -130,6 +157,9 @@ func (e *entrant) startPeer(ctx context.Context, s System, dir string) error {
 			},
 			stream: func(ctx context.Context, _ int, ids iter.Seq[string], acked func(receipt)) error {
 				return conn.Stream(ctx, ids, func() { acked(receipt{}) })
+			},
+			batch: func(ctx context.Context, ids []string) ([]receipt, error) {
+				return make([]receipt, len(ids)), conn.Batch(ctx, ids)
 			},
 			close: conn.Close,
 		}, nil

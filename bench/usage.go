@@ -33,6 +33,8 @@ type ProcessUse struct {
 type process struct {
 	name, api string
 	pid       int
+	// parent makes the processor time include child processes, such as PostgreSQL's backends.
+	parent bool
 	// cpuBefore and writtenBefore are the usage when the cells began. Before that, this process
 	// measured the limits.
 	cpuBefore     time.Duration
@@ -51,20 +53,42 @@ func newProcess(name, api string, pid int) *process {
 // supports.
 const ticksPerSecond = 100
 
-// cpu returns the sum of the fields utime and stime in stat; see proc_pid_stat(5).
+// cpu returns the processor time that the process has used.
 func (p *process) cpu() time.Duration {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.pid))
+	for {
+		sum, ended := cpuTimes(strconv.Itoa(p.pid))
+		if !p.parent {
+			return sum
+		}
+		children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", p.pid))
+		for child := range strings.FieldsSeq(string(children)) {
+			own, _ := cpuTimes(child)
+			sum += own
+		}
+		// A child that has ended meanwhile may be missing from both figures.
+		if _, now := cpuTimes(strconv.Itoa(p.pid)); now == ended {
+			return sum + ended
+		}
+	}
+}
+
+// cpuTimes returns the user and system time of a process, and that of its children that have ended; see
+// proc_pid_stat(5).
+func cpuTimes(pid string) (own, ended time.Duration) {
+	b, err := os.ReadFile("/proc/" + pid + "/stat")
 	if err != nil {
-		return 0
+		return 0, 0
 	}
 	// The second field is the process name in parentheses, which can contain anything.
 	fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
-	if len(fields) < 13 {
-		return 0
+	if len(fields) < 15 {
+		return 0, 0
 	}
-	user, _ := strconv.ParseUint(fields[11], 10, 64)
-	system, _ := strconv.ParseUint(fields[12], 10, 64)
-	return time.Duration(user+system) * time.Second / ticksPerSecond
+	field := func(i int) time.Duration {
+		ticks, _ := strconv.ParseUint(fields[i], 10, 64)
+		return time.Duration(ticks) * time.Second / ticksPerSecond
+	}
+	return field(11) + field(12), field(13) + field(14)
 }
 
 // cpuOf returns the processor time that the processes have used together.
