@@ -7,7 +7,7 @@ BIN := bin/exonode
 REPO ?= .
 ARGS ?=
 BENCH ?= .
-AGAINST ?= 51b0d3d
+AGAINST ?=
 EVENTS ?= 1000000
 FUZZTIME ?= 3s
 FUZZ ?= .
@@ -280,11 +280,11 @@ guard-bench: build ## measure what exoguard's hooks add to a permitted call, in 
 bench-smoke: ## run each Go benchmark once, to check that it still works
 	$(GOTEST) -run '^$$' -bench . -benchtime 1x $$(scripts/packages.sh benchmarks)
 
-bench-peers: build bin/peers/$(AGAINST) bin/peers/etcd bin/peers/nats-server ## measure Exonode, an older commit, etcd, NATS and raft alone in turns, and print Markdown (AGAINST=51b0d3d ARGS="-rounds 4")
+bench-peers: build $(AGAINST:%=bin/peers/%) bin/peers/etcd bin/peers/nats-server ## measure Exonode, PostgreSQL, NATS, etcd and raft alone in turns, and print Markdown (ARGS="-rounds 4"; AGAINST=HASH adds a commit)
 	$(GO) build -C bench/peers -o $(CURDIR)/bin/peers/peers .
-	@bin/peers/peers -exonode $(BIN) -against bin/peers/$(AGAINST) -etcd bin/peers/etcd -nats bin/peers/nats-server $(ARGS)
+	@bin/peers/peers -exonode $(BIN) $(AGAINST:%=-against bin/peers/%) -etcd bin/peers/etcd -nats bin/peers/nats-server $(ARGS)
 
-bin/peers/$(AGAINST):
+$(AGAINST:%=bin/peers/%):
 	dir=$$(mktemp -d) && trap "rm -rf $$dir" EXIT && set -o pipefail && git archive $(AGAINST) | tar -xC $$dir && \
 		$(GO) build -C $$dir -pgo=auto -o $(CURDIR)/$@ ./cmd/exonode
 

@@ -13,9 +13,16 @@ import (
 	"github.com/exonode/exonode/bench"
 )
 
-type etcdSystem struct{ binary string }
+// etcdRequestBytes is the largest limit for requests that etcd recommends.
+const etcdRequestBytes = 10 << 20
 
-// etcdCluster stores each event under a new key. etcd acknowledges it once a quorum has synced it.
+type etcdSystem struct {
+	binary string
+	net    *network
+}
+
+// etcdCluster stores each event under a new key, and each batch in a transaction. etcd acknowledges it once
+// a quorum has synced it.
 type etcdCluster struct {
 	processes
 	clientAddrs []string
@@ -40,12 +47,17 @@ func (s etcdSystem) start(ctx context.Context, dir string, nodes int) (_ bench.P
 	}
 	for i, client := range c.clientAddrs {
 		name, peer, _ := strings.Cut(members[i], "=")
+		listen, err := s.net.relay(addrs[i])
+		if err != nil {
+			return nil, err
+		}
 		home := filepath.Join(dir, name)
 		if err := c.run(home, s.binary,
 			"--name", name, "--data-dir", filepath.Join(home, "data"), "--initial-cluster", strings.Join(members, ","),
-			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+			"--listen-peer-urls", "http://"+listen, "--initial-advertise-peer-urls", peer,
 			"--listen-client-urls", "http://"+client, "--advertise-client-urls", "http://"+client,
 			"--quota-backend-bytes", "8589934592", // the largest size that etcd recommends
+			"--max-txn-ops", "4096", "--max-request-bytes", fmt.Sprint(etcdRequestBytes), // for batches
 			"--log-level", "error", // by default, it logs every request that takes over 100 ms
 		); err != nil {
 			return nil, err
@@ -56,7 +68,7 @@ func (s etcdSystem) start(ctx context.Context, dir string, nodes int) (_ bench.P
 }
 
 func dialEtcd(addrs ...string) (*clientv3.Client, error) {
-	return clientv3.New(clientv3.Config{Endpoints: addrs, Logger: zap.NewNop()})
+	return clientv3.New(clientv3.Config{Endpoints: addrs, Logger: zap.NewNop(), MaxCallSendMsgSize: etcdRequestBytes})
 }
 
 // leader returns the leader's address.
@@ -96,10 +108,23 @@ func (c *etcdCluster) Connect(ctx context.Context, _ int, payload []byte) (bench
 		return bench.Conn{}, err
 	}
 	value := string(payload)
-	return bench.Conn{Close: client.Close, Submit: func(ctx context.Context, _ int, id string) error {
-		_, err := client.Put(ctx, id, value)
+	batch := func(ctx context.Context, ids []string) error {
+		puts := make([]clientv3.Op, len(ids))
+		for i, id := range ids {
+			puts[i] = clientv3.OpPut(id, value)
+		}
+		_, err := client.Txn(ctx).Then(puts...).Commit()
 		return err
-	}}, nil
+	}
+	return bench.Conn{
+		Submit: func(ctx context.Context, _ int, id string) error {
+			_, err := client.Put(ctx, id, value)
+			return err
+		},
+		Batch:  batch,
+		Stream: inBatches(512, batch),
+		Close:  client.Close,
+	}, nil
 }
 
 // Check implements bench.Peer.

@@ -1,19 +1,21 @@
-// Command peers measures Exonode, an older build, etcd, NATS JetStream and raft alone in turns, and
-// prints the tables for docs/BENCHMARKS.md. `make bench-peers` builds the servers and runs it.
+// Command peers measures Exonode, PostgreSQL, NATS JetStream, etcd and raft alone in turns. It prints the
+// tables for docs/BENCHMARKS.md, and draws the chart for the README. `make bench-peers` builds the servers
+// and runs it.
 //
 // It is a module of its own, so that Exonode doesn't depend on the clients of the others.
 package main
 
 import (
-	"cmp"
+	"bytes"
 	"context"
+	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
-	"path/filepath"
-	"strconv"
-	"strings"
+	"slices"
 	"syscall"
 	"time"
 
@@ -31,48 +33,75 @@ func main() {
 }
 
 func run(ctx context.Context) error {
-	cfg := bench.Config{
-		Writers:  []int{1, 64, 256, 1024},
-		Only:     []string{"client=go/to=leader/gate=yes", "client=go-stream/to=leader/gate=yes"},
+	p := plan{cfg: bench.Config{
 		Progress: func(done, total int, name string) { fmt.Fprintf(os.Stderr, "[%d/%d] %s\n", done+1, total, name) },
 		Row:      func(r bench.Row) { fmt.Fprintf(os.Stderr, "      %s\n", r.Line()) },
-	}
-	flag.StringVar(&cfg.Binary, "exonode", "exonode", "`binary` of Exonode")
-	old := flag.String("against", "", "older `binary` of Exonode")
-	etcd := flag.String("etcd", "etcd", "`binary` of etcd")
-	nats := flag.String("nats", "nats-server", "`binary` of NATS")
-	rounds := flag.Int("rounds", 2, "measurements per cell and system")
-	flag.DurationVar(&cfg.Duration, "duration", 5*time.Second, "time per measurement")
-	flag.IntVar(&cfg.Payload, "payload", 256, "payload `bytes` per event")
-	flag.StringVar(&cfg.Dir, "dir", "", "parent `directory` of the temporary clusters (default: the system's)")
-	flag.Func("writers", "`numbers` of concurrent writers (default 1,64,256,1024)", func(list string) error {
-		cfg.Writers = nil
-		for text := range strings.SplitSeq(list, ",") {
-			n, err := strconv.Atoi(strings.TrimSpace(text))
-			if err != nil {
-				return err
-			}
-			cfg.Writers = append(cfg.Writers, n)
-		}
-		return nil
-	})
+	}}
+	flag.StringVar(&p.cfg.Binary, "exonode", "exonode", "`binary` of Exonode")
+	flag.StringVar(&p.against, "against", "", "another `binary` of Exonode to measure")
+	flag.StringVar(&p.etcd, "etcd", "etcd", "`binary` of etcd")
+	flag.StringVar(&p.nats, "nats", "nats-server", "`binary` of NATS")
+	flag.StringVar(&p.postgres, "postgres", "", "`directory` with PostgreSQL's programs (default: Debian's, or in the PATH)")
+	flag.StringVar(&p.systems, "systems", allSystems, "`names` of the systems to measure beside Exonode")
+	flag.StringVar(&p.rows, "rows", allRows, "`loads` to measure: a number of writers, stream, batch, or far- and a number of writers")
+	flag.Func("writers", "`numbers` of writers; short for -rows NUMBERS,stream", func(list string) error { p.rows = list + ",stream"; return nil })
+	flag.IntVar(&p.batch, "batch", 500, "`events` per batch, in the row batch")
+	flag.IntVar(&p.inFlight, "in-flight", 8, "`batches` in flight, in the row batch")
+	flag.IntVar(&p.rounds, "rounds", 2, "measurements per row and system")
+	flag.DurationVar(&p.cfg.Duration, "duration", 5*time.Second, "time per measurement")
+	flag.IntVar(&p.cfg.Payload, "payload", 256, "payload `bytes` per event")
+	flag.StringVar(&p.cfg.Dir, "dir", "", "parent `directory` of the temporary clusters (default: the system's)")
+	chart := flag.String("chart", "", "`file` for a chart of the results, as SVG")
+	save := flag.String("json", "", "`file` for the results, as JSON")
+	from := flag.String("from", "", "measure nothing, and show the results in this `file` from -json")
 	if flag.Parse(); flag.NArg() > 0 {
 		return fmt.Errorf("unexpected argument %q", flag.Arg(0))
 	}
 
-	systems := []bench.System{{Name: "Exonode"}}
-	if *old != "" {
-		systems = append(systems, bench.System{Name: filepath.Base(*old), Binary: *old})
+	var contest *bench.Contest
+	var err error
+	if *from != "" {
+		contest, err = load(*from)
+	} else {
+		contest, err = p.measure(ctx)
 	}
-	systems = append(systems,
-		bench.System{Name: "etcd", Start: etcdSystem{*etcd}.start},
-		bench.System{Name: "NATS, sync always", Start: natsSystem{*nats, true}.start},
-		bench.System{Name: "NATS default, not durable", Start: natsSystem{*nats, false}.start},
-		bench.System{Name: "raft alone", Start: startRaft},
-	)
-	contest, err := bench.Alternate(ctx, cfg, *rounds, systems...)
-	if contest == nil || len(contest.Heats) == 0 {
+	if contest == nil {
 		return err
 	}
-	return cmp.Or(err, contest.Markdown(os.Stdout))
+	// After a failure, the tables show the rows that are complete. They may be unchecked, so no file gets them.
+	printed := contest.Markdown(os.Stdout)
+	if err != nil {
+		return err
+	}
+	return errors.Join(printed, writeFile(*chart, contest.SVG), writeFile(*save, func(w io.Writer) error {
+		out := json.NewEncoder(w)
+		out.SetIndent("", "  ")
+		return out.Encode(contest)
+	}))
+}
+
+// load reads the file that -json wrote.
+func load(path string) (*bench.Contest, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	c := new(bench.Contest)
+	if err := json.Unmarshal(text, c); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	incomplete := func(h bench.Heat) bool { return len(h.Results) != len(c.Systems) }
+	if len(c.Systems) == 0 || len(c.Heats) == 0 || slices.ContainsFunc(c.Heats, incomplete) {
+		return nil, fmt.Errorf("%s doesn't have a result per row and system: use a file from -json", path)
+	}
+	return c, nil
+}
+
+// writeFile writes a file, unless its path is "".
+func writeFile(path string, write func(io.Writer) error) error {
+	var text bytes.Buffer
+	if err := write(&text); err != nil || path == "" {
+		return err
+	}
+	return os.WriteFile(path, text.Bytes(), 0o644)
 }

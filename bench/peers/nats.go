@@ -2,16 +2,17 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/exonode/exonode/bench"
 )
@@ -20,6 +21,7 @@ type natsSystem struct {
 	binary string
 	// syncAlways makes the servers sync before they acknowledge. By default, they sync every two minutes.
 	syncAlways bool
+	net        *network
 }
 
 // natsCluster stores events in one stream, in files, with a replica per server. Messages have no ID,
@@ -28,6 +30,7 @@ type natsCluster struct {
 	processes
 	urls    map[string]string // by server name
 	version string
+	batches atomic.Uint64 // the last ID of a batch
 }
 
 // stream is the name of the stream, and its subject.
@@ -52,24 +55,31 @@ func (s natsSystem) start(ctx context.Context, dir string, nodes int) (_ bench.P
 		sync = "sync_interval: always"
 	}
 	config := filepath.Join(dir, "nats.conf")
-	if err := os.WriteFile(config, fmt.Appendf(nil, "jetstream {\n%s\n}\n", sync), 0o600); err != nil {
+	if err := os.WriteFile(config, fmt.Appendf(nil, "jetstream {\n%s\nlimits { batch { max_msgs: 4096 } }\n}\n", sync), 0o600); err != nil {
 		return nil, err
 	}
 	for i, route := range addrs[:nodes] {
 		name, client := fmt.Sprint("n", i), addrs[nodes+i]
 		host, port, _ := strings.Cut(client, ":")
 		c.urls[name] = "nats://" + client
+		listen, err := s.net.relay(route)
+		if err != nil {
+			return nil, err
+		}
 		home := filepath.Join(dir, name)
 		if err := c.run(home, s.binary,
 			"--config", config, "--name", name, "--store_dir", home, "--addr", host, "--port", port,
-			"--cluster_name", "bench", "--cluster", "nats://"+route, "--routes", "nats://"+strings.Join(addrs[:nodes], ",nats://"),
+			"--cluster_name", "bench", "--cluster", "nats://"+listen, "--cluster_advertise", route,
+			"--routes", "nats://"+strings.Join(addrs[:nodes], ",nats://"),
 		); err != nil {
 			return nil, err
 		}
 	}
 	return c, c.ask(ctx, func(ctx context.Context, js jetstream.JetStream) error {
 		c.version = js.Conn().ConnectedServerVersion()
-		_, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: stream, Storage: jetstream.FileStorage, Replicas: nodes})
+		_, err := js.CreateStream(ctx, jetstream.StreamConfig{
+			Name: stream, Storage: jetstream.FileStorage, Replicas: nodes, AllowAtomicPublish: true,
+		})
 		return err
 	})
 }
@@ -79,9 +89,7 @@ func dialNATS(url string) (jetstream.JetStream, error) {
 	if err != nil {
 		return nil, err
 	}
-	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(patience),
-		// Conn.Stream limits the window. The client's own limit would fail after a short wait.
-		jetstream.WithPublishAsyncMaxPending(2*bench.StreamWindow), jetstream.WithPublishAsyncTimeout(patience))
+	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(patience))
 	if err != nil {
 		conn.Close()
 	}
@@ -133,51 +141,43 @@ func (c *natsCluster) Connect(ctx context.Context, _ int, payload []byte) (bench
 	if err != nil {
 		return bench.Conn{}, err
 	}
+	batch := func(ctx context.Context, ids []string) error {
+		return c.publishBatch(ctx, js.Conn(), payload, len(ids))
+	}
 	return bench.Conn{
 		Submit: func(ctx context.Context, _ int, _ string) error {
 			_, err := js.Publish(ctx, stream, payload)
 			return err
 		},
-		Stream: func(ctx context.Context, ids iter.Seq[string], acked func()) error {
-			return publishAll(ctx, js, payload, ids, acked)
-		},
-		Close: func() error { js.Conn().Close(); return nil },
+		Batch:  batch,
+		Stream: inBatches(1024, batch),
+		Close:  func() error { js.Conn().Close(); return nil },
 	}, nil
 }
 
-// publishAll publishes a message per id, without waiting for each answer.
-func publishAll(ctx context.Context, js jetstream.JetStream, payload []byte, ids iter.Seq[string], acked func()) error {
-	pending := make(chan jetstream.PubAckFuture, bench.StreamWindow)
-	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error {
-		defer close(pending)
-		for range ids {
-			answer, err := js.PublishAsync(stream, payload)
-			if err != nil {
-				return err
-			}
-			select {
-			case pending <- answer:
-			case <-ctx.Done():
-				return ctx.Err()
-			}
+// publishBatch stores n messages as an atomic batch, for which the client library has no API. The server
+// only answers the last message, which commits the batch. Short IDs keep the headers small.
+func (c *natsCluster) publishBatch(ctx context.Context, conn *nats.Conn, payload []byte, n int) error {
+	m := &nats.Msg{Subject: stream, Data: payload, Header: nats.Header{"Nats-Batch-Id": {strconv.FormatUint(c.batches.Add(1), 36)}}}
+	for i := 1; i < n; i++ {
+		m.Header.Set("Nats-Batch-Sequence", strconv.Itoa(i))
+		if err := conn.PublishMsg(m); err != nil {
+			return err
 		}
-		return nil
-	})
-	group.Go(func() error {
-		for answer := range pending {
-			select {
-			case <-answer.Ok():
-				acked()
-			case err := <-answer.Err():
-				return err
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}
-		return nil
-	})
-	return group.Wait()
+	}
+	m.Header.Set("Nats-Batch-Sequence", strconv.Itoa(n))
+	m.Header.Set("Nats-Batch-Commit", "1")
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	answer, err := conn.RequestMsgWithContext(ctx, m)
+	if err != nil {
+		return err
+	}
+	var ack struct{ Count int }
+	if err := json.Unmarshal(answer.Data, &ack); err != nil || ack.Count != n {
+		return fmt.Errorf("the server answered a batch of %d messages with %s", n, answer.Data)
+	}
+	return nil
 }
 
 // Check implements bench.Peer.

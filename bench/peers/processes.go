@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/exonode/exonode/chaos/lab"
@@ -22,6 +24,10 @@ type processes struct {
 	ports lab.Ports
 	cmds  []*exec.Cmd
 	logs  []string
+
+	env     []string            // added to the environment of each program
+	account *syscall.Credential // nil is this process's
+	stop    os.Signal           // nil kills the servers
 }
 
 // addrs returns n unused addresses on loopback.
@@ -35,8 +41,20 @@ func (p *processes) addrs(n int) (addrs []string, err error) {
 	return addrs, nil
 }
 
-// run starts a server in dir. The server gets no settings from this process's environment, except
-// those for Go's runtime, which Exonode's nodes get as well.
+// command prepares a program. It gets no settings from this process's environment, except those for
+// Go's runtime, which Exonode's nodes get as well.
+func (p *processes) command(binary string, args ...string) *exec.Cmd {
+	cmd := exec.Command(binary, args...)
+	cmd.Env, cmd.SysProcAttr = append([]string{}, p.env...), &syscall.SysProcAttr{Credential: p.account}
+	for _, v := range os.Environ() {
+		if strings.HasPrefix(v, "GO") {
+			cmd.Env = append(cmd.Env, v)
+		}
+	}
+	return cmd
+}
+
+// run starts a server, with its log in dir.
 func (p *processes) run(dir, binary string, args ...string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -46,13 +64,8 @@ func (p *processes) run(dir, binary string, args ...string) error {
 		return err
 	}
 	defer log.Close()
-	cmd := exec.Command(binary, args...)
-	cmd.Stdout, cmd.Stderr, cmd.Env = log, log, []string{}
-	for _, v := range os.Environ() {
-		if strings.HasPrefix(v, "GO") {
-			cmd.Env = append(cmd.Env, v)
-		}
-	}
+	cmd := p.command(binary, args...)
+	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -93,10 +106,10 @@ func (p *processes) PIDs() (pids []int) {
 	return pids
 }
 
-// Close implements bench.Peer. It kills the servers, since their data is about to be removed.
+// Close implements bench.Peer. It ends the servers at once, since their data is about to be removed.
 func (p *processes) Close() (err error) {
 	for _, cmd := range p.cmds {
-		err = errors.Join(err, cmd.Process.Kill())
+		err = errors.Join(err, cmd.Process.Signal(cmp.Or(p.stop, os.Kill)))
 		_ = cmd.Wait() // it reports the kill
 	}
 	return errors.Join(err, p.ports.Close())

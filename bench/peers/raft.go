@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 
 	"github.com/exonode/exonode/bench"
 	"github.com/exonode/exonode/bench/limits"
@@ -9,11 +10,16 @@ import (
 
 // raftAlone is the machine's limit: Exonode's Raft library with group commit, but without a network, a
 // state machine or clients.
-type raftAlone struct{ *limits.Raft }
+type raftAlone struct {
+	*limits.Raft
+	raftSystem
+}
 
-func startRaft(_ context.Context, dir string, nodes int) (bench.Peer, error) {
+type raftSystem struct{ net *network }
+
+func (s raftSystem) start(_ context.Context, dir string, nodes int) (bench.Peer, error) {
 	r, err := limits.NewRaft(dir, nodes)
-	return raftAlone{r}, err
+	return raftAlone{r, s}, err
 }
 
 // Version implements bench.Peer.
@@ -24,6 +30,9 @@ func (raftAlone) PIDs() []int { return nil }
 
 // Connect implements bench.Peer.
 func (r raftAlone) Connect(_ context.Context, writers int, payload []byte) (bench.Conn, error) {
+	if r.net.roundTrip > 0 {
+		return bench.Conn{}, errors.ErrUnsupported
+	}
 	apply, stop := r.Grouped(writers)
 	return bench.Conn{
 		Submit: func(context.Context, int, string) error { return apply(payload) },

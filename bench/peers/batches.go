@@ -1,0 +1,51 @@
+package main
+
+import (
+	"context"
+	"iter"
+
+	"github.com/exonode/exonode/bench"
+)
+
+// inBatches makes a bench.Conn's Stream from its Batch. It keeps as many events in flight as Exonode's stream
+// does. The batches are sent concurrently, so the system may store them in another order.
+func inBatches(size int, batch func(context.Context, []string) error) func(context.Context, iter.Seq[string], func()) error {
+	return func(ctx context.Context, ids iter.Seq[string], acked func()) error {
+		type request struct {
+			events int
+			answer chan error
+		}
+		var pending []request
+		// await takes the oldest answers, until at most n batches are in flight.
+		await := func(n int) error {
+			for ; len(pending) > n; pending = pending[1:] {
+				if err := <-pending[0].answer; err != nil {
+					return err
+				}
+				for range pending[0].events {
+					acked()
+				}
+			}
+			return nil
+		}
+		var next []string
+		send := func() {
+			ids, answer := next, make(chan error, 1)
+			pending, next = append(pending, request{len(ids), answer}), nil
+			go func() { answer <- batch(ctx, ids) }()
+		}
+		for id := range ids {
+			if next = append(next, id); len(next) < size {
+				continue
+			}
+			send()
+			if err := await(bench.StreamWindow/size - 1); err != nil {
+				return err
+			}
+		}
+		if len(next) > 0 {
+			send()
+		}
+		return await(0)
+	}
+}
