@@ -16,7 +16,8 @@ import (
 )
 
 // OpenNode opens the current chain of one node: the named one, or the first configured address that
-// responds. It reads the node's local data, since the caller wants to check that node.
+// responds. It reads the node's local data, since the caller wants to check that node. That works
+// without a leader, but the chain may then lack acknowledged events; see Target.catchUp.
 func (a *App) OpenNode(ctx context.Context, node string) (*Target, error) {
 	c, err := a.NodeClient(ctx, node)
 	if err != nil {
@@ -37,12 +38,29 @@ func (a *App) OpenNode(ctx context.Context, node string) (*Target, error) {
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
+	return &Target{Name: s.Address + " (node " + s.NodeID + ")", Chain: chainUpTo(r, h), Close: func() { c.Close() }}, nil
+}
+
+// catchUpTimeout is how long a node may take to get the newest entries. It is short, since operators also
+// check nodes of a cluster that is down.
+const catchUpTimeout = 3 * time.Second
+
+// catchUp extends a node's chain to every event that was acknowledged to anyone. A follower gets an event only
+// after the leader has acknowledged it.
+func (t *Target) catchUp(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	r := t.Source.(NodeSource).Reader
+	h, err := r.At(client.Linearizable).Head(ctx)
+	if err == nil {
+		t.Chain = chainUpTo(r, h)
+	}
+	return err
+}
+
+func chainUpTo(r client.Reader, h client.Head) verifier.Chain {
 	head := headOf(h)
-	return &Target{
-		Name:  s.Address + " (node " + s.NodeID + ")",
-		Chain: verifier.Chain{Source: NodeSource{r, h.Size}, Head: &head, Root: &h.Root},
-		Close: func() { c.Close() },
-	}, nil
+	return verifier.Chain{Source: NodeSource{r, h.Size}, Head: &head, Root: &h.Root}
 }
 
 // readsAll returns an error if the caller may not read every entry. A chain with gaps can't be

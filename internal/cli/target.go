@@ -71,7 +71,8 @@ type Target struct {
 	Close func()
 }
 
-// OpenTarget opens the chain that the flags name. The caller must close it.
+// OpenTarget opens the chain that the flags name. A running node's chain has every acknowledged event, or
+// the user gets a warning. The caller must close the target.
 func (a *App) OpenTarget(ctx context.Context, t *TargetFlags) (*Target, error) {
 	switch {
 	case t.Data != "":
@@ -90,7 +91,11 @@ func (a *App) OpenTarget(ctx context.Context, t *TargetFlags) (*Target, error) {
 		}
 		return &Target{Name: FileName(t.File), Chain: verifier.Chain{Source: r}, Close: func() { f.Close() }}, nil
 	}
-	return a.OpenNode(ctx, t.Node)
+	node, err := a.OpenNode(ctx, t.Node)
+	if err == nil && node.catchUp(ctx) != nil && ctx.Err() == nil {
+		a.Note("warning: the newest entries may be missing: %s is behind, or has no leader. Run `exonode status`", node.Name)
+	}
+	return node, err
 }
 
 // openData opens the ledger of a stopped node, after the same checks of the directory that the node
