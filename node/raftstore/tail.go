@@ -24,7 +24,7 @@ import (
 func (d *disk) openWAL(dir string) (_ *wal.WAL, err error) {
 	size, files := cmp.Or(d.cfg.SegmentBytes, segmentSize), d.cfg.Files
 	if files == nil {
-		files = uncachedFS{walfs.New()}
+		files = walFS{walfs.New()}
 	}
 	meta := &fencedMeta{fence: fence{path: filepath.Join(dir, metadb.FileName)}, guard: d.guard}
 	defer func() {
