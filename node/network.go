@@ -89,7 +89,7 @@ func (n *network) listen(share conns.Shares) (err error) {
 		Members: n.members, Key: n.members.key, Resolve: n.members.resolve, Missed: n.members.missed,
 		Secret: n.secret.inForce, Genesis: n.cfg.Cluster.Hash,
 		InstallGuard: n.host.guardInstall, Refused: n.refusedPeer, Dial: n.cfg.Platform.Dial, Logger: n.log,
-		Rules: n.store.rules, Outdated: n.store.outdated, Limits: transport.Limits{Pending: share.Peers},
+		Rules: n.store.rules, Outdated: n.store.outdated, Awaited: n.store.growth.awaited, Limits: transport.Limits{Pending: share.Peers},
 	}
 	n.faultyTransport(&trans)
 	if n.trans, err = transport.New(trans); err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -19,6 +20,8 @@ import (
 
 // growth tells readers when the chain grows.
 type growth struct {
+	waiting atomic.Int32 // calls of await that are blocked
+
 	mu   sync.Mutex // guards the fields below
 	size uint64
 	// moved is closed and replaced when size grows.
@@ -63,11 +66,16 @@ func (g *growth) await(ctx context.Context, size uint64) error {
 		if have >= size {
 			return nil
 		}
-		if !wait.On(ctx, moved) {
+		g.waiting.Add(1)
+		grown := wait.On(ctx, moved)
+		if g.waiting.Add(-1); !grown {
 			return ctx.Err()
 		}
 	}
 }
+
+// awaited reports whether a call of await is waiting.
+func (g *growth) awaited() bool { return g.waiting.Load() > 0 }
 
 // chainStore is the part of the ledger that reads need.
 type chainStore interface {

@@ -126,3 +126,20 @@ func TestReaderSaysWhy(t *testing.T) {
 		}
 	})
 }
+
+// TestGrowthKnowsItsReaders matters because a follower only applies at once while a reader waits.
+func TestGrowthKnowsItsReaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGrowth(3)
+		ctx, cancel := context.WithCancel(t.Context())
+		for _, size := range []uint64{4, 9} {
+			go g.await(ctx, size) //nolint:errcheck // TestGrowth checks it
+		}
+		for i, step := range []func(){func() {}, func() { g.set(4) }, cancel} {
+			step()
+			if synctest.Wait(); g.awaited() != (i < 2) {
+				t.Errorf("after step %d: awaited is %t", i, g.awaited())
+			}
+		}
+	})
+}

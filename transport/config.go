@@ -99,8 +99,11 @@ type Config struct {
 	Rules func() Rules
 	// Outdated, if not nil, is called if a member has rules in force that this build doesn't support.
 	Outdated func(inForce uint64)
-	Logger   *slog.Logger
-	Limits   Limits
+	// Awaited, if not nil, reports whether a reader waits for this node to apply more entries. While none does, a
+	// follower applies commands in groups, a few milliseconds later. Awaited must not block.
+	Awaited func() bool
+	Logger  *slog.Logger
+	Limits  Limits
 
 	// Dial and Conn allow tests to inject faults. Dial opens a connection to a host:port; nil means
 	// TCP. Conn, if not nil, wraps each connection once both ends are known, and before anything
