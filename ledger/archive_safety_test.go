@@ -91,3 +91,35 @@ func TestRewriteOfEvictedSegmentNeedsRoom(t *testing.T) {
 	m.expect("", 1500, false)
 	m.hasRightObjects()
 }
+
+// TestFollowerWaitsForOldVersions: a follower doesn't call a payload erased while an old version has it.
+func TestFollowerWaitsForOldVersions(t *testing.T) {
+	leader := newMember(t, nil, nil)
+	leader.expect("", 1500, false)
+	follower := newMember(t, leader.bucket, nil)
+	follower.leads = false
+	follower.expect("", 1500, false)
+	leader.bucket.locked[leader.bucket.names(".payloads")[1]] = true
+	leader.redact(700)
+	follower.redact(700)
+	leader.expect("a version is locked", 1500, true)
+	follower.expect("", 1500, true)
+	clear(leader.bucket.locked)
+	leader.expect("", 1500, false)
+	follower.expect("", 1500, false)
+}
+
+// TestArchiveBeyondTheChain restores a cluster that lacks the archive's newest entries. Only a leader can tell that
+// from being behind.
+func TestArchiveBeyondTheChain(t *testing.T) {
+	old := newMember(t, nil, nil)
+	old.commit(old.b.NextN(10, 40))
+	old.closeSegment()
+	old.sync()
+	restored := newMember(t, old.bucket, nil)
+	restored.epoch, restored.leads = 7, false
+	ok(t, restored.archiver.shelf.Claim(t.Context(), old.archiver.recent, 7))
+	restored.expect("", 1500, false)
+	restored.leads = true
+	restored.expect("a history that this cluster has left", 1500, false)
+}
