@@ -101,7 +101,7 @@ type Config struct {
 type Limits struct {
 	// QueueEvents and QueueBytes bound the queue, without emergencies: 65,536 and 64 MiB.
 	QueueEvents, QueueBytes int
-	// CommandBytes is how large a command may grow: 128 KiB. More only adds latency.
+	// CommandBytes is how large a command may grow: 128 KiB. More gains little, and raft's cache grows with it.
 	CommandBytes int
 	// InFlight is how many commands, or forwarded groups, are in flight at once: 4. One or two
 	// starve the disk or the network. As many extra groups may be forwarded if they are urgent.
