@@ -159,7 +159,8 @@ func (r *round) isOurs(p *shelf.Pack, adopted bool) (bool, error) {
 	case p.Payloads.Name == "": // its upload has begun, or was interrupted
 		return false, nil
 	case p.To > r.size:
-		if !r.leads {
+		if !r.leads { // this node can't tell whether it is behind, but the pack may have entries that it has erased
+			r.unclean = r.unclean || p.From < r.size
 			return false, nil
 		}
 		f = &finding{foreign: true}
@@ -173,7 +174,7 @@ func (r *round) isOurs(p *shelf.Pack, adopted bool) (bool, error) {
 	}
 	if f.foreign && r.owns {
 		r.unclean = true
-		r.report(ArchiveErasure, fmt.Errorf("%s belongs to a history that this cluster has left, so redactions and sweeps don't reach it: move or delete it",
+		r.report(ArchiveErasure, fmt.Errorf("%s belongs to a history that this cluster has left, so redactions and sweeps don't reach it: move or delete it, and its .headers",
 			p.Object(segments.Envelope)))
 	}
 	return !f.foreign, nil

@@ -3,6 +3,7 @@ package ledger
 import (
 	"errors"
 	"io/fs"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -122,4 +123,29 @@ func TestArchiveBeyondTheChain(t *testing.T) {
 	restored.expect("", 1500, false)
 	restored.leads = true
 	restored.expect("a history that this cluster has left", 1500, false)
+}
+
+// TestRedactionWaitsForLeftovers restores a cluster to the middle of an archived segment. The old object keeps a
+// redacted payload, so no node may report the redaction as done: leadership can change.
+func TestRedactionWaitsForLeftovers(t *testing.T) {
+	old := newMember(t, nil, nil)
+	old.commit(old.b.NextN(10, 40))
+	old.closeSegment()
+	old.sync()
+	restored := newMember(t, old.bucket, nil)
+	restored.epoch = 7
+	ok(t, restored.archiver.shelf.Claim(t.Context(), old.archiver.recent, 7))
+	restored.redact(2000)
+	for _, restored.leads = range []bool{false, true, false} {
+		restored.sync()
+		if pending, _ := restored.Erasing(); !pending {
+			t.Errorf("the redaction is done on a node that leads: %t", restored.leads)
+		}
+	}
+	for _, name := range old.bucket.names("") {
+		if strings.Contains(name, "0000000000001500-") {
+			delete(old.bucket.objects, name)
+		}
+	}
+	restored.expect("", 1500, false)
 }

@@ -138,7 +138,7 @@ func LeaveArchive(dir string, o Options) error {
 	}
 	for _, stub := range stubs {
 		if segment, found := firstEvicted(files, stub.Range); found {
-			return fmt.Errorf("entries %d to %d are only in the archive", segment.From, segment.To-1)
+			return fmt.Errorf("some entries are only in the archive, starting with entry %d", segment.From)
 		}
 	}
 	for _, stub := range stubs {

@@ -23,7 +23,8 @@ var archiveProblems = map[string]struct{ what, remedy string }{
 	},
 	api.ArchiveErasure: {
 		"redacted or expired payloads are still in the archive",
-		"Allow the nodes to delete objects and their old versions, and keep locks and the bucket's default retention off the payloads. The leader retries automatically.",
+		"Allow the nodes to delete objects and their old versions, and keep locks and the bucket's default retention off the payloads. " +
+			"If an object is left from before a restore, move or delete it. The leader retries automatically.",
 	},
 	api.ArchiveOwner: {
 		"the archive belongs to another epoch, so nothing is archived or erased there",
