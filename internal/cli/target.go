@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/export"
+	"github.com/exonode/exonode/internal/livechain"
 	"github.com/exonode/exonode/internal/verifier"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
@@ -21,7 +22,11 @@ import (
 
 // TargetFlags select the chain to read: that of a cluster's node, a stopped node's data directory, or
 // an export.
-type TargetFlags struct{ Node, Data, File string }
+type TargetFlags struct {
+	Node, Data, File string
+	// behind is set once the node has failed to catch up. A command that opens the chain again doesn't wait again.
+	behind bool
+}
 
 // Register adds --node and --data-dir, and --file if file is set.
 func (t *TargetFlags) Register(cmd *cobra.Command, a *App, file bool) {
@@ -92,10 +97,16 @@ func (a *App) OpenTarget(ctx context.Context, t *TargetFlags) (*Target, error) {
 		return &Target{Name: FileName(t.File), Chain: verifier.Chain{Source: r}, Close: func() { f.Close() }}, nil
 	}
 	node, err := a.OpenNode(ctx, t.Node)
-	if err == nil && node.catchUp(ctx) != nil && ctx.Err() == nil {
-		a.Note("warning: the newest entries may be missing: %s is behind, or has no leader. Run `exonode status`", node.Name)
+	if err != nil || t.behind {
+		return node, err
 	}
-	return node, err
+	if current, err := livechain.Current(ctx, node.Source.(livechain.Source).Reader); err == nil {
+		node.Chain = current
+	} else if ctx.Err() == nil {
+		t.behind = true
+		a.Note("warning: the newest entries may be missing, since %s could not confirm that it has them: %v", node.Name, err)
+	}
+	return node, nil
 }
 
 // openData opens the ledger of a stopped node, after the same checks of the directory that the node

@@ -1,4 +1,4 @@
-package cli
+package livechain
 
 import (
 	"strings"

@@ -34,7 +34,7 @@ var may = map[string][]string{
 	"internal/cli/events":  {"internal/cli/submit", "audit"},
 	"internal/cli/govern":  {"internal/cli/sources"},
 	"internal/cli/nodes":   {"internal/cli/hookfile", "bridge", "internal/preflight"},
-	"internal/cli":         {"internal/cli/filesort", "chaos", "internal/founders", "internal/outfile", "internal/renew"},
+	"internal/cli":         {"internal/cli/filesort", "chaos", "internal/founders", "internal/livechain", "internal/outfile", "internal/renew"},
 
 	// Parts of groups
 	"internal/cli/submit":   {"internal/cli", "internal/logfollow"},
@@ -58,6 +58,7 @@ var may = map[string][]string{
 	"bench":              {"chaos"},
 	"chaos":              {"client", "internal/appcheck", "internal/corrupt", "internal/smallfile", "internal/wait", "internal/yamldoc", "internal/outfile"},
 	"audit":              {"client", "internal/verifier"},
+	"internal/livechain": {"client", "internal/verifier"},
 	"bridge":             {"client", "server"},
 	"client/clienttest":  {"client", "node/single"},
 	"client/credentials": {"internal/renew"},
@@ -70,7 +71,7 @@ var may = map[string][]string{
 		"node/acts", "node/checkpoints", "node/clocks", "node/forward", "node/raftstore", "node/rotation", "node/tokenuse",
 		"ledger", "discovery", "membership", "outbox", "internal/handover", "internal/logtail", "internal/sums", "internal/verifier",
 	},
-	"node/acts":         {"node/pipeline", "transport", "internal/idtoken"},
+	"node/acts":         {"node/pipeline", "transport", "internal/idtoken", "internal/wait"},
 	"node/checkpoints":  {"node/signing", "internal/nodeapi", "internal/verifier", "transport", "faults", "internal/wait"},
 	"node/clocks":       {"internal/wait"},
 	"node/forward":      {"node/webhook", "server", "internal/bucket", "internal/certfile"}, // it selects entries as a search does

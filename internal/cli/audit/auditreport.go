@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/livechain"
 	"github.com/exonode/exonode/internal/outfile"
 	"github.com/exonode/exonode/internal/plural"
 	"github.com/exonode/exonode/internal/verifier"
@@ -195,7 +196,7 @@ func saveChain(ctx context.Context, a *cli.App, r *reporting, dir string) (note 
 	}
 	defer s.Close()
 	warnOfAhead(a, s)
-	if node, live := s.Source.(cli.NodeSource); live {
+	if node, live := s.Source.(livechain.Source); live {
 		if r.wait == cli.WaitWitnessed {
 			node.Reader = node.Reader.Witnessed()
 		}
@@ -205,7 +206,7 @@ func saveChain(ctx context.Context, a *cli.App, r *reporting, dir string) (note 
 			return nil, fmt.Errorf("get a checkpoint that covers all %d entries: %w", node.End, err)
 		}
 		c := &note.Checkpoint
-		s.Source, s.Head, s.Root = cli.NodeSource{Reader: node.Reader, End: c.Size}, nil, &c.Root
+		s.Source, s.Head, s.Root = livechain.Source{Reader: node.Reader, End: c.Size}, nil, &c.Root
 	}
 	switch {
 	case s.From() > 0:

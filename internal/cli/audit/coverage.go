@@ -7,6 +7,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/livechain"
 )
 
 // checkCoverage finds how many entries of a verified chain are covered by a checkpoint that satisfies a policy. With full, it
@@ -24,7 +25,7 @@ func checkCoverage(ctx context.Context, a *cli.App, t *cli.TargetFlags, s *cli.T
 	if beside == nil {
 		notes = nil
 	}
-	if node, live := s.Source.(cli.NodeSource); live && full {
+	if node, live := s.Source.(livechain.Source); live && full {
 		size := v.Size
 		if beside != nil { // the chain has to contain that one, too
 			size = max(size, beside.Checkpoint.Size)
@@ -35,7 +36,7 @@ func checkCoverage(ctx context.Context, a *cli.App, t *cli.TargetFlags, s *cli.T
 		}
 		notes = append(notes, note)
 		open = func() (chain.Source, func(), error) {
-			return cli.NodeSource{Reader: node.Reader, End: note.Checkpoint.Size}, func() {}, nil
+			return livechain.Source{Reader: node.Reader, End: note.Checkpoint.Size}, func() {}, nil
 		}
 	}
 	f, err := a.FollowFrom(ctx, open, policy, notes)
@@ -65,7 +66,7 @@ func moreCoverage(t *cli.TargetFlags, covered uint64, given bool) string {
 
 // fetchCheckpoint returns a checkpoint that covers at least size entries. It waits for outside witnesses if the policy
 // requires more than the cluster's voters.
-func fetchCheckpoint(ctx context.Context, a *cli.App, node cli.NodeSource, size uint64, policy *checkpoint.Policy) (*checkpoint.Note, error) {
+func fetchCheckpoint(ctx context.Context, a *cli.App, node livechain.Source, size uint64, policy *checkpoint.Policy) (*checkpoint.Note, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	reader := node.Reader

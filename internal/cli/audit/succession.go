@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain/evidence"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/livechain"
 	"github.com/exonode/exonode/internal/reread"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/checkpoints"
@@ -103,7 +104,7 @@ func (s *succession) step(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	open := func() (chain.Source, func(), error) {
-		return cli.NodeSource{Reader: c.Reader, End: newest.Sequence + 1}, func() {}, nil
+		return livechain.Source{Reader: c.Reader, End: newest.Sequence + 1}, func() {}, nil
 	}
 	f, err := checkpoints.Follow(ctx, open, withoutOlderKeys(s.followed), nil, nil)
 	if !cli.Is[*client.UnreachableError](err) && !cli.Is[*api.Error](err) { // those may pass

@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/livechain"
 	"github.com/exonode/exonode/internal/outfile"
 	"github.com/exonode/exonode/internal/verifier"
 )
@@ -113,7 +114,7 @@ func sameFile(a, b string) bool {
 
 // backingUp is a backup in progress. It is also the source that is verified, up to its end.
 type backingUp struct {
-	cli.NodeSource
+	livechain.Source
 	app   *cli.App
 	name  string
 	close func()
@@ -162,7 +163,7 @@ func (b *backingUp) open(ctx context.Context, node, after, out string) (err erro
 			t.Close()
 		}
 	}()
-	b.NodeSource, b.name, b.close = t.Source.(cli.NodeSource), t.Name, t.Close
+	b.Source, b.name, b.close = t.Source.(livechain.Source), t.Name, t.Close
 	if err := b.findEnd(ctx); err != nil {
 		return err
 	}
@@ -226,7 +227,7 @@ func (b *backingUp) findEnd(ctx context.Context) error {
 	}
 	if b.unsigned = err; err != nil {
 		b.note = nil
-		if b.end, b.root, err = b.NodeSource.Grow(ctx); err == nil && b.end.Size == 0 {
+		if b.end, b.root, err = b.Source.Grow(ctx); err == nil && b.end.Size == 0 {
 			return cli.ErrNoGenesis
 		}
 		return err
