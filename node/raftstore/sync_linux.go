@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"errors"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -9,8 +10,11 @@ import (
 // syncData syncs a file's content, and the metadata that is needed to read it, but not its times.
 func syncData(f osFile) error {
 	for {
-		if err := unix.Fdatasync(int(f.Fd())); err != unix.EINTR {
-			return os.NewSyscallError("fdatasync", err)
+		switch err := unix.Fdatasync(int(f.Fd())); {
+		case err == nil:
+			return nil
+		case !errors.Is(err, unix.EINTR):
+			return &os.PathError{Op: "sync", Path: f.Name(), Err: err}
 		}
 	}
 }

@@ -27,6 +27,7 @@ func (fs walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 type osFile interface {
 	types.WritableFile
 	Fd() uintptr
+	Name() string
 	Stat() (os.FileInfo, error)
 }
 
