@@ -111,7 +111,7 @@ func TestFollowerWaitsForOldVersions(t *testing.T) {
 }
 
 // TestArchiveBeyondTheChain restores a cluster that lacks the archive's newest entries. Only a leader can tell that
-// from being behind.
+// from being behind. Neither can rule out that the newest object has payloads that were erased before the start.
 func TestArchiveBeyondTheChain(t *testing.T) {
 	old := newMember(t, nil, nil)
 	old.commit(old.b.NextN(10, 40))
@@ -120,9 +120,9 @@ func TestArchiveBeyondTheChain(t *testing.T) {
 	restored := newMember(t, old.bucket, nil)
 	restored.epoch, restored.leads = 7, false
 	ok(t, restored.archiver.shelf.Claim(t.Context(), old.archiver.recent, 7))
-	restored.expect("", 1500, false)
+	restored.expect("", 1500, true)
 	restored.leads = true
-	restored.expect("a history that this cluster has left", 1500, false)
+	restored.expect("a history that this cluster has left", 1500, true)
 }
 
 // TestRedactionWaitsForLeftovers restores a cluster to the middle of an archived segment. The old object keeps a
