@@ -25,6 +25,19 @@ func TestArchive(t *testing.T) {
 		must(t, err)
 		return file != ""
 	}
+	// Nodes keep the segments with the newest 4,096 entries, and each closes its segments at other times.
+	outgrow := func(source string) {
+		for _, name := range c.running() {
+			c.await(name+" to close the segment", func(ctx context.Context) (bool, error) {
+				if _, err := c.on(name).Get(ctx, kept.sequence); err != nil {
+					return false, err
+				}
+				plain := c.entryFiles(name, "*.data")
+				return len(plain) == 0 || plain[0] > fmt.Sprintf("%016d.data", kept.sequence), fmt.Errorf("it has %q", plain)
+			})
+		}
+		c.pump(source, 4200, 10)
+	}
 	evicted := func(name string) {
 		c.await(name+" to evict", func(context.Context) (bool, error) {
 			files := c.entryFiles(name, "*")
@@ -33,8 +46,8 @@ func TestArchive(t *testing.T) {
 		})
 	}
 	c.await("the upload", func(context.Context) (bool, error) { return inArchive(gone) && inArchive(kept), nil })
+	outgrow("newer")
 	load := c.startLoad("archive", 1)
-	c.pump("newer", 4200, 10) // nodes keep the newest 4,096 entries
 	leader := c.leader()
 	c.kill(leader)
 	c.start(leader)
@@ -51,7 +64,7 @@ func TestArchive(t *testing.T) {
 	must(t, err)
 	c.client = c.newClient(0)
 	c.start(joiner.Name)
-	c.pump("newest", 4200, 10) // the new node has put all earlier entries into one segment
+	outgrow("newest") // the new node has put all earlier entries into one segment
 	evicted(joiner.Name)
 	if e, err := c.on(joiner.Name).Get(c.ctx, kept.sequence); err != nil || e.Envelope == nil || string(e.Envelope.Payload) != kept.payload {
 		t.Errorf("the new node reads %+v, %v", e.Envelope, err)
