@@ -18,7 +18,7 @@ exempt:
   effect: file
   reason: the settings of the user's agent program, and notes of permits that are in the chain
 - in: ./internal/guard/mcp
-  reason: runs the MCP server that the user names, and keeps notes of permits; the chain has each call
+  reason: runs the MCP server that the user names, and remembers its tools; the chain has each call
 - in: ./internal/bucket
   reason: copies of what is in the chain, and the archive's owner; chain.redact and chain.expire entries record what is erased
 - in: ./internal/verifier
