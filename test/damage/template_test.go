@@ -208,7 +208,9 @@ func (c *cluster) evicted() error {
 // plantDraft adds the file that a kill leaves during the rewrite of a segment. It has a redacted payload, so
 // a trial fails if the node keeps it.
 func plantDraft(t *testing.T, dataDir string) {
-	name := segments(dataDir, "*.payloads")[0] + ".1.tmp"
+	// In a long chain, all compressed segments are evicted.
+	first := append(segments(dataDir, "*.payloads"), segments(dataDir, "*.archived")...)[0]
+	name := strings.TrimSuffix(first, filepath.Ext(first)) + ".payloads.1.tmp"
 	must(t, os.WriteFile(filepath.Join(dataDir, "ledger/entries", name), event(7).Payload, 0o600))
 }
 
