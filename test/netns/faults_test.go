@@ -364,30 +364,23 @@ func (s *stage) halfOpen(p *process, on *netns.Host, port uint16, sent bool, to 
 // nothing to say on. Its kernel alone would go on for a quarter of an hour.
 func (s *stage) noticed(cut dead) {
 	s.t.Helper()
-	soon, cancel := context.WithTimeout(s.ctx, 2*healed)
+	soon, cancel := context.WithTimeout(s.ctx, healed)
 	defer cancel()
 	left := 0
-	used := map[uint16]time.Time{} // by local port; an idle connection can't be known as dead before that
-	eventually(soon, s.t, "dead connections are given up", func(context.Context) (waits error) {
+	eventually(soon, s.t, "dead connections are given up", func(context.Context) error {
 		left = 0
 		for _, c := range established(s.t, cut.of) {
 			if !slices.ContainsFunc(cut.conns, func(d tcp) bool { return d.local == c.local && d.peer == c.peer }) {
 				continue
 			}
-			if left++; c.waiting == 0 {
-				continue
-			}
-			waits = fmt.Errorf("%d bytes wait on the connection from port %d to %s", c.waiting, c.local, c.peer)
-			if used[c.local].IsZero() {
-				used[c.local] = time.Now()
-			} else if time.Since(used[c.local]) > healed {
-				s.t.Fatalf("for more than %v, %v", healed, waits)
+			if left++; c.waiting > 0 {
+				return fmt.Errorf("%d bytes wait on the connection from port %d to %s", c.waiting, c.local, c.peer)
 			}
 		}
 		if left == len(cut.conns) {
 			return fmt.Errorf("all %d are still taken for good", left)
 		}
-		return waits
+		return nil
 	})
 	s.t.Logf("%s gave up %d of %d dead connections within %v; nothing was sent on the others",
 		cut.of.name, len(cut.conns)-left, len(cut.conns), time.Since(cut.since).Round(time.Millisecond))
