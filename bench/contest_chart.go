@@ -15,7 +15,7 @@ const (
 	panelsPerRow = 4
 )
 
-// The chart has no background. These colours have a contrast of over 4 on white and on near black.
+// The chart is transparent, so its colours must be readable on both light and dark pages.
 const (
 	chartGrey = "#737b85"
 	chartBlue = "#2f78e8"
