@@ -132,6 +132,27 @@ func (t *Transport) runCaller(key callerKey, k *caller, to PeerRef) {
 	t.unregister(c)
 }
 
+// closeSilent closes the idle connections on which a node has sent nothing since it left one of raft's
+// RPCs unanswered. They have probably died too, and the next call would wait for that to show, and end
+// with an unknown outcome.
+func (cs *callers) closeSilent(nodeID string, since time.Time) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for _, k := range cs.m {
+		select {
+		case <-k.ready:
+		default:
+			continue // still being opened
+		}
+		k.mu.Lock()
+		if k.c.peer.NodeID == nodeID && len(k.calls) == 0 && k.c.lastRead.Load() < since.UnixNano() {
+			k.c.fail(errSilent)
+			k.ended = true
+		}
+		k.mu.Unlock()
+	}
+}
+
 // call sends a request and waits for the answer.
 func (k *caller) call(ctx context.Context, method string, request []byte) ([]byte, error) {
 	ch := make(chan result, 1)

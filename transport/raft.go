@@ -304,6 +304,7 @@ func (r *RaftTransport) run(id raft.ServerID, c *raftConn) {
 	unanswered := c.end()
 	if len(unanswered) > 0 && errors.Is(c.err, os.ErrDeadlineExceeded) {
 		r.closeSilent(id, unanswered[0].sent) // before the RPCs fail, so that a retry gets a new connection
+		r.t.callers.closeSilent(c.peer.NodeID, unanswered[0].sent)
 	}
 	for _, w := range unanswered {
 		w.finish(fmt.Errorf("transport: RPC to %s: %w: %w", c.peer.NodeID, ErrInterrupted, c.err))

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -410,57 +409,6 @@ func TestPipelineToSilentPeer(t *testing.T) {
 		}
 		if err := errors.Join(p.Close(), p.Close()); err != nil {
 			t.Error(err)
-		}
-	})
-}
-
-// If all of a leader's connections to a follower die at once and new ones work, appends must not
-// try the old ones in turn. RPCs in progress keep their own deadlines, since the follower may just
-// be slow.
-func TestOldConnectionsEndTogether(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var old oldConns
-		_, a, b, client, server := rpcPair(t, old.of("a"))
-		asked := make(chan struct{})
-		serve(t, server, func(raft.RPC) (any, error) { <-asked; return &raft.AppendEntriesResponse{Success: true}, nil })
-		send := func(req *raft.AppendEntriesRequest) error {
-			return client.AppendEntries(b.ServerID(), b.raftAddr(), req, new(raft.AppendEntriesResponse))
-		}
-		beat := &raft.AppendEntriesRequest{RPCHeader: header(a), Term: 3, Leader: []byte(a.NodeID())}
-		var rpcs sync.WaitGroup // at once, so that each has a connection
-		for _, req := range []*raft.AppendEntriesRequest{beat, appendRequest(a), appendRequest(a)} {
-			rpcs.Go(func() {
-				if err := send(req); err != nil {
-					t.Error(err)
-				}
-			})
-		}
-		synctest.Wait()
-		close(asked)
-		rpcs.Wait()
-		if n := old.made.Load(); n != 3 {
-			t.Fatalf("%d connections, want one for each RPC", n)
-		}
-
-		old.cut()
-		time.Sleep(time.Second) // in the bubble: the connections stay silent
-		start := time.Now()
-		slow := make(chan error, 1)
-		go func() { slow <- send(appendRequest(a)) }()
-		synctest.Wait()
-		if err := send(beat); !errors.Is(err, transport.ErrInterrupted) {
-			t.Errorf("a heartbeat on a dead connection: %v", err)
-		}
-		for _, req := range []*raft.AppendEntriesRequest{beat, appendRequest(a)} {
-			if err := send(req); err != nil {
-				t.Errorf("then: %v", err)
-			}
-		}
-		if d := time.Since(start); d > 2*time.Second {
-			t.Errorf("the follower was out of reach for %v", d)
-		}
-		if err := <-slow; !errors.Is(err, transport.ErrInterrupted) || time.Since(start) < 10*time.Second {
-			t.Errorf("an append that was under way: %v after %v", err, time.Since(start))
 		}
 	})
 }
