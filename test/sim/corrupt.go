@@ -151,12 +151,17 @@ func (c *cluster) damage(f fault, m *machine, target int, kind corrupt.Kind, cra
 	c.lives.Go(func() { c.nurse(m) })
 }
 
-// nurse asks a damaged node to scrub, until it has completed a pass and is a whole voter again.
+// nurse asks a damaged node to scrub, until it has completed a pass and is a whole voter again. A removal
+// that was under way when the damage came ends the matter too; any other removal is a fault of the cluster.
 func (c *cluster) nurse(m *machine) {
 	ctx := context.Background()
 	var asked *life
 	var before *api.StorageStatus
 	for ; !c.over.Load(); time.Sleep(time.Second) {
+		if m.replaced.Load() && !slices.Contains(c.members(), m) {
+			c.patient.Store(nil)
+			return
+		}
 		l := m.running()
 		if l == nil || l.node.Ready() != nil {
 			continue

@@ -560,6 +560,7 @@ func (c *cluster) replace(f fault) {
 		return
 	}
 	fresh := c.addMachine()
+	m.replaced.Store(true)
 	c.tell(f, []*machine{m, fresh}, "%s removed by %s, and %s joins", m.name, by.m.name, fresh.name)
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()

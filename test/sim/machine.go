@@ -35,6 +35,8 @@ type machine struct {
 	booting chan struct{}
 	// damages counts how often its disk was damaged.
 	damages atomic.Int32
+	// replaced is set once a fault has asked for its removal.
+	replaced atomic.Bool
 
 	mu    sync.Mutex // guards the fields below; never held while time passes
 	disk  *disk
