@@ -54,26 +54,30 @@ func appendRequest(n *node, entries ...*raft.Log) *raft.AppendEntriesRequest {
 }
 
 // TestFollowersCommitInGroups checks which appends reach raft with their commit index. Each follows another append.
+// A hidden index must follow by itself, without the entries, if no other append brings it.
 func TestFollowersCommitInGroups(t *testing.T) {
 	command := &raft.Log{Index: 5, Term: 3, Type: raft.LogCommand}
 	for name, test := range map[string]struct {
-		after        time.Duration
-		awaited      bool
-		entries      []*raft.Log
-		commit, want uint64
+		after   time.Duration
+		awaited bool
+		entries []*raft.Log
+		commit  uint64
+		want    []uint64
 	}{
-		"a command":       {4 * time.Millisecond, false, []*raft.Log{command}, 4, 0},
-		"a later command": {5 * time.Millisecond, false, []*raft.Log{command}, 4, 4},
-		"a reader waits":  {0, true, []*raft.Log{command}, 4, 4},
-		"an idle leader":  {0, false, nil, 4, 4},
-		"a barrier":       {0, false, []*raft.Log{command, {Index: 6, Term: 3, Type: raft.LogBarrier}}, 4, 4},
-		"a catch-up":      {0, false, []*raft.Log{command}, 5, 5},
+		"a command":       {4 * time.Millisecond, false, []*raft.Log{command}, 4, []uint64{4, 0, 4}},
+		"a later command": {5 * time.Millisecond, false, []*raft.Log{command}, 4, []uint64{4, 4}},
+		"a reader waits":  {0, true, []*raft.Log{command}, 4, []uint64{4, 4}},
+		"an idle leader":  {0, false, nil, 4, []uint64{4, 4}},
+		"a barrier":       {0, false, []*raft.Log{command, {Index: 6, Term: 3, Type: raft.LogBarrier}}, 4, []uint64{4, 4}},
+		"a catch-up":      {0, false, []*raft.Log{command}, 5, []uint64{4, 5}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			_, a, b, client, server := rpcPair(t, func(c *transport.Config) { c.Awaited = func() bool { return test.awaited } })
 			var got []uint64
+			entries := 0
 			serve(t, server, func(rpc raft.RPC) (any, error) {
-				got = append(got, rpc.Command.(*raft.AppendEntriesRequest).LeaderCommitIndex)
+				req := rpc.Command.(*raft.AppendEntriesRequest)
+				got, entries = append(got, req.LeaderCommitIndex), entries+len(req.Entries)
 				return &raft.AppendEntriesResponse{RPCHeader: header(b)}, nil
 			})
 			second := appendRequest(a, test.entries...)
@@ -84,8 +88,9 @@ func TestFollowersCommitInGroups(t *testing.T) {
 				}
 				<-time.After(test.after)
 			}
-			if want := []uint64{4, test.want}; !slices.Equal(got, want) {
-				t.Errorf("%s: commit indexes %v, want %v", name, got, want)
+			<-time.After(time.Millisecond)
+			if synctest.Wait(); !slices.Equal(got, test.want) || entries != 1+len(test.entries) {
+				t.Errorf("%s: commit indexes %v with %d entries, want %v", name, got, entries, test.want)
 			}
 		})
 	}

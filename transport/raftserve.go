@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"sync"
 	"time"
 
@@ -23,8 +22,7 @@ type raftServer struct {
 	r       *RaftTransport
 	c       *conn
 	answers chan answer
-	// committed is when raft last got the commit index from this connection. It belongs to the reader.
-	committed time.Time
+	groups  commitGroups
 }
 
 // answer is a response that is expected from raft.
@@ -41,11 +39,13 @@ func (t *Transport) serveRaft(c *conn) error {
 		return ErrNotReady
 	}
 	s := &raftServer{t: t, r: r, c: c, answers: make(chan answer, answerQueue)}
-	var writing sync.WaitGroup
-	writing.Go(func() { c.fail(s.writeAnswers()) })
+	s.groups.quiet = time.NewTimer(commitEvery)
+	var running sync.WaitGroup
+	running.Go(func() { c.fail(s.writeAnswers()) })
+	running.Go(s.releaseCommits)
 	c.fail(s.read())
 	close(s.answers)
-	writing.Wait()
+	running.Wait()
 	return c.err
 }
 
@@ -90,7 +90,7 @@ func (s *raftServer) handle(k kind, req raft.WithRPCHeader) error {
 			return s.queueAnswer(a)
 		}
 		limitCommitIndex(req)
-		s.groupCommits(req)
+		s.groups.hide(req, s.t.cfg.Awaited)
 	}
 	if err := s.dispatch(rpc); err != nil {
 		return err
@@ -107,28 +107,6 @@ func limitCommitIndex(req *raft.AppendEntriesRequest) {
 		compared = req.Entries[n-1].Index
 	}
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, compared)
-}
-
-// commitEvery is the time between two groups of commands that a follower applies; see groupCommits.
-const commitEvery = 5 * time.Millisecond
-
-// groupCommits hides the commit index of an append that closely follows another one, unless a reader waits. The
-// follower then applies several commands at once, which costs little more than applying one. Writers only wait for
-// the leader's state machine.
-func (s *raftServer) groupCommits(req *raft.AppendEntriesRequest) {
-	now, awaited := time.Now(), s.t.cfg.Awaited
-	if awaited != nil && now.Sub(s.committed) < commitEvery && onlyNewCommands(req) && !awaited() {
-		req.LeaderCommitIndex = 0
-	} else {
-		s.committed = now
-	}
-}
-
-// onlyNewCommands reports whether an append is the usual one of a busy leader. That excludes the empty append of an
-// idle leader, the barrier of a read, and the committed entries of a catch-up.
-func onlyNewCommands(req *raft.AppendEntriesRequest) bool {
-	return len(req.Entries) > 0 && req.LeaderCommitIndex <= req.PrevLogEntry &&
-		!slices.ContainsFunc(req.Entries, func(l *raft.Log) bool { return l.Type != raft.LogCommand })
 }
 
 // authorize checks that the peer is a member and doesn't claim another identity. An error ends the
