@@ -5,7 +5,6 @@ import (
 	"net"
 
 	"github.com/hashicorp/raft"
-	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/exonode/exonode/faults"
@@ -68,7 +67,7 @@ func (p *process) faultyStores(c *raftstore.Config) {
 	if p.faults == nil {
 		return
 	}
-	c.Files = tornFiles{walfs.New(), p.faults}
+	c.Files = tornFiles{raftstore.SegmentFiles(), p.faults}
 	outer := c.Wrap
 	c.Wrap = func(log raft.LogStore, stable raft.StableStore) (raft.LogStore, raft.StableStore) {
 		log, stable = &faultyLog{log, p.faults}, &faultyStable{stable, p.faults}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
-	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
@@ -24,7 +23,7 @@ import (
 func (d *disk) openWAL(dir string) (_ *wal.WAL, err error) {
 	size, files := cmp.Or(d.cfg.SegmentBytes, segmentSize), d.cfg.Files
 	if files == nil {
-		files = walFS{walfs.New()}
+		files = SegmentFiles()
 	}
 	meta := &fencedMeta{fence: fence{path: filepath.Join(dir, metadb.FileName)}, guard: d.guard}
 	defer func() {

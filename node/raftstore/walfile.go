@@ -10,6 +10,9 @@ import (
 	"github.com/exonode/exonode/internal/pagecache"
 )
 
+// SegmentFiles returns the default for Config.Files, so that a wrapper can keep the usual writes and syncs.
+func SegmentFiles() types.VFS { return walFS{walfs.New()} }
+
 // walFS is raft-wal's file system, with cheaper writes; see walFile.
 type walFS struct{ *walfs.FS }
 
