@@ -40,7 +40,7 @@ type Heat struct {
 	Results []*Result `json:"results"`
 }
 
-// Result has the medians of one system's rounds in one cell.
+// Result has the medians of one system's rounds in one cell, and the mean of their processor times.
 type Result struct {
 	System    string  `json:"system"`
 	PerSecond float64 `json:"events_per_second"`
@@ -203,8 +203,8 @@ func newHeat(c Cell, systems [][]Result) Heat {
 			PerSecond: median(rounds, func(r Result) float64 { return r.PerSecond }),
 			P50:       Millis(median(rounds, func(r Result) float64 { return float64(r.P50) })),
 			P99:       Millis(median(rounds, func(r Result) float64 { return float64(r.P99) })),
-			NodeCPU:   median(rounds, func(r Result) float64 { return r.NodeCPU }),
-			ClientCPU: median(rounds, func(r Result) float64 { return r.ClientCPU }),
+			NodeCPU:   perEvent(rounds, func(r Result) float64 { return r.NodeCPU }),
+			ClientCPU: perEvent(rounds, func(r Result) float64 { return r.ClientCPU }),
 		}
 		if first := h.Results[0]; first != nil {
 			r.Ratio = &Ratio{PerSecond: first.PerSecond / r.PerSecond, P50: float64(first.P50) / float64(r.P50)}
@@ -215,4 +215,17 @@ func newHeat(c Cell, systems [][]Result) Heat {
 		h.Results[i] = r
 	}
 	return h
+}
+
+// perEvent returns the mean of a cost over the events of all rounds, which are equally long. A median would leave
+// out work that only some rounds cause, such as compressing a segment.
+func perEvent(rounds []Result, cost func(Result) float64) float64 {
+	var sum, events float64
+	for _, r := range rounds {
+		sum, events = sum+cost(r)*r.PerSecond, events+r.PerSecond
+	}
+	if events == 0 {
+		return 0
+	}
+	return sum / events
 }
