@@ -271,6 +271,7 @@ func postJSON(ctx context.Context, c *http.Client, addr, contentType string, bod
 		return err
 	}
 	req.Header.Set("Content-Type", contentType)
+	req.Header.Set("Prefer", "return=minimal") // only shortens the answer to a batch
 	res, err := c.Do(req)
 	if err != nil {
 		return err

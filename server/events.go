@@ -105,7 +105,11 @@ func (s *service) postEvents(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	acks, async := acksOf(outcomes), prefersAsync(r)
+	acks, async := acksOf(outcomes), prefers(r, "respond-async")
+	if mode == cloudevents.Batched && prefers(r, "return=minimal") {
+		w.Header().Add("Preference-Applied", "return=minimal")
+		dropPermits(acks)
+	}
 	if mode == cloudevents.Batched || len(acks) != 1 { // a mapping can split an event
 		writeBatch(w, acks, async)
 		return nil
@@ -135,11 +139,20 @@ func (s *service) optionsEvents(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// prefersAsync reports whether the client accepts a 202 for an event that isn't in the chain yet.
-func prefersAsync(r *http.Request) bool {
+// dropPermits removes the verdicts that only permit. They are most of a batch's response.
+func dropPermits(acks []Ack) {
+	for i := range acks {
+		if a := &acks[i]; a.Err == nil && a.Verdict != nil && a.Verdict.Decision == chain.Permit {
+			a.Verdict = nil
+		}
+	}
+}
+
+// prefers reports whether the client states a preference (RFC 7240).
+func prefers(r *http.Request, want string) bool {
 	for preference := range strings.SplitSeq(strings.Join(r.Header.Values("Prefer"), ","), ",") {
 		name, _, _ := strings.Cut(preference, ";")
-		if strings.EqualFold(strings.TrimSpace(name), "respond-async") {
+		if strings.EqualFold(strings.TrimSpace(name), want) {
 			return true
 		}
 	}
@@ -192,7 +205,7 @@ func writeBatch(w http.ResponseWriter, acks []Ack, async bool) {
 	case failed == len(acks) && !waiting:
 		status = refusal.HTTPStatus()
 	case status == http.StatusAccepted:
-		w.Header().Set("Preference-Applied", "respond-async")
+		w.Header().Add("Preference-Applied", "respond-async")
 	}
 	writeJSON(w, status, batchJSON{results})
 }

@@ -139,6 +139,25 @@ func TestPreferAsync(t *testing.T) {
 	}
 }
 
+// TestMinimalBatchResponse checks that a sender can do without the verdicts that permit, but still sees the others.
+func TestMinimalBatchResponse(t *testing.T) {
+	decisions := map[string]chain.Decision{"0": chain.Permit, "1": chain.Warn, "2": chain.Deny}
+	batch := "[" + fmt.Sprintf(artifact, 0) + "," + fmt.Sprintf(artifact, 1) + "," + fmt.Sprintf(artifact, 2) + "]"
+	for _, prefer := range []string{"return=minimal", ""} {
+		r := start(t, nil)
+		r.node.Ledger().Decide(func(e chain.Event) *chain.Verdict { return &chain.Verdict{Gate: "g", Decision: decisions[e.ID]} })
+		res, a := r.post(t, "/v1/events", batched, map[string]string{"Prefer": prefer}, batch)
+		if len(a.Results) != 3 || res.Header.Get("Preference-Applied") != prefer {
+			t.Fatalf("%q: %v %+v", prefer, res.Header, a)
+		}
+		for i, result := range a.Results {
+			if want := i > 0 || prefer == ""; (result.Verdict != nil) != want {
+				t.Errorf("%q: result %d is %+v", prefer, i, result)
+			}
+		}
+	}
+}
+
 // TestBodiesAsSent checks that bodies are accepted in the forms in which people and programs send
 // them, or that the error says what to change.
 func TestBodiesAsSent(t *testing.T) {

@@ -49,7 +49,9 @@ paths:
         - {$ref: '#/components/parameters/Mapping'}
         - name: Prefer
           in: header
-          description: With `respond-async`, an event that needs approval gets 202 instead of 409.
+          description: >-
+            With `respond-async`, an event that needs approval gets 202 instead of 409. With `return=minimal`, the
+            results of a batch leave out verdicts whose decision is `permit`.
           schema: {type: string}
           example: respond-async
       requestBody:
