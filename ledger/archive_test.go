@@ -35,12 +35,12 @@ type member struct {
 // newMember returns a leader with about 1,500 entries in closed segments that can be evicted. ends says where
 // else they end, which differs between nodes.
 func newMember(t *testing.T, b *memoryBucket, inject errorfs.InjectorFunc, ends ...int) *member {
-	p := newVictim(t, 600, nil)
-	for _, end := range append(ends, 1500, 1500+keepEntries) {
-		p.closeSegment()
-		p.commit(p.b.NextN(end-len(p.want), 40))
+	var p *victim
+	if inject == nil && len(ends) == 0 {
+		p = copyEvictable(t)
+	} else { // a copy is fully synced, so a crash would lose less
+		p = newEvictable(t, ends...)
 	}
-	ok(t, p.compress(), p.Close())
 	if b == nil {
 		b = &memoryBucket{objects: map[string][]string{}, locked: map[string]bool{}}
 	}
@@ -52,6 +52,31 @@ func newMember(t *testing.T, b *memoryBucket, inject errorfs.InjectorFunc, ends 
 	p.Store, err = Open("ledger", b.options(disk))
 	ok(t, err)
 	return p.join(b)
+}
+
+// newEvictable returns the closed store of a new member.
+func newEvictable(t *testing.T, ends ...int) *victim {
+	p := newVictim(t, 600, nil)
+	for _, end := range append(ends, 1500, 1500+keepEntries) {
+		p.closeSegment()
+		p.commit(p.b.NextN(end-len(p.want), 40))
+	}
+	ok(t, p.compress(), p.Close())
+	return p
+}
+
+// evictable is the original that copyEvictable copies. The tests of the archive aren't parallel.
+var evictable *victim
+
+// copyEvictable is like newEvictable without further ends, but builds the store only once.
+func copyEvictable(t *testing.T) *victim {
+	if evictable == nil {
+		evictable = newEvictable(t)
+	}
+	e, b := evictable, *evictable.b
+	p := &victim{Store: e.Store, t: t, disk: copyDisk(e.disk), b: &b, want: slices.Clone(e.want), unredacted: slices.Clone(e.unredacted)}
+	t.Cleanup(func() { _ = p.Close() })
+	return p
 }
 
 func (p *victim) join(b *memoryBucket) *member {
@@ -309,6 +334,9 @@ func TestArchiveCrash(t *testing.T) {
 		t.Fatalf("only %d crashes", len(disks))
 	}
 	for i, disk := range disks {
+		if !inSample(i, 7) {
+			continue
+		}
 		q := m.reopened(disk, crashes.buckets[i].options(nil)).join(crashes.buckets[i])
 		if len(q.want) < len(m.want) {
 			q.want[70] = q.unredacted[70]

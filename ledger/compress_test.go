@@ -114,7 +114,11 @@ func (p *victim) expire(what string, size uint64) {
 
 func TestCompress(t *testing.T) {
 	p := newVictim(t, 600, nil)
-	p.commit(p.b.NextN(segments.Length, 40)) // completes a tile of level 1
+	n := segments.Length // completes a tile of level 1
+	if testing.Short() {
+		n = 1000
+	}
+	p.commit(p.b.NextN(n, 40))
 	p.closeSegment()
 	p.commit(p.b.NextN(3, 300<<10)) // each fills a block
 	p.closeSegment()
@@ -208,7 +212,10 @@ func TestCompressCrash(t *testing.T) {
 	if len(disks) < 6 {
 		t.Fatalf("only %d crashes", len(disks))
 	}
-	for _, disk := range disks {
+	for i, disk := range disks {
+		if !inSample(i, 2) {
+			continue
+		}
 		q := p.reopened(disk, small(nil))
 		q.readsAll()
 		q.commit(q.b.NextN(1, 40))
@@ -292,7 +299,7 @@ func TestCompressedDamage(t *testing.T) {
 	whole.expire("git.*", 1000)
 	ok(t, whole.compress(), whole.Close())
 	for name, content := range whole.entryFiles() {
-		if !strings.Contains(name, "-") {
+		if !strings.Contains(name, "-") || testing.Short() && !strings.HasPrefix(name, "0000000000000000-") {
 			continue
 		}
 		flip := func(at int) string { return content[:at] + string([]byte{content[at] ^ 4}) + content[at+1:] }
@@ -411,7 +418,11 @@ func TestReadsDuringRewrites(t *testing.T) {
 		})
 	}
 	p.closeSegment()
-	for seq := range uint64(20) {
+	rewrites := uint64(20)
+	if testing.Short() {
+		rewrites = 5
+	}
+	for seq := range rewrites {
 		ok(t, p.compress())
 		p.redact(400 + seq)
 	}

@@ -52,8 +52,8 @@ func ok(t *testing.T, errs ...error) {
 // TestOpenFindsDisagreement takes rows away, or changes them, behind the store's
 // back.
 func TestOpenFindsDisagreement(t *testing.T) {
-	long(t)
 	const size = 1500
+	intact, _ := stopped(t, false)
 	del := func(key []byte) func(*Store, *pebble.Batch) {
 		return func(_ *Store, b *pebble.Batch) { _ = b.Delete(key, nil) }
 	}
@@ -138,7 +138,7 @@ func TestOpenFindsDisagreement(t *testing.T) {
 		{"staging without its rows", set(appendTable(nil, stagingSpace, tableMeta), string(encodeStagedMeta(size, chain.Head{Size: size + 9}))), "header", size + 8},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			disk, _ := stopped(t, false)
+			disk := copyDisk(intact)
 			s, err := Open("ledger", small(disk))
 			ok(t, err)
 			b := s.db.NewBatch()
@@ -238,12 +238,12 @@ func TestOpenWithEnvelopesGone(t *testing.T) {
 
 // TestVerifyChecksIndexes adds rows that belong to no entry, and that Open doesn't read.
 func TestVerifyChecksIndexes(t *testing.T) {
-	long(t)
 	const size = 1500
+	intact, _ := stopped(t, false)
 	set := func(key []byte, value string) func(*Store, *pebble.Batch) {
 		return func(_ *Store, b *pebble.Batch) { _ = b.Set(key, []byte(value), nil) }
 	}
-	for _, test := range []struct {
+	for i, test := range []struct {
 		name   string
 		damage func(*Store, *pebble.Batch)
 		seq    int // -1: none
@@ -268,8 +268,11 @@ func TestVerifyChecksIndexes(t *testing.T) {
 		{"second meta", set([]byte("Mx"), ""), -1},
 		{"row of no table in staging", set([]byte("sx"), ""), -1},
 	} {
+		if !inSample(i, 2) {
+			continue
+		}
 		t.Run(test.name, func(t *testing.T) {
-			disk, _ := stopped(t, false)
+			disk := copyDisk(intact)
 			s, err := Open("ledger", small(disk))
 			ok(t, err)
 			b := s.db.NewBatch()
@@ -316,12 +319,15 @@ func TestVerifyWhileMoving(t *testing.T) {
 
 // TestVerifyFindsFlippedBytes flips bytes in the segments of a stopped store. Verification names an entry.
 func TestVerifyFindsFlippedBytes(t *testing.T) {
-	long(t)
+	flips := 10
+	if testing.Short() {
+		flips = 2
+	}
 	disk, meta := stopped(t, false)
 	rng := rand.New(rand.NewPCG(1, 1))
 	for _, name := range []string{"ledger/entries/0000000000000000.index", "ledger/entries/0000000000000000.data"} {
 		size := fileSize(t, disk, name)
-		for range 10 {
+		for range flips {
 			offset, damaged := rng.Int64N(size), disk.CrashClone(vfs.CrashCloneCfg{})
 			flipByte(t, damaged, name, offset)
 			err := verify(t, damaged)
@@ -336,7 +342,9 @@ func TestVerifyFindsFlippedBytes(t *testing.T) {
 
 // TestDamagedUpperTile changes the one tile of level 1 that 65,536 entries have.
 func TestDamagedUpperTile(t *testing.T) {
-	long(t)
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestOpenFindsDisagreement and TestOpenLeavesEntries cover damaged tiles")
+	}
 	disk := vfs.NewMem()
 	s, err := Create("ledger", Options{FS: disk})
 	ok(t, err)
@@ -365,7 +373,10 @@ func readAll(t *testing.T, disk vfs.FS, name string) string {
 // TestFlipAnywhere flips bytes in any file: nothing may panic. A store that opens
 // and verifies must have the original chain.
 func TestFlipAnywhere(t *testing.T) {
-	long(t)
+	flips := 2
+	if testing.Short() {
+		flips = 1
+	}
 	disk, meta := stopped(t, true)
 	names, err := disk.List("ledger/db")
 	ok(t, err)
@@ -377,7 +388,7 @@ func TestFlipAnywhere(t *testing.T) {
 		}
 		name = "ledger/db/" + name
 		size := fileSize(t, disk, name)
-		for range 2 {
+		for range flips {
 			if size == 0 {
 				break
 			}
@@ -429,7 +440,6 @@ func flipByte(t *testing.T, disk vfs.FS, name string, offset int64) {
 // TestVerifyFindsDamagedLog flips bytes of the log that a killed process left:
 // opening or verifying names an entry that the log holds.
 func TestVerifyFindsDamagedLog(t *testing.T) {
-	long(t)
 	disk := vfs.NewCrashableMem()
 	s, err := Create("ledger", small(disk))
 	ok(t, err)
@@ -463,8 +473,12 @@ func TestVerifyFindsDamagedLog(t *testing.T) {
 	if err := verify(t, killed); err != nil || used < 50_000 {
 		t.Fatalf("undamaged, log of %d bytes: %v", used, err)
 	}
+	flips := 50
+	if testing.Short() {
+		flips = 10
+	}
 	var refused, found int
-	for range 50 {
+	for range flips {
 		damaged := killed.CrashClone(vfs.CrashCloneCfg{})
 		offset := rng.Int64N(used - 100)
 		flipByte(t, damaged, name, offset)
@@ -537,11 +551,5 @@ func usedSize(t *testing.T, disk vfs.FS, name string) int64 {
 	return int64(len(strings.TrimRight(readAll(t, disk, name), "\x00")))
 }
 
-// long skips a test of one goroutine in short runs: the race detector, which
-// they are for, has nothing to find in it and makes it ten times slower.
-func long(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("one goroutine, and long")
-	}
-}
+// inSample reports whether to run case i of a series. With -short, only one case in every runs.
+func inSample(i, every int) bool { return !testing.Short() || i%every == 0 }

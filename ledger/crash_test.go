@@ -140,6 +140,10 @@ func TestCrashAtWrites(t *testing.T) {
 // store fails, says so to every later call, and what a crash leaves is a prefix.
 // (Where a log fails while Pebble changes to the next one, it ends the process.)
 func TestFaults(t *testing.T) {
+	nths := []int64{1, 5}
+	if testing.Short() {
+		nths = nths[:1]
+	}
 	boom := errors.New("disk on fire")
 	for _, suffix := range []string{".log", ".sst", ".data", ".index"} {
 		for _, kinds := range [][]errorfs.OpKind{
@@ -150,7 +154,7 @@ func TestFaults(t *testing.T) {
 			if suffix != ".sst" && kinds[0] == errorfs.OpCreate {
 				continue
 			}
-			for _, nth := range []int64{1, 5} {
+			for _, nth := range nths {
 				t.Run(fmt.Sprint(suffix, kinds, nth), func(t *testing.T) { testFault(t, boom, suffix, kinds, nth) })
 			}
 		}
@@ -311,6 +315,15 @@ func readOnce(s *ledger.Store, rng *rand.Rand) error {
 	return nil
 }
 
+// noSpace returns the error of a full disk. After the test it blocks instead, as if the process had ended:
+// Pebble retries without a pause, and would slow down all later tests.
+func noSpace(t *testing.T) error {
+	if t.Context().Err() != nil {
+		select {}
+	}
+	return syscall.ENOSPC
+}
+
 // TestOpenOnFullDisk leaves no room to flush the log into tables. Pebble would retry for ever, but Open
 // must fail and say why. Once there is room, the store opens.
 func TestOpenOnFullDisk(t *testing.T) {
@@ -338,7 +351,7 @@ func TestOpenOnFullDisk(t *testing.T) {
 	must(t, s.Close())
 	full := errorfs.Wrap(killed, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind == errorfs.OpCreate && strings.HasSuffix(op.Path, ".sst") {
-			return syscall.ENOSPC
+			return noSpace(t)
 		}
 		return nil
 	}))
@@ -362,7 +375,7 @@ func TestCloseOnFullDisk(t *testing.T) {
 	var full atomic.Bool
 	s, err := ledger.Create("ledger", options(errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if full.Load() && op.Kind == errorfs.OpCreate && strings.HasSuffix(op.Path, ".sst") {
-			return syscall.ENOSPC
+			return noSpace(t)
 		}
 		return nil
 	}))))

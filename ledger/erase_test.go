@@ -111,7 +111,6 @@ func (c *crashes) watch(disk *vfs.MemFS, skip func(path string) bool) vfs.FS {
 // The ledger must verify both before and after it is opened. An envelope must be erased if the ledger
 // has its redaction, and kept otherwise.
 func TestCrashAtEveryWrite(t *testing.T) {
-	long(t)
 	disk := vfs.NewCrashableMem()
 	s, err := Create("ledger", small(disk))
 	ok(t, err, s.Close())

@@ -196,9 +196,13 @@ func (p *victim) flipPart(part []byte) {
 }
 
 func TestHealsAnyDamage(t *testing.T) {
+	cases := 0
 	for _, files := range [][]string{{firstData}, {firstIndex}, {firstData, firstIndex}} {
 		for _, kind := range rot.Kinds {
 			for seed := range uint64(4) {
+				if cases++; !inSample(cases, 7) { // has each file and each kind
+					continue
+				}
 				t.Run(fmt.Sprint(files, kind, seed), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
 						p, rng := newVictim(t, 600, nil), rand.New(rand.NewPCG(seed, 1))
@@ -232,7 +236,9 @@ func TestHealsAnyDamage(t *testing.T) {
 
 // TestHealsClosedSegment removes files that are still open, and with them a tile of level 1.
 func TestHealsClosedSegment(t *testing.T) {
-	long(t)
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestHealsAnyDamage and TestCompressedDamage cover removed files")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		p := newVictim(t, segments.Length+100, nil)
 		_, err := p.Record(1)
@@ -428,10 +434,12 @@ func TestScrubFindsDamagedDatabase(t *testing.T) {
 				continue
 			}
 			t.Run(fmt.Sprint(name, " ", kind), func(t *testing.T) {
-				p := start(t)
-				_, err := rot.File(p.disk, "ledger/db/"+name, kind, rand.New(rand.NewPCG(1, 1)))
-				ok(t, err)
-				fails(t, p, damage.Rebuild)
+				synctest.Test(t, func(t *testing.T) { // the scrub pauses before it looks again
+					p := start(t)
+					_, err := rot.File(p.disk, "ledger/db/"+name, kind, rand.New(rand.NewPCG(1, 1)))
+					ok(t, err)
+					fails(t, p, damage.Rebuild)
+				})
 			})
 		}
 	}
@@ -471,7 +479,11 @@ func TestScrubBesideWriter(t *testing.T) {
 			}
 		}
 	})
-	for i := range uint64(20) {
+	rounds := uint64(20)
+	if testing.Short() {
+		rounds = 4
+	}
+	for i := range rounds {
 		p.commit(p.b.NextN(50, 100))
 		p.redact(10 + i)
 		u := p.b.NextN(50, 100)

@@ -99,12 +99,14 @@ func withStaged(t *testing.T) func(*Store, *ledgertest.Builder) {
 
 // TestMigrationCrashes crashes before every write of a migration.
 func TestMigrationCrashes(t *testing.T) {
-	long(t)
 	disk, want := inRows(t, withStaged(t))
 	var c crashes
 	ok(t, migrated(t, c.watch(disk, func(string) bool { return false }), want).Close())
 	formats := map[int]int{}
 	for i, disk := range c.disks {
+		if !inSample(len(c.disks)-1-i, 13) { // counted from the end, where the format changes
+			continue
+		}
 		formats[format(t, disk)]++
 		s := migrated(t, disk, want)
 		ok(t, s.Promote(nil, 99, 1, 0), s.Close(), verify(t, disk))

@@ -193,20 +193,25 @@ func liveTables(t *testing.T, disk *vfs.MemFS) map[string]bool {
 
 // TestDamagedDatabase damages each file beside the entries in each way.
 func TestDamagedDatabase(t *testing.T) {
-	long(t)
 	p := newPast(t)
 	for _, state := range slices.Sorted(maps.Keys(p.disks)) {
+		if testing.Short() && state != "killed" {
+			continue
+		}
 		t.Run(state, func(t *testing.T) {
 			t.Parallel()
 			intact, rng := p.disks[state], rand.New(rand.NewPCG(1, 1))
 			want := p.check(t, copyDisk(intact), "intact")
 			live, tables := liveTables(t, intact), 0
-			for _, name := range slices.Sorted(maps.Keys(contents(t, intact))) {
+			for n, name := range slices.Sorted(maps.Keys(contents(t, intact))) {
 				if live[name] {
 					tables++
 				}
 				for i, kind := range disks.Kinds {
 					if strings.HasPrefix(name, entriesDir) || path.Ext(name) == ".sst" && i != tables%20 { // tables are alike
+						continue
+					}
+					if path.Ext(name) != ".sst" && !inSample(n+i, len(disks.Kinds)) { // one kind per file
 						continue
 					}
 					disk := copyDisk(intact)
@@ -235,7 +240,9 @@ func TestDamagedDatabase(t *testing.T) {
 
 // TestLostRecords cuts the MANIFEST and the logs between records, where no checksum fails.
 func TestLostRecords(t *testing.T) {
-	long(t)
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestDamagedDatabase covers a damaged MANIFEST and damaged logs")
+	}
 	p := newPast(t)
 	intact := p.disks["flushing"]
 	want := p.check(t, copyDisk(intact), "intact")
@@ -271,11 +278,14 @@ func TestLostRecords(t *testing.T) {
 
 // TestCrashWhileOpening: no crash of a start looks like damage, however often it is repeated.
 func TestCrashWhileOpening(t *testing.T) {
-	long(t)
+	starts := 4
+	if testing.Short() {
+		starts = 1
+	}
 	p, rng := newPast(t), rand.New(rand.NewPCG(1, 1))
 	disk := p.disks["flushing"]
 	want := p.check(t, copyDisk(disk), "intact")
-	for range 4 {
+	for range starts {
 		crashes := crashesOf(disk, rng, 6, func(o Options) {
 			s, err := Open("ledger", o)
 			ok(t, err)
@@ -307,11 +317,14 @@ func crashesOf(disk *vfs.MemFS, rng *rand.Rand, every int, run func(Options)) (c
 
 // TestCrashWhileRebuilding: an interrupted rebuild is reported, and can be repeated.
 func TestCrashWhileRebuilding(t *testing.T) {
-	long(t)
+	every := 3
+	if testing.Short() {
+		every = 20
+	}
 	p := newPast(t)
 	disk, want := p.disks["closed"], p.metas[20]
 	ok(t, disk.Remove("ledger/"+formatFile), durable.SyncDirWith(disk.OpenDir, "ledger"))
-	crashes := crashesOf(disk, rand.New(rand.NewPCG(1, 1)), 3, func(o Options) {
+	crashes := crashesOf(disk, rand.New(rand.NewPCG(1, 1)), every, func(o Options) {
 		ok(t, Rebuild("ledger", o, plainFolder{target: want}, func(uint64) {}))
 	})
 	for i, crashed := range crashes {

@@ -103,7 +103,11 @@ func TestScan(t *testing.T) {
 func TestScanWhileMoving(t *testing.T) {
 	s, m, b := create(t, vfs.NewCrashableMem()), ledgertest.NewMemory(), ledgertest.NewBuilder(1)
 	rng := rand.New(rand.NewPCG(4, 4))
-	for range 5 {
+	rounds := 5
+	if testing.Short() {
+		rounds = 2
+	}
+	for range rounds {
 		u := b.NextN(100, 30)
 		must(t, s.Commit(u), m.Commit(u))
 		for range 20 {

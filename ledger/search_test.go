@@ -85,6 +85,9 @@ func (c *searched) filter() (f chain.Filter) {
 // check compares random scans with a filter over all headers.
 func (c *searched) check(t *testing.T, s *Store, scans int) {
 	t.Helper()
+	if testing.Short() {
+		scans = min(scans, 25)
+	}
 	size := s.Meta().Head.Size
 	for range scans {
 		f, from, to, reverse := c.filter(), c.rng.Uint64N(2)*c.rng.Uint64N(size), size-c.rng.Uint64N(2)*c.rng.Uint64N(size), c.rng.IntN(2) == 0

@@ -36,9 +36,20 @@ func TestScanTimes(t *testing.T) {
 	recover()
 	add(b.NextN(100, 10))
 
+	headers := make([]chain.Header, s.Meta().Head.Size)
+	for seq := range headers {
+		r, err := m.Record(uint64(seq))
+		must(t, err)
+		headers[seq], err = chain.DecodeHeader(r.Header)
+		must(t, err)
+	}
+	scans := 2000
+	if testing.Short() {
+		scans = 300
+	}
 	const began = 1_700_000_000_000_000_000
 	rng := rand.New(rand.NewPCG(1, 2))
-	for range 2000 {
+	for range scans {
 		f := chain.Filter{TimeFrom: began + rng.Int64N(1_400_000), TimeTo: began + rng.Int64N(1_400_000)}
 		switch rng.IntN(4) {
 		case 0:
@@ -52,11 +63,7 @@ func TestScanTimes(t *testing.T) {
 		to := from + uint64(rng.IntN(300))
 		var want, got []uint64
 		for seq := from; seq < min(to, s.Meta().Head.Size); seq++ {
-			r, err := m.Record(seq)
-			must(t, err)
-			h, err := chain.DecodeHeader(r.Header)
-			must(t, err)
-			if f.Match(&h) {
+			if f.Match(&headers[seq]) {
 				want = append(want, seq)
 			}
 		}

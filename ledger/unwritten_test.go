@@ -31,7 +31,11 @@ func TestWaitingSlotsSurviveCrashes(t *testing.T) {
 			}
 		}
 	}
-	for range 80 {
+	commits := 80
+	if testing.Short() {
+		commits = 30
+	}
+	for range commits {
 		u := b.NextN(1+rng.IntN(7), 10)
 		for _, e := range u.Entries {
 			want[e.Key] = chain.Slot{State: chain.SlotSealed, Sequence: e.Sequence}

@@ -155,7 +155,11 @@ func redactions(seqs ...uint64) []chain.Redaction {
 func testStaging(t *testing.T, f Fixture) {
 	s, m, b := f.New(t), NewMemory(), NewBuilder(1)
 	key := chain.Key{Workspace: "team-0", Source: "s", ID: "reserved"}
-	for round := range uint64(3) {
+	rounds := uint64(3)
+	if testing.Short() {
+		rounds = 2
+	}
+	for round := range rounds {
 		u := b.NextN(100, 20)
 		u.Slots = []chain.SlotChange{{Key: key, Slot: chain.Slot{State: chain.SlotPending, Sequence: b.Head.Size - 1}}}
 		both(t, s, m, u)
