@@ -167,6 +167,14 @@ func (c *testChain) copy() *testChain {
 	return &d
 }
 
+// fork returns a chain that can grow on its own; the bytes of the records are shared.
+func (c *testChain) fork() *testChain {
+	d := *c
+	d.records, d.headers, d.heads = slices.Clip(c.records), slices.Clip(c.headers), slices.Clip(c.heads)
+	d.tree, d.tiles = c.tree.Clone(), c.tiles.clone()
+	return &d
+}
+
 // typicalEvent is an event with 256 bytes of payload.
 func typicalEvent() chain.Event {
 	payload := make([]byte, 256)

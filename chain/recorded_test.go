@@ -10,19 +10,23 @@ import (
 // TestRecordedCheckpoints: what a chain.checkpoint says of an earlier tree is held against the
 // chain, wherever the two stand.
 func TestRecordedCheckpoints(t *testing.T) {
-	for _, n := range []int{1, 5, 255, 256, 257, 511, 513, 1000} {
-		for _, back := range []int{0, 1, 3, 200, 256, 300, 999, 1000} {
+	sizes, backs := []int{1, 5, 255, 256, 257, 511, 513, 1000}, []int{0, 1, 3, 200, 256, 300, 999, 1000}
+	if testing.Short() {
+		sizes, backs = []int{1, 513}, []int{0, 1, 300}
+	}
+	for _, n := range sizes {
+		before := newTestChain(t, n)
+		for _, back := range backs {
+			if back > n {
+				continue
+			}
+			size, right := n-back, chain.EmptyRoot()
+			if size > 0 {
+				right = newTestChain(t, size).tree.Root()
+			}
 			for _, after := range []int{0, 600} { // the batch is full, or the last one
-				if back > n {
-					continue
-				}
 				for _, forged := range []bool{false, true} {
-					c := newTestChain(t, n)
-					size := n - back
-					root := chain.EmptyRoot()
-					if size > 0 {
-						root = newTestChain(t, size).tree.Root()
-					}
+					c, root := before.fork(), right
 					if forged {
 						root[3]++
 					}

@@ -126,7 +126,7 @@ func (l *lying) Grow(context.Context) (chain.Head, chain.Hash, error) {
 // named.
 func TestLeastMissing(t *testing.T) {
 	if testing.Short() {
-		t.Skip("131,073 entries")
+		t.Skip("make test-full runs it; TestRedaction covers missing envelopes")
 	}
 	c := newTestChain(t, 1)
 	for c.head.Size <= 2<<16 {

@@ -120,6 +120,9 @@ func TestEveryFlippedByte(t *testing.T) {
 		if seq < 5 {
 			c, step = short, 1
 		}
+		if testing.Short() {
+			step *= 5
+		}
 		for part, pick := range map[string]func(*chain.Record) []byte{
 			"header":   func(r *chain.Record) []byte { return r.Header },
 			"envelope": func(r *chain.Record) []byte { return r.Envelope },
@@ -177,7 +180,7 @@ func TestHeaderIsBlamedBeforeItsTile(t *testing.T) {
 // TestFlippedUpperTile alters a tile of level 1.
 func TestFlippedUpperTile(t *testing.T) {
 	if testing.Short() {
-		t.Skip("65,536 entries")
+		t.Skip("make test-full runs it; TestFlippedTiles covers altered tiles")
 	}
 	c := newTestChain(t, 65_540)
 	if _, err := verify(t, c, chain.VerifyOptions{Tiles: c.tiles, Head: &c.head}); err != nil {

@@ -135,8 +135,12 @@ func TestNotOneSeries(t *testing.T) {
 
 // TestEveryByte changes each byte, and cuts the file off before it. The error must name the place.
 func TestEveryByte(t *testing.T) {
+	step := 1
+	if testing.Short() {
+		step = 13
+	}
 	good := newHistory(t, 1, "a").part(0, 3, 8)
-	for i := range good {
+	for i := 0; i < len(good); i += step {
 		changed := slices.Clone(good)
 		changed[i] ^= 1 << (i % 8)
 		for n, b := range [][]byte{changed, good[:i]} {

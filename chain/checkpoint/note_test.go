@@ -19,13 +19,17 @@ import (
 
 // TestEveryBit flips each bit of a signed note. No key may have signed the result.
 func TestEveryBit(t *testing.T) {
+	step := 1
+	if testing.Short() {
+		step = 7
+	}
 	n := signedNote(t, logSigner(t, origin, 1), cosigner(t, "node-1.example/cosign", 2))
 	keys := []checkpoint.Key{logKey(t), cosigner(t, "node-1.example/cosign", 2).Key()}
 	b := n.Bytes()
 	if by, err := n.Verify(keys...); err != nil || len(by) != len(keys) {
 		t.Fatalf("the note itself: %v, %v", by, err)
 	}
-	for i := range len(b) * 8 {
+	for i := 0; i < len(b)*8; i += step {
 		bad := slices.Clone(b)
 		bad[i/8] ^= 1 << (i % 8)
 		n, err := checkpoint.ParseNote(bad)
@@ -44,6 +48,10 @@ func TestEveryBit(t *testing.T) {
 // TestEveryByteOfMLDSA changes each byte of a note with an ML-DSA-44 cosignature. Verification is
 // too slow to test every bit.
 func TestEveryByteOfMLDSA(t *testing.T) {
+	step := 1
+	if testing.Short() {
+		step = 13
+	}
 	n, _, _ := goldenNote(t)
 	n.Signatures = n.Signatures[2:]
 	key := mldsaCosigner(t, "node-1.example/mldsa", 3).Key()
@@ -51,7 +59,7 @@ func TestEveryByteOfMLDSA(t *testing.T) {
 	if by, err := n.Verify(key); err != nil || len(by) != 1 {
 		t.Fatalf("the note itself: %v, %v", by, err)
 	}
-	for i := range b {
+	for i := 0; i < len(b); i += step {
 		bad := slices.Clone(b)
 		bad[i] ^= 1 << (i % 7)
 		n, err := checkpoint.ParseNote(bad)

@@ -279,6 +279,10 @@ func TestGolden(t *testing.T) {
 
 // TestEveryBit flips each bit of the evidence, which must then be invalid.
 func TestEveryBit(t *testing.T) {
+	step := 1
+	if testing.Short() {
+		step = 101
+	}
 	for name, e := range genuine() {
 		p := policyFor(e)
 		// Remove the cosignatures: if the name in such a line changes, the line is ignored.
@@ -292,7 +296,7 @@ func TestEveryBit(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		for i := range len(b) * 8 {
+		for i := 0; i < len(b)*8; i += step {
 			bad := slices.Clone(b)
 			bad[i/8] ^= 1 << (i % 8)
 			e, err := evidence.Parse(bad)

@@ -260,6 +260,10 @@ func withoutRedaction(t *testing.T, recs []chain.Record) []chain.Record {
 // TestEveryByte changes an export at every byte (every fourth in the JSON form), and truncates it
 // at every fifth. Verification must fail each time.
 func TestEveryByte(t *testing.T) {
+	step := 1
+	if testing.Short() {
+		step = 17
+	}
 	recs := records(t, 8)
 	for name, format := range formats {
 		data := write(t, format, export.Info{ChainID: testID, To: uint64(len(recs))}, recs)
@@ -271,7 +275,7 @@ func TestEveryByte(t *testing.T) {
 			_, err = export.Verify(t.Context(), x, chain.VerifyOptions{Workers: 1})
 			return err
 		}
-		for i := range data {
+		for i := 0; i < len(data); i += step {
 			// The JSON form is longer and takes more time.
 			if format == export.JSONLines && i%4 != 0 {
 				continue

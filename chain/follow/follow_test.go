@@ -152,7 +152,11 @@ func TestNext(t *testing.T) {
 func TestFork(t *testing.T) {
 	s, tree := newSigners(t, origin), newTree(66_000, never)
 	elsewhere := newTree(66_000, 0)
-	for _, from := range sizes[1:] {
+	froms := sizes[1:]
+	if testing.Short() {
+		froms = []uint64{1, 256, 513, 5000}
+	}
+	for _, from := range froms {
 		for _, other := range []*testTree{newTree(from+300, from-1), elsewhere} {
 			for _, to := range append(slices.Clone(sizes), from+300) {
 				if to > other.tree.Size() {
@@ -182,8 +186,12 @@ func TestFork(t *testing.T) {
 // TestBadTiles changes each hash of each tile. Changes of hashes that are used must be detected,
 // and never be blamed on the log.
 func TestBadTiles(t *testing.T) {
+	steps := [][2]uint64{{256, 300}, {300, 513}, {512, 5000}, {4096, 5000}, {3, 5000}}
+	if testing.Short() {
+		steps = steps[1:3]
+	}
 	s, tree := newSigners(t, origin), newTree(5000, never)
-	for _, step := range [][2]uint64{{256, 300}, {300, 513}, {512, 5000}, {4096, 5000}, {3, 5000}} {
+	for _, step := range steps {
 		from, to := step[0], step[1]
 		trusted, note := s.note(t, tree, from), s.note(t, tree, to)
 		tiles, noticed := fetch(t, tree, follow.Tiles(from, to)), 0

@@ -183,6 +183,10 @@ func withoutHeader(r *receipt.Receipt) *receipt.Receipt {
 
 // TestEveryBit flips each bit of a receipt, which must then be invalid.
 func TestEveryBit(t *testing.T) {
+	step := 1
+	if testing.Short() {
+		step = 13
+	}
 	l := newLog(t, 11)
 	b := l.receipt(t, 5, 11, true).Bytes()
 	if r, err := receipt.Parse(b); err != nil {
@@ -190,7 +194,7 @@ func TestEveryBit(t *testing.T) {
 	} else if p, err := r.Verify(l.policy); err != nil || p.Envelope == nil || p.Header.Sequence != 5 || p.Hash != chain.HeaderHash(l.records[5].Header) {
 		t.Fatalf("%+v, %v", p, err)
 	}
-	for i := range len(b) * 8 {
+	for i := 0; i < len(b)*8; i += step {
 		bad := slices.Clone(b)
 		bad[i/8] ^= 1 << (i % 8)
 		r, err := receipt.Parse(bad)
