@@ -18,6 +18,10 @@ import (
 // again. It cosigns with new keys once voters with a history have confirmed them. If no voter has
 // one, as on copies of all disks, nothing becomes final.
 func TestForgotten(t *testing.T) {
+	settle := time.Minute
+	if testing.Short() {
+		settle = 15 * time.Second // until a round succeeds, the leader tries every second
+	}
 	for _, n := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.MLDSA = true })
@@ -39,7 +43,7 @@ func TestForgotten(t *testing.T) {
 					t.Errorf("%s says %q", id, why)
 				}
 			}
-			time.Sleep(time.Minute)
+			time.Sleep(settle)
 			c.grow(1)
 			if n == 3 {
 				if why := c.never().Problem; !strings.Contains(why, ErrUnconfirmed.Error()) {

@@ -36,7 +36,17 @@ func identity(name string) *transport.Identity {
 	return transport.NewIdentity([ed25519.SeedSize]byte([]byte(fmt.Sprintf("%-32s", name))))
 }
 
-func nodeID(name string) string { return identity(name).NodeID() }
+func nodeID(name string) string {
+	id, ok := nodeIDs.Load(name)
+	if !ok {
+		id = identity(name).NodeID()
+		nodeIDs.Store(name, id)
+	}
+	return id.(string)
+}
+
+// nodeIDs has the results of nodeID. Members need them for each call, and deriving a key is slow.
+var nodeIDs sync.Map
 
 // files are a disk in memory, shared by the lives of a node.
 type files struct {

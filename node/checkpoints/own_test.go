@@ -35,6 +35,9 @@ func (m *member) rotated(n int) {
 // confirm that.
 func TestRotateOwnKeys(t *testing.T) {
 	for _, size := range []struct{ voters, running int }{{1, 1}, {3, 2}, {9, 9}} {
+		if testing.Short() && size.voters > 3 {
+			continue
+		}
 		t.Run(fmt.Sprint(size.running, " of ", size.voters), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t, size.voters, func(_ string, cfg *Config) { cfg.MLDSA = true })

@@ -185,7 +185,11 @@ func TestAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		time.Sleep(time.Minute)
-		c.members["n1"].ahead.Store(int64(maxAhead + 10*time.Minute))
+		ahead := 10 * time.Minute
+		if testing.Short() {
+			ahead = 2 * time.Minute // the leader tries every second
+		}
+		c.members["n1"].ahead.Store(int64(maxAhead + ahead))
 		c.grow(1)
 		if s := c.never(); !strings.Contains(s.Problem, "ahead of this node's clock") {
 			t.Errorf("%+v", s)
@@ -203,7 +207,7 @@ func TestAhead(t *testing.T) {
 			t.Errorf("a follower whose leader hangs: %+v", s)
 		}
 		c.members["n1"].hangs.Store(false)
-		time.Sleep(10 * time.Minute)
+		time.Sleep(ahead)
 		c.await("n2", c.members["n2"].Size())
 	})
 }

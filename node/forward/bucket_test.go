@@ -53,13 +53,17 @@ func TestObjectsEndByAgeDayAndSize(t *testing.T) {
 		}
 		add(24*time.Hour-8*time.Minute, "order.paid", "4")
 		add(2*time.Minute, "order.paid", "5")
-		add(time.Hour, "order.paid", slices.Repeat([]string{`"` + strings.Repeat("x", objectBytes/2) + `"`}, 3)...)
+		want := []string{"01 00:01 0-0", "01 00:08 2-3", "02 00:04 4-4", "02 00:06 5-5"}
+		if !testing.Short() {
+			add(time.Hour, "order.paid", slices.Repeat([]string{`"` + strings.Repeat("x", objectBytes/2) + `"`}, 3)...)
+			want = append(want, "02 01:06 6-7", "02 01:06 8-8")
+		}
 		<-time.After(time.Hour)
 		var got []string
 		for len(sent) > 0 {
 			got = append(got, <-sent)
 		}
-		if want := []string{"01 00:01 0-0", "01 00:08 2-3", "02 00:04 4-4", "02 00:06 5-5", "02 01:06 6-7", "02 01:06 8-8"}; !slices.Equal(got, want) {
+		if !slices.Equal(got, want) {
 			t.Errorf("sent %q, want %q", got, want)
 		}
 	})

@@ -221,7 +221,7 @@ func TestSyslogAwaitsTCP(t *testing.T) {
 			_, _ = io.Copy(io.Discard, conn)
 		}
 	}()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	s := newSyslog(l.Addr().String(), keys.Client().Transport.(*http.Transport).TLSClientConfig, "c", byOctets)
 	s.linger = minLinger

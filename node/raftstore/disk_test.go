@@ -67,6 +67,7 @@ func wantLog(t *testing.T, s *raftstore.Stores, last uint64) {
 }
 
 func TestRewrite(t *testing.T) {
+	t.Parallel() // waits for a lock
 	for _, backend := range []raftstore.Backend{raftstore.WAL, raftstore.BoltDB} {
 		t.Run(string(backend), func(t *testing.T) {
 			t.Parallel()

@@ -114,6 +114,9 @@ func tree(t *testing.T, dir string) map[string]string {
 
 // eachDamage calls try with a function that damages a directory, for all files and kinds of damage.
 func eachDamage(t *testing.T, files map[string]string, trials int, try func(harm func(dir string) string)) {
+	if testing.Short() {
+		trials = 1
+	}
 	r := rand.New(rand.NewPCG(1, 1))
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		try(func(dir string) string {
@@ -141,6 +144,9 @@ func isRejoin(err error) bool {
 func TestInspectDamage(t *testing.T) {
 	for _, backend := range bothBackends {
 		for _, checksums := range []bool{false, true} {
+			if testing.Short() && checksums != (backend == raftstore.WAL) { // each backend and each format once
+				continue
+			}
 			t.Run(fmt.Sprint(backend, " checksums ", checksums), func(t *testing.T) {
 				t.Parallel()
 				source, cfg := t.TempDir(), smallConfig(filepath.Join(t.TempDir(), "raft"), backend)
@@ -237,7 +243,11 @@ func TestCheckWhileBusy(t *testing.T) {
 			}()
 			// More than Check reads of boltdb at a time.
 			must(t, s.Log.StoreLogs([]*raft.Log{{Index: 81, Term: 3, Data: make([]byte, 1<<20)}, {Index: 82, Term: 3, Data: make([]byte, 1<<20)}}))
-			for last := uint64(82); last < 400; last += 20 {
+			end := uint64(400)
+			if testing.Short() {
+				end = 200
+			}
+			for last := uint64(82); last < end; last += 20 {
 				must(t, appendTwos(s, last+1, last+30), s.Log.DeleteRange(last+21, last+30), castVote(s, last))
 				take(t, s.Manifests, last-40, true)
 				first, err := s.Log.FirstIndex()
@@ -255,6 +265,7 @@ func TestCheckWhileBusy(t *testing.T) {
 }
 
 func TestInspectUnused(t *testing.T) {
+	t.Parallel() // waits for a lock
 	cfg := smallConfig(filepath.Join(t.TempDir(), "raft"), raftstore.WAL)
 	want := func(state raftstore.State) {
 		t.Helper()

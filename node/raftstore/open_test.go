@@ -17,15 +17,21 @@ import (
 
 func openDir(t *testing.T, dir string, backend raftstore.Backend) (*raftstore.Stores, error) {
 	t.Helper()
-	return raftstore.Open(raftstore.Config{
+	cfg := raftstore.Config{
 		Dir: dir, Backend: backend, WriteTimeout: time.Minute,
 		Fatal: func(err error) { t.Errorf("fatal: %v", err) },
-	})
+	}
+	if testing.Short() {
+		cfg.SegmentBytes = 256 << 10 // tests allocate and search whole segments
+	}
+	return raftstore.Open(cfg)
 }
 
 func TestStores(t *testing.T) {
+	t.Parallel() // waits for a lock
 	for _, backend := range []raftstore.Backend{raftstore.WAL, raftstore.BoltDB} {
 		t.Run(string(backend), func(t *testing.T) {
+			t.Parallel()
 			dir := t.TempDir()
 			s, err := openDir(t, dir, backend)
 			if err != nil {

@@ -293,6 +293,9 @@ func TestOutage(t *testing.T) {
 			return nil, r.Context().Err()
 		},
 	} {
+		if testing.Short() && (name == "refused" || name == "error") {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				w.responds(respond)
