@@ -47,8 +47,13 @@ func TestBlank(t *testing.T) {
 // end.
 func TestLongTexts(t *testing.T) {
 	secret := "exo_abcdefgh12_" + strings.Repeat("s3cr3t", 9)
-	for at := range 200 {
-		text := strings.Repeat("é", (16<<10-at)/2) + secret + strings.Repeat("x", 1<<20)
+	rest := strings.Repeat("x", 1<<20)
+	step := 1
+	if testing.Short() {
+		step = 13
+	}
+	for at := 0; at < 200; at += step {
+		text := strings.Repeat("é", (16<<10-at)/2) + secret + rest
 		e := api.AsError(&api.Error{Code: api.BadField, Message: text})
 		if len(e.Message) > 17<<10 || len(e.Message) < 15<<10 || !utf8.ValidString(e.Message) || strings.Contains(e.Message, "s3cr3t") {
 			t.Fatalf("%d bytes before the cut: %d bytes, ending in %q", at, len(e.Message), e.Message[len(e.Message)-100:])

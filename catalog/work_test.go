@@ -88,6 +88,10 @@ func TestWorkIsBounded(t *testing.T) {
 		}
 		alike.WriteString(`"]`)
 	}
+	items := 1 << 17
+	if testing.Short() {
+		items = 1 << 12
+	}
 	var enum []string
 	for i := range 8000 {
 		enum = append(enum, fmt.Sprint(i))
@@ -104,13 +108,13 @@ func TestWorkIsBounded(t *testing.T) {
 		"by two properties": {[]byte(`{"patternProperties":{"a":{"$ref":"#"},"a|b":{"$ref":"#"}}}`), nested, true, false},
 		"pattern":           {[]byte(`{"pattern":"((a|b){1,10}c?){1,90}$"}`), `"` + strings.Repeat("ab", 1<<19) + `"`, true, false},
 		"patterns":          {[]byte(`{"allOf":[` + strings.Repeat(`{"pattern":"([ab]?c?d?e?f?g?h?){1000}"},`, 30) + `{}]}`), `"a"`, false, false},
-		"enum":              {[]byte(`{"items":{"enum":[` + strings.Join(enum, ",") + `]}}`), "[" + strings.Repeat("7999,", 1<<17) + "1]", true, true},
+		"enum":              {[]byte(`{"items":{"enum":[` + strings.Join(enum, ",") + `]}}`), "[" + strings.Repeat("7999,", items) + "1]", true, true},
 		"unique items":      {[]byte(`{"uniqueItems":true}`), "[" + alike.String()[1:] + "]", true, true},
 		"hashes": {
 			[]byte(`{"items":{"pattern":"^([0-9a-f]{32}|[0-9a-f]{40}|[0-9a-f]{64}|[0-9a-f]{128})$"}}`),
 			"[" + strings.Repeat(`"`+strings.Repeat("a", 64)+`",`, 1<<13) + `"` + strings.Repeat("a", 32) + `"]`, true, true,
 		},
-		"numbers": {[]byte(`{"items":{"multipleOf":3}}`), "[" + strings.Repeat("9e999,", 1<<17) + "9]", true, false},
+		"numbers": {[]byte(`{"items":{"multipleOf":3}}`), "[" + strings.Repeat("9e999,", items) + "9]", true, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := Set{}.CheckRegister("a.b", "", test.schema)

@@ -176,8 +176,12 @@ func TestCrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	outcomes := []survivor{nothing, everything, anything, anything, anything, anything}
+	step := 1
+	if testing.Short() {
+		step, outcomes = 3, outcomes[:3]
+	}
 	crashes := 0
-	for at := 1; at <= whole.ops; at++ {
+	for at := 1; at <= whole.ops; at += step {
 		for i, outcome := range outcomes {
 			for _, machine := range []bool{true, false} {
 				for again := 1; ; again++ {
