@@ -80,13 +80,3 @@ func (c *cluster) entryFiles(name, pattern string) []string {
 	must(c.t, err)
 	return names
 }
-
-// entryBytes returns the size of those files.
-func (c *cluster) entryBytes(name string) (total int64) {
-	for _, file := range c.entryFiles(name, "*") {
-		if info, err := os.Stat(filepath.Join(c.DataDir(name), "ledger", "entries", file)); err == nil { // it may just have been deleted
-			total += info.Size()
-		}
-	}
-	return total
-}

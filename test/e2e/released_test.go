@@ -6,8 +6,10 @@ import (
 	"maps"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/exonode/exonode/catalog"
@@ -39,6 +41,27 @@ func buildReleased(t *testing.T) string {
 	return filepath.Join(dir, "exonode")
 }
 
+// inReleasedLayout reports whether a file belongs to a plain segment that begins where the previous one was full.
+func inReleasedLayout(file string) bool {
+	base, suffix, _ := strings.Cut(file, ".")
+	first, err := strconv.ParseUint(base, 10, 64)
+	return err == nil && first%segments.Length == 0 && (suffix == "data" || suffix == "index")
+}
+
+// firstSegmentBytes returns the size of a node's files of entries, except those of later segments. Their size
+// depends on the rate of the load.
+func (c *cluster) firstSegmentBytes(name string) (total int64) {
+	for _, file := range c.entryFiles(name, "*") {
+		if first, err := strconv.ParseUint(file[:min(len(file), 16)], 10, 64); err == nil && first >= segments.Length {
+			continue
+		}
+		info, err := os.Stat(filepath.Join(c.DataDir(name), "ledger", "entries", file))
+		must(c.t, err)
+		total += info.Size()
+	}
+	return total
+}
+
 // TestUpgradeFromRelease upgrades a cluster of the last release node by node under load. It goes back while
 // the rules are held, and then completes the upgrade. Only then may the nodes compress their entries.
 func TestUpgradeFromRelease(t *testing.T) {
@@ -57,9 +80,11 @@ func TestUpgradeFromRelease(t *testing.T) {
 
 	plain := map[string]int64{}
 	for _, name := range names {
-		if plain[name] = m.entryBytes(name); len(m.entryFiles(name, "*")) != 4 || len(m.entryFiles(name, "*-*")) > 0 {
-			t.Fatalf("%s has closed or compressed a segment while the rules are held: %q", name, m.entryFiles(name, "*"))
+		files := m.entryFiles(name, "*")
+		if len(files) < 4 || slices.ContainsFunc(files, func(file string) bool { return !inReleasedLayout(file) }) {
+			t.Fatalf("%s has closed or compressed a segment while the rules are held: %q", name, files)
 		}
+		plain[name] = m.firstSegmentBytes(name)
 	}
 
 	m.kill("n3") // the release must also read what a crash of this build leaves
@@ -72,14 +97,15 @@ func TestUpgradeFromRelease(t *testing.T) {
 		m.restart(l, name, setup{next: true})
 	}
 	m.expectRules(gates.NewestRules, "")
+	first := segments.Range{To: segments.Length}.String()
 	for _, name := range names {
 		m.await(name+" to compress", func(context.Context) (bool, error) {
 			files := m.entryFiles(name, "0000000000000000*")
-			return len(files) == 2 && path.Ext(files[0]) == ".headers" && path.Ext(files[1]) == ".payloads", fmt.Errorf("it has %q", files)
+			return slices.Equal(files, []string{first + ".headers", first + ".payloads"}), fmt.Errorf("it has %q", files)
 		})
-		now := m.entryBytes(name)
-		if t.Logf("the entries of %s took %d bytes, and take %d", name, plain[name], now); now >= plain[name] {
-			t.Errorf("%s hasn't shrunk", name)
+		now := m.firstSegmentBytes(name)
+		if t.Logf("the first segment of %s took %d bytes, and takes %d", name, plain[name], now); now > plain[name]/2 {
+			t.Errorf("the first segment of %s hasn't shrunk by half", name)
 		}
 	}
 
