@@ -89,8 +89,10 @@ func TestChaosRunFails(t *testing.T) {
 	t.Parallel()
 	work := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(work, "b 4.yaml"), []byte("nodes: 1\nlength: 1s\nlimits: {overall: {rate: 1000000000}}\n"), 0o600))
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
 	run := func(args ...string) *exec.Cmd {
-		cmd := exec.CommandContext(t.Context(), exonode, append([]string{"chaos", "run", "b 4.yaml", "--environment", "production", "--seed", "5"}, args...)...)
+		cmd := exec.CommandContext(ctx, exonode, append([]string{"chaos", "run", "b 4.yaml", "--environment", "production", "--seed", "5"}, args...)...)
 		cmd.Dir, cmd.Env = work, append(os.Environ(), "TMPDIR="+work)
 		return cmd
 	}
@@ -103,7 +105,7 @@ func TestChaosRunFails(t *testing.T) {
 		t.Errorf("logs: %v, %v\n%s", logs, err, out)
 	}
 
-	cmd := run("--dir", "kept")
+	cmd := run("--dir", "kept", "--duration", "1h") // only the interrupt ends it
 	pipe, err := cmd.StderrPipe()
 	must(t, err)
 	must(t, cmd.Start())

@@ -176,12 +176,17 @@ func (c *cluster) faulty(name string, plan faults.Plan) {
 // gives.
 func (c *cluster) notFinal(leader string, seq uint64) client.CheckpointStatus {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.ctx, 4*time.Second)
-	defer cancel()
-	note, err := c.on(leader).Checkpoint(ctx, seq+1)
-	var e *api.Error
-	if err == nil || !errors.As(err, &e) || e.Code != api.NotFinal {
-		c.t.Fatalf("entry %d: want %s, got %v, %v", seq, api.NotFinal, note, err)
+	for {
+		ctx, cancel := context.WithTimeout(c.ctx, 4*time.Second)
+		note, err := c.on(leader).Checkpoint(ctx, seq+1)
+		cancel()
+		if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.NotFinal {
+			break
+		}
+		// The node answers shortly before the deadline. After a stall, that is too late, and shows nothing.
+		if !errors.Is(err, context.DeadlineExceeded) || c.ctx.Err() != nil {
+			c.t.Fatalf("entry %d: want %s, got %v, %v", seq, api.NotFinal, note, err)
+		}
 	}
 	var s client.Status
 	c.await("the leader to say why", func(ctx context.Context) (bool, error) {

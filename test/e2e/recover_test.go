@@ -19,10 +19,11 @@ func TestRecover(t *testing.T) {
 	c := startCluster(t, lab.Config{})
 	l, o := c.startLoad("recover", 3), c.observe()
 	l.progress(60)
-	// The leader has all acknowledged events, so none may be missing in the end.
 	c.lead("n3")
 	l.progress(30)
 	c.kill("n1")
+	// Each commit now needs n3. So it has all acknowledged events, even if a stall has cost it the leadership.
+	l.progress(30)
 	c.kill("n2")
 	c.recovers(1, "--data", c.DataDir("n3"))
 	c.kill("n3")
