@@ -9,7 +9,9 @@ import (
 	"testing"
 )
 
-// exonode is the binary exonode under test, built once for each run.
+var binary = flag.String("binary", "", "exonode `program` to test (default: a new build)")
+
+// exonode is the path of the program under test, in a directory that lasts as long as the run.
 var exonode string
 
 func TestMain(m *testing.M) {
@@ -37,11 +39,26 @@ func run(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	exonode = filepath.Join(dir, "exonode")
-	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", exonode, "github.com/exonode/exonode/cmd/exonode")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build exonode: %v\n%s", err, out)
+	if err := provide(exonode); err != nil {
+		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	return m.Run()
+}
+
+// provide builds the program at a path, or links to the one that -binary names.
+func provide(path string) error {
+	if *binary != "" {
+		program, err := filepath.Abs(*binary)
+		if err != nil {
+			return err
+		}
+		return os.Symlink(program, path)
+	}
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, "github.com/exonode/exonode/cmd/exonode")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		return fmt.Errorf("build exonode: %w\n%s", err, out)
+	}
+	return nil
 }

@@ -34,6 +34,13 @@ var buildNext = sync.OnceValues(func() (string, error) {
 	return exonode + "-next", nil
 })
 
+// parallelWithNext is t.Parallel for a test that needs the next build. The build starts at once, and runs beside
+// other tests. Otherwise, the tests that wait for it would take most of the places for parallel tests.
+func parallelWithNext(t *testing.T) {
+	go buildNext()
+	t.Parallel()
+}
+
 // setup is how a node runs. A nonVoter has no cosigning keys, so it is never promoted. With closing, it
 // closes a segment every second, if it may.
 type setup struct{ next, hold, nonVoter, closing bool }
@@ -129,7 +136,7 @@ func (m *mixed) count(kind string) (n int) {
 // TestRollingUpgrade upgrades a cluster node by node under load. It stops halfway, goes back, and completes
 // the upgrade. After that, the old build can neither start nor join.
 func TestRollingUpgrade(t *testing.T) {
-	t.Parallel()
+	parallelWithNext(t)
 	m := startMixed(t, map[string]setup{})
 	l := m.startLoad("upgrade", 4)
 	waits := fmt.Sprintf("; version %d waits: ", nextRules)
@@ -186,7 +193,7 @@ func TestRollingUpgrade(t *testing.T) {
 // TestMissedRaise starts the old build on a directory from before the raise. It learns of the raise from its
 // peers, and stops. What it wrote until then doesn't harm the newer build.
 func TestMissedRaise(t *testing.T) {
-	t.Parallel()
+	parallelWithNext(t)
 	m := startMixed(t, map[string]setup{})
 	l := m.startLoad("missed", 2)
 	m.stop("n3")
@@ -212,7 +219,7 @@ func TestMissedRaise(t *testing.T) {
 
 // TestOldNonVoter checks that a member keeps the rules version although it doesn't vote.
 func TestOldNonVoter(t *testing.T) {
-	t.Parallel()
+	parallelWithNext(t)
 	m := startMixed(t, map[string]setup{"n1": {next: true, hold: true}, "n2": {next: true}, "n3": {next: true}, "n4": {nonVoter: true}})
 	l := m.startLoad("non-voter", 1)
 	_, err := m.Add()
@@ -234,7 +241,7 @@ func TestOldNonVoter(t *testing.T) {
 
 // TestNewChainStartsWithNewestRules checks that a new cluster needs no entry to raise the version.
 func TestNewChainStartsWithNewestRules(t *testing.T) {
-	t.Parallel()
+	parallelWithNext(t)
 	next, err := buildNext()
 	must(t, err)
 	m := &mixed{cluster: startCluster(t, lab.Config{Nodes: 1, NodeBinary: func(lab.Node) string { return next }})}

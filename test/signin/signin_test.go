@@ -57,7 +57,7 @@ func start(t *testing.T, policy string) *world {
 	w := &world{dir: t.TempDir(), binary: *binary}
 	if w.binary == "" {
 		w.binary = filepath.Join(w.dir, "exonode")
-		if out, err := exec.Command("go", "build", "-C", "../..", "-o", w.binary, "./cmd/exonode").CombinedOutput(); err != nil {
+		if out, err := exec.Command("go", "build", "-C", "../..", "-ldflags=-s -w", "-o", w.binary, "./cmd/exonode").CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
 	}
