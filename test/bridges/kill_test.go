@@ -39,6 +39,7 @@ func logEvents(t kills.Task, c *client.Client) error {
 }
 
 func TestKillSlog(t *testing.T) {
+	t.Parallel()
 	c := kills.Start(t)
 	dir := t.TempDir()
 	c.Children(func(task kills.Task) *exec.Cmd {
@@ -50,6 +51,7 @@ func TestKillSlog(t *testing.T) {
 
 // TestKillAgent kills the agent of an application that goes on.
 func TestKillAgent(t *testing.T) {
+	t.Parallel()
 	c := kills.Start(t)
 	dir := t.TempDir()
 	socket := "unix:" + filepath.Join(dir, "s")

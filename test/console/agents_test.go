@@ -60,6 +60,7 @@ const onScreen = `((e) => {
 
 // TestApproverOnPhone follows links to requests, decides them, and then reads the agent's session.
 func TestApproverOnPhone(t *testing.T) {
+	t.Parallel()
 	o := &office{start(t, lab.Config{Nodes: 1, Principals: true, Policy: []byte(agentPolicy)}), newPage(t)}
 	p, phone := o.p, chromedp.EmulateViewport(390, 664)
 	const short = "rm -rf build " + planted

@@ -43,6 +43,7 @@ func (p *page) usage() (u usage) {
 // TestMemory repeats the same work in one tab: all views refresh, while entries arrive. The first round fills the
 // list and the browser's caches.
 func TestMemory(t *testing.T) {
+	t.Parallel()
 	c := start(t, lab.Config{Principals: true})
 	p := newPage(t)
 	p.do(chromedp.ActionFunc(func(ctx context.Context) error {

@@ -61,6 +61,7 @@ func cells(t *testing.T, file string) [][]string {
 const rows = `[...document.querySelectorAll(".entries tbody tr")].map((r) => Number(r.dataset.sequence))`
 
 func TestEvents(t *testing.T) {
+	t.Parallel()
 	c := start(t, lab.Config{Principals: true})
 	c.orders(1500)
 	p := c.open("operator", "events")
@@ -145,6 +146,7 @@ func TestEvents(t *testing.T) {
 
 // TestTampering puts a lying proxy between the page and a node.
 func TestTampering(t *testing.T) {
+	t.Parallel()
 	c := start(t, lab.Config{Principals: true})
 	c.orders(1)
 	entry := c.refund("--subject", "order 1", "--data", `{"amount":100}`)
@@ -205,6 +207,7 @@ func TestTampering(t *testing.T) {
 
 // TestApprovedEntry shows a command that ran after an approval, among everyday events.
 func TestApprovedEntry(t *testing.T) {
+	t.Parallel()
 	const policy = "environment: production\nteams: {sre: [ann, bob]}\nkinds: {order.refund: {}, build.publish: {}}\n"
 	c := start(t, lab.Config{Principals: true, Policy: []byte(policy)})
 	day := func(from int) {
@@ -252,6 +255,7 @@ func TestApprovedEntry(t *testing.T) {
 
 // TestNarrowed checks that lists say so if the caller's roles cover only part of the ledger.
 func TestNarrowed(t *testing.T) {
+	t.Parallel()
 	c := start(t, lab.Config{Nodes: 1, Principals: true})
 	p := c.open("reader", "events?kind=auth.grant&workspace=system")
 	p.sees("Entries that you may not see are left out", "No entry that you may see matches")

@@ -20,6 +20,7 @@ func (p *page) reads(kind, summary, verdict string) {
 
 // TestFates checks the rows of requests and calls, for each way in which they end.
 func TestFates(t *testing.T) {
+	t.Parallel()
 	const policy = agentPolicy + "  - {what: offer.accept, by: sre, ttl: 1s}\n"
 	c := start(t, lab.Config{Nodes: 1, Principals: true, Policy: []byte(policy)})
 	o := &office{c, c.open("auditor", "events")}

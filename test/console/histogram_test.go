@@ -24,6 +24,7 @@ window.fetch = (url, options) => {
 
 // TestHistogramOfLongChain counts in steps, and drags across bars.
 func TestHistogramOfLongChain(t *testing.T) {
+	t.Parallel()
 	c := start(t, lab.Config{Nodes: 1, Principals: true})
 	p := newPage(t)
 	p.do(chromedp.ActionFunc(func(ctx context.Context) error {

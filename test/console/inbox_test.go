@@ -95,6 +95,7 @@ func (o *office) disabled(button string) {
 }
 
 func TestInbox(t *testing.T) {
+	t.Parallel()
 	o := openOffice(t, "ann", "inbox")
 	o.p.sees("Requests appear here")
 	o.p.looks("inbox-empty")
@@ -362,6 +363,7 @@ func (o *office) computeDigests() {
 }
 
 func TestInboxOfOpenCluster(t *testing.T) {
+	t.Parallel()
 	c := start(t, lab.Config{Environment: "production"})
 	o := &office{c, c.open("", "people")}
 	o.p.sees("This cluster has no principals")

@@ -81,6 +81,7 @@ const counted = `((row, word, rows = [...document.querySelectorAll(".sides tr")]
 	+rows.find((r) => r[0] == row)?.[rows[0].findIndex((c) => c.includes(word))]?.replace(",", ""))(%s, %s)`
 
 func TestLab(t *testing.T) {
+	t.Parallel()
 	c := dev(t, lab.Config{Nodes: 3})
 	p := c.open("", "lab")
 	p.whole()
@@ -164,6 +165,7 @@ func TestLab(t *testing.T) {
 // The page shows faults from a shell, only operators may break the cluster, and
 // `chaos run` plays the saved session.
 func TestLabOfFive(t *testing.T) {
+	t.Parallel()
 	c := dev(t, lab.Config{Nodes: 5, Environment: "production"})
 	p := c.open("operator", "lab")
 	p.whole()
@@ -194,6 +196,7 @@ func TestLabOfFive(t *testing.T) {
 
 // A running node repairs an entry in place. A killed one finds its damage when it starts.
 func TestLabDamage(t *testing.T) {
+	t.Parallel()
 	p := dev(t, lab.Config{Nodes: 3}).open("", "lab")
 	p.whole()
 	p.click("Damage a file")
@@ -216,6 +219,7 @@ func TestLabDamage(t *testing.T) {
 }
 
 func TestLabUnderPolicy(t *testing.T) {
+	t.Parallel()
 	policy := "environment: production\nprotect: [{what: impulse.emit, approvals: 1, by: sre}]\nteams: {sre: [ann, bob]}\n"
 	p := dev(t, lab.Config{Nodes: 1, Policy: []byte(policy), PolicyPrincipals: true}).open("", "lab")
 	p.click("Start writing")
@@ -224,6 +228,7 @@ func TestLabUnderPolicy(t *testing.T) {
 }
 
 func TestNoLab(t *testing.T) {
+	t.Parallel()
 	p := start(t, lab.Config{Nodes: 1}).open("", "lab")
 	p.sees("This cluster has no lab")
 }

@@ -10,6 +10,7 @@ import (
 
 // TestOverview compares the page with `exonode status` while nodes fail.
 func TestOverview(t *testing.T) {
+	t.Parallel()
 	c := start(t, lab.Config{Principals: true})
 	p := c.open("operator", "overview")
 	agrees := func(state string) {

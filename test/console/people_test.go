@@ -8,6 +8,7 @@ import (
 )
 
 func TestPeople(t *testing.T) {
+	t.Parallel()
 	o := openOffice(t, "operator", "people")
 	o.p.sees("12 principals. None is suspended.", "sre")
 	o.p.looks("people")

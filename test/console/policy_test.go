@@ -40,6 +40,7 @@ type policyCluster struct {
 }
 
 func TestPolicy(t *testing.T) {
+	t.Parallel()
 	c := &policyCluster{cluster: start(t, lab.Config{Principals: true, Policy: []byte(paymentsPolicy)})}
 	const tool = `"type": "tool.execute", "data": {"tool": "deploy", "args_hash": "00", "agent_id": "a1"}`
 	c.paid = c.event(`"type": "payment.send", "data": {"amount": 700, "payee": "ACME"}`)

@@ -55,6 +55,7 @@ func (c *cluster) trade(from, to int) {
 
 // TestOwnEvents follows a shop's events and requests in the list and the histogram.
 func TestOwnEvents(t *testing.T) {
+	t.Parallel()
 	c := start(t, lab.Config{Principals: true, Policy: []byte(refundsPolicy)})
 	o := &office{c, c.open("auditor", "events")}
 	p := o.p

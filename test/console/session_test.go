@@ -12,6 +12,7 @@ import (
 )
 
 func TestSignIn(t *testing.T) {
+	t.Parallel()
 	c := start(t, lab.Config{Principals: true})
 	p := newPage(t)
 	p.visit("http://" + c.Addrs()[0] + "/")
@@ -41,6 +42,7 @@ func TestSignIn(t *testing.T) {
 
 // TestNewcomer starts without a token, as the address that `exonode dev` prints does.
 func TestNewcomer(t *testing.T) {
+	t.Parallel()
 	c := dev(t, lab.Config{Nodes: 3, Policy: []byte(reviewedPolicy)})
 	o := &office{c, c.open("", "inbox")}
 	p := o.p
@@ -72,6 +74,7 @@ func TestNewcomer(t *testing.T) {
 }
 
 func TestLostNodes(t *testing.T) {
+	t.Parallel()
 	c := start(t, lab.Config{Principals: true})
 	p := c.open("operator", "policy")
 	p.sees("Connected to n1", "policy took effect")

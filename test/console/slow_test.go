@@ -13,6 +13,7 @@ import (
 
 // TestSlowSearch puts a proxy before a node. It shortens pages to one entry, and holds each until the test releases it.
 func TestSlowSearch(t *testing.T) {
+	t.Parallel()
 	c := start(t, lab.Config{Nodes: 1, Principals: true})
 	c.orders(5)
 	release := make(chan struct{})

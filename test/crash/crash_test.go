@@ -30,6 +30,7 @@ const generations = 3
 // the power, and starts again from what is left.
 func TestPowerCut(t *testing.T) {
 	needStrace(t)
+	t.Parallel()
 	from, to := uint64(1), *seeds
 	if *seed != 0 {
 		from, to = *seed, *seed
@@ -37,6 +38,7 @@ func TestPowerCut(t *testing.T) {
 	for s := from; s <= to; s++ {
 		for _, backend := range []raftstore.Backend{raftstore.WAL, raftstore.BoltDB} {
 			t.Run(fmt.Sprintf("%s/%d", backend, s), func(t *testing.T) {
+				t.Parallel()
 				h := newHistory(t, backend, s)
 				for range generations {
 					h.generation(nil)
@@ -53,8 +55,10 @@ func TestPowerCut(t *testing.T) {
 // it, the next one comes up.
 func TestFirstStart(t *testing.T) {
 	needStrace(t)
+	t.Parallel()
 	for _, backend := range []raftstore.Backend{raftstore.WAL, raftstore.BoltDB} {
 		t.Run(string(backend), func(t *testing.T) {
+			t.Parallel()
 			h := newHistory(t, backend, 1)
 			d, err := loadDisk(h.base)
 			h.must(err)
@@ -80,6 +84,7 @@ func TestFirstStart(t *testing.T) {
 // something is lost.
 func TestForgottenSync(t *testing.T) {
 	needStrace(t)
+	t.Parallel()
 	for _, test := range []struct {
 		name    string
 		backend raftstore.Backend
@@ -95,6 +100,7 @@ func TestForgottenSync(t *testing.T) {
 		{"outbox", raftstore.BoltDB, func(p string) bool { return strings.HasSuffix(filepath.Dir(p), "/outbox") }},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
 			h := newHistory(t, test.backend, 1)
 			h.quiet = true
 			h.generation(test.forget)

@@ -41,6 +41,8 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	defer os.RemoveAll(scratch)
+	// All tests and their subtests fit at once, unless -parallel says otherwise. -parallel-trials limits the trials.
+	_ = flag.Set("test.parallel", "4")
 	m.Run()
 }
 

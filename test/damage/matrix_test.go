@@ -63,6 +63,7 @@ func attempt(t *testing.T, tr trial) result {
 
 // TestMatrix damages every class of files in every way, on killed and stopped nodes, in every setting.
 func TestMatrix(t *testing.T) {
+	t.Parallel()
 	cells := matrix(t, prepareAll(t))
 	var (
 		wg      sync.WaitGroup
@@ -171,6 +172,7 @@ func TestRemedies(t *testing.T) {
 // TestEveryFileIsDocumented checks that every file of the templates has a row in RELIABILITY.md's table. The
 // first column of a row has patterns in backquotes.
 func TestEveryFileIsDocumented(t *testing.T) {
+	t.Parallel()
 	cells := matrix(t, prepareAll(t))
 	page, err := os.ReadFile("../../docs/RELIABILITY.md")
 	must(t, err)

@@ -31,6 +31,7 @@ type release struct {
 // After that, a node finds and repairs damage to a file that the release wrote.
 func TestReleased(t *testing.T) {
 	needTrials(t)
+	t.Parallel() // beside the building of the templates, which mostly waits
 	for _, r := range []release{
 		{"51b0d3d", "city", 93, "008cb5fc8ce73dcda7e5255e0b986f8341cb2bc21d8e1f8fbc53a84d0bd7e88f"},
 		{"79cdd75", "harbour", 272, "60764684cc3ae52f633f491a667ecc366fe7918c95850e6b4f1c9e2a368e2f09"},

@@ -67,8 +67,13 @@ func (f family) templates() []template {
 	return all
 }
 
+// preparing lets one test at a time build templates.
+var preparing sync.Mutex
+
 // prepare builds the templates for the numbers of nodes and the backends, unless they exist.
 func prepare(t *testing.T, nodes []int, backends []string) (all []template) {
+	preparing.Lock()
+	defer preparing.Unlock()
 	dir, err := filepath.Abs(cmp.Or(*templates, scratch))
 	must(t, err)
 	var wg sync.WaitGroup
