@@ -8,10 +8,12 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/wait"
 )
 
 // load is a number of writers, each of which submits one event after the other,
@@ -21,6 +23,8 @@ type load struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	prefix string
+	// light makes the writers pause between events.
+	light atomic.Bool
 
 	mu      sync.Mutex // guards the fields below
 	writers []*writer
@@ -69,6 +73,9 @@ func testEvent(source string, k int) chain.Event {
 
 func (l *load) write(ctx context.Context, cl *client.Client, w *writer) {
 	for k := 0; ; k++ {
+		if l.light.Load() {
+			wait.For(ctx, lightPause)
+		}
 		sent := time.Now()
 		ack, err := cl.Append(ctx, testEvent(w.source, k))
 		l.mu.Lock()
@@ -89,6 +96,17 @@ func (l *load) write(ctx context.Context, cl *client.Client, w *writer) {
 			return
 		}
 	}
+}
+
+// lightPause is the time between two events of a writer under a light load.
+const lightPause = 20 * time.Millisecond
+
+// lightly runs f under a light load. It is for waits that a node's timer makes long, such as that for a
+// promotion. At full speed, the writers would take the whole machine meanwhile.
+func (l *load) lightly(f func()) {
+	l.light.Store(true)
+	defer l.light.Store(false)
+	f()
 }
 
 // progress waits until n more events are acknowledged.

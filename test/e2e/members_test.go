@@ -28,10 +28,7 @@ func TestMembers(t *testing.T) {
 
 	late := c.join("n4")
 	id := late.memberID("n4")
-	c.await("n4 to be a voter", func(ctx context.Context) (bool, error) {
-		m, err := c.member(ctx, id)
-		return m.Suffrage == "voter", err
-	})
+	l.lightly(func() { c.promoted("n4", id) })
 	fetched, err := c.metricAt(c.ctx, late.api, fetchedMetric)
 	must(t, err)
 	installs := installed(t, late.log())
@@ -49,7 +46,7 @@ func TestMembers(t *testing.T) {
 	c.gone("n4", id)
 	late.ended("removed")
 	late.start()
-	late.ended("removed")
+	l.lightly(func() { late.ended("removed") })
 	l.progress(30)
 
 	// A node that leaves is gone from the configuration, and the others go on.
@@ -74,6 +71,15 @@ func TestMembers(t *testing.T) {
 }
 
 var errNoMember = errors.New("not a member")
+
+// promoted waits until a member is a voter.
+func (c *cluster) promoted(name, id string) {
+	c.t.Helper()
+	c.await(name+" to be a voter", func(ctx context.Context) (bool, error) {
+		m, err := c.member(ctx, id)
+		return m.Suffrage == "voter", err
+	})
+}
 
 // gone waits until every node knows that another one is no member any more.
 func (c *cluster) gone(name, id string) {

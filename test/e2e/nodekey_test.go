@@ -70,7 +70,7 @@ func TestNodeKeyRotation(t *testing.T) {
 		"--peer-listen", freeAddr(t), "--gossip-listen", freeAddr(t), "--api-listen", freeAddr(t)); !strings.Contains(text, "from before a rotation") {
 		t.Errorf("check misses that the copy can't start:\n%s", text)
 	}
-	c.join("copy").ended("retired_key")
+	l.lightly(func() { c.join("copy").ended("retired_key") })
 	l.progress(30)
 
 	// n3 misses two rotations of each of the others, which have no voter to spare.

@@ -39,24 +39,24 @@ func TestRecover(t *testing.T) {
 	}
 
 	late := []*outsider{c.join("n4"), c.join("n5")}
-	for _, node := range late {
-		id := node.memberID(node.name)
-		c.await(node.name+" to be a voter", func(ctx context.Context) (bool, error) {
-			m, err := c.member(ctx, id)
-			return m.Suffrage == "voter", err
-		})
-	}
+	n4, n5 := late[0].memberID("n4"), late[1].memberID("n5")
+	l.lightly(func() {
+		c.promoted("n4", n4)
+		c.promoted("n5", n5)
+	})
 	l.progress(30)
 
 	must(t, c.Start("n1"))
-	select {
-	case e := <-c.Ended():
-		if last := tail(c.LogFile("n1"), 2); e.Name != "n1" || e.Err == nil || !strings.Contains(last, "(older_epoch)") || !strings.Contains(last, "join as a new node") {
-			t.Errorf("%s ended with %v: %s", e.Name, e.Err, last)
+	l.lightly(func() {
+		select {
+		case e := <-c.Ended():
+			if last := tail(c.LogFile("n1"), 2); e.Name != "n1" || e.Err == nil || !strings.Contains(last, "(older_epoch)") || !strings.Contains(last, "join as a new node") {
+				t.Errorf("%s ended with %v: %s", e.Name, e.Err, last)
+			}
+		case <-c.ctx.Done():
+			t.Fatal("n1 came back, and did not end")
 		}
-	case <-c.ctx.Done():
-		t.Fatal("n1 came back, and did not end")
-	}
+	})
 	l.progress(30)
 	l.stop()
 	o.check()

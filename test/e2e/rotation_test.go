@@ -71,7 +71,7 @@ func TestSecretRotation(t *testing.T) {
 		t.Error("a refused rotation left its file behind")
 	}
 	l.progress(30)
-	c.join("old").ended("wrong_secret")
+	l.lightly(func() { c.join("old").ended("wrong_secret") })
 
 	// n3 misses a rotation, and all nodes restart with the first file.
 	c.stop("n3")
@@ -196,10 +196,7 @@ func TestRotationsUnderLoad(t *testing.T) {
 	old := writeCertificate(t, certFile, keyFile)
 	next := c.join("n4", "--tls-cert", certFile, "--tls-key", keyFile)
 	id := next.memberID("n4")
-	c.await("n4 to be a voter", func(ctx context.Context) (bool, error) {
-		m, err := c.member(ctx, id)
-		return m.Suffrage == "voter", err
-	})
+	l.lightly(func() { c.promoted("n4", id) })
 
 	// This writer trusts only the old certificate, so it continues only if its connection survives.
 	secure, err := client.New(client.Config{Addresses: []string{next.api}, TLS: trusting(old), RetryFor: patience})
