@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/exonode/exonode/bench"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/server/servertest"
 )
@@ -50,7 +52,11 @@ func serve(t *testing.T, nodes ...*servertest.Node) (addrs []string) {
 }
 
 func config(addrs []string) bench.Config {
-	return bench.Config{Addresses: addrs, Duration: 40 * time.Millisecond, Writers: []int{1, 3}, Payload: 256}
+	cfg := bench.Config{Addresses: addrs, Duration: 40 * time.Millisecond, Writers: []int{1, 3}, Payload: 256}
+	if testing.Short() {
+		cfg.Duration = time.Millisecond // a cell still lasts until it has measured an event
+	}
+	return cfg
 }
 
 // TestEveryCell runs all clients against a ledger that is there, and finds every
@@ -130,13 +136,16 @@ func TestOnly(t *testing.T) {
 func TestForkIsFound(t *testing.T) {
 	a, b := servertest.New(), servertest.New()
 	a.SetStatus(server.Status{State: "Leader"})
-	addrs := serve(t, a, b)
-	longer := config(addrs[1:])
-	longer.Only = []string{"client=go-stream"}
-	if _, err := bench.Run(t.Context(), longer); err != nil {
-		t.Fatal(err)
+	cfg := config(serve(t, a, b))
+	// The check would wait for a shorter ledger to catch up, so make the second one longer first.
+	cfg.Row = func(bench.Row) {
+		for i := range a.Ledger().Records() {
+			event := chain.Event{Workspace: "w", Source: "s", ID: strconv.Itoa(i), Kind: "note.add"}
+			if _, err := b.Submit(t.Context(), server.Caller{Principal: "ann"}, []chain.Event{event}); err != nil {
+				t.Fatal(err)
+			}
+		}
 	}
-	cfg := config(addrs)
 	cfg.Duration, cfg.Only = time.Millisecond, []string{"client=http/to=leader/gate=yes/writers=1"}
 	_, err := bench.Run(t.Context(), cfg)
 	var broken *bench.LostError

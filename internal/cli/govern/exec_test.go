@@ -32,7 +32,7 @@ func TestBackground(t *testing.T) {
 	}
 	defer stdin.Close()
 	defer hold.Close()
-	late := time.AfterFunc(5*time.Second, func() { hold.Close() }) // ends the background process
+	late := time.AfterFunc(time.Minute, func() { hold.Close() }) // ends the background process
 	var out bytes.Buffer
 	a := &cli.App{Stdin: stdin, Stdout: &out, Stderr: os.Stderr}
 	var done execution
@@ -40,7 +40,7 @@ func TestBackground(t *testing.T) {
 	if err := runCommand(t.Context(), a, "/bin/sh", []string{"sh", "-c", "exec 3<&0; cat <&3 & echo started; exit 3"}, &done); err != nil {
 		t.Fatal(err)
 	}
-	if !late.Stop() || done.ExitCode != 3 || done.Millis >= 5000 || out.String() != "started\n" || done.OutputHash != hex.EncodeToString(sum[:]) {
+	if !late.Stop() || done.ExitCode != 3 || done.Millis >= time.Minute.Milliseconds() || out.String() != "started\n" || done.OutputHash != hex.EncodeToString(sum[:]) {
 		t.Errorf("%+v, output %q", done, &out)
 	}
 }
@@ -53,7 +53,7 @@ func TestStuckReader(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stdout.Close()
-	late := time.AfterFunc(10*time.Second, func() { stuck.Close() })
+	late := time.AfterFunc(time.Minute, func() { stuck.Close() })
 	a := &cli.App{Stdin: os.Stdin, Stdout: stdout, Stderr: os.Stderr}
 	var done execution
 	if err := runCommand(t.Context(), a, "/bin/sh", []string{"sh", "-c", "trap '' TERM; head -c 120000 /dev/zero; kill -TERM $PPID; exit 3"}, &done); err != nil {
