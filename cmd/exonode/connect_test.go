@@ -46,7 +46,7 @@ func served(t *testing.T, n server.Node, l net.Listener) (command func(args ...s
 	t.Cleanup(func() { cancel(); <-done })
 	return func(args ...string) (int, string, string) {
 		var stdout, stderr strings.Builder
-		code := run(ctx, append(args, "--addr", l.Addr().String(), "--timeout", "10s"), strings.NewReader(""), &stdout, &stderr)
+		code := run(ctx, append(args, "--addr", l.Addr().String(), "--timeout", "1m"), strings.NewReader(""), &stdout, &stderr)
 		return code, stdout.String(), stderr.String()
 	}
 }
@@ -85,7 +85,7 @@ func TestNamedNode(t *testing.T) {
 	}
 	select {
 	case <-n.left:
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("the node that was named did not leave")
 	}
 }

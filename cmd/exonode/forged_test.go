@@ -190,7 +190,8 @@ func testForgedSweeps(t *testing.T, exported, trust, keys string) {
 	})
 }
 
-// test checks that all commands accept the genuine chain, and reject each forgery.
+// test checks that all commands accept the genuine chain, and reject each forgery. With -short,
+// only every eighth forgery goes to all commands, and the others only to verify.
 func (f *forger) test(t *testing.T, forgeries []forgedEntry) {
 	genuine := t.TempDir()
 	f.write(genuine, forgedEntry{at: f.last()})
@@ -200,14 +201,18 @@ func (f *forger) test(t *testing.T, forgeries []forgedEntry) {
 		}
 	}
 
-	for _, test := range forgeries {
+	for n, test := range forgeries {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
 			f.write(dir, test)
 			var entry *regexp.Regexp
 			var reason string
-			for i, args := range verifyingCommands(dir) {
+			commands := verifyingCommands(dir)
+			if testing.Short() && n%8 != 0 {
+				commands = commands[:1]
+			}
+			for i, args := range commands {
 				if args[0] == "audit" && args[1] == "verify" {
 					f.forgeReport(dir, genuine)
 				}

@@ -19,6 +19,7 @@ import (
 
 // TestInterview runs the scripts that need a pseudo-terminal.
 func TestInterview(t *testing.T) {
+	t.Parallel()
 	params := scriptParams(t, "testdata/interview")
 	params.Cmds["answer"], params.Cmds["terminal"] = answerInit, onTerminal
 	testscript.Run(t, params)

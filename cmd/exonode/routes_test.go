@@ -26,6 +26,7 @@ import (
 
 // TestRoutes runs the scripts that talk to a node without the commands' help.
 func TestRoutes(t *testing.T) {
+	t.Parallel()
 	source, err := os.ReadFile("../../server/access.go") // TestAccessMatrix checks that it lists every route
 	if err != nil {
 		t.Fatal(err)

@@ -24,6 +24,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
@@ -53,10 +54,20 @@ func TestMain(m *testing.M) {
 }
 
 // TestScripts runs the program as people do, against real nodes within the test's process.
-func TestScripts(t *testing.T) { testscript.Run(t, scriptParams(t, "testdata/script")) }
+// Each process costs about 30 ms, so most scripts stop after their main case with -short.
+func TestScripts(t *testing.T) {
+	t.Parallel()
+	testscript.Run(t, scriptParams(t, "testdata/script"))
+}
 
 // TestScriptsE2E runs the scripts that start many processes. make test leaves them to make e2e.
-func TestScriptsE2E(t *testing.T) { testscript.Run(t, scriptParams(t, "testdata/e2e")) }
+func TestScriptsE2E(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make e2e runs it; TestScripts covers the commands")
+	}
+	t.Parallel()
+	testscript.Run(t, scriptParams(t, "testdata/e2e"))
+}
 
 // scriptParams returns the environment and commands for the scripts in a directory.
 func scriptParams(t *testing.T, dir string) testscript.Params {
@@ -71,6 +82,7 @@ func scriptParams(t *testing.T, dir string) testscript.Params {
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("HOME", env.WorkDir)
+			env.Setenv("GOGC", "400") // most commands then end before their first collection
 			env.Setenv("RELEASED", released)
 			env.Setenv("XDG_CONFIG_HOME", filepath.Join(env.WorkDir, "xdg"))
 			nodes := &scriptNodes{running: map[string]*scriptNode{}}
@@ -79,38 +91,39 @@ func scriptParams(t *testing.T, dir string) testscript.Params {
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"as":        runAs,
-			"node":      startNode,
-			"pair":      startPair,
-			"halt":      stopNode,
-			"listen":    listen,
-			"lines":     writeLines,
-			"big":       writeBig,
-			"secret":    swapSecret,
-			"authority": makeAuthority,
-			"damage":    damage,
-			"alter":     alterVerdicts,
-			"flip":      flip,
-			"forget":    forget,
-			"kills":     kills,
-			"killonce":  killOnce,
-			"forge":     forge,
-			"status":    wantStatus,
-			"tail":      tail,
-			"tailuntil": tailUntil,
-			"setfield":  setField,
-			"capture":   capture,
-			"interrupt": interruptSubmit,
-			"secrets":   findSecrets,
-			"give":      giveSecret,
-			"requested": awaitRequest,
-			"sealed":    awaitEntry,
-			"metrics":   saveMetrics,
-			"overtake":  overtake,
-			"start":     start,
-			"says":      says,
-			"ends":      ends,
-			"hup":       hup,
+			"as":         runAs,
+			"node":       startNode,
+			"pair":       startPair,
+			"halt":       stopNode,
+			"leaderless": awaitLeaderless,
+			"listen":     listen,
+			"lines":      writeLines,
+			"big":        writeBig,
+			"secret":     swapSecret,
+			"authority":  makeAuthority,
+			"damage":     damage,
+			"alter":      alterVerdicts,
+			"flip":       flip,
+			"forget":     forget,
+			"kills":      kills,
+			"killonce":   killOnce,
+			"forge":      forge,
+			"status":     wantStatus,
+			"tail":       tail,
+			"tailuntil":  tailUntil,
+			"setfield":   setField,
+			"capture":    capture,
+			"interrupt":  interruptSubmit,
+			"secrets":    findSecrets,
+			"give":       giveSecret,
+			"requested":  awaitRequest,
+			"sealed":     awaitEntry,
+			"metrics":    saveMetrics,
+			"overtake":   overtake,
+			"start":      start,
+			"says":       says,
+			"ends":       ends,
+			"hup":        hup,
 		},
 	}
 }
@@ -124,6 +137,7 @@ type scriptNodes struct {
 }
 
 type scriptNode struct {
+	node   *node.Node
 	cancel context.CancelFunc
 	done   chan error
 }
@@ -169,7 +183,8 @@ func startPair(ts *testscript.TestScript, neg bool, args []string) {
 	first, second := scriptConfig(ts, args[0], args[2]), scriptConfig(ts, args[1], args[2])
 	// A busy machine must not make one node give up on the other.
 	first.Timing.Heartbeat, first.Timing.Election, first.Timing.Lease = 2*time.Second, 2*time.Second, 2*time.Second
-	second.Timing = first.Timing
+	first.Limits.Leaderless = time.Second // the default is five election timeouts
+	second.Timing, second.Limits = first.Timing, first.Limits
 	if len(args) == 6 {
 		first.API.TLS = serverTLS(ts, args[4], args[5])
 		second.API.TLS = first.API.TLS
@@ -206,7 +221,7 @@ func begin(ts *testscript.TestScript, cfg node.Config) *node.Node {
 	n, err := node.New(cfg)
 	ts.Check(err)
 	ctx, cancel := context.WithCancel(context.Background())
-	run := &scriptNode{cancel: cancel, done: make(chan error, 1)}
+	run := &scriptNode{node: n, cancel: cancel, done: make(chan error, 1)}
 	go func() { run.done <- n.Run(ctx) }()
 	nodes := ts.Value(nodesKey{}).(*scriptNodes)
 	nodes.mu.Lock()
@@ -260,6 +275,23 @@ func stopNode(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("no node %s runs", args[0])
 	}
 	ts.Check(n.stop())
+}
+
+// awaitLeaderless implements `leaderless NAME`. It returns once the node reports that there is no
+// leader. The node then refuses events without sending them.
+func awaitLeaderless(ts *testscript.TestScript, _ bool, args []string) {
+	nodes := ts.Value(nodesKey{}).(*scriptNodes)
+	nodes.mu.Lock()
+	n := nodes.running[args[0]].node
+	nodes.mu.Unlock()
+	poll, hung := time.Tick(20*time.Millisecond), time.After(time.Minute)
+	for api.CodeOf(n.Ready()) != api.NoLeader {
+		select {
+		case <-poll:
+		case <-hung:
+			ts.Fatalf("%s doesn't miss its leader: %v", args[0], n.Ready())
+		}
+	}
 }
 
 // listen implements `listen NAME`. It occupies a TCP port for the rest of the script, and sets NAME

@@ -177,15 +177,19 @@ func giving(message protoreflect.MessageDescriptor, secret string) (bodies []map
 }
 
 // TestNoSecretRepeated gives each command a secret in place of its arguments, and of each
-// flag's value: none says it again.
+// flag's value: none says it again. With -short, it tries every eleventh case.
 func TestNoSecretRepeated(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	t.Setenv("EXONODE_ADDR", "127.0.0.1:1") // nobody listens there
 	const hidden = "0123456789abcdef0123456789abcdef"
+	cases := 0
 	for _, secret := range []string{"exo_aaaaaaaaaa_" + hidden, "MC4CAQAwBQYDK2VwBCIEI" + hidden + "abcdefghijk", "-----BEGIN PRIVATE KEY-----\n" + hidden + "\n-----END PRIVATE KEY-----\n"} {
 		give := func(args ...string) {
+			if cases++; testing.Short() && cases%11 != 0 {
+				return
+			}
 			var out bytes.Buffer
 			run(t.Context(), args, strings.NewReader(""), &out, &out)
 			if out.Len() == 0 || strings.Contains(out.String(), hidden) {

@@ -48,6 +48,9 @@ retain:
 // redaction. The right payloads must then be in no file, and all others must still be there. It takes a minute,
 // so make test leaves it to make e2e.
 func TestThirteenMonths(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make e2e runs it; the tests of fsm and ledger cover expiry and the archive")
+	}
 	t.Parallel()
 	y := newYears(t)
 	y.run("trust", "export", "--file", y.in("trust.txt"))
