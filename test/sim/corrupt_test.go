@@ -11,15 +11,20 @@ import (
 // TestDamage flips a bit in each target of a cluster of three, on running and crashed machines in turn.
 // The cluster must be whole again before the next damage.
 func TestDamage(t *testing.T) {
-	if *seeds != "" || testing.Short() {
-		t.Skip("TestSim runs, or the short tests")
+	if *seeds != "" {
+		t.Skip("TestSim runs")
 	}
 	t.Parallel()
+	// The short tests take one target that a node repairs in place, and one for which it rejoins.
+	spared := func(name string) bool { return testing.Short() && name != "entries" && name != "log" }
 	o := Run(t, Config{Seed: 1, Nodes: 3, Dir: t.TempDir(), Whole: true, Silence: 30 * time.Second, Think: 2 * time.Second, Steps: func(c *cluster) {
 		rng := rand.New(rand.NewPCG(1, 1))
 		c.burst(fault{})
 		time.Sleep(3 * time.Second) // virtual time, in which each node writes a manifest
 		for i := range targets {
+			if spared(targets[i].name) {
+				continue
+			}
 			if why := c.becomeWhole(2 * time.Minute); why != "" {
 				c.problem("before damage to the %s, the cluster is not whole: %s", targets[i].name, why)
 				c.describe()
@@ -32,7 +37,7 @@ func TestDamage(t *testing.T) {
 		t.Error(p)
 	}
 	for _, target := range targets {
-		if o.Passed["damaged "+target.name] != 1 {
+		if !spared(target.name) && o.Passed["damaged "+target.name] != 1 {
 			t.Errorf("the %s were not damaged: %v", target.name, o.Passed)
 		}
 	}

@@ -47,6 +47,15 @@ func testPolicy(t *testing.T, approvals ...gates.Approval) gates.Policy {
 
 const askedRisk, deniedRisk = 9600, 9900
 
+// long returns a span of several minutes, or a shorter one for the short tests. Even an idle
+// cluster takes processor time for each minute in its bubble.
+func long(full, short time.Duration) time.Duration {
+	if testing.Short() {
+		return short
+	}
+	return full
+}
+
 // inCourt runs a test with a court, in its own bubble.
 func inCourt(t *testing.T, policy gates.Policy, test func(*testing.T, *court)) {
 	t.Helper()

@@ -15,18 +15,23 @@ func TestCrashAtCosign(t *testing.T) {
 		t.Skip("TestSim runs")
 	}
 	t.Parallel()
-	o := Run(t, Config{Seed: 1, Dir: t.TempDir(), Steps: cosignCrashes, Silence: 10 * time.Second, Checkpoints: time.Second})
+	rounds := 2
+	if testing.Short() {
+		rounds = 1
+	}
+	steps := func(c *cluster) { cosignCrashes(c, rounds) }
+	o := Run(t, Config{Seed: 1, Dir: t.TempDir(), Steps: steps, Silence: 10 * time.Second, Checkpoints: time.Second})
 	for _, p := range o.Problems {
 		t.Error(p)
 	}
-	if n := o.Passed["crashes where it cosigns"]; n != 8 {
-		t.Errorf("%d crashes, want 8", n)
+	if n := o.Passed["crashes where it cosigns"]; n != 4*rounds {
+		t.Errorf("%d crashes, want %d", n, 4*rounds)
 	}
 }
 
-func cosignCrashes(c *cluster) {
+func cosignCrashes(c *cluster, rounds int) {
 	c.cosigned()
-	for range 2 {
+	for range rounds {
 		for _, point := range []faults.Point{faults.BeforeCosign, faults.AfterCosign} {
 			for _, leader := range []bool{true, false} {
 				l := c.lead()

@@ -9,9 +9,14 @@ import (
 // Two of them lead at the time. Each returns at once, and the cluster must be whole again before
 // the next loss.
 func TestLostDisk(t *testing.T) {
+	t.Parallel()
+	leaders := []bool{false, true, true}
+	if testing.Short() {
+		leaders = leaders[:2]
+	}
 	lost := 0
 	o := Run(t, Config{Seed: 1, Nodes: 3, Dir: t.TempDir(), Whole: true, Silence: 30 * time.Second, Steps: func(c *cluster) {
-		for _, leader := range []bool{false, true, true} {
+		for _, leader := range leaders {
 			if why := c.becomeWhole(2 * time.Minute); why != "" {
 				c.problem("after %d lost disks the voters are not the nodes that run: %s", lost, why)
 				c.describe()
@@ -28,15 +33,18 @@ func TestLostDisk(t *testing.T) {
 	for _, p := range o.Problems {
 		t.Error(p)
 	}
-	if lost != 3 {
+	if lost != len(leaders) {
 		t.Errorf("%d disks were lost", lost)
 	}
 }
 
 // TestLostDisks loses disks along with other faults.
 func TestLostDisks(t *testing.T) {
-	if *seeds != "" || testing.Short() {
-		t.Skip("TestSim runs, or the short tests")
+	if *seeds != "" {
+		t.Skip("TestSim runs")
+	}
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestLostDisk covers lost disks")
 	}
 	simulate(t, 1, 2, Config{Length: time.Minute, Pace: 2 * time.Second, Whole: true, Kinds: []string{"lost-disk", "partition", "crash", "transfer"}})
 }

@@ -39,9 +39,6 @@ func twoApprovers(wait time.Duration) gates.Approval {
 // TestLeaderDiesAtRequest crashes the leader at each step of a request: before or after it writes
 // the entry, or after it applies it. The request must always end the same way, by the same entries.
 func TestLeaderDiesAtRequest(t *testing.T) {
-	if testing.Short() {
-		t.Skip("thirteen elections")
-	}
 	want := []string{
 		"governance.escalate by sven: escalate", "governance.approve by anna", "governance.approve by abel", "tool.execute by sven: permit",
 	}
@@ -51,6 +48,10 @@ func TestLeaderDiesAtRequest(t *testing.T) {
 			if diff := cmp.Diff(want, got); diff != "" {
 				t.Errorf("the leader dies at %q, %s: %s", at, point, diff)
 			}
+		}
+		if testing.Short() {
+			check(effect, faults.AfterAppend)
+			return
 		}
 		check("", "")
 		check(waiting, "")

@@ -29,6 +29,11 @@ var (
 	trace   = flag.Bool("trace", false, "show faults and operations")
 )
 
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // clusters make much garbage, and keep little
+	m.Run()
+}
+
 // TestSeeds simulates a few seeds for a short while. .ci/nightly simulates a thousand.
 func TestSeeds(t *testing.T) {
 	if *seeds != "" {
@@ -36,15 +41,18 @@ func TestSeeds(t *testing.T) {
 	}
 	last := uint64(4)
 	if testing.Short() {
-		last = 2
+		last = 1
 	}
 	simulate(t, 1, last, Config{Length: 20 * time.Second, Pace: time.Second})
 }
 
 // TestBugs plants a bug at a time, which some seed soon finds.
 func TestBugs(t *testing.T) {
-	if *seeds != "" || testing.Short() {
-		t.Skip("TestSim runs, or the short tests")
+	if *seeds != "" {
+		t.Skip("TestSim runs")
+	}
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestMutationsAreCaught in chaos/check covers the checkers")
 	}
 	for _, bug := range []Bug{UnsyncedLog, StaleReads, LostSession, NewIDs} {
 		t.Run(string(bug), func(t *testing.T) {
@@ -87,7 +95,6 @@ func TestSim(t *testing.T) {
 
 // simulate runs seeds, two at a time.
 func simulate(t *testing.T, first, last uint64, cfg Config) {
-	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	p := newProgress(last - first + 1)
 	t.Run("seeds", func(t *testing.T) {
 		for seed := first; seed <= last; seed++ {

@@ -88,6 +88,9 @@ func TestSlowLeader(t *testing.T) {
 		})},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if testing.Short() && (name == "five nodes" || name == "very slow") {
+				t.Skip("make test-full runs it; the case with one writer covers the handover")
+			}
 			t.Parallel()
 			cfg.Seed, cfg.Dir = 1, t.TempDir()
 			for _, p := range Run(t, cfg).Problems {

@@ -137,7 +137,7 @@ func TestTrap(t *testing.T) {
 		t.Skip("TestSim runs")
 	}
 	if testing.Short() {
-		t.Skip("a minute of two cores under the race detector")
+		t.Skip("make traps runs it; TestSeeds covers clusters with faults")
 	}
 	for _, trap := range traps {
 		t.Run(trap.name, func(t *testing.T) {
@@ -487,8 +487,9 @@ func storeThatWins(c *cluster) {
 
 // within reports whether a condition becomes true within a time limit.
 func (c *cluster) within(limit time.Duration, holds func() bool) bool {
-	for give := time.Now().Add(limit); !holds(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(give) {
+	// Long waits poll less often, since each poll costs processor time.
+	for began := time.Now(); !holds(); time.Sleep(max(10*time.Millisecond, time.Since(began)/500)) {
+		if time.Since(began) > limit {
 			return false
 		}
 	}

@@ -217,7 +217,7 @@ func TestDeadVoterAwaitsNothing(t *testing.T) {
 		c.wereAhead(leader, time.Hour)
 		fresh := c.addMachine()
 		fresh.start()
-		time.Sleep(5 * time.Minute)
+		time.Sleep(long(5*time.Minute, time.Minute))
 		if c.votes(leader, fresh.running().node.NodeID()) {
 			t.Error("a node votes that nobody could confirm")
 		}
@@ -245,7 +245,7 @@ func TestRemovalAwaitsCheckpoint(t *testing.T) {
 			t.Fatal("nobody joined")
 		}
 		time.Sleep(time.Minute) // until a checkpoint names the voters
-		c.wereAhead(leader, 10*time.Minute)
+		c.wereAhead(leader, long(10*time.Minute, 90*time.Second))
 		id := c.without(leader.m)[0].running().node.NodeID()
 		ctx, cancel := context.WithTimeout(c.ctx, 10*time.Second)
 		defer cancel()
