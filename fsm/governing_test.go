@@ -72,23 +72,21 @@ func (h *history) does(v *fsm.View, who, kind, subject string, payload any) []fs
 // TestStoriesGovern checks that the stories of tell cover all governance events that must have the
 // same effect on every replica.
 func TestStoriesGovern(t *testing.T) {
-	for _, rules := range []uint64{gates.FirstRules, gates.ArchiveRules} {
-		storiesGovern(t, rules)
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestAllChainsAreIdentical covers the stories")
 	}
-}
-
-func storiesGovern(t *testing.T, rules uint64) {
-	missing := map[string]bool{
-		catalog.KindGovernanceApprove: true, catalog.KindGovernanceAmend: true, catalog.KindAuthGrant: true, catalog.KindAuthRevoke: true, catalog.KindAuthRestore: true,
-		"a suspension by a judge": true, "a suspension by a rule": true, "an approved event": true, "an approved amendment": true,
-		catalog.KindChainRedact: true,
+	lacks := make(map[uint64]map[string]bool) // by rules version
+	for _, rules := range []uint64{gates.FirstRules, gates.ArchiveRules} {
+		lacks[rules] = map[string]bool{
+			catalog.KindGovernanceApprove: true, catalog.KindGovernanceAmend: true, catalog.KindAuthGrant: true, catalog.KindAuthRevoke: true, catalog.KindAuthRestore: true,
+			"a suspension by a judge": true, "a suspension by a rule": true, "an approved event": true, "an approved amendment": true,
+			catalog.KindChainRedact: true,
+		}
 	}
 	stories := rapid.Custom(tell)
-	for seed := 0; len(missing) > 0 && seed < 1000; seed++ {
+	for seed := 0; len(lacks) > 0 && seed < 1000; seed++ {
 		r := stories.Example(seed).leader
-		if r.View().Rules() != rules {
-			continue
-		}
+		missing := lacks[r.View().Rules()]
 		for seq := range r.store.Meta().Head.Size {
 			h := r.header(seq)
 			approved := h.Verdict != nil && h.Verdict.Request != 0
@@ -104,8 +102,11 @@ func storiesGovern(t *testing.T, rules uint64) {
 			}
 			delete(missing, h.Kind)
 		}
+		if len(missing) == 0 {
+			delete(lacks, r.View().Rules())
+		}
 	}
-	if len(missing) > 0 {
+	for rules, missing := range lacks {
 		t.Errorf("no story under rules version %d has %v", rules, missing)
 	}
 }

@@ -271,6 +271,9 @@ func TestCrashAtEveryStepOfAnInstall(t *testing.T) {
 		if i > 0 && t.Failed() {
 			break
 		}
+		if testing.Short() && i%7 != 0 { // 7, so that each share of unsynced data has its turn
+			continue
+		}
 		store := s.open(clone)
 		s.finish(store)
 		if err := store.Close(); err != nil {

@@ -35,6 +35,9 @@ func TestReportsReplay(t *testing.T) {
 			"\xff\x00":                            "",
 			"":                                    "",
 		} {
+			if testing.Short() && payload != `{"args_hash":"aa"}` && payload != `{"args_hash":"aa","args_hash":"aa"}` {
+				continue
+			}
 			for risk, otherwise := range map[uint16]fsm.Status{0: fsm.Appended, 6_000: fsm.Escalated} {
 				t.Run(fmt.Sprintf("%q %q %d", args, payload, risk), func(t *testing.T) {
 					r, h := begun(t, gates.Production)

@@ -70,11 +70,15 @@ func TestVerdictsAfterAModel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	step := 1
+	if testing.Short() {
+		step = 15
+	}
 	shared := 0
 	for at := range len(model) + 1 {
 		before, rest := model[:at], model[at:]
 		variants := [][]byte{before, bytes.Join([][]byte{before, rest[min(1, len(rest)):]}, nil)}
-		for b := range 256 {
+		for b := 0; b < 256; b += step {
 			variants = append(variants, bytes.Join([][]byte{before, rest}, []byte{byte(b)}), bytes.Join([][]byte{before, rest[min(1, len(rest)):]}, []byte{byte(b)}))
 		}
 		for _, variant := range variants {

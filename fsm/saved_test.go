@@ -59,7 +59,11 @@ func TestStateIsSavedLazily(t *testing.T) {
 		t.Errorf("the state was saved %d times", saved.times)
 	}
 	want := r.everything()
-	for _, kept := range []int{0, 5, 30, r.store.Unsynced()} {
+	crashes := []int{0, 5, 30, r.store.Unsynced()}
+	if testing.Short() {
+		crashes = []int{5}
+	}
+	for _, kept := range crashes {
 		again := r.crash(kept)
 		again.apply(logs...) // applied entries are skipped
 		if again.everything() != want {
@@ -110,16 +114,20 @@ func TestChangeCostsItsEntry(t *testing.T) {
 // TestLargeStateInSnapshot checks that a snapshot is small and can be installed, even with the
 // maximum number of pending requests and the maximum size of registered schemas.
 func TestLargeStateInSnapshot(t *testing.T) {
+	schemas, requests, least := catalog.MaxSchemas/catalog.MaxSchema, gates.MaxOpen, 9<<20
+	if testing.Short() {
+		schemas, requests, least = 1, 512, 512<<10
+	}
 	leader, h := begun(t, gates.Development)
 	schema := fmt.Sprintf(`{"description":%q}`, strings.Repeat("d", catalog.MaxSchema-20))
-	for i := range catalog.MaxSchemas / catalog.MaxSchema {
+	for i := range schemas {
 		p := h.system(leader.View(), fmt.Sprint("kind", i), "catalog.register", fmt.Sprintf(`{"kind":"my.kind%d","schema":%s,"gate":""}`, i, schema))
 		if got := leader.results(h.batch(leader.View().Revision(), p))[0]; got.Status != fsm.Appended {
 			t.Fatalf("%+v", got)
 		}
 	}
 	text := strings.Repeat("x", 1000)
-	for i := 0; i < gates.MaxOpen; {
+	for i := 0; i < requests; {
 		events := make([]fsm.Proposal, 512)
 		for k := range events {
 			p := h.event(fmt.Sprint("request", i, text[:200]), `{"tool":"t"}`)
@@ -130,7 +138,7 @@ func TestLargeStateInSnapshot(t *testing.T) {
 		leader.results(h.batch(leader.View().Revision(), events...))
 	}
 	state, err := leader.View().EncodeState()
-	if err != nil || len(leader.View().Gates().Requests()) != gates.MaxOpen || len(state) < 9<<20 {
+	if err != nil || len(leader.View().Gates().Requests()) != requests || len(state) < least {
 		t.Fatalf("%d requests wait, the state has %d bytes, %v", len(leader.View().Gates().Requests()), len(state), err)
 	}
 	manifest := leader.snapshot()

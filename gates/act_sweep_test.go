@@ -201,7 +201,11 @@ func TestJumpPausesExpiry(t *testing.T) {
 // TestTenYearsOfSweeps checks the size of the state, with a new hold every month of which every other one stays.
 func TestTenYearsOfSweeps(t *testing.T) {
 	c := newCalendar(t, `{what: "app.*", for: 400d}, {what: "debug/*", for: 30d}`)
-	for day := range 3650 {
+	days := 3650
+	if testing.Short() {
+		days = 2 * 365
+	}
+	for day := range days {
 		switch id := fmt.Sprint("case-", day/30); {
 		case day%30 == 0:
 			c.act(catalog.KindChainHold, catalog.ChainHold{HoldID: id, Source: id})

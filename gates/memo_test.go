@@ -28,11 +28,15 @@ func TestMemo(t *testing.T) {
 	var got chain.Verdict
 	decisions := map[chain.Decision]bool{}
 	e := submitted(s, "ann", "w/app.deploy", "{}")
-	for i := range 4000 {
+	period := 500 // events per policy
+	if testing.Short() {
+		period = 100
+	}
+	for i := range 8 * period {
 		switch {
-		case i%500 == 499:
-			s = s.Under(policies[i/500%len(policies)])
-		case i%500 == 250: // a new revision with the same policy
+		case i%period == period-1:
+			s = s.Under(policies[i/period%len(policies)])
+		case i%period == period/2: // a new revision with the same policy
 			name := fmt.Sprint("p", i)
 			s = after(t, s, register(name, name, name, ""))
 		case rng.IntN(3) > 0: // otherwise the same event again

@@ -99,7 +99,11 @@ func TestProposerResumes(t *testing.T) {
 		}
 		before := a.promises.Held().Digest()
 		a.kill(false)
-		time.Sleep(time.Hour) // the others must not continue without it
+		away := time.Hour
+		if testing.Short() {
+			away = 2 * time.Minute
+		}
+		time.Sleep(away) // the others must not continue without it
 		if len(s.clusters) > 0 {
 			t.Fatal("formed without the proposer")
 		}
@@ -191,7 +195,11 @@ var formSeeds = flag.Uint64("form.seeds", 30, "number of seeds of TestFormRandom
 // come back with what their disks kept, and calls are delayed, lost and repeated. There must
 // never be two configurations, and exactly one once the faults stop.
 func TestFormRandom(t *testing.T) {
-	for seed := range *formSeeds {
+	seeds := *formSeeds
+	if testing.Short() {
+		seeds = min(seeds, 6)
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 2))
 			expect := 1 + rng.IntN(4)
