@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
@@ -32,6 +33,8 @@ func tcpPair(tb testing.TB) (a, b *node) {
 		n.Transport, err = transport.New(transport.Config{
 			Identity: identity(host), Incarnation: incarnation, Listener: ln, Members: n.members,
 			Resolve: w.resolve, Secret: w.secret, Genesis: w.genesis, Logger: slog.New(slog.DiscardHandler),
+			// These limits are in real time, so they must outlast a machine that stalls.
+			Limits: transport.Limits{Dial: time.Minute, Handshake: time.Minute, RPC: time.Minute, Beat: time.Minute, Ping: time.Minute, Call: time.Minute},
 		})
 		if err != nil {
 			tb.Fatal(err)
