@@ -269,7 +269,7 @@ const newCall = `%[1]s is served, but needs or matrix has no entry for it.
 	acting, if its need has acts, but not everywhere`
 
 // TestAccessMatrix tries every call and route with every role and without identification, by token
-// and by certificate.
+// and by certificate. With -short, it repeats only every seventh request by certificate.
 func TestAccessMatrix(t *testing.T) {
 	s, err := server.New(server.Config{Node: servertest.New(), Access: new(guard)})
 	if err != nil {
@@ -300,6 +300,7 @@ func TestAccessMatrix(t *testing.T) {
 		}
 	}
 	r, with := start(t, func(c *server.Config) { c.Access = new(guard) }), showing(t)
+	asked := 0
 	for _, path := range routes {
 		want, ok := matrix[path]
 		if !ok || !server.HasNeed(path) && want != "public" {
@@ -317,6 +318,9 @@ func TestAccessMatrix(t *testing.T) {
 		}
 		ask := func(who string) bool {
 			allowed := asks(r, who)
+			if asked++; testing.Short() && asked%7 != 0 {
+				return allowed
+			}
 			if got := asks(with(who), ""); got != allowed {
 				t.Errorf("%s as %q: allowed %t by a token, %t by a certificate", path, who, allowed, got)
 			}

@@ -163,7 +163,10 @@ func TestMinimalBatchResponse(t *testing.T) {
 func TestBodiesAsSent(t *testing.T) {
 	r := start(t, nil)
 	binary := map[string]string{"ce-specversion": "1.0", "ce-type": "k.k", "ce-source": "s"}
-	event := fmt.Sprintf(artifact, 1)
+	event, bomb := fmt.Sprintf(artifact, 1), 64<<20
+	if testing.Short() {
+		bomb = 9 << 20
+	}
 	for i, test := range []struct {
 		name, contentType, encoding, body string
 		status                            int
@@ -174,7 +177,7 @@ func TestBodiesAsSent(t *testing.T) {
 		{name: "gzip event", contentType: structured, encoding: "gzip", body: gzipped(t, event), status: 201},
 		{name: "not gzip", contentType: "application/json", encoding: "gzip", body: `{"n":1234567890}`, status: 400, message: "not valid gzip"},
 		{name: "half of it", contentType: "application/json", encoding: "gzip", body: gzipped(t, `{"n":1}`)[:20], status: 400, message: "gzip data is incomplete"},
-		{name: "a bomb", contentType: structured, encoding: "gzip", body: gzipped(t, strings.Repeat(" ", 64<<20)), status: 413, message: "more than 8388608 bytes"},
+		{name: "a bomb", contentType: structured, encoding: "gzip", body: gzipped(t, strings.Repeat(" ", bomb)), status: 413, message: "more than 8388608 bytes"},
 		{name: "deflate", contentType: "application/json", encoding: "deflate", body: "x", status: 415, message: "deflate"},
 		{name: "curl -d", contentType: "application/x-www-form-urlencoded", body: `{"n":1}`, status: 415, message: "web forms"},
 		{name: "curl -F", contentType: "multipart/form-data; boundary=x", body: "--x\r\n\r\n{}\r\n--x--\r\n", status: 415, message: "form"},

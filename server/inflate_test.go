@@ -39,7 +39,11 @@ func TestInflate(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := z.Reset(deflate(64 << 20)); err != nil {
+	bomb := 64 << 20
+	if testing.Short() {
+		bomb = 2 << 20
+	}
+	if err := z.Reset(deflate(bomb)); err != nil {
 		t.Fatal(err)
 	}
 	if n, err := io.Copy(io.Discard, z); n > 1<<20 || api.AsError(err).Code != api.TooLarge {

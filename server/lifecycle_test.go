@@ -18,29 +18,31 @@ import (
 
 // TestAnswerBeforeDeadline: what a node knows when time is over reaches the caller.
 func TestAnswerBeforeDeadline(t *testing.T) {
-	r := start(t, nil)
-	r.node.SetHooks(servertest.Hooks{Await: func(ctx context.Context, _ server.Consistency) error {
-		<-ctx.Done()
-		return &api.Error{Code: api.NoLeader, Message: "no leader answered"}
-	}})
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-	defer cancel()
-	_, err := r.ledger().Head(ctx, &exonodev1.HeadRequest{})
-	wantCode(t, err, api.NoLeader)
+	rigInBubble(t, nil, func(t *testing.T, r *rig) {
+		r.node.SetHooks(servertest.Hooks{Await: func(ctx context.Context, _ server.Consistency) error {
+			<-ctx.Done()
+			return &api.Error{Code: api.NoLeader, Message: "no leader answered"}
+		}})
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		_, err := r.ledger().Head(ctx, &exonodev1.HeadRequest{})
+		wantCode(t, err, api.NoLeader)
+	})
 }
 
 // A call without a deadline gets the server's.
 func TestRequestTimeout(t *testing.T) {
-	r := start(t, func(c *server.Config) { c.RequestTimeout = time.Millisecond })
-	hold := make(chan struct{})
-	defer close(hold)
-	r.node.SetHooks(servertest.Hooks{Hold: hold})
-	_, err := r.ledger().Append(t.Context(), &exonodev1.AppendRequest{Event: event(1)})
-	wantCode(t, err, api.DeadlineExceeded)
-	res, a := r.post(t, "/v1/events", structured, nil, `{"specversion":"1.0","type":"k.k","source":"s","id":"1"}`)
-	if res.StatusCode != 504 || a.Code != "deadline_exceeded" {
-		t.Errorf("%s %+v", res.Status, a)
-	}
+	rigInBubble(t, func(c *server.Config) { c.RequestTimeout = time.Millisecond }, func(t *testing.T, r *rig) {
+		hold := make(chan struct{})
+		defer close(hold)
+		r.node.SetHooks(servertest.Hooks{Hold: hold})
+		_, err := r.ledger().Append(t.Context(), &exonodev1.AppendRequest{Event: event(1)})
+		wantCode(t, err, api.DeadlineExceeded)
+		res, a := r.post(t, "/v1/events", structured, nil, `{"specversion":"1.0","type":"k.k","source":"s","id":"1"}`)
+		if res.StatusCode != 504 || a.Code != "deadline_exceeded" {
+			t.Errorf("%s %+v", res.Status, a)
+		}
+	})
 }
 
 // With TLS, HTTP/1.1 and HTTP/2 both work, and streams do.
@@ -114,6 +116,7 @@ func TestCloseWithoutRun(t *testing.T) {
 
 // Drain: a call under way when the server stops is answered.
 func TestCallsAreDrained(t *testing.T) {
+	t.Parallel()
 	r := start(t, nil)
 	hold, submitted := make(chan struct{}), make(chan struct{})
 	r.node.SetHooks(servertest.Hooks{Hold: hold, Submit: func(server.Caller, []chain.Event) error {

@@ -54,11 +54,8 @@ func start(t testing.TB, change func(*server.Config)) *rig {
 		cancel()
 		return <-done
 	}
-	transport := &http.Transport{Protocols: new(http.Protocols)}
-	transport.Protocols.SetUnencryptedHTTP2(true)
-	r.http = &http.Client{Transport: transport}
+	r.http = clientOver(t, func() (net.Conn, error) { return net.Dial("tcp", listener.Addr().String()) })
 	t.Cleanup(func() {
-		transport.CloseIdleConnections()
 		cancel()
 		if !ended {
 			if err := <-done; err != nil {
@@ -67,6 +64,20 @@ func start(t testing.TB, change func(*server.Config)) *rig {
 		}
 	})
 	return r
+}
+
+// clientOver returns a client for HTTP/2 with prior knowledge. Its connections close when the test ends, even
+// if they aren't idle yet: a stopping server would give each a second to go away.
+func clientOver(t testing.TB, dial func() (net.Conn, error)) *http.Client {
+	transport := &http.Transport{Protocols: new(http.Protocols), DialContext: func(context.Context, string, string) (net.Conn, error) {
+		c, err := dial()
+		if err == nil {
+			context.AfterFunc(t.Context(), func() { _ = c.Close() })
+		}
+		return c, err
+	}}
+	transport.Protocols.SetUnencryptedHTTP2(true)
+	return &http.Client{Transport: transport}
 }
 
 func (r *rig) ledger(options ...connect.ClientOption) exonodev1connect.LedgerServiceClient {

@@ -67,6 +67,20 @@ func inBubble(t *testing.T, change func(*server.Config), f func(t *testing.T, l 
 	})
 }
 
+// rigInBubble is inBubble for tests that use a rig, except its stop.
+func rigInBubble(t *testing.T, change func(*server.Config), f func(t *testing.T, r *rig)) {
+	r := &rig{url: "http://x"}
+	inBubble(t, func(c *server.Config) {
+		r.node = servertest.New()
+		if c.Node = r.node; change != nil {
+			change(c)
+		}
+	}, func(t *testing.T, l pipes) {
+		r.http = clientOver(t, func() (net.Conn, error) { return l.dial(), nil })
+		f(t, r)
+	})
+}
+
 const artifact = `{"specversion":"1.0","type":"k.k","source":"s","id":"%d"}`
 
 func head(length int) string {

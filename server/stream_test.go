@@ -219,6 +219,7 @@ func TestStreamEndsWithTheNodesError(t *testing.T) {
 // events when the server stops, and then an error that sends the client to another node. The client
 // sends nothing more and keeps its side open.
 func TestStreamIsDrainedWhenTheServerStops(t *testing.T) {
+	t.Parallel()
 	r := start(t, nil)
 	hold := make(chan struct{})
 	submitted := make(chan struct{}, 1)
@@ -250,6 +251,7 @@ func TestStreamIsDrainedWhenTheServerStops(t *testing.T) {
 
 // TestStreamOfAClientThatGoesAway checks that no goroutines remain after a client has disconnected.
 func TestStreamOfAClientThatGoesAway(t *testing.T) {
+	t.Parallel()
 	r := start(t, nil)
 	hold := make(chan struct{})
 	defer close(hold)

@@ -134,6 +134,7 @@ func TestWatchRefuses(t *testing.T) {
 
 // A stopping server tells a watch to go elsewhere.
 func TestWatchEndsWhenTheServerStops(t *testing.T) {
+	t.Parallel()
 	r := start(t, nil)
 	w, err := r.ledger().Watch(t.Context(), &exonodev1.WatchRequest{SequenceFrom: 1})
 	if err != nil {
@@ -240,14 +241,14 @@ func TestListOfLargeEntries(t *testing.T) {
 
 // A session read that waits in vain says that the node is behind.
 func TestSessionReadBehind(t *testing.T) {
-	// Long enough for the read to begin its wait on a busy machine.
-	r := start(t, func(c *server.Config) { c.RequestTimeout = 300 * time.Millisecond })
-	_, err := r.ledger().Head(t.Context(), &exonodev1.HeadRequest{Consistency: &exonodev1.Consistency{
-		Level: exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_SESSION, Sequence: 9,
-	}})
-	if e := wantCode(t, err, api.BehindSession); e.Sequence != 9 {
-		t.Errorf("error %+v", e)
-	}
+	rigInBubble(t, func(c *server.Config) { c.RequestTimeout = 300 * time.Millisecond }, func(t *testing.T, r *rig) {
+		_, err := r.ledger().Head(t.Context(), &exonodev1.HeadRequest{Consistency: &exonodev1.Consistency{
+			Level: exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_SESSION, Sequence: 9,
+		}})
+		if e := wantCode(t, err, api.BehindSession); e.Sequence != 9 {
+			t.Errorf("error %+v", e)
+		}
+	})
 }
 
 // A later page waits, on any node, for the chain that the first one saw.
