@@ -93,6 +93,14 @@ func (d *docket) Withdraw(_ context.Context, req *exonodev1.WithdrawRequest) (*e
 	return &exonodev1.WithdrawResponse{Sequence: 51}, nil
 }
 
+// approvalTime returns how long approvers take. The client polls about once per second until then.
+func approvalTime() time.Duration {
+	if testing.Short() {
+		return time.Minute // still longer than RetryFor
+	}
+	return time.Hour
+}
+
 // TestDo checks that an operation never runs without a permit, and that it is always reported,
 // however it ends and even if the caller has given up.
 func TestDo(t *testing.T) {
@@ -100,10 +108,10 @@ func TestDo(t *testing.T) {
 	failed := errors.New("it failed")
 	for _, test := range []struct {
 		name string
-		// begin sets the state when Do starts, and later an hour afterwards.
+		// begin sets the state when Do starts, and later after approvalTime.
 		begin, later func(*docket)
 		// asking cancels the call while Do requests the permit, and within while the operation
-		// runs. Otherwise it is cancelled after two hours.
+		// runs. Otherwise it is cancelled after twice approvalTime.
 		asking, within bool
 		err            error // returned by the operation
 		runs           bool
@@ -143,9 +151,9 @@ func TestDo(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				if test.later != nil {
-					time.AfterFunc(time.Hour, func() { cl.docket.set(test.later) })
+					time.AfterFunc(approvalTime(), func() { cl.docket.set(test.later) })
 				}
-				time.AfterFunc(2*time.Hour, cancel)
+				time.AfterFunc(2*approvalTime(), cancel)
 				if test.asking {
 					cl.docket.set(func(d *docket) { d.onAsk = cancel })
 				}
@@ -389,7 +397,7 @@ func TestAppendDecided(t *testing.T) {
 						return fault{}
 					}
 				}
-				time.AfterFunc(time.Hour, func() { cl.docket.set(func(d *docket) { d.waits = nil }) })
+				time.AfterFunc(approvalTime(), func() { cl.docket.set(func(d *docket) { d.waits = nil }) })
 				told := 0
 				ack, err := cl.client(nil).AppendDecided(t.Context(), testEvent(1), func(client.Request) { told++ })
 				if approved && (err != nil || ack.Duplicate) || !approved && api.CodeOf(err) != api.GateDenied || told != 1 {

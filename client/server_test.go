@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -225,21 +226,28 @@ func TestUnreachableText(t *testing.T) {
 	}
 	address := l.Addr().String()
 	l.Close()
-	c, err := client.New(client.Config{Addresses: []string{address}, RetryFor: 200 * time.Millisecond})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	want := "no address answered: tried " + address + " (connection refused)"
-	advice := "; check the addresses, or start a cluster with `exonode dev`"
-	if _, err := c.Head(t.Context()); err == nil || err.Error() != want+advice {
-		t.Errorf("head: %v\nwant: %s", err, want+advice)
-	}
-	_, err = c.Append(t.Context(), chain.Event{Kind: "a", Source: "b"})
-	if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "was not written") {
-		t.Errorf("append: %v", err)
-	}
+	// The bubble's time stands still during a real dial, so RetryFor can't end before the first refusal.
+	synctest.Test(t, func(t *testing.T) {
+		c, err := client.New(client.Config{Addresses: []string{address}, RetryFor: 200 * time.Millisecond})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		want := "no address answered: tried " + address + " (connection refused)"
+		advice := "; check the addresses, or start a cluster with `exonode dev`"
+		if _, err := c.Head(t.Context()); err == nil || err.Error() != want+advice {
+			t.Errorf("head: %v\nwant: %s", err, want+advice)
+		}
+		_, err = c.Append(t.Context(), chain.Event{Kind: "a", Source: "b"})
+		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "was not written") {
+			t.Errorf("append: %v", err)
+		}
+	})
 }
+
+// noPause is a Config.Rand that makes a client retry at once. A TLS server resets a connection in clear text. The
+// client only finds out why if its read fails before its write does, which may take several attempts.
+func noPause() uint64 { return 0 }
 
 func TestTLS(t *testing.T) {
 	s, err := server.New(server.Config{Node: servertest.New()})
@@ -267,7 +275,10 @@ func TestTLS(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			tc.cfg.Source, tc.cfg.RetryFor = "urn:test", 2*time.Second
+			tc.cfg.Source, tc.cfg.RetryFor = "urn:test", time.Minute
+			if tc.text != "" {
+				tc.cfg.Rand = noPause
+			}
 			c, err := client.New(tc.cfg)
 			if err != nil {
 				t.Fatal(err)
@@ -309,7 +320,7 @@ func TestMisdirected(t *testing.T) {
 		{"HTTP/1.1", old.Listener.Addr().String(), "does not speak HTTP/2"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			c, err := client.New(client.Config{Addresses: []string{test.address}, Source: "urn:test", RetryFor: time.Hour})
+			c, err := client.New(client.Config{Addresses: []string{test.address}, Source: "urn:test", RetryFor: time.Hour, Rand: noPause})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -372,9 +383,17 @@ func TestTiles(t *testing.T) {
 			t.Errorf("%s: %d bytes, want %d: %v", path, len(got), len(want), err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	// The caller gives up when the client draws its first pause, which is after the node's answer.
+	giveUp := func() {}
+	impatient, err := client.New(client.Config{Addresses: c.Addresses(), Rand: func() uint64 { giveUp(); return 0 }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer impatient.Close()
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	if _, err := c.Tile(ctx, tlogtiles.Tile{Index: 1, Width: 45}); api.CodeOf(err) != api.BehindSession {
+	giveUp = cancel
+	if _, err := impatient.Tile(ctx, tlogtiles.Tile{Index: 1, Width: 45}); api.CodeOf(err) != api.BehindSession {
 		t.Errorf("beyond the tree: %v", err)
 	}
 }

@@ -20,6 +20,7 @@ func sell(c *client.Client) error {
 }
 
 func TestNode(t *testing.T) {
+	t.Parallel()
 	for i := range 4 {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()
@@ -129,6 +130,7 @@ func (f *failing) Error(...any)          { f.failed = true }
 func (f *failing) Errorf(string, ...any) { f.failed = true }
 
 func TestRecorded(t *testing.T) {
+	t.Parallel()
 	defer func(d time.Duration) { deliverFor = d }(deliverFor)
 	n := Start(t)
 	stock := map[string]int{}

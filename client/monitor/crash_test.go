@@ -13,30 +13,39 @@ import (
 
 // TestCrash crashes the monitor before each operation on its disk, with what is not
 // synced lost, kept, or kept in part, and starts it again: what was said to be verified still is, the
-// rounds that follow verify, and a fork of it is found.
+// rounds that follow verify, and a fork of it is found. With -short, it crashes before every seventh operation.
 func TestCrash(t *testing.T) {
 	old := newLog(300)
 	steps := []testLog{newLog(200), old, old.grown(300), old.recovered(250).grown(100), old.recovered(250).grown(800)}
 	last := steps[len(steps)-1]
-	for crashAt := 1; ; crashAt++ {
+	var published []files
+	for _, l := range steps {
+		published = append(published, l.files())
+	}
+	laterFork := old.cut(260).with(30, "fork").recoveredAs(2, 290).files()
+	stride := 1
+	if testing.Short() {
+		stride = 7
+	}
+	for crashAt := 1; ; crashAt += stride {
 		d := newDisk()
 		d.crashAt = crashAt
 		done := 0
 		var m *monitor.Monitor
-		run := func(l testLog) error {
+		run := func(now files) error {
 			var err error
 			if m == nil {
-				if m, err = monitor.Open(monitor.Config{Source: l.files(), Policy: policy(base + "/0"), FS: d}); err != nil {
+				if m, err = monitor.Open(monitor.Config{Source: now, Policy: policy(base + "/0"), FS: d}); err != nil {
 					return err
 				}
 			}
 			f := &follower{tb: t, m: m}
-			_, err = f.round(l.files())
+			_, err = f.round(now)
 			return err
 		}
-		for _, l := range steps {
+		for _, now := range published {
 			m = nil
-			if err := run(l); err != nil {
+			if err := run(now); err != nil {
 				if !errors.Is(err, errCrash) || !errors.Is(err, monitor.ErrState) {
 					t.Fatalf("operation %d: %v", crashAt, err)
 				}
@@ -57,7 +66,7 @@ func TestCrash(t *testing.T) {
 			switch {
 			case n == nil && done > 0:
 				t.Fatalf("operation %d (left %d): all is forgotten after %d rounds", crashAt, left, done)
-			case done > 0 && n.Checkpoint.Size != steps[done-1].note().Checkpoint.Size && n.Checkpoint.Size != steps[done].note().Checkpoint.Size:
+			case done > 0 && n.Checkpoint.Size != uint64(len(steps[done-1].entries)) && n.Checkpoint.Size != uint64(len(steps[done].entries)):
 				t.Fatalf("operation %d (left %d): verified is %d after %d rounds", crashAt, left, n.Checkpoint.Size, done)
 			case n != nil:
 				// It proves what it had verified by its own hashes.
@@ -67,15 +76,15 @@ func TestCrash(t *testing.T) {
 				}
 				f.caught(had.cut(100).with(60, "fork").files(), evidence.Fork)
 			}
-			for _, l := range steps[done:] {
-				if _, err := f.round(l.files()); err != nil && !errors.Is(err, monitor.ErrStale) {
+			for _, now := range published[done:] {
+				if _, err := f.round(now); err != nil && !errors.Is(err, monitor.ErrStale) {
 					t.Fatalf("operation %d (left %d): %v", crashAt, left, err)
 				}
 			}
 			f.good(last)
 			f.restart()
 			f.good(last.grown(1))
-			f.caught(old.cut(260).with(30, "fork").recoveredAs(2, 290).files(), evidence.Fork)
+			f.caught(laterFork, evidence.Fork)
 			names, err := f.disk.List()
 			if err != nil {
 				t.Fatal(err)
@@ -183,13 +192,17 @@ func TestDamagedState(t *testing.T) {
 	open := func(fs monitor.FS) (*monitor.Monitor, error) {
 		return monitor.Open(monitor.Config{Source: f, Policy: f.policy, FS: fs})
 	}
-	good := f.disk.(*disk)
+	good, fork := f.disk.(*disk), newLog(100).with(190, "fork").files()
+	stride := 1
+	if testing.Short() {
+		stride = 29 // less than a hash
+	}
 	for _, name := range names {
 		b, err := good.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for i := range b {
+		for i := 0; i < len(b); i += stride {
 			d := good.afterCrash(all)
 			d.names[name].data[i] ^= 0x10
 			m, err := open(d)
@@ -203,7 +216,7 @@ func TestDamagedState(t *testing.T) {
 			}
 			// Files are read as far as they are needed, and this one is not before it is
 			// to prove something.
-			f.now = newLog(100).with(190, "fork").files()
+			f.now = fork
 			if _, err := m.Round(t.Context()); !errors.Is(err, monitor.ErrState) {
 				t.Fatalf("%s, byte %d: %v", name, i, err)
 			}

@@ -163,6 +163,11 @@ func (l testLog) note() *checkpoint.Note {
 	for _, e := range l.entries {
 		tree.Append(e, nil)
 	}
+	return l.sign(&tree)
+}
+
+// sign returns the log's note for a tree.
+func (l testLog) sign(tree *chain.Tree) *checkpoint.Note {
 	n := &checkpoint.Note{Checkpoint: checkpoint.Checkpoint{Origin: l.origin(), Size: tree.Size(), Root: tree.Root()}}
 	key := logKey
 	if l.rotated {
@@ -181,7 +186,7 @@ func (l testLog) note() *checkpoint.Note {
 
 // files are those that the log publishes at its size, and no others.
 func (l testLog) files() files {
-	f := files{"checkpoint": l.note().Bytes()}
+	f := files{}
 	var tree chain.Tree
 	put := func(level int, index uint64, tile []byte) {
 		f[tlogtiles.Tile{Level: level, Index: index, Width: len(tile) / 32}.Path()] = slices.Clone(tile)
@@ -189,6 +194,7 @@ func (l testLog) files() files {
 	for _, e := range l.entries {
 		tree.Append(e, put)
 	}
+	f["checkpoint"] = l.sign(&tree).Bytes()
 	for level := range chain.TileLevels {
 		if index, partial := tree.Partial(level); len(partial) > 0 {
 			put(level, index, partial)

@@ -42,7 +42,11 @@ func TestGrowth(t *testing.T) {
 func TestLevels(t *testing.T) {
 	f := follow(t, policy(foreign))
 	l := testLog{base: foreign}
-	for _, size := range []int{0, 65_535, 65_537, 66_000} {
+	sizes := []int{0, 65_535, 65_537, 66_000}
+	if testing.Short() {
+		sizes = []int{0, 66_000}
+	}
+	for _, size := range sizes {
 		l = l.grown(size - len(l.entries))
 		f.restart()
 		if r := f.good(l); r.Headers {

@@ -137,9 +137,13 @@ func wholeMem(mem *vfs.MemFS) (uint64, error) {
 
 // TestCrash fails every operation of a run, once and for good, and then cuts the power:
 // whatever of what was not synced is lost, what is published is the tree of before or the
-// new one, whole, and the next run goes on from there.
+// new one, whole, and the next run goes on from there. With -short, it fails every seventh operation.
 func TestCrash(t *testing.T) {
 	l := newLog(origin, 520, 1<<63)
+	stride := 1
+	if testing.Short() {
+		stride = 7
+	}
 	for _, c := range []struct{ from, to uint64 }{{0, 300}, {300, 301}, {300, 520}, {500, 512}} {
 		base := vfs.NewCrashableMem()
 		write := func(f *faultyFiles, size uint64) error {
@@ -163,7 +167,7 @@ func TestCrash(t *testing.T) {
 		}
 		steps := 0
 		for _, forGood := range []bool{true, false} {
-			for step := 1; ; step++ {
+			for step := 1; ; step += stride {
 				random := rand.New(rand.NewPCG(uint64(step), c.to))
 				f := &faultyFiles{mem: base.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: random}), fail: step, forGood: forGood}
 				err := write(f, c.to)
@@ -190,7 +194,7 @@ func TestCrash(t *testing.T) {
 				}
 			}
 		}
-		if steps < 20 {
+		if steps*stride < 20 {
 			t.Errorf("%d to %d: %d steps failed, there are more", c.from, c.to, steps)
 		}
 	}

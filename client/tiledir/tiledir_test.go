@@ -215,7 +215,11 @@ func TestWrite(t *testing.T) {
 	l := newLog(origin, 66_100, 1<<63)
 	dir := filepath.Join(t.TempDir(), "a", "log")
 	var from uint64
-	for _, size := range []uint64{0, 1, 2, 255, 256, 257, 300, 511, 512, 1300, 65_535, 65_536, 65_537, 66_100} {
+	sizes := []uint64{0, 1, 2, 255, 256, 257, 300, 511, 512, 1300, 65_535, 65_536, 65_537, 66_100}
+	if testing.Short() {
+		sizes = []uint64{0, 1, 2, 255, 256, 257, 300, 511, 512, 1300, 65_537}
+	}
+	for _, size := range sizes {
 		clear(l.asked)
 		partials := partialDirs(t, dir)
 		var told uint64
@@ -274,7 +278,7 @@ func TestWrite(t *testing.T) {
 // TestRestores: what somebody removed of the published tree is there again after the next
 // run, whether or not the log grew. What is not the published tree's does not take its place.
 func TestRestores(t *testing.T) {
-	l := newLog(origin, 66_100, 1<<63)
+	l, fork := newLog(origin, 66_100, 1<<63), newLog(origin, 66_100, 0)
 	dir := t.TempDir()
 	write := func(source tiledir.Source, size uint64) (tiledir.Report, error) {
 		return tiledir.Write(t.Context(), tiledir.Config{Dir: dir, Source: source}, l.note(t, size))
@@ -299,7 +303,6 @@ func TestRestores(t *testing.T) {
 			}
 		}
 		if c.restored > 0 {
-			fork := newLog(origin, 66_100, 0)
 			forked := l.lying(func(tile tlogtiles.Tile, b []byte) ([]byte, error) {
 				if tile.Entries {
 					return fork.Tile(t.Context(), tile)
