@@ -71,8 +71,12 @@ func TestUndoBesideAWaitingAction(t *testing.T) {
 // TestMajority checks that a majority is more than half of the nodes, and not all if there are more
 // than two. A selected minority remains until another one is selected.
 func TestMajority(t *testing.T) {
+	labs := 20
+	if testing.Short() {
+		labs = 1
+	}
 	for nodes, want := range map[int][]int{1: {1}, 2: {2}, 3: {2}, 5: {3, 4}, 7: {4, 5, 6}} {
-		for range 20 {
+		for range labs {
 			_, c := fake(t, nodes)
 			groups, err := c.resolve(&Action{Verb: "kill", Groups: [][]string{{Majority}}}, "")
 			if err != nil {
@@ -177,10 +181,12 @@ func TestLinks(t *testing.T) {
 	} {
 		_, c := running(t, 3)
 		mustDo(t, c, test.text)
-		s := c.Sample(t.Context())
-		if !maps.EqualFunc(s.Cut, test.cut, slices.Equal) || !maps.EqualFunc(s.Bad, test.bad, slices.Equal) {
-			t.Errorf("%s cuts %v and makes bad %v, want %v and %v", test.text, s.Cut, s.Bad, test.cut, test.bad)
-		}
+		inBubble(t, c, nil, func(t *testing.T) {
+			s := c.Sample(t.Context())
+			if !maps.EqualFunc(s.Cut, test.cut, slices.Equal) || !maps.EqualFunc(s.Bad, test.bad, slices.Equal) {
+				t.Errorf("%s cuts %v and makes bad %v, want %v and %v", test.text, s.Cut, s.Bad, test.cut, test.bad)
+			}
+		})
 	}
 }
 

@@ -46,6 +46,10 @@ func damageFresh(t *testing.T, a Action) (changed []string, said string, err err
 }
 
 func TestDamagesOneMatchingFile(t *testing.T) {
+	seeds := uint64(4)
+	if testing.Short() {
+		seeds = 1
+	}
 	for pattern, want := range map[string]string{
 		"":             "FORMAT LOCK ledger/db/1.sst raft/raft.db raft/wal/1.wal",
 		"raft/":        "raft/raft.db raft/wal/1.wal",
@@ -54,7 +58,7 @@ func TestDamagesOneMatchingFile(t *testing.T) {
 		"./raft/w*/1*": "raft/wal/1.wal",
 	} {
 		for _, kind := range Damages() {
-			for seed := uint64(1); seed <= 4; seed++ {
+			for seed := uint64(1); seed <= seeds; seed++ {
 				a := Action{File: pattern, Damage: kind, Seed: seed}
 				changed, said, err := damageFresh(t, a)
 				if err != nil || len(changed) != 1 || !slices.Contains(strings.Fields(want), changed[0]) || !strings.HasPrefix(said, changed[0]+": ") {

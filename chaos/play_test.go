@@ -54,11 +54,13 @@ func planned(t *testing.T, text string, after time.Duration) Planned {
 func TestMendedInTime(t *testing.T) {
 	l, c := running(t, 3)
 	waiting := planned(t, "crash leader before-apply 18", time.Second)
+	healed, started := false, false // the last action only starts once the second one waits
 	h := plays(t, l, c, []Planned{planned(t, "kill all", 10*time.Millisecond), waiting, planned(t, "start n1", 0)}, func(text string) bool {
 		if strings.HasPrefix(text, "not done") {
 			t.Errorf("before anything is healed: %s", text)
 		}
-		return text == "healed: all nodes killed"
+		healed, started = healed || text == "healed: all nodes killed", started || text == "n1 started again"
+		return healed && started
 	})
 	for _, n := range c.Names() {
 		if !l.Running(n) {
@@ -90,9 +92,12 @@ func TestStartMends(t *testing.T) {
 // point.
 func TestArmedIsNoFault(t *testing.T) {
 	l, c := running(t, 3)
+	armed := 0
 	h := plays(t, l, c, []Planned{planned(t, "crash n1 before-append", 0), planned(t, "crash n2 after-vote 3", 0)}, func(text string) bool {
-		if strings.HasPrefix(text, "armed: n1") {
-			crash(t, l, "n1")
+		if strings.HasPrefix(text, "armed: ") {
+			if armed++; armed == 2 { // the run must not end before both are armed
+				crash(t, l, "n1")
+			}
 		}
 		return text == "n1 crashed before-append"
 	})

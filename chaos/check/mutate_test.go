@@ -396,6 +396,9 @@ func TestMutationsAreCaught(t *testing.T) {
 				if !strings.Contains(evidence, m.says) {
 					t.Errorf("seed %d: nothing says %q: %s", seed, m.says, evidence)
 				}
+				if testing.Short() {
+					break
+				}
 			}
 			if made == 0 {
 				t.Error("no history had a place for it")
