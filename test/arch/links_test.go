@@ -24,7 +24,13 @@ func TestLinks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	links := 0
+	links, headings := 0, map[string]map[string]bool{}
+	has := func(page, anchor string) bool {
+		if headings[page] == nil {
+			headings[page] = anchors(read(t, page))
+		}
+		return headings[page][anchor]
+	}
 	for _, page := range strings.Fields(string(list)) {
 		for _, m := range markdownLink.FindAllStringSubmatch(read(t, page), -1) {
 			if strings.Contains(m[1], "://") {
@@ -38,7 +44,7 @@ func TestLinks(t *testing.T) {
 			}
 			if _, err := os.Stat(target); err != nil {
 				t.Errorf("%s: %v", page, err)
-			} else if anchor != "" && !anchors(read(t, target))[anchor] {
+			} else if anchor != "" && !has(target, anchor) {
 				t.Errorf("%s: %s has no heading #%s", page, target, anchor)
 			}
 		}

@@ -12,42 +12,70 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
-// eachFile calls visit for every Go file below the folders, except tests and generated code. Paths
-// are relative to the module's root.
+// sourceFile is a Go file. Its path is relative to the module's root.
+type sourceFile struct {
+	path   string
+	source []byte
+	syntax *ast.File
+}
+
+// sourceFiles parses all Go files once, except tests and generated code.
+var sourceFiles = sync.OnceValues(func() (files []sourceFile, err error) {
+	root := os.DirFS("../..")
+	err = fs.WalkDir(root, ".", func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && (d.Name() == "testdata" || d.Name() == ".git"):
+			return fs.SkipDir
+		case filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go"):
+			return nil
+		}
+		source, err := fs.ReadFile(root, path)
+		if err != nil {
+			return err
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, source, parser.ParseComments|parser.SkipObjectResolution)
+		if err == nil && !ast.IsGenerated(file) {
+			files = append(files, sourceFile{path, source, file})
+		}
+		return err
+	})
+	return files, err
+})
+
+// eachFile calls visit for those of sourceFiles that are below the folders. Tests share the files, so visit
+// must not change them.
 func eachFile(t *testing.T, folders []string, visit func(path string, source []byte, file *ast.File)) {
 	t.Helper()
-	root, files := os.DirFS("../.."), 0
+	all, err := sourceFiles()
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := 0
 	for _, folder := range folders {
-		err := fs.WalkDir(root, folder, func(path string, d fs.DirEntry, err error) error {
-			switch {
-			case err != nil:
-				return err
-			case d.IsDir() && d.Name() == "testdata":
-				return fs.SkipDir
-			case filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go"):
-				return nil
-			}
-			source, err := fs.ReadFile(root, path)
-			if err != nil {
-				return err
-			}
-			file, err := parser.ParseFile(token.NewFileSet(), path, source, parser.ParseComments)
-			if err == nil && !ast.IsGenerated(file) {
+		before := files
+		for _, f := range all {
+			if folder == "." || within(f.path, folder) {
 				files++
-				visit(path, source, file)
+				visit(f.path, f.source, f.syntax)
 			}
-			return err
-		})
-		if err != nil {
-			t.Fatal(err)
+		}
+		if files == before {
+			t.Fatalf("found no files in %s", folder)
 		}
 	}
 	if files < 50 {
 		t.Fatalf("found only %d files in %v", files, folders)
 	}
+}
+
+func containsAny(source []byte, texts ...string) bool {
+	return slices.ContainsFunc(texts, func(text string) bool { return bytes.Contains(source, []byte(text)) })
 }
 
 // TestStructsStaySmall checks that no struct in the core packages grows into several objects.
@@ -100,7 +128,7 @@ func TestOneVerifier(t *testing.T) {
 	calls := regexp.MustCompile(`\b(chain\.Verify|export\.Verify|fsm\.NewAudit)\(`)
 	var got []string
 	eachFile(t, []string{"."}, func(path string, source []byte, _ *ast.File) {
-		if calls.Match(source) {
+		if containsAny(source, ".Verify(", ".NewAudit(") && calls.Match(source) { // the expression alone is slow
 			got = append(got, path)
 		}
 	})
@@ -113,15 +141,15 @@ func TestOneVerifier(t *testing.T) {
 // Verifiers and checkers that must not depend on package gates are the exception.
 func TestActsStayInTheirRows(t *testing.T) {
 	const limit = 4
-	names := []*regexp.Regexp{
-		regexp.MustCompile(`KindGovernanceVeto|governance\.veto`),
-		regexp.MustCompile(`KindChainRedact|chain\.redact`),
-		regexp.MustCompile(`KindAuthSuspend|auth\.suspend`),
+	names := [][]string{
+		{"KindGovernanceVeto", "governance.veto"},
+		{"KindChainRedact", "chain.redact"},
+		{"KindAuthSuspend", "auth.suspend"},
 	}
 	files := make([][]string, len(names))
 	eachFile(t, []string{"."}, func(path string, source []byte, _ *ast.File) {
 		for i, name := range names {
-			if name.Match(source) {
+			if containsAny(source, name...) {
 				files[i] = append(files[i], path)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -18,9 +19,17 @@ type graph map[string][]string
 
 // readImports returns the imports of the main module's packages for all platforms and build tags,
 // without those of tests. It reads the files itself, because go test's cache doesn't notice changes
-// to files that only a child process opens.
+// to files that only a child process opens. Tests share the result, and must not change it.
 func readImports(t *testing.T) graph {
 	t.Helper()
+	imports, err := importGraph()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return imports
+}
+
+var importGraph = sync.OnceValues(func() (graph, error) {
 	root, imports := os.DirFS("../.."), graph{}
 	err := fs.WalkDir(root, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
@@ -53,11 +62,8 @@ func readImports(t *testing.T) graph {
 		imports[path.Dir(name)] = list
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return imports
-}
+	return imports, err
+})
 
 // goList returns the words that go list prints. It first opens the files that the answer depends
 // on, so that a change to them invalidates go test's cache.
