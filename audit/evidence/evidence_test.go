@@ -172,7 +172,11 @@ func TestPeriods(t *testing.T) {
 		times = append(times, time.Unix(0, h.Time))
 	}
 	whole, _ := write(t, in)
-	for seq := 5; seq < len(times); seq += 7 {
+	stride := 7
+	if testing.Short() {
+		stride *= 4
+	}
+	for seq := 5; seq < len(times); seq += stride {
 		for _, cut := range []time.Time{times[seq], times[seq].Add(-1)} {
 			first, second := in, in
 			first.To, second.From = cut, cut

@@ -36,7 +36,11 @@ func TestKeyless(t *testing.T) {
 	if found != 14 {
 		t.Errorf("%d encodings, want 14", found)
 	}
-	for i := range byte(20) {
+	good := byte(20)
+	if testing.Short() {
+		good = 2
+	}
+	for i := range good {
 		public := ed25519.NewKeyFromSeed(append(make([]byte, 31), i)).Public().(ed25519.PublicKey)
 		if eddsa.Keyless(public) || forgeable(public) || eddsa.Keyless(public[:31]) {
 			t.Errorf("%x is a good key", public)

@@ -104,7 +104,11 @@ func TestReplace(t *testing.T) {
 }
 
 func TestTrial(t *testing.T) {
-	eachWriter(t, reread.Source[string]{Trial: true, TrialFor: time.Hour}, func(r *rig) {
+	trial := time.Hour // the file is read once per second
+	if testing.Short() {
+		trial = 10 * time.Minute
+	}
+	eachWriter(t, reread.Source[string]{Trial: true, TrialFor: trial}, func(r *rig) {
 		try := func(works string, refusal error, want ...string) {
 			r.t.Helper()
 			var tried []string
@@ -135,7 +139,7 @@ func TestTrial(t *testing.T) {
 		try("old", refused, "new")
 		r.after(time.Minute, "new", taken)
 		r.write("newer.")
-		r.after(59*time.Minute, "new")
+		r.after(trial-time.Minute, "new")
 		r.after(2*time.Minute, "newer", taken)
 	})
 }
