@@ -43,7 +43,7 @@ func TestAttestation(t *testing.T) {
 	g.Grants = []json.RawMessage{json.RawMessage(`{"principal":"olga","role":"operator"}`), json.RawMessage(`{"principal":"olga","role":"submitter"}`)}
 	g.Tokens = []json.RawMessage{token}
 	cluster := clusterOf(t, open.Secret, g)
-	nodes := startCluster(t, gates.Development, 3, func(c *node.Config) { c.Cluster = cluster })
+	nodes := startSteady(t, gates.Development, severalNodes(), func(c *node.Config) { c.Cluster = cluster })
 	lead := leader(t, ctx, nodes)
 	for i, n := range nodes {
 		if _, err := n.Await(ctx, nodeapi.Consistency{}); err != nil {

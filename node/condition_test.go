@@ -21,7 +21,7 @@ func TestForkedNodeIsFenced(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	nodes := startCluster(t, gates.Development, 3, nil)
+	nodes := startSteady(t, gates.Development, 3, nil)
 	lead := leader(t, ctx, nodes)
 	sameChains(t, ctx, nodes)
 	forked := nodes[(slices.Index(nodes, lead)+1)%3]

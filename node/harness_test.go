@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -18,7 +19,10 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/transport"
 )
@@ -87,16 +91,20 @@ func testLogger(name string) *slog.Logger {
 	return slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelInfo})).With("test_node", name)
 }
 
-// config returns the configuration of a cluster with one node.
+// config returns the configuration of a cluster with one node. Its calls wait for a slow disk or a slow
+// election for as long as a test does.
 func config(t testing.TB, cluster *node.ClusterFile, dir, name string) node.Config {
 	return node.Config{
 		DataDir: dir, Cluster: cluster, Name: name, Version: "test",
-		Listen:    node.Listen{Peer: "127.0.0.1:0", Gossip: "127.0.0.1:0"},
-		Discovery: node.Discovery{Expect: 1},
-		API:       node.API{Listen: "127.0.0.1:0"},
-		Timing:    node.Loopback(),
-		Logger:    testLogger(name),
-		Fatal:     func(err error) { t.Errorf("fatal: %v", err) },
+		Listen:      node.Listen{Peer: "127.0.0.1:0", Gossip: "127.0.0.1:0"},
+		Discovery:   node.Discovery{Expect: 1},
+		API:         node.API{Listen: "127.0.0.1:0"},
+		Timing:      node.Loopback(),
+		Storage:     node.Storage{WriteTimeout: time.Minute, ApplyTimeout: time.Minute},
+		Limits:      pipeline.Limits{Leaderless: time.Minute},
+		Checkpoints: node.Checkpoints{Interval: 100 * time.Millisecond}, // many tests wait for one
+		Logger:      testLogger(name),
+		Fatal:       func(err error) { t.Errorf("fatal: %v", err) },
 	}
 }
 
@@ -126,7 +134,8 @@ func (n *testNode) stop(t testing.TB) {
 	})
 }
 
-// startCluster starts n nodes that have the first one's address as their seed.
+// startCluster starts n nodes that have the first one's address as their seed. If there are several, the
+// leader may change whenever the machine stalls. A test that can't allow that uses startSteady.
 func startCluster(t testing.TB, env gates.Environment, n int, change func(*node.Config)) []*testNode {
 	t.Helper()
 	cluster, seed, dir := newCluster(t, env), freePort(t), t.TempDir()
@@ -142,7 +151,77 @@ func startCluster(t testing.TB, env gates.Environment, n int, change func(*node.
 		}
 		nodes = append(nodes, start(t, cfg))
 	}
+	if n > 1 {
+		elect(t, nodes)
+	}
 	return nodes
+}
+
+// severalNodes returns the size of a cluster for a test that needs only a leader and a follower.
+func severalNodes() int {
+	if testing.Short() {
+		return 2
+	}
+	return 3
+}
+
+// elect starts the first election of a new cluster, which would otherwise wait for a heartbeat timeout.
+func elect(t testing.TB, nodes []*testNode) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for runningRaft(nodes) < len(nodes) {
+		if !wait.For(ctx, 10*time.Millisecond) {
+			t.Fatal("the nodes do not form a cluster")
+		}
+	}
+	for _, n := range nodes {
+		if began, err := n.Campaign(); err != nil {
+			t.Fatal(err)
+		} else if began {
+			return
+		}
+	}
+}
+
+// runningRaft returns the number of nodes that run raft.
+func runningRaft(nodes []*testNode) (count int) {
+	for _, n := range nodes {
+		if n.RunsRaft() {
+			count++
+		}
+	}
+	return count
+}
+
+// startSteady is like startCluster, but raft's timeouts outlast a stall of the machine. The leader changes only if
+// it hands over. Use stopSteady to stop all nodes.
+func startSteady(t testing.TB, env gates.Environment, n int, change func(*node.Config)) []*testNode {
+	t.Helper()
+	const timeout = 10 * time.Second // a failed election must be repeated well before a test gives up
+	nodes := startCluster(t, env, n, func(c *node.Config) {
+		c.Timing.Heartbeat, c.Timing.Election, c.Timing.Lease = timeout, timeout, timeout
+		c.Platform.Gossip = func(g *membership.GossipConfig) { g.Profile = membership.Loopback } // as with node.Loopback
+		if change != nil {
+			change(c)
+		}
+	})
+	t.Cleanup(func() { stopSteady(t, nodes) })
+	return slices.Clone(nodes)
+}
+
+// stopSteady stops the nodes of startSteady in order. Once the quorum is gone, it halts raft first: the node
+// wouldn't notice the loss, and would wait in vain to record its shutdown.
+func stopSteady(t testing.TB, nodes []*testNode) {
+	t.Helper()
+	for _, n := range nodes {
+		if n.RunsRaft() && runningRaft(nodes) <= len(nodes)/2 {
+			if err := n.HaltRaft(); err != nil {
+				t.Error(err)
+			}
+		}
+		n.stop(t)
+	}
 }
 
 func (n *testNode) submit(ctx context.Context, events ...chain.Event) ([]nodeapi.Ack, error) {

@@ -32,7 +32,7 @@ func TestTokensEndByTheChain(t *testing.T) {
 		g.Tokens = append(g.Tokens, b)
 	}
 	cluster := clusterOf(t, open.Secret, g)
-	nodes := startCluster(t, gates.Development, 2, func(c *node.Config) { c.Cluster, c.Chaos = cluster, true })
+	nodes := startSteady(t, gates.Development, 2, func(c *node.Config) { c.Cluster, c.Chaos = cluster, true })
 	leader(t, ctx, nodes)
 	for _, n := range nodes {
 		if _, err := n.Await(ctx, nodeapi.Consistency{}); err != nil {

@@ -21,7 +21,7 @@ import (
 func TestAmend(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	nodes := startCluster(t, gates.Development, 3, nil)
+	nodes := startSteady(t, gates.Development, severalNodes(), nil)
 	lead := leader(t, ctx, nodes)
 	n := nodes[slices.IndexFunc(nodes, func(n *testNode) bool { return n != lead })]
 	caller := nodeapi.Caller{Principal: "local"}

@@ -93,7 +93,7 @@ func TestEmergencyDeclaredAgain(t *testing.T) {
 func TestPermitsLastAsAsked(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	nodes := startCluster(t, gates.Production, 2, func(c *node.Config) { c.Chaos = true })
+	nodes := startSteady(t, gates.Production, 2, func(c *node.Config) { c.Chaos = true })
 	leader(t, ctx, nodes)
 	caller := nodeapi.Caller{Principal: "local"}
 	for _, n := range nodes {
@@ -143,7 +143,7 @@ func TestPermitsLastAsAsked(t *testing.T) {
 func TestPermitOfOneCall(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	nodes := startCluster(t, gates.Production, 3, nil)
+	nodes := startSteady(t, gates.Production, severalNodes(), nil)
 	caller := nodeapi.Caller{Principal: "local"}
 	pattern := nodeapi.Authorization{Workspace: "app", Source: "test", Kind: "order.*", TTL: time.Hour}
 	if _, _, err := nodes[0].Authorize(ctx, caller, pattern); !strings.Contains(fmt.Sprint(err), "is not a valid kind") {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/node"
 )
 
 // Rotations of the log's key that are asked for at once come one after the other.
@@ -37,11 +36,8 @@ func TestOperationsAtFollower(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	nodes := startCluster(t, gates.Development, 2, func(c *node.Config) {
-		// These operations aren't retried, so a busy machine must not cause an election.
-		c.Timing.Heartbeat, c.Timing.Election, c.Timing.Lease = 2*time.Second, 2*time.Second, 2*time.Second
-	})
-	for _, n := range nodes { // at least one follows
+	nodes := startSteady(t, gates.Development, 2, nil) // these operations aren't retried after an election
+	for _, n := range nodes {                          // at least one follows
 		if _, err := n.FinalCheckpoint(ctx, 1, false); err != nil {
 			t.Fatal(err)
 		}

@@ -27,7 +27,7 @@ func TestLaggingMemberKeepsSecret(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	nodes := startCluster(t, gates.Development, 2, nil)
+	nodes := startSteady(t, gates.Development, 2, nil)
 	file := func(i int) string { return filepath.Join(nodes[i].cfg.DataDir, "secret.json") }
 	first := nodes[0].cfg.Cluster.Secret
 	second, err := transport.NewSecret()

@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/webhook"
 )
@@ -62,7 +63,7 @@ func TestWebhook(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nodes := startCluster(t, gates.Production, 3, func(c *node.Config) { c.Webhook = to })
+	nodes := startSteady(t, gates.Production, 3, func(c *node.Config) { c.Webhook = to })
 	first := leader(t, ctx, nodes)
 	acks, err := first.submit(ctx, chain.Event{
 		Workspace: "app", Source: "test", ID: "1", Kind: "agent.kill", Subject: "a", DeclaredEffect: &chain.Effect{6000},
@@ -83,6 +84,7 @@ func TestWebhook(t *testing.T) {
 				if n.AskMembers(ctx, &s); want == (s.WebhookFailure != nil && strings.Contains(s.WebhookFailure.Cause, "404")) {
 					break
 				}
+				wait.For(ctx, 20*time.Millisecond)
 			}
 		}
 	}
