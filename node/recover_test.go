@@ -19,7 +19,7 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/raftstore"
@@ -58,12 +58,22 @@ type lostQuorum struct {
 	cfg    node.Config
 	disk   *vfs.MemFS
 	events []chain.Event
+	size   uint64 // of a chain with all events
 }
 
-func loseQuorum(t *testing.T, ctx context.Context, backend raftstore.Backend) *lostQuorum {
+// lastEvents says whether the survivor has a checkpoint of the last events that its ledger lost. A checkpoint
+// proves that they are committed, so a recovery keeps them in their epoch.
+type lastEvents bool
+
+const (
+	signed   lastEvents = true
+	unsigned lastEvents = false
+)
+
+func loseQuorum(t *testing.T, ctx context.Context, backend raftstore.Backend, last lastEvents) *lostQuorum {
 	t.Helper()
 	disk := vfs.NewCrashableMem()
-	nodes := startCluster(t, gates.Development, 3, func(cfg *node.Config) {
+	nodes := startSteady(t, gates.Development, 3, func(cfg *node.Config) {
 		cfg.Storage.LogBackend = backend
 		if cfg.Name == "n3" {
 			makeDirs(t, disk, cfg.DataDir)
@@ -76,6 +86,12 @@ func loseQuorum(t *testing.T, ctx context.Context, backend raftstore.Backend) *l
 			// This is what a power failure at the end leaves of the ledger. A later copy could be complete,
 			// since the node syncs its ledger from time to time.
 			l.disk = disk.CrashClone(vfs.CrashCloneCfg{RNG: rand.New(rand.NewPCG(1, 1))})
+			l.awaitLogKey()
+			if last == unsigned { // from here on, the survivor neither signs nor saves a checkpoint
+				nodes[2].stop(t)
+				nodes[2].cfg.Checkpoints.Off = true
+				nodes[2] = nodes[2].again()
+			}
 		}
 		e := event("test:before", i)
 		if _, err := nodes[i%3].append(ctx, e); err != nil {
@@ -83,21 +99,19 @@ func loseQuorum(t *testing.T, ctx context.Context, backend raftstore.Backend) *l
 		}
 		l.events = append(l.events, e)
 	}
-	size, err := nodes[2].Await(ctx, nodeapi.Consistency{})
-	if err == nil {
-		err = nodes[2].AwaitSize(ctx, size)
+	l.size = size(t, ctx, nodes[2])
+	err := nodes[2].AwaitSize(ctx, l.size)
+	if err == nil && last == signed {
+		_, err = nodes[2].FinalCheckpoint(ctx, l.size, false)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.awaitLogKey()
-	for _, n := range nodes {
-		n.stop(t)
-	}
+	stopSteady(t, nodes)
 	if err := os.Remove(l.mark()); err != nil {
 		t.Fatal(err)
 	}
-	l.cfg.Discovery = node.Discovery{}
+	l.cfg.Discovery, l.cfg.Timing = node.Discovery{}, node.Loopback()
 	l.cfg.Listen.Peer = "127.0.0.1:0"
 	l.on(l.disk)
 	return l
@@ -243,9 +257,13 @@ func TestRecover(t *testing.T) {
 	t.Parallel()
 	for _, backend := range []raftstore.Backend{raftstore.WAL, raftstore.BoltDB} {
 		t.Run(string(backend), func(t *testing.T) {
+			if testing.Short() && backend != raftstore.WAL {
+				t.Skip("make test-full runs it; TestRecover/wal covers recovery")
+			}
+			t.Parallel()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			l := loseQuorum(t, ctx, backend)
+			l := loseQuorum(t, ctx, backend, unsigned)
 			// Were it killed, and the power had not failed, all that it had applied would stay as it is.
 			power := l.disk
 			l.on(power.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))}))
@@ -299,12 +317,25 @@ func TestRecover(t *testing.T) {
 	}
 }
 
+// TestRecoverSigned checks that entries stay in their epoch if the survivor has a checkpoint of them, even
+// though its ledger lost them. Clients may have that checkpoint too.
+func TestRecoverSigned(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	l := loseQuorum(t, ctx, raftstore.WAL, signed)
+	if plan, err := node.Recover(l.recovery("", nil)); err != nil || plan.Entries < l.size {
+		t.Fatalf("%+v, %v; want at least %d entries to be kept", plan, err, l.size)
+	}
+	l.check(1)
+}
+
 // TestRecoverCrash loses power after every step of a recovery, with what was not synced
 // gone or kept: no node starts on what it left before it is carried on with. Every other
 // time the survivor was never handed the log's key, and signs with a new one.
 func TestRecoverCrash(t *testing.T) {
 	t.Parallel()
-	l := loseQuorum(t, t.Context(), raftstore.WAL)
+	l := loseQuorum(t, t.Context(), raftstore.WAL, unsigned)
 	begin, disk := l.save(), l.disk
 	steps := []string{"decide", "key", "seal", "manifest", "incarnation", "truncate", "finish"}
 	if testing.Short() {
@@ -312,6 +343,9 @@ func TestRecoverCrash(t *testing.T) {
 	}
 	for _, last := range steps {
 		for _, unsynced := range []int{0, 100} {
+			if testing.Short() && (unsynced == 0) != (last == steps[0]) {
+				continue
+			}
 			t.Run(fmt.Sprintf("%s/%d", last, unsynced), func(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
@@ -379,6 +413,7 @@ func TestOldMajority(t *testing.T) {
 	if _, err := nodes[0].append(ctx, event("test:both", 1)); err != nil {
 		t.Fatal(err)
 	}
+	sameChains(t, ctx, nodes) // a node without entries can't be recovered
 	cfg := nodes[2].cfg
 	nodes[2].stop(t)
 	if _, err := node.Recover(node.RecoverConfig{DataDir: cfg.DataDir}); err != nil {
@@ -406,6 +441,14 @@ func TestOldMajority(t *testing.T) {
 	}
 	if raft := alone.RaftStats(); raft.Sent != 0 || raft.Served != 0 || raft.Refused == 0 {
 		t.Errorf("the recovered one and the older epoch: %+v", raft)
+	}
+	for !errors.Is(old.Outlived(ctx), node.ErrOlderEpoch) { // the call to the recovered node may time out
+		if !wait.On(ctx, tick.C) {
+			t.Fatal("a node of the older epoch would not end without a leader")
+		}
+	}
+	if testing.Short() {
+		return // a node ends only after ten seconds without a leader
 	}
 	nodes[1].once.Do(func() {
 		nodes[1].cancel()

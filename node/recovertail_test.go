@@ -31,9 +31,10 @@ func TestRecoverUncommitted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := nodes[0].FinalCheckpoint(ctx, 1, false); err != nil { // now all nodes have the log's key
+	if _, err := nodes[0].FinalCheckpoint(ctx, 1, false); err != nil {
 		t.Fatal(err)
 	}
+	sameChains(t, ctx, nodes) // a quorum may not include the survivor
 	nodes[2].stop(t)
 	for i := range 5 {
 		if _, err := nodes[0].append(ctx, event("test:others", i)); err != nil {
@@ -95,6 +96,7 @@ func TestRecoverCommitted(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+			sameChains(t, ctx, nodes) // a quorum may not include the survivor
 			for _, n := range nodes {
 				n.stop(t)
 			}
