@@ -32,7 +32,7 @@ func (d disk) booting(t *testing.T, leader *leaderLog, backend raftstore.Backend
 	t.Helper()
 	dir := t.TempDir()
 	stores, err := raftstore.Open(raftstore.Config{
-		Dir: dir + "/raft", Backend: backend, WriteTimeout: time.Minute, Fatal: func(err error) { t.Errorf("fatal: %v", err) },
+		Dir: dir + "/raft", Backend: backend, SegmentBytes: smallSegment, WriteTimeout: time.Minute, Fatal: func(err error) { t.Errorf("fatal: %v", err) },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -152,6 +152,9 @@ func TestBoot(t *testing.T) {
 		"nothing but a vote, ahead": {disk: disk{term: 3, applied: 2}, refused: "raft ends at index 0"},
 	} {
 		for _, backend := range backends {
+			if testing.Short() && backend != raftstore.WAL {
+				continue
+			}
 			t.Run(name+"/"+string(backend), func(t *testing.T) {
 				n := test.disk.booting(t, leader, backend)
 				err := n.openLedger()

@@ -106,6 +106,9 @@ func TestCheckpointAfterRotation(t *testing.T) {
 	if c, err := n.FinalCheckpoint(soon, seq+1, true); api.CodeOf(err) != api.NotFinal {
 		t.Errorf("%v, with\n%s", err, c.Note)
 	}
+	if testing.Short() {
+		return // the leader offers the witness a checkpoint with the new key only after ten seconds
+	}
 	knows(n.trust(t, ctx))
 	accepted(true)
 }

@@ -94,11 +94,15 @@ func newFSM(t *testing.T, store *ledgertest.Memory, applied *growth) *fsm.FSM {
 	return f
 }
 
+// smallSegment is a size for the segments of raft's log that no test fills. Each one is allocated as a whole, and
+// read as a whole when the log is opened.
+const smallSegment = 256 << 10
+
 // openFollower opens the stores; start starts raft.
 func openFollower(t *testing.T, dir string, backend raftstore.Backend, store *ledgertest.Memory) *follower {
 	t.Helper()
 	stores, err := raftstore.Open(raftstore.Config{
-		Dir: dir, Backend: backend, WriteTimeout: time.Minute, Fatal: func(err error) { t.Errorf("fatal: %v", err) },
+		Dir: dir, Backend: backend, SegmentBytes: smallSegment, WriteTimeout: time.Minute, Fatal: func(err error) { t.Errorf("fatal: %v", err) },
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -66,6 +66,7 @@ func TestDamageEndsLeader(t *testing.T) {
 		t.Errorf("ended with %v, want damage at entry %d", err, damaged)
 	}
 	n.once.Do(func() { // its error is the same
+		_ = n.HaltRaft() // or the node waits in vain to record its shutdown
 		n.cancel()
 		<-n.done
 	})

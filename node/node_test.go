@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/raftstore"
 )
@@ -67,7 +68,8 @@ func TestLeadersChange(t *testing.T) {
 				before := acknowledged.Load()
 				size, err := current[i].Load().Await(working, nodeapi.Consistency{})
 				if err != nil {
-					continue // it is being restarted
+					wait.For(working, time.Millisecond) // it is being restarted
+					continue
 				}
 				reads.Add(1)
 				if size <= before {
@@ -76,7 +78,11 @@ func TestLeadersChange(t *testing.T) {
 			}
 		})
 	}
-	for round := range 5 {
+	rounds := 5
+	if testing.Short() {
+		rounds = 2 // a transfer and a restart
+	}
+	for round := range rounds {
 		enough := acknowledged.Load() + 100
 		l := leader(t, ctx, nodes)
 		if round%2 == 0 {

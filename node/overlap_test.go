@@ -92,7 +92,7 @@ func (c *threeHosts) start(i int, members *raft.Configuration) {
 	name, cfg := string(link.LocalAddr()), Config{Timing: Loopback(), Fatal: func(error) {}}
 	cfg.setDefaults()
 	stores, err := raftstore.Open(raftstore.Config{
-		Dir: c.dirs[i], WriteTimeout: time.Minute, Fatal: cfg.Fatal,
+		Dir: c.dirs[i], SegmentBytes: smallSegment, WriteTimeout: time.Minute, Fatal: cfg.Fatal,
 		Wrap: func(under raft.LogStore, stable raft.StableStore) (raft.LogStore, raft.StableStore) {
 			log.LogStore = under
 			return log, stable

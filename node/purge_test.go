@@ -1,12 +1,15 @@
 package node_test
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -34,8 +37,8 @@ func inFiles(t *testing.T, dir string, what []byte) (found bool) {
 		if errors.Is(err, fs.ErrNotExist) || err == nil && d.IsDir() {
 			return nil
 		}
-		b, err := os.ReadFile(path)
-		found = found || bytes.Contains(b, what)
+		here, err := inFile(path, what)
+		found = found || here
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil // the node has deleted it
 		}
@@ -45,6 +48,25 @@ func inFiles(t *testing.T, dir string, what []byte) (found bool) {
 		t.Fatal(err)
 	}
 	return found
+}
+
+// inFile searches a file piece by piece, since the segments of raft's log are large.
+func inFile(path string, what []byte) (bool, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	r := bufio.NewReaderSize(f, 32<<10)
+	for {
+		b, err := r.Peek(r.Size())
+		if found := bytes.Contains(b, what); found || errors.Is(err, io.EOF) {
+			return found, nil
+		} else if err != nil {
+			return false, err
+		}
+		_, _ = r.Discard(len(b) - len(what)) // the pieces overlap; Peek has buffered these bytes
+	}
 }
 
 // purged waits until the cluster's only node reports that a redacted payload is gone from its
@@ -75,11 +97,17 @@ func TestPurgeWhileSentAgain(t *testing.T) {
 		"direct": nil, "approved": func(c *node.Config) { c.Cluster, c.Storage.LogBackend = cluster, raftstore.BoltDB },
 	} {
 		t.Run(name, func(t *testing.T) {
+			rounds := 3
+			if testing.Short() {
+				if rounds = 1; name == "approved" {
+					t.Skip("make test-full runs it; TestRedactionOfRequest covers the purge after an approval")
+				}
+			}
 			t.Parallel()
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 			nodes := startCluster(t, gates.Development, 3, change)
-			for i := range 3 {
+			for i := range rounds {
 				secret := make([]byte, 64)
 				rand.Read(secret)
 				e := event("purge", i)
@@ -164,7 +192,10 @@ func TestRedactionOfRequest(t *testing.T) {
 		}
 		if !approve {
 			for api.CodeOf(err) == api.Escalated { // until the leader has committed it
-				_, err = n.append(ctx, e)
+				size := n.View().Head().Size
+				if _, err = n.append(ctx, e); api.CodeOf(err) == api.Escalated {
+					err = cmp.Or(n.AwaitSize(ctx, size+1), err)
+				}
 			}
 			if err != nil {
 				t.Errorf("the redaction was rejected, but the event does not commit: %v", err)
@@ -263,7 +294,7 @@ func TestRedactAnywhere(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	nodes := startCluster(t, gates.Staging, 3, nil)
+	nodes := startSteady(t, gates.Staging, severalNodes(), nil)
 	leader := leader(t, ctx, nodes)
 	n := nodes[0]
 	if n == leader {
@@ -452,7 +483,7 @@ func TestDeniedPayloadIsNowhere(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	nodes := startCluster(t, gates.Production, 3, nil)
+	nodes := startSteady(t, gates.Production, severalNodes(), nil)
 	leader(t, ctx, nodes)
 	run := func(id string, effect *chain.Effect) (secret string, code api.Code) {
 		secret = rand.Text()

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -34,16 +36,22 @@ func stoppedAlone(t *testing.T, ctx context.Context) *testNode {
 	return n
 }
 
-// contentsOf returns the content of each file below a directory, by path.
-func contentsOf(t *testing.T, dir string) map[string]string {
+// contentsOf returns a checksum of the content of each file below a directory, by path.
+func contentsOf(t *testing.T, dir string) map[string]uint32 {
 	t.Helper()
-	files := make(map[string]string)
+	files := make(map[string]uint32)
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
-		b, err := os.ReadFile(path)
-		files[path] = string(b)
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		sum := crc32.NewIEEE()
+		_, err = io.Copy(sum, f)
+		files[path] = sum.Sum32()
 		return err
 	})
 	if err != nil {
@@ -132,8 +140,13 @@ func TestRepairLimits(t *testing.T) {
 // which it names works.
 func TestLastCopy(t *testing.T) {
 	t.Parallel()
-	for _, pattern := range []string{"keys/log-*.key", "signed/cosign.json", "raft/incarnation", "raft/raft.db", "SUMS"} {
+	patterns := []string{"keys/log-*.key", "signed/cosign.json", "raft/incarnation", "raft/raft.db", "SUMS"}
+	if testing.Short() {
+		patterns = []string{patterns[0], patterns[3]}
+	}
+	for _, pattern := range patterns {
 		t.Run(pattern, func(t *testing.T) {
+			t.Parallel()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			n := stoppedAlone(t, ctx)

@@ -19,7 +19,7 @@ import (
 func TestFinalAfterRemovals(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	nodes := startCluster(t, gates.Development, 3, nil)
+	nodes := startCluster(t, gates.Development, severalNodes(), nil)
 	last, caller := nodes[0], nodeapi.Caller{Principal: "local"}
 	for i, n := range nodes[1:] {
 		if _, err := last.FinalCheckpoint(ctx, 1, false); err != nil {
@@ -46,6 +46,9 @@ func TestFinalAfterRemovals(t *testing.T) {
 // TestRemovedAtOnce: where all voters are asked to go at the same time, one stays, and what it seals
 // becomes final.
 func TestRemovedAtOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestFinalAfterRemovals covers the removal of voters")
+	}
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -82,6 +85,9 @@ func TestRemovedAtOnce(t *testing.T) {
 
 // TestRemovalWithoutCheckpoints: where no checkpoints are made any more, no removal waits for one.
 func TestRemovalWithoutCheckpoints(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestFinalAfterRemovals covers the removal of voters")
+	}
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -26,6 +26,9 @@ import (
 // then, it closes only full segments, and keeps the first one. So both cases share a chain of two full segments. The
 // rules that allow compression begin in the second.
 func TestNewNodesNeedLittleRoom(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestCatchUp and TestRestoreResumes cover new nodes, and package ledger covers compression and eviction")
+	}
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()

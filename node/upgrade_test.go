@@ -17,6 +17,9 @@ import (
 // on their data. The chain must continue, and no node may send log entries that the older build
 // wrote.
 func TestUpgradeCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestUpgrade covers the first start of a newer build")
+	}
 	t.Parallel()
 	ctx := t.Context()
 	nodes := startCluster(t, gates.Development, 3, nil)
