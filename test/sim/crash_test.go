@@ -14,24 +14,22 @@ func TestCrashAtCosign(t *testing.T) {
 	if *seeds != "" {
 		t.Skip("TestSim runs")
 	}
-	t.Parallel()
-	rounds := 2
 	if testing.Short() {
-		rounds = 1
+		t.Skip("make test-full runs it; TestCrashAtCosign in node/checkpoints covers these crashes")
 	}
-	steps := func(c *cluster) { cosignCrashes(c, rounds) }
-	o := Run(t, Config{Seed: 1, Dir: t.TempDir(), Steps: steps, Silence: 10 * time.Second, Checkpoints: time.Second})
+	t.Parallel()
+	o := Run(t, Config{Seed: 1, Dir: t.TempDir(), Steps: cosignCrashes, Silence: 10 * time.Second, Checkpoints: time.Second})
 	for _, p := range o.Problems {
 		t.Error(p)
 	}
-	if n := o.Passed["crashes where it cosigns"]; n != 4*rounds {
-		t.Errorf("%d crashes, want %d", n, 4*rounds)
+	if n := o.Passed["crashes where it cosigns"]; n != 8 {
+		t.Errorf("%d crashes, want 8", n)
 	}
 }
 
-func cosignCrashes(c *cluster, rounds int) {
+func cosignCrashes(c *cluster) {
 	c.cosigned()
-	for range rounds {
+	for range 2 {
 		for _, point := range []faults.Point{faults.BeforeCosign, faults.AfterCosign} {
 			for _, leader := range []bool{true, false} {
 				l := c.lead()

@@ -43,7 +43,7 @@ func TestSeeds(t *testing.T) {
 	if testing.Short() {
 		last = 1
 	}
-	simulate(t, 1, last, Config{Length: 20 * time.Second, Pace: time.Second})
+	simulate(t, 1, last, Config{Length: long(20*time.Second, 8*time.Second), Pace: time.Second})
 }
 
 // TestBugs plants a bug at a time, which some seed soon finds.
