@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-BASELINE=79cdd75dfd19c82e6a852fdfecdfd9b3fb8ce01f
+BASELINE=a88cfd9ce56e8cf0b5419631abdfd764378fe480
 APIDIFF=v0.0.0-20261211212107-2c960c75c82f
 
 module=$(go list -m)
@@ -18,7 +18,7 @@ if ! git cat-file -e "$BASELINE^{commit}" 2>/dev/null; then
 	echo "The API check needs commit ${BASELINE:0:7}, which this checkout lacks. In a shallow clone, run: git fetch --unshallow" >&2
 	exit 1
 fi
-[ -x "$tools/apidiff" ] || GOBIN=$tools GOFLAGS=-mod=mod CGO_ENABLED=0 go install "golang.org/x/exp/cmd/apidiff@$APIDIFF"
+[ -x "$tools/apidiff" ] || GOBIN=$tools GOFLAGS="${GOFLAGS-} -mod=mod" CGO_ENABLED=0 go install "golang.org/x/exp/cmd/apidiff@$APIDIFF"
 
 if [ ! -f "$baseline" ] || [ ! -f "$baseline.server" ]; then
 	mkdir "$work/old"
@@ -29,7 +29,7 @@ if [ ! -f "$baseline" ] || [ ! -f "$baseline.server" ]; then
 		rm -r scripts test
 		go list -f '{{if eq .Name "main"}}{{.Dir}}{{end}}' ./... | while read -r dir; do rm "$dir"/*.go; done
 		"$tools/apidiff" -m -w "$baseline.$$" "$module"
-		"$tools/apidiff" -w "$baseline.server.$$" "$module/server"
+		"$tools/apidiff" -allow-internal -w "$baseline.server.$$" "$module/internal/nodeapi"
 	)
 	mv "$baseline.server.$$" "$baseline.server"
 	mv "$baseline.$$" "$baseline"
@@ -48,15 +48,12 @@ changes -allow-internal "$baseline.server" "$module/internal/nodeapi" >"$work/mo
 broken=$(
 	# A new RPC adds a method to the generated interfaces of its service, and a new rules version raises
 	# gates.NewestRules.
-	#
-	# Some types of package server are aliases of those in internal/nodeapi, and apidiff doesn't follow an
-	# alias into another package. So a change counts only if it remains without the two packages' names.
 	sed -E \
 		-e '\#^- \./api/exonode/v1/exonodev1connect\.[[:alnum:]]+\.[[:alnum:]]+: added$#d' \
-		-e '\#^- \./gates\.NewestRules: value changed #d' \
-		-e "s#$module/(server|internal/nodeapi)\\.##g" -e '/: changed from (.+) to \1$/d' "$work/module"
-	# The second comparison checks the fields and methods of those types. Names that stayed in server
-	# appear as removed, and were checked above.
+		-e '\#^- \./gates\.NewestRules: value changed #d' "$work/module"
+	# Some types of package server are aliases of those in internal/nodeapi, and apidiff doesn't follow an
+	# alias into another package. So the second comparison checks their fields and methods. A name may
+	# leave that package; the first comparison notices if server loses it.
 	sed -E -e '/^- [[:alnum:]_]+: removed$/d' -e 's#^- #- ./server.#' "$work/moved"
 )
 if [ -n "$broken" ]; then
