@@ -339,24 +339,24 @@ func (d *demo) killLeader(ctx context.Context) (string, error) {
 // check verifies the chain of every node, and checks that it contains each commit once.
 func (d *demo) check(ctx context.Context, binary string) error {
 	step("Verifying the chain on every node (it may grow meanwhile: nodes seal checkpoints)")
-	for _, n := range d.lab.Nodes() {
-		cmd := exec.CommandContext(ctx, binary, "verify", "--addr", n.API)
-		out, err := cmd.CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("verify %s: %w\n%s", n.Name, err, out)
-		}
-		say("%s: %s", n.Name, strings.ReplaceAll(strings.TrimSpace(string(out)), "\n", "\n      "))
+	first := d.lab.Nodes()[0]
+	reference, err := d.admin.On(first.API)
+	if err != nil {
+		return err
 	}
-	var first client.Head
-	for i, n := range d.lab.Nodes() {
-		head, err := d.head(ctx, n.API)
+	for _, n := range d.lab.Nodes() {
+		v, err := verify(ctx, binary, n.API)
 		if err != nil {
-			return fmt.Errorf("head of %s: %w", n.Name, err)
+			return fmt.Errorf("verify %s: %w", n.Name, err)
 		}
-		if i == 0 {
-			first = head
-		} else if head.Size == first.Size && head.Hash != first.Hash {
-			return fmt.Errorf("%s and %s have a different entry %d", d.lab.Nodes()[0].Name, n.Name, head.Size-1)
+		say("%s: %d entries are consistent, verified in %.2f s; the last has the hash %.16s…", n.Name, v.Size, v.Seconds, v.Hash)
+		// The nodes may have different numbers of entries by now, so their heads can't be compared.
+		last, err := reference.Get(ctx, v.Size-1)
+		if err != nil {
+			return fmt.Errorf("read entry %d: %w", v.Size-1, err)
+		}
+		if last.Hash != v.Hash {
+			return fmt.Errorf("%s and %s have a different entry %d", first.Name, n.Name, v.Size-1)
 		}
 	}
 	seen := make(map[string]int)
@@ -373,6 +373,25 @@ func (d *demo) check(ctx context.Context, binary string) error {
 	}
 	say("the chain contains each of the %d commits exactly once", len(d.commits))
 	return nil
+}
+
+// verification is a part of the output of exonode verify.
+type verification struct {
+	Size    uint64     `json:"size"`
+	Hash    chain.Hash `json:"hash"`
+	Seconds float64    `json:"seconds"`
+}
+
+// verify runs exonode verify on the chain of one node.
+func verify(ctx context.Context, binary, addr string) (v verification, err error) {
+	cmd := exec.CommandContext(ctx, binary, "verify", "--addr", addr, "--output", "json")
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return v, fmt.Errorf("%w\n%s", err, out)
+	}
+	err = json.Unmarshal(out, &v)
+	return v, err
 }
 
 // checkPython uses an independent verifier to check what an outsider gets: exports in both formats,
@@ -470,6 +489,7 @@ func (d *demo) linger(ctx context.Context) error {
 	step("The cluster is running. Try these commands in another terminal:")
 	say("export EXONODE_ADDR=%s", addrs)
 	say("%s status", d.binary)
+	say("%s verify", d.binary)
 	say("%s list --kind %s --limit 5", d.binary, kind)
 	say("%s tail", d.binary)
 	say("%s submit --kind artifact.store --source me --data '{\"hash\":\"abc\",\"size\":3,\"content_type\":\"text/plain\"}'", d.binary)
