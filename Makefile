@@ -41,6 +41,18 @@ DEVELOPMENT = $(shell sed -n 's/^const development = "\(.*\)"/\1/p' cmd/exonode/
 export GO
 export CGO_ENABLED ?= 0
 
+# These flags save a quarter of the time for compiling. They are in GOFLAGS so that every go command below make, in
+# scripts and tests too, reuses the same compiled packages.
+#   - Programs get no debugging information. To use a debugger, run go build yourself.
+#   - The compiler uses one thread, since go already compiles one package per core.
+#   - The compiler and the linker collect less garbage.
+ifeq ($(origin OWN_GOFLAGS),undefined)
+export OWN_GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null)
+endif
+export GOFLAGS := '-gcflags=all=-dwarf=false -c=1' '-toolexec=env GOGC=1000 GOMEMLIMIT=1GiB' $(OWN_GOFLAGS)
+# LAZYGC goes before another command that should use more memory and less time. Keep it away from nodes that are measured.
+LAZYGC := GOGC=400 GOMEMLIMIT=3GiB
+
 # With a profile, every package is compiled a second time, which takes two minutes on two cores. Only releases
 # and measurements are worth that. The profile isn't named default.pgo, because go install would then use it.
 PGO ?= $(if $(filter bench bench-peers sizing,$(MAKECMDGOALS)),cmd/exonode/release.pgo,off)
@@ -57,15 +69,7 @@ E2E_LIMITS := ^(TestChaosExample)$$
 
 # With several threads, the race detector itself can crash in a synctest bubble: timers that are already due share
 # its state (golang/go#78156). Hence -cpu 1. It still finds races, since it checks ordering, not overlap in time.
-RACE = CGO_ENABLED=1 $(GOTEST) -race -short -cpu 1
-
-# These tests repeat the same steps many times, which takes minutes with the race detector. So make race
-# leaves them to make race-long. make test runs them as usual.
-RACE_LONG := ^Test(AppendDecided|ArchiveCrash|Compress|Crash|CrashAtEveryStepOfAnInstall|DamagedState|Do|FilterKnowsAllKeys
-RACE_LONG := $(RACE_LONG)|HealsAnyDamage|HealsClosedSegment|LargeStateInSnapshot|Levels|MigrationCrashes
-RACE_LONG := $(RACE_LONG)|NewNodesNeedLittleRoom|OpenFindsDisagreement|OtherFilesAreNamed|ProposerResumes|RecordedCheckpoints
-RACE_LONG := $(RACE_LONG)|ReportsReplay|Restores|ScanTimes|SearchIndex|ThirteenMonths|VerdictsAfterAModel
-RACE_LONG := $(RACE_LONG)|WaitingSlotsSurviveCrashes)$$
+RACE = CGO_ENABLED=1 $(GOTEST) -race -cpu 1
 
 # Checks run in the order in which they are listed, and Go already uses all cores.
 .NOTPARALLEL:
@@ -74,22 +78,39 @@ RACE_LONG := $(RACE_LONG)|WaitingSlotsSurviveCrashes)$$
 all: build
 
 ##@ Every day
-.PHONY: build demo test check lint generate
+.PHONY: build demo test test-full check lint generate
+
+BUILD_EXONODE = $(GO) build -pgo=$(PGO) -ldflags '-s -w -X main.release=$(VERSION) -X main.revision=$(COMMIT)' -o $(BIN) ./cmd/exonode
 
 build: ## build bin/exonode and bin/exoguard, both static binaries
-	$(GO) build -pgo=$(PGO) -ldflags '-X main.release=$(VERSION) -X main.revision=$(COMMIT)' -o $(BIN) ./cmd/exonode
-	$(GO) build -ldflags '-X main.release=$(or $(VERSION),$(DEVELOPMENT)) -X main.revision=$(COMMIT)' -o $(dir $(BIN))exoguard ./cmd/exoguard
+	$(BUILD_EXONODE)
+	$(GO) build -ldflags '-s -w -X main.release=$(or $(VERSION),$(DEVELOPMENT)) -X main.revision=$(COMMIT)' -o $(dir $(BIN))exoguard ./cmd/exoguard
 
-demo: build ## run three nodes with a git history, and kill the leader (REPO=path, ARGS=--exit)
+demo: ## run three nodes with a git history, and kill the leader (REPO=path, ARGS=--exit)
+	@scripts/ready.sh $(REPO)
+	@echo '▸ Building $(BIN). The first time, Go downloads and compiles its libraries, which takes a few minutes.'
+	@$(BUILD_EXONODE)
 	@$(GO) run ./scripts/demo --binary $(BIN) --repo $(REPO) $(ARGS)
 
-test: ## run the tests, except clusters of processes and other slow suites
-	$(INMEM) $(GOTEST) -p 4 -parallel 4 -skip '^(TestScriptsE2E|TestThirteenMonths|TestTrap)$$' $$(scripts/packages.sh test) # four at a time, since some mostly wait
+# TESTS runs go test on the target's packages, four at a time, since some mostly wait. It prints each result as it comes.
+# -json would imply -v, with which nodes in tests write their logs.
+TESTS = packages=$$(scripts/packages.sh $@) && set -o pipefail && $(INMEM) $(LAZYGC) $(GOTEST) -json -v=false -p 4 -parallel 4 $(1) $(ARGS) $$packages | \
+	$(GO) run ./scripts/testreport -packages $$(wc -w <<<$$packages)
 
-check: lint types lint-modules generate-check test ## run lint, types, generate-check and the tests; do this before each commit
+test: ## test each feature once, and a cluster of three processes (ARGS=-count=1 ignores cached results)
+	@echo '▸ Compiling and running the short tests. After make demo, that takes about two minutes on two cores.'
+	@scripts/ready.sh . $(MEMDIR)
+	@$(call TESTS,-short)
+
+test-full: ## run the tests with all their seeds, crash points and stores, and those of the tools
+	@echo '▸ Compiling and running the full tests, which takes about four minutes on two cores.'
+	@scripts/ready.sh . $(MEMDIR)
+	@$(call TESTS,-timeout 30m -skip '^(TestScriptsE2E|TestThirteenMonths|TestTrap)$$')
+
+check: lint types lint-modules generate-check test-full ## run lint, types, generate-check and test-full; do this before each commit
 
 lint: ## run gofmt, shellcheck, vet and staticcheck
-	scripts/lint.sh
+	$(LAZYGC) scripts/lint.sh
 
 generate: ## generate code: catalog, protobuf and the console's verifier
 	$(GO) generate ./...
@@ -112,10 +133,10 @@ console-types: ## check the types of the web console's JavaScript (needs tsc)
 	tsc -p server/console
 
 platforms: ## check that the program type-checks for Windows and macOS, which takes seconds instead of a build's minutes
-	$(GO) run ./scripts/platforms windows/amd64 darwin/arm64
+	$(LAZYGC) $(GO) run ./scripts/platforms windows/amd64 darwin/arm64
 
 lint-modules: ## run vet and staticcheck in the nested modules
-	scripts/lint.sh --modules
+	$(LAZYGC) scripts/lint.sh --modules
 
 generate-check: ## fail if generated code is out of date
 	scripts/generate.sh --check
@@ -124,7 +145,7 @@ generate-check: ## fail if generated code is out of date
 	$(GO) run ./scripts/verifier -check
 
 api-check: ## fail if the Go API has changed incompatibly (see CONTRIBUTING.md)
-	scripts/api-check.sh
+	$(LAZYGC) scripts/api-check.sh
 
 wasm: ## check that the verification packages compile to WebAssembly
 	GOOS=js GOARCH=wasm $(GO) build -o /dev/null ./chain/... ./gates/... ./catalog/...
@@ -136,18 +157,21 @@ audit: build ## list changes of state in Exonode that can succeed without a reco
 	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 20m -run TestAuditRun ./cmd/exonode
 
 ##@ More tests
-.PHONY: race race-long e2e e2e-limits e2e-kills e2e-long manual-test console-test signin chaostest example properties fuzz
+.PHONY: race race-build race-long e2e e2e-limits e2e-kills e2e-long manual-test console-test signin chaostest example properties fuzz
 
-race: ## run the race detector on packages that start goroutines; it does not cover the commands and their processes
-	$(INMEM) $(RACE) -skip '$(RACE_LONG)' $$(scripts/packages.sh race)
+race: ## run the race detector on the short tests of packages that start goroutines; it does not cover the commands and their processes
+	$(INMEM) $(RACE) -short -p 4 $$(scripts/packages.sh race)
 
-race-long: ## run the race detector on the long tests that make race leaves out
-	$(INMEM) $(RACE) -run '$(RACE_LONG)' $$(scripts/packages.sh race)
-	$(INMEM) $(RACE) ./audit/source
+race-build: ## compile what make race needs
+	scripts/packages.sh race | CGO_ENABLED=1 xargs $(GO) list -race -test -export >/dev/null
 
-e2e: ## run the long scripts, and test clusters of processes that are killed, paused and damaged
+race-long: ## run the race detector on the full tests of those packages
+	$(INMEM) $(RACE) -timeout 90m -skip '^TestTrap$$' $$(scripts/packages.sh race)
+	$(INMEM) $(RACE) -short ./audit/source
+
+e2e: build ## run the long scripts, and test clusters of processes that are killed, paused and damaged
 	$(INMEM) $(GOTEST) -count=1 -run 'TestScriptsE2E|TestThirteenMonths' -skip 'TestScriptsE2E/^interrupted$$' ./cmd/exonode
-	$(INMEM) $(GOTEST) -count=1 -timeout 20m -skip '$(E2E_LIMITS)' ./test/e2e
+	$(INMEM) $(GOTEST) -count=1 -timeout 20m -skip '$(E2E_LIMITS)' ./test/e2e -args -binary=$(CURDIR)/$(BIN)
 
 e2e-limits: ## run the process tests that limit pauses and rates; a busy machine can fail them
 	$(INMEM) $(GOTEST) -count=1 -timeout 20m -run '$(E2E_LIMITS)' ./test/e2e
@@ -162,10 +186,10 @@ manual-test: build ## run the commands of the README, the tutorial and the guide
 	$(INMEM) $(GOTEST) -count=1 -timeout 20m $(ARGS) ./test/manual -args -binary=$(CURDIR)/$(BIN)
 
 console-test: build ## drive the web console in Chromium against real clusters (ARGS="-shots=DIR" saves screenshots)
-	cd test/console && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 20m . -args -binary=$(CURDIR)/$(BIN) $(ARGS)
+	cd test/console && $(INMEM) $(GOTEST) -count=1 -timeout 20m . -args -binary=$(CURDIR)/$(BIN) $(ARGS)
 
-signin: ## test exonode login with three nodes and ZITADEL's OpenID provider
-	cd test/signin && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 .
+signin: build ## test exonode login with three nodes and ZITADEL's OpenID provider
+	cd test/signin && $(INMEM) $(GOTEST) -count=1 . -args -binary=$(CURDIR)/$(BIN)
 
 chaostest: ## test the lab's package for go test from a module of its own
 	cd test/chaostest && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 .
@@ -306,6 +330,7 @@ pgo: build ## write cmd/exonode/release.pgo from the benchmark; releases are opt
 ##@ Releases
 .PHONY: release package-test deploy-test kubernetes-test next
 
+release: GOFLAGS := $(OWN_GOFLAGS)
 release: ## write archives, packages, images, SBOMs and checksums of this checkout (PLATFORMS="linux/amd64 darwin/arm64" DIST=dist)
 	$(GO) run -C scripts/release . -root $(CURDIR) -out $(DIST) -version $(or $(VERSION),$(DEVELOPMENT)) \
 		-commit $(or $(COMMIT),$(error make release needs a git checkout)) -time $$(git log -1 --format=%ct) $(PLATFORMS)

@@ -17,7 +17,7 @@ tools=${EXONODE_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/exonode-tools/$BUF-$PROTO
 mkdir -p "$tools"
 
 install_tool() { # name, package@version
-	[ -x "$tools/$1" ] || GOBIN=$tools GOFLAGS=-mod=mod CGO_ENABLED=0 go install "$2"
+	[ -x "$tools/$1" ] || GOBIN=$tools GOFLAGS="${GOFLAGS-} -mod=mod" CGO_ENABLED=0 go install "$2"
 }
 install_tool protoc-gen-go "google.golang.org/protobuf/cmd/protoc-gen-go@$PROTOC_GEN_GO"
 install_tool protoc-gen-connect-go "connectrpc.com/connect/cmd/protoc-gen-connect-go@$PROTOC_GEN_CONNECT_GO"

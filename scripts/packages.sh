@@ -8,9 +8,26 @@ containing() { git grep -lE "$@" | xargs -n1 dirname | sort -u | sed 's|^|./|'; 
 
 case ${1-} in
 test)
+	# Compiling and linking a package's tests takes up to five seconds, far longer than most take to run. So this
+	# leaves out three sorts of package. A new package is included until someone adds it here.
+	#
+	# The scripts of cmd/exonode test the same features.
+	skip='internal/(cli.*|credential|founders|livechain|preflight)|audit/evidence|client/(clienttest|tiledir)'
+	skip+='|gates/explain|node/(acts|single|tokenuse)|server/describe'
+	# Helpers without a feature of their own run in the tests of their callers.
+	skip+='|internal/(backoff|codec|conns|durable|eddsa|framed|lanes|latency|logtail|outfile|pagecache|plural|raftlog)'
+	skip+='|internal/(reread|shelf|smallfile|sums|wording|yamldoc)|chaos/(history|lab)|gates/fields|ledger/segments|node/shared'
+	# These are our own tools, or need other programs.
+	skip+='|scripts/.*|bench/limits|catalog/internal/gen|internal/(corrupt|property)|ledger/ledgertest|transport/transporttest'
+	skip+='|test/(crash|manual|mcp|planted|python|s3)'
+	scripts/packages.sh test-full | grep -vE "^./($skip)\$"
+	;;
+test-full)
 	# The slowest packages start first. Those that are left out have targets of their own.
-	printf '%s\n' ./cmd/exonode ./test/sim ./node
-	"${GO:-go}" list ./... | grep -vE '/(test/(bridges|damage|e2e|gaps|web)|audit/source)$'
+	{
+		printf '%s\n' ./cmd/exonode ./node ./test/sim
+		"${GO:-go}" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | sed 's|^github.com/exonode/exonode|.|'
+	} | awk '!seen[$0]++' | grep -vE '^./(test/(bridges|damage|e2e|gaps|web)|audit/source)$'
 	;;
 race)
 	# Packages that start goroutines, except other modules, the commands, and tests of separate processes.
@@ -26,7 +43,7 @@ benchmarks)
 	containing '^func Benchmark' -- ':!test/interop' ':!test/console'
 	;;
 *)
-	echo 'usage: scripts/packages.sh test|race|properties|benchmarks' >&2
+	echo 'usage: scripts/packages.sh test|test-full|race|properties|benchmarks' >&2
 	exit 2
 	;;
 esac

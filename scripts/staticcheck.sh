@@ -5,5 +5,5 @@
 set -eu
 STATICCHECK=v0.8.2
 tools=${EXONODE_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/exonode-tools}/staticcheck-$STATICCHECK
-[ -x "$tools/staticcheck" ] || GOBIN=$tools GOFLAGS=-mod=mod CGO_ENABLED=0 go install "honnef.co/go/tools/cmd/staticcheck@$STATICCHECK"
+[ -x "$tools/staticcheck" ] || GOBIN=$tools GOFLAGS="${GOFLAGS-} -mod=mod" CGO_ENABLED=0 go install "honnef.co/go/tools/cmd/staticcheck@$STATICCHECK"
 exec "$tools/staticcheck" -checks 'all,-SA1019,-ST1000,-ST1003,-ST1016,-ST1020,-ST1021,-ST1022' "$@"
