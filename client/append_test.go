@@ -514,8 +514,11 @@ func TestClose(t *testing.T) {
 		if _, err := c.Append(t.Context(), testEvent(1)); !errors.Is(err, client.ErrClosed) {
 			t.Errorf("append after Close: %v", err)
 		}
-		if _, err := c.Get(t.Context(), 0); !errors.Is(err, client.ErrClosed) {
-			t.Errorf("get after Close: %v", err)
+		for range 100 { // whatever the order of the goroutines
+			if _, err := c.Get(t.Context(), 0); !errors.Is(err, client.ErrClosed) {
+				t.Errorf("get after Close: %v", err)
+				break
+			}
 		}
 		c.Close()
 		cl.stop()

@@ -142,6 +142,9 @@ func (c *Client) bound(ctx context.Context) (context.Context, context.CancelFunc
 // attach returns a context that also ends with the client.
 func (c *Client) attach(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
+	if c.ctx.Err() != nil {
+		cancel(ErrClosed) // AfterFunc would do this in a goroutine, which a quick call can outrun
+	}
 	stop := context.AfterFunc(c.ctx, func() { cancel(ErrClosed) })
 	return ctx, func() { stop(); cancel(nil) }
 }
