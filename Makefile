@@ -1,7 +1,7 @@
-# The build of Exonode. It needs Go, git and make. `make help` lists all targets, and CONTRIBUTING.md
+# The build of Exonode. It needs Go, git, make and bash. `make help` lists all targets, and CONTRIBUTING.md
 # explains the three levels of checks.
 
-SHELL := /bin/bash
+SHELL := $(or $(shell command -v bash 2>/dev/null),$(error bash is not installed, or not in PATH))
 GO ?= go
 BIN := bin/exonode
 REPO ?= .
@@ -27,8 +27,8 @@ MUST ?= node
 BUGS ?= altered double fork head lost_ack no_lookup reorder session stale_read stall unapproved unheld verdict
 # Tests sync their files, which proves nothing without a power failure. In memory, syncing is free.
 # MEMDIR is in memory if 6 GB are available there and programs can run from it. Tests that cut the
-# power or run for long use a disk.
-MEMDIR ?= $(or $(shell grep -qs ' /dev/shm .*noexec' /proc/mounts || df -k /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 6e6 {print "/dev/shm"}'),$(TMPDIR),/tmp)
+# power or run for long use a disk. The TMPDIR of macOS is too long for the paths of sockets.
+MEMDIR ?= $(or $(shell grep -qs ' /dev/shm .*noexec' /proc/mounts || df -k /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 6e6 {print "/dev/shm"}'),$(if $(filter /var/folders/%,$(TMPDIR)),,$(TMPDIR)),/tmp)
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 DIST ?= dist
@@ -47,7 +47,7 @@ export CGO_ENABLED ?= 0
 #   - The compiler uses one thread, since go already compiles one package per core.
 #   - The compiler and the linker collect less garbage.
 ifeq ($(origin OWN_GOFLAGS),undefined)
-export OWN_GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null)
+export OWN_GOFLAGS := $(shell GOTOOLCHAIN=local $(GO) env GOFLAGS 2>/dev/null)
 endif
 export GOFLAGS := '-gcflags=all=-dwarf=false -c=1' '-toolexec=env GOGC=1000 GOMEMLIMIT=1GiB' $(OWN_GOFLAGS)
 # LAZYGC goes before another command that should use more memory and less time. Keep it away from nodes that are measured.
@@ -62,7 +62,7 @@ GOTEST := $(GO) test -vet=off -ldflags='-s -w'
 # INMEM goes before a command, and gives it a directory in memory that is removed at the end. The
 # directory always has the same name for a checkout and target. With a new name each time, go test
 # could not reuse cached results.
-INMEM = dir=$(MEMDIR)/exonode-$(firstword $(shell ls -di .))-$@ && trap "rm -rf $$dir" EXIT && trap "exit 130" INT TERM HUP && mkdir -p $$dir && TMPDIR=$$dir
+INMEM = dir="$(MEMDIR)"/exonode-$(firstword $(shell ls -di .))-$@ && trap 'rm -rf "$$dir"' EXIT && trap "exit 130" INT TERM HUP && mkdir -p "$$dir" && TMPDIR=$$dir
 
 # These tests of test/e2e limit pauses or rates, so make e2e leaves them to make e2e-limits.
 E2E_LIMITS := ^(TestChaosExample)$$
@@ -93,18 +93,19 @@ demo: ## run three nodes with a git history, and kill the leader (REPO=path, ARG
 	@$(GO) run ./scripts/demo --binary $(BIN) --repo $(REPO) $(ARGS)
 
 # TESTS runs go test on the target's packages, four at a time, since some mostly wait. It prints each result as it comes.
-# -json would imply -v, with which nodes in tests write their logs.
-TESTS = packages=$$(scripts/packages.sh $@) && set -o pipefail && $(INMEM) $(LAZYGC) $(GOTEST) -json -v=false -p 4 -parallel 4 $(1) $(ARGS) $$packages | \
+# -json would imply -v, with which nodes in tests write their logs. Your settings, such as EXONODE_ADDR, are removed.
+TESTS = unset $${!EXONODE_@} && packages=$$(scripts/packages.sh $@) && set -o pipefail && \
+	$(INMEM) $(LAZYGC) $(GOTEST) -json -v=false -p 4 -parallel 4 $(1) $(ARGS) $$packages | \
 	$(GO) run ./scripts/testreport -packages $$(wc -w <<<$$packages)
 
 test: ## test each feature once, and a cluster of three processes (ARGS=-count=1 ignores cached results)
 	@echo '▸ Compiling and running the short tests. After make demo, that takes about two minutes on two cores.'
-	@scripts/ready.sh . $(MEMDIR)
+	@scripts/ready.sh . "$(MEMDIR)"
 	@$(call TESTS,-short)
 
 test-full: ## run the tests with all their seeds, crash points and stores, and those of the tools
 	@echo '▸ Compiling and running the full tests, which takes about four minutes on two cores.'
-	@scripts/ready.sh . $(MEMDIR)
+	@scripts/ready.sh . "$(MEMDIR)"
 	@$(call TESTS,-timeout 30m -skip '^(TestScriptsE2E|TestThirteenMonths|TestTrap)$$')
 
 check: lint types lint-modules generate-check test-full ## run lint, types, generate-check and test-full; do this before each commit
@@ -171,7 +172,7 @@ race-long: ## run the race detector on the full tests of those packages
 
 e2e: build ## run the long scripts, and test clusters of processes that are killed, paused and damaged
 	$(INMEM) $(GOTEST) -count=1 -run 'TestScriptsE2E|TestThirteenMonths' -skip 'TestScriptsE2E/^interrupted$$' ./cmd/exonode
-	$(INMEM) $(GOTEST) -count=1 -timeout 20m -skip '$(E2E_LIMITS)' ./test/e2e -args -binary=$(CURDIR)/$(BIN)
+	$(INMEM) $(GOTEST) -count=1 -timeout 20m -skip '$(E2E_LIMITS)' ./test/e2e -args -binary="$(CURDIR)/$(BIN)"
 
 e2e-limits: ## run the process tests that limit pauses and rates; a busy machine can fail them
 	$(INMEM) $(GOTEST) -count=1 -timeout 20m -run '$(E2E_LIMITS)' ./test/e2e
@@ -183,13 +184,13 @@ e2e-long: ## run the long process tests, with a million entries, with a slow dis
 	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 40m -v -run 'Million|SlowLeaderDisk|UpgradeFromRelease' ./test/e2e
 
 manual-test: build ## run the commands of the README, the tutorial and the guides as written (needs root, iproute2, procps, curl, openssl and python3; ARGS="-run /START")
-	$(INMEM) $(GOTEST) -count=1 -timeout 20m $(ARGS) ./test/manual -args -binary=$(CURDIR)/$(BIN)
+	$(INMEM) $(GOTEST) -count=1 -timeout 20m $(ARGS) ./test/manual -args -binary="$(CURDIR)/$(BIN)"
 
 console-test: build ## drive the web console in Chromium against real clusters (ARGS="-shots=DIR" saves screenshots)
-	cd test/console && $(INMEM) $(GOTEST) -count=1 -timeout 20m . -args -binary=$(CURDIR)/$(BIN) $(ARGS)
+	cd test/console && $(INMEM) $(GOTEST) -count=1 -timeout 20m . -args -binary="$(CURDIR)/$(BIN)" $(ARGS)
 
 signin: build ## test exonode login with three nodes and ZITADEL's OpenID provider
-	cd test/signin && $(INMEM) $(GOTEST) -count=1 . -args -binary=$(CURDIR)/$(BIN)
+	cd test/signin && $(INMEM) $(GOTEST) -count=1 . -args -binary="$(CURDIR)/$(BIN)"
 
 chaostest: ## test the lab's package for go test from a module of its own
 	cd test/chaostest && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 .
@@ -249,7 +250,7 @@ overlay: ## write bin/planted/overlay.json, with which go build -overlay plants 
 .PHONY: keycloak verify-python python-test web-test alerts-test openapi-test agents-test mcp-test interop bridges s3-test integrations
 
 keycloak: build ## test exonode login with Keycloak in its default and strict settings (needs Maven, Java and Python)
-	test/signin/keycloak.sh -binary=$(CURDIR)/$(BIN)
+	test/signin/keycloak.sh -binary="$(CURDIR)/$(BIN)"
 
 verify-python: build ## test scripts/verify.py, which was written from docs/FORMAT.md alone, also with the data of a demo cluster
 	$(GOTEST) -count=1 -timeout 30m ./test/python -args -must
@@ -271,7 +272,7 @@ openapi-test: build ## compare two nodes with their OpenAPI file, using schemath
 	test/openapi/run.sh $(BIN) $(SEED) $(ARGS)
 
 agents-test: build ## run Claude Code, Codex and Gemini CLI with exoguard and a scripted model (needs root and Chromium; installs them with npm)
-	test/agents/run.sh -binary=$(CURDIR)/$(BIN) $(ARGS)
+	test/agents/run.sh -binary="$(CURDIR)/$(BIN)" $(ARGS)
 
 mcp-test: build ## test exoguard mcp with the official MCP clients and reference servers (installs them with npm and pip)
 	test/mcp/run.sh $(dir $(BIN)) $(ARGS)
@@ -299,7 +300,7 @@ bench: build ## measure throughput and latency of three node processes, verifica
 	$(GO) test -run '^$$' -bench Verify ./chain
 
 guard-bench: build ## measure what exoguard's hooks add to a permitted call, in turns with curl
-	cd test/console && $(GOTEST) -count=1 -v -run TestHookCost . -args -binary=$(CURDIR)/$(BIN) -hook-calls=300
+	cd test/console && $(GOTEST) -count=1 -v -run TestHookCost . -args -binary="$(CURDIR)/$(BIN)" -hook-calls=300
 
 bench-smoke: ## run each Go benchmark once, to check that it still works
 	$(GOTEST) -run '^$$' -bench . -benchtime 1x $$(scripts/packages.sh benchmarks)
@@ -342,7 +343,7 @@ deploy-test: next ## run the release in DIST with deploy/compose.yaml through fa
 	$(GOTEST) -tags deploy -count=1 -timeout 20m -v -run TestScenario ./test/deploy -args -dist=$(abspath $(DIST)) -next=$(CURDIR)/bin/exonode-next $(ARGS)
 
 kubernetes-test: build ## apply deploy/kubernetes.yaml to a real API server, and roll it out under load (needs root and micromamba)
-	dir=$$(scripts/kubernetes.sh) && $(GOTEST) -tags deploy -count=1 -timeout 20m -v -run TestKubernetes ./test/deploy -args -kubernetes=$$dir -binary=$(CURDIR)/$(BIN) $(ARGS)
+	dir=$$(scripts/kubernetes.sh) && $(GOTEST) -tags deploy -count=1 -timeout 20m -v -run TestKubernetes ./test/deploy -args -kubernetes=$$dir -binary="$(CURDIR)/$(BIN)" $(ARGS)
 
 next: ## build bin/exonode-next, which supports one more rules version, for tests of rolling upgrades
 	$(GO) run ./test/next bin/exonode-next

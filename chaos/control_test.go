@@ -18,7 +18,7 @@ func TestReachable(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(base)
-	for n := 80; n < 120; n++ {
+	for n := max(80, len(base)+2); n < 120; n++ {
 		dir := base + "/" + strings.Repeat("x", n-len(base)-1)
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			t.Fatal(err)

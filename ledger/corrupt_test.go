@@ -551,5 +551,5 @@ func usedSize(t *testing.T, disk vfs.FS, name string) int64 {
 	return int64(len(strings.TrimRight(readAll(t, disk, name), "\x00")))
 }
 
-// inSample reports whether to run case i of a series. With -short, only one case in every runs.
-func inSample(i, every int) bool { return !testing.Short() || i%every == 0 }
+// inSample reports whether to run case i of a series. With -short, every nth case runs.
+func inSample(i, n int) bool { return !testing.Short() || i%n == 0 }

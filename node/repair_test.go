@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
+	"hash/maphash"
 	"io"
 	"io/fs"
 	"maps"
@@ -36,10 +36,12 @@ func stoppedAlone(t *testing.T, ctx context.Context) *testNode {
 	return n
 }
 
-// contentsOf returns a checksum of the content of each file below a directory, by path.
-func contentsOf(t *testing.T, dir string) map[string]uint32 {
+var contentSeed = maphash.MakeSeed()
+
+// contentsOf returns a hash of the content of each file below a directory, by path.
+func contentsOf(t *testing.T, dir string) map[string]uint64 {
 	t.Helper()
-	files := make(map[string]uint32)
+	files := make(map[string]uint64)
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
@@ -49,9 +51,10 @@ func contentsOf(t *testing.T, dir string) map[string]uint32 {
 			return err
 		}
 		defer f.Close()
-		sum := crc32.NewIEEE()
-		_, err = io.Copy(sum, f)
-		files[path] = sum.Sum32()
+		var sum maphash.Hash
+		sum.SetSeed(contentSeed)
+		_, err = io.Copy(&sum, f)
+		files[path] = sum.Sum64()
 		return err
 	})
 	if err != nil {

@@ -49,6 +49,7 @@ func TestMain(m *testing.M) {
 		if !set {
 			_ = flag.Set("test.parallel", "4") // scripts mostly wait
 		}
+		_ = os.Setenv("EXONODE_CONFIG", os.DevNull) // commands in this process must not read the user's settings
 	}
 	testscript.Main(m, map[string]func(){"exonode": main})
 }
@@ -98,6 +99,7 @@ func scriptParams(t *testing.T, dir string) testscript.Params {
 			"leaderless": awaitLeaderless,
 			"listen":     listen,
 			"lines":      writeLines,
+			"replace":    replaceInFiles,
 			"big":        writeBig,
 			"secret":     swapSecret,
 			"authority":  makeAuthority,
@@ -312,6 +314,21 @@ func writeLines(ts *testscript.TestScript, _ bool, args []string) {
 		fmt.Fprintf(&b, `{"kind":"agent.exit","data":{"agent_id":"a%d","pid":%d,"exit_code":0}}`+"\n", i, i+1)
 	}
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(b.String()), 0o600))
+}
+
+// replaceInFiles implements `replace REGEXP TEXT FILE…`. TEXT may have the escapes of a Go string. It stands in for
+// sed -i, whose syntax differs between systems.
+func replaceInFiles(ts *testscript.TestScript, _ bool, args []string) {
+	pattern := regexp.MustCompile(args[0])
+	text, err := strconv.Unquote(`"` + args[1] + `"`)
+	ts.Check(err)
+	for _, name := range args[2:] {
+		content := ts.ReadFile(name)
+		if !pattern.MatchString(content) {
+			ts.Fatalf("%s has no match for %s", name, pattern)
+		}
+		ts.Check(os.WriteFile(ts.MkAbs(name), []byte(pattern.ReplaceAllString(content, text)), 0o600))
+	}
 }
 
 // writeBig implements `big FILE N`. It writes a JSON object of N bytes.

@@ -92,10 +92,7 @@ func TestRecords(t *testing.T) {
 // TestManyBrokenLines has lines that each seem to open an object around all later ones. Following each of them to
 // the deepest nesting would take minutes.
 func TestManyBrokenLines(t *testing.T) {
-	lines := 100_000
-	if testing.Short() {
-		lines = 10_000
-	}
+	const lines = 100_000
 	text := strings.Repeat("{\"a\":[\n", lines) + "{}\n"
 	if got, _ := split(t, strings.NewReader(text), plaintext.Split{Max: len(text)}); len(got) != lines+1 || got[lines] != "{}" {
 		t.Errorf("%d records", len(got))

@@ -16,7 +16,7 @@ import (
 // log stores refuse such lines. The simulation checks only the lines that its seeds reach.
 func TestLogKeysHaveOneType(t *testing.T) {
 	if testing.Short() { // loading the types runs the compiler
-		t.Skip("make test-full runs it; TestSim in test/sim covers the keys of the lines that nodes write there")
+		t.Skip("make test-full runs it; TestSeeds in test/sim covers the keys of the lines that nodes write there")
 	}
 	readImports(t) // so that a change invalidates go test's cache
 	loaded, err := packages.Load(&packages.Config{Dir: "../..", Mode: packages.LoadSyntax},

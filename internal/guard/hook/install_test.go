@@ -20,6 +20,9 @@ func write(t *testing.T, name, text string) {
 	if err := os.WriteFile(name, []byte(text), 0o640); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.Chmod(name, 0o640); err != nil { // whatever the umask
+		t.Fatal(err)
+	}
 }
 
 var settingsSamples = []string{
