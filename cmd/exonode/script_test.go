@@ -61,7 +61,7 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, scriptParams(t, "testdata/script"))
 }
 
-// TestScriptsE2E runs the scripts that start many processes. make test leaves them to make e2e.
+// TestScriptsE2E runs the scripts that start many processes. make test-full leaves them to make e2e.
 func TestScriptsE2E(t *testing.T) {
 	if testing.Short() {
 		t.Skip("make e2e runs it; TestScripts covers the commands")
@@ -241,6 +241,12 @@ func await(ts *testscript.TestScript, n *node.Node) {
 	defer stop()
 	_, err := n.Await(ready, server.Consistency{Level: server.Linearizable})
 	ts.Check(err)
+	// The node reports that it is ready only after a read of its own, which may end later.
+	for poll := time.Tick(5 * time.Millisecond); api.CodeOf(n.Ready()) == api.NotReady; <-poll {
+		if ready.Err() != nil {
+			ts.Fatalf("the node doesn't become ready: %v", n.Ready())
+		}
+	}
 	if ts.Getenv("EXONODE_ADDR") == "" {
 		ts.Setenv("EXONODE_ADDR", n.APIAddr())
 	}

@@ -46,7 +46,7 @@ retain:
 
 // TestThirteenMonths runs three nodes and an archive for 396 days of an injected clock, with expiry, holds and a
 // redaction. The right payloads must then be in no file, and all others must still be there. It takes a minute,
-// so make test leaves it to make e2e.
+// so make test-full leaves it to make e2e.
 func TestThirteenMonths(t *testing.T) {
 	if testing.Short() {
 		t.Skip("make e2e runs it; the tests of fsm and ledger cover expiry and the archive")
