@@ -7,7 +7,8 @@ dir=$1
 cd "$(dirname "$0")/.."
 go=${GO:-go}
 mkdir -p "$dir"
-GOOS=js GOARCH=wasm CGO_ENABLED=0 "$go" build -trimpath -buildvcs=false -ldflags='-s -w -buildid=' -o "$dir/verify.wasm" ./client/web/wasm
+# The result is committed, so it must not depend on the GOFLAGS of the Makefile or the user.
+GOFLAGS=-trimpath GOOS=js GOARCH=wasm CGO_ENABLED=0 "$go" build -buildvcs=false -ldflags='-s -w -buildid=' -o "$dir/verify.wasm" ./client/web/wasm
 cp client/web/*.js client/web/index.html client/web/package.json "$dir/"
 root=$("$go" env GOROOT)
 cp "$root/lib/wasm/wasm_exec.js" "$dir/"
