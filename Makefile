@@ -1,5 +1,5 @@
 # The build of Exonode. It needs Go, git, make and bash. `make help` lists all targets, and CONTRIBUTING.md
-# explains the three levels of checks.
+# explains the levels of checks.
 
 SHELL := $(or $(shell command -v bash 2>/dev/null),$(error bash is not installed, or not in PATH))
 GO ?= go
@@ -198,7 +198,7 @@ chaostest: ## test the lab's package for go test from a module of its own
 example: ## test examples/kernel: its scripted day on three nodes, with killed leaders
 	cd examples/kernel && $(GO) vet . && $(GOTEST) -count=1 .
 
-properties: ## run property tests with random inputs (CHECKS=1000 SEED=0, which picks one); make test has fixed ones
+properties: ## run property tests with random inputs (CHECKS=1000 SEED=0, which picks one); make test-full has fixed ones
 	scripts/properties.sh $(CHECKS) $(SEED)
 
 fuzz: ## run every fuzz target for a moment (FUZZTIME=3s FUZZ="chain gates")

@@ -1,4 +1,4 @@
-# Runs one of the three levels of checks that CONTRIBUTING.md describes.
+# Runs one of the levels of checks that CONTRIBUTING.md describes.
 name: level
 
 on:

@@ -2,6 +2,6 @@
 // killed, stopped, paused, restarted and fed with nonsense, and every event that
 // was acknowledged is in the chain exactly once afterwards, on every node.
 //
-// The short tests run with `go test ./test/e2e`; `make e2e-long` runs the long
+// Most tests run with `make e2e`; `make e2e-long` runs the long
 // ones, which need EXONODE_LONG=1.
 package e2e

@@ -17,7 +17,7 @@ import (
 	"github.com/exonode/exonode/ledger/segments"
 )
 
-// The last release, and the newest rules version that it supports.
+// The last release with an older rules version, and that version.
 const releasedCommit, releasedRules = "79cdd75", 4
 
 // buildReleased returns a build of the last release: the one that EXONODE_RELEASED names, or a new one
@@ -62,7 +62,7 @@ func (c *cluster) firstSegmentBytes(name string) (total int64) {
 	return total
 }
 
-// TestUpgradeFromRelease upgrades a cluster of the last release node by node under load. It goes back while
+// TestUpgradeFromRelease upgrades a cluster of releasedCommit node by node under load. It goes back while
 // the rules are held, and then completes the upgrade. Only then may the nodes compress their entries.
 func TestUpgradeFromRelease(t *testing.T) {
 	long(t)

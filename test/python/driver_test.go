@@ -12,7 +12,7 @@ import (
 
 var must = flag.Bool("must", false, "run all, and fail where there is no python3, rather than skip")
 
-// long skips a test in `make test`. That still checks a golden chain, a sound one and signed notes.
+// long skips a test in `make test-full`. That still checks a golden chain, a sound one and signed notes.
 func long(t *testing.T) {
 	t.Helper()
 	if !*must {
