@@ -65,7 +65,9 @@ GOTEST := $(GO) test -vet=off -ldflags='-s -w'
 INMEM = dir="$(MEMDIR)"/exonode-$(firstword $(shell ls -di .))-$@ && trap 'rm -rf "$$dir"' EXIT && trap "exit 130" INT TERM HUP && mkdir -p "$$dir" && TMPDIR=$$dir
 
 # These tests of test/e2e limit pauses or rates, so make e2e leaves them to make e2e-limits.
-E2E_LIMITS := ^(TestChaosExample)$$
+E2E_LIMITS := TestChaosExample|TestChaosAgainst|TestChaosAgainstPrincipals|TestChaosRunAhead|TestChaosTest|TestChaosUp
+# These repeat another test with the second Raft store or under load, so make e2e leaves them to make e2e-repeats.
+E2E_REPEATS := TestKillLeaderBoltDB|TestRedactBoltDB|TestRotationsUnderLoad
 
 # With several threads, the race detector itself can crash in a synctest bubble: timers that are already due share
 # its state (golang/go#78156). Hence -cpu 1. It still finds races, since it checks ordering, not overlap in time.
@@ -158,24 +160,27 @@ audit: build ## list changes of state in Exonode that can succeed without a reco
 	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 20m -run TestAuditRun ./cmd/exonode
 
 ##@ More tests
-.PHONY: race race-build race-long e2e e2e-limits e2e-kills e2e-long manual-test console-test signin chaostest example properties fuzz
+.PHONY: race race-build race-long e2e e2e-limits e2e-repeats e2e-kills e2e-long manual-test console-test signin chaostest example properties fuzz
 
-race: ## run the race detector on the short tests of packages that start goroutines; it does not cover the commands and their processes
+race: ## run the race detector on the short tests of the node and the client; it does not cover the commands and their processes
 	$(INMEM) $(RACE) -short -p 4 $$(scripts/packages.sh race)
 
 race-build: ## compile what make race needs
 	scripts/packages.sh race | CGO_ENABLED=1 xargs $(GO) list -race -test -export >/dev/null
 
-race-long: ## run the race detector on the full tests of those packages
-	$(INMEM) $(RACE) -timeout 90m -skip '^TestTrap$$' $$(scripts/packages.sh race)
+race-long: ## run the race detector on the full tests of all packages that start goroutines, except the simulator's longest
+	$(INMEM) $(RACE) -p 4 -timeout 90m -skip '^Test(Bugs|LostDisks|Trap)$$' $$(scripts/packages.sh race-long)
 	$(INMEM) $(RACE) -short ./audit/source
 
 e2e: build ## run the long scripts, and test clusters of processes that are killed, paused and damaged
 	$(INMEM) $(GOTEST) -count=1 -run 'TestScriptsE2E|TestThirteenMonths' -skip 'TestScriptsE2E/^interrupted$$' ./cmd/exonode
-	$(INMEM) $(GOTEST) -count=1 -timeout 20m -skip '$(E2E_LIMITS)' ./test/e2e -args -binary="$(CURDIR)/$(BIN)"
+	$(INMEM) $(GOTEST) -count=1 -timeout 20m -skip '^($(E2E_LIMITS)|$(E2E_REPEATS))$$' ./test/e2e -args -binary="$(CURDIR)/$(BIN)"
 
 e2e-limits: ## run the process tests that limit pauses and rates; a busy machine can fail them
-	$(INMEM) $(GOTEST) -count=1 -timeout 20m -run '$(E2E_LIMITS)' ./test/e2e
+	$(INMEM) $(GOTEST) -count=1 -timeout 20m -run '^($(E2E_LIMITS))$$' ./test/e2e
+
+e2e-repeats: ## repeat some process tests with the second Raft store, or under load
+	$(INMEM) $(GOTEST) -count=1 -timeout 20m -run '^($(E2E_REPEATS))$$' ./test/e2e
 
 e2e-kills: ## kill each command that writes files at each of its steps, and run it again
 	$(INMEM) $(GOTEST) -count=1 -run 'TestScriptsE2E/^interrupted$$' ./cmd/exonode

@@ -30,8 +30,14 @@ test-full)
 	} | awk '!seen[$0]++' | grep -vE '^./(test/(bridges|damage|e2e|gaps|web)|audit/source)$'
 	;;
 race)
+	# The race detector makes tests six times slower. So this leaves out the tools, the simulator, and packages
+	# that mainly compute.
+	scripts/packages.sh race-long |
+		grep -vE '^./(bench|catalog|chain|chaos|client/(clienttest|monitor|tiledir)|internal/(plaintext|preflight)|node/single|test)(/|$)'
+	;;
+race-long)
 	# Packages that start goroutines, except other modules, the commands, and tests of separate processes.
-	# make race-long has audit/source.
+	# The Makefile adds audit/source.
 	processes='bridges|console|crash|damage|e2e|gaps|integrations|interop|kills|netns|planted|python|sqlbox|web'
 	containing 'go func|[.]Go\(|[.]Parallel\(|RunParallel|^[[:space:]]+go [a-z]' -- '*.go' ':!*/testdata/*' |
 		grep -vE "^./(audit/source|bench/peers|cmd|internal/cli|scripts|examples|test/($processes))(/|\$)"
@@ -43,7 +49,7 @@ benchmarks)
 	containing '^func Benchmark' -- ':!test/interop' ':!test/console'
 	;;
 *)
-	echo 'usage: scripts/packages.sh test|test-full|race|properties|benchmarks' >&2
+	echo 'usage: scripts/packages.sh test|test-full|race|race-long|properties|benchmarks' >&2
 	exit 2
 	;;
 esac
