@@ -73,6 +73,13 @@ E2E_REPEATS := TestKillLeaderBoltDB|TestRedactBoltDB|TestRotationsUnderLoad
 # its state (golang/go#78156). Hence -cpu 1. It still finds races, since it checks ordering, not overlap in time.
 RACE = CGO_ENABLED=1 $(GOTEST) -race -cpu 1
 
+# These tests repeat the same steps many times, which takes minutes with the race detector, even in their short form. So
+# make race leaves them to make race-long.
+RACE_LONG := AppendDecided|ArchiveCrash|Compress|Crash.*|Damaged(Database|State)|Do|FilterKnowsAllKeys|FlipAnywhere|HealsAnyDamage
+RACE_LONG := $(RACE_LONG)|LargeStateInSnapshot|MigrationCrashes|OpenFindsDisagreement|OtherFilesAreNamed|ProposerResumes
+RACE_LONG := $(RACE_LONG)|ReportsReplay|ScanTimes|ScrubFindsDamagedDatabase|SearchIndex|StoreConforms|VerdictsAfterAModel
+RACE_LONG := $(RACE_LONG)|WaitingSlotsSurviveCrashes
+
 # Checks run in the order in which they are listed, and Go already uses all cores.
 .NOTPARALLEL:
 
@@ -163,7 +170,7 @@ audit: build ## list changes of state in Exonode that can succeed without a reco
 .PHONY: race race-build race-long e2e e2e-limits e2e-repeats e2e-kills e2e-long manual-test console-test signin chaostest example properties fuzz
 
 race: ## run the race detector on the short tests of the node and the client; it does not cover the commands and their processes
-	$(INMEM) $(RACE) -short -p 4 $$(scripts/packages.sh race)
+	$(INMEM) $(RACE) -short -p 4 -skip '^Test($(RACE_LONG))$$' $$(scripts/packages.sh race)
 
 race-build: ## compile what make race needs
 	scripts/packages.sh race | CGO_ENABLED=1 xargs $(GO) list -race -test -export >/dev/null
