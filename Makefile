@@ -176,7 +176,7 @@ race-build: ## compile what make race needs
 	scripts/packages.sh race | CGO_ENABLED=1 xargs $(GO) list -race -test -export >/dev/null
 
 race-long: ## run the race detector on the full tests of all packages that start goroutines, except the simulator's longest
-	$(INMEM) $(RACE) -p 4 -timeout 90m -skip '^Test(Bugs|LostDisks|Trap)$$' $$(scripts/packages.sh race-long)
+	$(INMEM) $(RACE) -timeout 90m -skip '^Test(Bugs|LostDisks|Trap)$$' $$(scripts/packages.sh race-long)
 	$(INMEM) $(RACE) -short ./audit/source
 
 e2e: build ## run the long scripts, and test clusters of processes that are killed, paused and damaged

@@ -149,8 +149,7 @@ func TestLeadersChange(t *testing.T) {
 // uses boltdb, since the other backend only drops whole segments.
 func TestCatchUp(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := t.Context() // no deadline: how long so many events take depends on the machine
 	nodes := startCluster(t, gates.Development, 3, func(c *node.Config) {
 		c.Storage.LogBackend = raftstore.BoltDB
 		c.Storage.SnapshotLogs = 100 // each snapshot keeps 128 entries

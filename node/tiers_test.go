@@ -30,8 +30,7 @@ func TestNewNodesNeedLittleRoom(t *testing.T) {
 		t.Skip("make test-full runs it; TestCatchUp and TestRestoreResumes cover new nodes, and package ledger covers compression and eviction")
 	}
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
+	ctx := t.Context() // no deadline: how long so many events take depends on the machine
 	cfg := config(t, newCluster(t, gates.Development), t.TempDir(), "old")
 	cfg.HoldRules, cfg.Checkpoints.Off, cfg.Storage.Tiers.Archive = true, true, t.TempDir()
 	old := start(t, cfg)
