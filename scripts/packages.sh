@@ -11,9 +11,10 @@ test)
 	# Compiling and linking a package's tests takes up to five seconds, far longer than most take to run. So this
 	# leaves out three sorts of package. A new package is included until someone adds it here.
 	#
-	# The scripts of cmd/exonode test the features of these.
-	skip='internal/(cli|cli/(audit|cluster|events|nodes|submit)|credential|founders|livechain|preflight)|audit/evidence|client/(clienttest|tiledir)'
-	skip+='|gates/explain|node/(single|tokenuse)|server/describe'
+	# The scripts of cmd/exonode, and the tests of node, cover the features of these.
+	skip='internal/(cli|cli/(audit|cluster|events|nodes|submit)|credential|founders|livechain|preflight)|audit/evidence|server/describe'
+	skip+='|client/(anchor|clienttest|monitor|tiledir)|gates/(explain|facts|policyfile|rules)'
+	skip+='|internal/(intake|logtime|plaintext|verifier)|node/(clocks|raftstore|rotation|signing|single|tokenuse|webhook)'
 	# Helpers without a feature of their own run in the tests of their callers.
 	skip+='|internal/(backoff|codec|conns|durable|eddsa|framed|lanes|latency|logtail|outfile|pagecache|plural|raftlog)'
 	skip+='|internal/(reread|shelf|smallfile|sums|wording|yamldoc)|chaos/(history|lab)|gates/fields|ledger/segments|node/shared'
