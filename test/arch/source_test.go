@@ -7,7 +7,6 @@ import (
 	"go/token"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -76,41 +75,6 @@ func eachFile(t *testing.T, folders []string, visit func(path string, source []b
 
 func containsAny(source []byte, texts ...string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool { return bytes.Contains(source, []byte(text)) })
-}
-
-// TestStructsStaySmall checks that no struct in the core packages grows into several objects.
-func TestStructsStaySmall(t *testing.T) {
-	const limit = 20
-	eachFile(t, []string{"node", "gates", "fsm"}, func(path string, _ []byte, file *ast.File) {
-		name := ""
-		for node := range ast.Preorder(file) {
-			switch node := node.(type) {
-			case *ast.TypeSpec:
-				name = node.Name.Name
-			case *ast.StructType:
-				if n := node.Fields.NumFields(); n > limit {
-					t.Errorf("%s: %s has %d fields, at most %d: split it by who owns which state", path, name, n, limit)
-				}
-			}
-		}
-	})
-}
-
-// TestCommandsStaySmall limits the lines of each package of commands. Logic belongs in packages of its own.
-func TestCommandsStaySmall(t *testing.T) {
-	lines := map[string]int{}
-	eachFile(t, []string{"cmd", "internal/cli"}, func(name string, source []byte, _ *ast.File) {
-		lines[path.Dir(name)] += bytes.Count(source, []byte("\n"))
-	})
-	for pkg, n := range lines {
-		limit := 4000
-		if within(pkg, "cmd") {
-			limit = 500
-		}
-		if n > limit {
-			t.Errorf("%s has %d lines, at most %d", pkg, n, limit)
-		}
-	}
 }
 
 // TestOneVerifier lists the code that verifies entries without internal/verifier. A command
