@@ -296,7 +296,7 @@ bridges: bridges-kill ## run bridges-kill, and kill sqlbox with SQLite and Postg
 	cd test/sqlbox && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 60m -v . -args -kills=$(KILLS)
 
 s3-test: build ## test buckets, the archive, backups and forwarding with MinIO, and query the history with DuckDB (needs micromamba)
-	tools=$$(scripts/s3.sh) && EXONODE_S3_TOOLS=$$tools EXONODE_BINARY=$(CURDIR)/$(BIN) $(GOTEST) -count=1 -timeout 30m $(ARGS) ./test/s3 ./node/forward
+	tools=$$(scripts/s3.sh) && EXONODE_S3_TOOLS=$$tools EXONODE_BINARY=$(CURDIR)/$(BIN) $(GOTEST) -count=1 -timeout 30m $(ARGS) ./test/s3 ./node/forward ./cmd/exonode/internal/preflight
 
 integrations: ## run the recipes of docs/guides and docs/SHIPPERS.md with real programs, and kill the importer and the forwarder KILLS=100 times (installs them on Debian)
 	test/integrations/install.sh

@@ -11,13 +11,13 @@ exempt:
 - in: ./node/... ./membership/... ./transport/... ./internal/durable ./internal/sums
   effect: file
   reason: a node's own directory; boot.* and cluster.* entries record what comes of it
-- in: ./client/... ./internal/cli/... ./internal/outfile ./internal/preflight ./bridge/agent/...
+- in: ./client/... ./cmd/exonode/internal/cli/... ./internal/outfile ./cmd/exonode/internal/preflight ./bridge/agent/...
   effect: file
   reason: files that a command's user names, and copies of what is in the chain
-- in: ./internal/guard/hook
+- in: ./cmd/exoguard/internal/hook
   effect: file
   reason: the settings of the user's agent program, and notes of permits that are in the chain
-- in: ./internal/guard/mcp
+- in: ./cmd/exoguard/internal/mcp
   reason: runs the MCP server that the user names, and remembers its tools; the chain has each call
 - in: ./internal/bucket
   reason: copies of what is in the chain, and the archive's owner; chain.redact and chain.expire entries record what is erased
@@ -27,13 +27,13 @@ exempt:
 - in: ./ledger
   effect: file
   reason: inspecting a ledger restores the time of its lock file
-- in: ./chaos/... ./bench/... ./scripts/... ./test/... ./catalog/internal/... ./internal/auditrun ./internal/cli/nodes.chaosUp ./internal/cli/audit.auditedRun ./internal/cli/audit.testBinaryCommand
+- in: ./chaos/... ./bench/... ./scripts/... ./test/... ./catalog/internal/... ./internal/auditrun ./cmd/exonode/internal/cli/nodes.chaosUp ./cmd/exonode/internal/cli/audit.auditedRun ./cmd/exonode/internal/cli/audit.testBinaryCommand
   reason: tools for development, which change only what they created
-- in: ./internal/cli.Browse
+- in: ./cmd/exonode/internal/cli.Browse
   reason: opens the user's browser; the chain records what they do there
 - in: ./faults
   effect: process
   reason: the chaos lab's crash of a node, which must leave no trace
-- in: ./internal/cli/nodes.execSelf
+- in: ./cmd/exonode/internal/cli/nodes.execSelf
   effect: process
   reason: a node restarts itself to repair a file, and boot.* entries record the new start

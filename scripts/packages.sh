@@ -12,7 +12,7 @@ test)
 	# leaves out three sorts of package. A new package is included until someone adds it here.
 	#
 	# The scripts of cmd/exonode, and the tests of node, cover the features of these.
-	skip='internal/(cli|cli/(audit|cluster|events|nodes|submit)|credential|founders|livechain|preflight)|audit/evidence|server/describe'
+	skip='cmd/exonode/internal/(cli|cli/(audit|cluster|events|nodes|submit)|credential|founders|livechain|preflight)|audit/evidence|server/describe'
 	skip+='|client/(anchor|clienttest|monitor|tiledir)|gates/(explain|facts|policyfile|rules)'
 	skip+='|internal/(intake|logtime|plaintext|verifier)|node/(clocks|raftstore|rotation|signing|single|tokenuse|webhook)'
 	# Helpers without a feature of their own run in the tests of their callers.
@@ -34,14 +34,14 @@ race)
 	# The race detector makes tests six times slower. So this leaves out the tools, the simulator, and packages
 	# that mainly compute.
 	scripts/packages.sh race-long |
-		grep -vE '^./(bench|catalog|chain|chaos|client/(clienttest|monitor|tiledir)|internal/(plaintext|preflight)|node/single|test)(/|$)'
+		grep -vE '^./(bench|catalog|chain|chaos|client/(clienttest|monitor|tiledir)|cmd/exonode/internal/preflight|internal/plaintext|node/single|test)(/|$)'
 	;;
 race-long)
 	# Packages that start goroutines, except other modules, the commands, and tests of separate processes.
 	# The Makefile adds audit/source.
 	processes='bridges|console|crash|damage|e2e|gaps|integrations|interop|kills|netns|planted|python|sqlbox|web'
 	containing 'go func|[.]Go\(|[.]Parallel\(|RunParallel|^[[:space:]]+go [a-z]' -- '*.go' ':!*/testdata/*' |
-		grep -vE "^./(audit/source|bench/peers|cmd|internal/cli|scripts|examples|test/($processes))(/|\$)"
+		grep -vE "^./(audit/source|bench/peers|cmd/exonode\$|cmd/exonode/internal/cli|cmd/exoguard\$|scripts|examples|test/($processes))(/|\$)"
 	;;
 properties)
 	containing 'property[.]Check\(' -- '*_test.go'

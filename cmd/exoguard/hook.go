@@ -7,7 +7,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/exonode/exonode/internal/guard/hook"
+	"github.com/exonode/exonode/cmd/exoguard/internal/hook"
 )
 
 func init() {

@@ -1,5 +1,5 @@
 // Command exoguard asks an Exonode cluster before an AI agent's tool runs, and records the outcome. It is
-// separate from exonode because it starts once per tool call. Its code is in internal/guard.
+// separate from exonode because it starts once per tool call. Its code is in the folder internal.
 package main
 
 import (

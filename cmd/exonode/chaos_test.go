@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
 // typed runs a command line, and returns its exit status and output.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/server/servertest"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
 // eachCommand visits the commands that run something, with their words.

@@ -25,7 +25,7 @@ import (
 	"github.com/exonode/exonode/chain/backup"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/export"
-	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
 // forgedFrom has the chain that is forged, and the keys of its nodes.

@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/exonode/exonode/chaos"
-	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
 // shortCommands end by themselves, and on SIGHUP. exec passes the signal to its child.
@@ -36,7 +36,7 @@ func TestCommandsAreClassified(t *testing.T) {
 		group, last, _ := strings.Cut(words, " ")
 		short := shortCommands.MatchString(words) || group == "chaos" && slices.Contains(chaos.Verbs(), last)
 		if short == cli.LongRunning(cmd) {
-			t.Errorf("add %q either to longRunning in internal/cli/hangup.go, or to shortCommands", words)
+			t.Errorf("add %q either to longRunning in cmd/exonode/internal/cli/hangup.go, or to shortCommands", words)
 		}
 		check := func(f *pflag.Flag) {
 			if kind, _ := pflag.UnquoteUsage(f); !short && kind == "file" && !slices.Contains(again, f.Name) && !slices.Contains(once, f.Name) {

@@ -1,5 +1,5 @@
 // Command exonode runs, uses and checks an Exonode cluster: one binary for nodes, operators and
-// auditors. Its commands are in internal/cli.
+// auditors. Its commands are in internal/cli, below this folder.
 package main
 
 import (
@@ -11,12 +11,12 @@ import (
 	"syscall"
 	_ "time/tzdata" // the image has no zone files, and neither has Windows
 
-	"github.com/exonode/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/cli/audit"
-	"github.com/exonode/exonode/internal/cli/cluster"
-	"github.com/exonode/exonode/internal/cli/events"
-	"github.com/exonode/exonode/internal/cli/govern"
-	"github.com/exonode/exonode/internal/cli/nodes"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli/audit"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli/cluster"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli/events"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli/govern"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli/nodes"
 )
 
 // init runs on the process's first thread, before any input is read, as RelaxTimers requires.

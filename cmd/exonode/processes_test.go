@@ -10,7 +10,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
 // TestThreeProcesses runs a cluster of three node processes. It writes through each node, kills the leader, writes

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/server/servertest"
 )

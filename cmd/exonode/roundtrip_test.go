@@ -20,7 +20,7 @@ import (
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/clienttest"
-	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
 // succeed runs a command against a node.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/server/servertest"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/exonode/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
 // TestWrongCommandLine checks the exit status and our own error texts for invalid command lines.

@@ -29,7 +29,7 @@ func TestClientIsLight(t *testing.T) {
 // TestGuardIsLight checks that exoguard, which starts once per tool call, needs nothing that is slow to start.
 func TestGuardIsLight(t *testing.T) {
 	packages := goList(t, nil, "-deps", module+"cmd/exoguard")
-	for _, heavy := range []string{module + "catalog", module + "gates", module + "server", module + "internal/cli", "github.com/spf13/cobra"} {
+	for _, heavy := range []string{module + "catalog", module + "gates", module + "server", module + "cmd/exonode/internal/cli", "github.com/spf13/cobra"} {
 		if slices.Contains(packages, heavy) {
 			t.Errorf("exoguard needs %s", heavy)
 		}

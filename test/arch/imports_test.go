@@ -12,58 +12,61 @@ import (
 
 const module = "github.com/exonode/exonode/"
 
+// These are the folders of the code that only one program uses.
+const exonode, exoguard = "cmd/exonode/internal/", "cmd/exoguard/internal/"
+
 // may orders the packages. A package may import those in its rule, and whatever they may import.
-// A rule also covers the folders below it that have none, but each package under internal/ and node/
-// needs its own. docs/ARCHITECTURE.md says what each package is for.
+// A rule also covers the folders below it that have none, but each package under node/ or a folder
+// named internal needs its own. docs/ARCHITECTURE.md says what each package is for.
 var may = map[string][]string{
 	// Programs and tests
 	"test":     {"cmd", "cmd/exoguard", "scripts", "client/clienttest", "internal/property"},
-	"cmd":      {"internal/cli/nodes", "internal/cli/events", "internal/cli/govern", "internal/cli/audit", "internal/cli/cluster"},
+	"cmd":      {exonode + "cli/nodes", exonode + "cli/events", exonode + "cli/govern", exonode + "cli/audit", exonode + "cli/cluster"},
 	"scripts":  {"chaos"},
 	"examples": {"client"},
 
 	// exoguard, which starts once per tool call
-	"cmd/exoguard":        {"internal/guard/hook", "internal/guard/mcp"},
-	"internal/guard/mcp":  {"internal/guard", "internal/durable"},
-	"internal/guard/hook": {"internal/guard", "internal/guard/shell", "internal/outfile"},
-	"internal/guard":      {"client/credentials"},
+	"cmd/exoguard":     {exoguard + "hook", exoguard + "mcp"},
+	exoguard + "mcp":   {exoguard + "guard", "internal/durable"},
+	exoguard + "hook":  {exoguard + "guard", exoguard + "shell", "internal/outfile"},
+	exoguard + "guard": {"client/credentials"},
 
 	// Commands. No group imports another.
-	"internal/cli/audit":   {"internal/cli", "audit", "bench", "node/single"},
-	"internal/cli/cluster": {"internal/cli", "internal/preflight"},
-	"internal/cli/events":  {"internal/cli/submit", "audit"},
-	"internal/cli/govern":  {"internal/cli/sources"},
-	"internal/cli/nodes":   {"internal/cli/hookfile", "bridge", "internal/preflight"},
-	"internal/cli":         {"internal/cli/filesort", "chaos", "internal/founders", "internal/livechain", "internal/outfile", "internal/renew"},
+	exonode + "cli/audit":   {exonode + "cli", "audit", "bench", "node/single"},
+	exonode + "cli/cluster": {exonode + "cli", exonode + "preflight"},
+	exonode + "cli/events":  {exonode + "cli/submit", "audit"},
+	exonode + "cli/govern":  {exonode + "cli/sources"},
+	exonode + "cli/nodes":   {exonode + "cli/hookfile", "bridge", exonode + "preflight"},
+	exonode + "cli":         {exonode + "cli/filesort", "chaos", exonode + "founders", exonode + "livechain", "internal/outfile", "internal/renew"},
 
 	// Parts of groups
-	"internal/cli/submit":   {"internal/cli", "internal/logfollow"},
-	"internal/cli/sources":  {"internal/cli/hookfile", "internal/enrol"},
-	"internal/cli/hookfile": {"internal/cli"},
-	"internal/cli/filesort": {"node"},
+	exonode + "cli/submit":   {exonode + "cli", exonode + "logfollow"},
+	exonode + "cli/sources":  {exonode + "cli/hookfile", exonode + "enrol"},
+	exonode + "cli/hookfile": {exonode + "cli"},
+	exonode + "cli/filesort": {"node"},
 
 	// Logic that the commands call
-	"internal/appcheck":   {"chain", "faults"},
-	"internal/credential": {"gates"},
-	"internal/enrol":      {"client", "fsm", "internal/credential"},
-	"internal/founders":   {"fsm", "internal/credential"},
-	"internal/logfollow":  {"client"},
-	"internal/outfile":    {"internal/durable"},
-	"internal/preflight":  {"node"},
-	"internal/renew":      {"client", "internal/certfile"},
+	"internal/appcheck":    {"chain", "faults"},
+	exonode + "credential": {"gates"},
+	exonode + "enrol":      {"client", "fsm", exonode + "credential"},
+	exonode + "founders":   {"fsm", exonode + "credential"},
+	exonode + "logfollow":  {"client"},
+	"internal/outfile":     {"internal/durable"},
+	exonode + "preflight":  {"node"},
+	"internal/renew":       {"client", "internal/certfile"},
 
 	// Clients and tools
-	"internal/guard/shell": nil,
+	exoguard + "shell": nil,
 
-	"bench":              {"chaos"},
-	"chaos":              {"client", "internal/appcheck", "internal/corrupt", "internal/smallfile", "internal/wait", "internal/yamldoc", "internal/outfile"},
-	"audit":              {"client", "internal/verifier"},
-	"internal/livechain": {"client", "internal/verifier"},
-	"bridge":             {"client", "server"},
-	"client/clienttest":  {"client", "node/single"},
-	"client/credentials": {"internal/renew"},
-	"client/web/wasm":    {"chain", "internal/plaintext"},
-	"client":             {"catalog", "outbox", "internal/auditrun", "internal/backoff", "internal/framed"},
+	"bench":               {"chaos"},
+	"chaos":               {"client", "internal/appcheck", "internal/corrupt", "internal/smallfile", "internal/wait", "internal/yamldoc", "internal/outfile"},
+	"audit":               {"client", "internal/verifier"},
+	exonode + "livechain": {"client", "internal/verifier"},
+	"bridge":              {"client", "server"},
+	"client/clienttest":   {"client", "node/single"},
+	"client/credentials":  {"internal/renew"},
+	"client/web/wasm":     {"chain", "internal/plaintext"},
+	"client":              {"catalog", "outbox", "internal/auditrun", "internal/backoff", "internal/framed"},
 
 	// A node, and its parts
 	"node/single": {"node"},
@@ -104,6 +107,8 @@ var may = map[string][]string{
 	"gates":            {"chain", "catalog", "internal/codec", "internal/yamldoc"},
 	"chain":            {"internal/eddsa", "internal/lanes", "internal/plural"},
 	"catalog":          nil,
+
+	"catalog/internal/gen": nil,
 
 	// Helpers
 	"internal/auditrun":  nil,
@@ -152,13 +157,13 @@ var foreign = map[string][]string{
 	"github.com/hashicorp/raft-wal":       {"node/...", "bench"},
 	"github.com/minio/minio-go":           {"internal/bucket"},
 	"github.com/prometheus/client_golang": {"server", "node/..."},
-	"github.com/robfig/cron":              {"internal/cli/..."},
-	"github.com/spf13/cobra":              {"internal/cli/..."},
-	"go.opentelemetry.io":                 {"server", "node/...", "internal/cli/..."},
+	"github.com/robfig/cron":              {exonode + "cli/..."},
+	"github.com/spf13/cobra":              {exonode + "cli/..."},
+	"go.opentelemetry.io":                 {"server", "node/...", exonode + "cli/..."},
 	"golang.org/x/oauth2":                 {"internal/idtoken"},
 	"golang.org/x/tools":                  {"audit", "scripts"},
 	"google.golang.org/protobuf":          {"api", "server", "client", "internal/framed", "internal/nodeapi"},
-	"mvdan.cc/sh":                         {"internal/guard/shell"},
+	"mvdan.cc/sh":                         {exoguard + "shell"},
 }
 
 // pure packages are functions of their arguments: no clock, no randomness and no I/O. They compile

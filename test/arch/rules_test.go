@@ -95,7 +95,7 @@ func (r rules) ruleOf(pkg string) string {
 		if _, ok := r.may[pkg]; ok {
 			return pkg
 		}
-		if within(pkg, "internal") || within(pkg, "node") {
+		if slices.Contains(strings.Split(pkg, "/"), "internal") || within(pkg, "node") {
 			break
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // control characters on a terminal.
 func TestCommandsUseGuardedStreams(t *testing.T) {
 	direct, files := regexp.MustCompile(`\bos\.Std(out|err)\b|\bfmt\.Print`), 0
-	err := filepath.WalkDir("../../internal/cli", func(path string, _ fs.DirEntry, err error) error {
+	err := filepath.WalkDir("../../cmd/exonode/internal/cli", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
 		}

@@ -13,16 +13,16 @@ func TestFilesComeFromOutfile(t *testing.T) {
 	temporary := []string{"os.CreateTemp", "os.MkdirTemp", "os.TempDir"}
 	writing := []string{"os.Create", "os.WriteFile", "os.OpenFile", "os.Rename", "os.Link", "os.CopyFS"}
 	allowed := map[string]string{
-		"chaos/chaostest/chaostest.go os.MkdirTemp":     "for tests of other programs",
-		"chaos/lab/running.go os.TempDir":               "one directory per user",
-		"client/files.go os.CreateTemp":                 "for other programs: the client doesn't depend on outfile",
-		"internal/cli/audit/auditreport.go os.OpenFile": "within outfile.WriteDir",
-		"internal/cli/audit/testbinary.go os.CopyFS":    "within the directory of audit run",
-		"internal/cli/audit/testbinary.go os.MkdirTemp": "likewise",
-		"internal/cli/nodes/chaos.go os.OpenFile":       "a log in the lab's directory",
-		"internal/cli/nodes/chaos.go os.TempDir":        "one directory per user, which the next lab empties",
-		"internal/cli/nodes/chaosapp.go os.OpenFile":    "a journal in the lab's directory",
-		"internal/cli/hangup.go os.OpenFile":            "the terminal",
+		"chaos/chaostest/chaostest.go os.MkdirTemp":                 "for tests of other programs",
+		"chaos/lab/running.go os.TempDir":                           "one directory per user",
+		"client/files.go os.CreateTemp":                             "for other programs: the client doesn't depend on outfile",
+		"cmd/exonode/internal/cli/audit/auditreport.go os.OpenFile": "within outfile.WriteDir",
+		"cmd/exonode/internal/cli/audit/testbinary.go os.CopyFS":    "within the directory of audit run",
+		"cmd/exonode/internal/cli/audit/testbinary.go os.MkdirTemp": "likewise",
+		"cmd/exonode/internal/cli/nodes/chaos.go os.OpenFile":       "a log in the lab's directory",
+		"cmd/exonode/internal/cli/nodes/chaos.go os.TempDir":        "one directory per user, which the next lab empties",
+		"cmd/exonode/internal/cli/nodes/chaosapp.go os.OpenFile":    "a journal in the lab's directory",
+		"cmd/exonode/internal/cli/hangup.go os.OpenFile":            "the terminal",
 	}
 	eachFile(t, []string{"."}, func(path string, _ []byte, file *ast.File) {
 		if slices.ContainsFunc([]string{"internal/outfile", "test", "scripts", "examples"}, func(dir string) bool { return within(path, dir) }) {
@@ -34,7 +34,7 @@ func TestFilesComeFromOutfile(t *testing.T) {
 				continue
 			}
 			name := gotypes.ExprString(selector)
-			forbidden := slices.Contains(temporary, name) || within(path, "internal/cli") && slices.Contains(writing, name)
+			forbidden := slices.Contains(temporary, name) || within(path, "cmd/exonode/internal/cli") && slices.Contains(writing, name)
 			if forbidden && allowed[path+" "+name] == "" {
 				t.Errorf("%s uses %s: use internal/outfile, which cleans up after a kill", path, name)
 			}

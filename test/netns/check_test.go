@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/internal/preflight"
 	"github.com/exonode/exonode/test/netns"
 )
 
@@ -19,8 +18,10 @@ import (
 type checked struct {
 	t        *testing.T
 	status   int
-	Findings []preflight.Finding
+	Findings []finding
 }
+
+type finding struct{ Check, Result, Message, Remedy string }
 
 // checks runs exonode check for a new node.
 func (c *cluster) checks(ctx context.Context, h *netns.Host, args ...string) checked {
@@ -38,7 +39,7 @@ func (c *cluster) checks(ctx context.Context, h *netns.Host, args ...string) che
 // has expects a finding whose message and remedy contain the words.
 func (c checked) has(check, result string, words ...string) checked {
 	c.t.Helper()
-	if !slices.ContainsFunc(c.Findings, func(f preflight.Finding) bool {
+	if !slices.ContainsFunc(c.Findings, func(f finding) bool {
 		return f.Check == check && f.Result == result && !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(f.Message+f.Remedy, w) })
 	}) {
 		c.t.Errorf("no finding %q is %s with %q: %+v", check, result, words, c.Findings)

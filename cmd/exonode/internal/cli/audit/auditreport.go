@@ -1,0 +1,250 @@
+package audit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/audit/evidence"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/chain/export"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
+	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/verifier"
+)
+
+// reporting has the flags of audit report.
+type reporting struct {
+	target                          cli.TargetFlags
+	from, to, out, checkpoint, wait string
+	sample                          int
+	word                            string
+}
+
+func auditReportCommand(a *cli.App) *cobra.Command {
+	var r reporting
+	cmd := &cobra.Command{
+		Use:   "report --from DATE --to DATE --out DIR",
+		Short: "Report the changes of a period to an auditor",
+		Long: `Write a report about a period to a new directory. The report shows:
+- what changed, who requested it, and who else approved it
+- emergencies and their reviews
+- who could approve what, and when
+- whose access was granted or removed
+- attempts that were refused
+
+The report includes a copy of the chain, so that anyone can check it with "exonode audit
+verify". That copy has the payloads of all entries, so treat the report as confidential.
+
+A date means midnight in UTC. For another time zone, write a time with its offset, such as
+2026-10-01T00:00+02:00. The period ends just before --to. An entry belongs to the period
+if it was committed during the period.
+
+With --sample 25, the report shows 25 entries of each type of change in full, with their
+receipts. Approved changes are sampled separately, and so are emergencies. The choice of
+entries depends only on the period's last entry and on --word, which the auditor chooses.
+Auditors don't need the cluster for this: they can draw samples from a report's copy of
+the chain, as in the second example.
+
+The report needs a checkpoint of the chain. A running cluster makes a new one. If you read
+the chain from --file or --data-dir, pass a checkpoint with --checkpoint.`,
+		Example: `  exonode audit report --from 2026-10-01 --to 2027-01-01 --out q4
+  exonode audit report --from 2026-10-01 --to 2027-01-01 --out q4-samples --sample 25 --word Lisbon \
+    --file q4/verify/chain.bin --checkpoint q4/verify/checkpoint.txt`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			p, err := r.parameters()
+			if err != nil {
+				return err
+			}
+			return writeReport(cmd.Context(), a, &r, p)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&r.from, "from", "", "start of the period: a `date` in UTC, or an RFC 3339 time")
+	flags.StringVar(&r.to, "to", "", "end of the period, exclusive: a `date` in UTC, or an RFC 3339 time")
+	flags.StringVar(&r.out, "out", "", "new `directory` for the report")
+	r.target.Register(cmd, a, true)
+	flags.StringVar(&r.checkpoint, "checkpoint", "", "`file` with a checkpoint of the chain in --file or --data-dir")
+	flags.StringVar(&r.wait, "wait", cli.WaitFinal, "wait until the cluster's checkpoint has this `state`: final, or witnessed (also cosigned by a quorum of outside witnesses)")
+	flags.IntVar(&r.sample, "sample", 0, "`number` of samples of each type of change")
+	flags.StringVar(&r.word, "word", "", "`word` from the auditor that decides which samples are drawn")
+	_ = cmd.RegisterFlagCompletionFunc("wait", cobra.FixedCompletions([]string{cli.WaitFinal, cli.WaitWitnessed}, cobra.ShellCompDirectiveNoFileComp))
+	return cmd
+}
+
+// parameters checks the flags.
+func (r *reporting) parameters() (evidence.Parameters, error) {
+	p := evidence.Parameters{Format: evidence.Format2, Sample: r.sample, Word: r.word}
+	for _, t := range []struct {
+		flag, text string
+		into       *time.Time
+	}{{"--from", r.from, &p.From}, {"--to", r.to, &p.To}} {
+		if t.text == "" {
+			return p, cli.Usagef("%s is missing: give a date, such as 2026-10-01", t.flag)
+		}
+		var err error
+		if *t.into, err = parseDate(t.text); err != nil {
+			return p, cli.Usagef("%s: %w", t.flag, err)
+		}
+	}
+	switch {
+	case r.out == "":
+		return p, cli.Usagef("--out is missing: name a new directory for the report")
+	case r.wait != cli.WaitFinal && r.wait != cli.WaitWitnessed:
+		return p, cli.Usagef("--wait is %q: want %s or %s", r.wait, cli.WaitFinal, cli.WaitWitnessed)
+	case r.checkpoint != "" && r.target.Live():
+		return p, cli.Usagef("--checkpoint is for --file and --data-dir: a running cluster makes a new one")
+	case r.sample > 0 && r.word == "":
+		return p, cli.Usagef("--word is missing: ask the auditor for a word, so that neither side can choose the samples")
+	case r.word != "" && r.sample == 0:
+		return p, cli.Usagef("--word is for --sample: say how many samples to draw")
+	}
+	if err := p.Check(); err != nil {
+		return p, cli.Misuse(cli.CodeUsage, "", err)
+	}
+	return p, r.target.Check()
+}
+
+// parseDate reads a date, which is midnight in UTC, or an RFC 3339 time.
+func parseDate(s string) (time.Time, error) {
+	if t, err := time.Parse("2006-1-2", strings.TrimSpace(s)); err == nil {
+		return t, nil
+	}
+	t, err := api.ParseTime(s)
+	if err != nil && !strings.Contains(s, ":") {
+		return t, fmt.Errorf("%q is not a date: write year, month and day, such as 2026-10-01", s)
+	}
+	return t.UTC(), err
+}
+
+// writeReport writes a report. If it fails, nothing remains of it.
+func writeReport(ctx context.Context, a *cli.App, r *reporting, p evidence.Parameters) error {
+	var report *evidence.Report
+	began := false
+	err := outfile.WriteDir(ctx, r.out, func(dir string) (err error) {
+		began = true
+		if err := os.Mkdir(filepath.Join(dir, filepath.Dir(evidence.ChainFile)), 0o700); err != nil {
+			return cli.Misuse(cli.CodeFile, "", err)
+		}
+		in := evidence.Input{Parameters: p, Open: openExport(filepath.Join(dir, evidence.ChainFile))}
+		if in.Checkpoint, err = saveChain(ctx, a, r, dir); err != nil {
+			return err
+		}
+		bar := a.NewProgress("computing the report", 0, false)
+		defer bar.Done()
+		in.Progress = func(p chain.Progress) { bar.Set(p.Done) }
+		report, err = evidence.Write(ctx, in, directory(dir))
+		return reportFailed(err)
+	})
+	switch {
+	case errors.Is(err, outfile.ErrNotEmpty):
+		return cli.Misuse(cli.CodeFile, "choose a new directory, so that the report has no files of another one", fmt.Errorf("--out %w", err))
+	case err != nil && !began:
+		return cli.Misuse(cli.CodeFile, "", fmt.Errorf("create the report's directory: %w", err))
+	case err != nil:
+		return err
+	}
+	out := struct {
+		Directory  string `json:"directory"`
+		From       string `json:"from"`
+		To         string `json:"to"`
+		Entries    uint64 `json:"entries"`
+		Exceptions uint64 `json:"exceptions"`
+	}{r.out, p.From.UTC().Format(time.RFC3339), p.To.UTC().Format(time.RFC3339), report.Count(), report.Exceptions}
+	return a.Say(out, "wrote %s: %s, %s\n  period  %s up to, but not including, %s\n  read    %s first\n", r.out, plural.Of(report.Count(), "entry"),
+		plural.Of(report.Exceptions, "exception"), out.From, out.To, filepath.Join(r.out, "report.md"))
+}
+
+// reportFailed gives a report's errors their codes and hints.
+func reportFailed(err error) error {
+	var bad *chain.BadEntryError
+	switch {
+	case errors.Is(err, evidence.ErrCheckpoint):
+		return cli.Failf(cli.CodeNotVerified, "use a checkpoint of the same cluster that is older than the export; if two signed roots differ for the same size, keep both as evidence", "%w", err)
+	case errors.As(err, &bad):
+		return cli.Failf(cli.CodeNotVerified, "run `exonode verify` for details, and get the chain from another source", "the chain does not verify, so there is no report: %w", err)
+	case errors.Is(err, evidence.ErrEmpty):
+		return cli.Misuse(cli.CodeUsage, "check the dates, and their time zone", err)
+	case errors.Is(err, evidence.ErrPartial):
+		return cli.Misuse(cli.CodeExport, "export the chain again without --from", err)
+	}
+	return err
+}
+
+// saveChain saves the chain in the report, and returns the checkpoint that covers it.
+func saveChain(ctx context.Context, a *cli.App, r *reporting, dir string) (note *checkpoint.Note, err error) {
+	if r.checkpoint != "" {
+		if note, err = a.ReadCheckpoint(r.checkpoint); err != nil {
+			return nil, err
+		}
+	}
+	s, err := a.OpenTarget(ctx, &r.target)
+	if err != nil {
+		return nil, badTarget(a, &r.target, err)
+	}
+	defer s.Close()
+	warnOfAhead(a, s)
+	if node, live := s.Source.(livechain.Source); live {
+		if r.wait == cli.WaitWitnessed {
+			node.Reader = node.Reader.Witnessed()
+		}
+		within, cancel := context.WithTimeout(ctx, a.Timeout)
+		defer cancel()
+		if note, err = node.Reader.Checkpoint(within, node.End); err != nil {
+			return nil, fmt.Errorf("get a checkpoint that covers all %d entries: %w", node.End, err)
+		}
+		c := &note.Checkpoint
+		s.Source, s.Head, s.Root = livechain.Source{Reader: node.Reader, End: c.Size}, nil, &c.Root
+	}
+	switch {
+	case s.From() > 0:
+		return nil, reportFailed(evidence.ErrPartial)
+	case s.Source.Size() == 0:
+		return nil, noGenesis(s.Ahead)
+	}
+	bar := a.NewProgress("copying "+s.Name, int64(s.Source.Size()), false)
+	err = outfile.Write(ctx, filepath.Join(dir, evidence.ChainFile), 0o600, func(f *os.File) error {
+		return verifier.Copy(ctx, f, s.Chain, func(p chain.Progress) { bar.Set(p.Done) })
+	})
+	bar.Done()
+	return note, reportFailed(err)
+}
+
+// openExport returns a function that opens an export.
+func openExport(path string) func() (*export.Reader, io.Closer, error) {
+	return func() (*export.Reader, io.Closer, error) {
+		f, err := os.Open(path)
+		if err != nil {
+			return nil, nil, err
+		}
+		r, err := export.NewReader(f)
+		if err != nil {
+			return nil, nil, errors.Join(err, f.Close())
+		}
+		return r, f, nil
+	}
+}
+
+// directory is a directory to which a report is written.
+type directory string
+
+// Create implements evidence.Output.
+func (d directory) Create(name string) (io.WriteCloser, error) {
+	path := filepath.Join(string(d), filepath.FromSlash(name))
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return nil, err
+	}
+	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+}

@@ -1,0 +1,189 @@
+package audit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/audit/evidence"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/chain/export"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+)
+
+func auditVerifyCommand(a *cli.App) *cobra.Command {
+	var policyFile string
+	cmd := &cobra.Command{
+		Use:   "verify DIR",
+		Short: "Verify a report: compute it again, and compare every byte",
+		Long: `Verify a report that "exonode audit report" wrote. The command verifies the report's copy
+of the chain, and computes the report again from that copy. If the result differs, it
+names each difference and exits with status 1. A file that was replaced by a symbolic
+link, a pipe or a device also counts as a difference.
+
+Anyone can make up a chain and write a correct report about it. To check that the chain
+comes from the right cluster, pass --trust. The chain must then be signed by the voters in
+the trust file, or by their successors. Get the trust file from someone you trust, not
+from the report.
+
+The trust file may be newer than the report, as long as the cluster's voters and keys
+haven't changed. The output then says how many entries the chain had gained in between.`,
+		Example: "  exonode audit verify q4 --trust trust.txt",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var policy *checkpoint.Policy
+			if policyFile != "" {
+				var err error
+				if policy, err = a.ReadTrustPolicy(policyFile); err != nil {
+					return err
+				}
+			}
+			v, err := verifyReport(cmd.Context(), a, args[0], policy)
+			if err != nil {
+				return err
+			}
+			if err := a.Show(v, v.print); err != nil {
+				return err
+			}
+			if !v.OK {
+				return cli.ErrSilent
+			}
+			return nil
+		},
+	}
+	cli.TrustFlag(cmd, &policyFile)
+	return cmd
+}
+
+// reportVerification is the outcome of audit verify.
+type reportVerification struct {
+	OK          bool                  `json:"ok"`
+	Directory   string                `json:"directory"`
+	Entries     uint64                `json:"entries"`
+	Exceptions  uint64                `json:"exceptions"`
+	Differences []evidence.Difference `json:"differences"`
+	// Covered is how many entries are covered by a checkpoint that satisfies the policy; nil without one.
+	Covered *uint64 `json:"covered,omitempty"`
+	// Newer counts the entries after the report's chain that the policy knows of.
+	Newer  uint64 `json:"newer_entries,omitempty"`
+	Format string `json:"format,omitempty"`
+	// last is the last entry in the period.
+	last uint64
+}
+
+// verifyReport computes a report again from the chain that it contains.
+func verifyReport(ctx context.Context, a *cli.App, dir string, policy *checkpoint.Policy) (*reportVerification, error) {
+	v := &reportVerification{Directory: dir, Differences: []evidence.Difference{}}
+	folder := os.DirFS(dir)
+	in, err := evidence.Load(folder)
+	switch {
+	case v.differs(err):
+		return v, nil
+	case errors.Is(err, evidence.ErrParameters):
+		return nil, cli.Misuse(cli.CodeFile, "use the release of exonode that wrote the report", err)
+	case err != nil:
+		const hint = "name the directory that `exonode audit report` wrote, with all of its files"
+		return nil, cli.Misuse(cli.CodeFile, hint, fmt.Errorf("%s is not a complete report: %w", dir, err))
+	}
+	v.Format = in.Format
+	comparison := evidence.NewComparison(folder)
+	bar := a.NewProgress("computing the report again", 0, false)
+	in.Progress = func(p chain.Progress) { bar.Set(p.Done) }
+	report, err := evidence.Write(ctx, *in, comparison)
+	bar.Done()
+	if v.differs(err) {
+		return v, nil
+	}
+	if err != nil {
+		return nil, reportFailed(err)
+	}
+	if policy != nil { // whose chain it is matters more than any difference
+		if err := v.cover(ctx, a, in, policy); err != nil {
+			return nil, err
+		}
+	}
+	found, err := comparison.Differences(evidence.ChainFile)
+	if err != nil {
+		return nil, err
+	}
+	v.Differences = append(v.Differences, found...)
+	v.OK, v.Entries, v.Exceptions, v.last = len(found) == 0, report.Count(), report.Exceptions, report.Last
+	return v, nil
+}
+
+// differs adds a difference if an error says that the files in verify/ are damaged.
+func (v *reportVerification) differs(err error) bool {
+	d, _ := errors.AsType[*evidence.Difference](err)
+	switch bad, isBad := errors.AsType[*chain.BadEntryError](err); {
+	case d != nil:
+	case errors.Is(err, evidence.ErrCheckpoint):
+		if isBad {
+			err = bad.Err
+		}
+		d = evidence.Damaged(evidence.CheckpointFile, cli.PlainText(err))
+	case isBad:
+		why := strings.TrimPrefix(cli.PlainText(bad.Err), cli.PlainText(export.ErrFormat)+": ")
+		what := "altered or missing"
+		if bad.Part == chain.PartCheck { // its hashes are right, but it breaks a rule
+			what = "invalid"
+		}
+		d = evidence.Damaged(evidence.ChainFile, fmt.Sprintf("entry %d is %s: %s", bad.Sequence, what, why))
+	default:
+		return false
+	}
+	v.Differences = append(v.Differences, *d)
+	return true
+}
+
+// cover finds out how many entries of a report's chain the signers in a policy vouch for.
+func (v *reportVerification) cover(ctx context.Context, a *cli.App, in *evidence.Input, policy *checkpoint.Policy) error {
+	var notes []*checkpoint.Note
+	if in.Checkpoint != nil {
+		notes = append(notes, in.Checkpoint)
+	}
+	open := func() (chain.Source, func(), error) {
+		r, file, err := in.Open()
+		if err != nil {
+			return nil, nil, err
+		}
+		return r, func() { _ = file.Close() }, nil // it was only read
+	}
+	f, newer, err := a.FollowCopy(ctx, open, policy, notes)
+	if err == nil {
+		v.Covered, v.Newer = &f.Signed, newer
+	}
+	return err
+}
+
+func (v *reportVerification) print(p *cli.Page) {
+	if !v.OK {
+		p.Printf("NOT VERIFIED  %s\n", cli.Visible(v.Directory))
+		for i := range v.Differences[:min(len(v.Differences), cli.MaxBad)] {
+			p.Printf("  %s\n", cli.Visible(v.Differences[i].String()))
+		}
+		if n := len(v.Differences); n > cli.MaxBad {
+			p.Printf("  and %d more: -o json names them\n", n-cli.MaxBad)
+		}
+		return
+	}
+	p.Printf("verified   %s: it is what the chain says, byte for byte\n  entries    %d in the period\n  exceptions %d\n", cli.Visible(v.Directory), v.Entries, v.Exceptions)
+	switch {
+	case v.Covered == nil:
+		p.Printf("  signed     not checked: pass --trust FILE, from `exonode trust export`\n")
+	case *v.Covered > v.last:
+		p.Printf("  signed     a checkpoint that satisfies the trust file covers the whole period\n")
+	default:
+		p.Printf("  signed     a checkpoint that satisfies the trust file covers the first %d entries, but the period ends with entry %d\n", *v.Covered, v.last)
+	}
+	if v.Newer > 0 {
+		p.Printf("  newer      %s\n", cli.NewerText(v.Newer, "report"))
+	}
+	if v.Format == evidence.Format {
+		p.Printf("  format     that of an earlier release, without an access review: for one, run `exonode audit report` with --file %s\n", evidence.ChainFile)
+	}
+}

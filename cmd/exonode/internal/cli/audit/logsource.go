@@ -1,0 +1,114 @@
+package audit
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/tlogtiles"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/client/monitor"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/certfile"
+	"github.com/exonode/exonode/internal/renew"
+	"github.com/exonode/exonode/internal/reread"
+)
+
+// firstRetry is how long the monitor waits before it asks a second time, within a round.
+const firstRetry = 500 * time.Millisecond
+
+// outsideLog is a log that a command watches from outside.
+type outsideLog struct {
+	monitor.Source
+	// url is "" for a directory, and credentials is nil then.
+	url         string
+	credentials client.Credentials
+}
+
+// openLog returns the log at a URL or in a directory. Requests carry the token, if it is not "".
+func openLog(a *cli.App, where string, token *reread.File[string]) (*outsideLog, error) {
+	if strings.HasPrefix(where, "http://") || strings.HasPrefix(where, "https://") {
+		url := strings.TrimRight(where, "/")
+		keeper, err := a.Keeper(token, atLog(url))
+		if err != nil {
+			return nil, err
+		}
+		shown := &http.Client{Transport: &bearing{credentials: keeper}, Timeout: a.Timeout}
+		return &outsideLog{monitor.NewHTTP(url, shown, firstRetry), url, keeper}, nil
+	}
+	info, err := os.Stat(where)
+	if err == nil && !info.IsDir() {
+		err = fmt.Errorf("%s is a file", where)
+	}
+	if err != nil {
+		return nil, cli.Misuse(cli.CodeFile, "use a URL that starts with http:// or https://, or a directory with the log's files", fmt.Errorf("read the log: %w", err))
+	}
+	return &outsideLog{Source: monitor.Dir(where)}, nil
+}
+
+// bearing sends requests without a body, with the current credential.
+type bearing struct {
+	credentials client.Credentials
+	transports  certfile.Transports
+}
+
+// RoundTrip implements http.RoundTripper.
+func (b *bearing) RoundTrip(r *http.Request) (*http.Response, error) {
+	used := b.credentials.Current()
+	res, err := present(r, used, &b.transports)
+	if err == nil && !refuses(res) || !b.credentials.Renew(r.Context(), used, false) {
+		return res, err
+	}
+	if err == nil {
+		_ = res.Body.Close() // it was only read
+	}
+	return present(r, b.credentials.Current(), &b.transports)
+}
+
+func present(r *http.Request, c *client.Credential, via *certfile.Transports) (*http.Response, error) {
+	if c.Token != "" {
+		r = r.Clone(r.Context())
+		r.Header.Set("Authorization", "Bearer "+c.Token)
+	}
+	//exonode:exempt it only passes on a monitor's requests, with the current credential
+	return via.For(c.TLS).RoundTrip(r)
+}
+
+// refuses reports whether a response refuses the caller. A node answers 429 after too many refusals.
+func refuses(res *http.Response) bool {
+	return res.StatusCode == http.StatusUnauthorized || res.StatusCode == http.StatusForbidden || res.StatusCode == http.StatusTooManyRequests
+}
+
+// atLog returns the probe for a log's server. It asks for a tile too, which needs more rights than the checkpoint.
+func atLog(url string) renew.Probe {
+	return func(ctx context.Context, next, _ *client.Credential) error {
+		var fresh certfile.Transports
+		defer fresh.For(next.TLS).CloseIdleConnections()
+		get := func(path string) error {
+			r, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/"+path, nil)
+			if err != nil {
+				return err
+			}
+			res, err := present(r, next, &fresh)
+			if err != nil {
+				return renew.Failed(err)
+			}
+			defer res.Body.Close()
+			switch {
+			case refuses(res):
+				return fmt.Errorf("the log refuses it: GET %s: %s", r.URL.Redacted(), res.Status)
+			case res.StatusCode >= http.StatusInternalServerError:
+				return fmt.Errorf("%w: %s", reread.ErrUndecided, res.Status)
+			}
+			return nil
+		}
+		if err := get(tlogtiles.CheckpointPath); err != nil {
+			return err
+		}
+		return get(tlogtiles.Tile{Width: chain.TileWidth}.Path())
+	}
+}

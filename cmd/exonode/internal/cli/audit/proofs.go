@@ -1,0 +1,379 @@
+package audit
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/chain/receipt"
+	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/node/checkpoints"
+)
+
+// checkpointView is the JSON output for a checkpoint.
+type checkpointView struct {
+	Origin string     `json:"origin"`
+	Size   uint64     `json:"size"`
+	Root   chain.Hash `json:"root"`
+	Note   string     `json:"note"`
+}
+
+func checkpointCommand(a *cli.App) *cobra.Command {
+	var size uint64
+	cmd := &cobra.Command{
+		Use:   "checkpoint",
+		Short: "Print the newest final checkpoint",
+		Long: `Print the newest final checkpoint. A checkpoint is a signed statement of the chain's size
+and of its Merkle tree's root. It is final once a quorum of the voters has cosigned it.
+The formats are C2SP tlog-checkpoint and tlog-cosignature.`,
+		Example: "  exonode checkpoint --size 1000 > checkpoint.txt",
+		Args:    cli.NoArgs,
+		RunE: a.Online(func(ctx context.Context, c *client.Client, _ []string) error {
+			n, err := c.Checkpoint(ctx, size)
+			if err != nil {
+				return err
+			}
+			p := &n.Checkpoint
+			return a.Say(checkpointView{p.Origin, p.Size, p.Root, string(n.Bytes())}, "%s", n.Bytes())
+		}),
+	}
+	cmd.Flags().Uint64Var(&size, "size", 0, "wait for a checkpoint with at least this many entries")
+	return cmd
+}
+
+func receiptCommand(a *cli.App) *cobra.Command {
+	var file, wait string
+	var envelope bool
+	cmd := &cobra.Command{
+		Use:   "receipt SEQUENCE",
+		Short: "Create an offline proof that an entry is in the chain",
+		Long: `Create a receipt: a file that proves offline that an entry is in the chain. The receipt
+contains the entry's header. With --envelope, it also contains the payload. Its format is
+C2SP tlog-proof.
+
+The recipient checks it with "exonode receipt verify", and needs a trust file from
+"exonode trust export" for that.
+
+If no checkpoint covers the entry yet, the command waits for one. If the recipient's trust
+file requires outside witnesses, use --wait witnessed.`,
+		Example: "  exonode receipt 42\n  exonode receipt 42 --envelope --out payment.tlog-proof",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			seq, err := cli.ParseSequence(args[0])
+			if err != nil {
+				return err
+			}
+			if wait != cli.WaitFinal && wait != cli.WaitWitnessed {
+				return cli.Usagef("--wait is %q: want %s or %s", wait, cli.WaitFinal, cli.WaitWitnessed)
+			}
+			return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
+				r, err := cli.CheckpointReader(c, wait).Receipt(ctx, seq, envelope)
+				if err != nil {
+					return err
+				}
+				if envelope && r.Envelope == nil {
+					a.Note("entry %d is redacted or has expired: the receipt has no envelope", seq)
+				}
+				if file == "-" {
+					_, err := a.Stdout.Write(r.Bytes())
+					return err
+				}
+				if file == "" {
+					file = strconv.FormatUint(seq, 10) + receipt.Suffix
+				}
+				if err := outfile.WriteBytes(ctx, file, 0o644, r.Bytes()); err != nil {
+					return cli.Misuse(cli.CodeFile, "", fmt.Errorf("write the receipt: %w", err))
+				}
+				out := map[string]any{"file": file, "bytes": len(r.Bytes()), "sequence": seq, "size": r.Note.Checkpoint.Size}
+				return a.Say(out, "%s proves entry %d in the tree of %d entries (%d bytes)\n", file, seq, r.Note.Checkpoint.Size, len(r.Bytes()))
+			})
+		},
+	}
+	cmd.Flags().StringVar(&file, "out", "", "`file` to write, - for standard output (default: SEQUENCE"+receipt.Suffix+")")
+	cli.Formerly(cmd.Flags(), "out", "file")
+	cmd.Flags().BoolVar(&envelope, "envelope", false, "include the payload")
+	cmd.Flags().StringVar(&wait, "wait", cli.WaitFinal, "wait until the checkpoint has this `state`: final, or witnessed (also cosigned by a quorum of outside witnesses)")
+	_ = cmd.RegisterFlagCompletionFunc("wait", cobra.FixedCompletions([]string{cli.WaitFinal, cli.WaitWitnessed}, cobra.ShellCompDirectiveNoFileComp))
+	cmd.AddCommand(receiptVerifyCommand(a))
+	return cmd
+}
+
+// provedView is the output for a verified receipt.
+type provedView struct {
+	OK       bool       `json:"ok"`
+	Origin   string     `json:"origin"`
+	Size     uint64     `json:"size"`
+	Sequence uint64     `json:"sequence"`
+	Hash     chain.Hash `json:"hash"`
+	Time     string     `json:"time"`
+	Source   string     `json:"source"`
+	ID       string     `json:"id"`
+	Kind     string     `json:"kind"`
+	// Workspace, Subject, Principal and Verdict are as in an entry.
+	Workspace string        `json:"workspace"`
+	Subject   string        `json:"subject,omitempty"`
+	Principal string        `json:"principal"`
+	Verdict   *view.Verdict `json:"verdict,omitempty"`
+	Envelope  bool          `json:"envelope"`
+	Cosigned  []cosignView  `json:"cosigned"`
+	// Payload is nil if the receipt has no envelope.
+	Payload *view.Payload `json:"payload,omitempty"`
+}
+
+type cosignView struct {
+	Witness string `json:"witness"`
+	Time    string `json:"time"`
+}
+
+func cosignViews(j *checkpoint.Judgement) []cosignView {
+	views := []cosignView{}
+	for _, by := range j.Cosigned {
+		views = append(views, cosignView{by.Witness, time.Unix(int64(by.Time), 0).UTC().Format(time.RFC3339)})
+	}
+	return views
+}
+
+// receiptCodes are the codes and hints for receipts that don't verify.
+var receiptCodes = cli.ErrorCodes{
+	{receipt.ErrFormat, cli.CodeReceipt, "use a file that `exonode receipt` wrote"},
+	{receipt.ErrNoEntry, cli.CodeReceipt, "the file is a proof without its entry: use a file that `exonode receipt` wrote, or check it with scripts/verify.py and an export"},
+	{checkpoint.ErrQuorum, cli.CodeNoQuorum, "use the trust file from the time of the receipt, or ask for a new receipt; if the trust file is older than the receipt, update it with `exonode trust follow`; also check that both are from the same cluster"},
+	{checkpoint.ErrSignature, cli.CodeBadReceipt, "a signature was forged or altered: keep the file as evidence"},
+	{chain.ErrProof, cli.CodeBadReceipt, "the entry isn't in the signed tree: the file was altered or forged"},
+	{receipt.ErrEntry, cli.CodeBadReceipt, "the header or the payload isn't the proven one: the file was altered"},
+}
+
+func receiptVerifyCommand(a *cli.App) *cobra.Command {
+	var policyFile string
+	cmd := &cobra.Command{
+		Use:   "verify FILE",
+		Short: "Verify a receipt offline",
+		Long: `Verify a receipt offline, and show its entry and payload. The command checks three things,
+and exits with status 1 if any of them fails:
+- The checkpoint has the signatures that the trust file requires.
+- The Merkle proof leads from the entry to the checkpoint's root.
+- The header and the payload in the receipt belong to that entry.
+
+The log's key and the voters can change, so use a trust file from the time of the receipt.
+Keep your old trust files, or ask for a new receipt for the same entry.`,
+		Example: "  exonode trust export > trust.txt\n  exonode receipt verify 42.tlog-proof --trust trust.txt\n  exonode receipt 42 --out - | exonode receipt verify - --trust trust.txt",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			policy, err := a.ReadTrustPolicy(policyFile)
+			if err != nil {
+				return err
+			}
+			b, err := a.ReadLimited(args[0], receipt.MaxSize)
+			if err != nil {
+				return cli.Misuse(cli.CodeFile, "", fmt.Errorf("read the receipt: %w", err))
+			}
+			v, err := verifyReceipt(b, policy)
+			if err != nil {
+				return receiptCodes.Wrap(err, cli.FileName(args[0])+" does not verify: ")
+			}
+			return a.Show(v, func(p *cli.Page) { v.print(p, cli.FileName(args[0])) })
+		},
+	}
+	cli.TrustFlag(cmd, &policyFile)
+	return cmd
+}
+
+func verifyReceipt(b []byte, policy *checkpoint.Policy) (*provedView, error) {
+	r, err := receipt.Parse(b)
+	if err != nil {
+		return nil, err
+	}
+	p, err := r.Verify(policy)
+	if err != nil {
+		return nil, err
+	}
+	c, e := &r.Note.Checkpoint, view.New(&chain.Entry{Header: p.Header, Hash: p.Hash, Envelope: p.Envelope})
+	v := &provedView{
+		OK: true, Origin: c.Origin, Size: c.Size, Sequence: e.Sequence, Hash: e.Hash, Time: e.Time,
+		Source: e.Source, ID: e.ID, Kind: e.Kind, Workspace: e.Workspace, Subject: e.Subject, Principal: e.Principal,
+		Verdict: e.Verdict, Envelope: p.Envelope != nil, Cosigned: cosignViews(&p.By),
+	}
+	if p.Envelope != nil {
+		v.Payload = &e.Payload
+	}
+	return v, nil
+}
+
+func (v *provedView) print(p *cli.Page, file string) {
+	line := func(name, format string, args ...any) {
+		p.Printf("  %-9s %s\n", name, cli.Visible(fmt.Sprintf(format, args...)))
+	}
+	p.Printf("%s is genuine\n", file)
+	line("log", "%s", v.Origin)
+	line("entry", "%d of %d", v.Sequence, v.Size)
+	line("hash", "%s", v.Hash)
+	line("time", "%s", v.Time)
+	line("event", "%s %s of %s", v.Kind, v.ID, v.Source)
+	line("workspace", "%s", v.Workspace)
+	if v.Subject != "" {
+		line("subject", "%s", v.Subject)
+	}
+	line("principal", "%s", v.Principal)
+	if v.Verdict != nil {
+		line("verdict", "%s", cli.VerdictText(v.Verdict.Decision, v.Verdict.Gate, v.Verdict.Reasons))
+		// A denial names a request too, if its event was approved but couldn't take effect.
+		if v.Verdict.Request != 0 && v.Verdict.Decision != chain.Deny.String() {
+			line("approved", "the verdict names request %d, whose approval admitted this entry", v.Verdict.Request)
+			line("", "The receipt doesn't say who approved. `exonode get %d` lists the approvals,", v.Sequence)
+			line("", "and each is an entry with its own receipt.")
+		}
+	}
+	for _, c := range v.Cosigned {
+		line("cosigned", "%s at %s", c.Witness, c.Time)
+	}
+	if v.Payload == nil {
+		line("payload", "not in the receipt; the header has its hash")
+	} else {
+		line("payload", "%s", strings.TrimSuffix(fmt.Sprintf("%d bytes, %s", v.Payload.Size, v.Payload.ContentType), ", "))
+		var data cli.Page
+		cli.PrintData(&data, v.Payload.Data)
+		for text := range strings.Lines(data.String()) {
+			p.WriteString("  " + text) // deeper than the receipt's own lines, which a payload could imitate
+		}
+	}
+}
+
+func trustCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "trust",
+		Short: "Export and update the trust file, which has the keys that you verify against",
+		Args:  cli.NoArgs,
+	}
+	var file string
+	export := &cobra.Command{
+		Use:   "export",
+		Short: "Export the public keys needed to verify this cluster",
+		Long: `Export the cluster's trust file, which you need to verify its receipts and exports. The
+file contains the log's public key and the voters' public keys. It also says how many
+voters must cosign a checkpoint. Its format is C2SP tlog-policy.
+
+All later verification relies on this file. So get it once, from a node that you trust,
+and over a connection that you trust.`,
+		Example: "  exonode trust export > trust.txt",
+		Args:    cli.NoArgs,
+		RunE: a.Online(func(ctx context.Context, c *client.Client, _ []string) error {
+			p, err := c.TrustPolicy(ctx)
+			if err != nil {
+				return err
+			}
+			if file == "" {
+				return a.Say(map[string]string{"policy": p.String()}, "%s", p.String())
+			}
+			if err = writePolicy(ctx, file, p); err == nil && a.Output != "json" {
+				a.Note("wrote %s: the cluster's public keys, for --trust", file)
+			}
+			return err
+		}),
+	}
+	export.Flags().StringVar(&file, "out", "", "output `file` (default: standard output)")
+	cli.Formerly(export.Flags(), "out", "file")
+	cmd.AddCommand(export, trustFollowCommand(a))
+	return cmd
+}
+
+func writePolicy(ctx context.Context, file string, p *checkpoint.Policy) error {
+	if err := outfile.WriteBytes(ctx, file, 0o644, []byte(p.String())); err != nil {
+		return cli.Misuse(cli.CodeFile, "", fmt.Errorf("write the trust file: %w", err))
+	}
+	return nil
+}
+
+// followView is the JSON output of trust follow.
+type followView struct {
+	OK      bool   `json:"ok"`
+	Origin  string `json:"origin"`
+	Entries uint64 `json:"entries"`
+	Last    uint64 `json:"last"`
+	Policy  string `json:"policy"`
+	// Changes lead from the old policy to this one.
+	Changes []checkpoints.Change `json:"changes"`
+}
+
+func trustFollowCommand(a *cli.App) *cobra.Command {
+	var t cli.TargetFlags
+	var policyFile, out string
+	cmd := &cobra.Command{
+		Use:   "follow",
+		Short: "Update a trust file to the cluster's current keys",
+		Long: `Update your trust file after the cluster's keys or voters have changed. The command
+verifies the whole chain, and finds a checkpoint in it that satisfies your trust file.
+From there, it follows each change that the previous voters confirmed.
+
+If you have added outside witnesses to the file, or raised the threshold of its group
+"cluster", the new file keeps those edits. However, the command doesn't require outside
+witnesses to confirm a change, because checkpoints in the chain lack their signatures.
+
+The command never goes back to an older chain. It also can't follow a recovery from quorum
+loss, which starts a new log. After a recovery, get a new trust file from someone you
+trust.`,
+		Example: "  exonode trust follow --trust trust.txt --file chain.bin --out newer.txt",
+		Args:    cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := cmp.Or(t.Check(), t.Again()); err != nil {
+				return err
+			}
+			policy, err := a.ReadTrustPolicy(policyFile)
+			if err != nil {
+				return err
+			}
+			f, err := a.FollowFrom(cmd.Context(), targetOpener(cmd.Context(), a, &t), policy, nil)
+			if err != nil {
+				return err
+			}
+			v := followView{OK: true, Origin: f.Origin, Entries: f.Entries, Last: f.Last, Policy: f.Policy.String(), Changes: append([]checkpoints.Change{}, f.Changes...)}
+			if out != "" {
+				if err := writePolicy(cmd.Context(), out, f.Policy); err != nil {
+					return err
+				}
+			}
+			a.Note("followed %s from entry %d: %s", v.Origin, policy.Size, plural.Of(len(v.Changes), "change"))
+			voters := false
+			for _, c := range v.Changes {
+				a.Note("  entry %d changed the %s", c.Entry, c.What)
+				voters = voters || c.What == "voters"
+			}
+			if f.Unconfirmed != 0 {
+				a.Note("entry %d has a new log key that no checkpoint confirms yet: run the command again in a moment", f.Unconfirmed)
+			}
+			if voters && policy.Quorum != "cluster" {
+				a.Note("only the voters confirmed the changes, not the outside witnesses in your trust file: checkpoints in the chain don't have their signatures")
+			}
+			return a.Show(v, func(p *cli.Page) {
+				if out == "" {
+					p.WriteString(v.Policy)
+				}
+			})
+		},
+	}
+	t.Register(cmd, a, true)
+	cli.TrustFlag(cmd, &policyFile)
+	cmd.Flags().StringVar(&out, "out", "", "output `file` (default: standard output)")
+	return cmd
+}
+
+// targetOpener opens a target once for each pass of FollowFrom.
+func targetOpener(ctx context.Context, a *cli.App, t *cli.TargetFlags) func() (chain.Source, func(), error) {
+	return func() (chain.Source, func(), error) {
+		s, err := a.OpenTarget(ctx, t)
+		if err != nil {
+			return nil, nil, err
+		}
+		return s.Source, s.Close, nil
+	}
+}

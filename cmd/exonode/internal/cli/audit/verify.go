@@ -1,0 +1,136 @@
+package audit
+
+import (
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node"
+)
+
+func verifyCommand(a *cli.App) *cobra.Command {
+	var t cli.TargetFlags
+	var trust cli.TrustFlags
+	var fullCoverage bool
+	cmd := &cobra.Command{
+		Use:   "verify",
+		Short: "Verify the chain of a cluster, a stopped node or an export",
+		Long: `Verify a chain from entry 0. The command checks:
+- the encodings, hashes, times and payloads of all entries, and the Merkle tree
+- that each event ID is unique
+- that each verdict follows from the policy that was in force at the time
+- that each payload matches its schema, and that each submitter had the necessary role
+- the signatures of the checkpoints in the chain
+
+This shows that the chain is consistent, but anyone can make up a consistent chain. To
+check that it comes from the right cluster, pass --trust. The checkpoints must then be
+signed by the keys in the trust file, or by keys that the chain records as their
+successors.
+
+The output says how many entries a signed checkpoint covers. With --full-coverage, the
+command fails unless that is every entry. It asks a running node for a new checkpoint. To
+prepare a file for this check, run "exonode checkpoint" first. Then export only the
+entries that the checkpoint covers, with "exonode export --to".
+
+By default, the command reads the chain from a running node. With --file, it reads an
+export. With --data-dir, it reads a stopped node's directory, and also checks the node's
+stored Merkle tree and its index of IDs.
+
+The exit status is 1 if anything is wrong. The output names up to 1,000 wrong verdicts,
+and counts the others. Verification stops at an unrecoverable error, such as a broken
+link.`,
+		Example: `  exonode verify --data-dir /var/lib/exonode
+  exonode verify --file chain.bin -o json
+  zcat chain.jsonl.gz | exonode verify --file -
+  exonode verify --file chain.bin --trust trust.txt --checkpoint checkpoint.txt --full-coverage`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := t.Check(); err != nil {
+				return err
+			}
+			if fullCoverage && trust.Policy == "" {
+				return cli.Usagef("--full-coverage is for --trust, which says whose checkpoints count")
+			}
+			policy, beside, err := trust.Read(a)
+			if err == nil && policy != nil {
+				err = t.Again()
+			}
+			if err != nil {
+				return err
+			}
+			s, err := a.OpenTarget(cmd.Context(), &t)
+			if err != nil {
+				return badTarget(a, &t, err)
+			}
+			v, unfinished := a.Verify(cmd.Context(), s)
+			if t.Live() {
+				defer s.Close()
+			} else {
+				s.Close()
+			}
+			switch {
+			case v.IsBad():
+			case unfinished != nil:
+				return unfinished
+			case v.Size == 0:
+				return noGenesis(s.Ahead)
+			case policy != nil:
+				if err := checkCoverage(cmd.Context(), a, &t, s, v, policy, beside, fullCoverage); err != nil {
+					return err
+				}
+			}
+			if err := a.Show(v, v.Print); err != nil {
+				return err
+			}
+			if v.IsBad() && unfinished == nil {
+				return cli.ErrSilent
+			}
+			return unfinished
+		},
+	}
+	t.Register(cmd, a, true)
+	cli.TrustFlag(cmd, &trust.Policy)
+	cmd.Flags().StringVar(&trust.Checkpoint, "checkpoint", "", "`file` with a checkpoint of the chain; requires --trust")
+	cmd.Flags().BoolVar(&fullCoverage, "full-coverage", false, "fail unless a checkpoint that satisfies the trust file covers all entries")
+	return cmd
+}
+
+// warnOfAhead warns if a stopped node's ledger may lack acknowledged entries.
+func warnOfAhead(a *cli.App, t *cli.Target) {
+	if t.Ahead != nil && t.Ahead.Commands > 0 {
+		a.Note("warning: the newest entries may be missing: Raft's log has %s that the ledger lacks. Start the node, stop it with SIGTERM, and try again",
+			plural.Of(t.Ahead.Commands, "command"))
+	}
+}
+
+// noGenesis is cli.ErrNoGenesis, or a better error if Raft's log has commands.
+func noGenesis(ahead *node.LogAhead) error {
+	if ahead == nil || ahead.Commands == 0 {
+		return cli.ErrNoGenesis
+	}
+	return cli.Failf(cli.CodeNoGenesis, "start the node, which applies committed commands, then try again",
+		"the ledger is empty, but Raft's log still has %s", plural.Of(ahead.Commands, "command"))
+}
+
+// badTarget turns damage that is found when the target is opened into a verdict.
+func badTarget(a *cli.App, t *cli.TargetFlags, err error) error {
+	var c *ledger.CorruptError
+	if !errors.As(err, &c) {
+		return err
+	}
+	problem := verifier.Problem{Part: chain.Part(c.Part), Err: err}
+	if c.HasSequence {
+		problem.Sequence = &c.Sequence
+	}
+	v := &cli.Verification{Source: t.Data}
+	v.SetResult(&verifier.Result{Problems: []verifier.Problem{problem}})
+	if err := a.Show(v, v.Print); err != nil {
+		return err
+	}
+	return cli.ErrSilent
+}

@@ -1,0 +1,335 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/backup"
+	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
+	"github.com/exonode/exonode/internal/bucket"
+	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/verifier"
+)
+
+func backupCommand(a *cli.App) *cobra.Command {
+	var node, out, after, series string
+	cmd := &cobra.Command{
+		Use:   "backup",
+		Short: "Back up a running cluster",
+		Long: `Back up a running cluster from any of its nodes. You need the auditor role, without a
+scope.
+
+The backup contains all entries that were acknowledged before it began, the events that
+wait for approval, and a final checkpoint. It contains neither private keys nor the
+cluster's secret. It isn't encrypted.
+
+For incremental backups, use --series. The first run writes a full backup into the
+directory, and each later run adds a file with the new entries. The command refuses a
+series from which a file is missing. If you prefer to name the files yourself, use --out
+and --after.
+
+All three flags also take s3://BUCKET/PATH, and then need no room on the local disk. The
+credentials come from the usual places, such as AWS_ACCESS_KEY_ID (see docs/BUCKETS.md).
+
+The command verifies the entries as it reads them. The file appears only once it is
+complete. If the file already exists and has entries that the node lacks, the command
+doesn't replace it.
+
+A cluster without a quorum can't make a checkpoint final. If there is no final checkpoint
+within --timeout, the command backs up the entries that the node has, and exits with
+status 4.`,
+		Example: `  exonode backup --out full.backup
+  exonode backup --series /backup/exonode
+  exonode backup --series s3://acme-backups/exonode
+  exonode backup --after full.backup --out - | gzip > monday.backup.gz`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := checkLocations(out, after, series); err != nil {
+				return err
+			}
+			switch {
+			case (out == "") == (series == ""):
+				return cli.Usagef("set either --out to a file or -, or --series to a directory")
+			case series != "" && after != "":
+				return cli.Usagef("--after is for --out: a series continues its newest file")
+			case out == "-" && cli.IsTerminal(a.Stdout):
+				return cli.Usagef("--out is -, but standard output is a terminal: redirect it")
+			case namesFolder(out):
+				return cli.Usagef("--out needs the name of an object, as in s3://BUCKET/full.backup; for a folder, use --series")
+			case sameFile(out, after) || sameObject(out, after):
+				return cli.Usagef("--out would replace --after: name a new file")
+			}
+			if series != "" && !bucket.IsS3(series) {
+				unlock, err := lockSeries(series)
+				if err != nil {
+					return err
+				}
+				defer unlock()
+			}
+			b := &backingUp{app: a}
+			after, out := after, out // the flags must stay as typed, for ExplainSort
+			err := b.findStart(cmd.Context(), series, after)
+			if series != "" && err == nil {
+				after = series
+				out, err = partPath(series, b.start.Head.Size)
+			}
+			if err == nil {
+				err = b.open(cmd.Context(), node, after, out)
+			}
+			if err != nil {
+				return fmt.Errorf("nothing was backed up: %w", err)
+			}
+			defer b.close()
+			if err := b.run(cmd.Context(), out, series != ""); err != nil {
+				return err
+			}
+			reportBackup(cmd.Context(), a, node)
+			return nil
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&node, "node", "", "`node` to read from: its name, address, ID or the start of its ID (default: the first that responds)")
+	flags.StringVar(&out, "out", "", "output `file`, s3://BUCKET/NAME, or - for standard output")
+	flags.StringVar(&after, "after", "", "write only the entries that are newer than this earlier backup `file`")
+	flags.StringVar(&series, "series", "", "`directory` of an incremental series, created if missing, or s3://BUCKET/PREFIX")
+	cmd.AddCommand(backupVerifyCommand(a))
+	return cmd
+}
+
+func sameFile(a, b string) bool {
+	x, errX := os.Stat(a)
+	y, errY := os.Stat(b)
+	return errX == nil && errY == nil && os.SameFile(x, y)
+}
+
+// backingUp is a backup in progress. It is also the source that is verified, up to its end.
+type backingUp struct {
+	livechain.Source
+	app   *cli.App
+	name  string
+	close func()
+	start chain.Start
+	// end is the last entry to write, and root the root up to there. note is its checkpoint. If there
+	// is none, unsigned says why.
+	end      chain.Head
+	root     chain.Hash
+	note     *checkpoint.Note
+	unsigned error
+	out      *backup.Writer
+}
+
+// findStart sets the start to the end of a series or an earlier backup, if there is one.
+func (b *backingUp) findStart(ctx context.Context, series, after string) error {
+	switch {
+	case series != "":
+		parts, err := partsIn(ctx, series)
+		if len(parts) == 0 {
+			return err
+		}
+		if b.start, err = backup.End(ctx, parts); errors.Is(err, backup.ErrSeries) || errors.Is(err, backup.ErrDamaged) {
+			return cli.Failf("", "a restore needs every file of a series: repair it from a copy, or begin a new one in another directory", "%w", err)
+		}
+		return err
+	case after != "":
+		previous, done, err := openBackup(ctx, b.app, []string{after})
+		if err != nil {
+			return err
+		}
+		done()
+		b.start = previous.End
+	}
+	return nil
+}
+
+// open connects to the node, and finds the end of the backup. It checks that the node's chain continues
+// the backup named after, and any that out would replace.
+func (b *backingUp) open(ctx context.Context, node, after, out string) (err error) {
+	t, err := b.app.OpenNode(ctx, node)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			t.Close()
+		}
+	}()
+	b.Source, b.name, b.close = t.Source.(livechain.Source), t.Name, t.Close
+	if err := b.findEnd(ctx); err != nil {
+		return err
+	}
+	if b.start.Head.Size > 0 {
+		err = b.continues(ctx, b.start.Head, after, "begin a new series")
+	} else {
+		var first chain.Entry
+		first, err = b.header(ctx, 0)
+		b.start.ChainID = first.Header.ChainID
+	}
+	if err != nil || out == "-" {
+		return err
+	}
+	return b.mayReplace(ctx, out)
+}
+
+// mayReplace returns an error if a file is a backup with entries that the node lacks. After a cluster has
+// lost its disks and begun an empty ledger, a scheduled backup must not destroy the last copy.
+func (b *backingUp) mayReplace(ctx context.Context, path string) error {
+	file := backupFile(path)
+	if bucket.IsS3(path) {
+		var err error
+		if file, err = findObject(ctx, path); errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err != nil {
+			return bucketError(err)
+		}
+	} else if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	old, err := backup.Open(ctx, []backup.File{file})
+	if errors.Is(err, backup.ErrDamaged) {
+		return nil // no backup that could be restored
+	} else if err != nil {
+		return err
+	}
+	return b.continues(ctx, old.End.Head, path, "write to a new file, and keep this one: it may be the only copy of its entries")
+}
+
+// continues returns an error unless the node's chain contains the head of an earlier backup.
+func (b *backingUp) continues(ctx context.Context, head chain.Head, name, remedy string) error {
+	hint := "if the node is behind, use another; if this is another cluster, or one that lost entries, " + remedy
+	if b.end.Size < head.Size {
+		return cli.Failf(cli.CodeSeries, hint, "%s has %d entries, but %s ends after %d", b.name, b.end.Size, name, head.Size)
+	}
+	e, err := b.header(ctx, head.Size-1)
+	if err == nil && e.Hash != head.Hash {
+		return cli.Failf(cli.CodeSeries, hint, "the chain of %s does not continue %s", b.name, name)
+	}
+	return err
+}
+
+// findEnd sets the end to a final checkpoint that covers every acknowledged entry. Without one, it
+// takes the node's own head.
+func (b *backingUp) findEnd(ctx context.Context) error {
+	final, cancel := context.WithTimeout(ctx, b.app.Timeout)
+	defer cancel()
+	h, err := b.Reader.At(client.Linearizable).Head(final)
+	if err == nil {
+		b.note, err = b.Reader.Checkpoint(final, h.Size)
+	}
+	if b.unsigned = err; err != nil {
+		b.note = nil
+		if b.end, b.root, err = b.Source.Grow(ctx); err == nil && b.end.Size == 0 {
+			return cli.ErrNoGenesis
+		}
+		return err
+	}
+	last, err := b.header(ctx, b.note.Checkpoint.Size-1)
+	b.end, b.root = chain.Head{Size: b.note.Checkpoint.Size, Hash: last.Hash, Time: last.Header.Time}, b.note.Checkpoint.Root
+	return err
+}
+
+// header returns an entry's header and hash. It waits until the node has the entry.
+func (b *backingUp) header(ctx context.Context, sequence uint64) (chain.Entry, error) {
+	for r, err := range b.Records(ctx, sequence, sequence+1) {
+		if err != nil {
+			return chain.Entry{}, err
+		}
+		return r.Decode()
+	}
+	return chain.Entry{}, errors.Join(ctx.Err(), fmt.Errorf("%s did not send entry %d", b.name, sequence))
+}
+
+// Size implements chain.Source.
+func (b *backingUp) Size() uint64 { return b.end.Size }
+
+// Grow implements chain.Growing. A payload was redacted while the backup ran, so the backup needs
+// another section, with the entry that records this.
+func (b *backingUp) Grow(ctx context.Context) (chain.Head, chain.Hash, error) {
+	if err := b.findEnd(ctx); err != nil {
+		return b.end, b.root, err
+	}
+	return b.end, b.root, b.out.Section(b.end.Size, b.note)
+}
+
+// write verifies the entries and writes them.
+func (b *backingUp) write(ctx context.Context, w io.Writer) (err error) {
+	if b.out, err = backup.NewWriter(w, b.start); err != nil {
+		return err
+	}
+	if err := b.out.Section(b.end.Size, b.note); err != nil {
+		return err
+	}
+	bar := b.app.NewProgress("backing up "+b.name, int64(b.end.Size-b.start.Head.Size), false)
+	defer bar.Done()
+	end, root := b.end, b.root
+	var failed error // a full disk says nothing about the entry
+	_, err = chain.Verify(ctx, b, chain.VerifyOptions{
+		Start: &b.start, Head: &end, Root: &root, Progress: func(p chain.Progress) { bar.Set(p.Done) }, Scratch: verifier.Scratch,
+		Check: func(e *chain.Entry) error {
+			failed = b.out.Write(e)
+			return failed
+		},
+	})
+	if failed != nil {
+		return failed
+	} else if err != nil {
+		return err
+	}
+	return b.out.Close()
+}
+
+// backupView is the output for a backup.
+type backupView struct {
+	File string     `json:"file,omitempty"`
+	From uint64     `json:"from"`
+	To   uint64     `json:"to"`
+	Hash chain.Hash `json:"hash"`
+	Root chain.Hash `json:"root"`
+	// Final is set if a final checkpoint covers all entries.
+	Final bool `json:"final"`
+}
+
+// run writes the backup, and reports it. A series gets no empty parts.
+func (b *backingUp) run(ctx context.Context, out string, series bool) (err error) {
+	report := &cli.App{Stdout: b.app.Stdout, Stderr: b.app.Stderr, Output: b.app.Output}
+	switch {
+	case series && b.end.Size == b.start.Head.Size:
+		out = ""
+	case out == "-":
+		err, report.Stdout = b.write(ctx, b.app.Stdout), b.app.Stderr
+	case bucket.IsS3(out):
+		err = upload(ctx, out, series, b.write)
+	default:
+		err = outfile.Write(ctx, out, 0o600, func(f *os.File) error { return b.write(ctx, f) })
+	}
+	if cli.Is[*os.PathError](err) {
+		return cli.Failf(cli.CodeFile, "", "the backup failed: %w", err)
+	} else if err != nil {
+		return fmt.Errorf("the backup failed: %w", err)
+	}
+	v := backupView{out, b.start.Head.Size, b.end.Size, b.end.Hash, b.root, b.note != nil}
+	err = report.Show(v, func(p *cli.Page) {
+		if v.From == v.To {
+			p.Printf("no entries are new since the previous backup\n")
+			return
+		}
+		if out == "-" {
+			out = "standard output"
+		}
+		p.Printf("wrote %s: entries %d to %d, verified\n  head  %s\n  root  %s\n", out, v.From, v.To-1, v.Hash, v.Root)
+	})
+	if err != nil || v.Final {
+		return err
+	}
+	return cli.WithStatus(cli.ExitPending, cli.Failf("", "the backup can be restored; `exonode status` shows what is wrong with the cluster",
+		"the backup has no final checkpoint, and may lack the newest entries: %s", cli.PlainText(b.unsigned)))
+}

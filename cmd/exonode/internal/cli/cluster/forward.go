@@ -1,0 +1,54 @@
+package cluster
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/plural"
+)
+
+// destinationView is the state of a destination, in the output of status.
+type destinationView struct {
+	Name   string `json:"name"`
+	Target string `json:"target"`
+	// Sending is set if the node leads. The next four fields are only meaningful then.
+	Sending bool    `json:"sending"`
+	Next    uint64  `json:"next_sequence"`
+	Behind  uint64  `json:"lag_entries"`
+	Lag     float64 `json:"lag_seconds"`
+	Problem string  `json:"problem,omitempty"`
+	// TooLarge counts the entries that lost their payload, on all nodes. They would fit a max-size of NeededSize.
+	TooLarge   uint64 `json:"too_large_entries,omitempty"`
+	NeededSize uint64 `json:"needed_max_size,omitempty"`
+}
+
+func newDestinationViews(all []client.Destination, nodes map[string]*client.Status) (views []destinationView) {
+	for _, d := range all {
+		v := destinationView{Name: d.Name, Target: d.Target, Sending: d.Sending, Next: d.Next, Behind: d.Behind, Lag: d.Lag.Seconds(), Problem: d.Problem}
+		for _, n := range nodes {
+			for _, o := range n.Destinations {
+				if o.Name == d.Name && o.Settings == d.Settings {
+					v.TooLarge, v.NeededSize = v.TooLarge+o.TooLarge, max(v.NeededSize, o.NeededSize)
+				}
+			}
+		}
+		views = append(views, v)
+	}
+	return views
+}
+
+func (v *destinationView) print(p *cli.Page) {
+	state := "up to date"
+	switch {
+	case !v.Sending:
+		state = "no report from a leader"
+	case v.Behind > 0:
+		state = fmt.Sprintf("%s (%v) behind", plural.Of(v.Behind, "entry"), time.Duration(v.Lag)*time.Second)
+	}
+	if v.TooLarge > 0 {
+		state += fmt.Sprintf("; no payload for %s above max-size", plural.Of(v.TooLarge, "entry"))
+	}
+	p.Printf("forward  %s to %s: %s\n", v.Name, v.Target, state)
+}

@@ -1,0 +1,96 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/node"
+)
+
+func rotateSecretCommand(a *cli.App) *cobra.Command {
+	var file, out string
+	cmd := &cobra.Command{
+		Use:   "rotate-secret",
+		Short: "Rotate the cluster's secret",
+		Long: `Write a cluster file with a new secret, and switch the running nodes to that secret. Nodes
+can then no longer join with the old file. Every member gets the new secret, so first
+remove any member that you don't trust.
+
+You need the operator role and the current cluster file, and the cluster needs a quorum.
+
+If some members are down, the exit status is 4. They get the new secret when they return.
+If the command is interrupted, repeat it with the same --out.`,
+		Example: "  exonode cluster rotate-secret --cluster cluster.json --out cluster-new.json",
+		Args:    cli.NoArgs,
+		RunE: a.Online(func(ctx context.Context, c *client.Client, _ []string) error {
+			return rotateSecret(ctx, a, c, file, out)
+		}),
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&file, "cluster", "cluster.json", "current cluster `file`")
+	cli.MarkSettings(flags)
+	flags.StringVar(&out, "out", "cluster-new.json", "new cluster `file`")
+	return cmd
+}
+
+func rotateSecret(ctx context.Context, a *cli.App, c *client.Client, file, out string) error {
+	current, err := node.LoadClusterFile(file)
+	if err != nil {
+		return cli.Misuse(cli.CodeClusterFile, "set --cluster to the current cluster file", err)
+	}
+	members, err := c.Members(ctx)
+	if err != nil {
+		return err
+	}
+	// The file is on disk before any node uses its secret.
+	next, created, err := nextClusterFile(current, out)
+	if err != nil {
+		return cli.Misuse(cli.CodeClusterFile, "set --out to a new file", err)
+	}
+	missing, err := c.RotateSecret(ctx, current.Secret.Reveal(), next.Secret.Reveal())
+	if code := api.CodeOf(err); created && (code == api.Unauthorized || code == api.BadField) { // no node has the secret
+		return cmp.Or(os.Remove(out), err)
+	}
+	if err != nil {
+		return err
+	}
+	var results []nodeResult
+	for _, m := range members {
+		r := nodeResult{Node: m.NodeID, Name: m.Name}
+		if slices.Contains(missing, m.NodeID) {
+			r.Problem = "it gets the new secret when it returns"
+		}
+		if m.Suffrage != "none" {
+			results = append(results, r)
+		}
+	}
+	last := "The old file admits no new nodes. Replace it with " + out + " on every host; no restart is needed."
+	if !created { // the caller may have meant to retire that file's secret
+		last += "\n" + out + " already existed, and its secret is the one in force. To retire it, pass that file with --cluster, and a new name with --out."
+	}
+	return showNodes(a, map[string]any{"file": out, "created": created, "nodes": results}, results, "has the new secret", last)
+}
+
+// nextClusterFile creates a cluster file with a new secret, or reads the one that an earlier attempt created.
+func nextClusterFile(current *node.ClusterFile, path string) (next *node.ClusterFile, created bool, err error) {
+	next, err = node.LoadClusterFile(path)
+	if err == nil && next.Hash != current.Hash {
+		return nil, false, errors.New(path + " belongs to another cluster")
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return next, false, err
+	}
+	if next, err = node.RenewClusterFile(current.Document); err != nil {
+		return nil, false, err
+	}
+	return next, true, node.CreateClusterFile(path, next)
+}

@@ -1,0 +1,400 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/health"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/server/describe"
+)
+
+// clusterView is the output of status: the cluster's health, one node's state, and the members as
+// seen by the leader or a node that is in touch with it.
+type clusterView struct {
+	Health   health.Report `json:"health"`
+	Node     string        `json:"node"`
+	Address  string        `json:"address"`
+	Version  string        `json:"version"`
+	Rules    uint64        `json:"rules,omitempty"`
+	Ready    bool          `json:"ready"`
+	NotReady string        `json:"not_ready,omitempty"`
+	Phase    string        `json:"phase"`
+	State    string        `json:"state"`
+	Leader   string        `json:"leader"`
+	Term     uint64        `json:"term"`
+	Commit   uint64        `json:"commit_index"`
+	Queue    uint64        `json:"queue_length"`
+	Started  string        `json:"started"`
+	CatchUp  *catchUpView  `json:"catch_up,omitempty"`
+	Head     cli.HeadView  `json:"head"`
+	Members  []memberView  `json:"members"`
+	Final    finalView     `json:"checkpoint"`
+	// ClockAhead is how far the node's clock is ahead of a quorum's, nil if that is unknown.
+	ClockAhead *float64 `json:"clock_ahead_seconds,omitempty"`
+	Warning    string   `json:"warning,omitempty"`
+	// Docket counts what waits for people. It is nil if the node doesn't report it.
+	Docket       *docketView       `json:"waiting,omitempty"`
+	Destinations []destinationView `json:"destinations,omitempty"`
+
+	asked string // the shown node's address, with its scheme
+}
+
+// finalView is the state of checkpoints.
+type finalView struct {
+	Size     uint64            `json:"final_size"`
+	At       string            `json:"final_at,omitempty"`
+	Cosigned uint32            `json:"cosigned"`
+	Problem  string            `json:"problem,omitempty"`
+	Refusals map[string]string `json:"refusals,omitempty"`
+	// Witnessed is the size of the newest checkpoint that outside witnesses cosigned.
+	Witnessed uint64            `json:"witnessed_size,omitempty"`
+	Witnesses map[string]string `json:"witnesses,omitempty"`
+}
+
+func newFinalView(c client.CheckpointStatus) finalView {
+	v := finalView{Size: c.Size, Cosigned: c.Cosigned, Problem: c.Problem, Refusals: c.Refusals, Witnessed: c.Witnessed, Witnesses: c.Witnesses}
+	if !c.At.IsZero() {
+		v.At = c.At.UTC().Format(time.RFC3339)
+	}
+	return v
+}
+
+// print prints the checkpoint's lines; names are those of the nodes.
+func (v *finalView) print(p *cli.Page, name func(id string) string) {
+	text := "none yet"
+	if v.Size > 0 {
+		text = fmt.Sprintf("%s at %s, cosigned by %s", plural.Of(v.Size, "entry"), v.At, plural.Of(v.Cosigned, "voter"))
+	}
+	p.Printf("final    %s\n", text)
+	if v.Witnessed > 0 {
+		p.Printf("         %s cosigned by outside witnesses\n", plural.Of(v.Witnessed, "entry"))
+	}
+	for _, outside := range slices.Sorted(maps.Keys(v.Witnesses)) {
+		p.Printf("         witness %s has not cosigned it: %s\n", outside, v.Witnesses[outside])
+	}
+	if v.Problem != "" {
+		p.Printf("         nothing newer: %s\n", v.Problem)
+	}
+	for _, id := range slices.Sorted(maps.Keys(v.Refusals)) {
+		p.Printf("         %s has not cosigned it: %s\n", name(id), v.Refusals[id])
+	}
+}
+
+// docketView counts what waits for people, as far as the caller may know.
+type docketView struct {
+	Requests        int `json:"requests"`
+	DanglingPermits int `json:"dangling_permits"`
+	Reviews         int `json:"reviews"`
+	OverdueReviews  int `json:"overdue_reviews"`
+	// Partial is set if the caller may not see everything.
+	Partial bool `json:"partial,omitempty"`
+	// Nodes are the requests to admit or remove a node.
+	Nodes []nodeRequestView `json:"nodes,omitempty"`
+}
+
+type nodeRequestView struct {
+	Request uint64 `json:"request"`
+	Title   string `json:"title"`
+}
+
+// nodeRequest describes a request about a node. Only its entry has the name of a node that isn't a member yet.
+func nodeRequest(ctx context.Context, r client.Reader, q *client.Request) nodeRequestView {
+	subject := q.Subject
+	if e, err := r.Get(ctx, q.Sequence); err == nil {
+		if v, err := cli.EntryView(&e); err == nil && v.Beside != nil {
+			subject = describe.Subject(q.Workspace, q.Kind, q.Subject, v.Beside.JSON)
+		}
+	}
+	return nodeRequestView{q.Sequence, describe.Title(q.Workspace, q.Kind, subject)}
+}
+
+// docket returns what waits for people, according to any node that responds. It returns nil if that
+// node doesn't report it.
+func docket(ctx context.Context, r client.Reader) *docketView {
+	ctx, cancel := context.WithTimeout(ctx, cli.AskTimeout)
+	defer cancel()
+	partial := false
+	r = r.OnPartial(func() { partial = true })
+	requests, err := r.Requests(ctx)
+	if err != nil {
+		return nil
+	}
+	permits, err := r.Permits(ctx)
+	if err != nil {
+		return nil
+	}
+	reviews, err := r.Reviews(ctx)
+	if err != nil {
+		return nil
+	}
+	v := &docketView{Requests: len(requests), Reviews: len(reviews), Partial: partial}
+	for i := range requests {
+		if q := &requests[i]; describe.AboutNode(q.Workspace, q.Kind) {
+			v.Nodes = append(v.Nodes, nodeRequest(ctx, r, q))
+		}
+	}
+	for _, p := range permits {
+		if p.Dangling {
+			v.DanglingPermits++
+		}
+	}
+	for _, r := range reviews {
+		if r.Overdue {
+			v.OverdueReviews++
+		}
+	}
+	return v
+}
+
+type catchUpView struct {
+	Have uint64 `json:"have"`
+	Want uint64 `json:"want"`
+}
+
+// memberView is the output for a member.
+type memberView struct {
+	ID       string `json:"id"`
+	ServerID string `json:"server_id,omitempty"`
+	Name     string `json:"name"`
+	Leader   bool   `json:"leader"`
+	Suffrage string `json:"suffrage"`
+	// Removing is set if the member's removal is committed but not carried out. It still takes part.
+	Removing bool   `json:"removing,omitempty"`
+	Gossip   string `json:"gossip"`
+	PeerAddr string `json:"peer_address"`
+	APIAddr  string `json:"api_address"`
+	Version  string `json:"version"`
+	// Answers is set if the member responded. The fields below come from its response.
+	Answers bool    `json:"answers"`
+	State   string  `json:"state,omitempty"`
+	Applied *uint64 `json:"applied_index,omitempty"`
+	Size    *uint64 `json:"entries,omitempty"`
+	Lag     *uint64 `json:"lag,omitempty"`
+	Build   string  `json:"build,omitempty"`
+	// Rules is the newest rules version that the member supports.
+	Rules      uint64 `json:"rules,omitempty"`
+	HoldsRules bool   `json:"holds_rules,omitempty"`
+	// Storage is the state of the member's files and disk.
+	Storage *api.StorageStatus `json:"storage,omitempty"`
+}
+
+func newMemberView(m client.Member) memberView {
+	v := memberView{
+		ID: m.NodeID, ServerID: m.ServerID, Name: m.Name, Leader: m.Leader, Suffrage: m.Suffrage, Removing: m.Removing, Gossip: m.Gossip,
+		PeerAddr: m.PeerAddr, APIAddr: m.APIAddr, Version: m.Version, Answers: m.State != "", State: m.State,
+		Build: m.Build, Rules: m.Rules, HoldsRules: m.HoldsRules, Storage: m.Storage,
+	}
+	if v.Answers {
+		v.Applied, v.Size = &m.Applied, &m.Entries
+	}
+	return v
+}
+
+func statusCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Show the cluster's health, leader and members",
+		Long: `Show whether the cluster is healthy, and how many nodes may fail before it stops. For each
+problem, the command says how to solve it. It asks the nodes at --addr, and all members
+that those nodes know.
+
+The details come from the first node at --addr that responds, and agrees with the others
+on who leads. In the output:
+- APPLIED is a member's position in Raft's log, and LAG is how many entries it lacks.
+- Dashes mark a member that no node can reach.
+- "removing" marks a node that is being removed, but still votes.
+- "storage" shows each member's free space, and its last scrub (see "exonode cluster
+  scrub").
+
+Exit status:
+- 0: The cluster is healthy.
+- 1: The cluster is down, a node's chain has forked, or no node responds.
+- 4: The cluster works, but needs attention. For example, it has only two voters, a
+  damaged entry or an almost full disk.`,
+		Example: `  exonode status
+  until exonode head >/dev/null 2>&1; do sleep 1; done   # wait until the cluster works`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			v, err := clusterStatus(a, cmd)
+			if err != nil {
+				return err
+			}
+			if err := a.Show(v, v.print); err != nil || v.Health.State == health.Healthy {
+				return err
+			}
+			if v.Health.State == health.Degraded {
+				return cli.WithStatus(cli.ExitPending, cli.ErrSilent)
+			}
+			return cli.ErrSilent
+		},
+	}
+}
+
+func clusterStatus(a *cli.App, cmd *cobra.Command) (*clusterView, error) {
+	ctx, cancel := a.WithTimeout(cmd)
+	defer cancel()
+	all, err := surveyNodes(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	v := newClusterView(all)
+	if c, err := a.ConnectTo(ctx, []string{v.asked}, client.Config{}); err == nil {
+		v.Docket = docket(ctx, c.At(client.Stale))
+		if err := c.Close(); err != nil {
+			return nil, err
+		}
+	}
+	return v, nil
+}
+
+// newClusterView combines the responses of a cluster's nodes, of which at least one responded.
+func newClusterView(all []answer) *clusterView {
+	said := make([]health.Answer, len(all))
+	own := make(map[string]*client.Status)
+	for i := range all {
+		said[i] = all[i].Answer
+		if all[i].err == nil {
+			own[all[i].NodeID] = &all[i].Status
+		}
+	}
+	report := health.Judge(said)
+	best := own[report.View]
+	shown := all[0]
+	for _, a := range all {
+		if a.err == nil && a.named && a.Leader == best.Leader {
+			shown = a
+			break
+		}
+	}
+	s := shown.Status
+	v := &clusterView{
+		Health: report, asked: shown.url,
+		Node: s.NodeID, Address: s.Address, Version: s.Version, Ready: s.Ready, NotReady: s.NotReady, Phase: s.Phase,
+		State: s.State, Leader: best.Leader, Term: s.Term, Commit: s.CommitIndex, Queue: s.QueueLength,
+		Started: s.Started.UTC().Format(time.RFC3339), Head: cli.NewHeadView(s.Head), Members: []memberView{},
+		Final: newFinalView(best.Checkpoint), Warning: s.Warning, Rules: best.Rules,
+	}
+	v.Destinations = newDestinationViews(cmp.Or(own[best.Leader], best).Destinations, own)
+	if s.CatchUp != nil {
+		v.CatchUp = &catchUpView{s.CatchUp.Have, s.CatchUp.Want}
+	}
+	if s.ClockAhead != nil {
+		v.ClockAhead = new(s.ClockAhead.Seconds())
+	}
+	most := s.Head.Size
+	for _, member := range best.Members {
+		m := newMemberView(member)
+		if o := own[m.ID]; o != nil && !m.Answers {
+			m.Answers, m.State, m.Applied, m.Size = true, o.State, &o.AppliedIndex, &o.Head.Size
+		}
+		if o := own[m.ID]; o != nil && m.Storage == nil {
+			m.Storage = o.Storage
+		}
+		if m.Size != nil {
+			most = max(most, *m.Size)
+		}
+		v.Members = append(v.Members, m)
+	}
+	for i := range v.Members {
+		if size := v.Members[i].Size; size != nil {
+			v.Members[i].Lag = new(most - *size)
+		}
+	}
+	return v
+}
+
+// name is a member's name, or its id.
+func (v *clusterView) name(id string) string {
+	for _, m := range v.Members {
+		if m.ID == id && m.Name != "" {
+			return m.Name
+		}
+	}
+	return id
+}
+
+func (v *clusterView) print(p *cli.Page) {
+	p.Printf("%s\n", cli.Visible(v.Health.Summary))
+	for _, problem := range v.Health.Problems {
+		p.Printf("\n%s: %s\n", problem.Severity, cli.Visible(problem.Text))
+		if problem.Remedy != "" {
+			p.Printf("  %s\n", cli.Visible(problem.Remedy))
+		}
+	}
+	leader := "unknown"
+	for _, m := range v.Members {
+		if v.Leader != "" && m.ID == v.Leader {
+			leader = strings.TrimSpace(m.Name + " " + m.ID)
+			if v.Health.State == health.Down && v.Health.Working == 0 {
+				leader = "none (last: " + leader + ")"
+			}
+		}
+	}
+	ready := "ready"
+	if !v.Ready {
+		ready = "not ready: " + v.NotReady
+	}
+	p.Printf("\nnode     %s at %s, %s\nleader   %s\nterm     %d, commit index %d\n", v.Node, v.Address, ready, leader, v.Term, v.Commit)
+	if v.CatchUp != nil {
+		p.Printf("catch-up %d of %d entries\n", v.CatchUp.Have, v.CatchUp.Want)
+	}
+	v.Head.Print(p)
+	v.Final.print(p, v.name)
+	v.printRules(p)
+	v.printStorage(p)
+	for _, d := range v.Destinations {
+		d.print(p)
+	}
+	if d := v.Docket; d != nil {
+		p.Printf("waiting  %s, ", plural.Of(d.Requests, "request"))
+		if d.DanglingPermits > 0 {
+			p.Printf("%s (expired without an outcome), ", plural.Of(d.DanglingPermits, "dangling permit"))
+		}
+		p.Printf("%s (%d overdue)", plural.Of(d.Reviews, "review"), d.OverdueReviews)
+		if d.Partial {
+			p.Printf(", of those that you may see")
+		}
+		p.Printf("\n")
+		for _, q := range d.Nodes {
+			p.Printf("         request %d: %s\n", q.Request, cli.Visible(q.Title))
+		}
+	}
+	p.Printf("\n")
+	printMembers(p, v.Members)
+}
+
+func printMembers(p *cli.Page, members []memberView) {
+	rows := [][]string{{"NAME", "ID", "ROLE", "GOSSIP", "STATE", "APPLIED", "ENTRIES", "LAG", "API", "PEER", "BUILD"}}
+	for _, m := range members {
+		role := m.Suffrage
+		if m.Leader {
+			role = "leader"
+		}
+		if m.Removing {
+			role += ", removing"
+		}
+		rows = append(rows, []string{
+			cli.OrDash(m.Name), m.ID, role, cli.OrDash(m.Gossip), cli.OrDash(m.State), numberOrDash(m.Applied), numberOrDash(m.Size),
+			numberOrDash(m.Lag), cli.OrDash(m.APIAddr), cli.OrDash(m.PeerAddr), m.build(),
+		})
+	}
+	p.Table(rows)
+}
+
+func numberOrDash(n *uint64) string {
+	if n == nil {
+		return "-"
+	}
+	return fmt.Sprint(*n)
+}

@@ -1,0 +1,83 @@
+package cluster
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/diskspace"
+	"github.com/exonode/exonode/internal/plural"
+)
+
+// printStorage prints the state of each member's files and disk, and of the archive.
+func (v *clusterView) printStorage(p *cli.Page) {
+	label := "storage"
+	for _, m := range v.Members {
+		if m.Storage != nil {
+			p.Printf("%-8s %s: %s\n", label, cli.Visible(v.name(m.ID)), describeStorage(m.Storage))
+			label = ""
+		}
+	}
+	var archive *api.ArchiveStatus // as the member with the most entries in it sees it
+	label = "disk"
+	for _, m := range v.Members {
+		if m.Storage == nil || m.Storage.Usage == nil {
+			continue
+		}
+		u := m.Storage.Usage
+		p.Printf("%-8s %s: %s\n", label, cli.Visible(v.name(m.ID)), describeUsage(u))
+		if label = ""; u.Archive != nil && (archive == nil || u.Archive.Entries > archive.Entries) {
+			archive = u.Archive
+		}
+	}
+	if archive != nil {
+		p.Printf("archive  %s: %s in %s\n", cli.Visible(archive.Location), plural.Of(archive.Entries, "entry"), diskspace.Size(archive.Bytes))
+	}
+}
+
+func describeUsage(u *api.DiskUsage) string {
+	size := diskspace.Size
+	text := fmt.Sprintf("%s (%s plain, %s compressed, %s indexes, %s Raft)",
+		size(u.Bytes()), size(u.Plain.Bytes), size(u.Compressed.Bytes), size(u.IndexBytes+u.Archived.Bytes), size(u.RaftBytes))
+	if n := u.Archived.Entries; n > 0 {
+		text += fmt.Sprintf("; %s only in the archive", plural.Of(n, "entry"))
+	}
+	return text
+}
+
+// describeGrowth says how fast a disk fills, and when it will be full.
+func describeGrowth(s *api.StorageStatus) (text string) {
+	if s.DiskFullSeconds > 0 {
+		text = ", enough for " + diskspace.Roughly(time.Duration(s.DiskFullSeconds)*time.Second)
+	}
+	if s.Usage == nil {
+		return text
+	}
+	g := s.Usage.Growth
+	if g == nil {
+		return text + "; growth not known yet"
+	}
+	if text == "" && s.DiskSize > 0 && g.BytesPerDay > 0 {
+		text = ", enough for over 10 years"
+	}
+	verb, bytes := "grew", uint64(g.BytesPerDay)
+	if g.BytesPerDay < 0 {
+		verb, bytes = "shrank", uint64(-g.BytesPerDay)
+	}
+	return fmt.Sprintf("%s; %s by %s per day over %s", text, verb, diskspace.Size(bytes), plural.Of(g.Days, "day"))
+}
+
+func describeStorage(s *api.StorageStatus) string {
+	text := "files not checked yet"
+	if !s.ScrubEnded.IsZero() {
+		text = "files checked at " + s.ScrubEnded.UTC().Format(time.RFC3339)
+	}
+	if s.Scrubbing {
+		text = fmt.Sprintf("a check is %d%% done; %s", 100*s.ScrubDone/max(s.ScrubTotal, 1), text)
+	}
+	if s.DiskSize > 0 {
+		text += fmt.Sprintf("; %s free", diskspace.Size(s.DiskFree))
+	}
+	return text + describeGrowth(s)
+}

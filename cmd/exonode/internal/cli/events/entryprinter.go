@@ -1,0 +1,121 @@
+package events
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/csv"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/audit/evidence"
+	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+)
+
+// progressAfter is how long a listing runs before it shows its progress.
+const progressAfter = 500 * time.Millisecond
+
+// entryPrinter prints entries one by one: as rows of a table, of CSV, or as lines of JSON.
+type entryPrinter struct {
+	a       *cli.App
+	table   entryTable
+	names   *nodeNames // nil to show IDs
+	printed uint64
+	// progressFrom is when to start showing progress, or zero for never. progress is the line on the screen.
+	progressFrom time.Time
+	progress     string
+}
+
+func newEntryPrinter(a *cli.App, names *nodeNames) *entryPrinter {
+	p := &entryPrinter{a: a, table: fullTable, names: names}
+	if width := terminalWidth(a.Stdout); width > 0 {
+		p.table = fittedTable(width)
+	}
+	if cli.IsTerminal(a.Stderr) && os.Getenv("TERM") != "dumb" {
+		p.progressFrom = time.Now().Add(progressAfter)
+	}
+	return p
+}
+
+func (p *entryPrinter) print(e *client.Entry) error {
+	v, err := cli.EntryView(e)
+	if err != nil {
+		return err
+	}
+	p.hideProgress()
+	p.printed++
+	switch {
+	case p.a.Output == "json":
+		return p.a.EmitLine(v)
+	case p.a.Output == "csv" && p.printed == 1:
+		return p.writeCSV(csvHeadings, csvRow(e, &v))
+	case p.a.Output == "csv":
+		return p.writeCSV(csvRow(e, &v))
+	}
+	if p.names != nil {
+		v.Subject = p.names.subject(&v)
+	}
+	text := p.table.row(&v)
+	if p.printed == 1 {
+		text = p.table.headings() + text
+	}
+	_, err = io.WriteString(p.a.Stdout, text)
+	return err
+}
+
+// finish ends a listing. CSV has its headings even without rows, so that programs can read it.
+func (p *entryPrinter) finish() error {
+	if p.a.Output == "csv" && p.printed == 0 {
+		return p.writeCSV(csvHeadings)
+	}
+	return nil
+}
+
+func (p *entryPrinter) writeCSV(rows ...[]string) error {
+	return csv.NewWriter(p.a.Stdout).WriteAll(rows)
+}
+
+var csvHeadings = strings.Fields("sequence time occurred workspace kind verdict subject source principal id causes hash redacted payload payload_base64 content_type extensions expired")
+
+func csvRow(e *client.Entry, v *view.Entry) []string {
+	payload, exact := string(v.Payload.Data.JSON), v.Payload.Data.Base64
+	if csvCell(payload) != payload {
+		exact = e.Envelope.Payload
+	}
+	cells := []string{
+		fmt.Sprint(v.Sequence), v.Time, cmp.Or(v.Extra.ClientTime, v.Time), v.Workspace, v.Kind, decisionOf(v), v.Subject, v.Source, v.Principal, v.ID,
+		strings.Trim(fmt.Sprint(v.Causes), "[]"), v.Hash.String(), fmt.Sprint(v.Payload.Redacted),
+		payload, base64.StdEncoding.EncodeToString(exact), v.Payload.ContentType, cli.ExtensionsText(v), fmt.Sprint(v.Payload.Expired),
+	}
+	for i := range cells {
+		cells[i] = csvCell(cells[i])
+	}
+	return cells
+}
+
+// csvCell is like evidence.Cell, but keeps =1 and '=1 apart: both gain an apostrophe.
+func csvCell(text string) string {
+	if bare := strings.TrimLeft(text, "'"); bare != text && strings.HasPrefix(evidence.Cell(bare), "'") {
+		text = "'" + text
+	}
+	return evidence.Cell(text)
+}
+
+// showProgress says on a terminal how far a long listing is. The line is short enough for narrow terminals.
+func (p *entryPrinter) showProgress(scanned, total uint64) {
+	if p.hideProgress(); scanned < total && !p.progressFrom.IsZero() && !time.Now().Before(p.progressFrom) {
+		p.progress = fmt.Sprintf("searched %d%% of %d entries", 100*scanned/total, total)
+		fmt.Fprint(p.a.Stderr, p.progress)
+	}
+}
+
+func (p *entryPrinter) hideProgress() {
+	if p.progress != "" {
+		fmt.Fprint(cli.Unguarded(p.a.Stderr), "\r"+strings.Repeat(" ", len(p.progress))+"\r")
+		p.progress = ""
+	}
+}

@@ -1,0 +1,176 @@
+package events
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rivo/uniseg"
+	"golang.org/x/term"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+)
+
+// entryTable has fixed widths, because entries are printed as they arrive. Longer cells are cut.
+type entryTable []entryColumn
+
+type entryColumn struct {
+	heading string
+	// width is the number of terminal cells, or 0 for no limit.
+	width int
+	cell  func(*view.Entry) string
+	// On a terminal, columns of a higher rank are omitted first, and a column may grow to most.
+	rank, most int
+}
+
+func sequenceCell(v *view.Entry) string  { return fmt.Sprint(v.Sequence) }
+func workspaceCell(v *view.Entry) string { return v.Workspace }
+func kindCell(v *view.Entry) string      { return v.Kind }
+func sourceCell(v *view.Entry) string    { return v.Source }
+func principalCell(v *view.Entry) string { return v.Principal }
+func idCell(v *view.Entry) string        { return v.ID }
+func timeCell(v *view.Entry) string      { return milliseconds(v.Time) }
+
+func decisionOf(v *view.Entry) string {
+	if v.Verdict == nil {
+		return ""
+	}
+	return v.Verdict.Decision
+}
+
+// subjectCell shortens the subject of a permit to that of its operation, which would be cut off.
+func subjectCell(v *view.Entry) string {
+	h := chain.Header{Workspace: v.Workspace, Kind: v.Kind, Subject: v.Subject}
+	subject := cmp.Or(h.OperationSubject(), v.Subject)
+	if v.Payload.Expired {
+		return "[expired] " + cli.OrDash(subject)
+	} else if v.Payload.Redacted {
+		return "[redacted] " + cli.OrDash(subject)
+	}
+	return subject
+}
+
+// otherTime returns an event's own time, or "" if that is within a minute of when the event was sealed.
+func otherTime(v *view.Entry) string {
+	sealed, err := time.Parse(time.RFC3339, v.Time)
+	own, ownErr := time.Parse(time.RFC3339, v.Extra.ClientTime)
+	if err == nil && ownErr == nil && own.Sub(sealed).Abs() < time.Minute {
+		return ""
+	}
+	return milliseconds(v.Extra.ClientTime)
+}
+
+// occurredCell marks a time that only the submitter vouches for.
+func occurredCell(v *view.Entry) string {
+	seconds, _, _ := strings.Cut(cmp.Or(v.Extra.ClientTime, v.Time), ".")
+	if seconds = strings.TrimSuffix(seconds, "Z") + "Z"; otherTime(v) != "" {
+		return seconds + "*"
+	}
+	return seconds
+}
+
+// milliseconds shortens a time with nine decimals to three.
+func milliseconds(t string) string {
+	if dot := strings.IndexByte(t, '.'); dot > 0 && len(t) > dot+4 {
+		return t[:dot+4] + "Z"
+	}
+	return t
+}
+
+// fullTable is for files and pipes. The id comes last and is never cut, since people copy it.
+var fullTable = entryTable{
+	{heading: "SEQUENCE", width: 9, cell: sequenceCell},
+	{heading: "TIME", width: 24, cell: timeCell},
+	{heading: "WORKSPACE", width: 10, cell: workspaceCell},
+	{heading: "KIND", width: 26, cell: kindCell},
+	{heading: "VERDICT", width: 10, cell: decisionOf},
+	{heading: "SUBJECT", width: 20, cell: subjectCell},
+	{heading: "SOURCE", width: 24, cell: sourceCell},
+	{heading: "PRINCIPAL", width: 16, cell: principalCell},
+	{heading: "OCCURRED", width: 24, cell: otherTime},
+	{heading: "ID", cell: idCell},
+}
+
+// fittedTable returns the most important columns that fit a terminal.
+func fittedTable(width int) entryTable {
+	t := entryTable{
+		{"SEQUENCE", 9, sequenceCell, 0, 0},
+		{"OCCURRED", 21, occurredCell, 2, 0},
+		{"PRINCIPAL", 10, principalCell, 3, 24},
+		{"KIND", 17, kindCell, 1, 32},
+		{"VERDICT", 9, decisionOf, 5, 0},
+		{"SUBJECT", 16, subjectCell, 4, 48},
+		{"WORKSPACE", 10, workspaceCell, 6, 16},
+		{"SOURCE", 20, sourceCell, 8, 40},
+		{"ID", 26, idCell, 7, 72},
+		{"COMMITTED", 24, timeCell, 9, 0},
+	}
+	for rank := len(t) - 1; rank > 0 && t.width() > width; rank-- {
+		t = slices.DeleteFunc(t, func(c entryColumn) bool { return c.rank == rank })
+	}
+	for grown := true; grown; {
+		grown = false
+		for i := range t {
+			if t[i].width < t[i].most && t.width() < width {
+				t[i].width, grown = t[i].width+1, true
+			}
+		}
+	}
+	return t
+}
+
+func (t entryTable) width() int {
+	n := len(t) - 1
+	for _, c := range t {
+		n += c.width
+	}
+	return n
+}
+
+func (t entryTable) headings() string {
+	return t.line(func(c entryColumn) string { return c.heading })
+}
+
+func (t entryTable) row(v *view.Entry) string {
+	return t.line(func(c entryColumn) string { return cli.Visible(cli.OrDash(c.cell(v))) })
+}
+
+func (t entryTable) line(cell func(entryColumn) string) string {
+	var b strings.Builder
+	for i, c := range t {
+		text := cell(c)
+		if i > 0 && c.width > 0 { // a sequence is never cut
+			text = cutToWidth(text, c.width)
+		}
+		if b.WriteString(text); i < len(t)-1 {
+			b.WriteString(strings.Repeat(" ", 1+max(0, c.width-uniseg.StringWidth(text))))
+		}
+	}
+	return b.String() + "\n"
+}
+
+// cutToWidth ends a text with an ellipsis if it needs more than width cells. Some characters need two.
+func cutToWidth(text string, width int) string {
+	if uniseg.StringWidth(text) <= width {
+		return text
+	}
+	end := 0
+	for characters := uniseg.NewGraphemes(text); characters.Next() && characters.Width() < width; width -= characters.Width() {
+		_, end = characters.Positions()
+	}
+	return text[:end] + "…"
+}
+
+// terminalWidth returns the number of cells in a line of a terminal, or 0 for any other stream.
+func terminalWidth(stream any) int {
+	if f, ok := stream.(interface{ Fd() uintptr }); ok {
+		if width, _, err := term.GetSize(int(f.Fd())); err == nil {
+			return width
+		}
+	}
+	return 0
+}

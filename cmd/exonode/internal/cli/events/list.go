@@ -1,0 +1,235 @@
+package events
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+)
+
+func listCommand(a *cli.App) *cobra.Command {
+	var r reading
+	var f filterFlags
+	var from, to, limit uint64
+	var reverse bool
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List entries",
+		Long: `List the entries that match all filters, oldest first. --text and --where can be slow,
+because they read the payload of every entry that matches the other filters. Add --kind or
+a period to make them faster.
+
+On a terminal, list shows your events, with their requests and denials. It leaves out the
+entries about the cluster itself, such as checkpoints. To see those, use --workspace
+system. To see everything, use --from 0. Nothing is left out if you use a filter other
+than a period. Files, pipes, -o csv and -o json always get every entry that matches.
+
+A terminal shows as many columns as fit. OCCURRED is the time that the event itself
+states. A * after it means that the entry was committed at least a minute earlier or
+later. Files and pipes get all columns, but there OCCURRED is filled in only for such
+entries. -o csv and -o json shorten nothing, and include the payload.
+
+In CSV, a cell that a spreadsheet would run as a formula gets a leading apostrophe.
+Invisible characters are escaped. If a payload is changed in this way, or because of a
+line break, the column payload_base64 has its exact bytes.
+
+You can pass the output of -o json to "exonode submit".`,
+		Example: `  exonode list --subject order/4711
+  exonode list --where 'data.order == "4711"' --from-time 7d
+  exonode list --kind 'agent.*' --verdict warn --reverse --limit 20
+  exonode list --workspace payments --limit 0 -o csv > payments.csv`,
+		Annotations: map[string]string{cli.PrintsCSV: ""},
+		Args:        cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			filter, err := f.filter(time.Now())
+			if err != nil {
+				return err
+			}
+			if to != 0 && from > to {
+				return cli.Usagef("--from %d is after --to %d", from, to)
+			}
+			ctx := cmd.Context()
+			c, err := a.Connect(ctx)
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			p := newEntryPrinter(a, newNodeNames(ctx, c.Reader))
+			defer p.hideProgress()
+			q := client.ListQuery{Filter: filter, From: from, To: to, Reverse: reverse, Progress: p.showProgress}
+			if limit > 0 {
+				q.PageSize = int(min(limit+1, 1000))
+			}
+			eventsOnly := a.Output == "text" && cli.IsTerminal(a.Stdout) && atMostPeriod(filter) &&
+				!cmd.Flags().Changed("from") && !cmd.Flags().Changed("to")
+			if eventsOnly && limit > 0 {
+				q.PageSize = max(q.PageSize, 100)
+			}
+			var skipped uint64
+			partial, began := false, time.Now()
+			for e, err := range r.of(c).OnPartial(func() { partial = true }).List(ctx, q) {
+				if err != nil {
+					return f.refused(err)
+				}
+				if eventsOnly && clustersOwn(&e.Header) {
+					skipped++
+					continue
+				}
+				if limit > 0 && p.printed == limit {
+					p.hideProgress()
+					shown := fmt.Sprintf("%d are", limit)
+					if limit == 1 {
+						shown = "one is"
+					}
+					if reverse {
+						a.Note("the newest %s shown; use --limit 0 for all", shown)
+					} else {
+						a.Note("the first %s shown; use --reverse for the newest, --workspace NAME for one workspace, or --limit 0 for all", shown)
+					}
+					break
+				}
+				if err := p.print(&e); err != nil {
+					return err
+				}
+			}
+			if skipped > 0 {
+				p.hideProgress()
+				noteOwn(a, filter, p.printed == 0 && !partial, skipped)
+			}
+			switch {
+			case p.printed+skipped > 0 && partial:
+				a.NoteNarrowed("entries")
+			case p.printed+skipped > 0:
+			case to != 0 && from == to:
+				a.Note("no entry matches: --to is exclusive")
+			default:
+				p.hideProgress()
+				emptySearch{r.of(c), q, partial, time.Since(began)}.explain(ctx, a)
+			}
+			return p.finish()
+		},
+	}
+	r.register(cmd)
+	f.register(cmd, true)
+	flags := cmd.Flags()
+	flags.Uint64Var(&from, "from", 0, "start at this `sequence`")
+	flags.Uint64Var(&to, "to", 0, "stop before this `sequence` (default: the end of the chain)")
+	flags.Uint64Var(&limit, "limit", 100, "maximum `number` of entries; 0 for all")
+	flags.BoolVar(&reverse, "reverse", false, "newest first")
+	return cmd
+}
+
+func tailCommand(a *cli.App) *cobra.Command {
+	var r reading
+	var f filterFlags
+	var after int64
+	var last uint64
+	var resume string
+	cmd := &cobra.Command{
+		Use:   "tail",
+		Short: "Stream new entries",
+		Long: `Print the newest entries, and then each new entry as it is committed, until you interrupt
+the command. Each entry arrives once and in order, even if nodes fail. With -o json, the
+output has one entry per line.
+
+With --resume, the next run continues where this one stopped. The first such run starts at
+entry 0, unless you set --after. If the command is killed, the next run may print the last
+few entries again. To avoid that on Linux, append the output to a file with >>.
+
+The command never skips entries in silence. It fails if you lose the right to read some of
+them. It also fails if a restore has dropped entries that it has already printed.`,
+		Example: `  exonode tail --kind 'auth.*'
+  exonode tail --after 1041 -o json
+  exonode tail --resume tail.state -o json >> entries.jsonl`,
+		Annotations: map[string]string{cli.PrintsCSV: ""},
+		Args:        cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			filter, err := f.filter(time.Now())
+			if err != nil {
+				return err
+			}
+			if cmd.Flags().Changed("after") && after < 0 {
+				return cli.Usagef("--after is %d: use a sequence from 0", after)
+			}
+			if after >= 0 && cmd.Flags().Changed("last") {
+				return cli.Usagef("use --after or --last, not both")
+			}
+			c, err := a.Connect(cmd.Context())
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			q := client.WatchQuery{Filter: filter, From: uint64(after + 1)}
+			if resume != "" {
+				err = resumeTail(cmd.Context(), a, a.Narrowed(r.of(c), "entries"), q, resume, filterText(cmd.Flags()))
+			} else {
+				err = tail(cmd.Context(), a, r.of(c), q, after < 0, last)
+			}
+			if cmd.Context().Err() != nil && (err == nil || cli.CodeOf(err) != string(cli.CodeFile)) {
+				return nil // users end the command this way
+			}
+			return f.refused(err)
+		},
+	}
+	r.register(cmd)
+	f.register(cmd, false)
+	flags := cmd.Flags()
+	flags.Int64Var(&after, "after", -1, "start after this `sequence` (default: start with the newest entries, as --last says)")
+	flags.Uint64VarP(&last, "last", "n", 10, "`number` of existing entries to print first")
+	flags.StringVar(&resume, "resume", "", "`file` that keeps the position between runs; created if missing")
+	cli.Exclusive(cmd, "resume", "last")
+	return cmd
+}
+
+// tail prints entries until ctx ends. It starts at the query's first sequence, or with the newest entries.
+func tail(ctx context.Context, a *cli.App, r client.Reader, q client.WatchQuery, newest bool, last uint64) (err error) {
+	p := newEntryPrinter(a, newNodeNames(ctx, r))
+	if newest {
+		partial, began := false, time.Now()
+		if q.From, err = lastEntries(ctx, a, r.OnPartial(func() { partial = true }), q.Filter, last, p); err != nil {
+			return err
+		}
+		if p.printed == 0 && last > 0 && q.Filter != (chain.Filter{}) {
+			emptySearch{r, client.ListQuery{Filter: q.Filter}, partial, time.Since(began)}.explain(ctx, a)
+		}
+	}
+	for e, err := range a.Narrowed(r, "entries").Watch(ctx, q) {
+		if err != nil {
+			return err
+		}
+		if err := p.print(&e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lastEntries prints the newest n entries and returns the sequence after them.
+func lastEntries(ctx context.Context, a *cli.App, r client.Reader, filter chain.Filter, n uint64, p *entryPrinter) (uint64, error) {
+	h, err := r.Head(ctx)
+	if err != nil || n == 0 || h.Size == 0 {
+		return h.Size, err
+	}
+	defer p.hideProgress()
+	var newest []client.Entry
+	for e, err := range r.List(ctx, client.ListQuery{Filter: filter, To: h.Size, Reverse: true, PageSize: int(min(n, 1000)), Progress: p.showProgress}) {
+		if err != nil {
+			return 0, err
+		}
+		if newest = append(newest, e); uint64(len(newest)) == n {
+			break
+		}
+	}
+	for _, e := range slices.Backward(newest) {
+		if err := p.print(&e); err != nil {
+			return 0, err
+		}
+	}
+	return h.Size, nil
+}

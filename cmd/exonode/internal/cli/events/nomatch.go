@@ -1,0 +1,168 @@
+package events
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/gates/facts"
+)
+
+// emptySearch is a search that found nothing.
+type emptySearch struct {
+	reader client.Reader
+	query  client.ListQuery
+	// partial says that the caller may not read all entries that could match.
+	partial bool
+	took    time.Duration
+}
+
+// explain tells the user that no entry matches, with the causes that the entries show. These are a
+// courtesy, so errors are ignored, and they get little more time than the search took.
+func (s emptySearch) explain(ctx context.Context, a *cli.App) {
+	ctx, cancel := context.WithTimeout(ctx, similarTimeout+s.took)
+	defer cancel()
+	if s.partial { // a hidden entry may have the name, so none is suggested
+		a.Note("no entry that you may read matches, but you may not read all")
+	} else if meant := similar(ctx, s.reader, s.query.Filter); meant != "" {
+		a.Note("no entry matches; did you mean %s?", meant)
+		return
+	} else {
+		a.Note("no entry matches")
+	}
+	for _, cause := range []func(context.Context) string{s.jsonInText, s.textPayloads, s.otherClock, s.noEventTime} {
+		if text := cause(ctx); text != "" {
+			a.Note("%s", text)
+		}
+	}
+}
+
+// newest returns the newest entry that matches a filter and satisfies ok, or nil. It reads at most limit
+// entries, or all if that is 0. It skips the cluster's own entries, which are never imported.
+func (s emptySearch) newest(ctx context.Context, f chain.Filter, limit int, ok func(*client.Entry) bool) *client.Entry {
+	q := client.ListQuery{Filter: f, From: s.query.From, To: s.query.To, Reverse: true, PageSize: limit}
+	for e, err := range s.reader.List(ctx, q) {
+		if err != nil {
+			break
+		}
+		if e.Header.Workspace != catalog.SystemWorkspace && (ok == nil || ok(&e)) {
+			return &e
+		}
+		if limit--; limit == 0 {
+			break
+		}
+	}
+	return nil
+}
+
+// few is how many entries are enough to find an example.
+const few = 20
+
+// jsonInText explains a path that leads into a string which holds JSON.
+func (s emptySearch) jsonInText(ctx context.Context) string {
+	where, err := facts.ParseSearch(s.query.Where)
+	if err != nil {
+		return ""
+	}
+	// One search tests all steps of all paths, or as many as fit into a condition.
+	f := s.query.Filter
+	f.Where = ""
+	var tests []*facts.Condition
+	var parents [][]string
+	for _, name := range where.Reads() {
+		steps := strings.Split(strings.TrimPrefix(name, "data."), ".")
+		for i, step := range steps {
+			text := fmt.Sprintf(`%[1]s.contains('"%[2]s')&&%[1]s.contains('{')`, pathOf(steps[:i]), step)
+			if strings.Trim(step, "0123456789") == "" {
+				text = pathOf(steps[:i]) + ".startsWith('[')"
+			}
+			test, err := facts.ParseSearch(text)
+			joined := strings.TrimPrefix(f.Where+"||"+text, "||")
+			if _, tooLong := facts.ParseSearch(joined); err == nil && tooLong == nil {
+				f.Where, tests, parents = joined, append(tests, test), append(parents, steps[:i])
+			}
+		}
+	}
+	if tests == nil {
+		return ""
+	}
+	e := s.newest(ctx, f, few, nil)
+	for i, test := range tests {
+		if e == nil || e.Envelope == nil || !test.Finds(new(facts.Header), e.Envelope.Payload) {
+			continue
+		}
+		path := cli.Visible(pathOf(parents[i]))
+		text := fmt.Sprintf("in entry %d, %s is a string that holds JSON, and --where doesn't look into strings: use --text, or %[2]s.contains(\"…\")", e.Sequence, path)
+		if len(parents[i]) == 1 {
+			text += fmt.Sprintf("\nto make these fields searchable, import CSV with --json-columns %s, or Microsoft 365's with --mapping m365", cli.Visible(cli.Quoted(parents[i])))
+		}
+		return text
+	}
+	return ""
+}
+
+var plainStep = regexp.MustCompile(`^[A-Za-z_]\w*$`)
+
+// pathOf writes the path of a payload's field as in a condition.
+func pathOf(steps []string) string {
+	path := "data"
+	for _, step := range steps {
+		if plainStep.MatchString(step) {
+			path += "." + step
+		} else {
+			path += `["` + step + `"]`
+		}
+	}
+	return path
+}
+
+// textPayloads explains a condition on fields that meets lines of text.
+func (s emptySearch) textPayloads(ctx context.Context) string {
+	f := s.query.Filter
+	if where, err := facts.ParseSearch(f.Where); err != nil || len(where.Reads()) == 0 {
+		return ""
+	}
+	f.Where = ""
+	e := s.newest(ctx, f, few, nil)
+	if e == nil || !strings.HasPrefix(e.Header.Envelope.ContentType, "text/plain") || e.Envelope == nil || json.Valid(e.Envelope.Payload) {
+		return ""
+	}
+	return fmt.Sprintf("entry %d is plain text, which has no fields for --where: use --text, or import such lines with --mapping or --pattern", e.Sequence)
+}
+
+// otherClock explains a search by the time of the entry for events that were imported later.
+func (s emptySearch) otherClock(ctx context.Context) string {
+	f := s.query.Filter
+	if f.TimeTo == 0 || f.EventTimeFrom != 0 || f.EventTimeTo != 0 {
+		return ""
+	}
+	f.EventTimeFrom, f.EventTimeTo, f.TimeFrom, f.TimeTo = f.TimeFrom, f.TimeTo, 0, 0
+	e := s.newest(ctx, f, few, nil)
+	if e == nil {
+		return ""
+	}
+	return fmt.Sprintf("entry %d occurred in this period, but was committed outside it: use --from-event-time and --to-event-time", e.Sequence)
+}
+
+// noEventTime explains a search by the time of the event that meets entries without one. Only those that
+// were committed after the period can have occurred in it.
+func (s emptySearch) noEventTime(ctx context.Context) string {
+	f := s.query.Filter
+	if f.EventTimeTo == 0 {
+		return ""
+	}
+	f.TimeFrom, f.EventTimeFrom, f.EventTimeTo = max(f.TimeFrom, f.EventTimeTo), 0, 0
+	e := s.newest(ctx, f, 0, func(e *client.Entry) bool { return e.Header.ClientTime == 0 })
+	if e == nil {
+		return ""
+	}
+	return fmt.Sprintf("entry %d (%s) has no event time, so the time of its commit counts: search such entries with --text or --where\n"+
+		"to give records their own time, import them with --mapping or --time-from", e.Sequence, e.Header.Kind)
+}

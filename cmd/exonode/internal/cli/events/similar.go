@@ -1,0 +1,84 @@
+package events
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/gates"
+)
+
+const (
+	// similarEntries is how many of the newest entries are searched for similar names.
+	similarEntries = 1000
+	similarTimeout = 2 * time.Second
+)
+
+// similar returns a name that occurs in the newest entries, if the filter has a similar one that occurs in
+// no entry at all.
+func similar(ctx context.Context, r client.Reader, f chain.Filter) string {
+	if f.Workspace == "" && f.Kind == "" && f.Source == "" && f.Principal == "" {
+		return ""
+	}
+	var workspaces, kinds, sources, principals []string
+	n := 0
+	for e, err := range r.List(ctx, client.ListQuery{Reverse: true, PageSize: similarEntries}) {
+		if n++; err != nil || n > similarEntries {
+			break // the suggestion is a courtesy
+		}
+		workspaces = append(workspaces, e.Header.Workspace)
+		kinds = append(kinds, e.Header.Kind)
+		sources = append(sources, e.Header.Source)
+		principals = append(principals, e.Header.Principal)
+	}
+	if registered, err := r.Kinds(ctx, ""); err == nil {
+		kinds = append(kinds, cli.NamesOfKinds(registered)...)
+	}
+	if beginning := f.Kind + "."; !slices.Contains(kinds, f.Kind) && slices.ContainsFunc(kinds, func(k string) bool { return strings.HasPrefix(k, beginning) }) &&
+		unused(ctx, r, chain.Filter{Kind: f.Kind}) {
+		return fmt.Sprintf(`"%s*"`, cli.Visible(beginning))
+	}
+	kind, rest := f.Kind, ""
+	if strings.HasSuffix(kind, "*") { // compare "agnet.*" with the first words of kinds
+		kind = strings.TrimSuffix(strings.TrimSuffix(kind, "*"), ".")
+		rest = f.Kind[len(kind):]
+		for i, name := range kinds {
+			words := strings.Split(name, ".")
+			kinds[i] = strings.Join(words[:min(len(words), 1+strings.Count(kind, "."))], ".")
+		}
+	}
+	for _, field := range []struct {
+		value string
+		known []string
+		rest  string
+		alone chain.Filter
+	}{
+		{f.Workspace, workspaces, "", chain.Filter{Workspace: f.Workspace}},
+		{kind, kinds, rest, chain.Filter{Kind: f.Kind}},
+		{f.Source, sources, "", chain.Filter{Source: f.Source}},
+		{f.Principal, principals, "", chain.Filter{Principal: f.Principal}},
+	} {
+		slices.Sort(field.known)
+		known := slices.Compact(field.known)
+		if field.value == "" || slices.Contains(known, field.value) {
+			continue
+		}
+		if name := gates.Similar(field.value, known); name != "" && unused(ctx, r, field.alone) {
+			return cli.Visible(name + field.rest)
+		}
+	}
+	return ""
+}
+
+// unused reports whether it is certain that no readable entry matches a filter.
+func unused(ctx context.Context, r client.Reader, f chain.Filter) bool {
+	for range r.List(ctx, client.ListQuery{Filter: f, PageSize: 1}) {
+		return false // an entry, or an error
+	}
+	return true
+}

@@ -1,0 +1,199 @@
+package hookfile
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/internal/smallfile"
+	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/server"
+)
+
+// oldSecretFor is how long a hook accepts its old secret if no delivery has the new one. The old one may have leaked.
+const oldSecretFor = 10 * time.Minute
+
+// File follows a hooks file, and the files that it names. It implements server.HookFile.
+type File struct {
+	path       string
+	needsToken bool
+	log        *slog.Logger
+	hooks      *reread.File[map[string]server.Hook]
+	// reports logs the replacements of secrets. It never runs: a Set would keep checking those of removed hooks.
+	reports reread.Set
+
+	mu sync.Mutex // guards the fields below; hooks may hold its own lock meanwhile
+	// secrets outlive a reload, so that a replacement on trial doesn't displace the secret that works.
+	secrets map[secretKey]secret
+	inUse   int    // the number of hooks
+	seen    []byte // the last result of read
+	problem error  // why seen isn't in use
+}
+
+// secretKey identifies a file with a secret. signature is "" for a token.
+type secretKey struct{ hook, path, signature string }
+
+// secret is a reread.File of any type.
+type secret interface {
+	Check()
+	Waiting() time.Time
+}
+
+// Load reads a hooks file, and adds it to a set, which may be nil. needsToken is set if the node refuses callers
+// without a token.
+func Load(set *reread.Set, path string, needsToken bool, log *slog.Logger) (_ *File, err error) {
+	f := &File{path: path, needsToken: needsToken, log: log, secrets: make(map[secretKey]secret)}
+	f.reports.OnChange(reread.LogTo(log))
+	f.hooks, err = reread.Load(set, reread.Source[map[string]server.Hook]{What: "hooks in " + path, Paths: []string{path}, Read: f.read, Parse: f.parse})
+	if err != nil {
+		return nil, Invalid(path, err)
+	}
+	set.OnCheck(f.checkSecrets)
+	return f, nil
+}
+
+// Hooks implements server.HookFile.
+func (f *File) Hooks() map[string]server.Hook { return f.hooks.Value() }
+
+// State implements server.HookFile.
+func (f *File) State() (path string, problem error) {
+	path, err := filepath.Abs(f.path)
+	if err != nil {
+		path = f.path
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return path, f.problem
+}
+
+func (f *File) checkSecrets(_ context.Context, asked bool) {
+	f.mu.Lock()
+	all := slices.Collect(maps.Values(f.secrets))
+	f.mu.Unlock()
+	for _, s := range all {
+		if asked {
+			s.Check()
+		} else {
+			s.Waiting() // reads the file if that is due
+		}
+	}
+}
+
+// read returns the file's text. Each mapping file follows after a NUL, which YAML forbids, so that a change in one of
+// them is a change of the result.
+func (f *File) read(path string) ([]byte, error) {
+	b, err := smallfile.Text(path, smallfile.Settings)
+	if bytes.Contains(b, []byte{0}) {
+		b, err = nil, errors.New("the file has a NUL byte")
+	}
+	all, _ := Parse(b) // parse reports the error
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if file := cli.MappingFile(all[name].Spec, filepath.Dir(path)); file != "" {
+			text, err := smallfile.Text(file, smallfile.Settings)
+			b = fmt.Appendf(b, "\x00%v %s", err, text)
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err != nil || len(b) == 0 || !bytes.Equal(b, f.seen) {
+		f.seen, f.problem = b, err
+	}
+	return b, err
+}
+
+// parse returns the hooks in a result of read. If it fails, each check calls it again, so the files that a hook names may
+// arrive later.
+func (f *File) parse(contents [][]byte) (hooks map[string]server.Hook, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	defer func() { f.problem = err }()
+	text, _, _ := bytes.Cut(contents[0], []byte{0})
+	if f.inUse > 0 && len(bytes.TrimSpace(text)) == 0 { // as after a copy that failed
+		return nil, errors.New("the file is empty: to remove all hooks, leave a comment in it")
+	}
+	all, err := Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	hooks, used := make(map[string]server.Hook), make(map[secretKey]secret)
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if hooks[name], err = f.hook(name, all[name], used); err != nil {
+			return nil, fmt.Errorf("hook %q: %w", name, err)
+		}
+	}
+	f.secrets, f.inUse = used, len(hooks)
+	return hooks, nil
+}
+
+// hook returns a hook with its secrets, and adds those to used.
+func (f *File) hook(name string, s Settings, used map[secretKey]secret) (server.Hook, error) {
+	dir := filepath.Dir(f.path)
+	h, header, err := s.Hook(name, dir)
+	if err == nil {
+		err = s.CheckSecrets(header, f.needsToken)
+	}
+	if err != nil || header == "" {
+		return h, err
+	}
+	signature, err := loadSecret(f, used, secretKey{name, Locate(dir, s.SecretFile), header}, "secret-file", oldSecretFor,
+		func(text server.Secret) (*server.Signature, error) { return server.NewSignature(header, text) })
+	if err != nil {
+		return h, err
+	}
+	ownID := s.IDFrom != "" || cli.MappingFile(s.Spec, dir) != "" && h.Mapping.File().IDFrom != ""
+	if id := signature.Value().IDHeader(); id != "" && !ownID { // two messages can have the same body
+		s.IDFrom = "header:" + id
+		h, _, err = s.Hook(name, dir)
+	}
+	h.Signature, h.Signatures = signature.Value(), signature
+	if err != nil || s.TokenFile == "" {
+		return h, err
+	}
+	token, err := loadSecret(f, used, secretKey{name, Locate(dir, s.TokenFile), ""}, "token-file", 0, func(text server.Secret) (server.Secret, error) {
+		if _, _, ok := node.SplitToken(string(text)); !ok {
+			return "", errors.New("token-file has no token that begins with exo_")
+		}
+		return text, nil
+	})
+	if err != nil {
+		return h, err
+	}
+	h.Token, h.Tokens = token.Value(), token
+	return h, nil
+}
+
+// loadSecret returns the file of a hook's setting. Errors omit its name, in case the secret itself stands there.
+func loadSecret[T any](f *File, used map[secretKey]secret, key secretKey, setting string, trialFor time.Duration, parse func(server.Secret) (T, error)) (_ *reread.File[T], err error) {
+	file, known := f.secrets[key].(*reread.File[T])
+	if !known {
+		file, err = reread.Load(&f.reports, reread.Source[T]{
+			What: setting + " of hook " + key.hook, Paths: []string{key.path}, Trial: true, TrialFor: trialFor,
+			Read: func(path string) ([]byte, error) {
+				b, err := smallfile.Text(path, smallfile.Secret)
+				if err != nil {
+					return nil, fmt.Errorf("read %s: %s", setting, strings.ReplaceAll(err.Error(), path, "…"))
+				}
+				return bytes.TrimSpace(b), nil
+			},
+			Parse: func(b [][]byte) (T, error) { return parse(server.Secret(b[0])) },
+		})
+		if err != nil {
+			return nil, err
+		}
+		if w := cli.OpenSecret(key.path, "hooks"); w != "" {
+			f.log.Warn(w)
+		}
+	}
+	f.secrets[key], used[key] = file, file
+	return file, nil
+}

@@ -1,0 +1,86 @@
+package nodes
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/bridge/agent"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/outbox"
+)
+
+func agentCommand(a *cli.App) *cobra.Command {
+	var data, listen, level, format string
+	var wait time.Duration
+	var maxBytes int64
+	cmd := &cobra.Command{
+		Use:   "agent",
+		Short: "Run a relay, which accepts events on this host while the cluster is down",
+		Long: `Run a relay, which keeps this host's events on disk while the cluster is unreachable.
+Programs submit events to the relay's Unix socket, and the relay delivers them to the
+cluster at --addr. (The command has nothing to do with AI agents.)
+
+Programs use the address unix:PATH as they would use a node's address. They can send
+CloudEvents over HTTP, or use gRPC, the Go client or "exonode submit". The relay only
+accepts events. To read entries, use the address of a node.
+
+If the cluster answers within --wait, the program gets that answer. Otherwise, it gets the
+code "queued" (HTTP status 202). The event is then on disk and will be delivered, but it
+is not in the chain yet. If the cluster later refuses the event, the relay writes it to
+dead.jsonl in --data-dir.
+
+The user and the group that run the relay can use the socket. All events are recorded
+under the relay's own principal. You can replace the relay's token or certificate while it
+runs, and no queued event is lost.`,
+		Example: `  exonode agent --data-dir /var/lib/exonode-agent --listen unix:/run/exonode.sock
+  exonode submit --addr unix:/run/exonode.sock --kind agent.exit --data @exit.json
+  curl --unix-socket /run/exonode.sock http://agent/v1/events -H 'Content-Type: application/cloudevents+json' -d @event.json`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			log, err := NewLogger(a.Stderr, level, format)
+			if err != nil {
+				return err
+			}
+			if data == "" || !strings.HasPrefix(listen, "unix:") {
+				return cli.Usagef("--data-dir and --listen are required: a directory, and a socket such as unix:/run/exonode.sock")
+			}
+			if wait < 0 || maxBytes <= 0 {
+				return cli.Usagef("--wait must not be negative, and --max-bytes must be positive")
+			}
+			a.Files.OnChange(reread.LogTo(log))
+			cfg := client.Config{Addresses: a.Addrs, Source: cli.DefaultSource(), Logger: log}
+			if level == "info" {
+				// During an outage, the client logs each attempt.
+				cfg.Logger, _ = NewLogger(a.Stderr, "warn", format)
+			}
+			c, err := a.NewClient(cfg)
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			l, err := agent.Listen(listen)
+			if err != nil {
+				return cli.Misuse(cli.CodeAddressInUse, "", err)
+			}
+			err = agent.Run(cmd.Context(), agent.Config{Client: c, Dir: data, MaxBytes: maxBytes, Listener: l, Wait: wait, Log: log})
+			if errors.Is(err, outbox.ErrLocked) {
+				return cli.Failf(cli.CodeDataInUse, "stop the other relay, or use another directory", "%w", err)
+			}
+			return err
+		},
+	}
+	flags := cmd.Flags()
+	cli.DataDirFlag(flags, &data, "", "`directory` of the queue")
+	flags.StringVar(&listen, "listen", "", "`socket` for programs, as unix:PATH")
+	flags.DurationVar(&wait, "wait", 2*time.Second, "how long programs wait for the cluster's answer")
+	flags.Int64Var(&maxBytes, "max-bytes", 256<<20, "maximum `size` of the queue in bytes; when it is full, programs get the code \"queue_full\"")
+	flags.StringVar(&level, "log-level", "info", "`level`: debug, info, warn or error")
+	flags.StringVar(&format, "log-format", "text", "`format` of the log: text or json")
+	cli.MarkSettings(flags)
+	return cmd
+}

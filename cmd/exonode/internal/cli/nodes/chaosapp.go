@@ -1,0 +1,174 @@
+package nodes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/chaos"
+	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/faults"
+)
+
+// exitInconclusive is the exit status of a test that proved nothing, like that of an incomplete audit.
+const exitInconclusive = cli.ExitIncomplete
+
+type chaosTestFlags struct {
+	chaosRunFlags
+	lab          labFlags
+	scenario     string
+	wait         time.Duration
+	stop, unique bool
+}
+
+func chaosTestCommand(a *cli.App) *cobra.Command {
+	f := chaosTestFlags{chaosRunFlags: chaosRunFlags{environment: "development"}}
+	cmd := &cobra.Command{
+		Use:   "test [flags] -- COMMAND [ARG...]",
+		Short: "Run your own program against a cluster with faults, and check its events",
+		Long: `Start a cluster, and run your program against it while a scenario injects faults. The
+program finds the nodes' addresses in EXONODE_ADDR, and may use any protocol. Its output
+goes to standard error.
+
+In the default scenario, nodes commit events, but their answers get lost. If your program
+then retries with a new ID, the event is recorded twice.
+
+When the program has ended, the lab reports acknowledged events that are missing from the
+chain. It also reports equal events under different IDs. If the program got an
+acknowledgement for each of the equal events, the lab assumes that it meant to repeat
+them, and accepts them. See docs/guides/test-your-program.md.
+
+Exit status:
+- 0: The test passed.
+- 1: A check failed, or the program did.
+- 2: The test did not start.
+- 5: The test proved nothing, for example because the program submitted no event.`,
+		Example: `  exonode chaos test -- python3 shop.py
+  exonode chaos test --scenario leader --seed 7 -o json -- ./import-orders orders.csv
+  exonode chaos test --stop --port 7482 -- ./my-service`,
+		Args: cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return cli.Usagef("no command to test: put it after --, as in `exonode chaos test -- python3 shop.py`")
+			}
+			if cmd.ArgsLenAtDash() < 0 && slices.Contains(args, "--") && slices.Contains(chaos.Scenarios(), args[0]) {
+				return cli.Usagef("%s is a scenario, not a command: use --scenario %[1]s", args[0])
+			}
+			if f.wait <= 0 {
+				return cli.Usagef("--wait is %v: want more than 0, such as 2m", f.wait)
+			}
+			if err := f.validate(cmd); err != nil {
+				return err
+			}
+			return chaosTest(cmd.Context(), a, &f, args)
+		},
+	}
+	flags := cmd.Flags()
+	flags.SetInterspersed(false) // later flags are the command's
+	flags.StringVar(&f.scenario, "scenario", "app", "built-in scenario, or a scenario `file`")
+	flags.DurationVar(&f.duration, "duration", 0, "how long to inject faults (default: as the scenario says)")
+	flags.IntVarP(&f.nodes, "nodes", "n", 0, "number of nodes (default: as the scenario says)")
+	flags.Uint64Var(&f.seed, "seed", 0, "seed for random faults; 0 chooses one")
+	flags.DurationVar(&f.wait, "wait", 2*time.Minute, "how long to wait for the program's first event, and for its end after the scenario")
+	flags.BoolVar(&f.stop, "stop", false, "stop the program after the scenario; use this for a service that never exits")
+	flags.BoolVar(&f.unique, "unique", false, "fail for all equal events under different IDs, even if each was acknowledged")
+	// This replaces the shared flag, whose default is the directory of the user's lab.
+	flags.StringVar(&f.dir, "dir", "", "`directory` for the cluster's files, which is emptied first (default: a temporary one, kept only if a check fails)")
+	f.lab.register(flags)
+	return cmd
+}
+
+func chaosTest(ctx context.Context, a *cli.App, f *chaosTestFlags, args []string) (err error) {
+	seed := f.chosenSeed()
+	name, s, err := chaosScenario(a, &f.chaosRunFlags, []string{f.scenario}, seed)
+	if err != nil {
+		return err
+	}
+	if _, err := exec.LookPath(args[0]); err != nil {
+		return cli.Misuse(cli.CodeUsage, "name a program in PATH, or give its path, such as ./shop; for a line of shell, use sh -c '...'", err)
+	}
+	cfg := lab.Config{Nodes: s.Nodes, Args: s.Args, Archive: s.Archives(), Principals: true}
+	if _, err := configureLab(a, &cfg, &f.lab); err != nil {
+		return err
+	}
+	var leave func(held bool) error
+	if cfg.Dir, leave, err = runDir(a, f.dir); err != nil {
+		return err
+	}
+	keep := false
+	defer func() { err = cmp.Or(err, leave(!keep)) }()
+	cfg.NodeArgs = func(n lab.Node) []string { return chaos.JournalArgs(cfg.Dir, n) }
+	l, err := newLab(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	defer func() { err = cmp.Or(err, l.Close()) }()
+
+	fmt.Fprintf(a.Stderr, "%s; seed %d\n", cmp.Or(s.Title, name), seed)
+	test := chaos.AppTest{Scenario: s, Seed: seed, Command: programFor(a, l, args), Wait: f.wait, Stop: f.stop, Enough: ctx.Done(), Progress: progressOf(a)}
+	checking, stop := secondWord(ctx)
+	defer stop()
+	result, err := test.Run(checking, l)
+	if err != nil {
+		keep = ctx.Err() == nil
+		return err
+	}
+	v := judgeApp(result, test.Command.ProcessState, f.unique, f.wait)
+	v.Scenario, v.Seed = name, seed
+	keep = v.Events.Missing.Count > 0 || v.duplicated || len(result.Troubles) > 0
+	if err := a.Show(v, v.print); err != nil {
+		return err
+	}
+	switch v.Result {
+	case appFailed:
+		return cli.ErrSilent
+	case appInterrupted:
+		return context.Canceled
+	case appInconclusive:
+		return cli.WithStatus(exitInconclusive, cli.ErrSilent)
+	}
+	return nil
+}
+
+// programFor returns a command whose environment connects it to a lab.
+func programFor(a *cli.App, l *lab.Lab, args []string) *exec.Cmd {
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Env = os.Environ()
+	for _, v := range labEnv(l.Access(), l.Addrs()) {
+		cmd.Env = slices.DeleteFunc(cmd.Env, func(set string) bool { return strings.HasPrefix(set, v[0]+"=") })
+		if v[1] != "" {
+			cmd.Env = append(cmd.Env, v[0]+"="+v[1])
+		}
+	}
+	cmd.Stdout, cmd.Stderr = cli.Unguarded(a.Stderr), cli.Unguarded(a.Stderr) // standard output is for the report
+	if !cli.IsTerminal(os.Stdin) {                                            // reading a terminal would suspend a process outside its foreground group
+		cmd.Stdin = os.Stdin
+	}
+	return cmd
+}
+
+// keepJournal makes a node note the application's events in a file, unless path is "". The file stays open
+// until the process ends.
+func keepJournal(path string, set *faults.Set) error {
+	if path == "" {
+		return nil
+	}
+	if set == nil {
+		return errors.New("--chaos-journal requires --chaos")
+	}
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return fmt.Errorf("open the lab's journal: %w", err)
+	}
+	set.KeepJournal(file)
+	return nil
+}

@@ -1,0 +1,323 @@
+package nodes
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/founders"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/transport"
+)
+
+// initFlags are the flags of init.
+type initFlags struct {
+	name, environment, policy, out, dir string
+	principals, memberFiles             bool
+	named                               []string
+}
+
+func initCommand(a *cli.App) *cobra.Command {
+	var f initFlags
+	cmd := &cobra.Command{
+		Use:   "init",
+		Short: "Create the cluster file for a new cluster",
+		Long: `Create the cluster file, which contains the cluster's secret and its first policy. A node
+needs only this file to join. Anyone who has it can join the cluster, so keep it secret.
+
+The easiest way is to run "exonode init" on a terminal, without flags. It asks who the
+people are and what needs approval. It then writes policy.yaml, and a token and a key for
+each person. The flags --policy, --environment, --principal and --principals skip the
+questions, and are meant for scripts.
+
+A principal is a person or service that may call the cluster. init writes each principal's
+token and signing key to the directory --credentials.
+
+If the policy has "protect" or "teams", init creates a principal for each person that it
+names. These members may submit events and read entries. If nobody has one of the roles,
+init creates a further principal with that role. The role emergency is the exception.
+
+Members who can sign in with "exonode login" get no files. If an item of "sign_in" names a
+principal, such as ci, that principal gets no files either. It may submit events.
+
+A cluster that is created without principals stays open for ever: anyone who reaches its
+API may do everything. Its nodes therefore accept calls only from their own machine,
+unless you start them with --api-open.`,
+		Example: `  exonode init
+  exonode init --policy policy.yaml
+  exonode init --principal alice=operator,approver --principal ci=submitter --environment development`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			decided := slices.ContainsFunc([]string{"environment", "policy", "principals", "principal"}, cmd.Flags().Changed)
+			if !decided && a.Output == "text" && cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stdout) {
+				return initByInterview(cmd.Context(), a, &f)
+			}
+			return initByFlags(a, &f)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.name, "name", "exonode", "`name` of the cluster")
+	flags.StringVar(&f.environment, "environment", string(gates.Production), "built-in policy: production, staging or development")
+	flags.StringVar(&f.policy, "policy", "", "policy `file` (YAML) instead of a built-in policy")
+	flags.StringVar(&f.out, "out", "cluster.json", "output `file`")
+	flags.BoolVar(&f.principals, "principals", false, "create a principal for every role, each with two secret files; for scripts and tests")
+	flags.StringArrayVar(&f.named, "principal", nil, "create this principal: `NAME=role,role`; repeatable")
+	flags.StringVar(&f.dir, "credentials", "credentials", "new `directory` for tokens and signing keys")
+	flags.BoolVar(&f.memberFiles, "member-files", false, "create tokens and keys even for members who can sign in")
+	cli.MarkSettings(flags)
+	return cmd
+}
+
+func initByFlags(a *cli.App, f *initFlags) error {
+	named, err := founders.Parse("--principal", f.named)
+	if err != nil {
+		return cli.Usagef("%w", err)
+	}
+	policy, _, err := firstPolicy(a, f.environment, f.policy)
+	if err == nil {
+		err = cli.RefuseFutile(f.policy, nil, policy)
+	}
+	if err != nil {
+		return err
+	}
+	principals := founders.For(policy, f.principals, named)
+	if f.memberFiles {
+		principals = founders.WithMemberFiles(principals)
+	}
+	if err := createCluster(a, f, policy, principals, nil); err != nil {
+		return err
+	}
+	if f.principals && a.Output == "text" {
+		a.Note("\nnote: --principals writes two secret files for every role. For fewer files, run `exonode init` on a terminal,\n" +
+			"without flags, in an empty directory. It asks who your people are, and writes files only for them.")
+	}
+	return nil
+}
+
+// initByInterview asks for the people and the policy. It writes nothing before the last answer.
+func initByInterview(ctx context.Context, a *cli.App, f *initFlags) error {
+	g, err := beginInit(f)
+	if err != nil {
+		return err
+	}
+	g.Close()
+	v := interview{bufio.NewReader(a.Stdin), a.Stdout}
+	people, err := v.askPeople(ctx)
+	if err != nil {
+		return err
+	}
+	if people == nil {
+		return initByFlags(a, f)
+	}
+	f.policy = filepath.Join(filepath.Dir(f.out), "policy.yaml")
+	if exists(f.policy) {
+		return cli.Failf(cli.CodeFile, "move it away, or use it: "+cli.Quoted([]string{"exonode", "init", "--policy", f.policy}), "%s exists already", f.policy)
+	}
+	if exists(f.dir) {
+		return cli.ErrCredentialsExist(f.dir)
+	}
+	plan, err := v.askRules(ctx, people)
+	if err != nil {
+		return err
+	}
+	document := plan.Document()
+	policy, err := policyfile.Parse(document)
+	if err != nil {
+		return err
+	}
+	if err := createCluster(a, f, &policy, founders.For(&policy, false, plan.Founders()), document); err != nil {
+		return err
+	}
+	a.Note("\nThe policy is in %s. Its first lines say how to change it.", f.policy)
+	if len(people) == 2 {
+		a.Note("Every change needs both of you. If one loses their files, only `exonode cluster recover --grant` restores access.")
+	}
+	return nil
+}
+
+func errClusterFileExists(path string) error {
+	return cli.Failf(cli.CodeFile, "use another file with --out: cluster files are never overwritten", "%s exists already", path)
+}
+
+// beginInit removes what an interrupted run has written, unless that got as far as the cluster file.
+func beginInit(f *initFlags) (*outfile.Group, error) {
+	g, err := outfile.Begin(f.out)
+	switch {
+	case exists(f.out) && err != nil:
+		return nil, errClusterFileExists(f.out)
+	case err != nil:
+		return nil, fmt.Errorf("create cluster file: %w", err)
+	case exists(f.out):
+		return nil, cmp.Or(g.Commit(), errClusterFileExists(f.out))
+	}
+	if err := g.Undo(f.policy); err != nil {
+		g.Close()
+		return nil, err
+	}
+	return g, nil
+}
+
+// writeCluster writes the policy's document unless it is nil, the credentials and the cluster file. The latter
+// is the commit point: without it, the others are useless.
+func writeCluster(f *initFlags, c *node.ClusterFile, credentials []founders.Credentials, document []byte) error {
+	g, err := beginInit(f)
+	if err != nil {
+		return err
+	}
+	defer g.Close()
+	if document != nil {
+		err = g.Create(f.policy, document, 0o666)
+	}
+	if err == nil && len(credentials) > 0 {
+		err = cli.CreateCredentials(g, f.dir, credentials)
+	}
+	if err == nil {
+		if err = node.CreateClusterFile(f.out, c); errors.Is(err, fs.ErrExist) {
+			err = errClusterFileExists(f.out)
+		}
+	}
+	if err != nil {
+		return errors.Join(err, g.Undo())
+	}
+	return g.Commit()
+}
+
+// createCluster writes the cluster file and the founders' credentials, and says what to do with them. If
+// document isn't nil, it becomes the policy file.
+func createCluster(a *cli.App, f *initFlags, policy *gates.Policy, principals []founders.Founder, document []byte) error {
+	c, credentials, err := newClusterFile(f.name, policy, principals)
+	if err != nil {
+		return err
+	}
+	if err := writeCluster(f, c, credentials, document); err != nil {
+		return err
+	}
+	result := struct {
+		File        string `json:"file"`
+		Chain       string `json:"chain"`
+		Genesis     string `json:"genesis"`
+		Environment string `json:"environment"`
+		Open        bool   `json:"open"`
+		Credentials string `json:"credentials,omitempty"`
+	}{f.out, c.Genesis.ChainID.String(), c.Hash.String(), c.Genesis.Environment, len(credentials) == 0, f.dir}
+	if result.Open {
+		result.Credentials = ""
+		if c.Genesis.Environment == string(gates.Production) {
+			a.Note("warning: this cluster is open permanently: anyone who reaches its API may do everything. For production, answer the questions of `exonode init` on a terminal, or create it with --principals")
+		}
+	}
+	return a.Show(result, func(p *cli.Page) {
+		printFounders(p, f.dir, credentials)
+		p.Printf(`wrote %s
+  chain    %s
+  genesis  %s
+  policy   %s
+
+Copy this file to every node, keep it secret, and start each node with
+  exonode serve --cluster %s --data-dir DIR --bootstrap-expect 3 --seeds HOST:PORT,…
+`, f.out, result.Chain, result.Genesis, result.Environment, f.out)
+		if founders.NeedsPeople(policy) {
+			p.Printf("or start a single node with\n  exonode serve --cluster %s --data-dir DIR --bootstrap-expect 1\n", f.out)
+			printNextSteps(p, policy, f.dir, principals)
+			p.Printf("\nApprovals protect you only if different people have these files: anyone with two principals'\nfiles can act as both.\n")
+		}
+	})
+}
+
+// printFounders lists the first principals, with the files of their credentials.
+func printFounders(p *cli.Page, dir string, all []founders.Credentials) {
+	if len(all) == 0 {
+		return
+	}
+	var operators []string
+	rows := [][]string{{"PRINCIPAL", "TOKEN", "KEY", "ROLES"}}
+	for _, c := range all {
+		token, key := filepath.Join(dir, c.Name+".token"), filepath.Join(dir, c.Name+".key")
+		if c.SignsIn {
+			token, key = "exonode login", "-"
+		}
+		rows = append(rows, []string{c.Name, token, key, founders.RolesOf(c.Founder)})
+		if c.Has(gates.Operator) {
+			operators = append(operators, c.Name)
+		}
+	}
+	p.Table(rows)
+	alone := ""
+	if len(operators) == 1 {
+		alone = fmt.Sprintf(`Only %s can issue tokens and grant roles. Appoint a second operator in case
+that token is lost: exonode grant add NAME operator
+`, operators[0])
+	}
+	p.Printf(`
+Give each principal its two files, and keep no copy. Commands read the token from
+--token-file FILE.
+%s
+`, alone)
+}
+
+// newClusterFile generates a secret, a chain ID and the first principals' credentials.
+func newClusterFile(name string, policy *gates.Policy, principals []founders.Founder) (*node.ClusterFile, []founders.Credentials, error) {
+	secret, err := transport.NewSecret()
+	if err != nil {
+		return nil, nil, err
+	}
+	var id chain.ID
+	rand.Read(id[:]) // never fails: crypto/rand ends the program instead
+	genesis := fsm.Genesis{
+		Format: fsm.GenesisFormat, ChainID: id, ClusterName: name, Created: time.Now().UTC().Truncate(time.Second),
+		Environment: string(policy.Environment), Policy: json.RawMessage(policy.Encode()),
+	}
+	credentials, err := founders.AddToGenesis(&genesis, principals)
+	if err != nil {
+		return nil, nil, err
+	}
+	document, err := genesis.Encode()
+	if errors.Is(err, gates.ErrOpen) {
+		return nil, nil, cli.Misuse(cli.CodeUsage, "create the cluster with --principals, or remove `signed` from the policy", err)
+	}
+	if errors.Is(err, gates.ErrHolders) && founders.NeedsPeople(policy) {
+		return nil, nil, cli.Misuse(cli.CodeUsage, "name more people for that team or role, or require fewer approvals", err)
+	}
+	if err != nil {
+		return nil, nil, cli.Misuse("", "", err)
+	}
+	c, err := node.NewClusterFile(secret, document)
+	return c, credentials, err
+}
+
+// firstPolicy returns the policy and text of a file, or a built-in policy if path is "". It prints
+// possible mistakes.
+func firstPolicy(a *cli.App, environment, path string) (*gates.Policy, []byte, error) {
+	if path == "" {
+		p, err := gates.BuiltIn(gates.Environment(environment))
+		if err != nil {
+			return nil, nil, cli.Misuse("", "", err)
+		}
+		return &p, nil, nil
+	}
+	p, document, err := a.ReadPolicyText(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	_, doubts, err := policyfile.Check(document, nil)
+	for _, d := range doubts {
+		a.Note("note: %s: %s", path, d)
+	}
+	return p, document, err
+}

@@ -1,0 +1,143 @@
+package nodes
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/founders"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/policyfile"
+)
+
+// interview asks the questions of `exonode init` on a terminal.
+type interview struct {
+	in  *bufio.Reader
+	out io.Writer
+}
+
+// ask repeats a question until accept takes the answer. An empty line stands for the default.
+func (v *interview) ask(ctx context.Context, text, prompt, byDefault string, accept func(string) error) error {
+	if byDefault != "" {
+		prompt += " [" + byDefault + "]"
+	}
+	fmt.Fprintf(v.out, "%s\n", text)
+	for {
+		fmt.Fprintf(v.out, "%s: ", prompt)
+		line, err := v.readLine(ctx)
+		if err != nil {
+			fmt.Fprintln(v.out)
+			return cli.Failf(cli.CodeInterrupted, "nothing was written", "the questions were not answered")
+		}
+		if err = accept(cmp.Or(strings.TrimSpace(line), byDefault)); err == nil {
+			fmt.Fprintln(v.out)
+			return nil
+		}
+		fmt.Fprintf(v.out, "  %v\n", err)
+	}
+}
+
+// readLine returns the next line. If ctx ends first, the read continues, so the interview must end.
+func (v *interview) readLine(ctx context.Context) (string, error) {
+	var line string
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		line, err = v.in.ReadString('\n')
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return line, cmp.Or(err, ctx.Err())
+	case <-ctx.Done():
+		return "", ctx.Err()
+	}
+}
+
+// askPeople returns the people's names, or nil for an open cluster.
+func (v *interview) askPeople(ctx context.Context) (people []string, err error) {
+	err = v.ask(ctx, `Who runs this cluster and approves requests? Name at least two people, such as: ann bob
+For a cluster without tokens, in which anyone may do everything, answer: open`, "People", "", func(answer string) error {
+		people = strings.Fields(strings.ReplaceAll(strings.ToLower(answer), ",", " "))
+		if slices.Equal(people, []string{"open"}) {
+			people = nil
+			return nil
+		}
+		for i, name := range people {
+			if err := gates.CheckMember(name); err != nil {
+				return err
+			}
+			switch {
+			case name == founders.Application:
+				return fmt.Errorf("%s is the name for applications, which is added for you: name only people", name)
+			case name == "and":
+				return errors.New("separate the names with spaces or commas only")
+			case slices.Contains(people[:i], name):
+				return fmt.Errorf("%s is named twice", name)
+			}
+		}
+		switch len(people) {
+		case 0:
+			return errors.New("name at least two people, or answer: open")
+		case 1:
+			return errors.New("one person isn't enough: you can't approve your own requests, and with two names you could bypass every rule.\n" +
+				"  Name a second person, or answer: open. To try approvals alone, see `exonode policy new --help`")
+		}
+		return nil
+	})
+	return people, err
+}
+
+// askRules asks what needs approval among some people.
+func (v *interview) askRules(ctx context.Context, people []string) (*founders.TeamPlan, error) {
+	plan := &founders.TeamPlan{People: people}
+	var doubted string
+	err := v.ask(ctx, `What needs approval? List kinds of events, separated by commas, or * for everything.
+For example: app.deploy, payment.send if amount > 1000`, "Protect", "app.deploy", func(answer string) error {
+		plan.Items = nil
+		for text := range strings.SplitSeq(answer, ",") {
+			what, condition, _ := strings.Cut(strings.TrimSpace(text), " if ")
+			plan.Items = append(plan.Items, gates.Protection{What: strings.Trim(what, ` "'`), If: strings.TrimSpace(condition), Approvals: 1})
+		}
+		p, doubts, err := policyfile.Check(plan.Document(), nil)
+		if err == nil {
+			err = policyfile.Futile(nil, &p)
+		}
+		if bad, ok := errors.AsType[*policyfile.Error](err); ok {
+			return errors.New(bad.Problems[0].Text)
+		}
+		if len(doubts) > 0 && answer != doubted {
+			doubted = answer
+			return fmt.Errorf("%s\n  To keep your answer anyway, enter it again", doubts[0].Text)
+		}
+		return err
+	})
+	for i, most := 0, min(len(people)-1, gates.MaxApprovals); i < len(plan.Items) && most > 1 && err == nil; i++ {
+		x := &plan.Items[i]
+		err = v.ask(ctx, "How many people must approve "+policyfile.Selected(x)+", besides the requester?", "Approvals", "1", func(answer string) error {
+			if x.Approvals, _ = strconv.Atoi(answer); x.Approvals < 1 || x.Approvals > most {
+				return fmt.Errorf("enter a number from 1 to %d", most)
+			}
+			return nil
+		})
+	}
+	if err == nil && len(plan.Single()) > 0 {
+		err = v.ask(ctx, `Applications and CI jobs submit as "`+founders.Application+`". A person who can use its token could request
+something in its name, and then approve it. To prevent that, its requests can need two approvals.`,
+			"Require two approvals for requests by "+founders.Application+"?", "yes", func(answer string) error {
+				answer = strings.ToLower(answer)
+				if plan.SharedToken = answer == "y" || answer == "yes"; !plan.SharedToken && answer != "n" && answer != "no" {
+					return errors.New("answer yes or no")
+				}
+				return nil
+			})
+	}
+	return plan, err
+}

@@ -1,0 +1,75 @@
+package nodes
+
+import (
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/founders"
+	"github.com/exonode/exonode/gates"
+)
+
+// printNextSteps shows how to submit an event that a policy protects, and how to approve it. dir has
+// the founders' credentials.
+func printNextSteps(p *cli.Page, policy *gates.Policy, dir string, principals []founders.Founder) {
+	file := func(name, extension string) string { return filepath.Join(dir, name+extension) }
+	i := slices.IndexFunc(principals, func(f founders.Founder) bool { return f.Name == "submitter" && f.Has(gates.Submitter) })
+	if i < 0 {
+		i = slices.IndexFunc(principals, func(f founders.Founder) bool { return f.Has(gates.Submitter) && !f.SignsIn })
+	}
+	if i < 0 || len(policy.Asking()) == 0 {
+		return
+	}
+	requester := principals[i].Name
+	item, event := sampleEvent(policy)
+	p.Printf("\nSubmit an event that needs approval. The response names its request:\n\n  %s\n",
+		cli.Quoted(slices.Concat([]string{"exonode", "submit"}, event, []string{"--token-file", file(requester, ".token")})))
+	p.Printf("\nApprove it, with the request's number in place of REQUEST:\n\n")
+	missing := item.Approvals
+	for _, f := range slices.Concat(principals[i+1:], principals[:i]) {
+		if missing == 0 || !f.Approves(item) {
+			continue
+		}
+		missing--
+		if f.SignsIn {
+			p.Printf("  exonode login && exonode key new %s.key && exonode key register %[1]s.key\n", f.Name)
+			p.Printf("  exonode request approve REQUEST --key-file %s.key\n", f.Name)
+		} else {
+			p.Printf("  exonode request approve REQUEST %s\n", cli.Quoted([]string{"--token-file", file(f.Name, ".token"), "--key-file", file(f.Name, ".key")}))
+		}
+	}
+}
+
+// threshold matches a condition such as "amount > 1000", also before "||".
+var threshold = regexp.MustCompile(`^(\w+) *>=? *(\d{1,9})( *\|\||$)`)
+
+// sampleEvent returns an item of the protect list, and the flags of submit for an event that it selects.
+// Built-in kinds require certain fields, so the flags have placeholders unless the policy has a kind of its own.
+func sampleEvent(policy *gates.Policy) (gates.Protection, []string) {
+	for _, item := range policy.Asking() {
+		workspace, _ := item.Selects()
+		for _, kind := range policy.Declared() {
+			if _, builtIn := catalog.Lookup(kind); builtIn || !item.Matches(workspace, kind) {
+				continue
+			}
+			flags := []string{"--kind", strings.Replace(kind, "*", "example", 1)}
+			if workspace != "" {
+				flags = append(flags, "--workspace", workspace)
+			}
+			if m := threshold.FindStringSubmatch(item.If); m != nil { // otherwise, the missing facts require approval
+				limit, _ := strconv.Atoi(m[2]) // at most nine digits
+				flags = append(flags, "--data", `{"`+m[1]+`":`+strconv.Itoa(limit+1)+`}`)
+			}
+			return item, flags
+		}
+	}
+	flags := []string{"--kind", "KIND", "--data", "JSON"}
+	if workspace, _ := policy.Asking()[0].Selects(); workspace != "" {
+		flags = append(flags, "--workspace", workspace)
+	}
+	return policy.Asking()[0], flags
+}

@@ -1,0 +1,427 @@
+package nodes
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/chaos"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
+	"github.com/exonode/exonode/internal/certfile"
+	"github.com/exonode/exonode/internal/logtail"
+	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/checkpoints"
+	"github.com/exonode/exonode/node/pipeline"
+	"github.com/exonode/exonode/node/raftstore"
+)
+
+// serveFlags are the flags of serve, before validation.
+type serveFlags struct {
+	data, cluster, name            string
+	peer, gossip, advertise, api   string
+	seeds                          []string
+	mdns                           bool
+	expect                         int
+	tlsCert, tlsKey                string
+	insecure, open                 bool
+	withoutToken                   string
+	holdRules, noRepair            bool
+	scrubInterval                  time.Duration
+	publicLog                      bool
+	kubernetesAccount              string
+	logBackend, timing             string
+	writeTimeout                   time.Duration
+	snapshotBytes, snapshotEntries uint64
+	checkpoints                    time.Duration
+	mldsa, noCheckpoints           bool
+	witnesses, witnessLogs         string
+	witnessName                    string
+	queueEvents, queueBytes        int
+	maxPayload                     int
+	logLevel, logFormat            string
+	hooks                          string
+	exitWithStdin                  bool
+	webhook                        webhookFlags
+	forward                        forwardFlag
+	tiers                          tierFlags
+	// pair is the current certificate of tlsCert and tlsKey; nil without them.
+	pair                                  *certfile.Pair
+	pprof, chaos, chaosPlan, chaosJournal string
+}
+
+// untilEOF returns a context that also ends when r does. A supervisor holds the
+// other end: however it dies, its nodes stop.
+func untilEOF(ctx context.Context, r io.Reader) context.Context {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() { // ends with the process
+		_, _ = io.Copy(io.Discard, r)
+		cancel()
+	}()
+	return ctx
+}
+
+func serveCommand(a *cli.App) *cobra.Command {
+	var f serveFlags
+	cmd := &cobra.Command{
+		Use:   "serve",
+		Short: "Run a node",
+		Long: `Run a node until it is interrupted. A node with an empty data directory joins a running
+cluster. If there is none yet and you set --bootstrap-expect, it forms a new cluster with
+the other nodes. Nodes find each other through --seeds or --mdns. See
+docs/guides/deploy.md.`,
+		Example: `  exonode serve --cluster cluster.json --data-dir /var/lib/exonode --bootstrap-expect 3 --mdns
+  exonode serve --cluster cluster.json --data-dir /var/lib/exonode --seeds nodes.example.org:7480`,
+		Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			logger, err := NewLogger(a.Stderr, f.logLevel, f.logFormat)
+			if err != nil {
+				return err
+			}
+			tail := new(logtail.Tail)
+			logger = tail.Wrap(logger)
+			a.Files.OnChange(reread.LogTo(logger))
+			if err := f.check(); err != nil {
+				return err
+			}
+			cfg, err := f.config(a, logger)
+			if err != nil {
+				return err
+			}
+			logStart(cfg)
+			for _, w := range cli.OpenSecrets(cmd) {
+				logger.Warn(w)
+			}
+			if cfg.Exposed() {
+				logger.Warn("this cluster is open: it has no principals, and anyone who reaches its API may do everything", "api", f.api,
+					"hint", "restrict access to the API (a firewall, or --api-listen 127.0.0.1:7482), or create a new cluster with `exonode init --principals`")
+			}
+			a.Files.OnCheck(func(_ context.Context, asked bool) {
+				if asked {
+					logger.Info("SIGHUP: checked certificates, secrets, witnesses, hooks and destinations; other settings apply only after a restart")
+				}
+			})
+			ctx := cmd.Context()
+			cfg.Sources = cli.SettingSources(cmd, a.ConfigFile)
+			cfg.Settings, cfg.LogTail = cli.ShownSettings(cmd), tail
+			cfg.Chaos = f.chaos != ""
+			if cfg.Chaos && f.chaosPlan != "" { // a lab keeps its plans beside its socket
+				cfg.API.Lab = chaos.Attach(filepath.Dir(f.chaosPlan))
+			}
+			tracer, stopTracing, err := startTracing(ctx, &a.Files, a.Version, logger)
+			if err != nil {
+				return err
+			}
+			defer stopTracing()
+			cfg.API.Tracer = tracer
+			n, err := boot(ctx, cfg)
+			if err != nil {
+				return stored(err)
+			}
+			logger.Info("serving", "api", n.APIAddr(), "node", n.NodeID())
+			if f.exitWithStdin {
+				ctx = untilEOF(ctx, a.Stdin)
+			}
+			wait, err := serveLocally(ctx, "--pprof", f.pprof, profiles(), logger)
+			if err != nil {
+				return err
+			}
+			defer wait()
+			if err := keepJournal(f.chaosJournal, n.Faults()); err != nil {
+				return err
+			}
+			waitFaults, err := serveFaults(ctx, f.chaos, f.chaosPlan, n.Faults(), logger)
+			if err != nil {
+				return err
+			}
+			defer waitFaults()
+			return stored(n.Run(ctx))
+		},
+	}
+	f.register(cmd)
+	return cmd
+}
+
+func (f *serveFlags) register(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	cli.DataDirFlag(flags, &f.data, "", "data `directory`, created if missing")
+	flags.StringVar(&f.cluster, "cluster", "cluster.json", "cluster `file`, from exonode init")
+	flags.StringVar(&f.name, "name", "", "`name` of the node (default: the host name)")
+	flags.StringVar(&f.peer, "peer-listen", "0.0.0.0:7480", "`address` for other nodes (TCP)")
+	flags.StringVar(&f.gossip, "gossip-listen", "0.0.0.0:7481", "`address` for gossip, by which nodes keep track of each other (TCP and UDP)")
+	flags.StringVar(&f.advertise, "advertise", "", "`host` name or IP address at which other nodes can reach this one")
+	flags.StringVar(&f.api, "api-listen", "127.0.0.1:7482", "`address` on which the node listens for clients")
+	flags.StringSliceVar(&f.seeds, "seeds", nil, "`addresses` or DNS names of other nodes, separated by commas")
+	flags.BoolVar(&f.mdns, "mdns", false, "find other nodes by multicast DNS")
+	flags.IntVar(&f.expect, "bootstrap-expect", 0, "number of nodes that form a new cluster; with 0, the node only joins an existing one")
+	flags.StringVar(&f.tlsCert, "tls-cert", "", "certificate `file` (PEM) of the API")
+	flags.StringVar(&f.tlsKey, "tls-key", "", "private key `file` (PEM) of the API")
+	flags.BoolVar(&f.insecure, "api-insecure", false, "allow the API without TLS on addresses other than loopback; this exposes data and tokens")
+	flags.BoolVar(&f.open, "api-open", false, "let a cluster without principals accept calls from other machines; every caller may then do everything")
+	flags.BoolVar(&f.holdRules, "hold-rules", false, "don't switch the cluster to a newer build's formats and behaviour, so that you can undo an upgrade; one node with this flag is enough")
+	flags.BoolVar(&f.noRepair, "no-repair", false, "don't repair damaged files; the node exits instead, unless the damage is only in old entries")
+	flags.DurationVar(&f.scrubInterval, "scrub-interval", 7*24*time.Hour, "time between the background passes that check all files")
+	flags.StringVar(&f.kubernetesAccount, "kubernetes-account", "", "`directory` with a service account's token and ca.crt; the node uses them to fetch Kubernetes' signing keys when a pod signs in")
+	flags.BoolVar(&f.publicLog, "public-log", false, "serve checkpoints and tiles without a token; they contain all headers, but no payloads")
+	flags.StringVar(&f.withoutToken, "without-token", "", "treat calls without a token as coming from this `principal`; works only on loopback, and is meant for development")
+	flags.StringVar(&f.logBackend, "raft-log", "", "storage for Raft's log: wal or boltdb (default: the one that the data directory already uses, or wal)")
+	flags.StringVar(&f.timing, "timing", "lan", "Raft's timeouts: lan, or loopback if all nodes run on one machine")
+	flags.DurationVar(&f.writeTimeout, "write-timeout", 10*time.Second, "time limit for one write to Raft's log; the node exits if a write takes longer")
+	flags.Uint64Var(&f.snapshotBytes, "snapshot-bytes", 64<<20, "take a snapshot when Raft's log has grown by this many bytes")
+	flags.Uint64Var(&f.snapshotEntries, "snapshot-logs", 16384, "take a snapshot when Raft's log has grown by this many entries")
+	flags.DurationVar(&f.checkpoints, "checkpoint-interval", checkpoints.DefaultInterval, "time between checkpoints while the chain grows")
+	flags.BoolVar(&f.noCheckpoints, "no-checkpoints", false, "neither create nor cosign checkpoints")
+	_ = flags.MarkHidden("no-checkpoints") // for exonode bench
+	flags.BoolVar(&f.mldsa, "ml-dsa", false, "also cosign checkpoints with ML-DSA-44 (FIPS 204)")
+	flags.StringVar(&f.witnesses, "witnesses", "", "trust `file` with the outside witnesses, their URLs and their quorum")
+	flags.StringVar(&f.witnessLogs, "witness-logs", "", "trust `file` with the keys of other logs; this node acts as their witness, at /witness/")
+	flags.StringVar(&f.witnessName, "witness-name", "", "`name` of the key with which this node witnesses other logs (default: exonode/witness/ followed by the node's ID)")
+	f.webhook.register(flags)
+	f.forward.register(flags)
+	f.tiers.register(flags)
+	hooksFlag(flags, &f.hooks)
+	flags.IntVar(&f.queueEvents, "queue-events", 1<<16, "maximum number of events queued on this node")
+	flags.IntVar(&f.queueBytes, "queue-bytes", 64<<20, "maximum bytes of events queued on this node")
+	flags.IntVar(&f.maxPayload, "max-payload", 1<<20, "maximum bytes of an event's payload; the same on all nodes")
+	flags.StringVar(&f.logLevel, "log-level", "info", "log level: debug, info, warn or error")
+	flags.StringVar(&f.logFormat, "log-format", "text", "log format: text or json")
+	flags.StringVar(&f.pprof, "pprof", "", "loopback `address` for Go profiles")
+	flags.StringVar(&f.chaos, "chaos", "", "loopback `address` for fault injection; only for the chaos lab")
+	flags.StringVar(&f.chaosPlan, "chaos-plan", "", "`file` with the faults that apply from the start, with --chaos")
+	flags.StringVar(&f.chaosJournal, "chaos-journal", "", "`file` that notes the events of clients and their answers, with --chaos")
+	_ = flags.MarkHidden("chaos-plan") // for the chaos lab
+	_ = flags.MarkHidden("chaos-journal")
+	flags.BoolVar(&f.exitWithStdin, "exit-with-stdin", false, "stop when standard input ends")
+	_ = flags.MarkHidden("exit-with-stdin") // for supervisors
+	cli.MarkSettings(flags)
+}
+
+// check refuses invalid numbers. A node would treat 0 as the default, but a user who sets one of
+// these flags to 0 doesn't mean that.
+func (f *serveFlags) check() error {
+	for _, n := range []struct {
+		flag  string
+		value int64
+	}{
+		{"max-payload", int64(f.maxPayload)}, {"queue-events", int64(f.queueEvents)}, {"queue-bytes", int64(f.queueBytes)},
+		{"write-timeout", int64(f.writeTimeout)}, {"checkpoint-interval", int64(f.checkpoints)}, {"scrub-interval", int64(f.scrubInterval)},
+		{"snapshot-bytes", int64(min(f.snapshotBytes, 1))}, {"snapshot-logs", int64(min(f.snapshotEntries, 1))},
+	} {
+		if n.value <= 0 {
+			return cli.Usagef("--%s: want more than 0", n.flag)
+		}
+	}
+	return errors.Join(checkLoopback("--pprof", f.pprof), checkLoopback("--chaos", f.chaos))
+}
+
+// logStart writes the log's first line. It has the addresses as configured, since nothing listens yet.
+func logStart(cfg node.Config) {
+	dir, err := filepath.Abs(cfg.DataDir)
+	if err != nil || cfg.DataDir == "" {
+		dir = cfg.DataDir
+	}
+	cfg.Logger.Info("starting", "version", cfg.Version, "build", cfg.Build, "data", dir,
+		"peer_listen", cfg.Listen.Peer, "gossip_listen", cfg.Listen.Gossip, "api_listen", cfg.API.Listen)
+}
+
+// fatal returns the function that ends the process after a store failed. Several goroutines may call
+// it: the first one logs the reason, and none of them continues. If the node asks for it, the program
+// starts again in the same process, so that no supervisor is needed.
+func fatal(logger *slog.Logger, exit func(int)) func(error) {
+	var once sync.Once
+	return func(err error) {
+		once.Do(func() {
+			if errors.Is(err, node.ErrRestart) {
+				logger.Error("found a damaged file", "error", cli.PlainText(err))
+				err = errors.Join(err, execSelf())
+			}
+			text, hint := cli.Describe(err)
+			if hint == "" {
+				hint = "check the disk, and restart the node"
+			}
+			logger.Error("the node must stop", "code", cli.CodeOf(err), "error", text, "hint", hint)
+			exit(cli.ExitFatal)
+		})
+		select {}
+	}
+}
+
+// execSelf replaces the process with a new run of the program. It returns only if that fails.
+func execSelf() error {
+	program, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	return syscall.Exec(program, os.Args, os.Environ())
+}
+
+// stored adds the exit status of a failed store to an error that comes from one.
+func stored(err error) error {
+	if hasAny(err, syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.EROFS, node.ErrDamaged, node.ErrForked) {
+		return cli.WithStatus(cli.ExitFatal, err)
+	}
+	return err
+}
+
+func hasAny(err error, of ...error) bool {
+	return slices.ContainsFunc(of, func(target error) bool { return errors.Is(err, target) })
+}
+
+// boot opens a node. A signal ends it at any point, like a crash, from which a node can always restart.
+func boot(ctx context.Context, cfg node.Config) (*node.Node, error) {
+	type outcome struct {
+		n   *node.Node
+		err error
+	}
+	done := make(chan outcome, 1)
+	go func() { // ends with the process if nobody waits for it
+		n, err := node.New(cfg)
+		done <- outcome{n, err}
+	}()
+	select {
+	case o := <-done:
+		return o.n, o.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// config turns the flags into a node's configuration.
+func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error) {
+	cfg := node.Config{
+		DataDir: f.data, Name: f.name, Version: a.Version, Build: a.Build,
+		Listen:    node.Listen{Peer: f.peer, Gossip: f.gossip, Advertise: f.advertise},
+		Discovery: node.Discovery{Seeds: f.seeds, MDNS: f.mdns, Expect: f.expect},
+		API:       node.API{Listen: f.api, Insecure: f.insecure, Open: f.open, Anonymous: f.withoutToken, PublicLog: f.publicLog, KubernetesAccount: f.kubernetesAccount},
+		Storage: node.Storage{
+			LogBackend: raftstore.Backend(f.logBackend), WriteTimeout: f.writeTimeout,
+			SnapshotBytes: f.snapshotBytes, SnapshotLogs: f.snapshotEntries,
+			Repair: node.Repair{Off: f.noRepair, ScrubInterval: f.scrubInterval},
+		},
+		Checkpoints: node.Checkpoints{Off: f.noCheckpoints, Interval: f.checkpoints, MLDSA: f.mldsa, WitnessName: f.witnessName},
+		Limits:      pipeline.Limits{QueueEvents: f.queueEvents, QueueBytes: f.queueBytes, Payload: f.maxPayload},
+		HoldRules:   f.holdRules,
+		Logger:      logger,
+		Fatal:       fatal(logger, os.Exit),
+	}
+	if err := f.witnessing(a, &cfg.Checkpoints); err != nil {
+		return cfg, err
+	}
+	timing := map[string]func() node.Timing{"lan": node.LAN, "loopback": node.Loopback}[f.timing]
+	if timing == nil {
+		return cfg, cli.Usagef("--timing is %q: choose lan or loopback", f.timing)
+	}
+	cfg.Timing = timing()
+	var err error
+	if cfg.Storage.Tiers, err = f.tiers.tiers(f.data); err != nil {
+		return cfg, err
+	}
+	if cfg.Webhook, err = f.webhook.endpoint(&a.Files); err != nil {
+		return cfg, err
+	}
+	if cfg.ConsoleURL, err = f.webhook.consoleURL(); err != nil {
+		return cfg, err
+	}
+	if cfg.Cluster, err = node.LoadClusterFile(f.cluster); err != nil {
+		if errors.Is(err, os.ErrNotExist) {
+			return cfg, cli.Misuse(cli.CodeClusterFile, fmt.Sprintf("make one with `exonode init --out %s`, and copy the same file to every node; for a restored node, `exonode restore` has written one", f.cluster), err)
+		}
+		return cfg, err
+	}
+	if cfg.Forward, cfg.ForwardFile, err = f.forward.follow(&a.Files, cfg.Cluster.Genesis.ClusterName); err != nil {
+		return cfg, err
+	}
+	if f.hooks != "" {
+		hooks, err := hookfile.Load(&a.Files, f.hooks, len(cfg.Cluster.Genesis.Grants) > 0 && f.withoutToken == "", logger)
+		if err != nil {
+			return cfg, err
+		}
+		cfg.API.HookFile = hooks
+	}
+	switch {
+	case f.tlsCert == "" && f.tlsKey == "":
+	case f.tlsCert == "" || f.tlsKey == "":
+		return cfg, cli.Usagef("--tls-cert and --tls-key go together: set both")
+	default:
+		if f.pair, err = certfile.Load(&a.Files, f.tlsCert, f.tlsKey, a.TLSCA); err != nil {
+			return cfg, cli.Misuse(cli.CodeTLS, "", fmt.Errorf("load the API's certificate: %w", err))
+		}
+		cfg.API.TLS = &tls.Config{
+			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return f.pair.Certificate(), nil },
+			MinVersion:     tls.VersionTLS12,
+		}
+	}
+	return cfg, nil
+}
+
+// witnessing reads the files of --witnesses and --witness-logs.
+func (f *serveFlags) witnessing(a *cli.App, cfg *node.Checkpoints) error {
+	if f.witnesses != "" {
+		file, err := a.PolicyFile(f.witnesses, false, func(p *checkpoint.Policy) error {
+			if err := checkpoints.CheckWitnesses(p); err != nil {
+				return cli.Misuse(cli.CodePolicy, "the file needs a line `witness NAME VKEY URL` per outside witness, and a quorum of them; logs that this node cosigns belong in --witness-logs",
+					fmt.Errorf("--witnesses %s: %w", f.witnesses, err))
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		cfg.Witnesses, cfg.RenewWitnesses = file.Value(), file.Value
+	}
+	if f.witnessLogs == "" {
+		return nil
+	}
+	file, err := a.PolicyFile(f.witnessLogs, false, func(p *checkpoint.Policy) error {
+		if len(p.Logs) == 0 {
+			return cli.Misuse(cli.CodePolicy, "add a line `log VKEY` for each log that this node cosigns", fmt.Errorf("trust file %s names no log", f.witnessLogs))
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	cfg.RenewWitnessLogs = func() (keys []checkpoint.Key) {
+		for _, l := range file.Value().Logs {
+			keys = append(keys, l.Key)
+		}
+		return keys
+	}
+	cfg.WitnessLogs = cfg.RenewWitnessLogs()
+	return nil
+}
+
+// NewLogger returns the logger of a node, which hides secrets.
+func NewLogger(w io.Writer, level, format string) (*slog.Logger, error) {
+	var l slog.Level
+	if err := l.UnmarshalText([]byte(level)); err != nil {
+		return nil, cli.Usagef("--log-level: %w", err)
+	}
+	options := &slog.HandlerOptions{Level: l, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if text := a.Value.String(); api.Blank(text) != text {
+			a.Value = slog.StringValue(api.Blank(text))
+		}
+		return a
+	}}
+	switch format {
+	case "text":
+		return slog.New(slog.NewTextHandler(w, options)), nil
+	case "json":
+		return slog.New(slog.NewJSONHandler(w, options)), nil
+	}
+	return nil, cli.Usagef("--log-format is %q: choose text or json", format)
+}

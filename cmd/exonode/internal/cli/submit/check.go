@@ -1,0 +1,137 @@
+package submit
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/plural"
+)
+
+// check reads the rest of the input, and reports the lines that no cluster would accept. It doesn't know
+// policy, registered kinds or the chain. Afterwards, in yields the bytes that were checked, and no others.
+func (r *linesRun) check(ctx context.Context, in *eventInput) error {
+	again, err := in.snapshot()
+	if err != nil {
+		return err
+	}
+	r.input = in
+	var malformed uint64
+	seen := make(firstUses)
+	refuse := func(h *handed, err error) {
+		if err != nil {
+			malformed++
+			r.refuse(r.placeOf(h.at()), err)
+		}
+	}
+	// Payloads that may vary are compared in a second pass, so that only those of repeated IDs stay in memory.
+	varies, originals := r.mapping != nil && r.mapping.File().Varies != "", make(map[chain.Hash][]byte)
+	err = r.checkEach(ctx, in, func(h *handed) {
+		if err := seen.check(h); varies && api.CodeOf(err) == api.Conflict {
+			originals[h.Event.Key().Hash()] = nil
+		} else {
+			refuse(h, err)
+		}
+	})
+	if again(); err == nil && len(originals) > 0 {
+		err = r.checkEach(ctx, in, func(h *handed) {
+			err := seen.check(h)
+			key := h.Event.Key().Hash()
+			if first, repeated := originals[key]; repeated && first == nil && err == nil {
+				originals[key] = bytes.Clone(h.Event.Payload)
+			} else if api.CodeOf(err) == api.Conflict && !r.mapping.Repeats(first, h.Event.Payload, h.from.Origin) {
+				refuse(h, err)
+			}
+		})
+		again()
+	}
+	if err == nil && malformed > 0 {
+		return cli.Failf(cli.CodeInput, "correct the input, or omit --check to submit the other lines", "--check refused %s: nothing was submitted", plural.Of(malformed, "event"))
+	}
+	return err
+}
+
+// checkEach visits the records that a run would submit.
+func (r *linesRun) checkEach(ctx context.Context, in *eventInput, visit func(*handed)) error {
+	text, err := r.rest(in)
+	if err != nil {
+		return err
+	}
+	grows, answered := r.state.path != "", r.state.Last
+	for h, err := range r.read(text, grows) {
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err != nil:
+			return err
+		case h.at() == answered, h.Err != nil && h.Unfinished && grows:
+			continue
+		}
+		visit(&h)
+	}
+	return nil
+}
+
+// firstUses remembers the first event with each key.
+type firstUses map[chain.Hash]firstUse
+
+type firstUse struct {
+	line    uint64
+	payload [sha256.Size]byte
+}
+
+// check returns an error if a record is invalid, or conflicts with an earlier one.
+func (seen firstUses) check(h *handed) error {
+	if h.Err != nil {
+		return h.Err
+	}
+	ev := &h.Event
+	ev.SetDefaults()
+	if err := ev.Validate(0); err != nil {
+		return &api.Error{Code: api.BadField, Message: err.Error()}
+	}
+	if kind, builtin := catalog.Lookup(ev.Kind); builtin {
+		if err := kind.Validate(ev.ContentType, ev.Payload); err != nil {
+			return &api.Error{Code: api.PayloadInvalid, Message: err.Error()}
+		}
+	}
+	key, this := ev.Key().Hash(), firstUse{h.At.Line, sha256.Sum256(ev.Payload)}
+	if first, ok := seen[key]; !ok {
+		seen[key] = this
+	} else if first.payload != this.payload {
+		return &api.Error{Code: api.Conflict, Message: fmt.Sprintf("line %d has the same id %q, but another payload", first.line, ev.ID)}
+	}
+	return nil
+}
+
+// snapshot fixes the input's end, and returns a function that rewinds it. It copies a pipe to a temporary
+// file.
+func (in *eventInput) snapshot() (rewind func(), err error) {
+	file := in.file
+	if file == nil {
+		scratch, err := outfile.Scratch("")
+		if err != nil {
+			return nil, fmt.Errorf("copy the input for --check: %w", err)
+		}
+		pipe := in.Closer
+		file, in.Closer = scratch.File, closer(func() error { return errors.Join(pipe.Close(), scratch.Close()) })
+		if in.size, err = io.Copy(file, in.r); err != nil {
+			return nil, fmt.Errorf("copy the input for --check: %w", err)
+		}
+	}
+	rewind = func() { in.r, in.n = io.NewSectionReader(file, 0, in.size), 0 }
+	rewind()
+	return rewind, nil
+}
+
+type closer func() error
+
+func (c closer) Close() error { return c() }

@@ -1,0 +1,31 @@
+package submit
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"testing"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/logfollow"
+)
+
+func TestFollowReportsEachOutage(t *testing.T) {
+	var notes []string
+	r := outage{note: func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }}
+	down := &api.Error{Code: api.NoLeader}
+	if err := errors.Join(r.endure(nil), r.endure(down), r.endure(down), r.endure(nil), r.endure(logfollow.ErrTruncated), r.endure(down)); err != nil {
+		t.Fatal(err)
+	}
+	const note = "the cluster is unavailable (no_leader): retrying"
+	if !slices.Equal(notes, []string{note, "the cluster is available again", note}) {
+		t.Errorf("the notes are %q", notes)
+	}
+	for _, err := range []error{io.ErrClosedPipe, &client.IncompleteError{Cause: &api.Error{Code: api.Unauthorized}}} {
+		if r.endure(err) == nil {
+			t.Errorf("it continues after %v", err)
+		}
+	}
+}

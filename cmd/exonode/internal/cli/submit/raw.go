@@ -1,0 +1,185 @@
+package submit
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/mapping"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/intake"
+	"github.com/exonode/exonode/internal/logtime"
+	"github.com/exonode/exonode/internal/plaintext"
+)
+
+// rawFlags are --raw and the flags that depend on it.
+type rawFlags struct {
+	On bool `json:"on"`
+	mapping.Spec
+}
+
+func (f *rawFlags) register(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.BoolVar(&f.On, "raw", false, "submit each JSON object, CSV row or line of text as a payload")
+	for _, setting := range []struct {
+		to         *string
+		name, help string
+	}{
+		{&f.Builtin, "mapping", "built-in `mapping` or mapping file, which supplies the other settings of --raw"},
+		{&f.Format, "format", "`format` for --raw: json, csv or text (default: guessed from the file's name and first line)"},
+		{&f.KindFrom, "kind-from", "`path` of each record's kind, with --raw"},
+		{&f.IDFrom, "id-from", "`path` of each record's ID, with --raw"},
+		{&f.SubjectFrom, "subject-from", "`path` of each record's subject, with --raw"},
+		{&f.TimeFrom, "time-from", "`path` of each record's time, with --raw"},
+		{&f.TimeZone, "time-zone", "time `zone` for times that have no offset, such as UTC or Europe/London"},
+		{&f.TimeLayout, "time-layout", "`layout` of times: dmy, mdy, or one such as '%d/%m/%Y %H:%M'"},
+		{&f.TimeYear, "time-year", "`year` for times that have none, such as 2025, or the log's last month, such as 2026-01 (default: the twelve months before the file last changed)"},
+		{&f.Each, "each", "`path` of an array in each object, whose items are the records; use . if each object is one record"},
+		{&f.Inner, "inner", "`path` of a field that wraps the real record, such as .log; it may contain JSON, or text for --pattern"},
+		{&f.Header, "header", "`yes` or no: whether the first row of a table names its columns"},
+		{(*string)(&f.Columns), "columns", "`names` of the columns, separated by commas, if the table has no header"},
+		{&f.LastColumn, "last-column", "`name` for the last column, if the rows have one more column than the header"},
+		{(*string)(&f.JSONColumns), "json-columns", "`names` of the columns that contain JSON, separated by commas"},
+		{&f.Skip, "skip", "regular `expression` for lines that aren't records"},
+		{&f.Continues, "continues", "regular `expression` for lines that belong to the previous one"},
+		{(*string)(&f.Varies), "varies", "`paths` of fields, separated by commas; a record still counts as a duplicate if only these fields differ"},
+	} {
+		flags.StringVar(setting.to, setting.name, "", setting.help)
+	}
+	flags.Var((*patterns)(&f.Pattern), "pattern", "regular `expression` whose named groups, such as (?P<user>\\S+), are the fields of a line; repeatable")
+	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{plaintext.JSON, plaintext.CSV, plaintext.Lines}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("mapping", cobra.FixedCompletions(mapping.Builtins(), cobra.ShellCompDirectiveDefault))
+}
+
+// patterns is the value of --pattern.
+type patterns mapping.List
+
+func (p *patterns) String() string     { return strings.TrimSuffix(string(*p), "\n") }
+func (p *patterns) Set(s string) error { *p += patterns(s + "\n"); return nil }
+func (p *patterns) Type() string       { return "stringArray" }
+
+// mapping checks the flags. It returns nil without --raw.
+func (f rawFlags) mapping(kind, file string) (*mapping.Mapping, error) {
+	switch {
+	case f == rawFlags{}:
+		return nil, nil
+	case !f.On:
+		return nil, cli.Usagef("--format, --mapping, the flags that end in -from and the other settings for records need --raw")
+	case kind == "" && f.KindFrom == "" && f.Builtin == "":
+		if name := recognised(file); name != "" {
+			return nil, cli.Usagef("--raw needs a kind: pass --kind, or --mapping %s, which knows the file's format", name)
+		}
+		return nil, cli.Usagef("--raw needs a kind: pass --kind, as in --kind web.request, or --kind-from or --mapping (%s)", strings.Join(mapping.Builtins(), ", "))
+	}
+	f.Kind = kind
+	m, err := cli.NewMapping(f.Spec, "")
+	switch {
+	case err != nil:
+		return nil, cli.Usagef("--raw: %w", err)
+	case m.ReadsHeaders():
+		return nil, cli.Usagef("--raw: the mapping reads HTTP headers, which only hooks have")
+	case m.ReadsFields() && m.File().Format == plaintext.Lines && m.File().Pattern == "":
+		return nil, cli.Usagef("--raw: the mapping reads fields, which --format text doesn't have without --pattern")
+	}
+	return m, nil
+}
+
+// recognised returns the built-in mapping for a regular file, or "".
+func recognised(path string) string {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return ""
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return "" // a hint is a courtesy
+	}
+	defer f.Close()
+	head, _ := io.ReadAll(io.LimitReader(plaintext.Reader(f), intake.HeadSize))
+	return mapping.Recognise(head)
+}
+
+// rest returns the text of the input from the run's position. For --raw, it first decides on the format.
+// The state keeps that, so all later lines are read in the same way.
+func (r *linesRun) rest(in *eventInput) (io.Reader, error) {
+	s := r.state
+	text, err := in.from(s.Last.Offset)
+	if err != nil {
+		return nil, fmt.Errorf("read the input: %w", err)
+	}
+	if r.mapping == nil || s.Syntax != "" && (s.Done > 0 || r.looked) {
+		return text, nil
+	}
+	head, err := beginning(text, r.mapping.Format(r.f.file, nil) == "")
+	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) { // reading on reports that
+		return nil, fmt.Errorf("read the input: %w", err)
+	}
+	if err == nil && r.mapping.Format(r.f.file, head) == "" {
+		return bytes.NewReader(head), nil // what a writer adds meanwhile must wait for the decision
+	}
+	r.looked, s.Syntax = true, cmp.Or(s.Syntax, client.LineFormat(r.mapping.Format(r.f.file, head)))
+	if r.f.raw.Builtin == "" {
+		r.known = mapping.Recognise(head[:min(len(head), intake.HeadSize)])
+	}
+	if s.Syntax == client.TextLines && r.mapping.File().Pattern == "" {
+		r.a.Note("reading the input as plain text, so entries get no time or subject from their lines; --pattern finds those, and --format chooses json or csv")
+	}
+	if r.known != "" {
+		r.a.Note("the input looks like a format that `--mapping %s` knows: it finds each record's kind, id, time and subject", r.known)
+	}
+	return io.MultiReader(bytes.NewReader(head), text), s.save()
+}
+
+// beginning reads what is available of a text. If line is set, it reads at least the first line that isn't blank.
+func beginning(text io.Reader, line bool) (head []byte, err error) {
+	for b := make([]byte, intake.HeadSize); err == nil; {
+		var n int
+		n, err = text.Read(b)
+		head = append(head, b[:n]...)
+		if rest := bytes.TrimLeft(head, " \t\r\n\x00"); len(rest) == 0 {
+			continue
+		} else if !line || len(rest) >= len(b) || bytes.IndexByte(rest, '\n') >= 0 {
+			break
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return head, err
+}
+
+// doubt returns an error if the first record of a run shows that the user must decide how to read the input.
+func (r *linesRun) doubt(it *intake.Item) error {
+	asked := func(hint, format string, args ...any) error {
+		return cli.Failf(cli.Code(api.Malformed), hint, format, args...)
+	}
+	switch each := r.f.raw.Each; {
+	case r.f.follow && logtime.NeedsSetting(it.Err): // the whole log would be recorded as unreadable
+		return ending(it.Err)
+	case r.f.follow, r.state.Syntax != client.JSONLines, it.At.Wrapper != "", each == ".":
+		return nil
+	case each != "" && it.Check(plaintext.JSON) == nil:
+		return asked("correct --each, or omit it", "line %d has no array at %s", it.At.Line, each)
+	}
+	path, count, sure := intake.Holds(it.Text)
+	meant := it.Err == nil && r.mapping.ReadsFields() && (it.Event.Subject != "" || !r.mapping.ReadsSubject()) // the paths fit the whole object
+	if flag := "`--each " + cli.Quoted([]string{path}) + "`"; sure && !meant {
+		return asked("pass "+flag+" for an entry per record, or `--each .` for one with the whole object", "line %d holds an array of records at %s: is that one record or many?", it.At.Line, path)
+	} else if count > 1 {
+		r.many = fmt.Sprintf("the input was one record; for an entry for each of the %d objects in it, pass %s", count, flag)
+	}
+	return nil
+}
+
+// ending returns an error of the API as one that ends the command.
+func ending(err error) error {
+	e := api.AsError(err)
+	return cli.Failf(cli.Code(e.Code), e.Hint, "%s", e.Message)
+}

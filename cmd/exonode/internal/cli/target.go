@@ -1,0 +1,173 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/export"
+	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
+	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node"
+)
+
+// TargetFlags select the chain to read: that of a cluster's node, a stopped node's data directory, or
+// an export.
+type TargetFlags struct {
+	Node, Data, File string
+	// behind is set once the node has failed to catch up. A command that opens the chain again doesn't wait again.
+	behind bool
+}
+
+// Register adds --node and --data-dir, and --file if file is set.
+func (t *TargetFlags) Register(cmd *cobra.Command, a *App, file bool) {
+	flags := cmd.Flags()
+	flags.StringVar(&t.Node, "node", "", "`node` to read from: its name, address, ID or the start of its ID (default: the first that responds)")
+	DataDirFlag(flags, &t.Data, "", "data `directory` of a stopped node")
+	if file {
+		flags.StringVar(&t.File, "file", "", "export `file`")
+	}
+	_ = cmd.RegisterFlagCompletionFunc("node", func(cmd *cobra.Command, _ []string, begun string) ([]string, cobra.ShellCompDirective) {
+		return a.CompleteOnline(NodeWords)(cmd, nil, begun)
+	})
+}
+
+// Check refuses flags that name more than one chain.
+func (t *TargetFlags) Check() error {
+	given := 0
+	for _, s := range []string{t.Node, t.Data, t.File} {
+		if s != "" {
+			given++
+		}
+	}
+	if given > 1 {
+		return Usagef("--node, --data-dir and --file name different chains: give one of them")
+	}
+	return nil
+}
+
+// Live reports whether the chain is that of a running node.
+func (t *TargetFlags) Live() bool { return t.Data == "" && t.File == "" }
+
+// Again returns an error if the chain comes from standard input. Call it if the chain must be read
+// more than once.
+func (t *TargetFlags) Again() error {
+	if t.File == "-" {
+		return Usagef("--file is -, but --trust reads the chain several times: give it as a file")
+	}
+	return nil
+}
+
+// Target is a chain to verify.
+type Target struct {
+	Name string
+	verifier.Chain
+	// Ahead describes the commands in Raft's log beyond the chain; nil if unknown.
+	Ahead *node.LogAhead
+	Close func()
+}
+
+// OpenTarget opens the chain that the flags name. A running node's chain has every acknowledged event, or
+// the user gets a warning. The caller must close the target.
+func (a *App) OpenTarget(ctx context.Context, t *TargetFlags) (*Target, error) {
+	switch {
+	case t.Data != "":
+		return openData(t.Data)
+	case t.File != "":
+		f := io.NopCloser(a.Stdin)
+		if t.File != "-" {
+			var err error
+			if f, err = os.Open(t.File); err != nil {
+				return nil, Misuse(CodeFile, "", fmt.Errorf("open --file: %w", err))
+			}
+		}
+		r, err := export.NewReader(savedExport(f))
+		if err != nil {
+			return nil, errors.Join(fmt.Errorf("%s: %w", FileName(t.File), err), f.Close())
+		}
+		return &Target{Name: FileName(t.File), Chain: verifier.Chain{Source: r}, Close: func() { f.Close() }}, nil
+	}
+	node, err := a.OpenNode(ctx, t.Node)
+	if err != nil || t.behind {
+		return node, err
+	}
+	if current, err := livechain.Current(ctx, node.Source.(livechain.Source).Reader); err == nil {
+		node.Chain = current
+	} else if ctx.Err() == nil {
+		t.behind = true
+		a.Note("warning: the newest entries may be missing, since %s could not confirm that it has them: %v", node.Name, err)
+	}
+	return node, nil
+}
+
+// openData opens the ledger of a stopped node, after the same checks of the directory that the node
+// makes.
+func openData(dir string) (*Target, error) {
+	const hint = "set --data-dir to the directory that the node was started with"
+	if _, err := os.Stat(dir); err != nil {
+		return nil, Failf(CodeNoLedger, hint, "no data directory: %w", err)
+	}
+	genesis, err := node.DataGenesis(dir)
+	if errors.Is(err, node.ErrNewerData) { // the directory is the right one
+		return nil, err
+	}
+	if err != nil {
+		return nil, Failf("", hint, "%w", err)
+	}
+	store, err := ledger.OpenReadOnly(filepath.Join(dir, "ledger"), ledger.Options{})
+	switch {
+	case errors.Is(err, ledger.ErrLocked):
+		return nil, Failf("", "stop the node first, or verify it while it runs, with --addr", "%w", err)
+	case errors.Is(err, ledger.ErrNotExist):
+		return nil, Failf("", hint, "%w", err)
+	case err != nil:
+		return nil, err
+	}
+	m := store.Meta()
+	t := &Target{
+		Name:  dir,
+		Chain: verifier.Chain{Source: store.Source(), Head: &m.Head, Root: &m.Root, Tiles: store.Source(), Lookup: store.Source().Slot},
+		Close: func() { _ = store.Close() }, // no error matters after reading
+	}
+	ahead, err := node.ReadLogAhead(dir, m.Applied)
+	if err == nil {
+		t.Ahead, err = &ahead, checkGenesis(store.Source(), genesis)
+	}
+	if err != nil {
+		t.Close()
+		return nil, err
+	}
+	return t, nil
+}
+
+// checkGenesis compares entry 0 with the genesis that the data directory was created for. The verifier
+// reports an entry that can't be read or doesn't match its header.
+func checkGenesis(source chain.Source, want string) error {
+	for r, err := range source.Records(context.Background(), 0, min(source.Size(), 1)) {
+		if err != nil {
+			return nil
+		}
+		e, err := r.Check()
+		if err != nil || e.Envelope == nil {
+			return nil
+		}
+		var genesis catalog.ChainGenesis
+		if json.Unmarshal(e.Envelope.Payload, &genesis) != nil {
+			return nil
+		}
+		if got := chain.GenesisHash([]byte(genesis.Document)).String(); got != want {
+			return Failf(CodeGenesis, "the ledger and the directory's FORMAT file belong to different clusters: restore the one that was replaced",
+				"entry 0 is genesis %s, but the data directory was created for %s", got, want)
+		}
+	}
+	return nil
+}
