@@ -71,7 +71,7 @@ func TestWrongSortOfFile(t *testing.T) {
 			_ = f.Value.Set(f.DefValue)
 		}
 		if named < len(sorts)-2 { // one may be right, and one the default
-			t.Errorf("%s --%s names only %d sorts: add it to accepted in cmd/exonode/internal/cli/filesort", cmd.CommandPath(), f.Name, named)
+			t.Errorf("%s --%s names only %d sorts: add it to accepted in cmd/exonode/internal/cli/filesorts.go", cmd.CommandPath(), f.Name, named)
 		}
 	}
 	checkArgument := func(cmd *cobra.Command, words string, args []string, i int) {
@@ -87,7 +87,7 @@ func TestWrongSortOfFile(t *testing.T) {
 			}
 		}
 		if named < len(sorts)-2 { // a file and a directory may be right
-			t.Errorf("%s %s names only %d sorts: add it to accepted in cmd/exonode/internal/cli/filesort", words, args[i], named)
+			t.Errorf("%s %s names only %d sorts: add it to accepted in cmd/exonode/internal/cli/filesorts.go", words, args[i], named)
 		}
 	}
 	pathName := regexp.MustCompile(`FILE|DIR|BACKUP|SCENARIO`)

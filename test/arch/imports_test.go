@@ -35,15 +35,13 @@ var may = map[string][]string{
 	exonode + "cli/audit":   {exonode + "cli", "audit", "bench", "node/single"},
 	exonode + "cli/cluster": {exonode + "cli", exonode + "preflight"},
 	exonode + "cli/events":  {exonode + "cli/submit", "audit"},
-	exonode + "cli/govern":  {exonode + "cli/sources"},
+	exonode + "cli/govern":  {exonode + "cli/hookfile", exonode + "enrol"},
 	exonode + "cli/nodes":   {exonode + "cli/hookfile", "bridge", exonode + "preflight"},
-	exonode + "cli":         {exonode + "cli/filesort", "chaos", exonode + "founders", exonode + "livechain", "internal/outfile", "internal/renew"},
+	exonode + "cli":         {"node", "chaos", exonode + "founders", exonode + "livechain", "internal/outfile", "internal/renew"},
 
 	// Parts of groups
 	exonode + "cli/submit":   {exonode + "cli", exonode + "logfollow"},
-	exonode + "cli/sources":  {exonode + "cli/hookfile", exonode + "enrol"},
 	exonode + "cli/hookfile": {exonode + "cli"},
-	exonode + "cli/filesort": {"node"},
 
 	// Logic that the commands call
 	"internal/appcheck":    {"chain", "faults"},

@@ -1,54 +1,168 @@
 package cli
 
 import (
-	"cmp"
-	"errors"
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
-
-	"github.com/exonode/exonode/cmd/exonode/internal/cli/filesort"
+	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/node"
 )
 
-// ExplainSort improves the error of a command that was given a file of the wrong sort. It keeps the code and the
-// exit status. It runs only after a failure, so a wrong guess can't refuse a file that works.
-func ExplainSort(cmd *cobra.Command, err error) error {
-	words := strings.TrimPrefix(cmd.CommandPath(), "exonode ")
-	var problem string
-	for i, arg := range cmd.Flags().Args() {
-		problem = cmp.Or(problem, filesort.Argument(words, argumentName(cmd, i), arg))
-	}
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		name := "--" + f.Name
-		raw := name == "--file" && cmd.Flags().Changed("raw")    // takes any text
-		sent := name == "--data" && ExitStatus(err) != ExitUsage // the payload was fine
-		if isFormer(f) || f.Value.String() == f.DefValue || raw || sent {
-			return
-		}
-		values := []string{f.Value.String()}
-		if list, ok := f.Value.(pflag.SliceValue); ok {
-			values = list.GetSlice()
-		}
-		for _, value := range values {
-			problem = cmp.Or(problem, filesort.Flag(words, name, value))
-		}
-	})
-	if problem == "" {
-		return err
-	}
-	var hint string
-	if !errors.Is(err, ErrSilent) {
-		text, advice := Describe(err)
-		hint = strings.TrimSpace(advice + "\ndetails: " + text)
-	}
-	return WithStatus(ExitStatus(err), Failf(Code(CodeOf(err)), hint, "%s", problem))
+// Commands recognise Exonode's files by their content, to explain a mix-up such as a policy in place of a trust file.
+
+// fileSort is a sort of file, as messages name it.
+type fileSort string
+
+const (
+	sortPolicy      fileSort = "a policy (rules for approvals and access)"
+	sortTrust       fileSort = "a trust file (the keys from `exonode trust export`)"
+	sortCluster     fileSort = "a cluster file (from `exonode init`)"
+	sortToken       fileSort = "a token"
+	sortKey         fileSort = "a private key"
+	sortCertificate fileSort = "a certificate"
+	sortCheckpoint  fileSort = "a checkpoint (from `exonode checkpoint`)"
+	sortReceipt     fileSort = "a receipt (from `exonode receipt`)"
+	sortExport      fileSort = "an export (from `exonode export`)"
+	sortBackup      fileSort = "a backup (from `exonode backup`)"
+	sortDirectory   fileSort = "a directory"
+	sortDataDir     fileSort = "a node's data directory"
+	sortPayload     fileSort = "a payload in JSON"
+	sortEvents      fileSort = "a file of events"
+	sortReport      fileSort = "the directory of a report"
+	sortLog         fileSort = "a log's URL or directory"
+	sortSeries      fileSort = "the directory of a series of backups"
+	sortState       fileSort = "a directory for the monitor's state"
+	sortScenario    fileSort = "a scenario"
+	sortFindings    fileSort = "the --json output of an earlier run"
+	sortOther       fileSort = "a file" // of none of the other sorts
+)
+
+// noFiles are the sorts that no regular file has, whatever it contains.
+var noFiles = []fileSort{sortDataDir, sortReport, sortLog, sortSeries, sortState, sortPayload}
+
+// accepted has the sorts that each input accepts. Messages name the first. A key is a flag, a command with a
+// flag, or a command with an argument as its usage line names it.
+var accepted = map[string][]fileSort{
+	"--trust": {sortTrust}, "--witnesses": {sortTrust}, "--witness-logs": {sortTrust},
+	"--policy": {sortPolicy}, "--cluster": {sortCluster}, "--token-file": {sortToken},
+	"--key-file": {sortKey}, "--sign": {sortKey}, "--client-key": {sortKey}, "--tls-key": {sortKey},
+	"--tls-ca": {sortCertificate}, "--tls-cert": {sortCertificate}, "--client-cert": {sortCertificate},
+	"--checkpoint": {sortCheckpoint}, "cluster recover --checkpoint": {sortCheckpoint, sortReceipt},
+	"--file": {sortExport}, "submit --file": {sortEvents, sortExport}, "backup --after": {sortBackup},
+	"--data-dir": {sortDataDir, sortDirectory}, "--data": {sortPayload},
+	"--config": {"a file of settings in YAML"}, "--schema": {"a JSON Schema"},
+	"--hooks": {"a hooks file"}, "--forward": {"a file of destinations"},
+	"--voucher": {sortKey}, "--resume": {"the state file of an earlier run"},
+	"--id-token-file": {"an ID token from the provider"}, "--access-token-file": {"an access token from the provider"},
+	"audit code --against": {sortFindings}, "audit run --against": {sortFindings},
+	"backup --series": {sortSeries, sortDirectory}, "monitor --state": {sortState, sortDirectory},
+
+	"receipt verify FILE": {sortReceipt}, "evidence verify FILE": {"an evidence file"},
+	"key register FILE": {sortKey}, "key vouch KEYFILE": {sortKey}, "token register FILE": {sortCertificate},
+	"audit verify DIR":     {sortReport, sortDirectory},
+	"backup verify BACKUP": {sortBackup, sortDirectory}, "restore BACKUP": {sortBackup, sortDirectory},
+	"policy check FILE": {sortPolicy}, "policy amend FILE": {sortPolicy}, "policy diff FILE": {sortPolicy},
+	"policy try FILE": {sortPolicy}, "policy explain FILE": {sortPolicy},
+	"monitor URL|DIRECTORY": {sortLog, sortDirectory}, "anchor URL|DIRECTORY": {sortLog, sortDirectory},
+	"anchor verify URL|DIRECTORY": {sortLog, sortDirectory},
+
+	// These also take a built-in name, such as github or ci. A directory of that name is no mistake.
+	"--mapping":  {"a mapping", sortDirectory},
+	"--scenario": {sortScenario, sortDirectory}, "chaos run SCENARIO": {sortScenario, sortDirectory},
 }
 
-// argumentName returns the name of a command's argument in its usage line, such as FILE. Arguments beyond the
-// line's end have the last name.
-func argumentName(cmd *cobra.Command, i int) string {
-	usage, _, _ := strings.Cut(cmd.Use, " --")
-	names := strings.Fields(usage)
-	return strings.Trim(names[min(i+1, len(names)-1)], "[].")
+// wrongFlagFile says what the file at path is and what a command's flag needs. It returns "" if the file may be right.
+// The command is given by its words, such as "backup verify", and the flag with its dashes.
+func wrongFlagFile(command, flag, path string) string {
+	want, special := accepted[command+" "+flag]
+	if !special {
+		want = accepted[flag]
+	}
+	return wrongSort(path, flag, want)
+}
+
+// wrongArgumentFile is like wrongFlagFile, for the argument that has the given name in the command's usage line.
+func wrongArgumentFile(command, name, path string) string {
+	return wrongSort(path, "`exonode "+command+"`", accepted[command+" "+name])
+}
+
+func wrongSort(path, input string, want []fileSort) string {
+	if len(want) == 0 {
+		return ""
+	}
+	got := sortOf(path)
+	if got == "" || slices.Contains(want, got) || got == sortOther && !slices.Contains(noFiles, want[0]) {
+		return ""
+	}
+	if got == sortPayload {
+		path = "the value"
+	}
+	return fmt.Sprintf("%s is %s, but %s needs %s", path, got, input, want[0])
+}
+
+// sortOf recognises a file by its content. It returns "" for a missing file, and for a pipe, which can be read
+// only once.
+func sortOf(path string) fileSort {
+	info, err := os.Stat(path)
+	switch {
+	case strings.HasPrefix(path, "{") && json.Valid([]byte(path)):
+		return sortPayload
+	case err != nil:
+		return ""
+	case info.IsDir():
+		if _, err := os.Stat(filepath.Join(path, "FORMAT")); err == nil {
+			return sortDataDir
+		}
+		return sortDirectory
+	case !info.Mode().IsRegular():
+		return ""
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	start, _ := io.ReadAll(io.LimitReader(f, 1<<20)) // what could be read is enough for a guess
+	return sortOfText(start)
+}
+
+func sortOfText(b []byte) fileSort {
+	begins := func(s string) bool { return bytes.HasPrefix(b, []byte(s)) }
+	has := func(s string) bool { return bytes.Contains(b, []byte(s)) }
+	var head struct{ Format string }
+	_ = json.NewDecoder(bytes.NewReader(b)).Decode(&head) // other text has no format
+	key, certificate := has("PRIVATE KEY-----"), has("CERTIFICATE-----")
+	switch {
+	case begins("exonode-backup/"):
+		return sortBackup
+	case begins("exonode-export/"), strings.HasPrefix(head.Format, "exonode-export/"):
+		return sortExport
+	case head.Format == node.ClusterFormat:
+		return sortCluster
+	case begins("c2sp.org/tlog-proof"):
+		return sortReceipt
+	case begins("exo_"):
+		return sortToken
+	case begins("-----BEGIN ") && key && !certificate:
+		return sortKey
+	case begins("-----BEGIN ") && certificate && !key:
+		return sortCertificate
+	}
+	if _, err := checkpoint.ParsePolicy(b); err == nil {
+		return sortTrust
+	}
+	if _, err := checkpoint.ParseNote(b); err == nil {
+		return sortCheckpoint
+	}
+	if _, err := policyfile.Parse(b); err == nil && has(":") {
+		return sortPolicy
+	}
+	return sortOther
 }

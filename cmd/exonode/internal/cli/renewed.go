@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/cmd/exonode/internal/cli/filesort"
 	"github.com/exonode/exonode/cmd/exonode/internal/credential"
 	"github.com/exonode/exonode/internal/certfile"
 	"github.com/exonode/exonode/internal/renew"
@@ -89,7 +88,7 @@ func (a *App) tokenFile() (*reread.File[string], error) {
 	}
 	token, err := reread.Load(&a.Files, source)
 	if err == nil && token.Value() == "" {
-		problem := filesort.Flag("", "--token-file", a.TokenFile)
+		problem := wrongFlagFile("", "--token-file", a.TokenFile)
 		a.Note("warning: %s, so the command runs without one", cmp.Or(problem, a.TokenFile+" has no token"))
 	}
 	return token, err

@@ -6,13 +6,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/cmd/exonode/internal/cli/sources"
 )
 
 // Group has the commands that manage approvals, policies and principals.
 var Group = cli.Group{Title: "Governance", Commands: func(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
 		execCommand(a), requestCommand(a), vetoCommand(a), permitCommand(a), reviewCommand(a), policyCommand(a),
-		principalCommand(a), grantCommand(a), tokenCommand(a), keyCommand(a), sources.Command(a), loginCommand(a), logoutCommand(a),
+		principalCommand(a), grantCommand(a), tokenCommand(a), keyCommand(a), sourceCommand(a), loginCommand(a), logoutCommand(a),
 	}
 }}

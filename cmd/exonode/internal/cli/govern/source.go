@@ -1,6 +1,4 @@
-// Package sources has `exonode source add`, which connects a sender. Package enrol makes its requests, and package
-// hookfile edits the hooks file. The group govern lists the command.
-package sources
+package govern
 
 import (
 	"cmp"
@@ -52,8 +50,8 @@ type source struct {
 	token, secret string
 }
 
-// Command returns the command source.
-func Command(a *cli.App) *cobra.Command {
+// sourceCommand returns the command source.
+func sourceCommand(a *cli.App) *cobra.Command {
 	s := &source{app: a}
 	cmd := &cobra.Command{
 		Use:   "add NAME",
