@@ -53,10 +53,6 @@ type archiveState struct {
 	// behind is set if the round has left packs for the next one.
 	behind   bool
 	problems []ArchiveProblem
-	// clean counts the erasures (see tiers.erasures) that are known to have reached the archive. obstacle says why
-	// the last round couldn't complete the others.
-	clean    uint64
-	obstacle error
 }
 
 const (
@@ -90,7 +86,7 @@ func (s *Store) Archive(ctx context.Context, c Archiving) error {
 		}
 		select {
 		case <-ctx.Done():
-		case <-s.tiers.wakeArchiver:
+		case <-s.erasures.Archive.Woken():
 			pauses.Reset()
 		case <-time.After(pauses.Next()):
 		}
@@ -118,7 +114,7 @@ type archiver struct {
 }
 
 func newArchiver(s *Store, c Archiving) *archiver {
-	return &archiver{Archiving: c, store: s, shelf: shelf.Shelf{Bucket: s.archive.bucket, ChainID: c.ChainID}, pacer: pacer{store: s}}
+	return &archiver{Archiving: c, store: s, shelf: shelf.Shelf{Bucket: s.archive.bucket, ChainID: c.ChainID}, pacer: pacer{store: s, copies: s.erasures.Archive}}
 }
 
 // round is the state of one round.
@@ -137,14 +133,15 @@ type round struct {
 	examined int
 	// unclean is set if envelopes that are gone may be left, and failed if a request failed.
 	unclean, failed bool
+	obstacle        error
 }
 
 func (a *archiver) round(ctx context.Context) archiveState {
 	s, t := a.store, &a.store.tiers
 	r := &round{archiver: a, leads: a.Leads(ctx)}
-	erasures := t.erasures.Load()
-	defer func(redactions uint64) { a.pacer.attended = redactions }(t.redactions.Load())
-	r.redacted = slices.SortedFunc(maps.Keys(s.healing.unerased()), bySequence)
+	check := s.erasures.Archive.Begin()
+	defer s.erasures.Archive.Attend()()
+	r.redacted = slices.SortedFunc(maps.Keys(s.erasures.Redacted()), bySequence)
 	if cuts := s.healing.cutCount(); a.findings == nil || cuts != a.cuts {
 		a.findings, a.names, a.cuts = map[string]*finding{}, nil, cuts
 	}
@@ -174,8 +171,8 @@ func (a *archiver) round(ctx context.Context) archiveState {
 		return archiveState{}
 	}
 	r.log(t.archive.problems)
-	if r.clean = erasures; r.unclean {
-		r.clean = t.archive.clean
+	if s.erasures.Archive.SetObstacle(r.obstacle); !r.unclean {
+		check.Verified()
 	}
 	if r.listing == nil {
 		r.listing, r.bytes = t.archive.listing, t.archive.bytes
@@ -264,7 +261,7 @@ func (s *Store) AwaitRoom(ctx context.Context) {
 		// A short catch-up needs little room, and must not wait for work on older segments.
 		oldest, long := s.stagedSegment(backlog)
 		behind := long && (oldest.Tier == segments.Plain || state.behind)
-		if !behind && (s.archive == nil || state.tried) || !s.tiers.compressing() || !wait.For(ctx, poll) {
+		if !behind && (s.archive == nil || state.tried) || !s.compressing() || !wait.For(ctx, poll) {
 			return
 		}
 	}
@@ -283,10 +280,8 @@ func (s *Store) stagedSegment(n int) (segment segments.Segment, ok bool) {
 }
 
 // compressing reports whether Compress runs, and its last pass succeeded.
-func (t *tiers) compressing() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.running.Load() && t.failure == nil
+func (s *Store) compressing() bool {
+	return s.tiers.running.Load() && s.erasures.Segments.Obstacle() == nil
 }
 
 // errNotLeading stops a write to the archive.

@@ -182,7 +182,7 @@ func (r *round) isOurs(p *shelf.Pack, adopted bool) (bool, error) {
 
 // due reports whether a pack must be examined.
 func (r *round) due(p *shelf.Pack, f *finding, stub segments.Segment, adopted bool) (bool, error) {
-	expiry := r.store.tiers.expiry.Load()
+	expiry := r.store.erasures.Expiry()
 	switch {
 	case f.tags != p.Tags():
 		return true, nil
@@ -208,7 +208,7 @@ func (r *round) wasClean(stub segments.Segment) bool {
 	if err != nil || stored.Tags == "" || r.holdsGone(stub) {
 		return false
 	}
-	reached, err := r.store.files.Reached(stub, r.store.tiers.expiry.Load(), nil)
+	reached, err := r.store.files.Reached(stub, r.store.erasures.Expiry(), nil)
 	return err == nil && !reached
 }
 
@@ -226,7 +226,7 @@ func (r *round) holdsGone(stub segments.Segment) bool {
 // examine downloads a pack, and compares it with the chain. If nothing is missing, it saves the pack's stub.
 func (r *round) examine(ctx context.Context, p *shelf.Pack) error {
 	s, f := r.store, r.findings[p.Name]
-	next := finding{tags: p.Tags(), at: time.Now(), expiry: s.tiers.expiry.Load(), since: f.since, work: f.work}
+	next := finding{tags: p.Tags(), at: time.Now(), expiry: s.erasures.Expiry(), since: f.since, work: f.work}
 	defer s.files.Hold(p.Range)()
 	stub, err := s.files.Expect(p.Range, p.Name, r.pacer.source(ctx))
 	if err == nil && r.shelf.Name(p.Range, stub.Last) != p.Name {

@@ -160,7 +160,7 @@ func TestArchive(t *testing.T) {
 	follower.expect("", 1500, true)
 	ok(t, follower.Close())
 	follower = follower.reopened(follower.disk, leader.bucket.options(nil)).join(leader.bucket)
-	follower.SetExpiry(leader.tiers.expiry.Load())
+	follower.SetExpiry(leader.erasures.Expiry())
 	leader.leads = false
 	for _, m := range []*member{follower, leader} {
 		m.expect("", 1500, false)

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/erasure"
 )
 
 // checkedTail is the number of entries at the end of the chain whose index rows Open checks.
@@ -124,8 +125,8 @@ func (s *Store) loadView(version int) (*view, error) {
 }
 
 // loadRedacted returns the envelopes in table r, which must be below size.
-func (s *Store) loadRedacted(sp space, size uint64) (places, error) {
-	redacted := places{}
+func (s *Store) loadRedacted(sp space, size uint64) (erasure.Set, error) {
+	redacted := erasure.Set{}
 	return redacted, s.each(sp, tableRedacted, func(key, _ []byte) error {
 		p, ok := splitRedactedKey(key, sp)
 		if !ok || p.Sequence >= size {

@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/erasure"
 )
 
 // Commit applies one Update atomically. If the Update has entries, it first discards the staged
@@ -43,16 +44,16 @@ func (s *Store) commit(v *view, u *chain.Update) error {
 	}
 	w.postings(u.Entries)
 	s.scratch = w.buf
-	var redacted places
+	var redacted erasure.Set
 	for _, r := range u.Redact {
-		redacted = redacted.with(r)
+		redacted = redacted.With(r)
 	}
 	return s.publish(&w, u.State, redacted, pebble.NoSync, &next)
 }
 
 // publish completes a batch with the folded state, the redactions and the view's meta. It applies
 // the batch, erases the envelopes, and lets readers see the view.
-func (s *Store) publish(w *writer, state []byte, redacted places, opts *pebble.WriteOptions, next *view) error {
+func (s *Store) publish(w *writer, state []byte, redacted erasure.Set, opts *pebble.WriteOptions, next *view) error {
 	if state != nil {
 		w.set([]byte{byte(tableState)}, state)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/backoff"
+	"github.com/exonode/exonode/internal/erasure"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger/segments"
 )
@@ -47,9 +48,10 @@ func (s *Store) Compress(ctx context.Context, c Compression) error {
 		if ctx.Err() != nil || errors.Is(err, ErrClosed) {
 			break
 		}
-		if s.tiers.compressed(err) && err != nil {
+		if err != nil && err.Error() != text(s.erasures.Segments.Obstacle()) {
 			s.log.Warn("failed to compress a segment; will retry", "error", err)
 		}
+		s.erasures.Segments.SetObstacle(err)
 		pause := min(max(k.Age/4, 100*time.Millisecond), time.Minute)
 		if err != nil {
 			pause = min(pause, pauses.Next())
@@ -60,7 +62,7 @@ func (s *Store) Compress(ctx context.Context, c Compression) error {
 		wait.For(ctx, min(3*k.erasing, 5*time.Second))
 		select {
 		case <-ctx.Done():
-		case <-s.tiers.wakeCompressor:
+		case <-s.erasures.Segments.Woken():
 		case <-time.After(pause):
 		}
 	}
@@ -84,13 +86,13 @@ func newCompressor(s *Store, c Compression) *compressor {
 	if c.Age = cmp.Or(c.Age, 24*time.Hour); c.Now == nil {
 		c.Now = time.Now
 	}
-	return &compressor{Compression: c, store: s, pacer: pacer{store: s}}
+	return &compressor{Compression: c, store: s, pacer: pacer{store: s, copies: s.erasures.Segments}}
 }
 
 // pass does all the work that is due. It continues past a segment that it can't rewrite, and returns the first error.
 func (k *compressor) pass(ctx context.Context) error {
-	s, expiry := k.store, k.store.tiers.expiry.Load()
-	failure := k.closeIfDue(expiry)
+	s, check := k.store, k.store.erasures.Segments.Begin()
+	expiry, failure := check.Expiry, k.closeIfDue(check)
 	list, err := s.files.Below(s.files.Closed())
 	if err != nil {
 		return err
@@ -117,7 +119,7 @@ func (k *compressor) pass(ctx context.Context) error {
 		}
 	}
 	if k.swept = swept; failure == nil {
-		s.tiers.swept.Store(expiry)
+		check.Verified()
 	}
 	return cmp.Or(failure, k.redact(ctx))
 }
@@ -142,12 +144,12 @@ func (k *compressor) due(segment segments.Segment, expiry *chain.Expiry) (bool, 
 // redact rewrites the compressed segments that have redacted envelopes, and forgets the redactions that are done.
 func (k *compressor) redact(ctx context.Context) (failure error) {
 	s := k.store
-	defer func(redactions uint64) { k.pacer.attended = redactions }(s.tiers.redactions.Load())
-	if len(s.healing.unerased()) == 0 {
+	defer s.erasures.Segments.Attend()()
+	if len(s.erasures.Redacted()) == 0 {
 		return nil
 	}
 	began, tried := time.Now(), map[segments.Range]bool{}
-	for p := range s.healing.unerased() {
+	for p := range s.erasures.Redacted() {
 		segment, err := s.files.At(p.Sequence)
 		if err == nil && segment.Tier == segments.Compressed && !tried[segment.Range] && s.files.Holds(segment, p) {
 			tried[segment.Range] = true
@@ -160,7 +162,7 @@ func (k *compressor) redact(ctx context.Context) (failure error) {
 }
 
 // closeIfDue closes the newest segment if it is old, or has expired envelopes.
-func (k *compressor) closeIfDue(expiry *chain.Expiry) error {
+func (k *compressor) closeIfDue(check erasure.Check) error {
 	s := k.store
 	open := span{s.files.Closed(), s.Meta().Head.Size}
 	if open.from >= open.to {
@@ -176,8 +178,8 @@ func (k *compressor) closeIfDue(expiry *chain.Expiry) error {
 		}
 		return err
 	})
-	if err == nil && !due && expiry != s.tiers.swept.Load() {
-		due, err = s.hasExpired(open, expiry)
+	if err == nil && !due && check.Needed {
+		due, err = s.hasExpired(open, check.Expiry)
 	}
 	if err != nil || !due {
 		return err
@@ -250,7 +252,7 @@ func (s *Store) noted(err error) error {
 func (s *Store) replace(d *segments.Draft) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer wait.Wake(s.tiers.wakeArchiver, struct{}{})
+	defer s.erasures.Archive.Wake()
 	if err = d.Replace(); err != nil && !errors.Is(err, segments.ErrOvertaken) {
 		return s.fail(fmt.Errorf("replace a segment: %w", err))
 	}

@@ -103,7 +103,7 @@ func (p *victim) reopened(disk *vfs.MemFS, o Options) *victim {
 
 // expire lets the payloads of a family of kinds expire, below a sequence.
 func (p *victim) expire(what string, size uint64) {
-	x := p.tiers.expiry.Load().With(&chain.Sweep{Size: size, Rules: []chain.Cutoff{{What: what, Before: p.b.Head.Time}}})
+	x := p.erasures.Expiry().With(&chain.Sweep{Size: size, Rules: []chain.Cutoff{{What: what, Before: p.b.Head.Time}}})
 	p.SetExpiry(x)
 	for seq := range p.want {
 		if r := &p.want[seq]; r.Beside == nil && x.CoversRecord(r) && !bytes.Contains(r.Header, []byte(escalateKind)) {
@@ -311,7 +311,7 @@ func TestCompressedDamage(t *testing.T) {
 					disk := whole.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 					base := victim{t: t, b: whole.b, want: whole.want, unredacted: whole.unredacted}
 					p := base.reopened(disk, small(nil))
-					p.SetExpiry(whole.tiers.expiry.Load())
+					p.SetExpiry(whole.erasures.Expiry())
 					if ok(t, disk.Remove("ledger/entries/"+name)); how != "removed" {
 						ok(t, replaceFile(disk, "ledger/entries", name, []byte(damaged)))
 					}

@@ -7,7 +7,6 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -40,7 +39,7 @@ func (s *Store) part(v *view, seq uint64, p segments.Part) (b []byte, err error)
 
 // hides reports whether an envelope is redacted, but may not be erased yet.
 func (s *Store) hides(v *view, p segments.Place) bool {
-	return v.hidden.has(p) || s.healing.unerased().has(p)
+	return v.hidden.Has(p) || s.erasures.Redacted().Has(p)
 }
 
 // mayRead returns an error if an entry is archived, and the read would make commits wait for the archive.
@@ -120,7 +119,7 @@ func (s *Store) entry(v *view, seq uint64, last segments.Part) (e segments.Entry
 func (s *Store) appendEntries(entries []chain.Sealing, tree *chain.Tree) error {
 	defer func(closed uint64) {
 		if s.files.Closed() != closed {
-			wait.Wake(s.tiers.wakeCompressor, struct{}{})
+			s.erasures.Segments.Wake()
 		}
 	}(s.files.Closed())
 	var tiles []byte

@@ -8,40 +8,16 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/erasure"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
-// An envelope is *gone* once it is redacted or has expired. Whatever writes a compressed segment, a stub or an
-// object of the archive leaves such envelopes out.
+// Whatever writes a compressed segment, a stub or an object of the archive leaves out the envelopes that are gone
+// (see package erasure).
 //
 // A redaction overwrites its envelope in a plain segment at once. If other copies remain, it keeps its row in
 // table r, which hides the envelope until they are rewritten. A sweep needs no rows: each compressed segment
 // and stub knows its oldest envelopes, so the work that is left follows from the files.
-
-// places is a set of envelopes.
-type places map[segments.Place]struct{}
-
-// with adds a redaction's envelope, and returns the set. A nil set is empty.
-func (set places) with(r chain.Redaction) places {
-	if set == nil {
-		set = places{}
-	}
-	set[placeOf(r)] = struct{}{}
-	return set
-}
-
-func (set places) has(p segments.Place) bool {
-	_, ok := set[p]
-	return ok
-}
-
-func placeOf(r chain.Redaction) segments.Place {
-	if r.Beside {
-		return segments.Place{Sequence: r.Sequence, Part: segments.Beside}
-	}
-	return segments.Place{Sequence: r.Sequence, Part: segments.Envelope}
-}
 
 // erase overwrites redacted envelopes, and then deletes their rows in table r. These rows must be
 // durable: without them, a crash could leave a damaged envelope, or one that is missing although
@@ -49,7 +25,7 @@ func placeOf(r chain.Redaction) segments.Place {
 //
 // If an entry's record is damaged, its envelope can't be found. It then keeps its row, and stays
 // hidden until the record is repaired. So does one in a compressed segment. Callers hold mu.
-func (s *Store) erase(redacted places) error {
+func (s *Store) erase(redacted erasure.Set) error {
 	var missed, kept []segments.Place
 	err := s.files.Erase(slices.Collect(maps.Keys(redacted)))
 	if e, ok := errors.AsType[*segments.EraseError](err); ok {
@@ -57,9 +33,9 @@ func (s *Store) erase(redacted places) error {
 	} else if err != nil {
 		return err
 	}
-	unerased := maps.Clone(s.healing.unerased())
+	unerased := maps.Clone(s.erasures.Redacted())
 	if unerased == nil {
-		unerased = places{}
+		unerased = erasure.Set{}
 	}
 	for p := range redacted {
 		delete(unerased, p)
@@ -69,11 +45,11 @@ func (s *Store) erase(redacted places) error {
 	}
 	w := writer{batch: s.db.NewBatch()}
 	for p := range redacted {
-		if !unerased.has(p) {
+		if !unerased.Has(p) {
 			w.delete(appendRedactedKey(nil, mainSpace, p))
 		}
 	}
-	s.healing.hidden.Store(&unerased)
+	s.erasures.SetRedacted(unerased)
 	for _, p := range missed {
 		s.healing.note(span{p.Sequence, p.Sequence + 1})
 	}
@@ -83,7 +59,7 @@ func (s *Store) erase(redacted places) error {
 // eraseAgain forgets the redactions whose envelopes have left all files by now.
 func (s *Store) eraseAgain() error {
 	// Commits must not wait while thousands of redactions are found to be still pending.
-	ready := maps.Clone(s.healing.unerased())
+	ready := maps.Clone(s.erasures.Redacted())
 	maps.DeleteFunc(ready, func(p segments.Place, _ struct{}) bool { return s.files.Packed(p) })
 	if len(ready) == 0 {
 		return nil
@@ -97,55 +73,30 @@ func (s *Store) eraseAgain() error {
 }
 
 // redacting tells the background work about new redactions.
-func (s *Store) redacting(redacted places) {
+func (s *Store) redacting(redacted erasure.Set) {
 	closed := s.files.Closed()
 	for p := range redacted {
-		if p.Sequence < closed || s.healing.unerased().has(p) {
-			s.tiers.redactions.Add(1)
-			s.tiers.noteErasure()
+		if p.Sequence < closed || s.erasures.Redacted().Has(p) {
+			s.erasures.NoteRedaction()
 			return
 		}
 	}
 }
 
-// SetExpiry tells the store which envelopes have expired. Compress and Archive then remove them. Until they
-// have, reads may still return them.
-func (s *Store) SetExpiry(x *chain.Expiry) {
-	if s.tiers.expiry.Load() != x {
-		s.tiers.expiry.Store(x)
-		s.tiers.noteErasure()
-	}
-}
+// SetExpiry tells the store which envelopes have expired. Compress and Archive then remove them.
+func (s *Store) SetExpiry(x *chain.Expiry) { s.erasures.SetExpiry(x) }
 
-// noteErasure counts an erasure, and wakes the background work.
-func (t *tiers) noteErasure() {
-	t.erasures.Add(1)
-	wait.Wake(t.wakeCompressor, struct{}{})
-	wait.Wake(t.wakeArchiver, struct{}{})
-}
-
-// gone reports whether an envelope is redacted or has expired, although it may still be stored.
-func (s *Store) gone(e *chain.Erasable) bool {
-	return s.healing.unerased().has(segments.ErasablePlace(e)) || s.tiers.expiry.Load().Covers(*e)
-}
+// Unerased returns the number of redacted envelopes that stay on disk until their entries are repaired, or
+// their segments rewritten.
+func (s *Store) Unerased() int { return len(s.erasures.Redacted()) }
 
 // Erasing reports whether envelopes that are gone may still be in a file or in the archive. If waiting won't
 // remove them, obstacle says why.
 func (s *Store) Erasing() (pending bool, obstacle error) {
-	t := &s.tiers
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if s.archive != nil && t.archive.clean != t.erasures.Load() {
-		pending, obstacle = true, t.archive.obstacle
-	}
-	unerased := s.healing.unerased()
-	for p := range unerased {
+	for p := range s.erasures.Redacted() {
 		if _, damaged := s.healing.overlap(span{p.Sequence, p.Sequence + 1}); damaged {
 			return true, errors.New("a redacted entry is damaged, and must be repaired first")
 		}
 	}
-	if len(unerased) > 0 || t.swept.Load() != t.expiry.Load() {
-		return true, errors.Join(t.failure, obstacle)
-	}
-	return pending, obstacle
+	return s.erasures.Pending()
 }

@@ -56,8 +56,6 @@ type healer struct {
 // healing is what a store knows about its damaged entries.
 type healing struct {
 	healer atomic.Pointer[healer]
-	// hidden has the redacted envelopes that erase has left. Changes need Store.mu.
-	hidden atomic.Pointer[places]
 	// indexerWaits is set if the indexer has ended for lack of a healer; guarded by Store.mu.
 	indexerWaits bool
 
@@ -116,17 +114,6 @@ func (g *healing) replace(h *healer) {
 	if old := g.healer.Swap(h); old != nil {
 		old.cancel()
 	}
-}
-
-// Unerased returns the number of redacted envelopes that stay on disk until their entries are repaired, or
-// their segments rewritten.
-func (s *Store) Unerased() int { return len(s.healing.unerased()) }
-
-func (g *healing) unerased() places {
-	if p := g.hidden.Load(); p != nil {
-		return *p
-	}
-	return nil
 }
 
 func (g *healing) list() []span {
@@ -256,7 +243,7 @@ func (u supplier) supply(ctx context.Context, seq uint64, p segments.Part) ([]by
 	case p == segments.Beside && c.redactable != p:
 		return nil, nil
 	case p != segments.Header && c.redactable == p:
-		if u.store.tiers.expiry.Load().CoversRecord(&chain.Record{Sequence: seq, Header: c.entry[segments.Header], Envelope: c.entry[segments.Envelope]}) {
+		if u.store.erasures.Expiry().CoversRecord(&chain.Record{Sequence: seq, Header: c.entry[segments.Header], Envelope: c.entry[segments.Envelope]}) {
 			return []byte{}, nil
 		}
 		if redacted, err := u.redacted(ctx, seq); err != nil || redacted {

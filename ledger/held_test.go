@@ -8,7 +8,7 @@ import (
 
 // sweepHeld records a sweep that reaches every payload, with some holds.
 func (p *victim) sweepHeld(day int64, holds ...chain.SweepHold) {
-	p.SetExpiry(p.tiers.expiry.Load().With(&chain.Sweep{
+	p.SetExpiry(p.erasures.Expiry().With(&chain.Sweep{
 		Size: p.b.Head.Size, Rules: []chain.Cutoff{{What: "*", Before: p.b.Head.Time + day}}, Holds: holds,
 	}))
 }
@@ -42,7 +42,7 @@ func TestHeldPayloadsAreReadOnce(t *testing.T) {
 	ok(t, err)
 	for i, holds := range [][]chain.SweepHold{{{ID: "case"}}, nil} {
 		p.sweepHeld(2, holds...)
-		if due, err := k.due(segment, p.tiers.expiry.Load()); err != nil || due != (holds == nil) {
+		if due, err := k.due(segment, p.erasures.Expiry()); err != nil || due != (holds == nil) {
 			t.Errorf("after sweep %d, a local segment is due: %t, %v", i, due, err)
 		}
 	}

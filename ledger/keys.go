@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/erasure"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -87,7 +88,7 @@ func splitRedactedKey(key []byte, sp space) (p segments.Place, ok bool) {
 	if len(key) != n+1+8 {
 		return p, false
 	}
-	p = placeOf(chain.Redaction{Sequence: seqOf(key), Beside: table(key[n]) == tableBeside})
+	p = erasure.PlaceOf(chain.Redaction{Sequence: seqOf(key), Beside: table(key[n]) == tableBeside})
 	return p, table(key[n]) == partTables[p.Part]
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/erasure"
 )
 
 // FormatVersion is the version of the directory layout that this package writes, and the newest
@@ -240,8 +241,8 @@ func openDB(root, name string, o Options, readOnly bool, check func() error) (_ 
 		dir:      root,
 		archive:  archive,
 	}
-	s.files = archive.files(fs, root, s.gone)
-	s.tiers.init()
+	s.erasures = erasure.NewTracker(archive != nil)
+	s.files = archive.files(fs, root, s.erasures.Gone)
 	close(s.moved)
 	s.healing.repairing = make(chan struct{}, 1)
 	s.unwritten.generation = o.generation()

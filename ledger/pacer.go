@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/exonode/exonode/internal/erasure"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger/segments"
 )
@@ -22,10 +23,10 @@ const (
 // pacer makes work on segments yield to commits. One goroutine uses it.
 type pacer struct {
 	store *Store
+	// copies is the place on which the work is done.
+	copies *erasure.Copies
 	// behind is the number of segments that wait for the work.
 	behind int
-	// attended is what tiers.redactions was when the work last attended to all redactions.
-	attended uint64
 	// size is the chain's size at the time sampled, and busy the result of that sample.
 	size    uint64
 	sampled time.Time
@@ -45,7 +46,7 @@ func (p *pacer) step(ctx context.Context) error {
 	if p.behind > maxBehind {
 		rest = behindRest
 	}
-	if p.busy && p.attended == p.store.tiers.redactions.Load() {
+	if p.busy && !p.copies.Urgent() {
 		// A long step has mostly waited, for the disk, the network or the processor.
 		wait.For(ctx, rest*min(now.Sub(p.resumed), 5*time.Millisecond))
 	}

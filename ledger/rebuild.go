@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/erasure"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -143,7 +144,7 @@ func (s *Store) derive(o Options, f Folder, progress func(uint64)) error {
 		w.postings(u.Entries)
 		for _, r := range u.Redact {
 			// Open erases an envelope that is still there, or half erased.
-			if p := placeOf(r); !files.Erased(p) {
+			if p := erasure.PlaceOf(r); !files.Erased(p) {
 				w.set(appendRedactedKey(nil, mainSpace, p), nil)
 			}
 		}

@@ -312,7 +312,7 @@ func (r *repairer) recompress(ctx context.Context, v *view, segment segments.Ran
 	if found != nil {
 		r.done = append(r.done, repair{rewritten, found, time.Now()})
 	}
-	s.tiers.noteErasure() // erasures may have waited for the repair
+	s.erasures.Recheck() // erasures may have waited for the repair
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/erasure"
 )
 
 // staging describes the entries beyond the head. They are in the same segments as the chain's, but
@@ -17,7 +18,7 @@ type staging struct {
 	head chain.Head
 	tree *chain.Tree
 	// redacted has the envelopes that Promote erases.
-	redacted places
+	redacted erasure.Set
 }
 
 // Staged returns the head of the last staged entry, or Meta().Head if nothing is staged.
@@ -138,8 +139,8 @@ func (s *Store) stage(u *chain.Update) error {
 	w.postings(u.Entries)
 	s.scratch = w.buf
 	for _, r := range u.Redact {
-		w.set(appendRedactedKey(nil, stagingSpace, placeOf(r)), nil)
-		st.redacted = st.redacted.with(r)
+		w.set(appendRedactedKey(nil, stagingSpace, erasure.PlaceOf(r)), nil)
+		st.redacted = st.redacted.With(r)
 	}
 	if u.State != nil {
 		w.set(appendTable(nil, stagingSpace, tableState), u.State)

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/erasure"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -57,6 +58,8 @@ type Store struct {
 
 	// unwritten has the slots that have no row yet.
 	unwritten unwritten
+	// erasures knows which envelopes are gone. Changes of its redacted envelopes need mu.
+	erasures *erasure.Tracker
 	// healing is the state of repairs.
 	healing healing
 	// tiers is the state of compression and archiving. archive is nil if there is none.
@@ -113,7 +116,7 @@ type view struct {
 	moving   bool
 	promoted span
 	// hidden contains envelopes that are redacted but not erased. Only a crash leaves some.
-	hidden places
+	hidden erasure.Set
 	// inRows is set while the ledger has format 1 (see migrate.go).
 	inRows bool
 	// local is set if reads must not wait for a peer's copy of a damaged entry.

@@ -5,39 +5,16 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
 // tiers is the state that Compress and Archive share with the rest of the store.
 type tiers struct {
-	wakeCompressor, wakeArchiver chan struct{}
-	// expiry is the newest one, and swept the newest that all local segments obey.
-	expiry, swept atomic.Pointer[chain.Expiry]
-	// erasures counts the sweeps, and the redactions that may concern closed segments. It starts at 1, since earlier
-	// ones may be unfinished. redactions counts only the redactions.
-	erasures, redactions atomic.Uint64
 	// running is set while Compress runs.
 	running atomic.Bool
 
-	mu sync.Mutex // guards the fields below
-	// failure is why the last pass of Compress left work undone.
-	failure error
+	mu      sync.Mutex // guards archive
 	archive archiveState
-}
-
-func (t *tiers) init() {
-	t.wakeCompressor, t.wakeArchiver = make(chan struct{}, 1), make(chan struct{}, 1)
-	t.erasures.Store(1)
-}
-
-// compressed records how a pass of Compress ended, and reports whether the previous pass ended differently.
-func (t *tiers) compressed(failure error) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	news := text(t.failure) != text(failure)
-	t.failure = failure
-	return news
 }
 
 func text(err error) string {
@@ -125,7 +102,7 @@ func (s *Store) Usage() (u Usage) {
 	t := &s.tiers
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if u.Problem = text(t.failure); s.archive != nil {
+	if u.Problem = text(s.erasures.Segments.Obstacle()); s.archive != nil {
 		u.Archive = &ArchiveUsage{s.archive.bucket.String(), covered(stubs), t.archive.bytes, slices.Clone(t.archive.problems)}
 	}
 	return u
