@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/internal/backoff"
-	"github.com/exonode/exonode/internal/shelf"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger/segments"
 )
@@ -47,7 +47,7 @@ type Archiving struct {
 // archiveState is the result of the last round.
 type archiveState struct {
 	// listing is nil until the bucket has answered. tried is set once it has been asked.
-	listing *shelf.Listing
+	listing *archive.Listing
 	tried   bool
 	bytes   int64
 	// behind is set if the round has left packs for the next one.
@@ -97,11 +97,11 @@ func (s *Store) Archive(ctx context.Context, c Archiving) error {
 // archiver is the state of Archive.
 type archiver struct {
 	Archiving
-	store *Store
-	shelf shelf.Shelf
-	pacer pacer
+	store   *Store
+	objects archive.Bucket
+	pacer   pacer
 	// recent is a listing that may be used again until stale.
-	recent *shelf.Listing
+	recent *archive.Listing
 	stale  time.Time
 	// findings has the finding for each pack, by name. cuts is the number of cuts of the segments so far. Another cut
 	// voids the findings.
@@ -114,7 +114,7 @@ type archiver struct {
 }
 
 func newArchiver(s *Store, c Archiving) *archiver {
-	return &archiver{Archiving: c, store: s, shelf: shelf.Shelf{Bucket: s.archive.bucket, ChainID: c.ChainID}, pacer: pacer{store: s, copies: s.erasures.Archive}}
+	return &archiver{Archiving: c, store: s, objects: archive.Bucket{Bucket: s.archive.bucket, ChainID: c.ChainID}, pacer: pacer{store: s, copies: s.erasures.Archive}}
 }
 
 // round is the state of one round.
@@ -126,7 +126,7 @@ type round struct {
 	// owns is set if the archive is this epoch's, and leads if this node led when the round began.
 	owns, leads bool
 	// packs are those of this chain's history, in order.
-	packs []*shelf.Pack
+	packs []*archive.Pack
 	// redacted has the redactions that waited when the round began, in order. Later ones cause another round.
 	redacted []segments.Place
 	// examined counts the packs that settleAll has downloaded.
@@ -194,11 +194,11 @@ func (r *round) report(kind ArchiveProblemKind, err error) {
 func (r *round) log(before []ArchiveProblem) {
 	for _, p := range r.problems {
 		if !slices.ContainsFunc(before, func(old ArchiveProblem) bool { return old.Kind == p.Kind }) {
-			r.store.log.Warn("the archive has a problem; will retry", "archive", r.shelf.String(), "kind", p.Kind, "error", p.Text)
+			r.store.log.Warn("the archive has a problem; will retry", "archive", r.objects.String(), "kind", p.Kind, "error", p.Text)
 		}
 	}
 	if len(before) > 0 && len(r.problems) == 0 {
-		r.store.log.Info("the archive has no more problems", "archive", r.shelf.String())
+		r.store.log.Info("the archive has no more problems", "archive", r.objects.String())
 	}
 }
 
@@ -206,7 +206,7 @@ func (r *round) log(before []ArchiveProblem) {
 func (r *round) list(ctx context.Context) (err error) {
 	a := r.archiver
 	if began := time.Now(); !began.Before(a.stale) {
-		if a.recent, err = a.shelf.Read(ctx); err != nil {
+		if a.recent, err = a.objects.Read(ctx); err != nil {
 			return err
 		}
 		a.stale = began.Add(min(listRest*time.Since(began), lastRoundPause))
@@ -216,10 +216,10 @@ func (r *round) list(ctx context.Context) (err error) {
 	switch {
 	case l.Owners == 0 && r.leads:
 		r.behind, a.stale = true, time.Time{}
-		return a.shelf.Claim(ctx, l, epoch)
+		return a.objects.Claim(ctx, l, epoch)
 	case l.Owners > 0 && !r.owns && r.head > 0:
 		r.unclean = len(l.Packs) > 0
-		r.report(ArchiveOwner, fmt.Errorf("%v belongs to epoch %d, so this cluster, in epoch %d, changes nothing in it", a.shelf, l.Owner, epoch))
+		r.report(ArchiveOwner, fmt.Errorf("%v belongs to epoch %d, so this cluster, in epoch %d, changes nothing in it", a.objects, l.Owner, epoch))
 	}
 	return nil
 }

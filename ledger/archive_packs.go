@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/shelf"
+	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -85,7 +85,7 @@ func (r *round) settleAll(ctx context.Context) error {
 		if err = r.findings[p.Name].work.try(func() error { return r.attend(ctx, p, stub, adopted) }); err == nil {
 			continue
 		}
-		if wasted += time.Since(began); wasted < archivePatience && !isInterruption(err) && ctx.Err() == nil {
+		if wasted += time.Since(began); wasted < 15*time.Second && !isInterruption(err) && ctx.Err() == nil {
 			r.report(ArchiveUnavailable, err)
 			r.unclean, err = true, nil
 		}
@@ -97,7 +97,7 @@ func (r *round) settleAll(ctx context.Context) error {
 }
 
 // attend examines a pack if that is due, and settles it. adopted is set if the pack has a stub.
-func (r *round) attend(ctx context.Context, p *shelf.Pack, stub segments.Segment, adopted bool) error {
+func (r *round) attend(ctx context.Context, p *archive.Pack, stub segments.Segment, adopted bool) error {
 	f := r.findings[p.Name]
 	switch due, err := r.due(p, f, stub, adopted); {
 	case err != nil:
@@ -117,7 +117,7 @@ func (r *round) attend(ctx context.Context, p *shelf.Pack, stub segments.Segment
 }
 
 // known returns the packs of the listing and of the stubs in order, and the stubs by name.
-func (r *round) known() (packs []*shelf.Pack, stubs map[string]segments.Segment, err error) {
+func (r *round) known() (packs []*archive.Pack, stubs map[string]segments.Segment, err error) {
 	list, err := r.store.files.Stubs()
 	if err != nil {
 		return nil, nil, err
@@ -142,16 +142,16 @@ func (r *round) known() (packs []*shelf.Pack, stubs map[string]segments.Segment,
 			continue
 		}
 		if stubs[name] = stub; !listed[name] {
-			packs = append(packs, &shelf.Pack{Range: stub.Range, Name: name})
+			packs = append(packs, &archive.Pack{Range: stub.Range, Name: name})
 		}
 	}
 	r.names = names
-	slices.SortFunc(packs, func(a, b *shelf.Pack) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(packs, func(a, b *archive.Pack) int { return strings.Compare(a.Name, b.Name) })
 	return packs, stubs, nil
 }
 
 // isOurs reports whether a pack belongs to this node's chain.
-func (r *round) isOurs(p *shelf.Pack, adopted bool) (bool, error) {
+func (r *round) isOurs(p *archive.Pack, adopted bool) (bool, error) {
 	f := r.findings[p.Name]
 	switch {
 	case adopted:
@@ -169,7 +169,7 @@ func (r *round) isOurs(p *shelf.Pack, adopted bool) (bool, error) {
 		if err != nil {
 			return false, r.store.noted(err)
 		}
-		f = &finding{foreign: r.shelf.Name(p.Range, chain.HeaderHash(header)) != p.Name}
+		f = &finding{foreign: r.objects.Name(p.Range, chain.HeaderHash(header)) != p.Name}
 		r.findings[p.Name] = f
 	}
 	if f.foreign && r.owns {
@@ -181,7 +181,7 @@ func (r *round) isOurs(p *shelf.Pack, adopted bool) (bool, error) {
 }
 
 // due reports whether a pack must be examined.
-func (r *round) due(p *shelf.Pack, f *finding, stub segments.Segment, adopted bool) (bool, error) {
+func (r *round) due(p *archive.Pack, f *finding, stub segments.Segment, adopted bool) (bool, error) {
 	expiry := r.store.erasures.Expiry()
 	switch {
 	case f.tags != p.Tags():
@@ -224,12 +224,12 @@ func (r *round) holdsGone(stub segments.Segment) bool {
 }
 
 // examine downloads a pack, and compares it with the chain. If nothing is missing, it saves the pack's stub.
-func (r *round) examine(ctx context.Context, p *shelf.Pack) error {
+func (r *round) examine(ctx context.Context, p *archive.Pack) error {
 	s, f := r.store, r.findings[p.Name]
 	next := finding{tags: p.Tags(), at: time.Now(), expiry: s.erasures.Expiry(), since: f.since, work: f.work}
 	defer s.files.Hold(p.Range)()
 	stub, err := s.files.Expect(p.Range, p.Name, r.pacer.source(ctx))
-	if err == nil && r.shelf.Name(p.Range, stub.Last) != p.Name {
+	if err == nil && r.objects.Name(p.Range, stub.Last) != p.Name {
 		err = segments.ErrOvertaken
 	}
 	if err == nil {
@@ -253,7 +253,7 @@ func (r *round) examine(ctx context.Context, p *shelf.Pack) error {
 
 // settle corrects an examined pack if this node may write, and reports the problem that remains. harmless is set if
 // the pack is wrong, but can't have envelopes that are gone.
-func (r *round) settle(ctx context.Context, p *shelf.Pack, harmless bool) error {
+func (r *round) settle(ctx context.Context, p *archive.Pack, harmless bool) error {
 	f := r.findings[p.Name]
 	if err := r.correct(ctx, p, f); err != nil {
 		return err
@@ -288,7 +288,7 @@ func (r *round) mayWrite(entries segments.Range) bool {
 }
 
 // correct replaces the objects of a pack that are wrong, or have envelopes that are gone.
-func (r *round) correct(ctx context.Context, p *shelf.Pack, f *finding) error {
+func (r *round) correct(ctx context.Context, p *archive.Pack, f *finding) error {
 	for range 2 { // each of the two objects may be wrong
 		if f.wrong == nil && !f.surplus || !r.mayWrite(p.Range) {
 			return nil
@@ -317,15 +317,15 @@ func (r *round) correct(ctx context.Context, p *shelf.Pack, f *finding) error {
 var errVersionsRemain = errors.New("old versions remain")
 
 // dropVersions returns nil if a pack's payloads have no old versions. The leader deletes them.
-func (r *round) dropVersions(ctx context.Context, p *shelf.Pack) error {
+func (r *round) dropVersions(ctx context.Context, p *archive.Pack) error {
 	name := p.Object(segments.Envelope)
-	n, err := r.shelf.OldVersions(ctx, name)
+	n, err := r.objects.OldVersions(ctx, name)
 	if err == nil && n > 0 && r.mayWrite(p.Range) {
 		// If the object has been replaced since it was examined, an old version may be the only right one.
-		if now, err := r.shelf.Stat(ctx, name); err != nil || now.Tag != p.Payloads.Tag {
+		if now, err := r.objects.Stat(ctx, name); err != nil || now.Tag != p.Payloads.Tag {
 			return cmp.Or(err, errVersionsRemain)
 		}
-		n, err = 0, r.shelf.DropOldVersions(ctx, name)
+		n, err = 0, r.objects.DropOldVersions(ctx, name)
 	}
 	if err != nil {
 		return fmt.Errorf("old versions of %s may have redacted or expired payloads: %w", name, err)
@@ -338,10 +338,10 @@ func (r *round) dropVersions(ctx context.Context, p *shelf.Pack) error {
 
 // put uploads objects of a pack, in the given order, and then examines it. That also finds the redactions that
 // came during the upload. If the pack has no name yet, put sets it.
-func (r *round) put(ctx context.Context, p *shelf.Pack, parts ...segments.Part) error {
+func (r *round) put(ctx context.Context, p *archive.Pack, parts ...segments.Part) error {
 	r.stale = time.Time{}
 	err := r.store.withDraft(p.Range, r.pacer.source(ctx), func(d *segments.Draft) error {
-		p.Name = r.shelf.Name(p.Range, d.Last)
+		p.Name = r.objects.Name(p.Range, d.Last)
 		for _, part := range parts {
 			object, lock := &p.Payloads, time.Time{}
 			if part == segments.Header {
@@ -349,7 +349,7 @@ func (r *round) put(ctx context.Context, p *shelf.Pack, parts ...segments.Part) 
 			}
 			// An interrupted upload may have left the headers. A second version would be locked, and could never be deleted.
 			if part == segments.Header && len(parts) > 1 {
-				if found, err := r.shelf.Stat(ctx, p.Object(part)); err == nil {
+				if found, err := r.objects.Stat(ctx, p.Object(part)); err == nil {
 					*object = found
 					continue
 				} else if !errors.Is(err, fs.ErrNotExist) {
@@ -360,10 +360,10 @@ func (r *round) put(ctx context.Context, p *shelf.Pack, parts ...segments.Part) 
 				return errNotLeading
 			}
 			err := d.Send(part, func(content io.Reader, size int64) error {
-				return r.shelf.Put(ctx, p.Object(part), content, size, lock)
+				return r.objects.Put(ctx, p.Object(part), content, size, lock)
 			})
 			if err == nil {
-				*object, err = r.shelf.Stat(ctx, p.Object(part))
+				*object, err = r.objects.Stat(ctx, p.Object(part))
 			}
 			if err != nil {
 				return err
@@ -399,7 +399,7 @@ func (r *round) upload(ctx context.Context) error {
 				next, packs = max(next, packs[0].To), packs[1:]
 				continue
 			}
-			p := &shelf.Pack{Range: segments.Range{From: next, To: segment.To}}
+			p := &archive.Pack{Range: segments.Range{From: next, To: segment.To}}
 			if len(packs) > 0 {
 				p.To = min(p.To, packs[0].From)
 			}
@@ -430,5 +430,5 @@ func (r *round) checkpoint(ctx context.Context) error {
 		return nil
 	}
 	r.stale = time.Time{}
-	return r.shelf.PutCheckpoint(ctx, size, note, r.lockUntil())
+	return r.objects.PutCheckpoint(ctx, size, note, r.lockUntil())
 }

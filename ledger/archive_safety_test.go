@@ -119,7 +119,7 @@ func TestArchiveBeyondTheChain(t *testing.T) {
 	old.sync()
 	restored := newMember(t, old.bucket, nil)
 	restored.epoch, restored.leads = 7, false
-	ok(t, restored.archiver.shelf.Claim(t.Context(), old.archiver.recent, 7))
+	ok(t, restored.archiver.objects.Claim(t.Context(), old.archiver.recent, 7))
 	restored.expect("", 1500, true)
 	restored.leads = true
 	restored.expect("a history that this cluster has left", 1500, true)
@@ -134,7 +134,7 @@ func TestRedactionWaitsForLeftovers(t *testing.T) {
 	old.sync()
 	restored := newMember(t, old.bucket, nil)
 	restored.epoch = 7
-	ok(t, restored.archiver.shelf.Claim(t.Context(), old.archiver.recent, 7))
+	ok(t, restored.archiver.objects.Claim(t.Context(), old.archiver.recent, 7))
 	restored.redact(2000)
 	for _, restored.leads = range []bool{false, true, false} {
 		restored.sync()

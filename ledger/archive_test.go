@@ -299,7 +299,7 @@ func TestArchiveOfAnotherEpoch(t *testing.T) {
 	if !maps.EqualFunc(before.objects, old.bucket.objects, slices.Equal) {
 		t.Fatal("the archive has changed")
 	}
-	ok(t, restored.archiver.shelf.Claim(t.Context(), restored.archiver.recent, 7))
+	ok(t, restored.archiver.objects.Claim(t.Context(), restored.archiver.recent, 7))
 	restored.expect("a history that this cluster has left", 1500, true)
 	if problems := old.sync(); !strings.Contains(problems, "belongs to epoch 7") {
 		t.Errorf("the old cluster has problems %q", problems)

@@ -15,8 +15,8 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/internal/shelf"
 	"github.com/exonode/exonode/ledger/segments"
 	"github.com/exonode/exonode/node"
 )
@@ -94,7 +94,7 @@ func (c *cluster) compareArchive(dir string, size uint64) error {
 	}
 	b, err := bucket.Open(dir)
 	must(err)
-	listing, err := shelf.Shelf{Bucket: b, ChainID: c.file.Genesis.ChainID.String()}.Read(ctx)
+	listing, err := archive.Bucket{Bucket: b, ChainID: c.file.Genesis.ChainID.String()}.Read(ctx)
 	if err != nil {
 		return err
 	}

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/plural"
-	"github.com/exonode/exonode/internal/shelf"
 	"github.com/exonode/exonode/node"
 )
 
@@ -22,7 +22,7 @@ func Archive(ctx context.Context, cfg node.Config) []Finding {
 	if err != nil {
 		return []Finding{FailedWith(check, remedy, err)}
 	}
-	listing, err := shelf.Shelf{Bucket: b, ChainID: cfg.Cluster.Genesis.ChainID.String()}.Read(ctx)
+	listing, err := archive.Bucket{Bucket: b, ChainID: cfg.Cluster.Genesis.ChainID.String()}.Read(ctx)
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("%v has not answered within --timeout", b)
 	}

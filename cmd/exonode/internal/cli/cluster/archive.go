@@ -8,8 +8,8 @@ import (
 
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/internal/shelf"
 )
 
 func takeArchiveCommand(a *cli.App) *cobra.Command {
@@ -42,31 +42,31 @@ docs/guides/archive.md.`,
 			}); err != nil {
 				return err
 			}
-			return takeArchive(cmd.Context(), a, shelf.Shelf{Bucket: b, ChainID: head.Chain.String()}, head.Epoch, yes)
+			return takeArchive(cmd.Context(), a, archive.Bucket{Bucket: b, ChainID: head.Chain.String()}, head.Epoch, yes)
 		},
 	}
 	cli.YesFlag(cmd, &yes)
 	return cmd
 }
 
-func takeArchive(ctx context.Context, a *cli.App, archive shelf.Shelf, epoch uint64, yes bool) error {
-	listing, err := archive.Read(ctx)
+func takeArchive(ctx context.Context, a *cli.App, b archive.Bucket, epoch uint64, yes bool) error {
+	listing, err := b.Read(ctx)
 	if err != nil {
 		return err
 	}
 	if listing.Owners == 0 {
-		return fmt.Errorf("%v has no archive of chain %s: give the location that the nodes have in --archive", archive, archive.ChainID)
+		return fmt.Errorf("%v has no archive of chain %s: give the location that the nodes have in --archive", b, b.ChainID)
 	}
-	text := fmt.Sprintf("%v already belongs to this cluster, in epoch %d.", archive, epoch)
+	text := fmt.Sprintf("%v already belongs to this cluster, in epoch %d.", b, epoch)
 	if listing.Owner != epoch {
-		if err := a.Confirm(yes, "take %v from epoch %d, whose cluster can then no longer archive?", archive, listing.Owner); err != nil {
+		if err := a.Confirm(yes, "take %v from epoch %d, whose cluster can then no longer archive?", b, listing.Owner); err != nil {
 			return err
 		}
-		if err := archive.Claim(ctx, listing, epoch); err != nil {
+		if err := b.Claim(ctx, listing, epoch); err != nil {
 			return err
 		}
-		text = fmt.Sprintf("%v now belongs to this cluster, in epoch %d. The nodes notice within a minute.", archive, epoch)
+		text = fmt.Sprintf("%v now belongs to this cluster, in epoch %d. The nodes notice within a minute.", b, epoch)
 	}
-	result := map[string]any{"archive": archive.String(), "chain": archive.ChainID, "epoch": epoch, "previous_epoch": listing.Owner}
+	result := map[string]any{"archive": b.String(), "chain": b.ChainID, "epoch": epoch, "previous_epoch": listing.Owner}
 	return a.Show(result, func(p *cli.Page) { p.Printf("%s\n", text) })
 }

@@ -1,4 +1,4 @@
-package shelf
+package archive
 
 import (
 	"context"
@@ -41,11 +41,11 @@ func TestRead(t *testing.T) {
 		pack + ".headers", pack + ".payloads", pack + ".payloads.bak", "c/segments/0000000000000010-0000000000070000-ef.headers", "c/segments/-",
 	}
 	synctest.Test(t, func(t *testing.T) {
-		l, err := Shelf{slowBucket{names: names, pause: patience / 2}, "c"}.Read(t.Context())
+		l, err := Bucket{slowBucket{names: names, pause: listTimeout / 2}, "c"}.Read(t.Context())
 		if err != nil || l.Checkpoint != 12 || l.Owner != 7 || len(l.Packs) != 1 || l.With(9) == nil || l.With(9).Name != pack || l.With(10) != nil {
 			t.Errorf("a slow listing gave %+v, %v", l, err)
 		}
-		_, err = Shelf{slowBucket{names: names, pause: 2 * patience}, "c"}.Read(t.Context())
+		_, err = Bucket{slowBucket{names: names, pause: 2 * listTimeout}, "c"}.Read(t.Context())
 		if err == nil || !strings.Contains(err.Error(), "slow has not answered") {
 			t.Errorf("a stalled listing gave %v", err)
 		}

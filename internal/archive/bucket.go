@@ -1,4 +1,4 @@
-// Package shelf names and lists the objects that one chain has in an archive. It trusts none of them.
+// Package archive names and lists the objects that one chain has in an archive. It trusts none of them.
 //
 //	CHAIN/segments/FIRST-LAST-HASH.headers    a compressed segment (see ledger/segments); HASH is the
 //	CHAIN/segments/FIRST-LAST-HASH.payloads   beginning of the hash of entry LAST
@@ -6,7 +6,7 @@
 //	CHAIN/owners/NUMBER-EPOCH                 the epoch with the highest number may write
 //
 // Because of the hashes, two histories of one chain never use the same name for different entries.
-package shelf
+package archive
 
 import (
 	"bytes"
@@ -25,8 +25,8 @@ import (
 	"github.com/exonode/exonode/ledger/segments"
 )
 
-// Shelf is one chain's part of a bucket.
-type Shelf struct {
+// Bucket is one chain's part of a bucket.
+type Bucket struct {
 	bucket.Bucket
 	ChainID string
 }
@@ -46,7 +46,7 @@ func (p *Pack) Tags() string { return p.Headers.Tag + " " + p.Payloads.Tag }
 // Object returns the name of the object that has a part.
 func (p *Pack) Object(part segments.Part) string { return segments.Copy{Name: p.Name}.Object(part) }
 
-// Listing describes the objects of a shelf at one time.
+// Listing describes the objects of an archive at one time.
 type Listing struct {
 	// Packs are sorted by their names, and so by their first entries.
 	Packs []Pack
@@ -58,27 +58,27 @@ type Listing struct {
 }
 
 // Name returns the name of the pack whose last entry has a hash.
-func (s Shelf) Name(entries segments.Range, last chain.Hash) string {
-	return fmt.Sprintf("%s/segments/%v-%x", s.ChainID, entries, last[:8])
+func (b Bucket) Name(entries segments.Range, last chain.Hash) string {
+	return fmt.Sprintf("%s/segments/%v-%x", b.ChainID, entries, last[:8])
 }
 
-// patience is how long a listing may stall. The bucket's own retries would hide an outage for minutes.
-const patience = 20 * time.Second
+// listTimeout is how long a listing may stall. The bucket's own retries would hide an outage for minutes.
+const listTimeout = 20 * time.Second
 
-// Read lists the shelf. It ignores objects with other names.
-func (s Shelf) Read(ctx context.Context) (*Listing, error) {
+// Read lists the archive. It ignores objects with other names.
+func (b Bucket) Read(ctx context.Context) (*Listing, error) {
 	l, packs := &Listing{}, map[string]*Pack{}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stalled := time.AfterFunc(patience, func() { cancel(fmt.Errorf("%v has not answered within %v", s.Bucket, patience)) })
+	stalled := time.AfterFunc(listTimeout, func() { cancel(fmt.Errorf("%v has not answered within %v", b.Bucket, listTimeout)) })
 	defer stalled.Stop()
-	for object, err := range s.List(ctx, s.ChainID+"/") {
+	for object, err := range b.List(ctx, b.ChainID+"/") {
 		if err != nil {
 			return nil, cmp.Or(context.Cause(ctx), err)
 		}
-		stalled.Reset(patience)
+		stalled.Reset(listTimeout)
 		l.Bytes += object.Size
-		folder, file, _ := strings.Cut(strings.TrimPrefix(object.Name, s.ChainID+"/"), "/")
+		folder, file, _ := strings.Cut(strings.TrimPrefix(object.Name, b.ChainID+"/"), "/")
 		base, suffix, _ := strings.Cut(file, ".")
 		dash := max(0, strings.LastIndexByte(base, '-'))
 		number, _ := strconv.ParseUint(base[:dash], 10, 63)
@@ -122,13 +122,13 @@ func (l *Listing) With(seq uint64) *Pack {
 }
 
 // Claim makes an epoch the owner, in place of the one in a listing.
-func (s Shelf) Claim(ctx context.Context, l *Listing, epoch uint64) error {
-	text := fmt.Sprintf("Epoch %d of chain %s may change this archive.\n", epoch, s.ChainID)
-	return s.Put(ctx, fmt.Sprintf("%s/owners/%06d-%d", s.ChainID, l.Owners+1, epoch), strings.NewReader(text), int64(len(text)), time.Time{})
+func (b Bucket) Claim(ctx context.Context, l *Listing, epoch uint64) error {
+	text := fmt.Sprintf("Epoch %d of chain %s may change this archive.\n", epoch, b.ChainID)
+	return b.Put(ctx, fmt.Sprintf("%s/owners/%06d-%d", b.ChainID, l.Owners+1, epoch), strings.NewReader(text), int64(len(text)), time.Time{})
 }
 
 // PutCheckpoint stores a signed checkpoint of a size. lockUntil is as for Put.
-func (s Shelf) PutCheckpoint(ctx context.Context, size uint64, note []byte, lockUntil time.Time) error {
+func (b Bucket) PutCheckpoint(ctx context.Context, size uint64, note []byte, lockUntil time.Time) error {
 	hash := sha256.Sum256(note)
-	return s.Put(ctx, fmt.Sprintf("%s/checkpoints/%016d-%x.txt", s.ChainID, size, hash[:8]), bytes.NewReader(note), int64(len(note)), lockUntil)
+	return b.Put(ctx, fmt.Sprintf("%s/checkpoints/%016d-%x.txt", b.ChainID, size, hash[:8]), bytes.NewReader(note), int64(len(note)), lockUntil)
 }
