@@ -9,15 +9,17 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/exonode/exonode/internal/archive"
 )
 
 // TestEvictionReadsBack loses an object long after it was checked, while the listing still shows it.
 func TestEvictionReadsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMember(t, nil, nil)
-		m.archiver.Window = Window{}
+		m.archiver.Window = archive.Window{}
 		m.expect("", 0, false)
-		<-time.After(freshFor + time.Second)
+		<-time.After(archive.FreshFor + time.Second)
 		lost := m.bucket.names(".payloads")[0]
 		m.bucket.refuse = func(op, name string) error {
 			if op == "get" && name == lost {
@@ -25,7 +27,7 @@ func TestEvictionReadsBack(t *testing.T) {
 			}
 			return nil
 		}
-		m.archiver.Window, m.leads = Window{Bytes: 1}, false
+		m.archiver.Window, m.leads = archive.Window{Bytes: 1}, false
 		m.expect("object: "+lost, 893, false)
 		m.readsAll()
 	})
@@ -119,7 +121,7 @@ func TestArchiveBeyondTheChain(t *testing.T) {
 	old.sync()
 	restored := newMember(t, old.bucket, nil)
 	restored.epoch, restored.leads = 7, false
-	ok(t, restored.archiver.objects.Claim(t.Context(), old.archiver.recent, 7))
+	ok(t, restored.archiver.Bucket.Claim(t.Context(), old.archiver.Status().Listing, 7))
 	restored.expect("", 1500, true)
 	restored.leads = true
 	restored.expect("a history that this cluster has left", 1500, true)
@@ -134,7 +136,7 @@ func TestRedactionWaitsForLeftovers(t *testing.T) {
 	old.sync()
 	restored := newMember(t, old.bucket, nil)
 	restored.epoch = 7
-	ok(t, restored.archiver.objects.Claim(t.Context(), old.archiver.recent, 7))
+	ok(t, restored.archiver.Bucket.Claim(t.Context(), old.archiver.Status().Listing, 7))
 	restored.redact(2000)
 	for _, restored.leads = range []bool{false, true, false} {
 		restored.sync()

@@ -19,6 +19,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/ledger/segments"
 )
@@ -27,7 +28,7 @@ import (
 type member struct {
 	*victim
 	bucket   *memoryBucket
-	archiver *archiver
+	archiver *archive.Archiver
 	leads    bool
 	epoch    uint64
 }
@@ -57,7 +58,7 @@ func newMember(t *testing.T, b *memoryBucket, inject errorfs.InjectorFunc, ends 
 // newEvictable returns the closed store of a new member.
 func newEvictable(t *testing.T, ends ...int) *victim {
 	p := newVictim(t, 600, nil)
-	for _, end := range append(ends, 1500, 1500+keepEntries) {
+	for _, end := range append(ends, 1500, 1500+archive.KeepEntries) {
 		p.closeSegment()
 		p.commit(p.b.NextN(end-len(p.want), 40))
 	}
@@ -95,8 +96,8 @@ func (m *member) sync() (problems string) {
 	m.t.Helper()
 	ok(m.t, m.compress())
 	for range 2 {
-		m.archiver.stale = time.Time{}
-		for rounds := 0; m.archiver.round(m.t.Context()).behind; rounds++ {
+		m.archiver.ForgetListing()
+		for rounds := 0; m.archiver.Round(m.t.Context()); rounds++ {
 			if rounds > 20 {
 				m.t.Fatal("the rounds don't end")
 			}
@@ -229,11 +230,11 @@ func TestArchiveIsNotTrusted(t *testing.T) {
 func TestEvictionNeedsRightCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMember(t, nil, nil)
-		m.archiver.Window = Window{}
+		m.archiver.Window = archive.Window{}
 		m.expect("", 0, false)
 		name := m.bucket.names(".payloads")[0]
 		m.bucket.objects[name] = []string{"changed"}
-		m.archiver.Window, m.leads = Window{Bytes: 1}, false
+		m.archiver.Window, m.leads = archive.Window{Bytes: 1}, false
 		m.expect("object: "+name, 893, false)
 		m.readsAll()
 		m.leads = true
@@ -299,7 +300,7 @@ func TestArchiveOfAnotherEpoch(t *testing.T) {
 	if !maps.EqualFunc(before.objects, old.bucket.objects, slices.Equal) {
 		t.Fatal("the archive has changed")
 	}
-	ok(t, restored.archiver.objects.Claim(t.Context(), restored.archiver.recent, 7))
+	ok(t, restored.archiver.Bucket.Claim(t.Context(), restored.archiver.Status().Listing, 7))
 	restored.expect("a history that this cluster has left", 1500, true)
 	if problems := old.sync(); !strings.Contains(problems, "belongs to epoch 7") {
 		t.Errorf("the old cluster has problems %q", problems)
@@ -456,8 +457,8 @@ func TestRefusedObject(t *testing.T) {
 			t.Fatalf("%d redactions wait, and the archive has %v", m.Unerased(), m.bucket.names(".payloads"))
 		}
 		for range 200 {
-			<-time.After(lastRoundPause)
-			m.archiver.round(t.Context())
+			<-time.After(archive.LongestPause)
+			m.archiver.Round(t.Context())
 		}
 		if m.expect("a version is locked", 1500, true); refused > 50 || drops > 50 {
 			t.Errorf("%d downloads and %d deletions were tried", refused, drops)

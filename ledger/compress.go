@@ -39,8 +39,8 @@ func (s *Store) Compress(ctx context.Context, c Compression) error {
 		return err
 	}
 	s.files.SetLimit(segmentBytes)
-	s.tiers.running.Store(true)
-	defer s.tiers.running.Store(false)
+	s.compressing.Store(true)
+	defer s.compressing.Store(false)
 	k := newCompressor(s, c)
 	pauses := backoff.Delays{First: time.Second, Max: time.Minute}
 	for ctx.Err() == nil && s.Err() == nil {
@@ -207,7 +207,7 @@ func (k *compressor) rewrite(ctx context.Context, segment segments.Segment) erro
 	if err := s.Flush(); err != nil {
 		return err
 	}
-	err := s.withDraft(segment.Range, k.pacer.source(ctx), func(d *segments.Draft) error {
+	err := s.withDraft(segment.Range, k.pacer.Source(ctx), func(d *segments.Draft) error {
 		if segment.Tier == segments.Compressed && d.Dropped == 0 {
 			return nil
 		}

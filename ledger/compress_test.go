@@ -437,7 +437,7 @@ func TestReadsDuringRewrites(t *testing.T) {
 func TestAwaitRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newVictim(t, 20, nil)
-		p.tiers.running.Store(true)
+		p.compressing.Store(true)
 		for range 3 {
 			p.commit(p.b.NextN(1, 40))
 			p.closeSegment()

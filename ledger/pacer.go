@@ -35,8 +35,8 @@ type pacer struct {
 	resumed time.Time
 }
 
-// step rests if the chain is busy, unless a new redaction waits.
-func (p *pacer) step(ctx context.Context) error {
+// Pace rests if the chain is busy, unless a new redaction waits.
+func (p *pacer) Pace(ctx context.Context) error {
 	now := time.Now()
 	if elapsed := now.Sub(p.sampled); elapsed >= busySample {
 		size := p.store.Meta().Head.Size
@@ -54,11 +54,11 @@ func (p *pacer) step(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// source returns the store's own entries, with a step before each batch.
-func (p *pacer) source(ctx context.Context) segments.Source {
+// Source returns the store's own entries, and calls Pace before each batch.
+func (p *pacer) Source(ctx context.Context) segments.Source {
 	read := p.store.files.Source()
 	return func(from, to uint64, yield func(uint64, *segments.Entry)) error {
-		if err := p.step(ctx); err != nil {
+		if err := p.Pace(ctx); err != nil {
 			return err
 		}
 		if err := p.store.enter(); err != nil {

@@ -82,8 +82,11 @@ func LeaveArchive(dir string, o Options) error {
 		return err
 	}
 	for _, stub := range stubs {
-		if segment, found := firstEvicted(files, stub.Range); found {
-			return fmt.Errorf("some entries are only in the archive, starting with entry %d", segment.From)
+		for seq := stub.From; seq < stub.To; {
+			segment, _ := files.At(seq) // the layout is loaded
+			if seq = segment.To; segment.Tier == segments.Archived {
+				return fmt.Errorf("some entries are only in the archive, starting with entry %d", segment.From)
+			}
 		}
 	}
 	for _, stub := range stubs {

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/internal/erasure"
 	"github.com/exonode/exonode/ledger/segments"
 )
@@ -62,9 +63,10 @@ type Store struct {
 	erasures *erasure.Tracker
 	// healing is the state of repairs.
 	healing healing
-	// tiers is the state of compression and archiving. archive is nil if there is none.
-	tiers   tiers
-	archive *remote
+	// archive is nil if there is none. archiver is nil until Archive runs, and compressing is set while Compress does.
+	archive     *remote
+	archiver    atomic.Pointer[archive.Archiver]
+	compressing atomic.Bool
 	// rises has the results of risesFrom by epoch, since finding one may need the archive.
 	rises sync.Map
 	// syncing is set while a goroutine syncs the segments.

@@ -1,21 +1,9 @@
 package ledger
 
 import (
-	"slices"
-	"sync"
-	"sync/atomic"
-
+	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/ledger/segments"
 )
-
-// tiers is the state that Compress and Archive share with the rest of the store.
-type tiers struct {
-	// running is set while Compress runs.
-	running atomic.Bool
-
-	mu      sync.Mutex // guards archive
-	archive archiveState
-}
 
 func text(err error) string {
 	if err == nil {
@@ -65,13 +53,13 @@ type ArchiveProblemKind string
 // These are the kinds of problem.
 const (
 	// ArchiveUnavailable: a request failed. Check the bucket, its space and the credentials.
-	ArchiveUnavailable ArchiveProblemKind = "unavailable"
+	ArchiveUnavailable = ArchiveProblemKind(archive.Unavailable)
 	// ArchiveObject: an object is missing or changed. Restore it, or let a node that has its entries lead.
-	ArchiveObject ArchiveProblemKind = "object"
+	ArchiveObject = ArchiveProblemKind(archive.WrongObject)
 	// ArchiveErasure: payloads that are gone are still in the archive. The text says what prevents their removal.
-	ArchiveErasure ArchiveProblemKind = "erasure"
+	ArchiveErasure = ArchiveProblemKind(archive.Unerased)
 	// ArchiveOwner: another epoch owns the archive. Hand it over, or use another location.
-	ArchiveOwner ArchiveProblemKind = "owner"
+	ArchiveOwner = ArchiveProblemKind(archive.OtherOwner)
 )
 
 // Usage returns the current usage. It asks neither peers nor the archive.
@@ -99,11 +87,15 @@ func (s *Store) Usage() (u Usage) {
 			u.IndexBytes += info.Size()
 		}
 	}
-	t := &s.tiers
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	if u.Problem = text(s.erasures.Segments.Obstacle()); s.archive != nil {
-		u.Archive = &ArchiveUsage{s.archive.bucket.String(), covered(stubs), t.archive.bytes, slices.Clone(t.archive.problems)}
+		u.Archive = &ArchiveUsage{Location: s.archive.bucket.String(), Entries: covered(stubs)}
+		status := s.archiver.Load().Status()
+		if status.Listing != nil {
+			u.Archive.Bytes = status.Listing.Bytes
+		}
+		for _, p := range status.Problems {
+			u.Archive.Problems = append(u.Archive.Problems, ArchiveProblem{ArchiveProblemKind(p.Kind), p.Err.Error()})
+		}
 	}
 	return u
 }

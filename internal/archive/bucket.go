@@ -1,11 +1,3 @@
-// Package archive names and lists the objects that one chain has in an archive. It trusts none of them.
-//
-//	CHAIN/segments/FIRST-LAST-HASH.headers    a compressed segment (see ledger/segments); HASH is the
-//	CHAIN/segments/FIRST-LAST-HASH.payloads   beginning of the hash of entry LAST
-//	CHAIN/checkpoints/SIZE-HASH.txt           a final checkpoint; HASH is that of the object
-//	CHAIN/owners/NUMBER-EPOCH                 the epoch with the highest number may write
-//
-// Because of the hashes, two histories of one chain never use the same name for different entries.
 package archive
 
 import (
@@ -25,7 +17,14 @@ import (
 	"github.com/exonode/exonode/ledger/segments"
 )
 
-// Bucket is one chain's part of a bucket.
+// Bucket is one chain's part of a bucket. It has these objects:
+//
+//	CHAIN/segments/FIRST-LAST-HASH.headers    a compressed segment (see ledger/segments); HASH is the
+//	CHAIN/segments/FIRST-LAST-HASH.payloads   beginning of the hash of entry LAST
+//	CHAIN/checkpoints/SIZE-HASH.txt           a final checkpoint; HASH is that of the object
+//	CHAIN/owners/NUMBER-EPOCH                 the epoch with the highest number may write
+//
+// Because of the hashes, two histories of one chain never use the same name for different entries.
 type Bucket struct {
 	bucket.Bucket
 	ChainID string

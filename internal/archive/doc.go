@@ -1,0 +1,13 @@
+// Package archive keeps one chain's compressed segments in a bucket, which it doesn't trust. It names, lists, checks
+// and uploads the objects, and evicts the local segments that they replace. A *pack* is a compressed segment in the
+// bucket.
+//
+// The Archiver works in rounds:
+//
+//  1. survey.go lists the bucket and the local files, and gives each pack a state (pack.go).
+//  2. plan.go turns that into actions. It is a pure function, and alone decides whether erasures are done.
+//  3. apply.go carries the actions out, which changes the states. The round plans again until nothing new is left.
+//
+// The work follows from the files, so a crash or a change of leader may interrupt a round at any point.
+// docs/decisions/0018-tiers.md has the reasons.
+package archive

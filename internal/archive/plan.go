@@ -1,0 +1,265 @@
+package archive
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+const (
+	// verifyAgain is the shortest pause before a wrong pack is downloaded again although its objects haven't changed.
+	verifyAgain = 10 * time.Second
+	// leaderDelay is how long a node expects that it and the leader will soon agree about an erasure.
+	leaderDelay = time.Minute
+)
+
+// snapshot is everything that a plan depends on.
+type snapshot struct {
+	now time.Time
+	// head is the chain's size, and size includes the staged entries.
+	head, size uint64
+	epoch      uint64
+	leads      bool
+	// checkpoint is the size of the newest final checkpoint, which is in note.
+	checkpoint uint64
+	note       []byte
+
+	location string
+	listing  *Listing
+	// packs are those of the listing and of the stubs, in order.
+	packs []*pack
+	// local has the segments of all entries, in order. damaged has the entries that wait for a repair.
+	local   []localSegment
+	damaged []segments.Range
+	window  Window
+	// redacted has the redacted envelopes that a stub may still expect, in order. Later ones cause another round.
+	redacted []segments.Place
+}
+
+// localSegment is a segment as reads see it. Without a window, only the Segment is set.
+type localSegment struct {
+	segments.Segment
+	// bytes is its size on this disk, or 0 if it has been evicted.
+	bytes int64
+	// old is set if it is beyond the window's age, and unreadable if its age is unknown.
+	old, unreadable bool
+}
+
+// actionKind says what to do.
+type actionKind int
+
+const (
+	noAction     actionKind = iota
+	verify                  // download a pack, and compare it with the chain
+	replace                 // upload a pack's objects again
+	dropVersions            // make sure that its payloads have no old versions, which only the leader deletes
+	claim                   // become the owner of an archive that has none
+	upload                  // add a pack for some entries
+	publish                 // upload the final checkpoint
+	evict                   // remove a local segment
+	actionKinds
+)
+
+// action is one step of a round. Corrections have a pack. An upload and an eviction have a segment.
+type action struct {
+	kind    actionKind
+	pack    *pack
+	segment segments.Segment
+}
+
+// plan is what a snapshot calls for.
+type plan struct {
+	// corrections bring packs closer to the state verified. They go before the transfers, which don't delay erasures.
+	corrections, transfers []action
+	// clean is set if the archive has no envelope that is gone.
+	clean    bool
+	problems problems
+}
+
+// plan is a pure function of the snapshot.
+func (s *snapshot) plan() (p plan) {
+	p.clean = true
+	switch l := s.listing; {
+	case l.Owners == 0 && s.leads:
+		p.transfers = append(p.transfers, action{kind: claim})
+	case l.Owners > 0 && !s.owns() && s.head > 0:
+		p.clean = len(l.Packs) == 0
+		p.problems.add(OtherOwner, fmt.Errorf("%s belongs to epoch %d, so this cluster, in epoch %d, changes nothing in it", s.location, l.Owner, s.epoch))
+	}
+	var ours []*pack
+	for _, k := range s.packs {
+		kind := s.correction(k)
+		retry := k.retries[kind]
+		if kind != noAction && !s.now.Before(retry.until) {
+			p.corrections = append(p.corrections, action{kind: kind, pack: k})
+		}
+		p.clean = p.clean && s.erased(k) && retry.err == nil
+		p.problems.add(s.problem(k, kind))
+		if k.ours() {
+			ours = append(ours, k)
+		}
+	}
+	uploads := s.uploads(ours, &p.problems)
+	// A redaction can overtake an upload, so only the next round knows what the new packs have.
+	p.transfers, p.clean = append(p.transfers, uploads...), p.clean && len(uploads) == 0
+	if len(uploads) == 0 && len(ours) > 0 && s.note != nil {
+		if last := ours[len(ours)-1].Range; s.checkpoint >= last.To && s.listing.Checkpoint < last.To && s.mayWrite(last) {
+			p.transfers = append(p.transfers, action{kind: publish})
+		}
+	}
+	p.transfers = append(p.transfers, s.evictions()...)
+	return p
+}
+
+// owns reports whether the archive is this epoch's.
+func (s *snapshot) owns() bool { return s.listing.Owners > 0 && s.listing.Owner == s.epoch }
+
+// mayWrite reports whether this node may try to write the objects of a range.
+func (s *snapshot) mayWrite(entries segments.Range) bool {
+	return s.owns() && s.leads && entries.To <= s.head
+}
+
+// erased reports whether a pack is known to lack all envelopes that are gone. A state that isn't listed here keeps
+// erasures pending.
+func (s *snapshot) erased(p *pack) bool {
+	switch p.state {
+	case verified, headersOnly:
+		return true
+	case ahead: // a follower may only be behind, but the pack must not have entries that it has erased
+		return !s.leads && p.From >= s.size
+	case wrong:
+		return p.harmless
+	}
+	return false
+}
+
+// correction returns the next step for a pack.
+func (s *snapshot) correction(p *pack) actionKind {
+	switch {
+	case p.state == unchecked:
+		return verify
+	case p.state == wrong && s.now.Sub(p.checked) >= min(max(verifyAgain, p.checked.Sub(p.since)), time.Hour):
+		return verify
+	case s.replaceable(p):
+		return replace
+	case p.state == oldVersions:
+		return dropVersions
+	}
+	return noAction
+}
+
+// replaceable reports whether a pack needs new objects, and this node can make them. The entries of a wrong pack can
+// only come from the disk.
+func (s *snapshot) replaceable(p *pack) bool {
+	return s.mayWrite(p.Range) && (p.state == surplus || p.state == wrong && s.hasLocally(p.Range))
+}
+
+// hasLocally reports whether no entry of a range has been evicted.
+func (s *snapshot) hasLocally(entries segments.Range) bool {
+	i := sort.Search(len(s.local), func(i int) bool { return s.local[i].To > entries.From })
+	for ; i < len(s.local) && s.local[i].From < entries.To; i++ {
+		if s.local[i].Tier == segments.Archived {
+			return false
+		}
+	}
+	return true
+}
+
+// problem returns what an operator must know about a pack whose next step is given. err is nil if there is nothing.
+func (s *snapshot) problem(p *pack, next actionKind) (kind ProblemKind, err error) {
+	failure, recent := p.retries[next].err, s.now.Sub(p.since) < leaderDelay
+	switch {
+	case failure != nil && next != dropVersions:
+		return Unavailable, failure
+	case !s.owns():
+	case p.state == foreign, p.state == ahead && s.leads:
+		return Unerased, fmt.Errorf("%s belongs to a history that this cluster has left, so redactions and sweeps don't reach it: move or delete it, and its .headers",
+			p.Object(segments.Envelope))
+	case p.state == wrong && !(recent && errors.Is(p.fault, segments.ErrLacks) && !s.leads):
+		return WrongObject, fmt.Errorf("%s, with entries %d to %d: %w", p.fault.Object, p.From, p.To-1, p.fault.Err)
+	case failure != nil && !errors.Is(failure, errVersionsRemain):
+		return Unerased, failure
+	case (p.state == surplus || p.state == oldVersions) && !recent:
+		return Unerased, fmt.Errorf("the leader has not removed redacted or expired payloads from %s, or from its old versions", p.Object(segments.Envelope))
+	}
+	return "", nil
+}
+
+// uploads returns the first uploads of compressed entries that none of our packs has.
+func (s *snapshot) uploads(ours []*pack, found *problems) (list []action) {
+	var next uint64
+	for _, segment := range s.local {
+		for next = max(next, segment.From); segment.Tier == segments.Compressed && next < segment.To; {
+			if len(ours) > 0 && ours[0].From <= next {
+				next, ours = max(next, ours[0].To), ours[1:]
+				continue
+			}
+			gap := segments.Range{From: next, To: segment.To}
+			if len(ours) > 0 {
+				gap.To = min(gap.To, ours[0].From)
+			}
+			switch next = gap.To; {
+			case !s.mayWrite(gap) || len(list) == roundPacks:
+				return list
+			case slices.ContainsFunc(s.damaged, gap.Overlaps):
+				found.add(Unavailable, fmt.Errorf("entries %d to %d can't be uploaded until the damage on this node's disk is repaired", gap.From, gap.To-1))
+			default:
+				list = append(list, action{kind: upload, segment: segments.Segment{Range: gap}})
+			}
+		}
+	}
+	return list
+}
+
+// evictions returns the evictions of the segments that have left the window, and whose copies may be right.
+func (s *snapshot) evictions() (list []action) {
+	var bytes int64
+	for _, segment := range s.local {
+		bytes += segment.bytes
+	}
+	for i, segment := range s.local {
+		switch {
+		case segment.To+KeepEntries > s.size:
+			return list
+		// Damage can keep a segment plain. It would seem to extend over its successor if that left the disk.
+		case segment.Tier != segments.Compressed, i > 0 && s.local[i-1].Tier == segments.Plain, segment.unreadable:
+		// Another epoch's leader may change the archive at will. A new node has no choice but to rely on it.
+		case !s.owns() && segment.From < s.head:
+		// During a catch-up, a start also needs the end of the chain, and the first staged entry.
+		case segment.From <= s.head && s.head < segment.To+KeepEntries:
+		case !segment.old && bytes <= cmp.Or(s.window.Bytes, bytes):
+			return list
+		case s.copiesOf(segment.Range) != nil:
+			list, bytes = append(list, action{kind: evict, segment: segment.Segment}), bytes-segment.bytes
+		}
+	}
+	return list
+}
+
+// copiesOf returns the packs that together have the entries of a segment. It returns nil if there is a gap, or if one
+// of them is known to be no safe copy.
+func (s *snapshot) copiesOf(segment segments.Range) (list []*pack) {
+	next := segment.From
+	i := sort.Search(len(s.packs), func(i int) bool { return s.packs[i].From >= next-next%segments.Length })
+	for ; i < len(s.packs) && s.packs[i].From < segment.To; i++ {
+		switch p := s.packs[i]; {
+		case !p.ours() || !p.Overlaps(segment):
+		case p.From > next, p.state == wrong, p.retries[verify].err != nil, p.retries[replace].err != nil:
+			return nil
+		// Staged entries can be dropped, and with them a stub that reaches back into the chain.
+		case p.From < s.head && s.head < p.To:
+			return nil
+		default:
+			list, next = append(list, p), max(next, p.To)
+		}
+	}
+	if next < segment.To {
+		return nil
+	}
+	return list
+}

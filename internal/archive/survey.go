@@ -1,0 +1,147 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+// survey gathers what a round needs to know. It downloads no pack, and changes nothing in the bucket or on the disk.
+func (a *Archiver) survey(ctx context.Context) (s *snapshot, err error) {
+	s = &snapshot{leads: a.Leads(ctx), location: a.Bucket.String(), window: a.Window}
+	if cuts := a.Store.Cuts(); cuts != a.cuts {
+		a.known, a.names, a.cuts = nil, nil, cuts
+	}
+	if s.leads && !a.led { // this node may now delete the old versions that it was waiting for
+		for _, p := range a.known {
+			p.retries[dropVersions] = retryState{}
+		}
+	}
+	a.led = s.leads
+	s.head, s.size = a.Store.Sizes()
+	if began := time.Now(); !began.Before(a.relist) {
+		listing, err := a.Bucket.Read(ctx)
+		if err != nil {
+			return nil, err
+		}
+		a.recent, a.relist = listing, began.Add(min(listRest*time.Since(began), LongestPause))
+	}
+	s.now, s.listing, s.epoch, s.damaged = time.Now(), a.recent, a.Epoch(), a.Store.Damaged()
+	s.checkpoint, s.note = a.Checkpoint()
+	if s.packs, err = a.knownPacks(s.listing); err != nil {
+		return nil, err
+	}
+	s.redacted = slices.SortedFunc(maps.Keys(a.Erasures.Redacted()), bySequence)
+	for _, p := range s.packs {
+		a.classify(p, s.size, s.redacted)
+	}
+	s.local, err = a.localSegments(s.size)
+	return s, err
+}
+
+func bySequence(a, b segments.Place) int { return cmp.Compare(a.Sequence, b.Sequence) }
+
+// knownPacks returns the packs of the stubs and of a listing in order, and forgets all others.
+func (a *Archiver) knownPacks(listing *Listing) ([]*pack, error) {
+	stubs, err := a.Files.Stubs()
+	if err != nil {
+		return nil, err
+	}
+	packs, names := make(map[string]*pack, len(stubs)), make(map[segments.Segment]string, len(stubs))
+	for _, stub := range stubs {
+		name, known := a.names[stub]
+		p := a.known[name]
+		if !known {
+			stored, err := a.Files.CopyOf(stub)
+			if err != nil {
+				return nil, err
+			}
+			if name, p = stored.Name, a.known[stored.Name]; p == nil && stored.Tags != "" {
+				p = &pack{state: verified, tags: stored.Tags}
+			}
+		}
+		if names[stub] = name; name != "" { // otherwise damaged: it is made anew, or the repair of its entries removes it
+			p = cmp.Or(p, new(pack))
+			p.Pack, p.stub, packs[name] = Pack{Range: stub.Range, Name: name}, &stub, p
+		}
+	}
+	for _, listed := range listing.Packs {
+		p := packs[listed.Name]
+		if p == nil {
+			p = cmp.Or(a.known[listed.Name], new(pack))
+			p.stub, packs[listed.Name] = nil, p
+		}
+		p.Pack = listed
+	}
+	a.known, a.names = packs, names
+	return slices.SortedFunc(maps.Values(packs), func(a, b *pack) int { return strings.Compare(a.Name, b.Name) }), nil
+}
+
+// classify brings a pack's state up to date. A pack keeps the result of its last check only if that still holds.
+func (a *Archiver) classify(p *pack, size uint64, redacted []segments.Place) {
+	unchanged, expiry := p.tags == p.Tags(), a.Erasures.Expiry()
+	switch {
+	case p.stub == nil && p.Payloads.Name == "":
+		p.state = headersOnly
+	case p.stub == nil && p.To > size:
+		p.state = ahead
+	case p.state == foreign:
+	case p.state == wrong && unchanged:
+		p.harmless = a.wasClean(p, redacted)
+	case p.complete() && unchanged && p.stub != nil && !a.expectsGone(*p.stub, redacted, expiry, p.expiry):
+		p.expiry = expiry
+	default:
+		p.state = unchecked
+	}
+}
+
+// wasClean reports whether a pack's stub shows that it was verified, and that none of its envelopes has gone since.
+func (a *Archiver) wasClean(p *pack, redacted []segments.Place) bool {
+	if p.stub == nil {
+		return false
+	}
+	stored, err := a.Files.CopyOf(*p.stub)
+	return err == nil && stored.Tags != "" && !a.expectsGone(*p.stub, redacted, a.Erasures.Expiry(), nil)
+}
+
+// expectsGone reports whether a stub may expect an envelope that is redacted, or that expiry covers but older doesn't.
+func (a *Archiver) expectsGone(stub segments.Segment, redacted []segments.Place, expiry, older *chain.Expiry) bool {
+	i, _ := slices.BinarySearchFunc(redacted, segments.Place{Sequence: stub.From}, bySequence)
+	for ; i < len(redacted) && redacted[i].Sequence < stub.To; i++ {
+		if a.Files.Holds(stub, redacted[i]) {
+			return true
+		}
+	}
+	if expiry == older {
+		return false
+	}
+	reached, err := a.Files.Reached(stub, expiry, older)
+	return reached || err != nil
+}
+
+// localSegments returns the segments of the first size entries.
+func (a *Archiver) localSegments(size uint64) ([]localSegment, error) {
+	list, err := a.Files.Below(size)
+	local := make([]localSegment, len(list))
+	ageing := a.Window.Age != 0 // times ascend, so no later segment is old once one isn't
+	for i, segment := range list {
+		l := &local[i]
+		if l.Segment = segment; a.Window == (Window{}) || segment.Tier == segments.Archived {
+			continue
+		}
+		if l.bytes = a.Files.Bytes(segment); ageing && segment.Tier == segments.Compressed {
+			newest, err := a.Files.Newest(segment)
+			if l.unreadable = a.Store.NoteDamage(err) != nil; !l.unreadable { // otherwise, the repair reports it
+				l.old = a.Now().Sub(time.Unix(0, newest)) > a.Window.Age
+				ageing = l.old
+			}
+		}
+	}
+	return local, err
+}
