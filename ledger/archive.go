@@ -99,7 +99,7 @@ func (s *Store) FromArchive(ctx context.Context, from, to uint64) iter.Seq2[chai
 	return func(yield func(chain.Record, error) bool) {
 		l, more := s.archiver.Load().Status().Listing, true
 		for p := l.With(from); p != nil && from < to && more; p = l.With(from) {
-			err := s.files.Unchecked(segments.Copy{Name: p.Name, Tags: p.Tags()}, p.Range, segments.Range{From: from, To: min(to, p.To)}, func(r chain.Record) bool {
+			err := s.files.Waiting(ctx).Unchecked(segments.Copy{Name: p.Name, Tags: p.Tags()}, p.Range, segments.Range{From: from, To: min(to, p.To)}, func(r chain.Record) bool {
 				more = ctx.Err() == nil && yield(r, nil)
 				return more
 			})

@@ -34,14 +34,14 @@ func (s *Store) load(version int, m mode) error {
 	if err != nil {
 		return err
 	}
-	s.tree, err = s.openTree(v, m != reading)
+	s.tree, err = s.at(v).openTree(m != reading)
 	if err != nil {
 		if m != reading {
 			return err
 		}
 		s.tree, v.edgeErr = &chain.Tree{}, err
 	}
-	v.tiles = s.tree.Reader(storedTiles{s})
+	v.edge = s.tree.Reader(nil)
 	s.view.Store(v)
 	if s.unwritten.newer, err = s.loadUnwritten(v, m); err != nil {
 		return err
@@ -184,7 +184,7 @@ func (s *Store) checkHead(v *view, head chain.Head) error {
 		return nil
 	}
 	seq := head.Size - 1
-	b, err := s.header(v, seq)
+	b, err := s.at(v).header(seq)
 	if err != nil {
 		return err
 	}
@@ -222,13 +222,13 @@ func (s *Store) checkTiles(v *view) error {
 			return nil
 		}
 		index := tiles - 1
-		got, err := s.fullTile(v, level, index)
+		got, err := s.at(v).fullTile(level, index)
 		if err != nil {
 			return err
 		}
 		for i := range uint64(chain.TileWidth) {
 			n := index*chain.TileWidth + i
-			want, err := s.hashBelow(v, level, n, false)
+			want, err := s.at(v).hashBelow(level, n, false)
 			if err != nil {
 				return err
 			}
@@ -245,7 +245,7 @@ func (s *Store) checkTiles(v *view) error {
 func (s *Store) checkIndexes(v *view) error {
 	size := v.meta.Head.Size
 	for seq := size - min(size, checkedTail); seq < size; seq++ {
-		b, err := s.header(v, seq)
+		b, err := s.at(v).header(seq)
 		if isCorrupt(err) {
 			continue // a read or the background pass repairs it
 		}
@@ -257,7 +257,7 @@ func (s *Store) checkIndexes(v *view) error {
 			return err
 		}
 		d := s.keys.digest(h.Key())
-		slot, ok, err := s.find(h.Key(), &d)
+		slot, ok, err := s.unbounded().find(h.Key(), &d)
 		if err != nil {
 			return err
 		}
@@ -307,7 +307,7 @@ func (s *Store) loadStaging(main *view) error {
 		return err
 	}
 	if head.Size > from {
-		b, err := s.header(v, from)
+		b, err := s.at(v).header(from)
 		if err != nil {
 			return err
 		}
@@ -319,7 +319,7 @@ func (s *Store) loadStaging(main *view) error {
 			return corruptAt("staging", from, nil, "it links to %s, the head is %s", h.Previous, main.meta.Head.Hash)
 		}
 	}
-	if st.tree, err = s.openTree(v, true); err != nil {
+	if st.tree, err = s.at(v).openTree(true); err != nil {
 		return err
 	}
 	if st.redacted, err = s.loadRedacted(stagingSpace, head.Size); err != nil {

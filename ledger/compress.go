@@ -170,7 +170,7 @@ func (k *compressor) closeIfDue(check erasure.Check) error {
 	}
 	due := false
 	err := s.reading(func() error {
-		first, err := s.headerAt(open.from)
+		first, err := s.unbounded().headerAt(open.from)
 		// The second condition limits the number of files if the clock is ahead of the chain.
 		now := k.Now()
 		if due = err == nil && now.Sub(time.Unix(0, first.Time)) >= k.Age && now.Sub(k.closed).Abs() >= k.Age; due {

@@ -144,7 +144,7 @@ func (u supplier) anchor(ctx context.Context, seq, reach uint64) (uint64, chain.
 		if hash, ok := u.store.healing.hashBefore(to); ok {
 			return to, hash, nil
 		}
-		b, err := u.store.files.Part(to, segments.Header)
+		b, err := u.store.files.Waiting(ctx).Part(to, segments.Header)
 		if err == nil {
 			h, err := decodeHeader(to, b)
 			return to, h.Previous, err

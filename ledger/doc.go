@@ -45,6 +45,11 @@
 // lists would cost a row for each. section.go has its format, and indexer.go says
 // when it is written.
 //
+// # Reads
+//
+// A read may need the archive or a peer. A Reader has a context that limits such waits, and hides the payloads that
+// are gone. The store's own Record, Header, Scan and proofs do neither (unbounded.go).
+//
 // # Checks
 //
 // Open reads a bounded amount: the right edge of the tree, and the slots and postings
@@ -65,7 +70,8 @@
 // # Compression and the archive
 //
 // Compress and Archive move closed segments through the tiers, and remove the envelopes that are gone
-// (erase.go). The file ARCHIVE has the archive's location. docs/decisions/0018-tiers.md has the reasons.
+// (erase.go). Package internal/archive does the work of Archive, and internal/erasure decides when an erasure is done.
+// The file ARCHIVE has the archive's location. docs/decisions/0018-tiers.md has the reasons.
 //
 // # Commit points
 //

@@ -83,7 +83,8 @@ func (s *Store) redacting(redacted erasure.Set) {
 	}
 }
 
-// SetExpiry tells the store which envelopes have expired. Compress and Archive then remove them.
+// SetExpiry tells the store which envelopes have expired. Compress and Archive then remove them, and a Reader hides them
+// meanwhile.
 func (s *Store) SetExpiry(x *chain.Expiry) { s.erasures.SetExpiry(x) }
 
 // Unerased returns the number of redacted envelopes that stay on disk until their entries are repaired, or

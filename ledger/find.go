@@ -12,8 +12,10 @@ import (
 	"github.com/exonode/exonode/ledger/segments"
 )
 
-// Find returns the slot of a key, as of the time of the call or later. It verifies the slot first.
-func (s *Store) Find(key chain.Key) (chain.Slot, bool, error) {
+// Find returns the slot of a key, as of the time of the call or later. It verifies the slot first, unless that
+// would need the archive.
+func (r Reader) Find(key chain.Key) (chain.Slot, bool, error) {
+	s := r.store
 	if err := s.enter(); err != nil {
 		return chain.Slot{}, false, err
 	}
@@ -22,14 +24,15 @@ func (s *Store) Find(key chain.Key) (chain.Slot, bool, error) {
 	if !s.mayHold(&d) {
 		return chain.Slot{}, false, nil
 	}
-	slot, ok, err := s.find(key, &d)
+	slot, ok, err := r.find(key, &d)
 	if err != nil {
 		return chain.Slot{}, false, s.failRead(fmt.Errorf("find key: %w", err))
 	}
 	return slot, ok, nil
 }
 
-func (s *Store) find(key chain.Key, d *keyDigest) (slot chain.Slot, ok bool, err error) {
+func (r Reader) find(key chain.Key, d *keyDigest) (slot chain.Slot, ok bool, err error) {
+	s := r.store
 	v := s.view.Load()
 	if slot, ok, err = s.slot(v, key, d); !ok {
 		return chain.Slot{}, false, err
@@ -40,7 +43,7 @@ func (s *Store) find(key chain.Key, d *keyDigest) (slot chain.Slot, ok bool, err
 		v = s.view.Load()
 		s.mu.Unlock()
 	}
-	if err := s.verifySlot(key, slot, v); err != nil {
+	if err := r.verifySlot(key, slot, v); err != nil {
 		return chain.Slot{}, false, err
 	}
 	return slot, true, nil
@@ -81,15 +84,15 @@ func (s *Store) slot(v *view, key chain.Key, d *keyDigest) (chain.Slot, bool, er
 }
 
 // verifySlot checks a slot against the header that it points to.
-func (s *Store) verifySlot(key chain.Key, slot chain.Slot, v *view) error {
+func (r Reader) verifySlot(key chain.Key, slot chain.Slot, v *view) error {
 	if slot.Sequence >= v.meta.Head.Size {
 		return corruptAt("index", slot.Sequence, nil, "the slot of key %q points beyond the head", key)
 	}
 	// Applying a command must not need the archive. Keyed digests of 128 bits don't collide by chance.
-	if segment, err := s.files.At(slot.Sequence); err != nil || slot.State != chain.SlotSealed || segment.Tier == segments.Archived {
+	if segment, err := r.store.files.At(slot.Sequence); err != nil || slot.State != chain.SlotSealed || segment.Tier == segments.Archived {
 		return err
 	}
-	header, err := s.currentHeader(slot.Sequence)
+	header, err := r.header(slot.Sequence)
 	if IsArchiveFailure(err) { // it has just been evicted
 		return nil
 	}
@@ -138,7 +141,7 @@ func (s *Store) findAll(keys []chain.Key, slots []chain.Slot) (err error) {
 		}
 		if _, waits := s.unwritten.find(&d); !waits {
 			order = append(order, sought{d, i})
-		} else if slots[i], _, err = s.find(keys[i], &d); err != nil {
+		} else if slots[i], _, err = s.unbounded().find(keys[i], &d); err != nil {
 			return err
 		}
 	}
@@ -150,7 +153,7 @@ func (s *Store) findAll(keys []chain.Key, slots []chain.Slot) (err error) {
 		// some seconds after an install, rows lie in two keyspaces.
 		for i := range order {
 			o := &order[i]
-			if slots[o.i], _, err = s.find(keys[o.i], &o.digest); err != nil {
+			if slots[o.i], _, err = s.unbounded().find(keys[o.i], &o.digest); err != nil {
 				return err
 			}
 		}
@@ -177,7 +180,7 @@ func (s *Store) findAll(keys []chain.Key, slots []chain.Slot) (err error) {
 			continue
 		}
 		// find reads it again, and checks it.
-		slot, ok, err := s.find(keys[o.i], &o.digest)
+		slot, ok, err := s.unbounded().find(keys[o.i], &o.digest)
 		if err != nil {
 			return err
 		}

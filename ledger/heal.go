@@ -16,7 +16,7 @@ import (
 	"github.com/exonode/exonode/ledger/segments"
 )
 
-// Every read of a damaged part ends up in Store.substitute. It notes the entry, and answers with a
+// Every read of a damaged part ends up in viewReader.substitute. It notes the entry, and answers with a
 // peer's checked copy (copies.go), or with tiles that it computes. It writes nothing, and doesn't take
 // Store.mu. A goroutine rewrites the noted entries from the same sources (repair.go).
 
@@ -188,20 +188,26 @@ func (g *healing) cutCount() uint64 {
 }
 
 // substitute returns part p of the entry that d names.
-func (s *Store) substitute(v *view, d *segments.DamageError, p segments.Part) ([]byte, error) {
-	failure := entryError(d)
+func (v viewReader) substitute(d *segments.DamageError, p segments.Part) ([]byte, error) {
+	s, failure := v.store, entryError(d)
 	if s.readOnly {
 		return nil, failure
 	}
 	s.healing.note(span{d.Sequence, d.Sequence + 1})
 	h := s.healing.healer.Load()
-	if h == nil || v.local {
+	if h == nil || v.reach < ReachPeers {
 		return nil, failure
 	}
 	ctx, cancel := context.WithTimeout(h.ctx, readPatience)
 	defer cancel()
-	b, err := supplier{s, h, v}.supply(ctx, d.Sequence, p)
+	defer context.AfterFunc(v.ctx, cancel)()
+	b, err := supplier{s, h, v.view}.supply(ctx, d.Sequence, p)
 	switch {
+	case err != nil && v.ctx.Err() != nil:
+		return nil, fmt.Errorf("wait for a peer's copy of entry %d: %w", d.Sequence, v.ctx.Err())
+	case err != nil && errors.Is(err, ctx.Err()): // which must not look like the end of the caller's context
+		err = fmt.Errorf("%w in time", errNoCopy)
+		fallthrough
 	case errors.Is(err, errNoCopy):
 		failure.Err = err
 		return nil, failure
@@ -220,7 +226,7 @@ type supplier struct {
 
 // read returns a part from the disk or, if it is damaged, its substitute.
 func (u supplier) read(ctx context.Context, seq uint64, p segments.Part) ([]byte, error) {
-	b, err := u.store.files.Part(seq, p)
+	b, err := u.store.files.Waiting(ctx).Part(seq, p)
 	if !errors.As(err, new(*segments.DamageError)) {
 		return b, err
 	}

@@ -130,7 +130,7 @@ func (s *Store) indexSection(section uint64) error {
 	b := s.gathered.Swap(nil)
 	if b == nil || b.first != section*sectionSize {
 		b = &gathering{}
-		if err := s.readSection(&b.sectionBuilder, span{section * sectionSize, (section + 1) * sectionSize}); err != nil {
+		if err := s.unbounded().readSection(&b.sectionBuilder, span{section * sectionSize, (section + 1) * sectionSize}); err != nil {
 			return err
 		}
 	}
@@ -149,11 +149,11 @@ func (s *Store) indexSection(section uint64) error {
 }
 
 // readSection fills b with some entries of one section.
-func (s *Store) readSection(b *sectionBuilder, entries span) error {
-	return s.consistent(func(v *view) error {
+func (r Reader) readSection(b *sectionBuilder, entries span) error {
+	return r.consistent(func(v viewReader) error {
 		b.reset()
 		for next := entries.from; next < entries.to; {
-			records, err := s.records(v, span{next, entries.to}, false, segments.Header)
+			records, err := v.records(span{next, entries.to}, false, segments.Header)
 			for i := 0; i < len(records) && err == nil; i++ {
 				err = b.add(next, records[i].Header, &chain.Layout{})
 				next++
@@ -198,7 +198,7 @@ func (s *Store) checkSearchIndex(ctx context.Context, v *view) error {
 // checkSection compares the rows of a section with its headers. It uses b's memory.
 func (s *Store) checkSection(b *sectionBuilder, section uint64) error {
 	first := section * sectionSize
-	if err := s.readSection(b, span{first, first + sectionSize}); err != nil {
+	if err := s.unbounded().readSection(b, span{first, first + sectionSize}); err != nil {
 		return err
 	}
 	for c := range columns {

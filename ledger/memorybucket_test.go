@@ -16,6 +16,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/bucket"
+	"github.com/exonode/exonode/internal/wait"
 )
 
 // memoryBucket is a bucket with versions. Package test/s3 tests the archive with a real server.
@@ -28,6 +29,8 @@ type memoryBucket struct {
 	hook func(op string) error
 	// refuse is like hook, for the requests about an object.
 	refuse func(op, name string) error
+	// delay is how long Get and Stat take.
+	delay time.Duration
 }
 
 func (m *memoryBucket) clone() *memoryBucket {
@@ -68,7 +71,10 @@ func (m *memoryBucket) Put(_ context.Context, name string, r io.Reader, _ int64,
 	}))
 }
 
-func (m *memoryBucket) Get(_ context.Context, name string, offset, length int64) (body io.ReadCloser, err error) {
+func (m *memoryBucket) Get(ctx context.Context, name string, offset, length int64) (body io.ReadCloser, err error) {
+	if m.delay > 0 && !wait.For(ctx, m.delay) {
+		return nil, ctx.Err()
+	}
 	err = m.do("get", name, func(versions []string) error {
 		body = io.NopCloser(io.NewSectionReader(strings.NewReader(versions[len(versions)-1]), offset, length))
 		return nil
@@ -76,7 +82,10 @@ func (m *memoryBucket) Get(_ context.Context, name string, offset, length int64)
 	return body, err
 }
 
-func (m *memoryBucket) Stat(_ context.Context, name string) (o bucket.Object, err error) {
+func (m *memoryBucket) Stat(ctx context.Context, name string) (o bucket.Object, err error) {
+	if m.delay > 0 && !wait.For(ctx, m.delay) {
+		return o, ctx.Err()
+	}
 	err = m.do("stat", name, func(versions []string) error { o = objectOf(name, versions); return nil })
 	return o, err
 }

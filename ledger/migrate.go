@@ -142,7 +142,7 @@ func (s *Store) copyRows(v *view) error {
 			s.log.Info("migrating the ledger", "copied", seq, "entries", size)
 		}
 		for end := min(size, seq-seq%segments.Length+segments.Length); seq < end; seq++ {
-			e, err := s.entry(v, seq, segments.Tiles)
+			e, err := s.at(v).entry(seq, segments.Tiles)
 			if err == nil {
 				err = s.files.Append(&e)
 			}

@@ -57,7 +57,7 @@ func allEntries(t *testing.T, s *Store) (entries []segments.Entry) {
 	t.Helper()
 	v := s.stagedView()
 	for seq := range v.meta.Head.Size {
-		e, err := s.entry(v, seq, segments.Tiles)
+		e, err := s.at(v).entry(seq, segments.Tiles)
 		ok(t, err)
 		entries = append(entries, e)
 	}

@@ -123,7 +123,7 @@ func (s *Store) initialise() error {
 	}
 	s.keys = newKeyHasher(key)
 	s.tree = &chain.Tree{}
-	v := &view{tiles: s.tree.Reader(storedTiles{s})}
+	v := &view{edge: s.tree.Reader(nil)}
 	v.meta.Root = s.tree.Root()
 	s.view.Store(v)
 	s.growFilter(newFilter(minFilterKeys))

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -44,66 +45,40 @@ func (e *Interrupted) Unwrap() error { return e.Err }
 // Scan yields the matching entries of [from, to) in order or, if reverse, from to-1 down to from.
 // It ignores entries that commit after its first step. Redactions during the scan affect entries
 // that it hasn't read yet. It uses the indexes that fit the filter, and ignores its conditions on
-// payloads. An error ends the scan.
-func (s *Store) Scan(f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
-	return s.ScanContext(context.Background(), f, from, to, reverse)
+// payloads. An error ends the scan, and so does the end of the reader's context.
+func (r Reader) Scan(f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
+	return r.ScanUntil(r.ctx, f, from, to, reverse)
 }
 
-// ScanContext is like Scan, but ends with an *Interrupted soon after ctx does. It makes progress
-// even if ctx has already ended: a caller that repeats it from Next reaches the end.
-func (s *Store) ScanContext(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
+// ScanUntil is like Scan, but ends with an *Interrupted at the first step after limit has ended. limit doesn't end a
+// wait for the archive or a peer. So a caller that repeats the scan from Next reaches the end, however short its limit.
+func (r Reader) ScanUntil(limit context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
-		sc, err := s.newScan(f, from, to, reverse)
+		sc, err := r.newScan(f, from, to, reverse)
 		for more := true; err == nil; {
 			var batch []chain.Record
 			if batch, more, err = sc.next(); err != nil {
 				break
 			}
 			for _, rec := range batch {
-				if !yield(rec, nil) {
+				if !yield(r.visible(rec), nil) {
 					return
 				}
 			}
 			if !more {
 				return
 			}
-			if ctx.Err() != nil {
-				err = &Interrupted{Next: sc.pos, Err: ctx.Err()}
+			if ended := cmp.Or(limit.Err(), r.ctx.Err()); ended != nil {
+				err = &Interrupted{Next: sc.pos, Err: ended}
 			}
 		}
 		yield(chain.Record{}, err)
 	}
 }
 
-// Intact yields the entries of [from, to) in order, for a peer. Unlike Scan, it ends with an error at
-// a damaged entry, so that two damaged nodes never wait for each other. The repair starts in the background.
-func (s *Store) Intact(from, to uint64) iter.Seq2[chain.Record, error] {
-	return func(yield func(chain.Record, error) bool) {
-		for left := (span{from, min(to, s.Meta().Head.Size)}); left.from < left.to; {
-			var batch []chain.Record
-			err := s.reading(func() error {
-				return s.consistent(func(v *view) (err error) {
-					batch, err = s.records(v.withoutPeers(), left, false, segments.Beside)
-					return err
-				})
-			})
-			if err != nil {
-				yield(chain.Record{}, err)
-				return
-			}
-			for _, rec := range batch {
-				if !yield(rec, nil) {
-					return
-				}
-			}
-			left.from += uint64(len(batch))
-		}
-	}
-}
-
 // scan is the state of a Scan between its steps.
 type scan struct {
-	store   *Store
+	reader  Reader
 	reverse bool
 	// pos and end delimit the remaining entries: from pos up to end or, if reverse, from pos-1 down
 	// to end.
@@ -118,23 +93,22 @@ type scan struct {
 	match func(*chain.Header) bool
 }
 
-func (s *Store) newScan(f chain.Filter, from, to uint64, reverse bool) (*scan, error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
-	defer s.leave()
-	sc, err := s.planScan(f, from, to, reverse)
-	return sc, s.failRead(err)
+func (r Reader) newScan(f chain.Filter, from, to uint64, reverse bool) (sc *scan, err error) {
+	err = r.store.reading(func() (err error) {
+		sc, err = r.planScan(f, from, to, reverse)
+		return err
+	})
+	return sc, err
 }
 
-func (s *Store) planScan(f chain.Filter, from, to uint64, reverse bool) (*scan, error) {
+func (r Reader) planScan(f chain.Filter, from, to uint64, reverse bool) (*scan, error) {
 	f.Text, f.Where = "", ""
-	to = min(to, s.Meta().Head.Size)
-	from, to, sorted, err := s.within(&f, from, to)
+	to = min(to, r.store.Meta().Head.Size)
+	from, to, sorted, err := r.within(&f, from, to)
 	if err != nil {
 		return nil, err
 	}
-	sc := &scan{store: s, reverse: reverse, pos: from, end: to}
+	sc := &scan{reader: r, reverse: reverse, pos: from, end: to}
 	if from >= to {
 		sc.end = sc.pos
 		return sc, nil
@@ -166,8 +140,8 @@ func (sc *scan) chooseIndex(f chain.Filter) (rest chain.Filter, err error) {
 		kinds = nil
 		// Following many kinds costs more than it saves if there is another index to use.
 		if f.Source == "" && f.Principal == "" {
-			err = sc.store.consistent(func(v *view) (err error) {
-				kinds, err = sc.store.values(tableKind, prefix, v)
+			err = sc.reader.consistent(func(v viewReader) (err error) {
+				kinds, err = v.store.values(tableKind, prefix, v.view)
 				return err
 			})
 			if err != nil {
@@ -228,9 +202,9 @@ func (sc *scan) open(t table, values []string) (cursors []*cursor, density float
 // fill reads the next sequences of an empty cursor.
 func (sc *scan) fill(c *cursor) error {
 	var filled cursor
-	err := sc.store.consistent(func(v *view) error {
+	err := sc.reader.consistent(func(v viewReader) error {
 		filled = *c
-		_, err := sc.store.fill(&filled, v)
+		_, err := v.store.fill(&filled, v.view)
 		return err
 	})
 	if err == nil {
@@ -251,7 +225,7 @@ func matcher(f chain.Filter) func(*chain.Header) bool {
 // next returns the next matching entries, and whether there may be more. It may return no entries
 // although more follow.
 func (sc *scan) next() (batch []chain.Record, more bool, err error) {
-	s := sc.store
+	s := sc.reader.store
 	if err := s.enter(); err != nil {
 		return nil, false, err
 	}
@@ -266,7 +240,7 @@ func (sc *scan) next() (batch []chain.Record, more bool, err error) {
 
 // readOn reads one batch of a scan in which every entry matches.
 func (sc *scan) readOn() (batch []chain.Record, more bool, err error) {
-	err = sc.store.consistent(func(v *view) error {
+	err = sc.reader.consistent(func(v viewReader) error {
 		batch, err = sc.readRange(v)
 		return err
 	})
@@ -354,9 +328,8 @@ func (sc *scan) take() (seq uint64, ok bool, err error) {
 
 // read returns an entry if it matches the remaining conditions of the filter.
 func (sc *scan) read(seq uint64) (rec chain.Record, ok bool, err error) {
-	s := sc.store
 	if sc.match != nil {
-		b, err := s.currentHeader(seq)
+		b, err := sc.reader.header(seq)
 		if err != nil {
 			return chain.Record{}, false, err
 		}
@@ -365,15 +338,12 @@ func (sc *scan) read(seq uint64) (rec chain.Record, ok bool, err error) {
 			return chain.Record{}, false, err
 		}
 	}
-	err = s.consistent(func(v *view) (err error) {
-		rec, err = s.record(v, seq)
-		return err
-	})
+	rec, err = sc.reader.record(seq)
 	return rec, err == nil, err
 }
 
 // readRange reads the next entries of a scan without an index.
-func (sc *scan) readRange(v *view) ([]chain.Record, error) {
+func (sc *scan) readRange(v viewReader) ([]chain.Record, error) {
 	entries := span{sc.pos, sc.end}
 	if sc.reverse {
 		entries = span{sc.end, sc.pos}
@@ -381,7 +351,7 @@ func (sc *scan) readRange(v *view) ([]chain.Record, error) {
 	if entries.from >= entries.to {
 		return nil, nil
 	}
-	return sc.store.records(v, entries, sc.reverse, segments.Beside)
+	return v.records(entries, sc.reverse, segments.Beside)
 }
 
 func recordSize(r *chain.Record) int { return len(r.Header) + len(r.Envelope) + len(r.Beside) }

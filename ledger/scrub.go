@@ -92,7 +92,7 @@ func (c *scrub) entries() error {
 					return err
 				}
 			}
-			return s.consistent(func(*view) (err error) {
+			return s.unbounded().consistent(func(viewReader) (err error) {
 				batch, err = c.read(seq)
 				return err
 			})

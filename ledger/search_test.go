@@ -250,7 +250,7 @@ func million(b *testing.B) (*Store, chain.Header) {
 		}
 	}
 	s.background.Wait()
-	h, err := s.headerAt(504_711)
+	h, err := s.unbounded().headerAt(504_711)
 	if err != nil || s.db.Flush() != nil {
 		b.Fatal(err, s.Err())
 	}

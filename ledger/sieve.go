@@ -21,7 +21,7 @@ func (sc *scan) sift(seq uint64) (bool, error) {
 		if sc.reverse {
 			v.covers = span{max(sc.end, first), seq + 1}
 		}
-		if err := v.load(sc.store); err != nil {
+		if err := v.load(sc.reader); err != nil {
 			return false, err
 		}
 	}
@@ -46,11 +46,11 @@ func (v *sieve) spent(pos uint64, reverse bool) bool {
 }
 
 // load finds the candidates in covers. If the index doesn't have their rows yet, it makes them.
-func (v *sieve) load(s *Store) error {
-	section := v.covers.from / sectionSize
+func (v *sieve) load(r Reader) error {
+	s, section := r.store, v.covers.from/sectionSize
 	row := func(c column) ([]byte, error) { return s.searchRow(section, c) }
 	if section >= s.indexed.Load() {
-		if err := s.readSection(&v.builder, v.covers); err != nil {
+		if err := r.readSection(&v.builder, v.covers); err != nil {
 			return err
 		}
 		row = func(c column) ([]byte, error) { return v.builder.row(c), nil }

@@ -7,6 +7,7 @@ import (
 	"iter"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/ledger/segments"
 )
 
 // Source lets chain.Verify read the store's entries and tiles. If bytes don't match their checksum, the
@@ -77,21 +78,21 @@ func (src Source) read(ctx context.Context, from, to uint64) (batch []chain.Reco
 		return nil, errBeyond(to-1, size)
 	}
 	to = min(to, size)
-	err = s.consistent(func(v *view) error {
-		batch, err = (&scan{store: s, pos: from, end: to}).readRange(v)
+	err = s.Reader(ctx, ReachPeers).consistent(func(v viewReader) error {
+		batch, err = v.records(span{from, to}, false, segments.Beside)
 		return err
 	})
 	return batch, err
 }
 
 // ReadTile returns a full tile.
-func (src Source) ReadTile(level int, index uint64, width int) ([]byte, error) {
+func (src Source) ReadTile(level int, index uint64, _ int) ([]byte, error) {
 	s := src.store
 	if err := s.enter(); err != nil {
 		return nil, err
 	}
 	defer s.leave()
-	tile, err := storedTiles{s}.ReadTile(level, index, width)
+	tile, err := s.unbounded().fullTile(level, index)
 	if err != nil {
 		return nil, badEntry(s.failRead(err))
 	}

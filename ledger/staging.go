@@ -40,7 +40,7 @@ func (s *Store) StagedHeader(seq uint64) ([]byte, error) {
 	defer s.leave()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	header, err := s.header(s.stagedView(), seq)
+	header, err := s.at(s.stagedView()).header(seq)
 	return header, s.failRead(err)
 }
 
@@ -167,7 +167,7 @@ func (s *Store) promote(state []byte, applied, appliedTerm, raftEpoch uint64) er
 	if st == nil {
 		return s.publish(&w, state, nil, pebble.Sync, &next)
 	}
-	next.meta.Head, next.meta.Root, next.tiles = st.head, st.tree.Root(), st.tree.Reader(storedTiles{s})
+	next.meta.Head, next.meta.Root, next.edge = st.head, st.tree.Root(), st.tree.Reader(nil)
 	next.moving, next.promoted = true, span{st.from, st.head.Size}
 	w.set([]byte{byte(tablePromoted)}, next.promoted.encode())
 	w.delete(appendTable(nil, stagingSpace, tableMeta))

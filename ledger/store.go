@@ -109,9 +109,9 @@ type Store struct {
 // view describes what reads may see. It is immutable.
 type view struct {
 	meta chain.Meta
-	// tiles reads the tree at meta's size. Partial tiles come from memory.
-	tiles chain.TileReader
-	// edgeErr is why a read-only store couldn't load tiles, or nil.
+	// edge has the partial tiles of the tree at meta's size, and no others.
+	edge chain.TileReader
+	// edgeErr is why a read-only store couldn't load them, or nil.
 	edgeErr error
 	// moving is set while a promoted range is still in the staging keyspace. promoted is that
 	// range. It is empty if only slots were promoted.
@@ -121,16 +121,6 @@ type view struct {
 	hidden erasure.Set
 	// inRows is set while the ledger has format 1 (see migrate.go).
 	inRows bool
-	// local is set if reads must not wait for a peer's copy of a damaged entry.
-	local bool
-	// exclusive is set if they must not wait for the archive either, since the reader holds Store.mu.
-	exclusive bool
-}
-
-// withoutPeers returns the view with local set.
-func (v view) withoutPeers() *view {
-	v.local = true
-	return &v
 }
 
 // Meta returns the metadata as of the last committed Update.
@@ -149,39 +139,6 @@ func (s *Store) State() ([]byte, error) {
 	return state, nil
 }
 
-// Header returns the encoded header of an entry below Meta().Head.Size, and chain.ErrNotFound for
-// other sequences.
-func (s *Store) Header(seq uint64) ([]byte, error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
-	defer s.leave()
-	header, err := s.currentHeader(seq)
-	return header, s.failRead(err)
-}
-
-func (s *Store) currentHeader(seq uint64) (header []byte, err error) {
-	err = s.consistent(func(v *view) (err error) {
-		header, err = s.header(v, seq)
-		return err
-	})
-	return header, err
-}
-
-// Record returns an entry below Meta().Head.Size, and chain.ErrNotFound for other sequences.
-func (s *Store) Record(seq uint64) (chain.Record, error) {
-	if err := s.enter(); err != nil {
-		return chain.Record{}, err
-	}
-	defer s.leave()
-	var rec chain.Record
-	err := s.consistent(func(v *view) (err error) {
-		rec, err = s.record(v, seq)
-		return err
-	})
-	return rec, s.failRead(err)
-}
-
 // get returns a copy of a row.
 func (s *Store) get(key []byte) ([]byte, bool, error) {
 	row, closer, err := s.db.Get(key)
@@ -193,37 +150,6 @@ func (s *Store) get(key []byte) ([]byte, bool, error) {
 	}
 	out := append(make([]byte, 0, len(row)), row...)
 	return out, true, closer.Close()
-}
-
-// consistent runs a read that sees either all or nothing of a write that moves rows or erases
-// envelopes. Additions need no such care, since reads don't look beyond their view's head.
-func (s *Store) consistent(read func(*view) error) (err error) {
-	for range 3 {
-		for range 3 {
-			n := s.rewrites.Load()
-			if n%2 != 0 {
-				break
-			}
-			err := read(s.view.Load())
-			if s.rewrites.Load() == n {
-				return err
-			}
-		}
-		// The writer must not wait for a peer or the archive. If the read needs one, it starts again.
-		if err = s.exclusive(read); !IsEntryDamage(err) {
-			break
-		}
-	}
-	return err
-}
-
-// exclusive runs a read while nothing is written.
-func (s *Store) exclusive(read func(*view) error) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	v := s.view.Load().withoutPeers()
-	v.exclusive = true
-	return read(v)
 }
 
 // Flush returns once all commits so far are durable. It only syncs Pebble's log, which syncs the

@@ -10,13 +10,13 @@ import (
 // within narrows [from, to) to the entries that may match a filter's times. If sorted is true, they
 // all match. Times ascend, except after a recovery that moved the time back because a clock had
 // been ahead. If the range contains such a recovery, the scan must check the time of each entry.
-func (s *Store) within(f *chain.Filter, from, to uint64) (first, last uint64, sorted bool, err error) {
+func (r Reader) within(f *chain.Filter, from, to uint64) (first, last uint64, sorted bool, err error) {
 	if f.TimeFrom == 0 && f.TimeTo == 0 || from >= to {
 		return from, to, true, nil
 	}
 	first, last, sorted = to, from, true
 	for end := to; end > from; {
-		begin, err := s.risesFrom(end)
+		begin, err := r.risesFrom(end)
 		if err != nil {
 			return 0, 0, false, err
 		}
@@ -24,10 +24,10 @@ func (s *Store) within(f *chain.Filter, from, to uint64) (first, last uint64, so
 		begin = max(begin, from)
 		low, high := begin, end
 		if f.TimeFrom != 0 {
-			low, err = s.seekTime(f.TimeFrom, begin, end)
+			low, err = r.seekTime(f.TimeFrom, begin, end)
 		}
 		if f.TimeTo != 0 && err == nil {
-			high, err = s.seekTime(f.TimeTo, begin, end)
+			high, err = r.seekTime(f.TimeTo, begin, end)
 		}
 		if err != nil {
 			return 0, 0, false, err
@@ -42,32 +42,32 @@ func (s *Store) within(f *chain.Filter, from, to uint64) (first, last uint64, so
 
 // risesFrom returns the first entry from which times ascend up to end, which must be above 0. This
 // is entry 0, or the last recovery that moved the time back.
-func (s *Store) risesFrom(end uint64) (uint64, error) {
-	last, err := s.headerAt(end - 1)
+func (r Reader) risesFrom(end uint64) (uint64, error) {
+	last, err := r.headerAt(end - 1)
 	if err != nil || last.Epoch == 0 {
 		return 0, err
 	}
-	if first, ok := s.rises.Load(last.Epoch); ok {
+	if first, ok := r.store.rises.Load(last.Epoch); ok {
 		return first.(uint64), nil
 	}
-	first, err := s.findRise(last, end)
+	first, err := r.findRise(last, end)
 	if err == nil {
-		s.rises.Store(last.Epoch, first)
+		r.store.rises.Store(last.Epoch, first)
 	}
 	return first, err
 }
 
 // findRise is risesFrom without its memory. last is the header before end.
-func (s *Store) findRise(last chain.Header, end uint64) (_ uint64, err error) {
+func (r Reader) findRise(last chain.Header, end uint64) (_ uint64, err error) {
 	for err == nil && last.Epoch > 0 {
 		var begin uint64
-		begin, err = s.search(0, end, func(h *chain.Header) bool { return h.Epoch >= last.Epoch })
+		begin, err = r.search(0, end, func(h *chain.Header) bool { return h.Epoch >= last.Epoch })
 		if err != nil || begin == 0 {
 			break
 		}
 		var before, recovery chain.Header
-		if before, err = s.headerAt(begin - 1); err == nil {
-			recovery, err = s.headerAt(begin)
+		if before, err = r.headerAt(begin - 1); err == nil {
+			recovery, err = r.headerAt(begin)
 		}
 		if err == nil && recovery.Time <= before.Time {
 			return begin, nil
@@ -79,20 +79,20 @@ func (s *Store) findRise(last chain.Header, end uint64) (_ uint64, err error) {
 
 // seekTime returns the first entry of [from, to) whose time is t or later, or to if there is none.
 // Times must ascend in this range.
-func (s *Store) seekTime(t int64, from, to uint64) (uint64, error) {
-	return s.search(from, to, func(h *chain.Header) bool { return h.Time >= t })
+func (r Reader) seekTime(t int64, from, to uint64) (uint64, error) {
+	return r.search(from, to, func(h *chain.Header) bool { return h.Time >= t })
 }
 
 // search returns the first entry of [from, to) that satisfies there. All later entries must satisfy
 // it too.
-func (s *Store) search(from, to uint64, there func(*chain.Header) bool) (uint64, error) {
+func (r Reader) search(from, to uint64, there func(*chain.Header) bool) (uint64, error) {
 	// Most searches are for recent entries, and shouldn't need the archive. So try the oldest local entry first.
 	local := from + uint64(sort.Search(int(to-from), func(i int) bool {
-		segment, _ := s.files.At(from + uint64(i)) // the read reports the error
+		segment, _ := r.store.files.At(from + uint64(i)) // the read reports the error
 		return segment.Tier != segments.Archived
 	}))
 	if from < local && local < to {
-		h, err := s.headerAt(local)
+		h, err := r.headerAt(local)
 		if err != nil {
 			return 0, err
 		}
@@ -107,15 +107,15 @@ func (s *Store) search(from, to uint64, there func(*chain.Header) bool) (uint64,
 		if failed != nil {
 			return true
 		}
-		h, err := s.headerAt(from + uint64(i))
+		h, err := r.headerAt(from + uint64(i))
 		failed = err
 		return err != nil || there(&h)
 	})
 	return from + uint64(n), failed
 }
 
-func (s *Store) headerAt(seq uint64) (chain.Header, error) {
-	b, err := s.currentHeader(seq)
+func (r Reader) headerAt(seq uint64) (chain.Header, error) {
+	b, err := r.header(seq)
 	if err != nil {
 		return chain.Header{}, err
 	}

@@ -169,7 +169,7 @@ func (s *Store) loadUnwritten(v *view, m mode) (map[rowID]uint64, error) {
 	slots := make(map[rowID]uint64)
 	want := v.meta.Head.Hash // zero after a skipped entry
 	for left.from < left.to {
-		records, err := s.records(v, left, true, segments.Header)
+		records, err := s.at(v).records(left, true, segments.Header)
 		for i := range records {
 			h, damage := linkedHeader(&records[i], want)
 			if damage != nil {

@@ -91,7 +91,7 @@ func (o *object) ReadAt(b []byte, at int64) (n int, err error) {
 			return n, io.EOF
 		}
 		start := at - at%chunkBytes
-		chunk, err := cached(&o.files.cache, cacheKey{o.pack, o.half, cachedChunk, start}, func() ([]byte, int, error) {
+		chunk, err := shared(&o.files.cache, cacheKey{o.pack, o.half, cachedChunk, start}, func() ([]byte, int, error) {
 			chunk := make([]byte, min(chunkBytes, o.size-start))
 			return chunk, len(chunk), o.files.archive.ReadAt(o.name, chunk, start)
 		})
@@ -109,7 +109,7 @@ func (f *Files) openObject(p *pack, h half, name string) (*object, error) {
 	if f.archive == nil {
 		return nil, ErrNoArchive
 	}
-	return cached(&f.cache, cacheKey{pack: p, half: h, what: cachedTable}, func() (_ *object, size int, err error) {
+	return shared(&f.cache, cacheKey{pack: p, half: h, what: cachedTable}, func() (_ *object, size int, err error) {
 		o := &object{files: f, pack: p, half: h, name: name}
 		if o.size, err = f.archive.Size(name); err == nil {
 			o.table, size, err = readTable(o, o.size, p.Range, h)
@@ -151,7 +151,7 @@ func (f *Files) archivedBlock(p *pack, h half, seq uint64, stub *table) (*block,
 			}
 			return nil
 		}
-		r := packReader{files: f, pack: p}
+		r := packReader{from: f.reader(), pack: p}
 		for seq := b.From; seq < b.To; seq++ {
 			header, err := r.part(seq, Header)
 			if err != nil {
@@ -177,7 +177,7 @@ func matches(r chain.Record) bool {
 
 // expected returns an archived envelope if it should exist, and nil if it shouldn't.
 func (r *packReader) expected(place Place, envelope []byte) ([]byte, error) {
-	stub, err := r.files.table(r.pack, payloads)
+	stub, err := r.from.files.table(r.pack, payloads)
 	switch {
 	case err != nil || !stub.has(r.pack.Range, place):
 		return nil, err
@@ -191,16 +191,22 @@ func (r *packReader) expected(place Place, envelope []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if e, ok, _ := chain.ErasableOf(&record); ok && ErasablePlace(&e) == place && r.files.gone(&e) {
+	if e, ok, _ := chain.ErasableOf(&record); ok && ErasablePlace(&e) == place && r.from.files.gone(&e) {
 		return nil, nil
 	}
-	r.files.cache.drop(func(p *pack) bool { return p == r.pack }) // the next read sees a corrected object
+	r.from.files.cache.drop(func(p *pack) bool { return p == r.pack }) // the next read sees a corrected object
 	return nil, &ArchiveError{place.Sequence, stub.Copy.Object(Envelope), ErrLacks}
 }
 
 // Unchecked yields some entries of a pack in the archive, as they are. The caller must verify them. The
 // records are valid until yield returns.
 func (f *Files) Unchecked(c Copy, whole, entries Range, yield func(chain.Record) bool) error {
+	return f.reader().Unchecked(c, whole, entries, yield)
+}
+
+// Unchecked is like Files.Unchecked.
+func (r Reader) Unchecked(c Copy, whole, entries Range, yield func(chain.Record) bool) error {
+	f := r.files
 	p := f.unchecked.Load()
 	if p == nil || p.Range != whole || p.unsaved.Copy != c {
 		p = &pack{Range: whole, archived: true, unsaved: &table{Copy: c}}
@@ -211,7 +217,8 @@ func (f *Files) Unchecked(c Copy, whole, entries Range, yield func(chain.Record)
 		for h, b := range blocks {
 			if b == nil || !b.contains(seq) {
 				var err error
-				if blocks[h], err = f.fetchBlock(p, half(h), seq, c, nil); err != nil {
+				fetch := func() (*block, error) { return f.fetchBlock(p, half(h), seq, c, nil) }
+				if blocks[h], err = r.await(p, half(h), seq, c, fetch); err != nil {
 					return err
 				}
 			}
@@ -253,7 +260,7 @@ func (f *Files) Expect(entries Range, name string, source Source) (*Stub, error)
 func (s *Stub) Compare(step func() error) (surplus bool, err error) {
 	f, p := s.files, s.pack
 	defer f.cache.drop(func(q *pack) bool { return q == p })
-	r := packReader{files: f, pack: p}
+	r := packReader{from: f.reader(), pack: p}
 	for seq := p.From; seq < p.To; seq++ {
 		for part := Header; part <= Beside; part++ {
 			b, err := r.part(seq, part)

@@ -2,6 +2,7 @@ package segments
 
 import (
 	"container/list"
+	"maps"
 	"sync"
 )
 
@@ -42,6 +43,15 @@ type cache struct {
 	items map[cacheKey]*list.Element
 	order [cachedSorts]list.List // of *cacheItem, newest first
 	size  [cachedSorts]int
+	// loads has the calls of shared that are loading a value.
+	loads map[cacheKey]*sharedLoad
+}
+
+// sharedLoad is the result of a load, once done is closed.
+type sharedLoad struct {
+	done  chan struct{}
+	value any
+	err   error
 }
 
 // cached returns the value of a key. If it is absent, load supplies it with its size.
@@ -56,9 +66,47 @@ func cached[T any](c *cache, key cacheKey, load func() (T, int, error)) (T, erro
 	return value, err
 }
 
+// shared is like cached, but concurrent callers wait for one call of load. It is for values from the archive.
+func shared[T any](c *cache, key cacheKey, load func() (T, int, error)) (T, error) {
+	c.mu.Lock()
+	value, found := c.use(key).(T)
+	l, joined := c.loads[key]
+	if !found && !joined {
+		if c.loads == nil {
+			c.loads = make(map[cacheKey]*sharedLoad)
+		}
+		l = &sharedLoad{done: make(chan struct{})}
+		c.loads[key] = l
+	}
+	c.mu.Unlock()
+	switch {
+	case found:
+		return value, nil
+	case joined:
+		<-l.done
+		return l.value.(T), l.err
+	}
+	value, size, err := load()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.loads[key] == l { // otherwise it was dropped, and may be out of date
+		if delete(c.loads, key); err == nil {
+			c.add(&cacheItem{key, value, size})
+		}
+	}
+	l.value, l.err = value, err
+	close(l.done)
+	return value, err
+}
+
 func (c *cache) get(key cacheKey) any {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return c.use(key)
+}
+
+// use and add are like get and put, for callers that hold mu.
+func (c *cache) use(key cacheKey) any {
 	e := c.items[key]
 	if e == nil {
 		return nil
@@ -82,6 +130,10 @@ func (c *cache) take(key cacheKey) any {
 func (c *cache) put(item *cacheItem) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.add(item)
+}
+
+func (c *cache) add(item *cacheItem) {
 	if c.items == nil {
 		c.items = make(map[cacheKey]*list.Element)
 	}
@@ -106,6 +158,7 @@ func (c *cache) remove(e *list.Element) {
 func (c *cache) drop(match func(*pack) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	maps.DeleteFunc(c.loads, func(key cacheKey, _ *sharedLoad) bool { return match(key.pack) })
 	for key, e := range c.items {
 		if match(key.pack) {
 			c.remove(e)

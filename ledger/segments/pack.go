@@ -91,7 +91,8 @@ func (f *Files) table(p *pack, h half) (*table, error) {
 }
 
 // block returns the block of a half that has an entry.
-func (f *Files) block(p *pack, h half, seq uint64) (*block, error) {
+func (r Reader) block(p *pack, h half, seq uint64) (*block, error) {
+	f := r.files
 	t, err := f.table(p, h)
 	if err != nil {
 		return nil, err
@@ -103,7 +104,7 @@ func (f *Files) block(p *pack, h half, seq uint64) (*block, error) {
 	case t.damaged:
 		err = errMalformed
 	default:
-		return f.archivedBlock(p, h, seq, t)
+		return r.await(p, h, seq, t.Copy, func() (*block, error) { return f.archivedBlock(p, h, seq, t) })
 	}
 	if errors.Is(err, errMalformed) {
 		return nil, &DamageError{seq, Part(h), p.file(h)}
@@ -203,8 +204,8 @@ func (f *Files) readAhead(p *pack, seq uint64, reverse bool, last Part) {
 
 // packReader reads the parts of a pack's entries. Its results belong to the cache.
 type packReader struct {
-	files *Files
-	pack  *pack
+	from Reader
+	pack *pack
 	// recent has the block of each half that was used last.
 	recent [halves]*block
 }
@@ -215,7 +216,7 @@ func (r *packReader) part(seq uint64, p Part) (_ []byte, err error) {
 	}
 	h := halfOf(p)
 	if r.recent[h] == nil || !r.recent[h].contains(seq) {
-		if r.recent[h], err = r.files.block(r.pack, h, seq); err != nil {
+		if r.recent[h], err = r.from.block(r.pack, h, seq); err != nil {
 			if damage, ok := errors.AsType[*DamageError](err); ok {
 				damage.Part = p
 			}
@@ -240,7 +241,7 @@ func (r *packReader) tiles(seq uint64) ([]byte, error) {
 		if seq+1 != p.To && (h == payloads || !completes) {
 			continue
 		}
-		t, err := r.files.table(p, h)
+		t, err := r.from.files.table(p, h)
 		if err != nil {
 			return nil, err
 		}
@@ -256,8 +257,8 @@ func (r *packReader) tiles(seq uint64) ([]byte, error) {
 }
 
 // readPack is Read for a pack. It stops at a multiple of blockEntries.
-func (f *Files) readPack(p *pack, entries Range, reverse bool, last Part, limit int64, yield func(uint64, *Entry)) error {
-	r, seq := packReader{files: f, pack: p}, entries.From
+func (r Reader) readPack(p *pack, entries Range, reverse bool, last Part, limit int64, yield func(uint64, *Entry)) error {
+	parts, seq := packReader{from: r, pack: p}, entries.From
 	if reverse {
 		seq = entries.To - 1
 	}
@@ -266,7 +267,7 @@ func (f *Files) readPack(p *pack, entries Range, reverse bool, last Part, limit 
 	// A long read up to the border of a block is probably part of a scan.
 	border := reverse && entries.From == aligned || !reverse && entries.To == aligned+blockEntries
 	if border && entries.To-entries.From >= blockEntries/4 && !p.archived {
-		f.readAhead(p, seq, reverse, last)
+		r.files.readAhead(p, seq, reverse, last)
 	}
 	found, size := make([]Entry, 0, entries.To-entries.From), 0
 	step := uint64(1)
@@ -277,7 +278,7 @@ func (f *Files) readPack(p *pack, entries Range, reverse bool, last Part, limit 
 	for at := seq; entries.contains(at) && int64(size) <= limit && err == nil; at += step {
 		var e Entry
 		for part := Header; part <= last && err == nil; part++ {
-			e[part], err = r.part(at, part)
+			e[part], err = parts.part(at, part)
 			size += len(e[part])
 		}
 		if err == nil {

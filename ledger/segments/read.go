@@ -11,17 +11,21 @@ import (
 )
 
 // Part returns one part of an entry.
-func (f *Files) Part(seq uint64, p Part) (b []byte, err error) {
-	err = f.reading(seq, func(s Segment) error {
-		b, err = f.partIn(s, seq, p)
+func (f *Files) Part(seq uint64, p Part) ([]byte, error) { return f.reader().Part(seq, p) }
+
+// Part is like Files.Part.
+func (r Reader) Part(seq uint64, p Part) (b []byte, err error) {
+	err = r.files.reading(seq, func(s Segment) error {
+		b, err = r.partIn(s, seq, p)
 		return err
 	})
 	return b, err
 }
 
-func (f *Files) partIn(s Segment, seq uint64, p Part) ([]byte, error) {
+func (r Reader) partIn(s Segment, seq uint64, p Part) ([]byte, error) {
+	f := r.files
 	if s.Tier != Plain {
-		b, err := (&packReader{files: f, pack: s.pack}).part(seq, p)
+		b, err := (&packReader{from: r, pack: s.pack}).part(seq, p)
 		return slices.Clone(b), err
 	}
 	found, err := f.locate(s.From, seq, seq+1)
@@ -55,14 +59,19 @@ func loadError(name string, seq uint64, p Part, err error) error {
 // one entry. yield may keep the parts, which share their memory. If the disk can't read a part of
 // the range, the error names its first entry.
 func (f *Files) Read(from, to uint64, reverse bool, last Part, limit int64, yield func(uint64, *Entry)) error {
-	seq := from
+	return f.reader().Read(from, to, reverse, last, limit, yield)
+}
+
+// Read is like Files.Read.
+func (r Reader) Read(from, to uint64, reverse bool, last Part, limit int64, yield func(uint64, *Entry)) error {
+	f, seq := r.files, from
 	if reverse {
 		seq = to - 1
 	}
 	return f.reading(seq, func(s Segment) error {
 		left := Range{max(from, s.From), min(to, s.To)}
 		if s.Tier != Plain {
-			return f.readPack(s.pack, left, reverse, last, limit, yield)
+			return r.readPack(s.pack, left, reverse, last, limit, yield)
 		}
 		return f.readPlain(s.From, left.From, left.To, reverse, last, limit, func(seq uint64, e *Entry) {
 			// If the read is repeated, it continues after this entry.

@@ -39,6 +39,9 @@ type Files struct {
 	gone    func(*chain.Erasable) bool
 	// unchecked is the pack that Unchecked has read last.
 	unchecked atomic.Pointer[pack]
+	// fetches counts the downloads that run beside their readers, and turns has an element for each.
+	fetches sync.WaitGroup
+	turns   chan struct{}
 
 	writer
 	tailing
@@ -83,7 +86,7 @@ func OpenWith(fs vfs.FS, dir string, archive Archive, gone func(*chain.Erasable)
 	if gone == nil {
 		gone = func(*chain.Erasable) bool { return false }
 	}
-	return &Files{fs: fs, dir: dir, codec: newCodec(), archive: archive, gone: gone}
+	return &Files{fs: fs, dir: dir, codec: newCodec(), archive: archive, gone: gone, turns: make(chan struct{}, maxFetches)}
 }
 
 func (f *Files) path(name string) string { return f.fs.PathJoin(f.dir, name) }
@@ -222,7 +225,10 @@ func (f *Files) change(k file, first uint64, edit func(vfs.File) error) error {
 func (f *Files) syncDir() error { return durable.SyncDirWith(f.fs.OpenDir, f.dir) }
 
 // Close closes the files. It doesn't sync them.
-func (f *Files) Close() error { return f.Reopen() }
+func (f *Files) Close() error {
+	f.fetches.Wait()
+	return f.Reopen()
+}
 
 // closeFiles closes all open files. Callers hold writing.
 func (f *Files) closeFiles() error { return errors.Join(closeAll(&f.active), f.readers.close()) }
