@@ -75,12 +75,12 @@ func (a *archivedStore) Err() error { return a.store.Err() }
 func (a *archivedStore) Sizes() (head, staged uint64) {
 	return a.store.Meta().Head.Size, a.store.Staged().Size
 }
-func (a *archivedStore) Cuts() uint64               { return a.store.healing.cutCount() }
+func (a *archivedStore) Cuts() uint64               { return a.store.damage.cutCount() }
 func (a *archivedStore) NoteDamage(err error) error { return a.store.noted(err) }
 func (a *archivedStore) ForgetErased()              { _ = a.store.eraseAgain() } // an error has failed the store
 
 func (a *archivedStore) Damaged() (list []segments.Range) {
-	for _, run := range a.store.healing.list() {
+	for _, run := range a.store.damage.list() {
 		list = append(list, segments.Range{From: run.from, To: run.to})
 	}
 	return list

@@ -242,7 +242,7 @@ func (s *Store) withDraft(entries segments.Range, source segments.Source, use fu
 // noted returns an error of the segments as one of the store. If it is damage, its repair begins.
 func (s *Store) noted(err error) error {
 	if d, ok := errors.AsType[*segments.DamageError](err); ok {
-		s.healing.note(span{d.Sequence, d.Sequence + 1})
+		s.damage.note(span{d.Sequence, d.Sequence + 1})
 		return entryError(d)
 	}
 	return err

@@ -11,9 +11,9 @@ import (
 	"github.com/exonode/exonode/ledger/segments"
 )
 
-// A peer's copy of an entry counts only if its links lead to an *anchor*: a later hash that this node
-// has itself. If a whole segment is lost, the anchor is far away. The *walk* there keeps only the first
-// entries, and a hash every now and then. These *marks* are the anchors of later walks.
+// A peer's copy of an entry counts only if its links lead to a *known hash*: a later one that this node
+// has itself. If a whole segment is lost, that hash is far away. The *walk* there keeps only the first
+// entries, and a hash every now and then. These *marks* are the known hashes of later walks.
 
 const (
 	// A walk leaves a mark after this many entries or bytes.
@@ -51,14 +51,14 @@ type copies struct {
 	marks map[uint64]chain.Hash
 }
 
-func (g *healing) copyOf(seq uint64) *entryCopy {
+func (g *damageState) copyOf(seq uint64) *entryCopy {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.copies.entries[seq]
 }
 
 // hashBefore returns the hash of entry seq-1, if a walk has left it.
-func (g *healing) hashBefore(seq uint64) (chain.Hash, bool) {
+func (g *damageState) hashBefore(seq uint64) (chain.Hash, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if c := g.copies.entries[seq]; c != nil {
@@ -69,7 +69,7 @@ func (g *healing) hashBefore(seq uint64) (chain.Hash, bool) {
 }
 
 // keep stores the results of a walk, unless the segments were cut since it began.
-func (g *healing) keep(w *walk, cuts uint64) {
+func (g *damageState) keep(w *walk, cuts uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if cuts != g.cuts {
@@ -91,7 +91,7 @@ func (g *healing) keep(w *walk, cuts uint64) {
 
 // fetch returns a checked copy of an entry that has the needed part.
 func (u supplier) fetch(ctx context.Context, seq uint64, need segments.Part) (*entryCopy, error) {
-	g, h := &u.store.healing, u.healer
+	g, h := &u.store.damage, u.healer
 	if c := g.copyOf(seq); c != nil && c.entry[need] != nil {
 		return c, nil
 	}
@@ -102,12 +102,12 @@ func (u supplier) fetch(ctx context.Context, seq uint64, need segments.Part) (*e
 	if len(peers) == 0 {
 		return nil, fmt.Errorf("%w: this node knows no other", errNoCopy)
 	}
-	to, want, err := u.anchor(ctx, seq, markEntries)
+	to, want, err := u.nextKnownHash(ctx, seq, markEntries)
 	if err == nil && to == 0 {
 		select {
 		case h.walking <- struct{}{}:
 			defer func() { <-h.walking }()
-			to, want, err = u.anchor(ctx, seq, u.view.meta.Head.Size)
+			to, want, err = u.nextKnownHash(ctx, seq, u.view.meta.Head.Size)
 		case <-ctx.Done():
 			err = fmt.Errorf("%w in time", errNoCopy)
 		}
@@ -134,14 +134,14 @@ func (u supplier) fetch(ctx context.Context, seq uint64, need segments.Part) (*e
 	return nil, fmt.Errorf("%w: %w", errNoCopy, err)
 }
 
-// anchor returns the first sequence after seq that links to a known hash, and that hash. It returns
+// nextKnownHash returns the first sequence after seq that links to a known hash, and that hash. It returns
 // 0 if there is none within reach entries.
-func (u supplier) anchor(ctx context.Context, seq, reach uint64) (uint64, chain.Hash, error) {
+func (u supplier) nextKnownHash(ctx context.Context, seq, reach uint64) (uint64, chain.Hash, error) {
 	for to := seq + 1; to-seq <= reach; to++ {
 		if to == u.view.meta.Head.Size {
 			return to, u.view.meta.Head.Hash, nil
 		}
-		if hash, ok := u.store.healing.hashBefore(to); ok {
+		if hash, ok := u.store.damage.hashBefore(to); ok {
 			return to, hash, nil
 		}
 		b, err := u.store.files.Waiting(ctx).Part(to, segments.Header)
@@ -160,7 +160,7 @@ func (u supplier) anchor(ctx context.Context, seq, reach uint64) (uint64, chain.
 }
 
 // walk follows the links of peers' entries through a span. Its results count only if it ends with the
-// anchor's hash.
+// known hash.
 type walk struct {
 	span
 	// need is the part that the first entry must have.

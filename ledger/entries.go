@@ -54,7 +54,7 @@ func (s *Store) startSync() {
 // cutAt removes everything after the first size entries from the segments.
 func (s *Store) cutAt(size uint64) error {
 	s.cut = true
-	s.healing.cut(size)
+	s.damage.cut(size)
 	return readError("header", size, s.files.Cut(size))
 }
 

@@ -51,7 +51,7 @@ func (s *Store) erase(redacted erasure.Set) error {
 	}
 	s.erasures.SetRedacted(unerased)
 	for _, p := range missed {
-		s.healing.note(span{p.Sequence, p.Sequence + 1})
+		s.damage.note(span{p.Sequence, p.Sequence + 1})
 	}
 	return w.apply(s.db, pebble.NoSync)
 }
@@ -95,7 +95,7 @@ func (s *Store) Unerased() int { return len(s.erasures.Redacted()) }
 // remove them, obstacle says why.
 func (s *Store) Erasing() (pending bool, obstacle error) {
 	for p := range s.erasures.Redacted() {
-		if _, damaged := s.healing.overlap(span{p.Sequence, p.Sequence + 1}); damaged {
+		if _, damaged := s.damage.overlap(span{p.Sequence, p.Sequence + 1}); damaged {
 			return true, errors.New("a redacted entry is damaged, and must be repaired first")
 		}
 	}

@@ -20,8 +20,8 @@ import (
 // peer's checked copy (copies.go), or with tiles that it computes. It writes nothing, and doesn't take
 // Store.mu. A goroutine rewrites the noted entries from the same sources (repair.go).
 
-// readPatience is how long a read waits for a peer's copy.
-const readPatience = 5 * time.Second
+// peerReadTimeout is how long a read waits for a peer's copy.
+const peerReadTimeout = 5 * time.Second
 
 // Peer yields another node's entries of [from, to) in order. A record is valid until the next
 // iteration. The sequence ends after an error, and soon after ctx does. It must be safe for concurrent use.
@@ -39,8 +39,8 @@ type Healer struct {
 	Repaired func(d *damage.Error, from, to uint64)
 }
 
-// healer is the Healer in force.
-type healer struct {
+// activeHealer is the Healer in force.
+type activeHealer struct {
 	Healer
 	// ctx ends when the healer is replaced, or the store is closed.
 	ctx    context.Context
@@ -53,9 +53,9 @@ type healer struct {
 	turn atomic.Uint32
 }
 
-// healing is what a store knows about its damaged entries.
-type healing struct {
-	healer atomic.Pointer[healer]
+// damageState is what a store knows about its damaged entries.
+type damageState struct {
+	healer atomic.Pointer[activeHealer]
 	// indexerWaits is set if the indexer has ended for lack of a healer; guarded by Store.mu.
 	indexerWaits bool
 
@@ -77,53 +77,53 @@ type healing struct {
 // wait for a peer. A read-only store ignores the call.
 func (s *Store) SetHealer(with Healer) {
 	if with.Peers == nil {
-		s.healing.replace(nil)
+		s.damage.replace(nil)
 		return
 	}
 	if s.enterWrite() != nil {
 		return
 	}
 	defer s.leave()
-	h := &healer{Healer: with, wake: make(chan struct{}, 1), walking: make(chan struct{}, 1)}
+	h := &activeHealer{Healer: with, wake: make(chan struct{}, 1), walking: make(chan struct{}, 1)}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
-	s.healing.replace(h)
+	s.damage.replace(h)
 	select {
 	case <-s.stop: // Close may have missed h
-		s.healing.replace(nil)
+		s.damage.replace(nil)
 		return
 	default:
 	}
 	s.background.Go(func() { s.runRepairs(h) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.healing.indexerWaits {
-		s.healing.indexerWaits = false
+	if s.damage.indexerWaits {
+		s.damage.indexerWaits = false
 		s.background.Go(s.index)
 	}
 }
 
 // Unrepaired returns how many entries are known to be damaged, and the sequence of the first one.
 func (s *Store) Unrepaired() (count, first uint64) {
-	for _, run := range slices.Backward(s.healing.list()) {
+	for _, run := range slices.Backward(s.damage.list()) {
 		count, first = count+run.to-run.from, run.from
 	}
 	return count, first
 }
 
-func (g *healing) replace(h *healer) {
+func (g *damageState) replace(h *activeHealer) {
 	if old := g.healer.Swap(h); old != nil {
 		old.cancel()
 	}
 }
 
-func (g *healing) list() []span {
+func (g *damageState) list() []span {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return slices.Clone(g.damaged)
 }
 
 // overlap returns the first damaged span that has some of the entries.
-func (g *healing) overlap(entries span) (span, bool) {
+func (g *damageState) overlap(entries span) (span, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, run := range g.damaged {
@@ -135,7 +135,7 @@ func (g *healing) overlap(entries span) (span, bool) {
 }
 
 // note adds entries to the damaged ones, and wakes the goroutine if that is news.
-func (g *healing) note(entries span) {
+func (g *damageState) note(entries span) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	i := 0
@@ -156,7 +156,7 @@ func (g *healing) note(entries span) {
 }
 
 // forget removes entries from the damaged ones.
-func (g *healing) forget(entries span) {
+func (g *damageState) forget(entries span) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	var left []span
@@ -173,7 +173,7 @@ func (g *healing) forget(entries span) {
 }
 
 // cut forgets everything about the entries from size on. Callers hold Store.mu.
-func (g *healing) cut(size uint64) {
+func (g *damageState) cut(size uint64) {
 	g.forget(span{size, ^uint64(0)})
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -181,7 +181,7 @@ func (g *healing) cut(size uint64) {
 	g.copies = copies{}
 }
 
-func (g *healing) cutCount() uint64 {
+func (g *damageState) cutCount() uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.cuts
@@ -193,12 +193,12 @@ func (v viewReader) substitute(d *segments.DamageError, p segments.Part) ([]byte
 	if s.readOnly {
 		return nil, failure
 	}
-	s.healing.note(span{d.Sequence, d.Sequence + 1})
-	h := s.healing.healer.Load()
+	s.damage.note(span{d.Sequence, d.Sequence + 1})
+	h := s.damage.healer.Load()
 	if h == nil || v.reach < ReachPeers {
 		return nil, failure
 	}
-	ctx, cancel := context.WithTimeout(h.ctx, readPatience)
+	ctx, cancel := context.WithTimeout(h.ctx, peerReadTimeout)
 	defer cancel()
 	defer context.AfterFunc(v.ctx, cancel)()
 	b, err := supplier{s, h, v.view}.supply(ctx, d.Sequence, p)
@@ -220,7 +220,7 @@ func (v viewReader) substitute(d *segments.DamageError, p segments.Part) ([]byte
 // supplier finds substitutes for the damaged parts of a view's entries.
 type supplier struct {
 	store  *Store
-	healer *healer
+	healer *activeHealer
 	view   *view
 }
 
@@ -230,7 +230,7 @@ func (u supplier) read(ctx context.Context, seq uint64, p segments.Part) ([]byte
 	if !errors.As(err, new(*segments.DamageError)) {
 		return b, err
 	}
-	u.store.healing.note(span{seq, seq + 1})
+	u.store.damage.note(span{seq, seq + 1})
 	return u.supply(ctx, seq, p)
 }
 
@@ -307,7 +307,7 @@ type redactions struct {
 // redacted reports whether the chain has a redaction of an entry. Staged redactions don't count, since
 // they may be dropped.
 func (u supplier) redacted(ctx context.Context, seq uint64) (bool, error) {
-	s, g := u.store, &u.store.healing
+	s, g := u.store, &u.store.damage
 	rewrites := s.rewrites.Load()
 	u.view = s.view.Load()
 	later := span{seq + 1, u.view.meta.Head.Size}

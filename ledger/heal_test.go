@@ -302,7 +302,7 @@ func TestWaitsForGoodCopy(t *testing.T) {
 		if d, _ := errors.AsType[*damage.Error](err); d == nil || d.Remedy != damage.Rejoin {
 			t.Errorf("got %v, want the remedy rejoin", err)
 		}
-		time.AfterFunc(lackingPatience/2, func() { back.Store(true) })
+		time.AfterFunc(lackingTimeout/2, func() { back.Store(true) })
 		_, err = p.Patient().Record(7)
 		ok(t, err)
 		<-time.After(lastRepairPause)
@@ -323,7 +323,7 @@ func TestRedactionDuringRepair(t *testing.T) {
 			}
 			return nil
 		}))
-		p.healing.note(span{7, 8})
+		p.damage.note(span{7, 8})
 		synctest.Wait()
 		p.redact(7)
 		close(release)
@@ -368,7 +368,7 @@ func TestCrashDuringRepair(t *testing.T) {
 				ok(t, err, f.Close())
 			}
 			synctest.Wait()
-			p.healing.repairs = nil // as after a restart
+			p.damage.repairs = nil // as after a restart
 			p.heal(true, peerOf(p.unredacted, nil))
 			ok(t, p.scrub())
 			p.isWhole()

@@ -113,11 +113,11 @@ func (s *Store) index() {
 // healer, SetHealer starts the indexer again.
 func (s *Store) awaitHealer() bool {
 	s.mu.Lock()
-	h := s.healing.healer.Load()
-	s.healing.indexerWaits = h == nil
+	h := s.damage.healer.Load()
+	s.damage.indexerWaits = h == nil
 	s.mu.Unlock()
 	if h != nil {
-		wait.For(h.ctx, readPatience)
+		wait.For(h.ctx, peerReadTimeout)
 	}
 	return h != nil
 }

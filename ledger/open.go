@@ -244,7 +244,7 @@ func openDB(root, name string, o Options, readOnly bool, check func() error) (_ 
 	s.erasures = erasure.NewTracker(archive != nil)
 	s.files = archive.files(fs, root, s.erasures.Gone)
 	close(s.moved)
-	s.healing.repairing = make(chan struct{}, 1)
+	s.damage.repairing = make(chan struct{}, 1)
 	s.unwritten.generation = o.generation()
 	s.view.Store(&view{})
 	// A read-only store doesn't fail, so a goroutine that blocks would never be noticed. It panics

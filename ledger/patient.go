@@ -9,8 +9,8 @@ import (
 	"github.com/exonode/exonode/internal/wait"
 )
 
-// applyPatience is how long the state machine waits for a peer's copy of an entry.
-const applyPatience = 2 * time.Minute
+// applyReadTimeout is how long the state machine waits for a peer's copy of an entry.
+const applyReadTimeout = 2 * time.Minute
 
 // Patient is a store for the state machine, which can't skip a read. If no peer supplies a damaged
 // entry, the reads below ask again for two minutes, or until the store has no healer. Their error then
@@ -36,8 +36,8 @@ func (p Patient) FindAll(keys []chain.Key, slots []chain.Slot) error {
 	return err
 }
 
-// lackingPatience is how long the state machine waits for an envelope that the peers no longer have.
-const lackingPatience = 10 * time.Second
+// lackingTimeout is how long the state machine waits for an envelope that the peers no longer have.
+const lackingTimeout = 10 * time.Second
 
 func patiently[T any](s *Store, read func() (T, error)) (T, error) {
 	result, err := read()
@@ -46,12 +46,12 @@ func patiently[T any](s *Store, read func() (T, error)) (T, error) {
 	}
 	for began := time.Now(); IsEntryDamage(err) && !IsArchiveFailure(err); result, err = read() {
 		path := s.fs.PathJoin(s.path(entriesDir), damagedFile(err))
-		if errors.Is(err, errLacking) && time.Since(began) > lackingPatience {
+		if errors.Is(err, errLacking) && time.Since(began) > lackingTimeout {
 			// The peers have redacted the envelope since, so this node can't apply its own log.
 			return result, &damage.Error{Path: path, Remedy: damage.Rejoin, Err: err}
 		}
-		h := s.healing.healer.Load()
-		if h == nil || len(h.Peers()) == 0 || time.Since(began) > applyPatience {
+		h := s.damage.healer.Load()
+		if h == nil || len(h.Peers()) == 0 || time.Since(began) > applyReadTimeout {
 			return result, &damage.Error{Path: path, Remedy: damage.Fetch, Err: err}
 		}
 		wait.For(h.ctx, firstRepairPause)

@@ -34,12 +34,12 @@ type repair struct {
 }
 
 // runRepairs repairs the noted entries until the healer is removed.
-func (s *Store) runRepairs(h *healer) {
+func (s *Store) runRepairs(h *activeHealer) {
 	pauses := backoff.Delays{First: firstRepairPause, Max: lastRepairPause}
 	for h.ctx.Err() == nil && s.Err() == nil {
 		var failure error
 		for seq := uint64(0); h.ctx.Err() == nil; {
-			run, ok := s.healing.overlap(span{seq, ^uint64(0)})
+			run, ok := s.damage.overlap(span{seq, ^uint64(0)})
 			if !ok {
 				break
 			}
@@ -68,14 +68,14 @@ func (s *Store) runRepairs(h *healer) {
 
 // repairAt notes the damaged entries around seq, and rewrites them if h, which may be nil, allows it.
 // It returns a sequence after seq and these entries. The error says why some remain damaged.
-func (s *Store) repairAt(ctx context.Context, h *healer, seq uint64) (next uint64, err error) {
+func (s *Store) repairAt(ctx context.Context, h *activeHealer, seq uint64) (next uint64, err error) {
 	r := repairer{store: s, healer: h, left: span{seq, seq + 1}}
-	s.healing.repairing <- struct{}{}
+	s.damage.repairing <- struct{}{}
 	if err = s.enter(); err == nil {
 		err = r.run(ctx)
 		s.leave()
 	}
-	<-s.healing.repairing
+	<-s.damage.repairing
 	for _, done := range r.done {
 		if h.Repaired != nil {
 			h.Repaired(done.damage, done.from, done.to)
@@ -87,7 +87,7 @@ func (s *Store) repairAt(ctx context.Context, h *healer, seq uint64) (next uint6
 // repairer rewrites one run of damaged entries.
 type repairer struct {
 	store  *Store
-	healer *healer
+	healer *activeHealer
 	left   span
 	done   []repair
 }
@@ -100,7 +100,7 @@ type moment struct {
 
 // moment returns the current state. Callers hold mu.
 func (s *Store) moment() moment {
-	return moment{s.stagedView(), s.rewrites.Load(), s.healing.cutCount()}
+	return moment{s.stagedView(), s.rewrites.Load(), s.damage.cutCount()}
 }
 
 func (r *repairer) now() moment {
@@ -115,7 +115,7 @@ func (r *repairer) run(ctx context.Context) (err error) {
 		return s.failRead(err)
 	}
 	defer func() {
-		g := &s.healing
+		g := &s.damage
 		g.repairs = append(g.repairs, r.done...)
 		g.repairs = slices.Delete(g.repairs, 0, max(0, len(g.repairs)-keptRepairs))
 	}()
@@ -162,7 +162,7 @@ func (r *repairer) survey(ctx context.Context) (err error) {
 	}
 	if !damaged(seq) {
 		if err == nil {
-			s.healing.forget(r.left)
+			s.damage.forget(r.left)
 		}
 		r.left.from = r.left.to
 		return err
@@ -174,7 +174,7 @@ func (r *repairer) survey(ctx context.Context) (err error) {
 	for r.left.to < segment.To && segment.Tier != segments.Archived && damaged(r.left.to) {
 		r.left.to++
 	}
-	s.healing.note(r.left)
+	s.damage.note(r.left)
 	return err
 }
 
@@ -206,12 +206,12 @@ func (r *repairer) step(ctx context.Context) error {
 	case len(entries) == 0 && err != nil:
 		return err
 	case len(entries) == 0:
-		s.healing.forget(span{from, from + 1})
+		s.damage.forget(span{from, from + 1})
 		r.left.from++
 		return nil
 	}
 	rewritten := span{from, from + uint64(len(entries))}
-	if s.healing.exhausted(rewritten) {
+	if s.damage.exhausted(rewritten) {
 		return fmt.Errorf("%w: entries from %d on are damaged again after %d repairs: %v", ErrFailingDisk, from, maxRepairs, found)
 	}
 	if err := s.files.Rewrite(from, entries, now.view.meta.Head.Size); err != nil {
@@ -228,7 +228,7 @@ func (r *repairer) step(ctx context.Context) error {
 			return err
 		}
 	}
-	s.healing.forget(rewritten)
+	s.damage.forget(rewritten)
 	r.left.from = rewritten.to
 	if n := len(r.done) - 1; n >= 0 && r.done[n].to == from {
 		r.done[n].to = rewritten.to
@@ -285,7 +285,7 @@ var errNoRewrite = errors.New("the segment cannot be rewritten yet")
 // recompress writes a whole compressed segment anew, with substitutes for all its damaged parts.
 func (r *repairer) recompress(ctx context.Context, v *view, segment segments.Range) error {
 	s, rewritten := r.store, r.left
-	if s.healing.exhausted(rewritten) {
+	if s.damage.exhausted(rewritten) {
 		return fmt.Errorf("%w: entries from %d on are damaged again after %d repairs", ErrFailingDisk, rewritten.from, maxRepairs)
 	}
 	var found *damage.Error
@@ -307,7 +307,7 @@ func (r *repairer) recompress(ctx context.Context, v *view, segment segments.Ran
 		// The text only, since no entry can be skipped.
 		return fmt.Errorf("%w: %v", errNoRewrite, err)
 	}
-	s.healing.forget(span{segment.From, segment.To})
+	s.damage.forget(span{segment.From, segment.To})
 	r.left.from = r.left.to
 	if found != nil {
 		r.done = append(r.done, repair{rewritten, found, time.Now()})
@@ -331,7 +331,7 @@ func (r *repairer) dropStub(ctx context.Context, segment segments.Segment) error
 }
 
 // exhausted reports whether one of the entries was repaired too often. Callers hold repairing.
-func (g *healing) exhausted(entries span) bool {
+func (g *damageState) exhausted(entries span) bool {
 	for _, one := range g.repairs {
 		seq, times := max(one.from, entries.from), 0
 		if !one.contains(seq) || !entries.contains(seq) {

@@ -107,8 +107,8 @@ func (c *scrub) entries() error {
 			continue
 		}
 		if len(batch) == 0 {
-			s.healing.note(span{seq, seq + 1})
-			run, _ := s.healing.overlap(span{seq, seq + 1})
+			s.damage.note(span{seq, seq + 1})
+			run, _ := s.damage.overlap(span{seq, seq + 1})
 			seq, previous = max(seq+1, min(run.to, tried)), chain.Hash{}
 		}
 		size := 0
@@ -172,7 +172,7 @@ func (c *scrub) read(seq uint64) (batch []segments.Entry, err error) {
 func (c *scrub) repair(seq uint64) uint64 {
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
-	h := c.store.healing.healer.Load()
+	h := c.store.damage.healer.Load()
 	if h != nil {
 		defer context.AfterFunc(h.ctx, cancel)()
 	}
@@ -281,7 +281,7 @@ func (c *scrub) sections() error {
 	for section := range min(s.indexed.Load(), c.size/sectionSize) {
 		entries := span{section * sectionSize, (section + 1) * sectionSize}
 		segment, _ := s.files.At(entries.from) // the layout is loaded
-		if _, damaged := s.healing.overlap(entries); damaged || segment.Tier == segments.Archived {
+		if _, damaged := s.damage.overlap(entries); damaged || segment.Tier == segments.Archived {
 			continue
 		}
 		if err := s.reading(func() error { return s.checkSection(&b, section) }); err != nil && !IsEntryDamage(err) {

@@ -61,8 +61,8 @@ type Store struct {
 	unwritten unwritten
 	// erasures knows which envelopes are gone. Changes of its redacted envelopes need mu.
 	erasures *erasure.Tracker
-	// healing is the state of repairs.
-	healing healing
+	// damage has the damaged entries, and the state of their repairs.
+	damage damageState
 	// archive is nil if there is none. archiver is nil until Archive runs, and compressing is set while Compress does.
 	archive     *remote
 	archiver    atomic.Pointer[archive.Archiver]
@@ -184,7 +184,7 @@ func (s *Store) Err() error {
 func (s *Store) Close() error {
 	s.closing.Do(func() {
 		close(s.stop)
-		s.healing.replace(nil)
+		s.damage.replace(nil)
 		s.archive.close()
 		s.background.Wait()
 		// A write may have started more background work in the meantime. It ends when it sees

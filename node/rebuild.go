@@ -14,8 +14,8 @@ import (
 	"github.com/exonode/exonode/node/raftstore"
 )
 
-// A node rebuilds its ledger without peers. The anchor is raft's newest listed manifest, or the empty chain
-// if there is none. The entries up to the anchor give the indexes and the folded state, and raft applies its
+// A node rebuilds its ledger without peers. Its target is raft's newest listed manifest, or the empty chain
+// if there is none. The entries up to the target give the indexes and the folded state, and raft applies its
 // log from there. If those entries can't be read, but raft's log is still complete, the log replaces them too.
 
 // ledgerOptions returns the options with which this node opens its ledger.
