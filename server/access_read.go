@@ -17,7 +17,7 @@ import (
 	"github.com/exonode/exonode/server/describe"
 )
 
-// guarded is a node that shows each caller only what its sight allows, and reports that to Access. The caller
+// guarded is a node that shows each caller only what its visibility allows, and reports that to Access. The caller
 // is in the context.
 type guarded struct {
 	Node
@@ -112,7 +112,7 @@ func (g *guarded) recordFor(ctx context.Context, seq uint64, of item) (chain.Rec
 	if err != nil {
 		return r, err
 	}
-	if v := g.sight(ctx); !v.covers(chain.Filter{}) {
+	if v := g.visibility(ctx); !v.covers(chain.Filter{}) {
 		it, err := g.itemOf(ctx, &r)
 		if err != nil {
 			return chain.Record{}, err
@@ -126,7 +126,7 @@ func (g *guarded) recordFor(ctx context.Context, seq uint64, of item) (chain.Rec
 }
 
 // refusal returns the error for an entry that the caller may not see.
-func (v sight) refusal(it *item, seq uint64) error {
+func (v visibility) refusal(it *item, seq uint64) error {
 	if err := v.stopped(it.concerns()); err != nil {
 		return err
 	}
@@ -155,7 +155,7 @@ func (g *guarded) tell(ctx context.Context, header []byte) {
 // shows reports whether the caller may see a request, permit or review. If so, that counts as a read of its
 // entry.
 func (g *guarded) shows(ctx context.Context, it item, seq uint64) bool {
-	if !g.sight(ctx).sees(it) {
+	if !g.visibility(ctx).sees(it) {
 		return false
 	}
 	if policy := g.View().Gates().Policy(); policy != nil && len(policy.ReadLogging) > 0 {
@@ -191,7 +191,7 @@ func (g *guarded) recheck(caller Caller) (err error) {
 // Lookup implements Reader. A caller that may read only part of a workspace and source gets the same refusal for
 // a hidden event as for an unused ID. So it can neither probe IDs, nor take a hidden event for a missing one.
 func (g *guarded) Lookup(ctx context.Context, key chain.Key) (Lookup, error) {
-	v := g.sight(ctx)
+	v := g.visibility(ctx)
 	found, err := g.Node.Lookup(ctx, key)
 	if v.covers(chain.Filter{Workspace: key.Workspace, Source: key.Source}) || err != nil && api.CodeOf(err) != api.NotFound {
 		return found, err
@@ -215,7 +215,7 @@ func (g *guarded) Lookup(ctx context.Context, key chain.Key) (Lookup, error) {
 // entries that f selects, it returns an error, because an empty list would look like an answer. It checks the
 // token again, since a watch can outlive it.
 func (g *guarded) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
-	v := g.sight(ctx)
+	v := g.visibility(ctx)
 	if err := g.mayScan(ctx, v, &f); err != nil {
 		return func(yield func(chain.Record, error) bool) { yield(chain.Record{}, err) }
 	}
@@ -240,7 +240,7 @@ func (g *guarded) Scan(ctx context.Context, f chain.Filter, from, to uint64, rev
 }
 
 // mayScan returns an error if the caller's token has ended, or it is suspended from all that f selects.
-func (g *guarded) mayScan(ctx context.Context, v sight, f *chain.Filter) error {
+func (g *guarded) mayScan(ctx context.Context, v visibility, f *chain.Filter) error {
 	if err := g.recheck(callerOf(ctx)); err != nil {
 		return err
 	}
@@ -272,7 +272,7 @@ func (g *guarded) Ended(ctx context.Context, request uint64) (gates.Request, str
 		return r, how, err
 	}
 	it := requestItem(&r)
-	if !g.sight(ctx).sees(it) {
+	if !g.visibility(ctx).sees(it) {
 		c, err := g.courseOf(ctx, chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID})
 		if err != nil {
 			return gates.Request{}, "", err

@@ -131,7 +131,7 @@ func (s *service) getSessions(r *http.Request) (any, error) {
 		if waiting == nil {
 			waiting = make(map[string]bool)
 			for _, r := range s.node.View().Gates().Requests() {
-				waiting[r.ID] = waiting[r.ID] || gates.IsPermit(r.Workspace, r.Kind) && s.node.sight(ctx).sees(requestItem(r))
+				waiting[r.ID] = waiting[r.ID] || gates.IsPermit(r.Workspace, r.Kind) && s.node.visibility(ctx).sees(requestItem(r))
 			}
 		}
 		sessions[i].Calls, sessions[i].First = sessions[i].Calls+1, h.Sequence
@@ -161,7 +161,7 @@ func (s *service) scanCalls(ctx context.Context, q *query, list listing, take fu
 	if err != nil {
 		return out, err
 	}
-	v := s.node.sight(ctx)
+	v := s.node.visibility(ctx)
 	if err := v.stopped(gates.Scope{Workspace: f.Workspace}); err != nil {
 		return out, err
 	}
@@ -221,7 +221,7 @@ func (g *guarded) visibleCall(ctx context.Context, record *chain.Record, session
 	if err != nil {
 		return nil, err
 	}
-	if !g.sight(ctx).sees(it) {
+	if !g.visibility(ctx).sees(it) {
 		c, err := g.courseOfCall(ctx, &h)
 		if err != nil {
 			return nil, err
@@ -260,16 +260,16 @@ func (g *guarded) seesCourse(ctx context.Context, c *course) (bool, error) {
 		return false, nil
 	}
 	if r, pending := g.View().Gates().Request(c.request); pending {
-		return g.sight(ctx).sees(requestedItem(&r)), nil
+		return g.visibility(ctx).sees(requestedItem(&r)), nil
 	}
 	it, err := g.requestAt(ctx, c.request)
 	it.deciders = c.deciders()
-	return err == nil && g.sight(ctx).sees(it), err
+	return err == nil && g.visibility(ctx).sees(it), err
 }
 
 // seesEntry reports whether the caller may see an entry.
 func (g *guarded) seesEntry(ctx context.Context, seq uint64) (bool, error) {
-	v := g.sight(ctx)
+	v := g.visibility(ctx)
 	if v.covers(chain.Filter{}) {
 		return true, nil
 	}

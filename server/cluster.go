@@ -13,7 +13,7 @@ import (
 func (s *service) Status(ctx context.Context, req *exonodev1.StatusRequest) (*exonodev1.StatusResponse, error) {
 	status, err := s.status(ctx, req.GetAskMembers())
 	out := nodeapi.StatusToProto(status)
-	if s.node.sight(ctx).governs() { // as for ListPrincipals
+	if s.node.visibility(ctx).governs() { // as for ListPrincipals
 		for _, t := range status.ForgottenTokens {
 			out.ForgottenTokens = append(out.ForgottenTokens, &exonodev1.ForgottenToken{Id: t.ID, Principal: t.Principal})
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/server/describe"
 )
 
-// This file follows a request or a call through the chain. It reads without a guard, so callers must ask sight
+// This file follows a request or a call through the chain. It reads without a guard, so callers must ask visibility
 // before they show what it finds.
 
 // course is how far an event has come: through its gate, its request and its approvers.

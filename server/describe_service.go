@@ -22,7 +22,7 @@ func (s *service) requestFor(ctx context.Context, state gates.State, r *gates.Re
 	out := RequestToProto(state, r)
 	out.Title = describe.Title(r.Workspace, r.Kind, r.Subject)
 	// Reading the event for other callers would record a refusal each time they list requests.
-	if describe.AboutNode(r.Workspace, r.Kind) && (s.node.access.Open() || s.node.sight(ctx).decides(r)) {
+	if describe.AboutNode(r.Workspace, r.Kind) && (s.node.access.Open() || s.node.visibility(ctx).decides(r)) {
 		if record, err := s.node.requested(ctx, r); err == nil {
 			if p, err := fsm.Requested(&record); err == nil {
 				out.Title = titleOf(&p)
@@ -59,7 +59,7 @@ func (s *service) DescribeRequest(ctx context.Context, req *exonodev1.DescribeRe
 	if out.Request, err = s.withReasons(ctx, s.requestFor(ctx, state, &r)); err != nil {
 		return nil, err
 	}
-	if s.node.sight(ctx).governs() {
+	if s.node.visibility(ctx).governs() {
 		out.Deciders = state.Deciders(&r)
 	}
 	if err := state.Awaits(&r, who); err != nil {
@@ -207,7 +207,7 @@ func details(lines []describe.Detail) (out []*exonodev1.Detail) {
 // target describes what an act names only by a number or an ID, as far as the caller may see it. Approvers
 // must see what they delete, revoke or end.
 func (s *service) target(ctx context.Context, state gates.State, kind string, payload []byte) []describe.Detail {
-	v, unseen := s.node.sight(ctx), lines("target", "not shown: it no longer exists, or you may not see it")
+	v, unseen := s.node.visibility(ctx), lines("target", "not shown: it no longer exists, or you may not see it")
 	if p, ok := describe.Payload[catalog.ChainRedact](kind, payload); ok {
 		entry, err := s.redactionTarget(ctx, uint64(p.TargetSeq))
 		if err != nil {

@@ -31,7 +31,7 @@ func (s *service) ListRequests(ctx context.Context, req *exonodev1.ListRequestsR
 		return nil, err
 	}
 	summary := s.summariser(ctx, view)
-	out := &exonodev1.ListRequestsResponse{Partial: !s.node.sight(ctx).docket()}
+	out := &exonodev1.ListRequestsResponse{Partial: !s.node.visibility(ctx).docket()}
 	for _, r := range view.Gates().Requests() {
 		if s.node.shows(ctx, requestItem(r), r.Sequence) {
 			request := s.requestFor(ctx, view.Gates(), r)
@@ -133,7 +133,7 @@ func (s *service) tooLate(ctx context.Context, request uint64, err error) error 
 	if api.CodeOf(err) == api.NotFound {
 		return s.ended(ctx, request)
 	}
-	if r, ok := s.node.View().Gates().Request(request); err == nil || ok && s.node.sight(ctx).sees(requestItem(&r)) {
+	if r, ok := s.node.View().Gates().Request(request); err == nil || ok && s.node.visibility(ctx).sees(requestItem(&r)) {
 		return err
 	}
 	e := *api.AsError(err)
@@ -273,7 +273,7 @@ func (s *service) ListPermits(ctx context.Context, req *exonodev1.ListPermitsReq
 	if err != nil {
 		return nil, err
 	}
-	out := &exonodev1.ListPermitsResponse{Partial: !s.node.sight(ctx).docket()}
+	out := &exonodev1.ListPermitsResponse{Partial: !s.node.visibility(ctx).docket()}
 	now := s.node.Now().UnixNano()
 	for _, p := range view.Gates().Permits() {
 		if !s.node.shows(ctx, permitItem(p), p.Sequence) {
@@ -316,7 +316,7 @@ func (s *service) ListReviews(ctx context.Context, req *exonodev1.ListReviewsReq
 	if err != nil {
 		return nil, err
 	}
-	out := &exonodev1.ListReviewsResponse{Partial: !s.node.sight(ctx).docket()}
+	out := &exonodev1.ListReviewsResponse{Partial: !s.node.visibility(ctx).docket()}
 	for _, r := range view.Gates().Reviews() {
 		record, err := s.node.Node.Record(ctx, r.Sequence) // only the entry names the workspace
 		if err != nil {

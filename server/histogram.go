@@ -66,7 +66,7 @@ func (s *service) getHistogram(r *http.Request) (any, error) {
 		return nil, err
 	}
 	defer end()
-	all, v := list.rest(list.first(size)), s.node.sight(ctx)
+	all, v := list.rest(list.first(size)), s.node.visibility(ctx)
 	all.from = min(all.from, all.to)
 	p := pager{search: search, count: h.add, reverse: true, due: pageDue(ctx), rest: all}
 	if err := p.fill(v.fix(ctx), s.node); err != nil {

@@ -58,7 +58,7 @@ func (s *service) list(ctx context.Context, req *exonodev1.ListRequest, own bool
 		search: search, form: req.GetForm(), limit: min(cmp.Or(limit, defaultPage), maxPage), reverse: list.reverse,
 		due: pageDue(ctx), rest: list.rest(at),
 	}
-	v := s.node.sight(ctx)
+	v := s.node.visibility(ctx)
 	if err := p.fill(v.fix(ctx), s.node); err != nil {
 		return nil, err
 	}

@@ -81,7 +81,7 @@ func (s *service) getPolicy(r *http.Request) (any, error) {
 	}
 	now := s.node.View().Gates()
 	state := gates.Sketch(policy, now.Catalog(), explain.Placeholder())
-	if s.node.sight(ctx).governs() { // other callers may not list who has a role
+	if s.node.visibility(ctx).governs() { // other callers may not list who has a role
 		state = now.Supposing(state)
 	}
 	return policyJSON{p.Revision, p.Sequence, view.Time(header.Time), p.Hash, string(document), p.Document, builtIn.Encode(), explain.Gates(state, api.DefaultWorkspace, s.node.Now().UnixNano())}, nil

@@ -103,7 +103,7 @@ func (s *service) postPolicyTry(w http.ResponseWriter, r *http.Request) error {
 
 // try compares the entries of a line, and advances its Next. If ctx ends, it returns what it has found so far.
 func (s *service) try(ctx context.Context, preview *fsm.Preview, line *tryLine, progress func()) (*tryResult, error) {
-	res := &tryResult{Restricted: !s.node.sight(ctx).covers(chain.Filter{}), Changes: []tryChange{}}
+	res := &tryResult{Restricted: !s.node.visibility(ctx).covers(chain.Filter{}), Changes: []tryChange{}}
 	for line.Next < line.To && ctx.Err() == nil {
 		progress()
 		end := min(line.Next+tryStep, line.To)

@@ -93,7 +93,7 @@ func (s *service) ReleaseHold(ctx context.Context, req *exonodev1.ReleaseHoldReq
 
 // ListHolds implements exonodev1connect.RedactionServiceHandler.
 func (s *service) ListHolds(ctx context.Context, _ *exonodev1.ListHoldsRequest) (*exonodev1.ListHoldsResponse, error) {
-	v := s.node.sight(ctx)
+	v := s.node.visibility(ctx)
 	resp := &exonodev1.ListHoldsResponse{Partial: !v.docket()}
 	for _, h := range s.node.View().Gates().LegalHolds() {
 		if !v.sees(holdItem(&h)) {

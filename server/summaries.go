@@ -31,7 +31,7 @@ type summaryKey struct {
 // summariser returns a function that returns the summary of a pending request, or "" if the caller may not see its
 // event. It doesn't record a read: showing the request does.
 func (s *service) summariser(ctx context.Context, view *fsm.View) func(*gates.Request) string {
-	v, known, size := s.node.sight(ctx), &s.summaries, view.Head().Size
+	v, known, size := s.node.visibility(ctx), &s.summaries, view.Head().Size
 	known.mu.Lock()
 	searched, empty := known.searched, len(known.texts) == 0
 	known.mu.Unlock()

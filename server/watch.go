@@ -85,7 +85,7 @@ func runWatch(ctx context.Context, node *guarded, all *watchers, req *exonodev1.
 			return err
 		}
 	}
-	if len(w.rights) > 0 && node.sight(ctx).shrunk(w.rights, w.search.filter) != nil {
+	if len(w.rights) > 0 && node.visibility(ctx).shrunk(w.rights, w.search.filter) != nil {
 		// This node may lag behind the one that reported the rights.
 		soon, cancel := context.WithTimeout(ctx, historyWait)
 		_, _ = node.Await(soon, Consistency{Level: Linearizable})
@@ -166,7 +166,7 @@ func (w *watch) due() bool {
 
 // deliver sends the matching entries below to, and advances next.
 func (w *watch) deliver(ctx context.Context, to uint64) error {
-	v, err := w.sight(ctx)
+	v, err := w.visibility(ctx)
 	// A busy watch has no heartbeats. It must report the rights that it gains, or their loss would go unnoticed.
 	if err == nil && !slices.Equal(w.rights, v.describe(w.search.filter)) {
 		err = w.heartbeat(ctx)
@@ -221,7 +221,7 @@ func (w *watch) heartbeat(ctx context.Context) error {
 	if err := w.node.recheck(callerOf(ctx)); err != nil {
 		return err
 	}
-	v, err := w.sight(ctx)
+	v, err := w.visibility(ctx)
 	if err != nil {
 		return err
 	}
@@ -231,9 +231,9 @@ func (w *watch) heartbeat(ctx context.Context) error {
 	})
 }
 
-// sight returns what the caller may see, or an error if that is less than before.
-func (w *watch) sight(ctx context.Context) (sight, error) {
-	v := w.node.sight(ctx)
+// visibility returns what the caller may see, or an error if that is less than before.
+func (w *watch) visibility(ctx context.Context) (visibility, error) {
+	v := w.node.visibility(ctx)
 	return v, v.shrunk(w.rights, w.search.filter)
 }
 

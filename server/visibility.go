@@ -11,23 +11,23 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// sight is what a caller may see, by the rights of one moment. Its method sees decides about every entry,
+// visibility is what a caller may see, by the rights of one moment. Its method sees decides about every entry,
 // request, permit, review and hold, on every route. A request's entry stands for its whole course: a caller who sees
 // it also sees the arguments of its call, the decisions about it, and the outcome.
-type sight struct {
+type visibility struct {
 	who    string
 	rights Rights // nil if the cluster is open
 }
 
-// sightKey is the context key of a sight that several reads share.
-type sightKey struct{}
+// visibilityKey is the context key of a visibility that several reads share.
+type visibilityKey struct{}
 
-// sight returns the sight that ctx carries, or else the caller's current one.
-func (g *guarded) sight(ctx context.Context) sight {
-	if v, ok := ctx.Value(sightKey{}).(sight); ok {
+// visibility returns the visibility that ctx carries, or else the caller's current one.
+func (g *guarded) visibility(ctx context.Context) visibility {
+	if v, ok := ctx.Value(visibilityKey{}).(visibility); ok {
 		return v
 	}
-	v := sight{who: callerOf(ctx).Principal}
+	v := visibility{who: callerOf(ctx).Principal}
 	if !g.access.Open() {
 		v.rights = g.access.Rights()
 	}
@@ -35,7 +35,9 @@ func (g *guarded) sight(ctx context.Context) sight {
 }
 
 // fix returns a context whose reads use v, even if the caller's rights change meanwhile.
-func (v sight) fix(ctx context.Context) context.Context { return context.WithValue(ctx, sightKey{}, v) }
+func (v visibility) fix(ctx context.Context) context.Context {
+	return context.WithValue(ctx, visibilityKey{}, v)
+}
 
 // item is something that a caller may or may not see.
 type item struct {
@@ -105,7 +107,7 @@ func (it *item) concerns() gates.Scope {
 }
 
 // sees reports whether the caller may see an item.
-func (v sight) sees(it item) bool {
+func (v visibility) sees(it item) bool {
 	switch {
 	case v.rights == nil, it.owner == v.who:
 		return true
@@ -119,13 +121,13 @@ func (v sight) sees(it item) bool {
 		it.request != nil && v.decides(it.request)
 }
 
-func (v sight) holds(role gates.Role, s gates.Scope) bool {
+func (v visibility) holds(role gates.Role, s gates.Scope) bool {
 	return v.rights.Holds(v.who, role, s.Workspace, s.Kind, s.Source)
 }
 
 // reads reports whether a role lets the caller read all entries of a scope. A scope without a workspace
 // stands for all workspaces but system.
-func (v sight) reads(s gates.Scope) bool {
+func (v visibility) reads(s gates.Scope) bool {
 	roles := []gates.Role{gates.Reader, gates.Auditor}
 	if s.Workspace == catalog.SystemWorkspace {
 		roles = gates.SystemReaders()
@@ -134,7 +136,7 @@ func (v sight) reads(s gates.Scope) bool {
 }
 
 // stopped returns an error if the caller is suspended from a scope.
-func (v sight) stopped(s gates.Scope) error {
+func (v visibility) stopped(s gates.Scope) error {
 	if v.rights == nil {
 		return nil
 	}
@@ -142,7 +144,7 @@ func (v sight) stopped(s gates.Scope) error {
 }
 
 // decides reports whether the caller may approve or reject a request.
-func (v sight) decides(r *gates.Request) bool {
+func (v visibility) decides(r *gates.Request) bool {
 	if v.rights == nil {
 		return true
 	}
@@ -152,7 +154,7 @@ func (v sight) decides(r *gates.Request) bool {
 
 // governs reports whether the caller has a governing role in any scope. It may then list who has which
 // role or token, since it may have to manage them.
-func (v sight) governs() bool {
+func (v visibility) governs() bool {
 	return v.rights == nil || slices.ContainsFunc(governs.roles, func(role gates.Role) bool { return v.rights.Has(v.who, role) })
 }
 
@@ -167,7 +169,7 @@ func scopeOf(f *chain.Filter) gates.Scope {
 
 // covers reports whether the caller sees every entry that can match a filter. It depends on rights alone,
 // so it doesn't tell whether hidden entries exist.
-func (v sight) covers(f chain.Filter) bool {
+func (v visibility) covers(f chain.Filter) bool {
 	if v.rights == nil {
 		return true
 	}
@@ -180,4 +182,4 @@ func (v sight) covers(f chain.Filter) bool {
 }
 
 // docket reports whether the caller sees all requests, permits, reviews and holds.
-func (v sight) docket() bool { return v.covers(chain.Filter{Workspace: catalog.SystemWorkspace}) }
+func (v visibility) docket() bool { return v.covers(chain.Filter{Workspace: catalog.SystemWorkspace}) }

@@ -10,7 +10,7 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// This file lists the grants and suspensions behind a sight, so that a stream can tell when they shrink.
+// This file lists the grants and suspensions behind a visibility, so that a stream can tell when they shrink.
 
 // listedRights are Rights that can list their grounds, as gates.State can. With other Rights, a stream
 // only notices that it no longer covers its filter.
@@ -32,7 +32,7 @@ func touches(of, workspace string) bool {
 }
 
 // suspensions returns the caller's suspensions that matter to a workspace.
-func (v sight) suspensions(workspace string) (list []string) {
+func (v visibility) suspensions(workspace string) (list []string) {
 	if v.rights.Curbed(v.who) == nil {
 		return nil
 	}
@@ -48,10 +48,10 @@ func (v sight) suspensions(workspace string) (list []string) {
 	return list
 }
 
-func (v sight) curbed(workspace string) bool { return v.suspensions(workspace) != nil }
+func (v visibility) curbed(workspace string) bool { return v.suspensions(workspace) != nil }
 
 // grants returns the caller's grants that let it read entries, and that matter to a workspace.
-func (v sight) grants(workspace string) (list []gates.Grant) {
+func (v visibility) grants(workspace string) (list []gates.Grant) {
 	listed, ok := v.rights.(listedRights)
 	if !ok {
 		return nil
@@ -65,7 +65,7 @@ func (v sight) grants(workspace string) (list []gates.Grant) {
 }
 
 // readsAs reports whether the caller reads all entries that a role in a scope would let it read.
-func (v sight) readsAs(role gates.Role, s gates.Scope) bool {
+func (v visibility) readsAs(role gates.Role, s gates.Scope) bool {
 	if role == gates.Reader || role == gates.Auditor {
 		return v.holds(role, s) || v.holds(gates.Auditor, s)
 	}
@@ -74,7 +74,7 @@ func (v sight) readsAs(role gates.Role, s gates.Scope) bool {
 }
 
 // describe returns the caller's rights to the entries that match a filter, for WatchResponse.rights.
-func (v sight) describe(f chain.Filter) []string {
+func (v visibility) describe(f chain.Filter) []string {
 	if v.covers(f) {
 		return []string{allRights}
 	}
@@ -86,7 +86,7 @@ func (v sight) describe(f chain.Filter) []string {
 }
 
 // shrunk returns an error if the caller may see less of a filter's entries than when describe returned before.
-func (v sight) shrunk(before []string, f chain.Filter) error {
+func (v visibility) shrunk(before []string, f chain.Filter) error {
 	if len(before) == 0 || v.covers(f) {
 		return nil
 	}
