@@ -273,7 +273,7 @@ func (g *guarded) Ended(ctx context.Context, request uint64) (gates.Request, str
 	}
 	it := requestItem(&r)
 	if !g.visibility(ctx).sees(it) {
-		c, err := g.courseOf(ctx, chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID})
+		c, err := g.historyOf(ctx, chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID})
 		if err != nil {
 			return gates.Request{}, "", err
 		}

@@ -20,7 +20,7 @@ import (
 // A page of sessions ends after this many calls.
 const sessionCalls = 5000
 
-// callJSON is a guarded call with its course. The fields from Verdict on are left out if the caller may not see them.
+// callJSON is a guarded call with its history. The fields from Verdict on are left out if the caller may not see them.
 type callJSON struct {
 	Sequence  uint64 `json:"sequence"`
 	Time      string `json:"time"`
@@ -222,11 +222,11 @@ func (g *guarded) visibleCall(ctx context.Context, record *chain.Record, session
 		return nil, err
 	}
 	if !g.visibility(ctx).sees(it) {
-		c, err := g.courseOfCall(ctx, &h)
+		c, err := g.historyOfCall(ctx, &h)
 		if err != nil {
 			return nil, err
 		}
-		if whole, err := g.seesCourse(ctx, &c); !whole {
+		if whole, err := g.seesHistory(ctx, &c); !whole {
 			return nil, err
 		}
 	}
@@ -234,28 +234,28 @@ func (g *guarded) visibleCall(ctx context.Context, record *chain.Record, session
 	return &call, err
 }
 
-// courseOfCall returns the course of a call's permit. It is empty if the call has none, or another request took its ID.
-func (g *guarded) courseOfCall(ctx context.Context, call *chain.Header) (course, error) {
-	c, err := g.courseOf(ctx, apiKey(describe.PermitID(call)))
+// historyOfCall returns the history of a call's permit. It is empty if the call has none, or another request took its ID.
+func (g *guarded) historyOfCall(ctx context.Context, call *chain.Header) (requestHistory, error) {
+	c, err := g.historyOf(ctx, apiKey(describe.PermitID(call)))
 	if err != nil || c.last == nil {
-		return course{}, err
+		return requestHistory{}, err
 	}
 	first := c.last
 	if c.request != 0 && c.request != first.Header.Sequence {
 		if first, err = g.entryAt(ctx, c.request); err != nil {
-			return course{}, err
+			return requestHistory{}, err
 		}
 	}
 	kind, subject, _ := describe.Called(call)
 	if h := &first.Header; !slices.Contains(h.Causes, call.Sequence) || h.Subject != gates.PermitSubject(call.Workspace, kind, call.Source, subject) {
-		return course{}, nil
+		return requestHistory{}, nil
 	}
 	c.first = first
 	return c, nil
 }
 
-// seesCourse reports whether a course has a request, and the caller may see that request's entry.
-func (g *guarded) seesCourse(ctx context.Context, c *course) (bool, error) {
+// seesHistory reports whether a history has a request, and the caller may see that request's entry.
+func (g *guarded) seesHistory(ctx context.Context, c *requestHistory) (bool, error) {
 	if c.request == 0 {
 		return false, nil
 	}
@@ -281,7 +281,7 @@ func (g *guarded) seesEntry(ctx context.Context, seq uint64) (bool, error) {
 	return err == nil && v.sees(it), err
 }
 
-// describeCall returns a call that the caller may see, with as much of its course as the caller may see.
+// describeCall returns a call that the caller may see, with as much of its history as the caller may see.
 func (s *service) describeCall(ctx context.Context, call *chain.Entry, known policies) (callJSON, error) {
 	g, h := s.node, &call.Header
 	out := callJSON{
@@ -290,7 +290,7 @@ func (s *service) describeCall(ctx context.Context, call *chain.Entry, known pol
 		Expired: call.Envelope == nil && g.expired(&call.Record),
 	}
 	out.Kind, out.Subject, _ = describe.Called(h)
-	c, err := g.courseOfCall(ctx, h)
+	c, err := g.historyOfCall(ctx, h)
 	if err != nil || c.last == nil {
 		return out, err
 	}
@@ -298,7 +298,7 @@ func (s *service) describeCall(ctx context.Context, call *chain.Entry, known pol
 	if err != nil {
 		return out, err
 	}
-	whole, err := g.seesCourse(ctx, &c)
+	whole, err := g.seesHistory(ctx, &c)
 	if err != nil {
 		return out, err
 	}

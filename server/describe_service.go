@@ -85,7 +85,7 @@ func (s *service) describeEnded(ctx context.Context, request uint64) (*exonodev1
 		Gate: r.Gate, Actor: r.Actor, Title: describe.Title(r.Workspace, r.Kind, r.Subject),
 	}}
 	key := chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID}
-	c, err := s.node.courseOf(ctx, key)
+	c, err := s.node.historyOf(ctx, key)
 	if err != nil {
 		return nil, err
 	}

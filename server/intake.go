@@ -234,11 +234,11 @@ func (o *outcome) refusal() *api.Error {
 	}
 	e := *ackError(&o.Ack)
 	if o.unreadable != nil {
-		fate := "was not kept"
+		result := "was not kept"
 		if e.Code == api.Escalated {
-			fate = "waits"
+			result = "waits"
 		}
-		e.Message = fmt.Sprintf("%s, and the record %s as unreadable: %s", o.unreadable.Message, fate, e.Message)
+		e.Message = fmt.Sprintf("%s, and the record %s as unreadable: %s", o.unreadable.Message, result, e.Message)
 		e.Field = cmp.Or(o.unreadable.Field, e.Field)
 	}
 	return &e

@@ -12,7 +12,7 @@ import (
 )
 
 // visibility is what a caller may see, by the rights of one moment. Its method sees decides about every entry,
-// request, permit, review and hold, on every route. A request's entry stands for its whole course: a caller who sees
+// request, permit, review and hold, on every route. A request's entry stands for its whole history: a caller who sees
 // it also sees the arguments of its call, the decisions about it, and the outcome.
 type visibility struct {
 	who    string

@@ -5,12 +5,12 @@ import { h, icon, visible } from "../dom.js";
 import { about, concerns, summary } from "../entries.js";
 import { number, time } from "../format.js";
 import { nodeName, session } from "../session.js";
-import { inquiry, verdicts } from "./events-fate.js";
+import { inquiry, verdicts } from "./events-outcome.js";
 import { docket, updates } from "./inbox-docket.js";
 
 /**
  * @typedef {import("../entries.js").Entry} Entry
- * @typedef {import("./events-fate.js").Fate} Fate
+ * @typedef {import("./events-outcome.js").Outcome} Outcome
  */
 
 /**
@@ -23,16 +23,16 @@ const roles = {
 	"governance.expire": "expiry", "governance.start": "start", "governance.forgo": "unused permit",
 };
 
-/** @param {Entry} e @param {string} text  The summary of its payload. @param {Fate} fate */
-function cells(e, text, fate = {}) {
+/** @param {Entry} e @param {string} text  The summary of its payload. @param {Outcome} outcome */
+function cells(e, text, outcome = {}) {
 	const own = concerns(e);
-	const { kind, subject } = (own.kind === e.kind && e.workspace === "system" && e.kind in roles && fate.event) || { kind: own.kind, subject: about(e) };
-	const [sign, words = ""] = fate.says ?? verdicts[e.verdict?.decision ?? ""] ?? [];
+	const { kind, subject } = (own.kind === e.kind && e.workspace === "system" && e.kind in roles && outcome.event) || { kind: own.kind, subject: about(e) };
+	const [sign, words = ""] = outcome.says ?? verdicts[e.verdict?.decision ?? ""] ?? [];
 	const role = kind !== e.kind ? roles[e.kind] : e.verdict?.permit && "outcome";
 	const cell = (/** @type {string} */ name, /** @type {import("../dom.js").Child} */ content, title = "") => h("td", { class: name, role: "cell", title: title || null }, content);
 	return [
 		cell("kind", [h("code", null, kind), role && h("small", null, ` ${role}`)], e.kind),
-		cell("subject", visible(subject)), cell("summary", visible(fate.summary || text).replace(/\s+/g, " ")), cell("workspace", e.workspace),
+		cell("subject", visible(subject)), cell("summary", visible(outcome.summary || text).replace(/\s+/g, " ")), cell("workspace", e.workspace),
 		cell("by", visible(e.principal.replace(/^node:(.*)/, (_, id) => `node ${nodeName(id)}`))),
 		cell(`verdict ${/^permitted(; succeeded)?$/.test(words) ? "permit" : ""}`, sign && [icon(sign), visible(words)]),
 	];
@@ -44,8 +44,8 @@ function cells(e, text, fate = {}) {
  */
 export function rows(scroller, query, signal) {
 	/**
-	 * The rows whose fate may still change. asked is the value of news at the last inquiry.
-	 * @type {Map<Element, {ask: NonNullable<ReturnType<typeof inquiry>>, show: (fate: Fate) => void, request?: string, seen?: boolean, busy?: boolean, asked?: string}>}
+	 * The rows whose outcome may still change. asked is the value of news at the last inquiry.
+	 * @type {Map<Element, {ask: NonNullable<ReturnType<typeof inquiry>>, show: (outcome: Outcome) => void, request?: string, seen?: boolean, busy?: boolean, asked?: string}>}
 	 */
 	const open = new Map();
 	const screen = new IntersectionObserver((changes) => {
@@ -70,10 +70,10 @@ export function rows(scroller, query, signal) {
 			const now = news(row.request);
 			if (!row.seen || row.busy || now === row.asked) continue;
 			row.busy = true;
-			row.ask(signal).then((fate) => {
-				[row.asked, row.request] = [now, fate.request];
-				row.show(fate);
-				if (!fate.pending) drop(tr);
+			row.ask(signal).then((outcome) => {
+				[row.asked, row.request] = [now, outcome.request];
+				row.show(outcome);
+				if (!outcome.pending) drop(tr);
 			}, (error) => error.status < 500 && drop(tr)).finally(() => (row.busy = false));
 		}
 	}
@@ -91,7 +91,7 @@ export function rows(scroller, query, signal) {
 				h("td", { class: "num sequence", role: "cell" }, h("a", { href: `#events/${e.sequence}${query}`, tabindex: -1 }, number(e.sequence))),
 				h("td", { class: "time", role: "cell" }, time(e.time)), cells(e, text));
 			if (ask) {
-				open.set(tr, { ask, show: (fate) => cells(e, text, fate).forEach((td, i) => tr.children[i + 2].replaceWith(td)) });
+				open.set(tr, { ask, show: (outcome) => cells(e, text, outcome).forEach((td, i) => tr.children[i + 2].replaceWith(td)) });
 				screen.observe(tr);
 			}
 			return tr;

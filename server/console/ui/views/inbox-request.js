@@ -50,7 +50,7 @@ export function showRequest(pane, sequence, signal) {
 		const genuine = event && named && (ending || (computed === r.digest && (!d.policy || proposes(event, d.policy))));
 		if (genuine && (!sections || ending || d.call?.redacted)) sections = eventSections(d, event, signal, end);
 		form.element.classList.toggle("pinned", !ending);
-		patch(pane, heading(exact(r.title), lead({ ...d, event: genuine ? event : undefined })), d.outcome && course(d, d.outcome),
+		patch(pane, heading(exact(r.title), lead({ ...d, event: genuine ? event : undefined })), d.outcome && requestHistory(d, d.outcome),
 			genuine ? sections : section("The event is not shown", h("p", { class: event && "alarm" },
 				prose(sentence(d.unseen ?? "the event that this node sent does not match the request. Check the node with `exonode verify`")))),
 			!ending && standing(d), genuine && signedFields(d, event), form.element);
@@ -107,7 +107,7 @@ function lead({ request: r, event, ending, outcome }) {
  * Lists the decisions about a request that has ended, and its outcome.
  * @param {v1.Description} d @param {v1.Outcome} o
  */
-function course({ decisions = [] }, o) {
+function requestHistory({ decisions = [] }, o) {
 	/** @param {{timeUnixNano: string}} at @param {Child} what */
 	const step = (at, what) => h("li", null, time(at.timeUnixNano), h("span", null, what));
 	return section("What came of it", h("ol", { class: "steps" },

@@ -18,12 +18,12 @@ import (
 // This file follows a request or a call through the chain. It reads without a guard, so callers must ask visibility
 // before they show what it finds.
 
-// course is how far an event has come: through its gate, its request and its approvers.
-type course struct {
+// requestHistory is how far an event has come: through its gate, its request and its approvers.
+type requestHistory struct {
 	// last is the entry that holds the event's ID: the event itself, its denial, its request, or the end of that.
 	// It is nil if the ID is unused.
 	last *chain.Entry
-	// first is the entry with the gate's first verdict. Only courseOfCall sets it.
+	// first is the entry with the gate's first verdict. Only historyOfCall sets it.
 	first *chain.Entry
 	// request is 0 if the event needed no approval.
 	request   uint64
@@ -38,7 +38,7 @@ type decision struct {
 	approved          bool
 }
 
-func (c *course) deciders() (names []string) {
+func (c *requestHistory) deciders() (names []string) {
 	for _, d := range c.decisions {
 		names = append(names, d.principal)
 	}
@@ -71,7 +71,7 @@ func apiKey(id string) chain.Key {
 	return chain.Key{Workspace: catalog.SystemWorkspace, Source: "exonode:api", ID: id}
 }
 
-func (g *guarded) courseOf(ctx context.Context, key chain.Key) (c course, err error) {
+func (g *guarded) historyOf(ctx context.Context, key chain.Key) (c requestHistory, err error) {
 	if c.last, err = g.entryWith(ctx, key); c.last == nil || err != nil {
 		return c, err
 	}
@@ -112,15 +112,15 @@ func decisionIn(e *chain.Entry) decision {
 	return decision{h.Sequence, h.Time, h.Principal, given.Reason, h.Kind == catalog.KindGovernanceApprove}
 }
 
-// fate is what has come of an event or a call. docs/API.md lists the states.
-type fate struct {
+// requestOutcome is what has come of an event or a call. docs/API.md lists the states.
+type requestOutcome struct {
 	state, text string
 	// by is the entry that says so.
 	by *chain.Header
 }
 
 // endings has the states of requests that ended without their event, by the kind of the entry that ended them.
-var endings = map[string]fate{
+var endings = map[string]requestOutcome{
 	catalog.KindGovernanceEscalate: {state: "waiting", text: "waits for approval"},
 	catalog.KindGovernanceDeny:     {state: "denied", text: "was denied by policy"},
 	catalog.KindGovernanceReject:   {state: "rejected", text: "was rejected"},
@@ -130,7 +130,7 @@ var endings = map[string]fate{
 }
 
 // outcomeOf returns what has come of the event with a key. The ID must be in use.
-func (g *guarded) outcomeOf(ctx context.Context, key chain.Key, c *course) (fate, error) {
+func (g *guarded) outcomeOf(ctx context.Context, key chain.Key, c *requestHistory) (requestOutcome, error) {
 	h := &c.last.Header
 	switch {
 	case h.Key() != key:
@@ -138,7 +138,7 @@ func (g *guarded) outcomeOf(ctx context.Context, key chain.Key, c *course) (fate
 		o.by = h
 		return o, nil
 	case !gates.IsPermit(h.Workspace, h.Kind):
-		return fate{"recorded", "was recorded", h}, nil
+		return requestOutcome{"recorded", "was recorded", h}, nil
 	}
 	// Read the view first. If a report closes the permit meanwhile, the search below finds that report.
 	view := g.View()
@@ -157,25 +157,25 @@ func (g *guarded) outcomeOf(ctx context.Context, key chain.Key, c *course) (fate
 		start, err := g.entryWith(ctx, apiKey(fmt.Sprint("start/", h.Sequence)))
 		switch {
 		case err != nil:
-			return fate{}, err
+			return requestOutcome{}, err
 		case start == nil && valid:
-			return fate{"approved", "has not started: it waits for the caller to ask again", h}, nil
+			return requestOutcome{"approved", "has not started: it waits for the caller to ask again", h}, nil
 		case start == nil:
-			return fate{"expired", "was not run: the permit ended before the caller used it", h}, nil
+			return requestOutcome{"expired", "was not run: the permit ended before the caller used it", h}, nil
 		}
 		h = &start.Header
 	}
 	switch {
 	case !valid:
-		return fate{"unreported", "may have run: the permit has ended, and no outcome was reported", h}, nil
+		return requestOutcome{"unreported", "may have run: the permit has ended, and no outcome was reported", h}, nil
 	case !linked:
-		return fate{"permitted", "may run, and has not reported an outcome yet", h}, nil
+		return requestOutcome{"permitted", "may run, and has not reported an outcome yet", h}, nil
 	}
-	return fate{"started", "has started, and has not reported an outcome yet", h}, nil
+	return requestOutcome{"started", "has started, and has not reported an outcome yet", h}, nil
 }
 
 // reportOf returns the reported outcome of a permit. Its field by is nil if there is none.
-func (g *guarded) reportOf(ctx context.Context, permit *chain.Header) (fate, error) {
+func (g *guarded) reportOf(ctx context.Context, permit *chain.Header) (requestOutcome, error) {
 	workspace, kind, source, _ := gates.ParsePermitSubject(permit.Subject)
 	reports := func(e *chain.Entry) bool {
 		return e != nil && gates.BasisOf(e.Header.Verdict).Permit == permit.Sequence
@@ -183,37 +183,37 @@ func (g *guarded) reportOf(ctx context.Context, permit *chain.Header) (fate, err
 	_, id, _ := strings.Cut(permit.ID, "/"+permit.Principal+"/")
 	e, err := g.entryWith(ctx, chain.Key{Workspace: workspace, Source: source, ID: cmp.Or(id, permit.ID)})
 	if err != nil {
-		return fate{}, err
+		return requestOutcome{}, err
 	} else if reports(e) {
 		return g.reported(e), nil
 	}
 	if e, err = g.entryWith(ctx, apiKey(fmt.Sprint("forgo/", permit.Sequence))); err != nil {
-		return fate{}, err
+		return requestOutcome{}, err
 	} else if e != nil {
-		return fate{string(api.NotRun), "was not run: the caller gave the permit back", &e.Header}, nil
+		return requestOutcome{string(api.NotRun), "was not run: the caller gave the permit back", &e.Header}, nil
 	}
 	// Callers of Authorize may report under another ID.
 	f := chain.Filter{Workspace: workspace, Kind: kind, Source: source, Principal: permit.Principal, Cause: permit.Sequence, HasCause: true}
 	for record, err := range g.Node.Scan(ctx, f, permit.Sequence, g.View().Head().Size, false) {
 		if err != nil {
-			return fate{}, err
+			return requestOutcome{}, err
 		}
 		if e, err := record.Decode(); err != nil {
-			return fate{}, err
+			return requestOutcome{}, err
 		} else if reports(&e) {
 			return g.reported(&e), nil
 		}
 	}
-	return fate{}, nil
+	return requestOutcome{}, nil
 }
 
 // reported reads the outcome in the event that reports an operation.
-func (g *guarded) reported(e *chain.Entry) fate {
+func (g *guarded) reported(e *chain.Entry) requestOutcome {
 	h := &e.Header
 	if e.Envelope == nil && g.expired(&e.Record) {
-		return fate{"reported", "was reported, but the report has expired", h}
+		return requestOutcome{"reported", "was reported, but the report has expired", h}
 	} else if e.Envelope == nil {
-		return fate{"reported", "was reported, but the report was redacted", h}
+		return requestOutcome{"reported", "was reported, but the report was redacted", h}
 	}
 	members, _ := catalog.ReadObject(e.Envelope.Payload) // other payloads name no outcome
 	told, _ := catalog.ReadString(members[api.CallOutcome])
@@ -221,17 +221,17 @@ func (g *guarded) reported(e *chain.Entry) fate {
 	exited := err == nil
 	switch o := api.Outcome(told); {
 	case o == api.Undetermined:
-		return fate{told, "may have run: the caller doesn't know the outcome", h}
+		return requestOutcome{told, "may have run: the caller doesn't know the outcome", h}
 	case o == api.Succeeded, o == "" && exited && status == 0:
-		return fate{string(api.Succeeded), "succeeded", h}
+		return requestOutcome{string(api.Succeeded), "succeeded", h}
 	case o == "" && exited && members["problem"] != nil: // exonode exec couldn't start the command
-		return fate{string(api.NotRun), "was not run: the command could not be started", h}
+		return requestOutcome{string(api.NotRun), "was not run: the command could not be started", h}
 	case exited && status != 0:
-		return fate{string(api.Failed), fmt.Sprint("failed with exit status ", status), h}
+		return requestOutcome{string(api.Failed), fmt.Sprint("failed with exit status ", status), h}
 	case o == api.Failed:
-		return fate{told, "failed", h}
+		return requestOutcome{told, "failed", h}
 	}
-	return fate{"reported", "was reported", h}
+	return requestOutcome{"reported", "was reported", h}
 }
 
 // callOf returns the entry with the arguments of a permit that a principal requested. It returns nil if the permit

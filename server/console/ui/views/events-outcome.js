@@ -10,7 +10,7 @@ import { unsettled } from "./inbox-parts.js";
  * @typedef {import("../entries.js").Entry} Entry
  * @typedef {Parameters<typeof import("../dom.js").icon>[0]} Sign
  *
- * @typedef {object} Fate
+ * @typedef {object} Outcome
  * @property {[Sign, string]} [says]  Replaces the entry's own verdict.
  * @property {{kind: string, subject: string}} [event]  The event of the request.
  * @property {string} [summary]  Replaces the summary of the entry's payload.
@@ -36,7 +36,7 @@ const outcomes = {
  */
 const andThen = (says, state) => (outcomes[state] ? [outcomes[state][0], `${says[1]}; ${outcomes[state][1]}`] : says);
 
-/** @param {number} sequence @param {AbortSignal} signal @returns {Promise<Fate>} */
+/** @param {number} sequence @param {AbortSignal} signal @returns {Promise<Outcome>} */
 async function ofRequest(sequence, signal) {
 	/** @type {v1.Description} */
 	const { request: r, ending, decisions = [], outcome } = await rpc("GovernanceService/DescribeRequest", { sequence: String(sequence), ...local }, signal);
@@ -48,7 +48,7 @@ async function ofRequest(sequence, signal) {
 	return { says, event: concerns(r), summary: r.summary, request: r.sequence, pending: !ending || unsettled.includes(state) };
 }
 
-/** @param {number} sequence @param {AbortSignal} signal @returns {Promise<Fate>} */
+/** @param {number} sequence @param {AbortSignal} signal @returns {Promise<Outcome>} */
 async function ofCall(sequence, signal) {
 	/** @type {{calls: v1.Call[]}} */
 	const { calls: [call] } = await get("/v1/calls", { from: sequence, to: sequence + 1, consistency: "stale" }, signal);
@@ -58,7 +58,7 @@ async function ofCall(sequence, signal) {
 	return { says: verdict ? andThen(verdicts[verdict.decision], state) : outcomes[state], summary, pending: unsettled.includes(state) };
 }
 
-/** @param {number} sequence @param {AbortSignal} signal @returns {Promise<Fate>} */
+/** @param {number} sequence @param {AbortSignal} signal @returns {Promise<Outcome>} */
 async function ofPermit(sequence, signal) {
 	// A listing leaves out a permit that the caller may not see. Asking for the entry would record a refusal.
 	/** @type {{entries?: Entry[]}} */
@@ -69,7 +69,7 @@ async function ofPermit(sequence, signal) {
 
 /**
  * Finds the reason for a denial. Its payload has only codes, such as "forbidden".
- * @param {number} sequence @param {AbortSignal} signal @returns {Promise<Fate>}
+ * @param {number} sequence @param {AbortSignal} signal @returns {Promise<Outcome>}
  */
 async function ofDenial(sequence, signal) {
 	/** @type {import("../verdict.js").Verdict} */
@@ -78,8 +78,8 @@ async function ofDenial(sequence, signal) {
 }
 
 /**
- * Returns the function that asks for an entry's fate, unless the entry says it all.
- * @param {Entry} e @returns {((signal: AbortSignal) => Promise<Fate>) | undefined}
+ * Returns the function that asks for an entry's outcome, unless the entry says it all.
+ * @param {Entry} e @returns {((signal: AbortSignal) => Promise<Outcome>) | undefined}
  */
 export function inquiry({ workspace, kind, sequence, verdict, payload }) {
 	const { request, permit, decision } = verdict ?? {};
