@@ -6,13 +6,13 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/exonode/exonode/internal/repeats"
+	"github.com/exonode/exonode/internal/logdedup"
 )
 
 // gossipLog converts memberlist's log lines to records with a constant message, and collapses repeats.
 type gossipLog struct {
-	log     *slog.Logger
-	repeats repeats.Filter
+	log   *slog.Logger
+	dedup logdedup.Filter
 }
 
 // varying matches what differs between repeats of a line: ports, timeouts and counts. It
@@ -39,6 +39,6 @@ func (l *gossipLog) Write(line []byte) (int, error) {
 		}
 	}
 	text = strings.TrimSpace(strings.TrimPrefix(text, "memberlist:"))
-	l.repeats.Log(l.log, varying.ReplaceAllString(text, " "), level, "gossip", slog.String("detail", text))
+	l.dedup.Log(l.log, varying.ReplaceAllString(text, " "), level, "gossip", slog.String("detail", text))
 	return len(line), nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/conns"
-	"github.com/exonode/exonode/internal/repeats"
+	"github.com/exonode/exonode/internal/logdedup"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
@@ -106,7 +106,7 @@ func (n *network) unheard() []string {
 // runUnheard warns about members that respond to calls, but that gossip hasn't heard for two rounds. The
 // cluster works meanwhile, so nothing else would name the cause.
 func (n *network) runUnheard(ctx context.Context) error {
-	var log repeats.Filter
+	var log logdedup.Filter
 	var before []string
 	for wait.For(ctx, 2*regossip) {
 		now := slices.DeleteFunc(n.unheard(), func(id string) bool {

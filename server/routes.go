@@ -17,7 +17,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/chain/tlogwitness"
-	"github.com/exonode/exonode/internal/repeats"
+	"github.com/exonode/exonode/internal/logdedup"
 	"github.com/exonode/exonode/server/otlp"
 )
 
@@ -102,7 +102,7 @@ type service struct {
 	checking, trying, counting turn
 	// batches admits large deliveries. If they all shared the processors, all could outlast their senders' patience.
 	batches   turn
-	hookLog   repeats.Filter
+	hookLog   logdedup.Filter
 	summaries summaries
 }
 

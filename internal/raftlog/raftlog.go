@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/internal/repeats"
+	"github.com/exonode/exonode/internal/logdedup"
 )
 
 // Levels says at which level to log raft's lines. Levels that it lacks become Debug.
@@ -25,10 +25,10 @@ func New(log *slog.Logger, prefix string, levels Levels) hclog.Logger {
 }
 
 type sink struct {
-	log     *slog.Logger
-	prefix  string
-	levels  Levels
-	repeats repeats.Filter
+	log    *slog.Logger
+	prefix string
+	levels Levels
+	dedup  logdedup.Filter
 }
 
 // Accept implements hclog.SinkAdapter.
@@ -46,7 +46,7 @@ func (s *sink) Accept(_ string, from hclog.Level, msg string, args ...any) {
 		}
 		attrs = append(attrs, a)
 	}
-	s.repeats.Log(s.log, msg+"\x00"+peer, level, s.prefix+msg, attrs...)
+	s.dedup.Log(s.log, msg+"\x00"+peer, level, s.prefix+msg, attrs...)
 }
 
 // attrKey renames the keys that every log line of a node already has. It also renames "from" if the

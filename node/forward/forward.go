@@ -18,7 +18,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/backoff"
-	"github.com/exonode/exonode/internal/repeats"
+	"github.com/exonode/exonode/internal/logdedup"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/shared"
 )
@@ -75,7 +75,7 @@ type Forwarder struct {
 	*shared.Value[Positions]
 	chain  Chain
 	log    *slog.Logger
-	quiet  repeats.Filter
+	quiet  logdedup.Filter
 	paused atomic.Bool
 	voters func() (others []string, self bool)
 	// agreed has the other voters at the time of the last agreement. It is nil unless this node forwards.

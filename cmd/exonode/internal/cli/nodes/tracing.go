@@ -21,7 +21,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/exonode/exonode/internal/certfile"
-	"github.com/exonode/exonode/internal/repeats"
+	"github.com/exonode/exonode/internal/logdedup"
 	"github.com/exonode/exonode/internal/reread"
 )
 
@@ -45,7 +45,7 @@ func startTracing(ctx context.Context, files *reread.Set, version string, logger
 		logger.Warn("traces are off: OTLP over gRPC is not supported", "hint", "use http/protobuf, and the collector's port 4318")
 		return nil, func() {}, nil
 	}
-	var filter repeats.Filter
+	var filter logdedup.Filter
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
 		filter.Log(logger, "", slog.LevelWarn, "failed to export traces", slog.Any("error", err))
 	}))

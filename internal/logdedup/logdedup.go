@@ -1,6 +1,6 @@
-// Package repeats keeps a log readable while a library repeats a message, as raft and gossip do for
+// Package logdedup keeps a log readable while a library repeats a message, as raft and gossip do for
 // as long as a peer is down.
-package repeats
+package logdedup
 
 import (
 	"context"
