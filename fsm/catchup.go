@@ -335,18 +335,18 @@ func (c *Catchup) strayed() error {
 
 // chunk is a run of verified entries that aren't staged yet.
 type chunk struct {
-	c       *Catchup
-	head    chain.Head
-	fold    progress
-	owner   *gates.Owner // owns the tally in fold until it is staged
-	changed bool         // fold changed since the last stage
-	update  Update
-	bytes   int
-	foresee func() *chain.Expiry
+	c           *Catchup
+	head        chain.Head
+	fold        progress
+	owner       *gates.Owner // owns the tally in fold until it is staged
+	changed     bool         // fold changed since the last stage
+	update      Update
+	bytes       int
+	laterSweeps func() *chain.Expiry
 }
 
-func newChunk(c *Catchup, foresee func() *chain.Expiry) *chunk {
-	return &chunk{c: c, foresee: foresee, head: c.at, fold: c.fold.clone(), owner: new(gates.Owner)}
+func newChunk(c *Catchup, laterSweeps func() *chain.Expiry) *chunk {
+	return &chunk{c: c, laterSweeps: laterSweeps, head: c.at, fold: c.fold.clone(), owner: new(gates.Owner)}
 }
 
 func (k *chunk) full() bool {
@@ -368,7 +368,7 @@ func (k *chunk) add(record *chain.Record) error {
 		return err
 	}
 	k.changed = k.changed || folded.changed
-	if e.lacks && k.fold.lack(record, k.foresee) {
+	if e.lacks && k.fold.lack(record, k.laterSweeps) {
 		k.changed = true
 	}
 	if isAct(&e.header, chain.ExpireKind) {

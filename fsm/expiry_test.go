@@ -108,16 +108,16 @@ func (e erasing) Records(ctx context.Context, from, to uint64) iter.Seq2[chain.R
 	return e.Fetch(ctx, from, to)
 }
 
-// foreseeing is a peer that tells its sweeps in advance.
-type foreseeing struct{ erasing }
+// announcing is a peer that tells its sweeps in advance.
+type announcing struct{ erasing }
 
-func (f foreseeing) Foresee(context.Context) (*chain.Expiry, error) { return f.expiry, nil }
+func (f announcing) Foresee(context.Context) (*chain.Expiry, error) { return f.expiry, nil }
 
 // TestCatchUpOverSweeps checks that catch-up and imports accept exactly the absent payloads that the chain's own
 // sweeps cover, whatever the peer says in advance.
 func TestCatchUpOverSweeps(t *testing.T) {
 	for _, when := range []string{"before the manifest", "after the manifest"} {
-		for _, test := range []struct{ foresees, lies bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
+		for _, test := range []struct{ announces, lies bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
 			t.Run(fmt.Sprintf("%s %+v", when, test), func(t *testing.T) {
 				leader := newSweeping(t)
 				if when == "before the manifest" {
@@ -138,8 +138,8 @@ func TestCatchUpOverSweeps(t *testing.T) {
 					fsm.Fetcher
 					chain.Source
 				} = erased
-				if test.foresees {
-					peer = foreseeing{erased}
+				if test.announces {
+					peer = announcing{erased}
 				}
 
 				r := newReplica(t, ledgertest.NewMemory())
@@ -155,7 +155,7 @@ func TestCatchUpOverSweeps(t *testing.T) {
 				if err := r.Restore(receive(manifest)); (err != nil) != test.lies {
 					t.Errorf("restore: %v", err)
 				}
-				if rereads := len(erased.calls) - 2; test.foresees && !test.lies && when == "before the manifest" && rereads > 0 {
+				if rereads := len(erased.calls) - 2; test.announces && !test.lies && when == "before the manifest" && rereads > 0 {
 					t.Errorf("it read entries again: %v", erased.calls)
 				}
 				err := newReplica(t, ledgertest.NewMemory()).Import(testContext, peer, leader.View().Head(), func(uint64) {})

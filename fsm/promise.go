@@ -15,9 +15,9 @@ import (
 // meantime. So it asks its source for the sweeps in advance. It doesn't trust them: a sweep that explains a missing
 // envelope is a promise, and the entries count only once the chain has shown that very sweep.
 
-// foreseer is a Fetcher or a chain.Source that knows the chain's later sweeps. Without one, catch-up needs 8 bytes
+// sweepSource is a Fetcher or a chain.Source that knows the chain's later sweeps. Without one, catch-up needs 8 bytes
 // for each expired payload, and reads those entries twice.
-type foreseer interface {
+type sweepSource interface {
 	// Foresee returns what has expired at the source of the latest record.
 	Foresee(ctx context.Context) (*chain.Expiry, error)
 }
@@ -25,7 +25,7 @@ type foreseer interface {
 // foresight returns a function that asks a source for its sweeps when it is first called.
 func foresight(ctx context.Context, source any) func() *chain.Expiry {
 	var expiry *chain.Expiry
-	from, ask := source.(foreseer)
+	from, ask := source.(sweepSource)
 	return func() *chain.Expiry {
 		if ask {
 			expiry, _ = from.Foresee(ctx) // an older build doesn't answer, and catch-up works without
@@ -36,13 +36,13 @@ func foresight(ctx context.Context, source any) func() *chain.Expiry {
 }
 
 // lack notes that a record arrived without its envelope.
-func (p *progress) lack(r *chain.Record, foresee func() *chain.Expiry) (changed bool) {
+func (p *progress) lack(r *chain.Record, laterSweeps func() *chain.Expiry) (changed bool) {
 	if e, ok, _ := chain.ErasableOf(r); ok {
 		covers := func(s *chain.Sweep) bool { return s.Covers(e) }
 		if slices.ContainsFunc(p.promised, covers) {
 			return false
 		}
-		sweeps := foresee().Sweeps()
+		sweeps := laterSweeps().Sweeps()
 		if i := slices.IndexFunc(sweeps, covers); i >= 0 {
 			p.promised = append(p.promised, sweeps[i])
 			return true

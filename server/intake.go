@@ -145,7 +145,7 @@ func (s *service) bypassed(ctx context.Context, record, unreadable *chain.Event)
 	if record.Kind == "" || state.Policy() == nil {
 		return ""
 	}
-	foresee := func(ev *chain.Event) gates.Outlook {
+	predict := func(ev *chain.Event) gates.Outlook {
 		e := gates.Event{
 			Workspace: ev.Workspace, Source: ev.Source, ID: ev.ID, Kind: ev.Kind, Subject: ev.Subject,
 			Principal: caller.Principal, Credential: caller.Credential, Time: s.cfg.Node.Now().UnixNano(),
@@ -153,14 +153,14 @@ func (s *service) bypassed(ctx context.Context, record, unreadable *chain.Event)
 		e.Facts = state.FactsOf(&e, ev.Payload)
 		return state.Foresee(e)
 	}
-	switch own := foresee(record); {
+	switch own := predict(record); {
 	case !state.Open() && !state.Holds(caller.Principal, gates.Submitter, record.Workspace, record.Kind, unreadable.Source):
 		return fmt.Sprintf("%s is not allowed to submit %.140s", caller.Principal, record.Kind)
 	case own.Refused != "":
 		return fmt.Sprintf("the policy refuses %.140s (%s)", record.Kind, own.Refused)
 	case own.Verdict.Decision == chain.Deny:
 		return "the policy denies this " + record.Kind
-	case own.Verdict.Decision == chain.Escalate && !reflect.DeepEqual(own.Needs, foresee(unreadable).Needs):
+	case own.Verdict.Decision == chain.Escalate && !reflect.DeepEqual(own.Needs, predict(unreadable).Needs):
 		return fmt.Sprintf("%s requires an approval that %s doesn't", record.Kind, unreadable.Kind)
 	}
 	return ""

@@ -42,7 +42,7 @@ func (p *Pipeline) propose() bool {
 	if len(items) == 0 {
 		return false
 	}
-	view, now, ok := p.foresee(false)
+	view, now, ok := p.forecast(false)
 	if !ok {
 		p.retry(items, false)
 		return false
@@ -51,7 +51,7 @@ func (p *Pipeline) propose() bool {
 	exclusive := len(items) > 0 && needsOwnCommand(items[0]) && !postponed(items[0])
 	if exclusive {
 		p.acquire(cap(p.slots) - 1) // all slots, with the caller's
-		if view, now, ok = p.foresee(true); !ok {
+		if view, now, ok = p.forecast(true); !ok {
 			p.retry(items, false)
 			p.free(cap(p.slots) - 1)
 			return false

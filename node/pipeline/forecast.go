@@ -33,10 +33,10 @@ func (p *Pipeline) drain() {
 	p.free(cap(p.slots) - 1)
 }
 
-// foresee returns the state to evaluate the next command against, and the command's timestamp. ok
+// forecast returns the state to evaluate the next command against, and the command's timestamp. ok
 // is false if this node's clock is in doubt. The caller holds a slot. If exclusive is set, no other
 // command is in flight.
-func (p *Pipeline) foresee(exclusive bool) (forecast *fsm.Forecast, stamp int64, ok bool) {
+func (p *Pipeline) forecast(exclusive bool) (forecast *fsm.Forecast, stamp int64, ok bool) {
 	// Read the clock before checking it. Don't keep a doubtful time, since later timestamps would
 	// continue from it.
 	now := p.cfg.Clock().UnixNano()
