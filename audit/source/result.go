@@ -125,7 +125,7 @@ func (p *program) result() *Result {
 		}
 	}
 	p.markUnreached()
-	p.sweep(r.leaky())
+	p.scanSkipped(r.leaky())
 	res := &Result{Module: p.path, Root: p.root, Packages: len(p.selected), Changes: []Change{}, Findings: []Finding{}, Exemptions: []Exemption{}, Problems: p.problems, Skipped: p.skippedFiles()}
 	var changes []*change
 	for _, c := range p.places {

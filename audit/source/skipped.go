@@ -99,10 +99,10 @@ func imports(f *ast.File) (paths []string) {
 	return paths
 }
 
-// sweep notes the calls in skipped files that may change something. Without types, it judges them by their names.
+// scanSkipped notes the calls in skipped files that may change something. Without types, it judges them by their names.
 // Leaky are the module's functions that leave the record of a change to their callers.
-func (p *program) sweep(leaky map[*types.Func]Effect) {
-	s := &sweeper{program: p, named: map[string]Effect{}, used: map[string][]string{}}
+func (p *program) scanSkipped(leaky map[*types.Func]Effect) {
+	s := &skippedScanner{program: p, named: map[string]Effect{}, used: map[string][]string{}}
 	note := func(name string, effect Effect) { s.named[name] = min(cmp.Or(s.named[name], effect), effect) }
 	for f, effect := range leaky {
 		if f.Signature().Recv() == nil {
@@ -135,14 +135,14 @@ func (p *program) sweep(leaky map[*types.Func]Effect) {
 // anyType stands between a package and a method, since the receiver's type isn't known.
 const anyType = ".*."
 
-type sweeper struct {
+type skippedScanner struct {
 	*program
 	named map[string]Effect   // functions and methods, by their full names
 	used  map[string][]string // the imports of each package
 	all   []string            // and of the module
 }
 
-func (s *sweeper) file(f *file) {
+func (s *skippedScanner) file(f *file) {
 	for _, d := range f.syntax.Decls {
 		ast.Inspect(d, func(n ast.Node) bool {
 			call, ok := n.(*ast.CallExpr)
@@ -160,7 +160,7 @@ func (s *sweeper) file(f *file) {
 }
 
 // judge returns the name of a call, and what it may change.
-func (s *sweeper) judge(f *file, call *ast.CallExpr) (string, Effect) {
+func (s *skippedScanner) judge(f *file, call *ast.CallExpr) (string, Effect) {
 	if name, ok := call.Fun.(*ast.Ident); ok {
 		return name.Name, s.named[f.pkg+"."+name.Name]
 	}

@@ -122,7 +122,7 @@ func (g *Group) Undo(keep ...string) (err error) {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(filepath.Dir(g.journal.path), filepath.Base(m.Tree))))
 		case m.Sum == nil:
 			_ = syscall.Rmdir(m.Path) // only if it is empty
-			Sweep(filepath.Dir(m.Path))
+			RemoveLeftovers(filepath.Dir(m.Path))
 		case !slices.ContainsFunc(keep, func(k string) bool { return sameFile(k, m.Path) }):
 			if b, unread := os.ReadFile(m.Path); unread == nil && bytes.Equal(sum(b), m.Sum) {
 				err = errors.Join(err, os.Remove(m.Path))

@@ -24,7 +24,7 @@ type Journal struct {
 func OpenJournal(target string) (*Journal, error) {
 	dir, name := filepath.Split(filepath.Clean(target))
 	j := &Journal{path: filepath.Join(dir, UnfinishedPrefix+"unfinished-"+name)}
-	Sweep(filepath.Dir(j.path))
+	RemoveLeftovers(filepath.Dir(j.path))
 	err := j.open()
 	if err != nil {
 		if j.f != nil {
@@ -65,7 +65,7 @@ func ownedAsNew(info fs.FileInfo, dir string) bool {
 		return false
 	}
 	made, err := f.Stat()
-	_ = removeOpen(f, path) // or else the next sweep does
+	_ = removeOpen(f, path) // or else the next RemoveLeftovers does
 	return err == nil && owner(made) == owner(info)
 }
 

@@ -30,7 +30,7 @@ func wantFiles(t *testing.T, dir string, want ...string) {
 	}
 }
 
-// TestSweep checks that a sweep removes what killed commands left, and nothing else.
+// TestSweep checks that RemoveLeftovers removes what killed commands left, and nothing else.
 func TestSweep(t *testing.T) {
 	dir := t.TempDir()
 	live, err := NewTempDir(dir, "live")
@@ -49,7 +49,7 @@ func TestSweep(t *testing.T) {
 		}
 		must(t, os.Chtimes(filepath.Join(dir, old), time.Time{}, time.Now().Add(-2*time.Hour)))
 		link(t, dir, "exonode-notes.tmp", linked)
-		Sweep(dir) // as another command would, while this one writes
+		RemoveLeftovers(dir) // as another command would, while this one writes
 		return nil
 	}))
 	wantFiles(t, dir, want...)

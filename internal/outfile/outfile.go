@@ -2,7 +2,7 @@
 // interrupt or a kill never leaves half a result, and the next run removes whatever else is left:
 //
 //   - A result is written under a temporary name, and then renamed (Write, Create, WriteDir).
-//   - A temporary file or directory is locked while its process lives. Sweep removes the others.
+//   - A temporary file or directory is locked while its process lives. RemoveLeftovers removes the others.
 //   - A command with several steps notes them in a Journal, from which it finishes or undoes them (Group).
 //
 // A node's own files use package durable instead.
@@ -184,7 +184,7 @@ func CheckWritable(path string) error {
 func Create(path string, content []byte, perm fs.FileMode) (err error) {
 	dir := filepath.Dir(path)
 	if _, err := claim(path); err != nil {
-		Sweep(dir)
+		RemoveLeftovers(dir)
 		return err
 	}
 	f, name, err := createFile(dir, path, perm)

@@ -31,13 +31,13 @@ var errBusy = errors.New("another command is writing it")
 // keptFile marks a temporary directory that stays.
 const keptFile = "KEPT"
 
-// hugeDirs holds directories with so many files that a process sweeps them only once.
+// hugeDirs holds directories with so many files that a process cleans them only once.
 var hugeDirs sync.Map
 
-// Sweep removes the temporary files and directories that killed commands left in a directory. All functions
+// RemoveLeftovers removes the temporary files and directories that killed commands left in a directory. All functions
 // that create one call it first. It ignores errors: the next command tries again.
-func Sweep(dir string) {
-	if _, swept := hugeDirs.Load(dir); swept {
+func RemoveLeftovers(dir string) {
+	if _, cleaned := hugeDirs.Load(dir); cleaned {
 		return
 	}
 	entries, _ := os.ReadDir(dir)
@@ -94,10 +94,10 @@ func stillAt(f *os.File, path string) bool {
 	return errOpen == nil && errName == nil && os.SameFile(is, named)
 }
 
-// create sweeps a directory, and has open create something there under a random name. It returns it locked,
-// unless the file system has no locks. Sweep then leaves it alone, too.
+// create removes a directory's leftovers, and has open create something there under a random name. It returns it locked,
+// unless the file system has no locks. RemoveLeftovers then leaves it alone, too.
 func create(dir, prefix string, open func(path string) (*os.File, error)) (f *os.File, path string, err error) {
-	Sweep(dir)
+	RemoveLeftovers(dir)
 	for range 10 {
 		path = filepath.Join(dir, prefix+rand.Text()[:10]+".tmp")
 		if f, err = open(path); errors.Is(err, errBusy) {
@@ -109,7 +109,7 @@ func create(dir, prefix string, open func(path string) (*os.File, error)) (f *os
 			Reached("created")
 			return f, path, nil
 		}
-		_ = removeOpen(f, path) // another command swept it before it was locked
+		_ = removeOpen(f, path) // another command removed it before it was locked
 	}
 	return nil, "", &fs.PathError{Op: "create", Path: path, Err: errBusy}
 }
@@ -166,7 +166,7 @@ func newTempDir(parent, prefix string) (*TempDir, error) {
 			return nil, err
 		}
 		f, err := os.Open(path)
-		if errors.Is(err, fs.ErrNotExist) { // swept already
+		if errors.Is(err, fs.ErrNotExist) { // removed already
 			err = errBusy
 		}
 		return f, err

@@ -24,7 +24,7 @@ type queue struct {
 	ticket uint64
 	closed bool
 	// bound and urgent are the numbers of such items. abandoned is at least the number of items
-	// that callers abandoned since the last sweep.
+	// that callers abandoned since the last call of dropAbandoned.
 	bound, urgent, abandoned int
 }
 
@@ -79,7 +79,7 @@ func (q *queue) full(items, bytes, urgent int) bool {
 			urgent > 0 && q.urgent+urgent > maxUrgent
 	}
 	if q.abandoned > 0 && over() {
-		q.sweep()
+		q.dropAbandoned()
 	}
 	return over()
 }
@@ -178,12 +178,12 @@ func (q *queue) forget(n int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.abandoned += n; 4*q.abandoned >= len(q.items)-q.head {
-		q.sweep()
+		q.dropAbandoned()
 	}
 }
 
-// sweep removes items that their callers abandoned. The caller holds q.mu.
-func (q *queue) sweep() {
+// dropAbandoned removes items that their callers abandoned. The caller holds q.mu.
+func (q *queue) dropAbandoned() {
 	q.remove(func(it *item) bool { return it.state.Load() == cancelled || it.abandoned.Load() })
 	q.abandoned = 0
 }
