@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/calls"
 	"github.com/exonode/exonode/server/describe"
 )
 
@@ -273,11 +274,11 @@ func (g *guarded) Ended(ctx context.Context, request uint64) (gates.Request, str
 	}
 	it := requestItem(&r)
 	if !g.visibility(ctx).sees(it) {
-		c, err := g.historyOf(ctx, chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID})
+		c, err := calls.HistoryOf(ctx, unguarded{g.Node}, chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID})
 		if err != nil {
 			return gates.Request{}, "", err
 		}
-		it.deciders = c.deciders()
+		it.deciders = c.Deciders()
 	}
 	if !g.shows(ctx, it, request) {
 		return gates.Request{}, "", NoRequest(request)

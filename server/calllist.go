@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"math"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/calls"
 	"github.com/exonode/exonode/server/describe"
 )
 
@@ -234,36 +234,16 @@ func (g *guarded) visibleCall(ctx context.Context, record *chain.Record, session
 	return &call, err
 }
 
-// historyOfCall returns the history of a call's permit. It is empty if the call has none, or another request took its ID.
-func (g *guarded) historyOfCall(ctx context.Context, call *chain.Header) (requestHistory, error) {
-	c, err := g.historyOf(ctx, apiKey(describe.PermitID(call)))
-	if err != nil || c.last == nil {
-		return requestHistory{}, err
-	}
-	first := c.last
-	if c.request != 0 && c.request != first.Header.Sequence {
-		if first, err = g.entryAt(ctx, c.request); err != nil {
-			return requestHistory{}, err
-		}
-	}
-	kind, subject, _ := describe.Called(call)
-	if h := &first.Header; !slices.Contains(h.Causes, call.Sequence) || h.Subject != gates.PermitSubject(call.Workspace, kind, call.Source, subject) {
-		return requestHistory{}, nil
-	}
-	c.first = first
-	return c, nil
-}
-
 // seesHistory reports whether a history has a request, and the caller may see that request's entry.
-func (g *guarded) seesHistory(ctx context.Context, c *requestHistory) (bool, error) {
-	if c.request == 0 {
+func (g *guarded) seesHistory(ctx context.Context, c *callHistory) (bool, error) {
+	if c.Request == 0 {
 		return false, nil
 	}
-	if r, pending := g.View().Gates().Request(c.request); pending {
+	if r, pending := g.View().Gates().Request(c.Request); pending {
 		return g.visibility(ctx).sees(requestedItem(&r)), nil
 	}
-	it, err := g.requestAt(ctx, c.request)
-	it.deciders = c.deciders()
+	it, err := g.requestAt(ctx, c.Request)
+	it.deciders = c.Deciders()
 	return err == nil && g.visibility(ctx).sees(it), err
 }
 
@@ -291,10 +271,10 @@ func (s *service) describeCall(ctx context.Context, call *chain.Entry, known pol
 	}
 	out.Kind, out.Subject, _ = describe.Called(h)
 	c, err := g.historyOfCall(ctx, h)
-	if err != nil || c.last == nil {
+	if err != nil || c.Last == nil {
 		return out, err
 	}
-	o, err := g.outcomeOf(ctx, apiKey(describe.PermitID(h)), &c)
+	o, err := calls.OutcomeOf(ctx, unguarded{g.Node}, calls.PermitKeyOf(h), &c.History)
 	if err != nil {
 		return out, err
 	}
@@ -306,19 +286,19 @@ func (s *service) describeCall(ctx context.Context, call *chain.Entry, known pol
 	if !whole {
 		var failed error
 		verdict, err = g.seesEntry(ctx, c.first.Header.Sequence)
-		result, failed = g.seesEntry(ctx, o.by.Sequence)
+		result, failed = g.seesEntry(ctx, o.By.Sequence)
 		if err = cmp.Or(err, failed); err != nil {
 			return out, err
 		}
 	}
 	if result {
-		out.Outcome = &outcomeJSON{o.state, o.text, o.by.Sequence, view.Time(o.by.Time)}
+		out.Outcome = &outcomeJSON{o.State, o.Text, o.By.Sequence, view.Time(o.By.Time)}
 	}
 	if !verdict {
 		return out, nil
 	}
-	for _, d := range c.decisions {
-		out.Decisions = append(out.Decisions, decisionJSON{d.sequence, view.Time(d.time), d.principal, d.approved, d.reason})
+	for _, d := range c.Decisions {
+		out.Decisions = append(out.Decisions, decisionJSON{d.Sequence, view.Time(d.Time), d.Principal, d.Approved, d.Reason})
 	}
 	v := c.first.Header.Verdict
 	if v == nil {

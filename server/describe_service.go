@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/calls"
 	"github.com/exonode/exonode/internal/wording"
 	"github.com/exonode/exonode/server/describe"
 )
@@ -85,28 +86,28 @@ func (s *service) describeEnded(ctx context.Context, request uint64) (*exonodev1
 		Gate: r.Gate, Actor: r.Actor, Title: describe.Title(r.Workspace, r.Kind, r.Subject),
 	}}
 	key := chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID}
-	c, err := s.node.historyOf(ctx, key)
+	c, err := calls.HistoryOf(ctx, unguarded{s.node.Node}, key)
 	if err != nil {
 		return nil, err
 	}
-	record, err := s.node.recordFor(ctx, request, item{deciders: c.deciders()})
+	record, err := s.node.recordFor(ctx, request, item{deciders: c.Deciders()})
 	if api.CodeOf(err) == api.Unauthorized {
 		out.Unseen = "the event " + describe.NoLongerVisible
 		return out, nil
 	}
-	if err = s.describeEvent(ctx, out, &record, err); err != nil || c.last == nil {
+	if err = s.describeEvent(ctx, out, &record, err); err != nil || c.Last == nil {
 		return out, err
 	}
-	for _, d := range c.decisions {
+	for _, d := range c.Decisions {
 		out.Decisions = append(out.Decisions, &exonodev1.RequestDecision{
-			Sequence: d.sequence, Principal: d.principal, Approved: d.approved, Reason: d.reason, TimeUnixNano: d.time,
+			Sequence: d.Sequence, Principal: d.Principal, Approved: d.Approved, Reason: d.Reason, TimeUnixNano: d.Time,
 		})
 	}
-	o, err := s.node.outcomeOf(ctx, key, &c)
+	o, err := calls.OutcomeOf(ctx, unguarded{s.node.Node}, key, &c)
 	if err != nil {
 		return nil, err
 	}
-	out.Outcome = &exonodev1.RequestOutcome{State: o.state, Text: o.text, Sequence: o.by.Sequence, TimeUnixNano: o.by.Time}
+	out.Outcome = &exonodev1.RequestOutcome{State: o.State, Text: o.Text, Sequence: o.By.Sequence, TimeUnixNano: o.By.Time}
 	return out, nil
 }
 

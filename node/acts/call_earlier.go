@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/calls"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
 )
@@ -111,14 +112,14 @@ func (c *asking) findEarlier(ctx context.Context) (p api.CallPermit, err error) 
 				return p, err
 			}
 			if e.Header.Verdict.Request != 0 {
-				keys = append(keys, actKey(e.Header.ID))
+				keys = append(keys, calls.ActKey(e.Header.ID))
 			}
 		}
 	}
 	subject := gates.PermitSubject(c.Workspace, c.Kind, c.Source, c.Subject)
 	for _, r := range view.Gates().Requests() {
 		if r.Actor == c.caller.Principal && r.Subject == subject {
-			keys = append(keys, actKey(r.ID))
+			keys = append(keys, calls.ActKey(r.ID))
 		}
 	}
 	seen := 0
@@ -133,7 +134,7 @@ func (c *asking) findEarlier(ctx context.Context) (p api.CallPermit, err error) 
 		if err != nil || e.Envelope == nil || json.Unmarshal(e.Envelope.Payload, &asked) != nil {
 			return p, cmp.Or(err, fmt.Errorf("request %d can't be read", e.Header.Sequence))
 		}
-		if key := actKey(asked.ID); asked.Subject == subject && !slices.Contains(keys, key) {
+		if key := calls.ActKey(asked.ID); asked.Subject == subject && !slices.Contains(keys, key) {
 			if slot, _, _ := c.chain.Slot(key); slot.State != chain.SlotSealed || slot.Sequence >= view.Head().Size {
 				keys = append(keys, key)
 			}
@@ -147,7 +148,7 @@ func (c *asking) findEarlier(ctx context.Context) (p api.CallPermit, err error) 
 		if err != nil {
 			return p, err
 		}
-		if e.attempt() != "" && e.attempt() == nameOf(&e.call.Header) && c.same(&e) { // a call with an ID keeps its approval
+		if e.attempt() != "" && e.attempt() == calls.Name(e.call.Header.ID, e.call.Header.Principal) && c.same(&e) { // a call with an ID keeps its approval
 			if p, err := c.answerFrom(ctx, &e); !errors.Is(err, errAnew) {
 				return p, err
 			}
@@ -195,24 +196,24 @@ func (c *asking) waits(e *earlier) error {
 		fmt.Sprintf("repeat the call once request %d is approved; `exonode request show %[1]d` lists the missing approvals", seq))
 }
 
-func startKey(permit uint64) chain.Key { return actKey(fmt.Sprintf("start/%d", permit)) }
-func forgoKey(permit uint64) chain.Key { return actKey(fmt.Sprintf("forgo/%d", permit)) }
+// entryWith returns the entry that holds an ID, or nil.
+func (a *Acts) entryWith(ctx context.Context, key chain.Key) (*chain.Entry, error) {
+	slot, used, err := a.chain.Slot(key)
+	if err != nil || !used {
+		return nil, err
+	}
+	e, err := a.applied(ctx, slot.Sequence)
+	return &e, err
+}
 
-// holder returns the attempt that has got a permit, or "". A permit that needed no approval belongs to the attempt
-// that asked for it. Any other belongs to the first one that takes it, since the one that asked may be gone.
+// holder returns the attempt that has got a permit, or "".
 func (a *Acts) holder(ctx context.Context, permit *chain.Entry) (string, error) {
-	e := *permit
-	if permit.Header.Verdict.Request != 0 {
-		slot, used, err := a.chain.Slot(startKey(permit.Header.Sequence))
-		if err != nil || !used {
-			return "", err
-		}
-		if e, err = a.applied(ctx, slot.Sequence); err != nil {
-			return "", err
-		}
+	e, err := calls.Start(ctx, a.entryWith, permit)
+	if err != nil || e == nil {
+		return "", err
 	}
 	var by struct{ Call, Attempt string }
-	err := json.Unmarshal(e.Envelope.Payload, &by)
+	err = json.Unmarshal(e.Envelope.Payload, &by)
 	return by.Call + by.Attempt, err
 }
 
@@ -223,11 +224,10 @@ func (c *asking) take(ctx context.Context, e *earlier) (p api.CallPermit, err er
 	if err != nil {
 		return p, err
 	}
-	open := c.chain.View().Gates().Permit(seq)
-	valid := open != nil && c.chain.Now().UnixNano() < open.Expires
+	valid := calls.Valid(c.chain.View(), seq, c.chain.Now())
 	if holder == "" && valid {
 		start := catalog.GovernanceStart{PermitSeq: int64(seq), Attempt: c.Attempt}
-		_, err := c.SealHere(ctx, c.caller, nodeapi.Act{ID: startKey(seq).ID, Payload: start, Cause: seq})
+		_, err := c.SealHere(ctx, c.caller, nodeapi.Act{ID: calls.StartKey(seq).ID, Payload: start, Cause: seq})
 		switch api.CodeOf(err) {
 		case "", api.Conflict:
 			if holder, err = c.holder(ctx, &e.last); err != nil {
@@ -241,10 +241,10 @@ func (c *asking) take(ctx context.Context, e *earlier) (p api.CallPermit, err er
 	switch {
 	case holder == c.Attempt && valid:
 		return c.granted(ctx, seq)
-	case holder == "", holder != c.Attempt && (c.ID == "" || c.used(forgoKey(seq))):
+	case holder == "", holder != c.Attempt && (c.ID == "" || c.used(calls.ForgoKey(seq))):
 		return p, errAnew
 	}
-	slot, _, err := c.chain.Slot(outcomeKey(&e.call.Header))
+	slot, _, err := c.chain.Slot(calls.OutcomeKey(&e.call.Header))
 	if err == nil && slot.State == chain.SlotSealed {
 		done := errorAt(slot.Sequence, api.Taken, fmt.Sprintf("this call has run: its outcome is entry %d", slot.Sequence), "to run it again, use a new id")
 		done.Field = "outcome"

@@ -10,13 +10,9 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/calls"
 	"github.com/exonode/exonode/internal/nodeapi"
 )
-
-// outcomeKey returns the key of the event that reports a call.
-func outcomeKey(call *chain.Header) chain.Key {
-	return chain.Key{Workspace: call.Workspace, Source: call.Source, ID: nameOf(call)}
-}
 
 // caseless returns the same text for names that differ only in case. Conditions can't read such a pair.
 func caseless(name string) string { return strings.ToLower(strings.ToUpper(name)) }
@@ -41,7 +37,7 @@ func (a *Acts) Tell(ctx context.Context, caller nodeapi.Caller, seq uint64, r ap
 	if call.Header.Sequence == 0 {
 		return ack, errorAt(seq, api.Precondition, fmt.Sprintf("permit %d does not belong to a call", seq), "submit its event with the permit as a cause")
 	}
-	if holder, err := a.holder(ctx, &permit); err != nil || holder == "" || a.used(forgoKey(seq)) {
+	if holder, err := a.holder(ctx, &permit); err != nil || holder == "" || a.used(calls.ForgoKey(seq)) {
 		return ack, cmp.Or[error](err, errorAt(seq, api.Conflict, fmt.Sprintf("permit %d was never taken, or was given back", seq), "ask for the call, and run it only after it is permitted"))
 	}
 	arguments := object{text: []byte("{}")}
@@ -59,7 +55,7 @@ func (a *Acts) Tell(ctx context.Context, caller nodeapi.Caller, seq uint64, r ap
 			return ack, &api.Error{Code: api.BadField, Field: "result", Message: fmt.Sprintf("result has the member %.80q, which names an argument of the call if case is ignored", name), Hint: "use another name"}
 		}
 	}
-	h, key := &call.Header, outcomeKey(&call.Header)
+	h, key := &call.Header, calls.OutcomeKey(&call.Header)
 	event := chain.Event{
 		Workspace: key.Workspace, Source: key.Source, ID: key.ID, Causes: []uint64{h.Sequence, seq}, ContentType: "application/json",
 		Payload: joined(arguments.text, result.text, fmt.Appendf(nil, "{%q:%q}", api.CallOutcome, r.Outcome)),
@@ -92,7 +88,7 @@ func (a *Acts) Tell(ctx context.Context, caller nodeapi.Caller, seq uint64, r ap
 
 // forgo gives a permit back. If the permit is already closed, the report contradicts the chain, which is a conflict.
 func (a *Acts) forgo(ctx context.Context, caller nodeapi.Caller, seq uint64) (nodeapi.Ack, error) {
-	ack, err := a.Seal(ctx, caller, nodeapi.Act{ID: forgoKey(seq).ID, Payload: catalog.GovernanceForgo{PermitSeq: int64(seq)}, Cause: seq})
+	ack, err := a.Seal(ctx, caller, nodeapi.Act{ID: calls.ForgoKey(seq).ID, Payload: catalog.GovernanceForgo{PermitSeq: int64(seq)}, Cause: seq})
 	if api.CodeOf(err) != api.Precondition {
 		return ack, err
 	}

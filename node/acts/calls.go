@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"strings"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -15,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/calls"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
 )
@@ -86,26 +86,8 @@ func (a *Acts) used(key chain.Key) bool {
 	return used
 }
 
-// roundID returns the ID of an entry of a call, such as "permit/ann/invoice-7" or "permit-2/ann/invoice-7".
-func roundID(what string, round int, principal, name string) string {
-	if round > 1 {
-		what += fmt.Sprintf("-%d", round)
-	}
-	return what + "/" + principal + "/" + name
-}
-
-// nameOf returns the name in the ID of the entry with a call's arguments.
-func nameOf(call *chain.Header) string {
-	_, rest, _ := strings.Cut(call.ID, "/")
-	return strings.TrimPrefix(rest, call.Principal+"/")
-}
-
-func actKey(id string) chain.Key {
-	return chain.Key{Workspace: catalog.SystemWorkspace, Source: sourceAPI, ID: id}
-}
-
 func (c *asking) permitKey(round int) chain.Key {
-	return actKey(roundID("permit", round, c.caller.Principal, cmp.Or(c.ID, c.Attempt)))
+	return calls.PermitKey(round, c.caller.Principal, cmp.Or(c.ID, c.Attempt))
 }
 
 // begin records a call's arguments, and has its gate decide. It returns errAnew if another request was faster.
@@ -167,13 +149,13 @@ func (c *asking) checkID(ctx context.Context) error {
 	for _, r := range view.Gates().Requests() {
 		workspace, _, source, _ := gates.ParsePermitSubject(r.Subject)
 		if gates.IsPermit(r.Workspace, r.Kind) && r.Actor != c.caller.Principal && workspace == c.Workspace && source == c.Source &&
-			nameOf(&chain.Header{ID: r.ID, Principal: r.Actor}) == c.ID {
+			calls.Name(r.ID, r.Actor) == c.ID {
 			return claimed(r.Sequence)
 		}
 	}
 	for _, p := range view.Gates().Permits() {
 		if p.Principal != c.caller.Principal && p.Workspace == c.Workspace && p.Source == c.Source && !p.Emergency {
-			if e, err := c.entry(ctx, p.Sequence); err != nil || nameOf(&e.Header) == c.ID {
+			if e, err := c.entry(ctx, p.Sequence); err != nil || calls.Name(e.Header.ID, e.Header.Principal) == c.ID {
 				return cmp.Or(err, claimed(p.Sequence))
 			}
 		}
@@ -207,7 +189,7 @@ type linkedPermit struct {
 func (a *Acts) sealCall(ctx context.Context, caller nodeapi.Caller, l linkedPermit, arguments object) (nodeapi.Ack, error) {
 	of := &l.Permit
 	call := pipeline.Proposed(caller, &chain.Event{
-		Workspace: of.Workspace, Source: of.Source, ID: roundID("call", l.Round, caller.Principal, l.Name), Kind: catalog.KindGovernanceCall,
+		Workspace: of.Workspace, Source: of.Source, ID: calls.ArgumentsID(l.Round, caller.Principal, l.Name), Kind: catalog.KindGovernanceCall,
 		Subject: gates.CallSubject(of.Kind, of.Subject), Payload: l.Arguments, ContentType: "application/json", Extensions: l.Extensions,
 	})
 	ack, err := a.propose(ctx, caller, call)
@@ -225,7 +207,7 @@ func (a *Acts) sealCall(ctx context.Context, caller nodeapi.Caller, l linkedPerm
 		return ack, err
 	}
 	of.ArgsHash = gates.CallLink(seq)
-	permit := permitProposal(caller, roundID("permit", l.Round, caller.Principal, l.Name), of, l.Effect, l.Arguments)
+	permit := permitProposal(caller, calls.PermitKey(l.Round, caller.Principal, l.Name).ID, of, l.Effect, l.Arguments)
 	permit.Causes = []uint64{seq}
 	return a.propose(ctx, caller, permit)
 }
@@ -242,7 +224,7 @@ func otherCall(e *chain.Entry) error {
 func permitProposal(caller nodeapi.Caller, id string, permit *catalog.GovernancePermit, effect *chain.Effect, arguments []byte) fsm.Proposal {
 	payload, _ := json.Marshal(permit) // its effect is valid JSON
 	p := pipeline.Proposed(caller, &chain.Event{
-		Workspace: catalog.SystemWorkspace, Source: sourceAPI, ID: id, Kind: catalog.KindGovernancePermit, Payload: payload, ContentType: "application/json",
+		Workspace: catalog.SystemWorkspace, Source: calls.Source, ID: id, Kind: catalog.KindGovernancePermit, Payload: payload, ContentType: "application/json",
 		Subject: gates.PermitSubject(permit.Workspace, permit.Kind, permit.Source, permit.Subject), DeclaredEffect: effect,
 	})
 	p.Arguments = arguments

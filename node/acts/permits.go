@@ -10,6 +10,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/calls"
 	"github.com/exonode/exonode/internal/nodeapi"
 )
 
@@ -54,7 +55,7 @@ func (a *Acts) Authorize(ctx context.Context, caller nodeapi.Caller, q nodeapi.A
 		return ack, 0, err
 	}
 	name := cmp.Or(q.ID, CallID())
-	key := actKey(roundID("permit", 1, caller.Principal, name))
+	key := calls.PermitKey(1, caller.Principal, name)
 	if slot, used, _ := a.chain.Slot(key); used { // if the store fails, sealing reports it
 		return a.authorized(ctx, slot, q)
 	}

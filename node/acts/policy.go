@@ -5,9 +5,8 @@ import (
 	"errors"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/calls"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
 )
@@ -34,13 +33,13 @@ func (a *Acts) Amend(ctx context.Context, caller nodeapi.Caller, m nodeapi.Amend
 		s.FromRevision, s.ToRevision = int64(m.From), int64(m.From)+1
 		act.Payload = s
 	}
-	b, err := a.encode(sourceAPI, act)
+	b, err := a.encode(calls.Source, act)
 	if err != nil {
 		return 0, err
 	}
 	// An amendment that is sent again after it took effect is a duplicate. Don't check it
 	// against the policy that it put in force.
-	if _, known, err := a.chain.Slot(chain.Key{Workspace: catalog.SystemWorkspace, Source: sourceAPI, ID: m.ID}); err != nil {
+	if _, known, err := a.chain.Slot(calls.ActKey(m.ID)); err != nil {
 		return 0, err
 	} else if !known {
 		if err := state.CheckAmendment(b.Acts[0].Kind, caller.Principal, b.Acts[0].Payload); err != nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/calls"
 	"github.com/exonode/exonode/internal/idtoken"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
@@ -29,9 +30,8 @@ import (
 	"github.com/exonode/exonode/transport"
 )
 
-// The sources of acts.
+// The sources of acts, besides calls.Source.
 const (
-	sourceAPI       = "exonode:api"
 	sourceCatalog   = "exonode:catalog"
 	sourceRedaction = "exonode:redaction" // also of holds
 )
@@ -128,12 +128,12 @@ func (a *Acts) encode(source string, acts ...nodeapi.Act) (batch, error) {
 
 // Seal implements nodeapi.Acts.
 func (a *Acts) Seal(ctx context.Context, caller nodeapi.Caller, act nodeapi.Act) (nodeapi.Ack, error) {
-	return a.seal(ctx, caller, sourceAPI, act)
+	return a.seal(ctx, caller, calls.Source, act)
 }
 
 // SealHere is like Seal, for acts that only the leader can prepare. It fails if this node does not lead.
 func (a *Acts) SealHere(ctx context.Context, caller nodeapi.Caller, act nodeapi.Act) (nodeapi.Ack, error) {
-	b, err := a.encode(sourceAPI, act)
+	b, err := a.encode(calls.Source, act)
 	if err != nil {
 		return nodeapi.Ack{}, err
 	}
@@ -180,7 +180,7 @@ func throughLeader[Q, A any](ctx context.Context, a *Acts, do Operation[Q, A], c
 
 // commit submits acts on the leader.
 func (a *Acts) commit(ctx context.Context, caller nodeapi.Caller, b batch) (ack nodeapi.Ack, err error) {
-	if !slices.Contains([]string{sourceAPI, sourceCatalog, sourceRedaction}, b.Source) {
+	if !slices.Contains([]string{calls.Source, sourceCatalog, sourceRedaction}, b.Source) {
 		return ack, fmt.Errorf("acts cannot have source %q", b.Source)
 	}
 	proposals := make([]fsm.Proposal, len(b.Acts))

@@ -1,18 +1,17 @@
 package describe
 
 import (
-	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/calls"
 )
 
 // Called returns the kind and subject of a guarded call, if an entry holds the arguments of one.
 func Called(h *chain.Header) (kind, subject string, ok bool) {
-	kind, subject, _ = strings.Cut(h.Subject, " ")
-	return kind, subject, h.Kind == catalog.KindGovernanceCall && h.Workspace != catalog.SystemWorkspace
+	kind, subject = gates.ParseCallSubject(h.Subject)
+	return kind, subject, gates.IsCall(h.Workspace, h.Kind)
 }
 
 // Session returns the session of a call's entry, or "".
@@ -26,13 +25,7 @@ func Session(h *chain.Header) string {
 }
 
 // Linked returns the entry that a permit names as holding its arguments. Check that entry with Belongs.
-func Linked(e *chain.Event) (seq uint64, ok bool) {
-	if !gates.IsPermit(e.Workspace, e.Kind) {
-		return 0, false
-	}
-	seq, ok = gates.CallOf(gates.ArgsOf(e.Payload))
-	return seq, ok && slices.Contains(e.Causes, seq)
-}
+func Linked(e *chain.Event) (seq uint64, ok bool) { return calls.Linked(e) }
 
 // Belongs reports whether an entry holds the arguments for a permit that a principal requested. Otherwise, a
 // requester could show approvers a harmless call, or an entry that they may not read.
@@ -44,7 +37,7 @@ func Belongs(call *chain.Header, permit *chain.Event, principal string) bool {
 }
 
 // PermitID returns the ID of the permit that a call's entry asks for: call-2/ann/pay asks for permit-2/ann/pay.
-func PermitID(call *chain.Header) string { return "permit" + strings.TrimPrefix(call.ID, "call") }
+func PermitID(call *chain.Header) string { return calls.PermitKeyOf(call).ID }
 
 // Script names the detail whose value is a command of several lines, and Context the one with a call's context.
 const (

@@ -15,6 +15,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/calls"
 	"github.com/exonode/exonode/server"
 )
 
@@ -72,7 +73,7 @@ func (l *Ledger) Records() []chain.Record {
 func (l *Ledger) End(key chain.Key, kind string, payload any) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	sealed := l.sealAct("exonode:api", kind, payload, nil)
+	sealed := l.sealAct(calls.Source, kind, payload, nil)
 	l.keys[key] = server.Lookup{State: "closed", Sequence: sealed.Sequence}
 	return sealed.Sequence
 }
