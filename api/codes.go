@@ -116,6 +116,8 @@ func asError(err error) *Error {
 	switch flaw, flawed := errors.AsType[*plaintext.Flaw](err); {
 	case flawed && flaw.TooLarge:
 		return &Error{Code: TooLarge, Message: flaw.Message, Hint: flaw.Hint}
+	case flawed && flaw.NotUTF8:
+		return &Error{Code: Malformed, Reason: NotUTF8, Message: flaw.Message, Hint: flaw.Hint}
 	case flawed:
 		return &Error{Code: Malformed, Message: flaw.Message, Hint: flaw.Hint}
 	case errors.Is(err, context.DeadlineExceeded):
@@ -200,6 +202,8 @@ func ErrorToProto(e *Error) *exonodev1.ErrorDetail {
 		Hint:             strings.ToValidUTF8(e.Hint, "\uFFFD"),
 		Field:            strings.ToValidUTF8(e.Field, "\uFFFD"),
 		RetryAfterMillis: e.RetryAfterMillis,
+		Reason:           string(e.Reason),
+		PayloadLimit:     e.PayloadLimit,
 	}
 	if e.HasSequence {
 		p.Sequence = new(e.Sequence)
@@ -220,5 +224,7 @@ func ErrorFromProto(p *exonodev1.ErrorDetail) *Error {
 		RetryAfterMillis: p.GetRetryAfterMillis(),
 		Sequence:         p.GetSequence(),
 		HasSequence:      p.Sequence != nil,
+		Reason:           Reason(p.GetReason()),
+		PayloadLimit:     p.GetPayloadLimit(),
 	}
 }

@@ -22,11 +22,16 @@ type ErrorJSON struct {
 	Field            string  `json:"field,omitempty"`
 	Sequence         *uint64 `json:"sequence,omitempty"`
 	RetryAfterMillis int64   `json:"retry_after_millis,omitempty"`
+	Reason           Reason  `json:"reason,omitempty"`
+	PayloadLimit     int64   `json:"payload_limit,omitempty"`
 }
 
 // JSON returns e as plain JSON.
 func (e *Error) JSON() ErrorJSON {
-	j := ErrorJSON{Code: e.Code, Message: e.Message, Hint: e.Hint, Field: e.Field, RetryAfterMillis: e.RetryAfterMillis}
+	j := ErrorJSON{
+		Code: e.Code, Reason: e.Reason, Message: e.Message, Hint: e.Hint, Field: e.Field,
+		RetryAfterMillis: e.RetryAfterMillis, PayloadLimit: e.PayloadLimit,
+	}
 	if e.HasSequence {
 		j.Sequence = new(e.Sequence)
 	}

@@ -7,7 +7,7 @@ import (
 	"fmt"
 )
 
-// Error is an error of the API. Programs match its code; people read its message and hint.
+// Error is an error of the API. Programs match its code and reason; people read its message and hint.
 type Error struct {
 	// Code never changes its meaning.
 	Code Code
@@ -23,6 +23,10 @@ type Error struct {
 	// HasSequence is set.
 	Sequence    uint64
 	HasSequence bool
+	// Reason tells errors with the same code apart, or is "". Read it with ReasonOf.
+	Reason Reason `json:",omitempty"`
+	// PayloadLimit is the cluster's limit in bytes, if an event's payload was TooLarge. Read it with PayloadLimitOf.
+	PayloadLimit int64 `json:",omitempty"`
 }
 
 // Error implements error.

@@ -21,6 +21,9 @@ type Description struct {
 	// Held says why the gate required approval. Findings are the items of the protect list that applied.
 	Held     string
 	Findings []string
+	// Why is like Held, but if an override is the only reason, it says that the policy requires approval. Older nodes
+	// leave it empty.
+	Why string
 	// Deciders may still approve the request. It is empty if the caller may not see who has which role.
 	Deciders []string
 	// Ending says how the request ended, and is "" while it is pending. Decisions and Outcome are then set too,
@@ -65,7 +68,7 @@ func (r Reader) DescribeRequest(ctx context.Context, sequence uint64) (Descripti
 	if err != nil {
 		return Description{}, err
 	}
-	d := Description{Request: requestFrom(res.GetRequest()), Unseen: res.GetUnseen(), Held: res.GetHeld(), Findings: res.GetFindings(), Deciders: res.GetDeciders(), Ending: res.GetEnding()}
+	d := Description{Request: requestFrom(res.GetRequest()), Unseen: res.GetUnseen(), Held: res.GetHeld(), Why: res.GetWhy(), Findings: res.GetFindings(), Deciders: res.GetDeciders(), Ending: res.GetEnding()}
 	if res.GetEvent() != nil {
 		d.Event = new(chain.Event)
 		err = api.FillEvent(d.Event, res.GetEvent())

@@ -69,12 +69,12 @@ func (e *IncompleteError) Error() string {
 	return fmt.Sprintf("event %q of source %q was not written: retry (%s)", e.Key.ID, e.Key.Source, why)
 }
 
-// last returns the text of Last without its advice. For an error from a node, it returns the reason,
+// last returns the text of Last without its advice. For an error from a node, it returns the cause,
 // but not the outcome after the semicolon: an earlier attempt may have had another one.
 func (e *IncompleteError) last() string {
 	if node := new(api.Error); errors.As(e.Last, &node) {
-		reason, _, _ := strings.Cut(node.Message, ";")
-		return fmt.Sprintf("%s: %s", node.Code, reason)
+		cause, _, _ := strings.Cut(node.Message, ";")
+		return fmt.Sprintf("%s: %s", node.Code, cause)
 	}
 	if unreachable, ok := errors.AsType[*UnreachableError](e.Last); ok {
 		return unreachable.tried()

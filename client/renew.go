@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/exonode/exonode/api"
 )
@@ -49,17 +48,9 @@ func (c *Client) tlsConfig() *tls.Config {
 	return c.cfg.TLS
 }
 
-// lapses begin the messages with which nodes refuse a credential itself. They share their code with refusals of what
-// the principal asked for.
-var lapses = []string{
-	"the token is unknown or revoked", "the token has expired", "the certificate is unknown or revoked", "the certificate has expired",
-	"the request has no token", "the credential is not an Exonode token",
-}
-
 // lapsed reports whether a node refused the credential itself. The call had no effect then.
 func lapsed(err error) bool {
-	e, ok := errors.AsType[*api.Error](err)
-	return ok && e.Code == api.Unauthorized && slices.ContainsFunc(lapses, func(s string) bool { return strings.HasPrefix(e.Message, s) })
+	return slices.Contains([]api.Reason{api.CredentialMissing, api.CredentialUnknown, api.CredentialExpired}, api.ReasonOf(err))
 }
 
 // renewed reports whether an attempt failed because of the credential that it used, and there is another one.

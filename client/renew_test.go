@@ -73,3 +73,43 @@ func TestStreamMovesOn(t *testing.T) {
 		}
 	})
 }
+
+// replaced are credentials that have a new token once the old one is refused.
+type replaced struct{ switched }
+
+func (r *replaced) Renew(_ context.Context, refused *client.Credential, _ bool) bool {
+	return refused.Token == "old" && r.CompareAndSwap(refused, &client.Credential{Token: "new"})
+}
+
+// TestRenewsByReason checks which refusals make a client renew its credential.
+func TestRenewsByReason(t *testing.T) {
+	for name, test := range map[string]struct {
+		reason  api.Reason
+		message string
+		renews  bool
+	}{
+		"missing":              {"credential_missing", "reworded", true},
+		"unknown":              {"credential_unknown", "reworded", true},
+		"expired":              {"credential_expired", "reworded", true},
+		"older node":           {"", "the token has expired", true},
+		"no reason":            {"", "ann lacks a role for this call", false},
+		"the reason overrules": {"not_approver", "the token has expired", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cl, credentials := newCluster(t, address(0)), new(replaced)
+				credentials.Store(&client.Credential{Token: "old"})
+				cl.nodes[address(0)].onMessage = func(int, []*exonodev1.Event) fault {
+					if credentials.Load().Token == "old" {
+						return fault{refuse: &api.Error{Code: api.Unauthorized, Reason: test.reason, Message: test.message}}
+					}
+					return fault{}
+				}
+				c := cl.client(func(cfg *client.Config) { cfg.Credentials = credentials })
+				if _, err := c.Append(t.Context(), testEvent(0)); (err == nil) != test.renews {
+					t.Errorf("got %v with the %s token", err, credentials.Load().Token)
+				}
+			})
+		})
+	}
+}

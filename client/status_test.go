@@ -33,7 +33,7 @@ func TestStatusReachesClient(t *testing.T) {
 		// These stay in the node.
 		".Chain", ".Joined", ".Destinations.Sent", ".Destinations.Shortened", ".Destinations.Failures",
 		// Package api/health reads these from the message.
-		".SnapshotProblem", ".Open", ".UnusableFiles", ".Destinations.FramingUnset",
+		".SnapshotProblem", ".Open", ".UnusableFiles", ".Destinations.FramingUnset", ".IncompatibleBuilds", ".OtherWarning",
 		".ExpiryPaused.Sequence", ".ExpiryPaused.From", ".ExpiryPaused.To",
 		".WebhookFailure.Origin", ".WebhookFailure.Cause", ".WebhookFailure.Remedy", ".WebhookFailure.Duration",
 	} {

@@ -58,7 +58,10 @@ func refusal(res *http.Response, body []byte) error {
 	if json.Unmarshal(body, &e) != nil || e.Code == "" {
 		return fmt.Errorf("%s: %s", res.Request.URL, res.Status)
 	}
-	out := &api.Error{Code: e.Code, Message: e.Message, Hint: e.Hint, Field: e.Field, RetryAfterMillis: e.RetryAfterMillis}
+	out := &api.Error{
+		Code: e.Code, Reason: e.Reason, Message: e.Message, Hint: e.Hint, Field: e.Field,
+		RetryAfterMillis: e.RetryAfterMillis, PayloadLimit: e.PayloadLimit,
+	}
 	if e.Sequence != nil {
 		out.Sequence, out.HasSequence = *e.Sequence, true
 	}

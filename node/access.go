@@ -115,14 +115,14 @@ func (a *access) Identify(shown nodeapi.Secret) (nodeapi.Caller, error) {
 	}
 	method, what, hint := "token", "token", "ask an operator for a token: `exonode token issue`"
 	var known gates.Token
-	refuse := func(why, hint string) (nodeapi.Caller, error) {
+	refuse := func(reason api.Reason, why, hint string) (nodeapi.Caller, error) {
 		if p := a.view().Gates().Policy(); p != nil && len(p.SignIn) > 0 && method == "token" {
 			hint = "run `exonode login`, or " + hint
 		}
-		return nodeapi.Caller{Principal: known.Principal, Credential: method}, &api.Error{Code: api.Unauthorized, Message: why, Hint: hint}
+		return nodeapi.Caller{Principal: known.Principal, Credential: method}, &api.Error{Code: api.Unauthorized, Reason: reason, Message: why, Hint: hint}
 	}
 	if shown == "" {
-		return refuse("the request has no token", "set --token-file or EXONODE_TOKEN, or send the HTTP header `Authorization: Bearer TOKEN`; `exonode init --principals` writes tokens to credentials/; otherwise, ask an operator for one")
+		return refuse(api.CredentialMissing, "the request has no token", "set --token-file or EXONODE_TOKEN, or send the HTTP header `Authorization: Bearer TOKEN`; `exonode init --principals` writes tokens to credentials/; otherwise, ask an operator for one")
 	}
 	var hash [32]byte
 	id, secret, ok := SplitToken(string(shown))
@@ -134,17 +134,17 @@ func (a *access) Identify(shown nodeapi.Secret) (nodeapi.Caller, error) {
 		method, what, hint = "mtls", "certificate", "ask an operator to register the certificate: `exonode token register`"
 		id, hash = gates.CertificateToken(cert.RawSubjectPublicKeyInfo)
 	default:
-		return refuse("the credential is not an Exonode token", "use a token that begins with exo_")
+		return refuse(api.CredentialUnknown, "the credential is not an Exonode token", "use a token that begins with exo_")
 	}
 	known, ok = a.view().Gates().Token(id)
 	now := a.now()
 	switch {
 	case !ok || subtle.ConstantTimeCompare(hash[:], known.Hash[:]) != 1:
-		return refuse("the "+what+" is unknown or revoked", hint)
+		return refuse(api.CredentialUnknown, "the "+what+" is unknown or revoked", hint)
 	case known.Expires != 0 && now.UnixNano() >= known.Expires:
-		return refuse("the "+what+" has expired", hint)
+		return refuse(api.CredentialExpired, "the "+what+" has expired", hint)
 	case cert != nil && (now.Before(cert.NotBefore) || now.After(cert.NotAfter)):
-		return refuse("the certificate has expired or is not valid yet", "renew the certificate; if it keeps its key, you need not register it again")
+		return refuse(api.CredentialExpired, "the certificate has expired or is not valid yet", "renew the certificate; if it keeps its key, you need not register it again")
 	}
 	a.used(known, now)
 	return nodeapi.Caller{Principal: known.Principal, Credential: method + ":" + id, Token: shown}, nil

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/internal/wording"
 	"github.com/exonode/exonode/transport"
@@ -32,26 +33,22 @@ type mismatch struct {
 	at  time.Time
 }
 
-// note records the outcome of a contact with a peer. Other errors than transport.ErrVersion change nothing.
+// note records the outcome of a contact with a peer. Errors that are not about its build change nothing.
 func (m *mismatches) note(nodeID string, member bool, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err == nil {
 		delete(m.peers, nodeID)
 	}
-	if !errors.Is(err, transport.ErrVersion) || nodeID == "" || !member && len(m.peers) >= maxMismatches {
-		return
-	}
 	// If this node's build is the outdated one, the node stops and says so.
-	_, why, ok := strings.Cut(err.Error(), transport.ErrVersion.Error()+": the peer ")
-	if !ok {
+	build, ok := errors.AsType[*transport.PeerBuildError](err)
+	if !ok || nodeID == "" || !member && len(m.peers) >= maxMismatches {
 		return
 	}
-	why, _, _ = strings.Cut(why, "\n")
 	if m.peers == nil {
 		m.peers = make(map[string]mismatch)
 	}
-	m.peers[nodeID] = mismatch{"it " + strings.Replace(why, "this node", "its peer", 1), time.Now()}
+	m.peers[nodeID] = mismatch{"it " + build.Describe("its peer"), time.Now()}
 }
 
 // current forgets the nodes that aren't members and have given up, and returns the others.
@@ -74,17 +71,18 @@ func (n *network) checkedStats(ctx context.Context, nodeID string) (serverStats,
 	return s, err
 }
 
-// withMismatches returns a warning that starts with the incompatible peers, and replaces any that it had.
-func (n *network) withMismatches(warning string) string {
+// addMismatches sets a status's incompatible peers, and its whole warning, which starts with them.
+func (n *network) addMismatches(s *nodeapi.Status) {
 	var sentences []string
+	s.IncompatibleBuilds = make(map[string]string)
 	peers := n.mismatches.current(n.isMember)
 	for _, id := range slices.Sorted(maps.Keys(peers)) {
 		if !n.members.Removed(id) {
+			s.IncompatibleBuilds[id] = peers[id].why
 			sentences = append(sentences, wording.Incompatible(id, peers[id].why))
 		}
 	}
-	_, rest := wording.CutIncompatible(warning)
-	return strings.TrimSpace(strings.Join(append(sentences, rest), " "))
+	s.Warning = strings.TrimSpace(strings.Join(append(sentences, s.OtherWarning), " "))
 }
 
 // runMismatches asks incompatible members again. Otherwise a member that was upgraded and fails later would

@@ -3,12 +3,12 @@ package node
 import (
 	"context"
 	"crypto/rand"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
 	"slices"
-	"strings"
 
 	"github.com/hashicorp/raft"
 
@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/plural"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -99,10 +100,11 @@ func (n *network) join(ctx context.Context, addrs []string) error {
 	if len(addrs) == 0 && len(n.cfg.Discovery.Seeds) == 0 && !n.cfg.Discovery.MDNS {
 		n.log.Warn("this node knows no other: set --seeds or --mdns, or --bootstrap-expect 1 for a new cluster of one node")
 	}
+	j := &joining{net: n}
 	_, err := membership.Join(ctx, membership.JoinConfig{
 		Self: n.handler.Self(), Genesis: n.cfg.Cluster.Hash,
 		Candidates: func() []string { return append(addrs, n.candidates()...) },
-		Call:       n.callJoin, Pin: n.members.pinAll, Prefetch: n.prefetch, Failed: n.joinFailed,
+		Call:       j.call, Pin: n.members.pinAll, Prefetch: j.prefetch, Failed: func(err error) { j.failed(ctx, err) },
 		Rand: mathrand.Float64, Log: n.log,
 	})
 	if err != nil {
@@ -111,27 +113,71 @@ func (n *network) join(ctx context.Context, addrs []string) error {
 	return n.host.start()
 }
 
-// joinFailed notes why this node still waits. Callers without a token can read that, so it repeats only the number
-// of a pending admission. Errors cross the network as text.
-func (n *network) joinFailed(err error) {
-	why := "to join the cluster"
-	if _, rest, ok := strings.Cut(err.Error(), admission+" requires approval: "); ok {
-		request, _, _ := strings.Cut(rest, " (")
-		why += ": " + admission + " requires approval: " + request
-	}
-	n.waiting.Store(why)
+// joining keeps the text that says what a joining node waits for. membership.Join calls its methods one at a time.
+type joining struct {
+	net *network
+	// asked is the address of the first member that was asked to admit this node in this round, or "".
+	asked string
+	// request is the pending request for this node's admission, or 0.
+	request uint64
 }
 
-// admission is what a joining node waits for if policy requires approval.
-const admission = "its admission"
+func (j *joining) call(ctx context.Context, addr, method string, payload []byte) ([]byte, string, error) {
+	if method == membership.MethodJoinCommit && j.asked == "" {
+		j.asked = addr
+	}
+	return j.net.callJoin(ctx, addr, method, payload)
+}
+
+// failed notes why this node still waits. Callers without a token can read that, so it shows only the number
+// of a pending admission.
+func (j *joining) failed(ctx context.Context, err error) {
+	j.request = oldAdmission(err)
+	if j.asked != "" {
+		ctx, cancel := context.WithTimeout(ctx, askFor)
+		defer cancel()
+		if reply, _, err := callAt(ctx, j.net.trans, j.asked, methodAdmission, []byte(j.net.handler.Self().ServerID)); err == nil {
+			j.request, _ = binary.Uvarint(reply)
+		}
+		j.asked = ""
+	}
+	why := "to join the cluster"
+	if j.request != 0 {
+		why += fmt.Sprintf(": its admission requires approval: request %d", j.request)
+	}
+	j.net.waiting.Store(why)
+}
 
 // prefetch stages the chain up to the head that a member reported, before this node is added.
 // Few or no entries are then missing when raft installs a manifest.
-func (n *network) prefetch(ctx context.Context, _ []membership.Member, head chain.Head) error {
-	if !strings.Contains(n.waiting.Load().(string), admission) { // each attempt fetches the newest entries
-		n.waiting.Store(fmt.Sprintf("to join the cluster: fetching %d entries", head.Size))
+func (j *joining) prefetch(ctx context.Context, _ []membership.Member, head chain.Head) error {
+	if j.request == 0 { // each attempt fetches the newest entries
+		j.net.waiting.Store(fmt.Sprintf("to join the cluster: fetching %d entries", head.Size))
 	}
-	return n.catchup.Prefetch(ctx, head)
+	return j.net.catchup.Prefetch(ctx, head)
+}
+
+// awaitsAdmission returns the error for a joining node whose admission waits for approval.
+func awaitsAdmission(request uint64) error {
+	return fmt.Errorf("%w: %w", membership.ErrUnavailable, acts.WaitsFor("its admission", request))
+}
+
+// methodAdmission takes a server ID, and returns the pending request for its admission as a uvarint, or 0. It uses
+// connections of the join class. The answer to a join can't carry the number: older nodes reject unknown fields and codes.
+const methodAdmission = "admission"
+
+// pendingAdmission handles methodAdmission.
+func (n *network) pendingAdmission(_ context.Context, _ transport.Peer, serverID []byte) ([]byte, error) {
+	slot, known, err := n.store.ledger.Find(admissionKey(string(serverID)))
+	if !known || slot.State != chain.SlotPending {
+		slot.Sequence = 0
+	}
+	return binary.AppendUvarint(nil, slot.Sequence), err
+}
+
+// admissionKey returns the key of the entry that admits a server.
+func admissionKey(serverID string) chain.Key {
+	return chain.Key{Workspace: catalog.SystemWorkspace, Source: sourceNode, ID: "join/" + serverID}
 }
 
 // candidates returns the addresses where nodes may be. They come from discovery, gossip, the

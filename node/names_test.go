@@ -41,7 +41,7 @@ func TestMismatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var m mismatches
 		member := func(id string) bool { return id == "member" }
-		old := fmt.Errorf("dial: %w: the peer has protocol version 3, this node 4", transport.ErrVersion)
+		old := fmt.Errorf("dial: %w", &transport.PeerBuildError{Protocol: 3})
 		for i := range 2 * maxMismatches {
 			m.note(fmt.Sprint(i), false, old)
 		}

@@ -102,6 +102,7 @@ func (n *network) listen(share conns.Shares) (err error) {
 	}}
 	n.stats = serve(n.trans, n.id, methodStats, n.localStats)
 	n.trans.Handle(transport.ClassJoin, methodAbout, n.about)
+	n.trans.Handle(transport.ClassJoin, methodAdmission, n.unlessForked(n.secret.guard(n.pendingAdmission)))
 	n.secret.exchange = serve(n.trans, n.id, methodSecret, n.secret.answer)
 	n.trans.Handle(transport.ClassFetch, methodRange, n.unlessForked(n.secret.guard(ranges(n.store.ledger))))
 	n.trans.Handle(transport.ClassFetch, methodSweeps, n.unlessForked(n.secret.guard(sweeps(n.store.view))))

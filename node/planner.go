@@ -282,23 +282,23 @@ func (p *planner) sealChange(ctx context.Context, a membership.Action) error {
 // entry, whichever node leads. If policy requires approval, the node isn't added yet, and has
 // to ask again.
 func (p *planner) sealPeer(ctx context.Context, m membership.Member) error {
-	id := "join/" + m.ServerID
-	slot, known, err := p.store.ledger.Find(chain.Key{Workspace: pipeline.SystemWorkspace, Source: sourceNode, ID: id})
+	key := admissionKey(m.ServerID)
+	slot, known, err := p.store.ledger.Find(key)
 	switch {
 	case err != nil:
 		return err
 	case !known:
 		g := p.net.heard(m.NodeID).Meta
-		err = p.journal.commit(ctx, p.pipeline, p.store.view().Gates(), nodeapi.Act{ID: id, Payload: catalog.ClusterPeerAdd{
+		err = p.journal.commit(ctx, p.pipeline, p.store.view().Gates(), nodeapi.Act{ID: key.ID, Payload: catalog.ClusterPeerAdd{
 			NodeID: m.NodeID, ServerID: m.ServerID, Name: p.net.joinerName(ctx, m), Platform: runtime.GOOS + "/" + runtime.GOARCH,
 			PeerAddr: m.PeerAddr, APIAddr: g.APIAddr,
 		}})
 		if api.CodeOf(err) != api.Escalated {
 			return err
 		}
-		return fmt.Errorf("%w: %w", membership.ErrUnavailable, acts.WaitsFor(admission, api.AsError(err).Sequence))
+		return awaitsAdmission(api.AsError(err).Sequence)
 	case slot.State == chain.SlotPending:
-		return fmt.Errorf("%w: %w", membership.ErrUnavailable, acts.WaitsFor(admission, slot.Sequence))
+		return awaitsAdmission(slot.Sequence)
 	case slot.State != chain.SlotSealed:
 		return fmt.Errorf("%w: its admission was denied in entry %d", membership.ErrRefused, slot.Sequence)
 	}

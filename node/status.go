@@ -41,12 +41,12 @@ func (o *operator) Status(context.Context) (nodeapi.Status, error) {
 	if ahead, ok := o.clocks.Ahead(); ok {
 		s.ClockAhead = &ahead
 	}
-	s.Warning = o.net.warning()
-	if why := checkpoints.Stalled(); s.Warning == "" && why != "" && o.planner.leads() {
-		s.Warning = "nothing has become final for over a minute, so lost voters can't be replaced: " + why +
+	s.OtherWarning = o.net.warning()
+	if why := checkpoints.Stalled(); s.OtherWarning == "" && why != "" && o.planner.leads() {
+		s.OtherWarning = "nothing has become final for over a minute, so lost voters can't be replaced: " + why +
 			`; see "Entries do not become final" in docs/TROUBLESHOOTING.md`
 	}
-	s.Warning = o.net.withMismatches(s.Warning)
+	o.net.addMismatches(&s)
 	s.Rules = o.store.view().Rules()
 	if state := o.store.view().Gates(); state.Paced() != 0 {
 		if jump, paused := state.Jump(); paused {
@@ -126,7 +126,7 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 		})
 	}
 	wg.Wait()
-	status.Warning = o.net.withMismatches(status.Warning)
+	o.net.addMismatches(status)
 }
 
 // serverStats is a node's replication progress and clock. Members send it to each other as JSON, so its

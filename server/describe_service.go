@@ -90,6 +90,9 @@ func (s *service) describeEnded(ctx context.Context, request uint64) (*exonodev1
 	if err != nil {
 		return nil, err
 	}
+	if c.Last != nil && c.Last.Header.Key() == key {
+		out.EventSequence = c.Last.Header.Sequence
+	}
 	record, err := s.node.recordFor(ctx, request, item{deciders: c.Deciders()})
 	if api.CodeOf(err) == api.Unauthorized {
 		out.Unseen = "the event " + describe.NoLongerVisible
@@ -168,6 +171,7 @@ func (s *service) describeEvent(ctx context.Context, out *exonodev1.DescribeRequ
 	out.Details = details(append(what, describe.Validity(p.Workspace, p.Kind, p.Payload, h.Time)))
 	out.Findings, err = s.findings(ctx, make(policies), &entry, read)
 	out.Held = describe.HeldWith(p.Workspace, p.Kind, h.Verdict, out.Findings)
+	out.Why = describe.Why(p.Workspace, p.Kind, h.Verdict, out.Findings)
 	return err
 }
 

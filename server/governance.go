@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"strings"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -136,14 +135,13 @@ func (s *service) tooLate(ctx context.Context, request uint64, err error) error 
 	if r, ok := s.node.View().Gates().Request(request); err == nil || ok && s.node.visibility(ctx).sees(requestItem(&r)) {
 		return err
 	}
-	e := *api.AsError(err)
-	for _, cause := range []error{gates.ErrNotApprover, gates.ErrNotRequester} {
-		if strings.HasPrefix(e.Message, cause.Error()) {
-			e.Message, e.Hint = cause.Error(), "check the request's number; `exonode principal show` lists your roles"
-			return &e
-		}
+	cause := map[api.Reason]error{api.NotApprover: gates.ErrNotApprover, api.NotRequester: gates.ErrNotRequester}[api.ReasonOf(err)]
+	if cause == nil {
+		return err
 	}
-	return err
+	e := *api.AsError(err)
+	e.Message, e.Hint = cause.Error(), "check the request's number; `exonode principal show` lists your roles"
+	return &e
 }
 
 // RequestToProto returns a pending request as the API shows it.

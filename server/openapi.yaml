@@ -1451,11 +1451,17 @@ components:
             conflict, not_comparable, taken, denied, escalated, queued, queue_full, no_leader, unknown_outcome, not_ready,
             not_found, redacted, behind, not_final, unauthorized, held, precondition, deadline_exceeded, canceled,
             unimplemented, internal]
+        reason:
+          type: string
+          description: |
+            Tells errors with the same code apart: credential_missing, credential_unknown, credential_expired, not_approver,
+            not_requester, event_erased, event_refused or not_utf8. docs/API.md explains them. Later versions may add more.
         message: {type: string}
         hint: {type: string, description: What to do about it.}
         field: {type: string, description: The part of the request that is wrong.}
         sequence: {$ref: '#/components/schemas/Count', description: "The entry that the error is about, such as a request for approval or a denial."}
         retry_after_millis: {$ref: '#/components/schemas/Count'}
+        payload_limit: {$ref: '#/components/schemas/Count', description: "The largest payload that the cluster accepts, if the event's was larger."}
 
     CloudEvent:
       type: object

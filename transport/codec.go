@@ -308,7 +308,7 @@ const Version = 4
 // whatever its form.
 func checkVersion(b []byte) error {
 	if len(b) > 0 && b[0] != Version {
-		return fmt.Errorf("%w: the peer has protocol version %d, this node %d", ErrVersion, b[0], Version)
+		return &PeerBuildError{Protocol: b[0]}
 	}
 	return nil
 }

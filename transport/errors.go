@@ -58,6 +58,30 @@ var (
 	ErrProtocol = errors.New("protocol violation")
 )
 
+// PeerBuildError is an ErrVersion that is due to the peer's build.
+type PeerBuildError struct {
+	// InForce is the rules version in force, and Newest the newest one that the peer supports.
+	InForce, Newest uint64
+	// Protocol is the peer's Version. It is only set if InForce is 0.
+	Protocol byte
+}
+
+// Error implements error.
+func (e *PeerBuildError) Error() string {
+	return fmt.Sprintf("%v: the peer %s", ErrVersion, e.Describe("this node"))
+}
+
+// Unwrap returns ErrVersion.
+func (e *PeerBuildError) Unwrap() error { return ErrVersion }
+
+// Describe returns a phrase about the peer, such as "has protocol version 3, this node 4". self names this node.
+func (e *PeerBuildError) Describe(self string) string {
+	if e.InForce == 0 {
+		return fmt.Sprintf("has protocol version %d, %s %d", e.Protocol, self, Version)
+	}
+	return fmt.Sprintf("supports rules up to version %d, but version %d is in force", e.Newest, e.InForce)
+}
+
 // RemoteError is an error that the peer answered with. It comes from the handler, or Code says why
 // the call didn't reach it.
 type RemoteError struct {

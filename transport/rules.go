@@ -37,7 +37,7 @@ func (t *Transport) checkRules(class Class, peer Rules) error {
 		}
 		return fmt.Errorf("%w: this build is too old: it supports rules up to version %d, but version %d is in force", ErrVersion, own.Newest, peer.InForce)
 	case own.InForce > peer.Newest:
-		return fmt.Errorf("%w: the peer supports rules up to version %d, but version %d is in force", ErrVersion, peer.Newest, own.InForce)
+		return &PeerBuildError{InForce: own.InForce, Newest: peer.Newest}
 	}
 	t.noteRules(peer)
 	return nil

@@ -13,7 +13,7 @@ import (
 func (c *cluster) mismatches() map[string]string {
 	all := make(map[string]string)
 	for _, a := range c.answers {
-		why, _ := wording.CutIncompatible(a.Status.GetWarning())
+		why, _ := warningParts(a.Status)
 		maps.Copy(all, why)
 	}
 	maps.DeleteFunc(all, func(id, _ string) bool { return c.find(id).working })

@@ -40,3 +40,14 @@ func TestBuilds(t *testing.T) {
 		t.Errorf("the member's state is %q", got)
 	}
 }
+
+// TestBuildsWithoutSentences checks that the parts of a warning count, whatever its whole text is.
+func TestBuildsWithoutSentences(t *testing.T) {
+	a := said("A", "A", "AB", "ABC", func(s *exonodev1.StatusResponse) {
+		s.Warning, s.IncompatibleBuilds, s.OtherWarning = "reworded", map[string]string{"C": "it is old"}, "two chains"
+	})
+	text := fmt.Sprint(Judge([]Answer{a, said("B", "A", "AB", "ABC")}))
+	if !strings.Contains(text, "nC runs an incompatible build: it is old") || !strings.Contains(text, "two chains") || strings.Contains(text, "reworded") {
+		t.Errorf("got %s", text)
+	}
+}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/internal/plural"
-	"github.com/exonode/exonode/internal/wording"
 )
 
 // rules find the problems, most urgent first. They only use the nodes' answers, without a clock.
@@ -130,7 +129,7 @@ func cutOff(c *cluster) (out []Problem) {
 func warnings(c *cluster) (out []Problem) {
 	seen := make(map[string]bool)
 	for _, a := range c.answers {
-		if _, text := wording.CutIncompatible(a.Status.GetWarning()); text != "" && !seen[text] {
+		if _, text := warningParts(a.Status); text != "" && !seen[text] {
 			seen[text] = true
 			out = append(out, Problem{Severity: Warning, Node: c.find(a.Status.GetNodeId()).title(), Text: text})
 		}

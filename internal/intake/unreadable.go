@@ -81,11 +81,9 @@ func (s *Source) Unreadable(it *Item, reason error) (events []chain.Event) {
 // Pieces returns the events that replace an unreadable one, if the cluster has refused that for its size. Otherwise,
 // it returns nil. Only the refusal tells a sender the cluster's limit.
 func Pieces(ev chain.Event, refusal error) []chain.Event {
-	var size, limit int
+	limit := int(api.PayloadLimitOf(refusal))
 	var p unreadable
-	if api.CodeOf(refusal) != api.TooLarge || json.Unmarshal(ev.Payload, &p) != nil || p.Pieces > 0 {
-		return nil
-	} else if _, err := fmt.Sscanf(api.AsError(refusal).Message, "payload: %d bytes, limit %d", &size, &limit); err != nil {
+	if limit == 0 || json.Unmarshal(ev.Payload, &p) != nil || p.Pieces > 0 {
 		return nil
 	}
 	raw := p.Base64
@@ -93,7 +91,7 @@ func Pieces(ev chain.Event, refusal error) []chain.Event {
 		raw = []byte(p.Text)
 	}
 	p.Record = cmp.Or(p.Record, mapping.Digest(raw))
-	for size = limit * 3 / 4; size >= minPiece; size /= 2 { // until their escapes fit too
+	for size := limit * 3 / 4; size >= minPiece; size /= 2 { // until their escapes fit too
 		var events []chain.Event
 		pieces := divide(raw, size)
 		for i, piece := range pieces {

@@ -45,6 +45,10 @@ type Status struct {
 	ClockAhead *time.Duration `json:"-"`
 	// Warning is a problem that an operator must solve, or "".
 	Warning string `json:"-"`
+	// IncompatibleBuilds and OtherWarning are the parts of Warning: why the builds of peers can't work with this node's,
+	// by node ID, and the rest.
+	IncompatibleBuilds map[string]string `json:"-"`
+	OtherWarning       string            `json:"-"`
 	// SnapshotProblem says why the node can't take a snapshot, or is "".
 	SnapshotProblem string `json:"-"`
 	// ExpiryPaused is the jump of the chain's time because of which no payloads expire, or nil.
@@ -156,6 +160,7 @@ func StatusToProto(s Status) *exonodev1.StatusResponse {
 		p.ClockAhead = durationpb.New(*s.ClockAhead)
 	}
 	p.Warning, p.SnapshotProblem, p.Open, p.UnusableFiles = s.Warning, s.SnapshotProblem, s.Open, s.UnusableFiles
+	p.IncompatibleBuilds, p.OtherWarning = s.IncompatibleBuilds, s.OtherWarning
 	if j := s.ExpiryPaused; j != nil {
 		p.ExpiryPaused = &exonodev1.TimeJump{Sequence: j.Sequence, From: optionalTime(time.Unix(0, j.From)), To: optionalTime(time.Unix(0, j.To))}
 	}

@@ -185,29 +185,37 @@ func Signed(b []byte) []byte {
 }
 
 // formats lists file formats that people mistake for text, by their first bytes.
-var formats = []struct{ start, problem string }{
-	{"PK\x03\x04", "is an office document or a zip archive: save it as plain text, or unpack it"},
-	{"\xd0\xcf\x11\xe0", "is an office document: save it as plain text"},
-	{`{\rtf`, "is a rich text (RTF) document: save it as plain text"},
-	{"%PDF-", "is a PDF document: save it as plain text"},
-	{"<!DOCTYPE html", "is a web page: download the file itself"},
-	{"<!doctype html", "is a web page: download the file itself"},
-	{"<html", "is a web page: download the file itself"},
-	{"\x1f\x8b", "is compressed twice: decompress it"},
-	{"\x28\xb5\x2f\xfd", "is compressed with zstd: decompress it"},
-	{"\xfd7zXZ", "is compressed with xz: decompress it"},
-	{"BZh9", "is compressed with bzip2: decompress it"},
-	{"7z\xbc\xaf", "is a 7-Zip archive: unpack it"},
-	{"\x30\x82", "is a certificate or a key in binary form (DER or PKCS #12): convert it to PEM"},
+var formats = []struct{ start, what, detail string }{
+	{"PK\x03\x04", "is an office document or a zip archive", "save it as plain text, or unpack it"},
+	{"\xd0\xcf\x11\xe0", "is an office document", "save it as plain text"},
+	{`{\rtf`, "is a rich text (RTF) document", "save it as plain text"},
+	{"%PDF-", "is a PDF document", "save it as plain text"},
+	{"<!DOCTYPE html", "is a web page", "download the file itself"},
+	{"<!doctype html", "is a web page", "download the file itself"},
+	{"<html", "is a web page", "download the file itself"},
+	{"\x1f\x8b", "is compressed twice", "decompress it"},
+	{"\x28\xb5\x2f\xfd", "is compressed with zstd", "decompress it"},
+	{"\xfd7zXZ", "is compressed with xz", "decompress it"},
+	{"BZh9", "is compressed with bzip2", "decompress it"},
+	{"7z\xbc\xaf", "is a 7-Zip archive", "unpack it"},
+	{"\x30\x82", "is a certificate or a key in binary form (DER or PKCS #12)", "convert it to PEM"},
 }
 
 // Problem returns why b isn't text in UTF-8 and how to fix that, such as "is a PDF document: save
 // it as plain text". It returns "" for text. The beginning of a file is enough, but it must not end
 // within a character.
 func Problem(b []byte) string {
+	if what, detail := Diagnose(b); what != "" {
+		return what + ": " + detail
+	}
+	return ""
+}
+
+// Diagnose returns the two parts of Problem: what b is, and the remedy or the place.
+func Diagnose(b []byte) (what, detail string) {
 	for _, f := range formats {
 		if bytes.HasPrefix(b, []byte(f.start)) {
-			return f.problem
+			return f.what, f.detail
 		}
 	}
 	var nul [2]int // at even and odd offsets
@@ -218,18 +226,18 @@ func Problem(b []byte) string {
 	}
 	switch most := max(nul[0], nul[1]); {
 	case most > len(b)/4 && min(nul[0], nul[1]) == 0:
-		return "looks like UTF-16 without a byte order mark: save it as UTF-8"
+		return "looks like UTF-16 without a byte order mark", "save it as UTF-8"
 	case most > 0:
-		return fmt.Sprintf("is not text: line %d has a NUL byte", lineAt(b, bytes.IndexByte(b, 0)))
+		return "is not text", fmt.Sprintf("line %d has a NUL byte", lineAt(b, bytes.IndexByte(b, 0)))
 	}
 	for at := 0; at < len(b); {
 		r, size := utf8.DecodeRune(b[at:])
 		if r == utf8.RuneError && size == 1 {
-			return fmt.Sprintf("is not UTF-8 (line %d looks like Latin-1 or Windows-1252): save it as UTF-8", lineAt(b, at))
+			return fmt.Sprintf("is not UTF-8 (line %d looks like Latin-1 or Windows-1252)", lineAt(b, at)), "save it as UTF-8"
 		}
 		at += size
 	}
-	return ""
+	return "", ""
 }
 
 func lineAt(b []byte, at int) int { return 1 + bytes.Count(b[:at], []byte{'\n'}) }

@@ -104,8 +104,8 @@ type Record struct {
 
 // Flaw is the reason why a record can't be read.
 type Flaw struct {
-	Message, Hint string
-	TooLarge      bool
+	Message, Hint     string
+	TooLarge, NotUTF8 bool
 }
 
 // Error implements error.
@@ -113,7 +113,7 @@ func (f *Flaw) Error() string { return f.Message }
 
 // NotUTF8 is the flaw of text in another encoding.
 func NotUTF8() *Flaw {
-	return &Flaw{Message: "the text is not UTF-8: it looks like Latin-1 or Windows-1252", Hint: "save the input as UTF-8, for example with `iconv -f WINDOWS-1252 -t UTF-8`"}
+	return &Flaw{NotUTF8: true, Message: "the text is not UTF-8: it looks like Latin-1 or Windows-1252", Hint: "save the input as UTF-8, for example with `iconv -f WINDOWS-1252 -t UTF-8`"}
 }
 
 // Records yields the records of a text in UTF-8, and keeps one of them in memory. An error ends the

@@ -216,7 +216,7 @@ func (a *Acts) sealCall(ctx context.Context, caller nodeapi.Caller, l linkedPerm
 func otherCall(e *chain.Entry) error {
 	err := errorAt(e.Header.Sequence, api.Conflict, "this id is already used by a different call", "use a new id; to repeat a call, resend it unchanged")
 	if e.Envelope == nil {
-		err.Code, err.Message = api.NotComparable, "this id is already used by a call whose arguments are redacted"
+		err.Code, err.Reason, err.Message = api.NotComparable, api.EventErased, "this id is already used by a call whose arguments are redacted"
 	}
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
@@ -102,7 +101,7 @@ func fieldError(err error) *api.Error {
 	case f.Field == "effect" || f.Field == "declared_effect":
 		e.Code, e.Hint = api.EffectRange, "use scores from 0 to 1 with at most four decimals"
 	case f.Reason == chain.TooLong && f.Field == "payload":
-		e.Code, e.Hint = api.TooLarge, "store the data elsewhere, and submit its hash"
+		e.Code, e.PayloadLimit, e.Hint = api.TooLarge, int64(f.Limit), "store the data elsewhere, and submit its hash"
 	}
 	return e
 }
@@ -216,7 +215,7 @@ func notJSON(e *chain.Event) *api.Error {
 		wrong.Hint = "send it uncompressed, or over HTTP with the header Content-Encoding: gzip"
 		return wrong
 	}
-	what, _, _ := strings.Cut(plaintext.Problem(e.Payload), ": ")
+	what, _ := plaintext.Diagnose(e.Payload)
 	if what == "" {
 		return nil
 	}

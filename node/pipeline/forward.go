@@ -28,7 +28,7 @@ type forwarding struct {
 }
 
 func (f *forwarding) init() {
-	f.at.forwarder = rand.Uint64()
+	f.at = place{forwarder: rand.Uint64(), run: readsReasons}
 	f.ctx, f.end = context.WithCancel(context.Background())
 	f.end() // the first group begins a run
 }
@@ -191,7 +191,7 @@ func (p *Pipeline) serveAppend(ctx context.Context, peer string, at place, encod
 			for i := range acks {
 				acks[i].Err = full
 			}
-			return encodeAcks(acks)
+			return encodeAcksFor(at, acks)
 		}
 		return nil, pushErr
 	}
@@ -199,7 +199,7 @@ func (p *Pipeline) serveAppend(ctx context.Context, peer string, at place, encod
 	if err != nil {
 		return nil, err
 	}
-	return encodeAcks(acks)
+	return encodeAcksFor(at, acks)
 }
 
 // accept queues the events that a peer forwards. An event counts as written by a node only if it

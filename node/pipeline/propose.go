@@ -1,7 +1,6 @@
 package pipeline
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -273,7 +272,9 @@ func ackOf(view *fsm.View, p *fsm.Proposal, r *fsm.Result) nodeapi.Ack {
 		if r.Kind == catalog.KindGovernanceDeny { // the submitter may not have got that answer
 			hint = "if this is a retry, the denial is its result; use a new id only for another event"
 		}
-		ack.Err = about(api.NotComparable, fmt.Sprintf("id %q from source %q in workspace %q is already used: %s", p.ID, p.Source, p.Workspace, earlierOutcome(view, r)), hint)
+		how, reason := earlierOutcome(view, r)
+		e := about(api.NotComparable, fmt.Sprintf("id %q from source %q in workspace %q is already used: its event %s (entry %d)", p.ID, p.Source, p.Workspace, how, r.Sequence), hint)
+		e.Reason, ack.Err = reason, e
 	case fsm.DeniedNow, fsm.DeniedBefore:
 		ack.Duplicate = r.Status == fsm.DeniedBefore
 		ack.Err = about(api.GateDenied, Denied(view.Findings(p, r.Verdict), r.Verdict, actionOf(p)),
@@ -299,13 +300,16 @@ func ackOf(view *fsm.View, p *fsm.Proposal, r *fsm.Result) nodeapi.Ack {
 
 // earlierOutcome describes the outcome of an earlier event with the same ID, if it can't be compared
 // with the new event.
-func earlierOutcome(view *fsm.View, r *fsm.Result) string {
-	erased := "is redacted"
-	if view.Expiry() != nil {
-		erased = "is redacted or has expired"
+func earlierOutcome(view *fsm.View, r *fsm.Result) (string, api.Reason) {
+	switch act := gates.ActOf(SystemWorkspace, r.Kind); {
+	case act.Redacts:
+		return act.Outcome, api.EventErased
+	case act.Outcome != "":
+		return act.Outcome, api.EventRefused
+	case view.Expiry() != nil:
+		return "is redacted or has expired", api.EventErased
 	}
-	how := cmp.Or(gates.ActOf(SystemWorkspace, r.Kind).Outcome, erased)
-	return fmt.Sprintf("its event %s (entry %d)", how, r.Sequence)
+	return "is redacted", api.EventErased
 }
 
 // actionOf returns the kind of an event, or of the operation that it asks to permit.

@@ -63,11 +63,14 @@ var refusals = []struct {
 	{gates.ErrNoReview, api.NotFound, "run `exonode review list` to see the open reviews", ""},
 }
 
+// reasons has the refusals that programs must tell apart.
+var reasons = map[error]api.Reason{gates.ErrNotApprover: api.NotApprover, gates.ErrNotRequester: api.NotRequester}
+
 // Refusal converts the state machine's reason for refusing an event to an API error.
 func Refusal(err error) *api.Error {
 	for _, r := range refusals {
 		if errors.Is(err, r.err) {
-			return &api.Error{Code: r.code, Field: r.field, Message: cause(err).Error(), Hint: r.hint}
+			return &api.Error{Code: r.code, Reason: reasons[r.err], Field: r.field, Message: cause(err).Error(), Hint: r.hint}
 		}
 	}
 	return &api.Error{Code: api.BadField, Message: cause(err).Error()}

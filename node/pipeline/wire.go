@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
@@ -14,7 +15,26 @@ import (
 //	0 sequence  1 hash  2 time  3 duplicate  4 verdict  5 error
 //
 // and the error as a map: 0 code, 1 message, 2 hint, 3 field, 4 retry after in
-// ms, 5 sequence (present: has one). Empty fields are absent.
+// ms, 5 sequence (present: has one), 6 reason, 7 payload limit. Empty fields are absent.
+
+// readsReasons is a bit in the run of a forwarded group. It says that the forwarder reads the keys 6 and 7. Older nodes
+// reject unknown keys. They never count up to this bit, and as leaders they only compare runs.
+const readsReasons = 1 << 63
+
+// encodeAcksFor encodes the answer to the group at a place.
+func encodeAcksFor(at place, acks []nodeapi.Ack) ([]byte, error) {
+	if at.run&readsReasons == 0 {
+		acks = slices.Clone(acks)
+		for i := range acks {
+			if e, ok := acks[i].Err.(*api.Error); ok {
+				plain := *e
+				plain.Reason, plain.PayloadLimit = "", 0
+				acks[i].Err = &plain
+			}
+		}
+	}
+	return encodeAcks(acks)
+}
 
 func encodeAcks(acks []nodeapi.Ack) ([]byte, error) {
 	b := cbor.AppendArray(make([]byte, 0, 64*len(acks)), len(acks))
@@ -66,11 +86,10 @@ func appendError(b []byte, e *api.Error) []byte {
 			n++
 		}
 	}
-	if e.RetryAfterMillis > 0 {
-		n++
-	}
-	if e.HasSequence {
-		n++
+	for _, present := range []bool{e.RetryAfterMillis > 0, e.HasSequence, e.Reason != "", e.PayloadLimit > 0} {
+		if present {
+			n++
+		}
 	}
 	b = cbor.AppendMap(b, n)
 	for i, t := range texts {
@@ -83,6 +102,12 @@ func appendError(b []byte, e *api.Error) []byte {
 	}
 	if e.HasSequence {
 		b = cbor.AppendUint(cbor.AppendUint(b, 5), e.Sequence)
+	}
+	if e.Reason != "" {
+		b = cbor.AppendText(cbor.AppendUint(b, 6), string(e.Reason))
+	}
+	if e.PayloadLimit > 0 {
+		b = cbor.AppendUint(cbor.AppendUint(b, 7), uint64(e.PayloadLimit))
 	}
 	return b
 }
@@ -150,6 +175,10 @@ func readAPIError(r *cbor.Reader) *api.Error {
 			e.RetryAfterMillis = int64(r.Uint())
 		case 5:
 			e.Sequence, e.HasSequence = r.Uint(), true
+		case 6:
+			e.Reason = api.Reason(r.Text())
+		case 7:
+			e.PayloadLimit = int64(r.Uint())
 		default:
 			fields.Unknown()
 		}

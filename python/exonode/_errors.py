@@ -14,6 +14,8 @@ class Error(Exception):
 
     code: str = ""
     """The node's code, such as "unknown_kind". docs/API.md lists them. It is empty for the client's own errors."""
+    reason: str = ""
+    """Tells errors with the same code apart, such as "credential_expired". Most errors have none."""
     hint: str = ""
     field: str = ""
     """The part of the request that is wrong, such as "data.pid"."""
@@ -109,4 +111,5 @@ def from_json(said: Mapping[str, Any]) -> Error:
     error = _TYPES.get(said["code"], Refused)(said["message"])
     error.code, error.hint, error.field = said["code"], said.get("hint", ""), said.get("field", "")
     error.sequence, error.retry_after = said.get("sequence"), said.get("retry_after_millis", 0) / 1000
+    error.reason = said.get("reason", "")
     return error

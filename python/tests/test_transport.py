@@ -97,6 +97,12 @@ class Retries(Case):
         self.assertEqual([(type(r), r.id, r.sequence) for r in copied.results],
                          [(exonode.Ack, "x", 7), (exonode.Ack, "y", 7), (exonode.Denied, "z", 3)])
 
+    def test_an_error_has_its_reason(self) -> None:
+        address, _ = self.serve(lambda _: error(401, "unauthorized", reason="credential_expired"))
+        with self.assertRaises(exonode.Unauthorized) as raised:
+            exonode.Client(address).submit("a.b")
+        self.assertEqual(raised.exception.reason, "credential_expired")
+
     def test_giving_up_names_the_id(self) -> None:
         address, seen = self.serve(lambda _: error(503, "no_leader"))
         with self.assertRaisesRegex(exonode.Unavailable, address + ": the node says no_leader") as raised:

@@ -46,6 +46,7 @@ declare namespace v1 {
 		event?: Event;
 		epoch?: string;
 		ending?: string;
+		eventSequence?: string;
 		unseen?: string;
 		held?: string;
 		details?: Detail[];

@@ -97,6 +97,15 @@ func HeldWith(workspace, kind string, v *chain.Verdict, findings []string) strin
 	return Held(workspace, kind, &plain)
 }
 
+// Why is HeldWith for approvers. An override that is the only reason has required the approval, so it says that.
+func Why(workspace, kind string, v *chain.Verdict, findings []string) string {
+	if v != nil && len(findings) == 0 && slices.Equal(v.Reasons, []string{gates.ReasonOverride}) {
+		plain := *v
+		plain.Reasons, v = []string{gates.ReasonApproval}, &plain
+	}
+	return HeldWith(workspace, kind, v, findings)
+}
+
 // Findings describes the items of the protect list that held an event, or else denied it. read has the payload that
 // conditions read: the event's, a permit's data or a call's arguments. It is nil if that is redacted.
 func Findings(state gates.State, e gates.Event, read *chain.Envelope, denied bool) (list []string) {

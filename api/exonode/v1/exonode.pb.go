@@ -833,7 +833,11 @@ type ErrorDetail struct {
 	// When to try again, in milliseconds; 0 is unsaid.
 	RetryAfterMillis int64 `protobuf:"varint,5,opt,name=retry_after_millis,json=retryAfterMillis,proto3" json:"retry_after_millis,omitempty"`
 	// The entry that the error is about.
-	Sequence      *uint64 `protobuf:"varint,6,opt,name=sequence,proto3,oneof" json:"sequence,omitempty"`
+	Sequence *uint64 `protobuf:"varint,6,opt,name=sequence,proto3,oneof" json:"sequence,omitempty"`
+	// Tells errors with the same code apart, such as "credential_expired". It is stable, and often empty.
+	Reason string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The largest payload that the cluster accepts, in bytes, if the event's payload was larger.
+	PayloadLimit  int64 `protobuf:"varint,8,opt,name=payload_limit,json=payloadLimit,proto3" json:"payload_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -906,6 +910,20 @@ func (x *ErrorDetail) GetRetryAfterMillis() int64 {
 func (x *ErrorDetail) GetSequence() uint64 {
 	if x != nil && x.Sequence != nil {
 		return *x.Sequence
+	}
+	return 0
+}
+
+func (x *ErrorDetail) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *ErrorDetail) GetPayloadLimit() int64 {
+	if x != nil {
+		return x.PayloadLimit
 	}
 	return 0
 }
@@ -3422,7 +3440,11 @@ type StatusResponse struct {
 	// Set if the leader's last attempt to notify approvers failed. Other nodes know it only with ask_members.
 	WebhookFailure *WebhookFailure `protobuf:"bytes,27,opt,name=webhook_failure,json=webhookFailure,proto3" json:"webhook_failure,omitempty"`
 	// Set while no payloads expire, because the chain's time has jumped. After a recovery, from and to are equal.
-	ExpiryPaused  *TimeJump `protobuf:"bytes,28,opt,name=expiry_paused,json=expiryPaused,proto3" json:"expiry_paused,omitempty"`
+	ExpiryPaused *TimeJump `protobuf:"bytes,28,opt,name=expiry_paused,json=expiryPaused,proto3" json:"expiry_paused,omitempty"`
+	// Why the builds of peers can't work with this node's, by node ID. The warning starts with a sentence about each.
+	IncompatibleBuilds map[string]string `protobuf:"bytes,29,rep,name=incompatible_builds,json=incompatibleBuilds,proto3" json:"incompatible_builds,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The warning without those sentences.
+	OtherWarning  string `protobuf:"bytes,30,opt,name=other_warning,json=otherWarning,proto3" json:"other_warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3651,6 +3673,20 @@ func (x *StatusResponse) GetExpiryPaused() *TimeJump {
 		return x.ExpiryPaused
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetIncompatibleBuilds() map[string]string {
+	if x != nil {
+		return x.IncompatibleBuilds
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetOtherWarning() string {
+	if x != nil {
+		return x.OtherWarning
+	}
+	return ""
 }
 
 // TimeJump is an implausible jump of the chain's time.
@@ -5813,14 +5849,16 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x0etime_unix_nano\x18\x03 \x01(\x03R\ftimeUnixNano\x12\x1c\n" +
 	"\tduplicate\x18\x04 \x01(\bR\tduplicate\x12-\n" +
 	"\averdict\x18\x05 \x01(\v2\x13.exonode.v1.VerdictR\averdict\x12-\n" +
-	"\x05error\x18\x06 \x01(\v2\x17.exonode.v1.ErrorDetailR\x05error\"\xc1\x01\n" +
+	"\x05error\x18\x06 \x01(\v2\x17.exonode.v1.ErrorDetailR\x05error\"\xfe\x01\n" +
 	"\vErrorDetail\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x12\n" +
 	"\x04hint\x18\x03 \x01(\tR\x04hint\x12\x14\n" +
 	"\x05field\x18\x04 \x01(\tR\x05field\x12,\n" +
 	"\x12retry_after_millis\x18\x05 \x01(\x03R\x10retryAfterMillis\x12\x1f\n" +
-	"\bsequence\x18\x06 \x01(\x04H\x00R\bsequence\x88\x01\x01B\v\n" +
+	"\bsequence\x18\x06 \x01(\x04H\x00R\bsequence\x88\x01\x01\x12\x16\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\x12#\n" +
+	"\rpayload_limit\x18\b \x01(\x03R\fpayloadLimitB\v\n" +
 	"\t_sequence\"8\n" +
 	"\rAppendRequest\x12'\n" +
 	"\x05event\x18\x01 \x01(\v2\x11.exonode.v1.EventR\x05event\"3\n" +
@@ -6004,7 +6042,8 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\"0\n" +
 	"\rStatusRequest\x12\x1f\n" +
 	"\vask_members\x18\x01 \x01(\bR\n" +
-	"askMembers\"\xe8\b\n" +
+	"askMembers\"\xb9\n" +
+	"\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x14\n" +
@@ -6037,7 +6076,12 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\astorage\x18\x19 \x01(\v2\x19.exonode.v1.StorageStatusR\astorage\x12%\n" +
 	"\x0eunusable_files\x18\x1a \x03(\tR\runusableFiles\x12C\n" +
 	"\x0fwebhook_failure\x18\x1b \x01(\v2\x1a.exonode.v1.WebhookFailureR\x0ewebhookFailure\x129\n" +
-	"\rexpiry_paused\x18\x1c \x01(\v2\x14.exonode.v1.TimeJumpR\fexpiryPaused\"\x82\x01\n" +
+	"\rexpiry_paused\x18\x1c \x01(\v2\x14.exonode.v1.TimeJumpR\fexpiryPaused\x12c\n" +
+	"\x13incompatible_builds\x18\x1d \x03(\v22.exonode.v1.StatusResponse.IncompatibleBuildsEntryR\x12incompatibleBuilds\x12#\n" +
+	"\rother_warning\x18\x1e \x01(\tR\fotherWarning\x1aE\n" +
+	"\x17IncompatibleBuildsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x82\x01\n" +
 	"\bTimeJump\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12.\n" +
 	"\x04from\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
@@ -6262,7 +6306,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 75)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -6341,10 +6385,11 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*RetireKindRequest)(nil),           // 74: exonode.v1.RetireKindRequest
 	(*RetireKindResponse)(nil),          // 75: exonode.v1.RetireKindResponse
 	nil,                                 // 76: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 77: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 78: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 79: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 80: google.protobuf.Duration
+	nil,                                 // 77: exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	nil,                                 // 78: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 79: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 80: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 81: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,   // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
@@ -6360,7 +6405,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,   // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18,  // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,   // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	79,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	80,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19,  // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,   // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,   // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -6374,17 +6419,17 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,   // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,   // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17,  // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	79,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	79,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	79,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
-	79,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	80,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	80,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	80,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	80,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
 	26,  // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
 	16,  // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
 	1,   // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
 	17,  // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
 	26,  // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
 	1,   // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	80,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	81,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
 	17,  // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
 	33,  // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
 	16,  // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
@@ -6393,93 +6438,94 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	16,  // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
 	33,  // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
 	55,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	79,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	80,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
 	56,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
 	54,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	80,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	81,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
 	53,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
 	52,  // 51: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
 	46,  // 52: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
 	45,  // 53: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
 	44,  // 54: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
-	79,  // 55: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
-	79,  // 56: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
-	80,  // 57: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
-	79,  // 58: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
-	79,  // 59: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
-	55,  // 60: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
-	79,  // 61: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
-	79,  // 62: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
-	79,  // 63: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
-	80,  // 64: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
-	47,  // 65: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
-	48,  // 66: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
-	48,  // 67: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
-	48,  // 68: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
-	49,  // 69: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
-	50,  // 70: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
-	51,  // 71: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
-	80,  // 72: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	79,  // 73: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	77,  // 74: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	78,  // 75: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,   // 76: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	80,  // 77: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	46,  // 78: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	56,  // 79: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	46,  // 80: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	69,  // 81: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	69,  // 82: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,   // 83: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10,  // 84: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12,  // 85: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14,  // 86: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22,  // 87: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24,  // 88: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27,  // 89: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29,  // 90: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31,  // 91: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34,  // 92: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36,  // 93: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38,  // 94: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40,  // 95: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42,  // 96: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	57,  // 97: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	59,  // 98: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	61,  // 99: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	63,  // 100: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	65,  // 101: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	67,  // 102: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	70,  // 103: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	72,  // 104: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	74,  // 105: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11,  // 106: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13,  // 107: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15,  // 108: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23,  // 109: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25,  // 110: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28,  // 111: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30,  // 112: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32,  // 113: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35,  // 114: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37,  // 115: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39,  // 116: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41,  // 117: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43,  // 118: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	58,  // 119: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	60,  // 120: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	62,  // 121: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	64,  // 122: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	66,  // 123: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	68,  // 124: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	71,  // 125: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	73,  // 126: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	75,  // 127: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	106, // [106:128] is the sub-list for method output_type
-	84,  // [84:106] is the sub-list for method input_type
-	84,  // [84:84] is the sub-list for extension type_name
-	84,  // [84:84] is the sub-list for extension extendee
-	0,   // [0:84] is the sub-list for field type_name
+	77,  // 55: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	80,  // 56: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
+	80,  // 57: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
+	81,  // 58: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
+	80,  // 59: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	80,  // 60: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	55,  // 61: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
+	80,  // 62: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	80,  // 63: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	80,  // 64: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	81,  // 65: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	47,  // 66: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
+	48,  // 67: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
+	48,  // 68: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
+	48,  // 69: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
+	49,  // 70: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
+	50,  // 71: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
+	51,  // 72: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
+	81,  // 73: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	80,  // 74: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	78,  // 75: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	79,  // 76: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,   // 77: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	81,  // 78: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	46,  // 79: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
+	56,  // 80: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	46,  // 81: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	69,  // 82: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	69,  // 83: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 84: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 85: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 86: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 87: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 88: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 89: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 90: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 91: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 92: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 93: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 94: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 95: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 96: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 97: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	57,  // 98: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	59,  // 99: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	61,  // 100: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	63,  // 101: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	65,  // 102: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	67,  // 103: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	70,  // 104: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	72,  // 105: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	74,  // 106: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 107: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 108: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 109: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 110: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 111: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 112: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 113: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 114: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 115: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 116: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 117: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 118: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 119: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	58,  // 120: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	60,  // 121: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	62,  // 122: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	64,  // 123: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	66,  // 124: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	68,  // 125: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	71,  // 126: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	73,  // 127: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	75,  // 128: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	107, // [107:129] is the sub-list for method output_type
+	85,  // [85:107] is the sub-list for method input_type
+	85,  // [85:85] is the sub-list for extension type_name
+	85,  // [85:85] is the sub-list for extension extendee
+	0,   // [0:85] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -6502,7 +6548,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   74,
+			NumMessages:   75,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

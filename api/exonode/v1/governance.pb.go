@@ -877,7 +877,11 @@ type DescribeRequestResponse struct {
 	// The approvals and the rejection of a request that has ended, unless the caller may not see its event.
 	Decisions []*RequestDecision `protobuf:"bytes,16,rep,name=decisions,proto3" json:"decisions,omitempty"`
 	// What has come of a request that has ended, unless the caller may not see its event.
-	Outcome       *RequestOutcome `protobuf:"bytes,17,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	Outcome *RequestOutcome `protobuf:"bytes,17,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	// The entry with the event of a request that was approved.
+	EventSequence uint64 `protobuf:"varint,18,opt,name=event_sequence,json=eventSequence,proto3" json:"event_sequence,omitempty"`
+	// Like held, but if an override is the only reason, it says that the policy requires approval.
+	Why           string `protobuf:"bytes,19,opt,name=why,proto3" json:"why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1029,6 +1033,20 @@ func (x *DescribeRequestResponse) GetOutcome() *RequestOutcome {
 		return x.Outcome
 	}
 	return nil
+}
+
+func (x *DescribeRequestResponse) GetEventSequence() uint64 {
+	if x != nil {
+		return x.EventSequence
+	}
+	return 0
+}
+
+func (x *DescribeRequestResponse) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
 }
 
 // CallArguments says what a guarded call would do.
@@ -2613,7 +2631,7 @@ const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\x04call\x18\x02 \x01(\v2\x11.exonode.v1.EntryR\x04call\"o\n" +
 	"\x16DescribeRequestRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x129\n" +
-	"\vconsistency\x18\x02 \x01(\v2\x17.exonode.v1.ConsistencyR\vconsistency\"\xf1\x04\n" +
+	"\vconsistency\x18\x02 \x01(\v2\x17.exonode.v1.ConsistencyR\vconsistency\"\xaa\x05\n" +
 	"\x17DescribeRequestResponse\x12-\n" +
 	"\arequest\x18\x01 \x01(\v2\x13.exonode.v1.RequestR\arequest\x12\x16\n" +
 	"\x06ending\x18\x02 \x01(\tR\x06ending\x12'\n" +
@@ -2633,7 +2651,9 @@ const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\x04call\x18\x0e \x01(\v2\x19.exonode.v1.CallArgumentsR\x04call\x12\x1a\n" +
 	"\bfindings\x18\x0f \x03(\tR\bfindings\x129\n" +
 	"\tdecisions\x18\x10 \x03(\v2\x1b.exonode.v1.RequestDecisionR\tdecisions\x124\n" +
-	"\aoutcome\x18\x11 \x01(\v2\x1a.exonode.v1.RequestOutcomeR\aoutcome\"\x99\x01\n" +
+	"\aoutcome\x18\x11 \x01(\v2\x1a.exonode.v1.RequestOutcomeR\aoutcome\x12%\n" +
+	"\x0eevent_sequence\x18\x12 \x01(\x04R\reventSequence\x12\x10\n" +
+	"\x03why\x18\x13 \x01(\tR\x03why\"\x99\x01\n" +
 	"\rCallArguments\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1c\n" +
 	"\targuments\x18\x02 \x01(\fR\targuments\x12\x1a\n" +

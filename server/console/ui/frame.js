@@ -113,7 +113,7 @@ export function signInForm() {
 		patch(result, error && failure(error, "You are not signed in"));
 	};
 	const { me, error } = session;
-	const expired = error?.message.includes("expired");
+	const expired = error?.reason === "credential_expired";
 	return h("section", { class: "view page" }, h("form", { class: "sign-in", onsubmit },
 		h("header", { class: "lead" },
 			h("h1", null, !error ? "Sign in" : expired ? "Your token has expired" : "Your token is not valid"),

@@ -1,9 +1,13 @@
 // Sends one HTTP request to one node.
 
+import { oldReason } from "./oldnodes.js";
+
 /** An error of the API. The code "unreachable" means that no response arrived. */
 export class ApiError extends Error {
 	/** The HTTP status, or 0. */
 	status = 0;
+	/** Tells errors with the same code apart, such as "credential_expired". */
+	reason = "";
 	/** The request's field that is wrong. */
 	field = "";
 	/**
@@ -70,5 +74,6 @@ function refusal(response, text) {
 		detail = { code: response.status >= 502 ? "unreachable" : "internal" };
 	}
 	const error = new ApiError(detail.code, detail.message ?? `The server answered with status ${response.status}`, detail.hint);
-	return Object.assign(error, { status: response.status, field: detail.field ?? "", sequence: detail.sequence && Number(detail.sequence) });
+	const reason = detail.reason ?? oldReason(response.status, error.message);
+	return Object.assign(error, { status: response.status, reason, field: detail.field ?? "", sequence: detail.sequence && Number(detail.sequence) });
 }

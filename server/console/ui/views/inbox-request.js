@@ -6,6 +6,7 @@ import { amendment } from "../amendment.js";
 import { h, patch, prose } from "../dom.js";
 import { duration, entryLink, list, sentence, time } from "../format.js";
 import { elements } from "../json.js";
+import { oldEventSequence } from "../oldnodes.js";
 import { session } from "../session.js";
 import { failure, loading, state } from "../states.js";
 import { decisionForm } from "./inbox-decide.js";
@@ -92,11 +93,11 @@ const actOf = (event) => (event.workspace === "system" ? JSON.parse(textOf(event
 const proposes = (event, policy) => JSON.stringify(actOf(event).policy) === JSON.stringify(JSON.parse(textOf(policy) ?? "null"));
 
 /** @param {v1.Description} d @returns {Child} */
-function lead({ request: r, event, ending, outcome }) {
+function lead({ request: r, event, ending, outcome, eventSequence }) {
 	const who = isMe(r.actor) ? "You" : r.actor;
 	if (ending) {
-		const [, before, entry] = /^(was approved: its event is entry )(\d+)$/.exec(ending) ?? [];
-		return [`${who} asked. `, h("strong", null, `Request ${r.sequence} `, entry ? (outcome && r.kind === "governance.permit" ? `was approved. The operation ${outcome.text}.` : [before, entryLink(entry), "."]) : exact(sentence(ending, false)))];
+		const entry = eventSequence ?? oldEventSequence(ending);
+		return [`${who} asked. `, h("strong", null, `Request ${r.sequence} `, entry ? (outcome && r.kind === "governance.permit" ? `was approved. The operation ${outcome.text}.` : ["was approved: its event is entry ", entryLink(entry), "."]) : exact(sentence(ending, false)))];
 	}
 	const reason = event && actOf(event).reason;
 	if (reason) return [`${who} asked: “`, exact(reason), "”"];

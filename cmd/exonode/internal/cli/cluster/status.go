@@ -48,6 +48,8 @@ type clusterView struct {
 	Destinations []destinationView `json:"destinations,omitempty"`
 
 	asked string // the shown node's address, with its scheme
+	// nodes has the state of each member.
+	nodes []health.Node
 }
 
 // finalView is the state of checkpoints.
@@ -279,7 +281,7 @@ func newClusterView(all []answer) *clusterView {
 	}
 	s := shown.Status
 	v := &clusterView{
-		Health: report, asked: shown.url,
+		Health: report, nodes: health.Nodes(said), asked: shown.url,
 		Node: s.NodeID, Address: s.Address, Version: s.Version, Ready: s.Ready, NotReady: s.NotReady, Phase: s.Phase,
 		State: s.State, Leader: best.Leader, Term: s.Term, Commit: s.CommitIndex, Queue: s.QueueLength,
 		Started: s.Started.UTC().Format(time.RFC3339), Head: cli.NewHeadView(s.Head), Members: []memberView{},

@@ -20,7 +20,7 @@ func (v *clusterView) printRules(p *cli.Page) {
 		newest = max(newest, m.Rules)
 		switch name := v.name(m.ID); {
 		case m.Suffrage == "none":
-		case m.Rules == 0 && v.incompatible(name):
+		case m.Rules == 0 && v.incompatible(m.ID):
 			waits = append(waits, name+" "+wording.IncompatibleBuild)
 		case m.Rules == 0 && m.Answers:
 			waits = append(waits, name+" has not reported its build")
@@ -39,11 +39,9 @@ func (v *clusterView) printRules(p *cli.Page) {
 	p.Printf("\n")
 }
 
-// incompatible reports whether a member's build is among the cluster's problems.
-func (v *clusterView) incompatible(name string) bool {
-	return slices.ContainsFunc(v.Health.Problems, func(p health.Problem) bool {
-		return p.Node == name && strings.Contains(p.Text, wording.IncompatibleBuild)
-	})
+// incompatible reports whether a member's build can't work with the others.
+func (v *clusterView) incompatible(id string) bool {
+	return slices.ContainsFunc(v.nodes, func(n health.Node) bool { return n.ID == id && n.State == "incompatible" })
 }
 
 // build returns the member's version, with the start of its revision if that is known.

@@ -115,6 +115,9 @@ why        the policy requires approval of this kind
 		{"why, of an override", requestView{Held: describe.Held("", "", &chain.Verdict{Reasons: []string{"override"}})}, `
 why        the policy requires approval of this kind
 `},
+		{"why, of an override, by its reasons", requestView{Held: "reworded", why: describe.Why("", "", &chain.Verdict{Reasons: []string{"override"}}, nil)}, `
+why        the policy requires approval of this kind
+`},
 		{"why, of an override that may only warn", requestView{Held: describe.Held("", "", &chain.Verdict{Reasons: []string{"override", "protected"}})}, `
 why        the policy has a special rule, an override, for this kind; the policy protects this event
 `},

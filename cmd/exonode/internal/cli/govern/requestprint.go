@@ -1,6 +1,7 @@
 package govern
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -79,12 +80,7 @@ func (v *requestView) print(p *cli.Page) {
 }
 
 func (v *requestView) printWhy(p *cli.Page) {
-	why := v.Held
-	// An override that is the only reason has required the approval.
-	if effect, ok := strings.CutPrefix(why, gates.Explain([]string{gates.ReasonOverride})); ok && !strings.HasPrefix(effect, ";") {
-		why = gates.Explain([]string{gates.ReasonApproval}) + effect
-	}
-	p.Field("why", why)
+	p.Field("why", cmp.Or(v.why, oldWhy(v.Held)))
 	for _, finding := range v.Findings {
 		p.Field("why", finding)
 	}

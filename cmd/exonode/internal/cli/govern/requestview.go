@@ -27,6 +27,8 @@ type requestView struct {
 	Event *eventView `json:"event,omitempty"`
 	// Held explains why the gate required approval.
 	Held string `json:"held,omitempty"`
+	// why is the form of Held that is printed.
+	why string
 	// Findings are the items of the protect list that applied, by the node's word.
 	Findings []string `json:"findings,omitempty"`
 	// Call has the arguments, if the event is the permit of a guarded call.
@@ -161,6 +163,7 @@ func waitingRequest(ctx context.Context, c *client.Client, seq uint64) (*request
 		v.deciders = d.Deciders
 	}
 	v.Held = describe.HeldWith(p.Workspace, p.Kind, e.Header.Verdict, v.Findings)
+	v.why = describe.Why(p.Workspace, p.Kind, e.Header.Verdict, v.Findings)
 	if amendment, ok := describe.Amendment(p.Workspace, p.Kind, p.Payload); ok {
 		v.Amends = amends(ctx, c, &amendment)
 	}
@@ -177,7 +180,7 @@ func endedRequest(ctx context.Context, c *client.Client, seq uint64) *requestVie
 	if err != nil || d.Outcome == nil {
 		return nil
 	}
-	v := &requestView{Request: d.Request, Held: d.Held, Findings: d.Findings, Ending: d.Ending, Decisions: d.Decisions, Outcome: d.Outcome, Unseen: d.Unseen}
+	v := &requestView{Request: d.Request, Held: d.Held, why: d.Why, Findings: d.Findings, Ending: d.Ending, Decisions: d.Decisions, Outcome: d.Outcome, Unseen: d.Unseen}
 	if v.State = "ended"; d.Event != nil {
 		v.Event = newEventView(chain.ID{}, 0, d.Event)
 		v.Event.Chain = ""

@@ -12,7 +12,6 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/intake"
-	"github.com/exonode/exonode/internal/plaintext"
 	"github.com/exonode/exonode/internal/plural"
 )
 
@@ -82,7 +81,7 @@ func (r *linesRun) unread(ctx context.Context, h *handed, ack client.Ack, answer
 		}
 	}
 	e := *api.AsError(reason)
-	if e.Message = "unreadable: " + e.Message; e.Hint == plaintext.NotUTF8().Hint {
+	if e.Message = "unreadable: " + e.Message; e.Reason == api.NotUTF8 {
 		e.Hint = "" // the entry has the bytes, and a log can't be converted
 	}
 	r.refuse(at, &e)
@@ -105,7 +104,8 @@ func (r *linesRun) keep(ctx context.Context, at linePlace, ev chain.Event, ack c
 		ack, err = r.append(ctx, intake.Recurrence(ev))
 	}
 	// A denial or a rejection keeps the ID, but not the bytes. The next ID derives from it, so a repetition finds that again.
-	for api.CodeOf(err) == api.NotComparable && !redacted(err) {
+	// An event that was redacted must not return.
+	for api.ReasonOf(err) == api.EventRefused {
 		digest, _, _ := strings.Cut(ev.ID, "/")
 		ev.ID = digest + "/" + mapping.Digest(fmt.Append(nil, api.AsError(err).Sequence, ev.Payload))[:16]
 		ack, err = r.append(ctx, ev)
@@ -132,13 +132,6 @@ func (r *linesRun) keep(ctx context.Context, at linePlace, ev chain.Event, ack c
 	r.state.Unrecorded = append(r.state.Unrecorded, unrecorded{at, text, ev.Workspace, ev.Source, ev.ID, ev.Kind, ev.Subject, ev.ClientTime, string(ev.Payload)})
 	r.a.Note("%v is not in the chain, since the cluster refuses kind %s: %s", at, ev.Kind, cli.Visible(text))
 	return nil
-}
-
-// redacted reports whether an ID's event was redacted, and so must not return. A submitter may have no right to
-// read the entry, so only the message can tell.
-func redacted(err error) bool {
-	_, outcome, _ := strings.Cut(api.AsError(err).Message, "is already used: ")
-	return outcome == "" || strings.Contains(outcome, "redact")
 }
 
 // retryUnrecorded submits the unreadable events that earlier runs couldn't record.

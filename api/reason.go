@@ -1,0 +1,45 @@
+package api
+
+import (
+	"cmp"
+	"errors"
+)
+
+// Reason tells errors with the same Code apart. Like a code, it never changes its meaning. Most errors have none.
+type Reason string
+
+// The reasons of Unauthorized. With the first three, the node has refused the credential itself, and the call had
+// no effect.
+const (
+	CredentialMissing Reason = "credential_missing" // send a token or a certificate
+	CredentialUnknown Reason = "credential_unknown" // use another one: this one is malformed, unknown or revoked
+	CredentialExpired Reason = "credential_expired" // use another one: this one has expired, or is not valid yet
+	NotApprover       Reason = "not_approver"       // ask another principal to decide the request
+	NotRequester      Reason = "not_requester"      // ask the requester to withdraw the request
+)
+
+// The reasons of NotComparable say what happened to the earlier event with the ID.
+const (
+	EventErased  Reason = "event_erased"  // it was redacted or has expired
+	EventRefused Reason = "event_refused" // it was denied, or its request ended without approval
+)
+
+// NotUTF8 is a reason of Malformed: convert the text to UTF-8.
+const NotUTF8 Reason = "not_utf8"
+
+// ReasonOf returns the reason of the *Error that err wraps, or "". Prefer it to Error.Reason: it also knows the
+// errors of older nodes, which send no reasons.
+func ReasonOf(err error) Reason {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return cmp.Or(e.Reason, oldReason(e))
+	}
+	return ""
+}
+
+// PayloadLimitOf is like ReasonOf for Error.PayloadLimit.
+func PayloadLimitOf(err error) int64 {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return cmp.Or(e.PayloadLimit, oldPayloadLimit(e))
+	}
+	return 0
+}
