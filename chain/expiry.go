@@ -52,6 +52,19 @@ func (x *Expiry) CoversRecord(r *Record) bool {
 	return ok && err == nil && x.Covers(e)
 }
 
+// Hide returns a verified record without the envelope that has expired, if any.
+func (x *Expiry) Hide(r Record) Record {
+	if x == nil || r.Envelope == nil {
+		return r
+	}
+	if e, ok, _ := ErasableOf(&r); ok && x.Covers(e) {
+		if r.Beside = nil; !e.Beside {
+			r.Envelope = nil
+		}
+	}
+	return r
+}
+
 // Adds reports whether x may cover an Erasable that older doesn't. It considers those with a workspace and kind, whose
 // sequence is below end, and whose time is from first to last. older may be nil.
 func (x *Expiry) Adds(older *Expiry, workspace, kind string, end uint64, first, last int64) bool {

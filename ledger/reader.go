@@ -65,16 +65,10 @@ func (r Reader) Record(seq uint64) (rec chain.Record, err error) {
 
 // visible removes a payload that has expired, since the store erases it only later.
 func (r Reader) visible(rec chain.Record) chain.Record {
-	expiry := r.store.erasures.Expiry()
-	if r.stored || expiry == nil || rec.Envelope == nil {
+	if r.stored {
 		return rec
 	}
-	if e, ok, _ := chain.ErasableOf(&rec); ok && expiry.Covers(e) {
-		if rec.Beside = nil; !e.Beside {
-			rec.Envelope = nil
-		}
-	}
-	return rec
+	return r.store.erasures.Expiry().Hide(rec)
 }
 
 // header and record are like Header and Record, for callers that have entered the store.

@@ -45,7 +45,8 @@ type notary struct {
 
 // open opens the service that signs and cosigns checkpoints, and serves its calls from other members.
 func (n *notary) open(trans *transport.Transport, members *members, leads func() bool) (err error) {
-	damaged, ledger := ledger.IsEntryDamage, n.store.ledger
+	// The signers have no deadline. The roots that they need are almost always those of recent entries.
+	tree := ledgerTree{n.store.read(context.Background()), n.store.ledger.Meta}
 	n.checkpoints, err = checkpoints.Open(checkpoints.Config{
 		Identity: n.store.identity, Chain: n.cfg.Cluster.Genesis.ChainID,
 		Adopt: func(next *transport.Identity) error {
@@ -58,12 +59,12 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 		Keys: n.store.dir.sub("keys"), Signed: n.store.dir.sub("signed"), FS: n.store.signingFiles(),
 		MLDSA: n.cfg.Checkpoints.MLDSA, Interval: n.cfg.Checkpoints.Interval,
 		Ledger: checkpoints.Ledger{
-			View: n.store.view, Tree: ledgerTree{ledger}, Grown: n.store.growth.beyond, Consistency: ledger.ConsistencyProof,
+			View: n.store.view, Tree: tree, Grown: n.store.growth.beyond, Consistency: tree.ConsistencyProof,
 			Records: func(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
-				return ledger.ScanContext(ctx, chain.Filter{}, from, to, false)
+				return n.store.read(ctx).Stored().Scan(chain.Filter{}, from, to, false) // the replay may be behind the sweeps
 			},
 			Recent:       n.store.recent.since,
-			RecordedFrom: n.recorded, Damaged: damaged,
+			RecordedFrom: n.recorded, Damaged: ledger.IsEntryDamage,
 		},
 		Cluster:   checkpoints.Cluster{Leading: leads, Leader: members.Leader, Members: members.others, Voter: members.Voter, Call: peerCaller{trans}.call},
 		Witnesses: n.cfg.Checkpoints.Witnesses, RenewWitnesses: n.cfg.Checkpoints.RenewWitnesses,
@@ -93,7 +94,7 @@ func (n *notary) recorded(from uint64) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
 		filter := chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindChainCheckpoint}
 		size := n.store.ledger.Meta().Head.Size
-		for r, err := range n.store.ledger.Scan(filter, min(from, size), size, true) {
+		for r, err := range n.store.read(context.Background()).Scan(filter, min(from, size), size, true) {
 			if ledger.IsEntryDamage(err) || !yield(r, err) {
 				return
 			}
@@ -292,7 +293,10 @@ func (n *notary) rotate(ctx context.Context, caller nodeapi.Caller) ([]byte, err
 }
 
 // ledgerTree gives the signers of checkpoints access to the ledger's Merkle tree.
-type ledgerTree struct{ *ledger.Store }
+type ledgerTree struct {
+	ledger.Reader
+	meta func() chain.Meta
+}
 
 // Size implements signing.Tree.
-func (t ledgerTree) Size() uint64 { return t.Meta().Head.Size }
+func (t ledgerTree) Size() uint64 { return t.meta().Head.Size }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/diskspace"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger"
@@ -18,9 +19,8 @@ const diskInterval = 5 * time.Second
 // its own samples of the disk. It is safe for concurrent use.
 type condition struct {
 	*process
-	store *storage
-	// current reports whether the node has caught up. Fetching the chain isn't growth.
-	current func() bool
+	store   *storage
+	catchup *fsm.Catchup
 
 	mu         sync.Mutex     // guards the fields below
 	free, size uint64         // size is 0 if the last sample failed
@@ -50,7 +50,8 @@ func (c *condition) run(ctx context.Context) error {
 func (c *condition) sample(f *diskspace.Forecast) (news bool) {
 	usage := c.store.usage()
 	now := sampleOf(usage, time.Now(), &f.History)
-	news = c.current() && f.History.Add(now)
+	_, _, behind := c.catchup.Progress() // fetching the chain isn't growth
+	news = c.phase.Load() == Ready && !behind && f.History.Add(now)
 	usage.Growth = growthOf(&f.History)
 	free, size, err := ledger.DiskSpace(c.cfg.DataDir)
 	var left time.Duration

@@ -62,7 +62,7 @@ func (l *leadership) runDocket(ctx context.Context) {
 
 // release proposes the event of a request, and returns once its outcome is known.
 func (l *leadership) release(ctx context.Context, request uint64) error {
-	pending, err := l.pipeline.Release(request)
+	pending, err := l.pipeline.ReleaseContext(ctx, request)
 	if err != nil {
 		return err
 	}

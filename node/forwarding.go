@@ -28,7 +28,7 @@ func (n *Node) openForwarder() {
 			}
 			return theirs, err
 		},
-	}, forwardChain{n.reader, n.store.headers}, n.cfg.Forward)
+	}, forwardChain{n.reader, n.store}, n.cfg.Forward)
 	n.host.pause = n.forwarder.Pause
 }
 
@@ -68,7 +68,7 @@ func (c *Config) unusableFiles() (flags []string) {
 // forwardChain implements forward.Chain.
 type forwardChain struct {
 	*reader
-	headers *oldHeaders
+	storage *storage
 }
 
 func (c forwardChain) Extent() (epoch, size uint64) {
@@ -78,8 +78,11 @@ func (c forwardChain) Extent() (epoch, size uint64) {
 
 func (c forwardChain) Expiry() *chain.Expiry { return c.view().Expiry() }
 
+// Header doesn't wait, since the status asks for each destination in turn. The destination's own read fills the cache.
 func (c forwardChain) Header(sequence uint64) (chain.Header, error) {
-	return c.headers.decoded(sequence)
+	ctx, cancel := context.WithTimeout(context.Background(), 0)
+	defer cancel()
+	return c.storage.header(ctx, sequence)
 }
 
 // recordedSources returns the sources for boot.config. They name each destination, so that the chain shows where

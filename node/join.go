@@ -167,8 +167,8 @@ func awaitsAdmission(request uint64) error {
 const methodAdmission = "admission"
 
 // pendingAdmission handles methodAdmission.
-func (n *network) pendingAdmission(_ context.Context, _ transport.Peer, serverID []byte) ([]byte, error) {
-	slot, known, err := n.store.ledger.Find(admissionKey(string(serverID)))
+func (n *network) pendingAdmission(ctx context.Context, _ transport.Peer, serverID []byte) ([]byte, error) {
+	slot, known, err := n.store.read(ctx).Find(admissionKey(string(serverID)))
 	if !known || slot.State != chain.SlotPending {
 		slot.Sequence = 0
 	}

@@ -182,7 +182,7 @@ func retriable(ack nodeapi.Ack) bool {
 
 // submit submits events of workspace system, and waits for their results.
 func submit(ctx context.Context, p *pipeline.Pipeline, proposals []fsm.Proposal) ([]nodeapi.Ack, error) {
-	pending, err := p.SubmitActs(proposals)
+	pending, err := p.SubmitActsContext(ctx, proposals)
 	if err != nil {
 		return nil, err
 	}

@@ -55,7 +55,7 @@ func TestOnlyTheLeaderAnswersForIt(t *testing.T) {
 		}
 	}
 	ask("before raft runs")
-	if _, err := (&network{process: &process{board: damage.NewBoard()}, host: f.host}).localStats(t.Context(), struct{}{}); err == nil {
+	if _, err := (&operator{process: &process{board: damage.NewBoard()}, host: f.host}).localStats(t.Context(), struct{}{}); err == nil {
 		t.Error("statistics of a raft that does not run")
 	}
 	f.start()

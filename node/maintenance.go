@@ -61,7 +61,7 @@ func (n *Node) RequestScrub() { n.board.RequestScrub() }
 
 // requestScrub serves methodScrub. A forked node's files are evidence, so it starts no scrub.
 func (m *maintenance) requestScrub(context.Context, struct{}) (*api.StorageStatus, error) {
-	before := m.net.condition.status()
+	before := m.condition.status()
 	if before.Forked == "" {
 		m.board.RequestScrub()
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/exonode/exonode/internal/conns"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/membership"
-	"github.com/exonode/exonode/node/webhook"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -32,7 +31,6 @@ type network struct {
 	store   *storage
 	host    *raftHost
 	members *members
-	reporters
 	// planner admits nodes while this one leads, and learns of changes in gossip.
 	planner interface {
 		admit(context.Context, membership.Member) error
@@ -57,12 +55,6 @@ type network struct {
 	refresh chan struct{}
 
 	mismatches mismatches
-}
-
-// reporters are the parts of a node that report their troubles in its status, and to peers that call methodStats.
-type reporters struct {
-	condition *condition
-	webhook   *webhook.Sender
 }
 
 // ErrPort is wrapped if the node can't listen on an address. Choose another address, or stop
@@ -96,11 +88,6 @@ func (n *network) listen(share conns.Shares) (err error) {
 		return err
 	}
 	n.host.attach = func() (raftSession, error) { return n.trans.AttachRaft() }
-	n.condition = &condition{process: n.process, store: n.store, current: func() bool {
-		_, _, behind := n.catchup.Progress()
-		return n.phase.Load() == Ready && !behind
-	}}
-	n.stats = serve(n.trans, n.id, methodStats, n.localStats)
 	n.trans.Handle(transport.ClassJoin, methodAbout, n.about)
 	n.trans.Handle(transport.ClassJoin, methodAdmission, n.unlessForked(n.secret.guard(n.pendingAdmission)))
 	n.secret.exchange = serve(n.trans, n.id, methodSecret, n.secret.answer)

@@ -162,13 +162,14 @@ func (n *Node) connect() (err error) {
 	n.clocks = clocks.New(clocks.Config{
 		Now: n.faults.Now, Voters: members.otherVoters, Ask: n.net.askClock, Log: n.log, Trusting: n.cfg.Platform.Without.Clocks,
 	})
-	n.tokens = tokenuse.Open(sharing(n.net, "tokens", func(r tokenuse.Record) tokenuse.Record { return n.tokens.Add(r) }), tokenChain{store})
+	n.tokens = tokenuse.Open(sharing(n.net, "tokens", func(r tokenuse.Record) tokenuse.Record { return n.tokens.Add(r) }), &tokenChain{store: store})
 	n.access = newAccess(store)
 	n.access.used = n.tokens.Note
 	n.pipeline = pipeline.New(pipeline.Config{
 		NodeID: n.id, Log: host, Peer: peerCaller{trans}, Identify: n.access.Identify, Denied: n.access.denied,
-		View: store.view, Find: store.ledger.Find, Record: store.ledger.Record, Head: store.head,
-		Clock: n.clocks.Time, Steady: n.clocks.Steady, Limits: n.cfg.Limits, Logger: n.log,
+		View: store.view, Head: store.head, Find: store.read(context.Background()).Find, // a lookup never needs the archive
+		RecordContext: func(ctx context.Context, seq uint64) (chain.Record, error) { return store.read(ctx).Record(seq) },
+		Clock:         n.clocks.Time, Steady: n.clocks.Steady, Limits: n.cfg.Limits, Logger: n.log,
 		Committed: func(took time.Duration) {
 			host.metrics.commits.Observe(took.Seconds())
 			host.metrics.recentCommits.Observe(time.Now(), took)
@@ -176,7 +177,7 @@ func (n *Node) connect() (err error) {
 	})
 	servePipeline(trans, n.pipeline)
 	n.reader = &reader{
-		Prover: store.ledger, store: store.ledger, growth: store.growth, pipeline: n.pipeline, view: store.view, clock: store.clock,
+		Prover: prover{store.read(context.Background())}, store: store.ledger, growth: store.growth, pipeline: n.pipeline, view: store.view, clock: store.clock,
 		chainID: n.cfg.Cluster.Genesis.ChainID,
 	}
 	n.Acts = acts.New(acts.Config{
@@ -198,7 +199,6 @@ func (n *Node) connect() (err error) {
 	}
 	progress := sharing(n.net, "webhook", func(p webhook.Progress) webhook.Progress { return n.webhook.Add(p) })
 	n.webhook = webhook.Open(progress, webhookDocket{n.reader, n.Acts, n.consoleURL}, n.cfg.Webhook)
-	n.net.webhook = n.webhook
 	n.openForwarder()
 	n.leadership = &leadership{
 		process: p, store: store, host: host, members: members, pipeline: n.pipeline, clocks: n.clocks, checkpoints: checkpoints, planner: plans,
@@ -207,8 +207,10 @@ func (n *Node) connect() (err error) {
 	n.operator = &operator{
 		process: p, store: store, host: host, members: members, net: n.net, planner: plans, reader: n.reader,
 		pipeline: n.pipeline, access: n.access, tokens: n.tokens, forwarder: n.forwarder, clocks: n.clocks, checkpoints: checkpoints,
+		webhook: n.webhook, condition: &condition{process: p, store: store, catchup: n.net.catchup},
 		remove: acts.AtLeader(n.Acts, methodRemove, plans.remove), purged: serve(trans, n.id, methodPurged, n.purge.state),
 	}
+	n.net.stats = serve(trans, n.id, methodStats, n.operator.localStats)
 	n.operator.transfer = acts.AtLeader(n.Acts, methodTransfer, n.operator.transferHere)
 	n.operator.left, n.operator.end = context.WithCancel(context.Background())
 	registry := prometheus.NewRegistry()
@@ -254,7 +256,7 @@ func (n *Node) Run(ctx context.Context) error {
 	run("peer listener", n.net.trans.Run)
 	run("API", n.server.Run)
 	run("ledger", n.store.watchLedger)
-	run("disk space", n.net.condition.run)
+	run("disk space", n.condition.run)
 	work("catch-up", n.net.catchup.Run)
 	run("address", n.net.runAddress)
 	work("destinations", n.followDestinations)
@@ -335,7 +337,7 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 			return ctx.Err()
 		}
 	}
-	if err := n.store.dropAside(); err != nil {
+	if err := n.store.dropAside(ctx); err != nil {
 		return err
 	}
 	run("repairs", n.store.recordRepairs)

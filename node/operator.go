@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/tokenuse"
+	"github.com/exonode/exonode/node/webhook"
 )
 
 // operator implements nodeapi.Operator, except for the log's key. It reports the state of the other parts, and
@@ -34,6 +35,8 @@ type operator struct {
 	pipeline    *pipeline.Pipeline
 	access      *access
 	tokens      *tokenuse.Tracker
+	condition   *condition
+	webhook     *webhook.Sender
 	forwarder   *forward.Forwarder
 	clocks      *clocks.Clocks
 	checkpoints *checkpoints.Service

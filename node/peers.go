@@ -78,13 +78,14 @@ func servePipeline(t *transport.Transport, p *pipeline.Pipeline) {
 
 // ranges returns the handler of methodRange.
 func ranges(store *ledger.Store) transport.Handler {
-	return func(_ context.Context, _ transport.Peer, request []byte) ([]byte, error) {
+	return func(ctx context.Context, _ transport.Peer, request []byte) ([]byte, error) {
 		if len(request) != 16 {
 			return nil, fmt.Errorf("range request has %d bytes, want 16", len(request))
 		}
 		from, to := binary.BigEndian.Uint64(request), binary.BigEndian.Uint64(request[8:])
 		var reply []byte
-		for r, err := range store.Intact(from, to) {
+		// No other peer is asked, so that two damaged nodes never wait for each other.
+		for r, err := range store.Reader(ctx, ledger.ReachArchive).Stored().Scan(chain.Filter{}, from, to, false) {
 			if len(reply) > 0 && ledger.IsEntryDamage(err) {
 				break
 			}

@@ -73,7 +73,7 @@ func (p *planner) begin() {
 	clear(p.silent)
 }
 
-// recall reads at most recallStates entries, and is waited for at most recallFor.
+// recall reads at most recallStates entries, for at most recallFor.
 const recallStates, recallFor = 1000, 2 * time.Second
 
 // recall reads the members' recorded states, which carryOut keeps up to date from then on. Entries that are damaged,
@@ -81,39 +81,31 @@ const recallStates, recallFor = 1000, 2 * time.Second
 func (p *planner) recall(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, recallFor)
 	defer cancel()
-	// keep changes the states unless recall has returned.
-	keep := func(change func()) bool {
+	keep := func(change func()) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if ctx.Err() == nil {
-			change()
-		}
-		return ctx.Err() == nil
+		change()
 	}
-	go func() { // a read may hang beyond ctx
-		defer cancel()
-		seen, read, servers := make(map[string]bool), 0, len(p.members.configuration().Servers)
-		var failed error
-		err := newest(ctx, p.store, p.store.head().Size, func(seq uint64, s catalog.ClusterPeerState) bool {
-			read++
-			if _, member := p.members.server(s.NodeID); !member || seen[s.NodeID] {
-				return read < recallStates
-			}
-			seen[s.NodeID] = true
-			state := membership.PeerState(s.To)
-			if keep(func() { p.noted[s.NodeID] = state }) && state == membership.PeerFailed {
-				failed = newest(ctx, p.store, seq, func(_ uint64, c catalog.ClusterConfig) bool {
-					keep(func() { p.full[s.NodeID] = len(c.Voters) })
-					return false
-				})
-			}
-			return failed == nil && len(seen) < servers && read < recallStates
-		})
-		if err := cmp.Or(err, failed); err != nil && ctx.Err() == nil {
-			p.log.Warn("failed to read the recorded states of the members", "error", err)
+	seen, read, servers := make(map[string]bool), 0, len(p.members.configuration().Servers)
+	var failed error
+	err := newest(ctx, p.store, p.store.head().Size, func(seq uint64, s catalog.ClusterPeerState) bool {
+		read++
+		if _, member := p.members.server(s.NodeID); !member || seen[s.NodeID] {
+			return read < recallStates
 		}
-	}()
-	<-ctx.Done()
+		seen[s.NodeID] = true
+		state := membership.PeerState(s.To)
+		if keep(func() { p.noted[s.NodeID] = state }); state == membership.PeerFailed {
+			failed = newest(ctx, p.store, seq, func(_ uint64, c catalog.ClusterConfig) bool {
+				keep(func() { p.full[s.NodeID] = len(c.Voters) })
+				return false
+			})
+		}
+		return failed == nil && len(seen) < servers && read < recallStates
+	})
+	if err := cmp.Or(err, failed); err != nil && ctx.Err() == nil {
+		p.log.Warn("failed to read the recorded states of the members", "error", err)
+	}
 }
 
 func (p *planner) end() {
@@ -283,7 +275,7 @@ func (p *planner) sealChange(ctx context.Context, a membership.Action) error {
 // to ask again.
 func (p *planner) sealPeer(ctx context.Context, m membership.Member) error {
 	key := admissionKey(m.ServerID)
-	slot, known, err := p.store.ledger.Find(key)
+	slot, known, err := p.store.read(ctx).Find(key)
 	switch {
 	case err != nil:
 		return err

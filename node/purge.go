@@ -12,7 +12,6 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/wait"
-	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/pipeline"
 )
 
@@ -80,8 +79,10 @@ func openPurge(store *storage, host *raftHost) (*purge, error) {
 		return p, nil // repeating the work is harmless
 	}
 	// If the entry is in an archive that is down, it is old, and raft's log has long lost what it redacted.
-	h, err := store.headers.encoded(last.Sequence)
-	if away := ledger.IsEntryDamage(err) || errors.Is(err, errHeaderLate); !away && (err != nil || chain.HeaderHash(h) != last.Hash) {
+	ctx, cancel := context.WithTimeout(context.Background(), optionalRead)
+	defer cancel()
+	h, err := store.read(ctx).Header(last.Sequence)
+	if !notAtHand(err) && (err != nil || chain.HeaderHash(h) != last.Hash) {
 		return p, nil
 	}
 	p.last, p.size = last, last.Sequence+1
@@ -144,7 +145,7 @@ func (p *purge) purgeNew(ctx context.Context) error {
 	var found bool
 	var failed error
 	for _, kind := range []string{chain.RedactKind, chain.ExpireKind} {
-		for r, err := range p.store.ledger.Scan(chain.Filter{Workspace: pipeline.SystemWorkspace, Kind: kind}, from, meta.Head.Size, true) {
+		for r, err := range p.store.read(ctx).Scan(chain.Filter{Workspace: pipeline.SystemWorkspace, Kind: kind}, from, meta.Head.Size, true) {
 			if err != nil {
 				failed = err
 			} else {

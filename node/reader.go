@@ -77,19 +77,11 @@ func (g *growth) await(ctx context.Context, size uint64) error {
 // awaited reports whether a call of await is waiting.
 func (g *growth) awaited() bool { return g.waiting.Load() > 0 }
 
-// chainStore is the part of the ledger that reads need.
-type chainStore interface {
-	Meta() chain.Meta
-	Find(chain.Key) (chain.Slot, bool, error)
-	Record(seq uint64) (chain.Record, error)
-	ScanContext(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error]
-	ReadTile(level int, index uint64, width int) ([]byte, error)
-}
-
 // reader implements nodeapi.Reader over the ledger.
 type reader struct {
+	// Prover has no deadline. The server uses ProverFor.
 	nodeapi.Prover
-	store    chainStore
+	store    *ledger.Store
 	growth   *growth
 	pipeline *pipeline.Pipeline
 	view     func() *fsm.View
@@ -109,31 +101,33 @@ func readError(err error) error {
 	return &api.Error{Code: api.NotReady, Message: err.Error(), Hint: hint, RetryAfterMillis: 200}
 }
 
-// proofError converts the error of a proof if an entry is damaged. The server converts all others.
-func proofError(err error) error {
+// read returns the ledger's reader for one request.
+func (r *reader) read(ctx context.Context) ledger.Reader {
+	return r.store.Reader(ctx, ledger.ReachPeers)
+}
+
+// ProverFor implements nodeapi.ContextProver.
+func (r *reader) ProverFor(ctx context.Context) nodeapi.Prover { return prover{r.read(ctx)} }
+
+// prover implements nodeapi.Prover. It converts the error of a proof if an entry is damaged. The server converts all others.
+type prover struct{ ledger ledger.Reader }
+
+func proved[T any](proof T, err error) (T, error) {
 	if ledger.IsEntryDamage(err) {
-		return readError(err)
+		err = readError(err)
 	}
-	return err
+	return proof, err
 }
 
-// InclusionProof implements nodeapi.Prover.
-func (r *reader) InclusionProof(seq, size uint64) ([]chain.Hash, error) {
-	proof, err := r.Prover.InclusionProof(seq, size)
-	return proof, proofError(err)
+func (p prover) InclusionProof(seq, size uint64) ([]chain.Hash, error) {
+	return proved(p.ledger.InclusionProof(seq, size))
 }
 
-// ConsistencyProof implements nodeapi.Prover.
-func (r *reader) ConsistencyProof(from, to uint64) ([]chain.Hash, error) {
-	proof, err := r.Prover.ConsistencyProof(from, to)
-	return proof, proofError(err)
+func (p prover) ConsistencyProof(from, to uint64) ([]chain.Hash, error) {
+	return proved(p.ledger.ConsistencyProof(from, to))
 }
 
-// RootAt implements nodeapi.Prover.
-func (r *reader) RootAt(size uint64) (chain.Hash, error) {
-	root, err := r.Prover.RootAt(size)
-	return root, proofError(err)
-}
+func (p prover) RootAt(size uint64) (chain.Hash, error) { return proved(p.ledger.RootAt(size)) }
 
 // View implements nodeapi.Reader.
 func (r *reader) View() *fsm.View { return r.view() }
@@ -144,9 +138,9 @@ func (r *reader) Now() time.Time { return r.clock.Now() }
 // AwaitSize implements acts.Chain.
 func (r *reader) AwaitSize(ctx context.Context, size uint64) error { return r.growth.await(ctx, size) }
 
-// Slot implements acts.Chain.
+// Slot implements acts.Chain. It never waits for the archive, and for a peer only as long as the ledger does.
 func (r *reader) Slot(key chain.Key) (chain.Slot, bool, error) {
-	slot, ok, err := r.store.Find(key)
+	slot, ok, err := r.read(context.Background()).Find(key)
 	return slot, ok, readError(err)
 }
 
@@ -184,36 +178,22 @@ func (r *reader) Head(context.Context) (nodeapi.Head, error) {
 }
 
 // Record implements nodeapi.Reader.
-func (r *reader) Record(_ context.Context, seq uint64) (chain.Record, error) {
-	rec, err := r.store.Record(seq)
+func (r *reader) Record(ctx context.Context, seq uint64) (chain.Record, error) {
+	rec, err := r.read(ctx).Record(seq)
 	if errors.Is(err, chain.ErrNotFound) {
 		return chain.Record{}, &api.Error{
 			Code:    api.NotFound,
 			Message: fmt.Sprintf("entry %d does not exist; this node has %d entries", seq, r.store.Meta().Head.Size),
 		}
 	}
-	return r.withoutExpired(rec), readError(err)
-}
-
-// withoutExpired hides a payload that has expired. The ledger erases it only later.
-func (r *reader) withoutExpired(rec chain.Record) chain.Record {
-	expiry := r.view().Expiry()
-	if expiry == nil || rec.Envelope == nil {
-		return rec
-	}
-	if e, ok, _ := chain.ErasableOf(&rec); ok && expiry.Covers(e) {
-		if rec.Beside = nil; !e.Beside {
-			rec.Envelope = nil
-		}
-	}
-	return rec
+	return rec, readError(err)
 }
 
 // Lookup implements nodeapi.Reader.
-func (r *reader) Lookup(_ context.Context, key chain.Key) (nodeapi.Lookup, error) {
-	slot, ok, err := r.Slot(key)
+func (r *reader) Lookup(ctx context.Context, key chain.Key) (nodeapi.Lookup, error) {
+	slot, ok, err := r.read(ctx).Find(key)
 	if err != nil {
-		return nodeapi.Lookup{}, err
+		return nodeapi.Lookup{}, readError(err)
 	}
 	if !ok {
 		return nodeapi.Lookup{}, &api.Error{
@@ -227,11 +207,11 @@ func (r *reader) Lookup(_ context.Context, key chain.Key) (nodeapi.Lookup, error
 // Scan implements nodeapi.Reader.
 func (r *reader) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
-		for rec, err := range r.store.ScanContext(ctx, f, from, to, reverse) {
+		for rec, err := range r.read(nodeapi.WithoutScanLimit(ctx)).ScanUntil(ctx, f, from, to, reverse) {
 			if i, ok := errors.AsType[*ledger.Interrupted](err); ok {
 				err = &nodeapi.Interrupted{Next: i.Next, Err: i.Err}
 			}
-			if !yield(r.withoutExpired(rec), readError(err)) || err != nil {
+			if !yield(rec, readError(err)) || err != nil {
 				return
 			}
 		}
@@ -245,8 +225,8 @@ func (r *reader) Grown(size uint64) <-chan struct{} { return r.growth.beyond(siz
 func (r *reader) TreeSize(context.Context) (uint64, error) { return r.store.Meta().Head.Size, nil }
 
 // ReadTile implements nodeapi.Tiles.
-func (r *reader) ReadTile(_ context.Context, level int, index uint64, width int) ([]byte, error) {
-	tile, err := r.store.ReadTile(level, index, width)
+func (r *reader) ReadTile(ctx context.Context, level int, index uint64, width int) ([]byte, error) {
+	tile, err := r.read(ctx).ReadTile(level, index, width)
 	return tile, readError(err)
 }
 

@@ -3,15 +3,17 @@ package node
 import (
 	"context"
 	"errors"
-	"iter"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/ledger/ledgertest"
 )
 
@@ -64,16 +66,6 @@ func TestGrowth(t *testing.T) {
 	})
 }
 
-// store is a ledger in memory, without proofs and scans.
-type store struct {
-	*ledgertest.Memory
-	chain.TileReader
-}
-
-func (store) ScanContext(context.Context, chain.Filter, uint64, uint64, bool) iter.Seq2[chain.Record, error] {
-	return nil
-}
-
 func codeOf(err error) api.Code {
 	if e := (*api.Error)(nil); errors.As(err, &e) {
 		return e.Code
@@ -84,11 +76,15 @@ func codeOf(err error) api.Code {
 // TestReaderSaysWhy checks the error code of every read that can be refused.
 func TestReaderSaysWhy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		memory := ledgertest.NewMemory()
-		if err := memory.Commit(ledgertest.NewBuilder(1).NextN(3, 10)); err != nil {
+		store, err := ledger.Create("ledger", ledger.Options{FS: vfs.NewMem()})
+		if err != nil {
 			t.Fatal(err)
 		}
-		r := reader{store: store{Memory: memory}, growth: newGrowth(3)}
+		defer store.Close()
+		if err := store.Commit(ledgertest.NewBuilder(1).NextN(3, 10)); err != nil {
+			t.Fatal(err)
+		}
+		r := reader{store: store, growth: newGrowth(3)}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if size, err := r.Await(ctx, nodeapi.Consistency{Level: nodeapi.Session, Sequence: 2}); size != 3 || err != nil {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -29,14 +30,10 @@ func (s *survivor) end() (index, term uint64, err error) {
 // chainID returns the chain ID from an entry, or from a genesis command that isn't applied yet.
 func (s *survivor) chainID() (chain.ID, error) {
 	if size := s.ledger.Meta().Head.Size; size > 0 {
-		rec, err := s.ledger.Record(size - 1) // entry 0 may be in an archive that was lost with the other nodes
+		h, err := s.header(context.Background(), size-1) // entry 0 may be in an archive that was lost with the other nodes
 		if err != nil {
-			rec, err = s.ledger.Record(0)
+			h, err = s.header(context.Background(), 0)
 		}
-		if err != nil {
-			return chain.ID{}, err
-		}
-		h, err := chain.DecodeHeader(rec.Header)
 		return h.ChainID, err
 	}
 	var id chain.ID

@@ -113,7 +113,7 @@ func (r *replacements) lacks(ctx context.Context, q rejoinRequest) (why string, 
 		if tree.Size > size {
 			return fmt.Sprintf("this node had %d entries, and the cluster has %d, so it may hold the only copy of some", tree.Size, size), true
 		}
-		switch root, err := r.store.ledger.RootAt(tree.Size); {
+		switch root, err := r.store.read(ctx).RootAt(tree.Size); {
 		case err != nil:
 			return "the leader cannot read its own tree: " + err.Error(), false
 		case root != tree.Root:

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -134,17 +135,19 @@ func (d *dataDir) moveAside(name string) error {
 
 // dropAside deletes the previous state of a node that has caught up, since redactions don't reach it. It keeps
 // that state if the cluster has lost entries meanwhile, as after a restore.
-func (s *storage) dropAside() error {
+func (s *storage) dropAside(ctx context.Context) error {
 	if !s.dir.has(asideDir) {
 		return nil
 	}
 	defer s.board.Update(func(b *damage.State) { b.Rejoining = false })
 	trees := s.repairs.get().Aside
 	lacks := func(tree signing.Head) bool {
-		root, err := s.ledger.RootAt(tree.Size)
+		root, err := s.read(ctx).RootAt(tree.Size)
 		return err != nil || root != tree.Root
 	}
-	if len(trees) == 0 || slices.ContainsFunc(trees, lacks) {
+	if keep := len(trees) == 0 || slices.ContainsFunc(trees, lacks); ctx.Err() != nil {
+		return ctx.Err()
+	} else if keep {
 		const hint = "it may hold the only copy of some events, and redactions don't reach it: move it to a safe place"
 		s.log.Error("kept the state that was set aside, since this chain may not contain its entries", "directory", s.dir.sub(asideDir), "hint", hint)
 		s.post(catalog.ClusterRepair{File: asideDir, Found: hint, Remedy: string(damage.Rejoin)})

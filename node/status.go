@@ -54,7 +54,7 @@ func (o *operator) Status(context.Context) (nodeapi.Status, error) {
 		}
 	}
 	s.Destinations, s.UnusableFiles = o.forwarder.Status(), o.cfg.unusableFiles()
-	s.Storage, s.WebhookFailure = o.net.condition.status(), webhookFailure(o.net.webhook)
+	s.Storage, s.WebhookFailure = o.condition.status(), webhookFailure(o.webhook)
 	s.Joined = o.net.joined.Load()
 	s.SnapshotProblem, s.Open = o.host.failed.problem(), o.cfg.Exposed()
 	return s, nil
@@ -158,19 +158,19 @@ func (s serverStats) copyTo(m *nodeapi.Member) {
 }
 
 // localStats reports this node's replication progress and clock to other members.
-func (n *network) localStats(context.Context, struct{}) (none serverStats, err error) {
-	r := n.host.get()
-	if r == nil && n.board.State().Forked == "" {
+func (o *operator) localStats(context.Context, struct{}) (none serverStats, err error) {
+	r := o.host.get()
+	if r == nil && o.board.State().Forked == "" {
 		return none, &transport.RemoteError{Code: "not_ready", Message: "raft is not running"}
 	}
 	s := serverStats{
-		Applied: n.store.ledger.Meta().Applied, Entries: n.store.head().Size, Clock: n.faults.Now().UnixNano(),
-		Build: n.cfg.Build, Rules: gates.NewestRules, HoldsRules: n.cfg.HoldRules, Storage: n.condition.status(),
-		Webhook: webhookFailure(n.webhook),
+		Applied: o.store.ledger.Meta().Applied, Entries: o.store.head().Size, Clock: o.faults.Now().UnixNano(),
+		Build: o.cfg.Build, Rules: gates.NewestRules, HoldsRules: o.cfg.HoldRules, Storage: o.condition.status(),
+		Webhook: webhookFailure(o.webhook),
 	}
 	if s.Storage.Forked != "" {
 		// Raft stops, or has never started. Without a term and an index, autopilot treats the node as unhealthy.
-		s.State, s.Contact = raft.Shutdown.String(), time.Since(n.started)
+		s.State, s.Contact = raft.Shutdown.String(), time.Since(o.started)
 		return s, nil
 	}
 	if s.Term, err = strconv.ParseUint(r.Stats()["last_log_term"], 10, 64); err != nil {

@@ -33,7 +33,6 @@ type storage struct {
 	stores   *raftstore.Stores
 	ledger   *ledger.Store
 	recent   *recent
-	headers  *oldHeaders
 	fsm      *fsm.FSM
 	repairs  *repairLog
 	// rebuild is set if open must rebuild the ledger's database.
@@ -59,6 +58,29 @@ func (s *storage) head() chain.Head { return s.fsm.View().Head() }
 
 // epoch returns the epoch of the entries that this node has applied.
 func (s *storage) epoch() uint64 { return s.fsm.View().Epoch() }
+
+// read returns a reader of the ledger that waits for the archive or a peer until ctx ends.
+func (s *storage) read(ctx context.Context) ledger.Reader {
+	return s.ledger.Reader(ctx, ledger.ReachPeers)
+}
+
+// optionalRead is how long a duty waits for old entries if it can do without them: a start, the status and metrics.
+// A download continues meanwhile, so that the next attempt may find them.
+const optionalRead = 500 * time.Millisecond
+
+// notAtHand reports whether such a read failed only because the entry is damaged, or slow to read.
+func notAtHand(err error) bool {
+	return ledger.IsEntryDamage(err) || errors.Is(err, context.DeadlineExceeded)
+}
+
+// header returns a decoded header.
+func (s *storage) header(ctx context.Context, seq uint64) (chain.Header, error) {
+	b, err := s.read(ctx).Header(seq)
+	if err != nil {
+		return chain.Header{}, err
+	}
+	return chain.DecodeHeader(b)
+}
 
 // openDir locks the data directory, checks it and repairs it. It then loads the node's key and incarnation,
 // or creates them in a new directory. known is damage that an earlier attempt has met.
@@ -116,7 +138,6 @@ func (s *storage) open() (err error) {
 	if err := s.openLedger(); err != nil {
 		return err
 	}
-	s.headers = newOldHeaders(s.ledger.Header)
 	head := s.ledger.Meta().Head
 	s.growth, s.clock, s.recent = newGrowth(head.Size), newChainClock(head, s.faults.Now()), &recent{Store: s.ledger.Patient()}
 	s.fsm, err = fsm.New(fsm.Config{
@@ -339,12 +360,14 @@ func (s *storage) recoveredBy() (string, error) {
 	if !ok {
 		return "", nil
 	}
+	ctx, cancel := context.WithTimeout(context.Background(), optionalRead)
+	defer cancel()
 	var header []byte
-	slot, ok, err := s.ledger.Find(key)
+	slot, ok, err := s.read(ctx).Find(key)
 	if err == nil && ok {
-		header, err = s.headers.encoded(slot.Sequence)
+		header, err = s.read(ctx).Header(slot.Sequence)
 	}
-	if ledger.IsEntryDamage(err) || errors.Is(err, errHeaderLate) {
+	if notAtHand(err) {
 		return "", nil // that must not prevent the start
 	}
 	if err != nil || !ok {
@@ -357,7 +380,7 @@ func (s *storage) recoveredBy() (string, error) {
 // visit returns false.
 func newest[P any](ctx context.Context, s *storage, below uint64, visit func(seq uint64, payload P) bool) error {
 	filter := chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindOf(*new(P))}
-	for rec, err := range s.ledger.ScanContext(ctx, filter, 0, below, true) {
+	for rec, err := range s.read(ctx).Scan(filter, 0, below, true) {
 		if err != nil {
 			return fmt.Errorf("read %s entries: %w", filter.Kind, err)
 		}

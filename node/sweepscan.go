@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"iter"
 	"slices"
 
@@ -13,9 +12,9 @@ import (
 // is harmless, so the leader sweeps if it doesn't know by then, or can't read the entries.
 const sweepLooks = 10_000
 
-// scanner is the part of the ledger that addsTo reads.
+// scanner is the part of a ledger.Reader that addsTo reads.
 type scanner interface {
-	ScanContext(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error]
+	Scan(f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error]
 }
 
 // loosens reports whether next may cover payloads from before the cut-offs of done, other than those that were open:
@@ -32,24 +31,10 @@ func loosens(done, next *chain.Sweep) bool {
 }
 
 // addsTo reports whether next may let a payload expire that hasn't expired yet. All that done covers has expired.
-//
-// A read of the archive can't be cancelled, and a leader that steps down must not wait for one. So the search
-// runs in the background.
-func addsTo(ctx context.Context, ledger scanner, expired *chain.Expiry, done, next *chain.Sweep) bool {
-	found := make(chan bool, 1)
-	go func() { found <- findsDue(ctx, ledger, expired, done, next) }()
-	select {
-	case adds := <-found:
-		return adds
-	case <-ctx.Done():
-		return true
-	}
-}
-
-func findsDue(ctx context.Context, ledger scanner, expired *chain.Expiry, done, next *chain.Sweep) bool {
+func addsTo(ledger scanner, expired *chain.Expiry, done, next *chain.Sweep) bool {
 	looks := 0
 	finds := func(f chain.Filter, from, to uint64) bool {
-		for r, err := range ledger.ScanContext(ctx, f, from, to, false) {
+		for r, err := range ledger.Scan(f, from, to, false) {
 			if looks++; err != nil || looks > sweepLooks {
 				return true
 			}

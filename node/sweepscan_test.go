@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"errors"
 	"iter"
 	"testing"
@@ -15,7 +14,7 @@ type headerList struct {
 	broken  uint64
 }
 
-func (l headerList) ScanContext(_ context.Context, f chain.Filter, from, to uint64, _ bool) iter.Seq2[chain.Record, error] {
+func (l headerList) Scan(f chain.Filter, from, to uint64, _ bool) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
 		for _, h := range l.headers {
 			if h.Sequence < from || h.Sequence >= to || !f.Match(&h) {
@@ -72,7 +71,7 @@ func TestSweepsOnlyWhenDue(t *testing.T) {
 		if list.broken = test.broken; test.done != nil {
 			expired = expired.With(test.done)
 		}
-		if addsTo(t.Context(), list, expired, test.done, test.next) != test.want {
+		if addsTo(list, expired, test.done, test.next) != test.want {
 			t.Errorf("%s: due is %v", name, !test.want)
 		}
 	}

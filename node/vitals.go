@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"crypto/tls"
 	"runtime"
 	"sync/atomic"
@@ -50,7 +51,9 @@ func (v *vitals) Collect(ch chan<- prometheus.Metric) {
 // ledgerBegan returns the time of entry 0, or 0 if the node can't read it yet.
 func (v *vitals) ledgerBegan() int64 {
 	if v.began.Load() == 0 {
-		if h, err := v.store.headers.decoded(0); err == nil {
+		ctx, cancel := context.WithTimeout(context.Background(), optionalRead)
+		defer cancel()
+		if h, err := v.store.header(ctx, 0); err == nil {
 			v.began.Store(h.Time)
 		}
 	}

@@ -143,7 +143,6 @@ func (g *guarded) tell(ctx context.Context, header []byte) {
 		if h.Workspace != catalog.SystemWorkspace {
 			return h.Workspace
 		}
-		ctx := context.WithoutCancel(ctx)
 		r, err := g.Node.Record(ctx, h.Sequence)
 		if err != nil {
 			return h.Workspace

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/calls"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/server/describe"
 )
 
@@ -167,7 +168,7 @@ func (s *service) scanCalls(ctx context.Context, q *query, list listing, take fu
 	}
 	ctx = v.fix(ctx)
 	p := pager{reverse: list.reverse, due: time.Now().Add(pageTime), rest: list.rest(at)}
-	limited, cancel := context.WithTimeout(ctx, windowTime)
+	limited, cancel := nodeapi.WithScanLimit(ctx, windowTime)
 	defer cancel()
 	for complete := false; !complete && p.rest.size() > 0; complete = complete || p.late() {
 		window, end := p.window()

@@ -89,6 +89,14 @@ func (s *service) Head(ctx context.Context, req *exonodev1.HeadRequest) (*exonod
 	return &exonodev1.HeadResponse{Head: nodeapi.HeadToProto(head)}, err
 }
 
+// prover returns the node's Prover for one request.
+func (s *Server) prover(ctx context.Context) Prover {
+	if node, ok := s.cfg.Node.(nodeapi.ContextProver); ok {
+		return node.ProverFor(ctx)
+	}
+	return s.cfg.Node
+}
+
 // GetInclusionProof implements exonodev1connect.LedgerServiceHandler.
 func (s *service) GetInclusionProof(ctx context.Context, req *exonodev1.GetInclusionProofRequest) (*exonodev1.GetInclusionProofResponse, error) {
 	size, err := s.treeSize(ctx, "tree_size", req.GetTreeSize(), req.GetConsistency())
@@ -98,8 +106,8 @@ func (s *service) GetInclusionProof(ctx context.Context, req *exonodev1.GetInclu
 	if req.GetSequence() >= size {
 		return nil, beyond("sequence", req.GetSequence(), size)
 	}
-	hashes, err := s.node.InclusionProof(req.GetSequence(), size)
-	root, rootErr := s.node.RootAt(size)
+	hashes, err := s.prover(ctx).InclusionProof(req.GetSequence(), size)
+	root, rootErr := s.prover(ctx).RootAt(size)
 	return &exonodev1.GetInclusionProofResponse{
 		Sequence: req.GetSequence(), TreeSize: size, Root: root[:], Hashes: hashesToProto(hashes),
 	}, StoreError(cmp.Or(err, rootErr))
@@ -115,9 +123,9 @@ func (s *service) GetConsistencyProof(ctx context.Context, req *exonodev1.GetCon
 	if from > to {
 		return nil, beyond("size_from", from, to)
 	}
-	hashes, err := s.node.ConsistencyProof(from, to)
-	rootFrom, fromErr := s.node.RootAt(from)
-	rootTo, toErr := s.node.RootAt(to)
+	hashes, err := s.prover(ctx).ConsistencyProof(from, to)
+	rootFrom, fromErr := s.prover(ctx).RootAt(from)
+	rootTo, toErr := s.prover(ctx).RootAt(to)
 	return &exonodev1.GetConsistencyProofResponse{
 		SizeFrom: from, SizeTo: to, RootFrom: rootFrom[:], RootTo: rootTo[:], Hashes: hashesToProto(hashes),
 	}, StoreError(cmp.Or(err, fromErr, toErr))

@@ -11,6 +11,7 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 const (
@@ -165,7 +166,7 @@ func (p *pager) late() bool { return !time.Now().Before(p.due) }
 
 // fill scans until the page is complete, its time is up, or nothing is left.
 func (p *pager) fill(ctx context.Context, node Reader) error {
-	limited, cancel := context.WithTimeout(ctx, windowTime)
+	limited, cancel := nodeapi.WithScanLimit(ctx, windowTime)
 	defer cancel()
 	for p.rest.size() > 0 {
 		complete, err := p.scan(ctx, limited, node)

@@ -99,6 +99,29 @@ type Prover interface {
 	RootAt(size uint64) (chain.Hash, error)
 }
 
+// ContextProver is a node whose proofs may have to wait, as for an archive. It isn't part of Prover, which other
+// programs implement.
+type ContextProver interface {
+	// ProverFor returns a Prover that waits only until ctx ends.
+	ProverFor(ctx context.Context) Prover
+}
+
+type scanCaller struct{}
+
+// WithScanLimit returns a context that interrupts a Reader.Scan after a time. Unlike the end of ctx, that doesn't end a
+// wait for the next entries, so that each scan makes progress.
+func WithScanLimit(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithValue(ctx, scanCaller{}, ctx), limit)
+}
+
+// WithoutScanLimit undoes WithScanLimit. It returns other contexts as they are.
+func WithoutScanLimit(ctx context.Context) context.Context {
+	if caller, ok := ctx.Value(scanCaller{}).(context.Context); ok {
+		return caller
+	}
+	return ctx
+}
+
 // Policy is a policy of the chain.
 type Policy struct {
 	// Document is the canonical form.

@@ -72,8 +72,10 @@ type Config struct {
 	Peer   Peer
 	// View returns the folded state that this node has applied.
 	View func() *fsm.View
-	// Record returns an entry that this node has applied. It may be slow, so the dispatcher never calls it.
-	Record func(seq uint64) (chain.Record, error)
+	// RecordContext returns an entry that this node has applied, without a payload that has expired. It may be slow
+	// until ctx ends, so the dispatcher never calls it. If it is nil, Record is called in a goroutine instead.
+	RecordContext func(ctx context.Context, seq uint64) (chain.Record, error)
+	Record        func(seq uint64) (chain.Record, error)
 	// Find looks up a key among the entries that this node has applied.
 	Find func(chain.Key) (chain.Slot, bool, error)
 	// Denied is called for each denial without an entry of its own. Either many like it have
@@ -198,6 +200,9 @@ type Stats struct {
 // New returns a pipeline. It carries events once Run is called.
 func New(cfg Config) *Pipeline {
 	cfg.Limits = cfg.Limits.withDefaults()
+	if cfg.RecordContext == nil {
+		cfg.RecordContext = cfg.recordInGoroutine
+	}
 	p := &Pipeline{
 		cfg:      cfg,
 		queue:    newQueue(cfg.Limits.QueueEvents, cfg.Limits.QueueBytes),
@@ -293,7 +298,12 @@ func (p *Pipeline) Submit(ctx context.Context, caller nodeapi.Caller, events []c
 // kinds in its own name. All other events need the leader: on other nodes, they fail with
 // api.NoLeader.
 func (p *Pipeline) SubmitActs(proposals []fsm.Proposal) (nodeapi.Pending, error) {
-	return p.enqueue(context.Background(), itemsOf(proposals), origin{
+	return p.SubmitActsContext(context.Background(), proposals)
+}
+
+// SubmitActsContext is like SubmitActs. ctx limits the wait for earlier entries that an act needs.
+func (p *Pipeline) SubmitActsContext(ctx context.Context, proposals []fsm.Proposal) (nodeapi.Pending, error) {
+	return p.enqueue(ctx, itemsOf(proposals), origin{
 		internal: func(*fsm.Proposal) bool { return true },
 		bound: func(e *fsm.Proposal) bool {
 			return e.Principal != fsm.NodePrincipal(p.cfg.NodeID) || gates.ActOf(SystemWorkspace, e.Kind).By&gates.AnyNode == 0
@@ -364,7 +374,7 @@ func (p *Pipeline) enqueue(ctx context.Context, items []item, from origin) (*Pen
 			}
 		}
 		if it.internal {
-			if err := p.readAhead(it); err != nil {
+			if err := p.readAhead(ctx, it); err != nil {
 				it.fail(err)
 				continue
 			}

@@ -1,17 +1,19 @@
 package pipeline
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/fields"
 )
 
 // readAhead reads the earlier entries that an act needs, before it is queued. They may be in a slow archive, so the
 // dispatcher must not read them: every other event would wait.
-func (p *Pipeline) readAhead(it *item) *api.Error {
+func (p *Pipeline) readAhead(ctx context.Context, it *item) *api.Error {
 	e := &it.proposal
 	switch act := gates.ActOf(e.Workspace, e.Kind); {
 	case act.Redacts && !p.role.Load().Leading:
@@ -21,7 +23,7 @@ func (p *Pipeline) readAhead(it *item) *api.Error {
 		if err != nil || seq >= p.cfg.Head().Size {
 			return nil // the state machine refuses it, and says why
 		}
-		record, err := p.cfg.Record(seq)
+		record, err := p.cfg.RecordContext(ctx, seq)
 		if err != nil {
 			return &api.Error{
 				Code: api.NotReady, Message: fmt.Sprintf("read entry %d, which is to be redacted: %v", seq, err),
@@ -35,9 +37,26 @@ func (p *Pipeline) readAhead(it *item) *api.Error {
 			return nil
 		}
 		var err error
-		if it.approves, err = p.requestItem(request); err != nil { // the approval counts, and Release is tried later
+		if it.approves, err = p.requestItem(ctx, request); err != nil { // the approval counts, and Release is tried later
 			p.cfg.Logger.Warn("failed to read the event of a request; will retry if it is approved", "request", request, "error", err)
 		}
 	}
 	return nil
+}
+
+// recordInGoroutine stands in for RecordContext.
+func (c Config) recordInGoroutine(ctx context.Context, seq uint64) (chain.Record, error) {
+	var record chain.Record
+	done := make(chan error, 1)
+	go func() { // may outlive the pipeline
+		var err error
+		record, err = c.Record(seq)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return c.View().Expiry().Hide(record), err
+	case <-ctx.Done():
+		return chain.Record{}, ctx.Err()
+	}
 }

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -12,7 +13,12 @@ import (
 // period, or if an earlier leader did not get to it. The state machine commits the event once,
 // even if several leaders propose it.
 func (p *Pipeline) Release(request uint64) (nodeapi.Pending, error) {
-	it, err := p.requestItem(request)
+	return p.ReleaseContext(context.Background(), request)
+}
+
+// ReleaseContext is like Release. ctx limits the wait for the request's entry.
+func (p *Pipeline) ReleaseContext(ctx context.Context, request uint64) (nodeapi.Pending, error) {
+	it, err := p.requestItem(ctx, request)
 	if err != nil {
 		return nil, err
 	}
@@ -23,8 +29,8 @@ func (p *Pipeline) Release(request uint64) (nodeapi.Pending, error) {
 }
 
 // requestItem returns the event of a request as an item without a waiting caller.
-func (p *Pipeline) requestItem(request uint64) (*item, error) {
-	record, err := p.cfg.Record(request)
+func (p *Pipeline) requestItem(ctx context.Context, request uint64) (*item, error) {
+	record, err := p.cfg.RecordContext(ctx, request)
 	if err != nil {
 		return nil, fmt.Errorf("read request %d: %w", request, err)
 	}
@@ -33,7 +39,7 @@ func (p *Pipeline) requestItem(request uint64) (*item, error) {
 		return nil, err
 	}
 	read := item{proposal: proposal}
-	if err := p.readAhead(&read); err != nil {
+	if err := p.readAhead(ctx, &read); err != nil {
 		return nil, err
 	}
 	return p.itemFor(request, proposal, read.target), nil

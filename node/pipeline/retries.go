@@ -1,6 +1,8 @@
 package pipeline
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -17,7 +19,7 @@ const (
 	// maxLanes limits the reads in progress.
 	maxLanes = 1024
 	// slowRead is how long retries wait for one read. A client's stream is answered in order, and a follower has only
-	// a few groups in flight, so other events wait behind them. The read goes on, and fills the ledger's cache.
+	// a few groups in flight, so other events wait behind them.
 	slowRead = 500 * time.Millisecond
 )
 
@@ -73,7 +75,7 @@ func (p *Pipeline) compare(r retry) {
 		if l == nil {
 			l = new(lane)
 			all.lanes[number] = l
-			go p.runLane(number, l) // stop doesn't wait for it, since a read can't be cancelled
+			go p.runLane(number, l) // it ends with p.ctx
 		}
 		l.waiting = append(l.waiting, r)
 		all.items, all.bytes = all.items+1, all.bytes+r.size
@@ -101,26 +103,13 @@ func (p *Pipeline) runLane(number uint64, l *lane) {
 		if !ok {
 			return
 		}
-		reading := true
-		timer := time.AfterFunc(slowRead, func() {
-			all.mu.Lock()
-			defer all.mu.Unlock()
-			if reading {
-				l.slow = true
-				all.fail(l, tooSlow)
-			}
-		})
-		record, err := p.cfg.Record(seq)
-		timer.Stop()
-
-		all.mu.Lock()
-		reading, l.slow = false, false
-		var r retry
-		if len(l.waiting) > 0 { // otherwise, it has failed in the meantime
-			r = all.pop(l)
-		}
-		all.mu.Unlock()
-		if r.item != nil {
+		ctx, cancel := context.WithTimeout(p.ctx, slowRead)
+		record, err := p.cfg.RecordContext(ctx, seq)
+		if cancel(); errors.Is(err, context.DeadlineExceeded) {
+			all.setSlow(l, true)
+			_, _ = p.cfg.RecordContext(p.ctx, seq) // until the entry is in the ledger's cache, or the read fails
+			all.setSlow(l, false)
+		} else if r, ok := all.take(l); ok {
 			p.answerRetry(r, &record, err)
 		}
 	}
@@ -128,10 +117,6 @@ func (p *Pipeline) runLane(number uint64, l *lane) {
 
 // answerRetry answers a retry, given the result of reading its entry.
 func (p *Pipeline) answerRetry(r retry, record *chain.Record, err error) {
-	view := p.cfg.View()
-	if err == nil && r.slot.State == chain.SlotSealed && view.Expiry().CoversRecord(record) {
-		record.Envelope = nil // the answer must not depend on when this node erases an expired payload
-	}
 	var result fsm.Result
 	if err == nil {
 		result, err = fsm.Known(&r.proposal, r.slot, record)
@@ -140,7 +125,25 @@ func (p *Pipeline) answerRetry(r retry, record *chain.Record, err error) {
 		r.fail(r.uncompared(err.Error()))
 		return
 	}
-	r.finish(ackOf(view, &r.proposal, &result))
+	r.finish(ackOf(p.cfg.View(), &r.proposal, &result))
+}
+
+// setSlow fails the retries of a lane, and says whether later ones fail at once too.
+func (all *retries) setSlow(l *lane, slow bool) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	l.slow = slow
+	all.fail(l, tooSlow)
+}
+
+// take removes a lane's first retry, unless stop has failed it.
+func (all *retries) take(l *lane) (r retry, ok bool) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if ok = len(l.waiting) > 0; ok {
+		r = all.pop(l)
+	}
+	return r, ok
 }
 
 // next returns the entry that the lane's first waiting caller needs. If there is none, it closes the lane.

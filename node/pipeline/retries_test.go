@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/pipeline"
 )
 
@@ -29,6 +30,8 @@ type archive struct {
 	*group
 	leader, follower *pipeline.Pipeline
 	down             atomic.Bool
+	// began is the time of the first read that hangs. Later ones share its request, as in the ledger.
+	began atomic.Pointer[time.Time]
 	// events is the number of events in the chain.
 	events int
 }
@@ -37,13 +40,13 @@ func newArchive(t *testing.T) *archive {
 	a, m := &archive{group: newGroup(t, gates.Development), events: archivedEntries + 10}, new(mesh)
 	var stopLeader, stopFollower func()
 	a.leader, stopLeader = startWith(a.group, m, "n1", func(c *pipeline.Config) {
-		c.Record = func(seq uint64) (chain.Record, error) {
+		c.RecordContext = func(ctx context.Context, seq uint64) (chain.Record, error) {
 			if seq >= archivedEntries || !a.down.Load() {
 				return a.store.Record(seq)
 			}
-			select {
-			case <-time.After(hang):
-			case <-t.Context().Done():
+			a.began.CompareAndSwap(nil, new(time.Now()))
+			if !wait.For(ctx, hang-time.Since(*a.began.Load())) {
+				return chain.Record{}, ctx.Err()
 			}
 			return chain.Record{}, errors.New("the bucket is down")
 		}

@@ -98,17 +98,32 @@ func (r Record) last(token *gates.Token) int64 {
 	return 0
 }
 
+// readTimeout is how long a call waits for the entries of all tokens together. They may be in an archive that hangs.
+const readTimeout = 500 * time.Millisecond
+
+// issued returns the time of a token's entry. ctx limits the wait if the chain has a method for that.
+func (t *Tracker) issued(ctx context.Context, token *gates.Token) (int64, error) {
+	if c, ok := t.chain.(interface {
+		TimeOfContext(context.Context, uint64) (int64, error)
+	}); ok {
+		return c.TimeOfContext(ctx, token.Sequence)
+	}
+	return t.chain.TimeOf(token.Sequence)
+}
+
 // TokenUse implements nodeapi.Tokens.
 func (t *Tracker) TokenUse(ctx context.Context) (map[string]nodeapi.TokenUse, error) {
 	t.Sync(ctx)
 	record, all := t.Get(), make(map[string]nodeapi.TokenUse)
 	since := cmp.Or(record.Since, t.chain.Now().UnixNano())
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
 	tokens, _ := t.chain.Tokens()
 	for _, token := range tokens {
 		u := nodeapi.TokenUse{Last: record.last(&token)}
 		if u.Last == 0 {
 			// Operators must be able to list and revoke tokens even if an entry can't be read.
-			if issued, err := t.chain.TimeOf(token.Sequence); err != nil || issued < since {
+			if issued, err := t.issued(ctx, &token); err != nil || issued < since {
 				u.UnknownBefore = since
 			}
 		}
@@ -124,13 +139,15 @@ func (t *Tracker) Forgotten(ctx context.Context) (found []gates.Token) {
 	if record.Since == 0 || record.Since > limit {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
 	tokens, _ := t.chain.Tokens()
 	for _, token := range tokens {
 		if token.Expires != 0 || record.last(&token) > limit {
 			continue
 		}
 		// The status must work even if an entry can't be read.
-		if issued, err := t.chain.TimeOf(token.Sequence); err == nil && issued <= limit {
+		if issued, err := t.issued(ctx, &token); err == nil && issued <= limit {
 			found = append(found, token)
 		}
 	}
