@@ -39,3 +39,13 @@ func logBeginning(log *slog.Logger, id chain.ID, epoch uint64, age time.Duration
 	log.Log(context.Background(), level, "starting a new, empty ledger", "chain", id, "epoch", epoch, "cluster_file_age", age.Round(time.Second),
 		"hint", "if this cluster already had a ledger, stop all nodes now, and start them with a disk or a backup that contains it")
 }
+
+// restoreEpoch returns the epoch that follows a backup's, given the times of the cluster file and of the
+// newest entry. It is the first epoch of a new ledger, unless that isn't later: a clock was ahead when the
+// cluster was created. The count then starts at the backup's epoch, and still advances with the clock.
+func restoreEpoch(last uint64, created, newest, now time.Time) uint64 {
+	if epoch := firstEpoch(created, now); epoch > last {
+		return epoch
+	}
+	return (last/fsm.EpochsPerLedger+1)*fsm.EpochsPerLedger + max(firstEpoch(created, now), firstEpoch(newest, now))
+}

@@ -9,12 +9,10 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/sums"
-	"github.com/exonode/exonode/node/raftstore"
 )
 
 // A data directory's FORMAT file has two lines: dataFormat with a number, and the genesis hash of the
@@ -237,30 +235,8 @@ func makeSynced(path string, sync func(dir string) error) error {
 	return sync(parent)
 }
 
-// raftBackend returns the backend of the raft stores in a directory, or "" if they were never opened there.
-func raftBackend(dir string) (raftstore.Backend, error) {
-	backend, err := os.ReadFile(filepath.Join(dir, "backend"))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", accessError(dir, err)
-	}
-	return raftstore.Backend(backend), nil
-}
-
-// openStopped opens and locks the data directory of a stopped node, whichever cluster it belongs to.
-func openStopped(path string) (*dataDir, error) {
-	genesis, err := DataGenesis(path)
-	if err != nil {
-		return nil, err
-	}
-	return openDataDir(path, genesis)
-}
-
-// openRaft opens the raft stores of a stopped node. It returns nil if they were never created. With
-// forgetVote, it accepts a lost vote.
-func (d *dataDir) openRaft(forgetVote bool) (*raftstore.Stores, error) {
-	backend, err := raftBackend(d.sub("raft"))
-	if backend == "" {
-		return nil, err
-	}
-	return raftstore.Open(raftstore.Config{Dir: d.sub("raft"), Backend: backend, WriteTimeout: time.Minute, ForgetVote: forgetVote, Fatal: func(error) {}})
+// has reports whether a file may exist in the directory.
+func (d *dataDir) has(name string) bool {
+	_, err := os.Stat(d.sub(name))
+	return !errors.Is(err, fs.ErrNotExist)
 }

@@ -7,11 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"net"
-	"os"
-	"path/filepath"
 	"strconv"
 
 	"github.com/hashicorp/raft"
@@ -19,7 +16,6 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
 )
@@ -94,60 +90,3 @@ type deaf struct{}
 func (deaf) Accept() (net.Conn, error) { return nil, net.ErrClosed }
 func (deaf) Close() error              { return nil }
 func (deaf) Addr() net.Addr            { return new(net.TCPAddr) }
-
-// CheckFresh returns an error if a node can't join with a data directory. The directory must be
-// missing or empty, or belong to the same cluster and contain no state yet. CheckFresh changes
-// nothing.
-func CheckFresh(path, genesis string) error {
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return tryCreate(path)
-	}
-	d := newDataDir(path)
-	fresh, err := d.inspect(genesis)
-	if fresh || err != nil {
-		return err
-	}
-	if _, err := os.Stat(d.sub("LOCK")); err == nil { // Lock would create a missing file
-		unlock, err := durable.Lock(d.sub("LOCK"))
-		if errors.Is(err, durable.ErrLocked) {
-			return fmt.Errorf("%w: %s: a node is running on it", ErrDataInUse, path)
-		}
-		if err == nil {
-			defer unlock()
-		}
-	}
-	ahead, err := ReadLogAhead(path, 0)
-	if err != nil {
-		return err
-	}
-	manifests, err := filepath.Glob(filepath.Join(d.sub("raft"), "manifests", "*"))
-	if err != nil {
-		return err
-	}
-	if ahead.Last > 0 || len(manifests) > 0 {
-		return fmt.Errorf("%w: %s belongs to a node that is or was in the cluster: start that node as it is", membership.ErrHasState, path)
-	}
-	return nil
-}
-
-// tryCreate checks that a missing directory can be created. It removes the directory again,
-// with any parents that it created.
-func tryCreate(path string) error {
-	var made []string
-	for dir := filepath.Clean(path); ; dir = filepath.Dir(dir) {
-		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-			break
-		}
-		made = append(made, dir)
-	}
-	err := os.MkdirAll(path, 0o700)
-	for _, dir := range made {
-		if rerr := os.Remove(dir); rerr != nil && err == nil {
-			err = rerr
-		}
-	}
-	if err != nil {
-		return accessError(path, err)
-	}
-	return nil
-}

@@ -9,7 +9,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -70,21 +69,6 @@ func (c Config) CheckData() (state DataState, err error) {
 		return state, fmt.Errorf("%w: %s was created with --raft-log %s: omit the flag", ErrConfig, d.path, backend)
 	}
 	return state, err
-}
-
-// checkUnlocked returns an error if a process has locked the directory. It doesn't create the lock's file.
-func (d *dataDir) checkUnlocked() error {
-	if _, err := os.Stat(d.sub("LOCK")); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	unlock, err := durable.Lock(d.sub("LOCK"))
-	switch {
-	case errors.Is(err, durable.ErrLocked):
-		return fmt.Errorf("%w: %s: stop the other node, or use another directory", ErrDataInUse, d.path)
-	case err != nil:
-		return accessError(d.path, err)
-	}
-	return unlock()
 }
 
 // methodAbout returns an About. It uses connections of the join class.

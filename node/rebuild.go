@@ -18,15 +18,6 @@ import (
 // if there is none. The entries up to the target give the indexes and the folded state, and raft applies its
 // log from there. If those entries can't be read, but raft's log is still complete, the log replaces them too.
 
-// ledgerOptions returns the options with which this node opens its ledger.
-func (s *storage) ledgerOptions() ledger.Options {
-	options := ledger.Options{Logger: s.log, Write: s.ledgerWrite(), Archive: s.cfg.Storage.Tiers.location(), OpenBucket: s.openArchive}
-	if s.cfg.Platform.Ledger != nil {
-		s.cfg.Platform.Ledger(&options)
-	}
-	return options
-}
-
 // inspectLedger is ledger.Inspect, and also checks that the state machine can start from the ledger.
 // manifest is the content of raft's newest listed manifest, or nil. It changes nothing.
 func (s *storage) inspectLedger(manifest []byte) (*ledger.Inspection, error) {

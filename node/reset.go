@@ -21,14 +21,3 @@ func ResetFormation(path string) (had bool, err error) {
 	}
 	return membership.ResetPromise(d.sub("formation"), nil, state)
 }
-
-// hasRaftState reports whether the raft stores of a stopped node contain anything.
-func (d *dataDir) hasRaftState() (_ bool, err error) {
-	stores, err := d.openRaft(false)
-	if stores == nil {
-		return false, err
-	}
-	defer func() { err = errors.Join(err, stores.Close()) }()
-	state, err := stores.State()
-	return state.Exists(), err
-}

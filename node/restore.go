@@ -277,16 +277,6 @@ func (r *restoring) seal(ctx context.Context) error {
 	})
 }
 
-// restoreEpoch returns the epoch that follows a backup's, given the times of the cluster file and of the
-// newest entry. It is the first epoch of a new ledger, unless that isn't later: a clock was ahead when the
-// cluster was created. The count then starts at the backup's epoch, and still advances with the clock.
-func restoreEpoch(last uint64, created, newest, now time.Time) uint64 {
-	if epoch := firstEpoch(created, now); epoch > last {
-		return epoch
-	}
-	return (last/fsm.EpochsPerLedger+1)*fsm.EpochsPerLedger + max(firstEpoch(created, now), firstEpoch(newest, now))
-}
-
 func (r *restoring) writeManifest(context.Context) error {
 	r.result.Epoch = r.epoch()
 	meta := r.ledger.Meta()
@@ -306,10 +296,4 @@ func (d *dataDir) checkRestored() error {
 		return nil
 	}
 	return fmt.Errorf("%w: repeat the `exonode restore` command for %s", ErrRestoring, d.path)
-}
-
-// has reports whether a file may exist in the directory.
-func (d *dataDir) has(name string) bool {
-	_, err := os.Stat(d.sub(name))
-	return !errors.Is(err, fs.ErrNotExist)
 }

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -22,24 +21,6 @@ import (
 
 	"github.com/exonode/exonode/node/raftstore"
 )
-
-// DataGenesis returns the genesis hash of the cluster that a data directory belongs to. It
-// checks the FORMAT file as a starting node does, and changes nothing.
-func DataGenesis(path string) (string, error) {
-	format, err := os.ReadFile(filepath.Join(path, "FORMAT"))
-	if errors.Is(err, fs.ErrNotExist) {
-		if _, err := os.Stat(filepath.Join(path, "n1", "FORMAT")); err == nil { // made by `exonode dev`
-			return "", fmt.Errorf("%w: it has a directory for each node of a cluster, such as %s", ErrForeignData, filepath.Join(path, "n1"))
-		}
-		return "", fmt.Errorf("%w: %s contains no FORMAT file", ErrForeignData, path)
-	}
-	if err != nil {
-		return "", accessError(path, err)
-	}
-	_, genesis, _ := strings.Cut(string(format), "\n")
-	genesis, _, _ = strings.Cut(genesis, "\n")
-	return genesis, checkFormat(path, string(format), genesis)
-}
 
 // LogAhead describes how far a stopped node's raft log is ahead of its ledger. The ledger isn't
 // synced at every commit, and a follower may stop before it learns that an entry is committed.

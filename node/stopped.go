@@ -1,0 +1,146 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/raftstore"
+)
+
+// This file examines and opens the directory of a node that doesn't run.
+
+// DataGenesis returns the genesis hash of the cluster that a data directory belongs to. It
+// checks the FORMAT file as a starting node does, and changes nothing.
+func DataGenesis(path string) (string, error) {
+	format, err := os.ReadFile(filepath.Join(path, "FORMAT"))
+	if errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Stat(filepath.Join(path, "n1", "FORMAT")); err == nil { // made by `exonode dev`
+			return "", fmt.Errorf("%w: it has a directory for each node of a cluster, such as %s", ErrForeignData, filepath.Join(path, "n1"))
+		}
+		return "", fmt.Errorf("%w: %s contains no FORMAT file", ErrForeignData, path)
+	}
+	if err != nil {
+		return "", accessError(path, err)
+	}
+	_, genesis, _ := strings.Cut(string(format), "\n")
+	genesis, _, _ = strings.Cut(genesis, "\n")
+	return genesis, checkFormat(path, string(format), genesis)
+}
+
+// CheckFresh returns an error if a node can't join with a data directory. The directory must be
+// missing or empty, or belong to the same cluster and contain no state yet. CheckFresh changes
+// nothing.
+func CheckFresh(path, genesis string) error {
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		return tryCreate(path)
+	}
+	d := newDataDir(path)
+	fresh, err := d.inspect(genesis)
+	if fresh || err != nil {
+		return err
+	}
+	if _, err := os.Stat(d.sub("LOCK")); err == nil { // Lock would create a missing file
+		unlock, err := durable.Lock(d.sub("LOCK"))
+		if errors.Is(err, durable.ErrLocked) {
+			return fmt.Errorf("%w: %s: a node is running on it", ErrDataInUse, path)
+		}
+		if err == nil {
+			defer unlock()
+		}
+	}
+	ahead, err := ReadLogAhead(path, 0)
+	if err != nil {
+		return err
+	}
+	manifests, err := filepath.Glob(filepath.Join(d.sub("raft"), "manifests", "*"))
+	if err != nil {
+		return err
+	}
+	if ahead.Last > 0 || len(manifests) > 0 {
+		return fmt.Errorf("%w: %s belongs to a node that is or was in the cluster: start that node as it is", membership.ErrHasState, path)
+	}
+	return nil
+}
+
+// tryCreate checks that a missing directory can be created. It removes the directory again,
+// with any parents that it created.
+func tryCreate(path string) error {
+	var made []string
+	for dir := filepath.Clean(path); ; dir = filepath.Dir(dir) {
+		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		made = append(made, dir)
+	}
+	err := os.MkdirAll(path, 0o700)
+	for _, dir := range made {
+		if rerr := os.Remove(dir); rerr != nil && err == nil {
+			err = rerr
+		}
+	}
+	if err != nil {
+		return accessError(path, err)
+	}
+	return nil
+}
+
+// checkUnlocked returns an error if a process has locked the directory. It doesn't create the lock's file.
+func (d *dataDir) checkUnlocked() error {
+	if _, err := os.Stat(d.sub("LOCK")); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	unlock, err := durable.Lock(d.sub("LOCK"))
+	switch {
+	case errors.Is(err, durable.ErrLocked):
+		return fmt.Errorf("%w: %s: stop the other node, or use another directory", ErrDataInUse, d.path)
+	case err != nil:
+		return accessError(d.path, err)
+	}
+	return unlock()
+}
+
+// raftBackend returns the backend of the raft stores in a directory, or "" if they were never opened there.
+func raftBackend(dir string) (raftstore.Backend, error) {
+	backend, err := os.ReadFile(filepath.Join(dir, "backend"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", accessError(dir, err)
+	}
+	return raftstore.Backend(backend), nil
+}
+
+// openStopped opens and locks the data directory of a stopped node, whichever cluster it belongs to.
+func openStopped(path string) (*dataDir, error) {
+	genesis, err := DataGenesis(path)
+	if err != nil {
+		return nil, err
+	}
+	return openDataDir(path, genesis)
+}
+
+// openRaft opens the raft stores of a stopped node. It returns nil if they were never created. With
+// forgetVote, it accepts a lost vote.
+func (d *dataDir) openRaft(forgetVote bool) (*raftstore.Stores, error) {
+	backend, err := raftBackend(d.sub("raft"))
+	if backend == "" {
+		return nil, err
+	}
+	return raftstore.Open(raftstore.Config{Dir: d.sub("raft"), Backend: backend, WriteTimeout: time.Minute, ForgetVote: forgetVote, Fatal: func(error) {}})
+}
+
+// hasRaftState reports whether the raft stores of a stopped node contain anything.
+func (d *dataDir) hasRaftState() (_ bool, err error) {
+	stores, err := d.openRaft(false)
+	if stores == nil {
+		return false, err
+	}
+	defer func() { err = errors.Join(err, stores.Close()) }()
+	state, err := stores.State()
+	return state.Exists(), err
+}
