@@ -8,7 +8,7 @@ exempt:
   reason: Raft's log and snapshots, from which entries are made
 - in: ./outbox/... ./client.Durable ./bridge/sqlbox/...
   reason: the queues in which events wait until they are in the chain
-- in: ./node/... ./membership/... ./transport/... ./internal/durable ./internal/sums
+- in: ./node/... ./membership/... ./transport/... ./internal/durable ./internal/datadir
   effect: file
   reason: a node's own directory; boot.* and cluster.* entries record what comes of it
 - in: ./client/... ./cmd/exonode/internal/cli/... ./internal/outfile ./cmd/exonode/internal/preflight ./bridge/agent/...

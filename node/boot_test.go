@@ -1,7 +1,6 @@
 package node
 
 import (
-	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -11,8 +10,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/raftstore"
+	"github.com/exonode/exonode/transport"
 )
 
 // disk describes what a stopped or crashed node left behind: raft's log, the ledger's applied
@@ -27,26 +28,29 @@ type disk struct {
 	noLedger bool
 }
 
-// booting returns a node with only what the checks at startup need.
-func (d disk) booting(t *testing.T, leader *leaderLog, backend raftstore.Backend) *storage {
+// booting returns a locked directory with that content. Its stores are closed.
+func (d disk) booting(t *testing.T, leader *leaderLog, backend raftstore.Backend) *datadir.Dir {
 	t.Helper()
-	dir := t.TempDir()
-	stores, err := raftstore.Open(raftstore.Config{
-		Dir: dir + "/raft", Backend: backend, SegmentBytes: smallSegment, WriteTimeout: time.Minute, Fatal: func(err error) { t.Errorf("fatal: %v", err) },
-	})
+	cfg := stoppedDir(Config{DataDir: t.TempDir(), Fatal: func(err error) { t.Errorf("fatal: %v", err) }})
+	cfg.ChainID, cfg.Raft = chainOfTest, raftstore.Config{Backend: backend, SegmentBytes: smallSegment, WriteTimeout: time.Minute, Fatal: cfg.Fatal}
+	n, err := datadir.Lock(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &storage{process: &process{log: slog.New(slog.DiscardHandler)}, dir: &dataDir{path: dir}, stores: stores}
 	t.Cleanup(func() {
-		err := stores.Close()
-		if n.ledger != nil {
-			err = errors.Join(err, n.ledger.Close())
-		}
-		if err != nil {
+		if err := n.Close(); err != nil {
 			t.Error(err)
 		}
 	})
+	if n.Identity, err = transport.CreateIdentity(t.TempDir()); err != nil {
+		t.Fatal(err)
+	}
+	cfg.Raft.Dir = n.Path(datadir.RaftDir)
+	stores, err := raftstore.Open(cfg.Raft)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stores.Close()
 	if len(d.log) > 0 {
 		if err := stores.Log.StoreLogs(d.log); err != nil {
 			t.Fatal(err)
@@ -76,7 +80,7 @@ func (d disk) booting(t *testing.T, leader *leaderLog, backend raftstore.Backend
 		}
 	}
 	if !d.noLedger {
-		d.fill(t, leader, n.dir.sub("ledger"))
+		d.fill(t, leader, n.Path("ledger"))
 	}
 	return n
 }
@@ -157,9 +161,9 @@ func TestBoot(t *testing.T) {
 			}
 			t.Run(name+"/"+string(backend), func(t *testing.T) {
 				n := test.disk.booting(t, leader, backend)
-				err := n.openLedger()
+				err := n.OpenStores()
 				if err == nil {
-					err = n.checkBoot()
+					err = n.OpenState(n.Ledger, nil)
 				}
 				switch {
 				case test.refused == "" && err != nil:
@@ -170,12 +174,12 @@ func TestBoot(t *testing.T) {
 				default:
 					return
 				}
-				state, err := n.stores.State()
+				state, err := n.Stores.State()
 				if err != nil || state.SnapshotIndex != test.snapshot || state.LastLog != test.last {
 					t.Errorf("afterwards %+v, %v, want snapshot %d and last entry %d", state, err, test.snapshot, test.last)
 				}
 				// The repaired state must pass again.
-				if err := n.checkBoot(); err != nil {
+				if err := n.OpenState(n.Ledger, nil); err != nil {
 					t.Errorf("once more: %v", err)
 				}
 			})

@@ -9,7 +9,6 @@ import (
 	"iter"
 	"maps"
 	"net/http"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +19,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/acts"
@@ -48,15 +48,14 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 	// The signers have no deadline. The roots that they need are almost always those of recent entries.
 	tree := ledgerTree{n.store.read(context.Background()), n.store.ledger.Meta}
 	n.checkpoints, err = checkpoints.Open(checkpoints.Config{
-		Identity: n.store.identity, Chain: n.cfg.Cluster.Genesis.ChainID,
+		Identity: n.store.dir.Identity, Chain: n.cfg.Cluster.Genesis.ChainID,
 		Adopt: func(next *transport.Identity) error {
-			dir := n.store.dir.sub("identity")
-			if err := n.store.dir.files.Change(filepath.Join(dir, transport.KeyFile), func() error { return next.Save(dir) }); err != nil {
+			if err := n.store.dir.SaveIdentity(next); err != nil {
 				return err
 			}
 			return trans.SetIdentity(next)
 		},
-		Keys: n.store.dir.sub("keys"), Signed: n.store.dir.sub("signed"), FS: n.store.signingFiles(),
+		Keys: n.store.dir.Path(datadir.KeysDir), Signed: n.store.dir.Path(datadir.SignedDir), FS: n.store.dir.SigningFiles(),
 		MLDSA: n.cfg.Checkpoints.MLDSA, Interval: n.cfg.Checkpoints.Interval,
 		Ledger: checkpoints.Ledger{
 			View: n.store.view, Tree: tree, Grown: n.store.growth.beyond, Consistency: tree.ConsistencyProof,
@@ -70,7 +69,7 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 		Witnesses: n.cfg.Checkpoints.Witnesses, RenewWitnesses: n.cfg.Checkpoints.RenewWitnesses,
 		// Report a witness's redirect instead of following it.
 		HTTP:  &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
-		Write: n.journal.write, Forked: n.store.forked, Now: n.faults.Now, Faults: n.faults, Log: n.log,
+		Write: n.journal.write, Forked: n.store.dir.Forked, Now: n.faults.Now, Faults: n.faults, Log: n.log,
 	})
 	if err != nil {
 		return err
@@ -117,19 +116,19 @@ func (n *notary) openWitness() error {
 	if len(cfg.WitnessLogs) == 0 {
 		return nil
 	}
-	memory, err := signing.OpenMemory(filepath.Join(n.store.dir.sub("signed"), "witness.json"), n.store.signingFiles())
+	memory, err := signing.OpenMemory(n.store.dir.Path(datadir.WitnessHistoryFile), n.store.dir.SigningFiles())
 	if errors.Is(err, signing.ErrDamaged) {
 		return fmt.Errorf("%w; move only that file away and restart the node: the witness then creates a new key and logs it", err)
 	}
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(n.store.dir.sub("keys"), "witness.key")
+	path := n.store.dir.Path(datadir.WitnessKeyFile)
 	forgot, err := memory.Begin(path)
 	if err != nil {
 		return err
 	}
-	key, err := signing.Ed25519Key(path, n.store.signingFiles())
+	key, err := signing.Ed25519Key(path, n.store.dir.SigningFiles())
 	if err != nil {
 		return err
 	}

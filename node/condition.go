@@ -30,13 +30,13 @@ type condition struct {
 
 // run samples the disk until ctx ends. A ledger with many files is sampled less often.
 func (c *condition) run(ctx context.Context) error {
-	forecast := diskspace.Forecast{History: c.store.dir.readGrowth()}
+	forecast := diskspace.Forecast{History: readGrowth(c.store.dir)}
 	for {
 		began := time.Now()
 		news := c.sample(&forecast)
 		took := time.Since(began)
 		if news {
-			if err := c.store.dir.writeGrowth(&forecast.History); err != nil {
+			if err := writeGrowth(c.store.dir, &forecast.History); err != nil {
 				c.log.Warn("failed to save the ledger's growth", "error", err)
 			}
 		}

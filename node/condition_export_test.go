@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/diskspace"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
@@ -28,9 +29,9 @@ func (n *Node) HaltRaft() error { return n.host.stop() }
 
 // SaveGrowth replaces the history of a stopped node's ledger.
 func (cfg Config) SaveGrowth(h *diskspace.History) error {
-	dir, err := lockDataDir(cfg.DataDir, cfg.Cluster.Hash.String())
+	dir, err := datadir.Lock(stoppedDir(cfg))
 	if err != nil {
 		return err
 	}
-	return errors.Join(dir.writeGrowth(h), dir.Close())
+	return errors.Join(writeGrowth(dir, h), dir.Close())
 }

@@ -6,7 +6,7 @@
 // Node only boots, runs and closes. Each part owns its state, and uses parts from earlier in this list:
 //
 //   - process: configuration, log, node ID and phase. Its journal records the node's own events.
-//   - storage: the data directory, raft's stores, the ledger and the state machine.
+//   - storage: the open data directory (package datadir), with raft's stores, the ledger and the state machine.
 //   - raftHost: the raft instance, its snapshots and restarts. members says who belongs to the cluster.
 //   - network: the transport, gossip and discovery. It forms or joins a cluster.
 //   - access, reader and acts.Acts: who calls, what callers read, and what they do to the cluster.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/shared"
@@ -20,7 +21,7 @@ func (n *Node) openForwarder() {
 		return n.forwarder.Keep(theirs)
 	})
 	n.forwarder = forward.Open(shared.Config[forward.Positions]{
-		Path: n.store.dir.sub("positions.json"), FS: n.store.dir.files, Peers: n.net.members.others, Voters: n.net.members.otherVoters, Log: n.log,
+		Path: n.store.dir.Path(datadir.PositionsFile), FS: n.store.dir.Files(), Peers: n.net.members.others, Voters: n.net.members.otherVoters, Log: n.log,
 		Exchange: func(ctx context.Context, nodeID string, mine forward.Positions) (forward.Positions, error) {
 			theirs, err := exchange(ctx, nodeID, mine)
 			if remote := new(transport.RemoteError); errors.As(err, &remote) && remote.Code == transport.CodeUnknownMethod {

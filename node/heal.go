@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/transport"
 )
@@ -16,11 +15,7 @@ const copyPatience = 2 * time.Second
 
 // healer returns a healer that fetches damaged entries from the other members.
 func (n *network) healer() ledger.Healer {
-	return ledger.Healer{Peers: n.copySources, Rewrite: !n.cfg.Storage.Repair.Off, Repaired: func(d *damage.Error, from, to uint64) {
-		r := n.store.dir.describe(d)
-		r.FromSeq, r.ToSeq = int64(from), int64(to-1)
-		n.store.repaired(r)
-	}}
+	return ledger.Healer{Peers: n.copySources, Rewrite: !n.cfg.Storage.Repair.Off, Repaired: n.store.dir.Repaired}
 }
 
 // copySources implements ledger.Healer.Peers.

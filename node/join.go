@@ -36,7 +36,7 @@ func (n *network) enterCluster(ctx context.Context) error {
 	// not form a cluster. But no member may contact it before it has asked who the members are.
 	// So it joins. A node that was prepared from a backup joins too, and so does one that has set
 	// its state aside.
-	if n.cfg.Discovery.Expect > 0 && !state.Exists() && !n.store.dir.has(restoredFile) && !n.store.dir.has(asideDir) {
+	if n.cfg.Discovery.Expect > 0 && !state.Exists() && !n.store.dir.MustJoin() {
 		n.waiting.Store("for " + plural.Of(n.cfg.Discovery.Expect, "node") + " to form the cluster")
 		outcome, err = membership.Form(ctx, membership.FormConfig{
 			Handler: n.handler, Candidates: n.candidates, Call: n.callJoin,
@@ -53,7 +53,7 @@ func (n *network) enterCluster(ctx context.Context) error {
 		n.members.pinAll(outcome.Members)
 		return n.host.start()
 	}
-	return n.join(ctx, append(outcome.Addrs, n.store.dir.readPeers().Addrs...))
+	return n.join(ctx, append(outcome.Addrs, n.store.dir.PeerAddrs()...))
 }
 
 func nonce() (id chain.ID) {

@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/conns"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
@@ -77,7 +78,7 @@ func (n *network) listen(share conns.Shares) (err error) {
 		return err
 	}
 	trans := transport.Config{
-		Identity: n.store.identity, Incarnation: n.store.incarn, Listener: n.peerListener,
+		Identity: n.store.dir.Identity, Incarnation: n.store.incarn, Listener: n.peerListener,
 		Members: n.members, Key: n.members.key, Resolve: n.members.resolve, Missed: n.members.missed,
 		Secret: n.secret.inForce, Genesis: n.cfg.Cluster.Hash,
 		InstallGuard: n.host.guardInstall, Refused: n.refusedPeer, Dial: n.cfg.Platform.Dial, Logger: n.log,
@@ -103,7 +104,7 @@ func (n *network) openMembership() error {
 	if err != nil {
 		return err
 	}
-	promises, err := membership.OpenPromises(n.store.dir.sub("formation"), cmp.Or[durable.FS](n.cfg.Platform.Promises, n.store.dir.files))
+	promises, err := membership.OpenPromises(n.store.dir.Path(datadir.FormationDir), cmp.Or[durable.FS](n.cfg.Platform.Promises, n.store.dir.Files()))
 	if err != nil {
 		return err
 	}

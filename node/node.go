@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/conns"
 	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
@@ -24,7 +25,6 @@ import (
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/tokenuse"
 	"github.com/exonode/exonode/node/webhook"
-	"github.com/exonode/exonode/outbox"
 	"github.com/exonode/exonode/server"
 )
 
@@ -60,7 +60,7 @@ func New(cfg Config) (*Node, error) {
 	var known []*damage.Error
 	for {
 		n, err := open(cfg, known)
-		found := escalate(err, cfg.DataDir, known)
+		found := datadir.Escalate(err, cfg.DataDir, known)
 		if found == nil {
 			return n, err
 		}
@@ -72,8 +72,8 @@ func New(cfg Config) (*Node, error) {
 func open(cfg Config, known []*damage.Error) (_ *Node, err error) {
 	n := &Node{process: &process{started: time.Now(), board: damage.NewBoard()}}
 	n.store = &storage{process: n.process, reconfigured: make(chan struct{}, 1)}
-	if cfg.Fatal != nil {
-		cfg.Fatal = n.store.failed(cfg.Fatal)
+	if fatal := cfg.Fatal; fatal != nil { // nothing calls it before the directory is locked
+		cfg.Fatal = func(err error) { fatal(n.store.dir.Failed(err, n.phase.Load() == Stopping)) }
 	}
 	cfg.setDefaults()
 	if err := cfg.validate(); err != nil {
@@ -98,10 +98,13 @@ func open(cfg Config, known []*damage.Error) (_ *Node, err error) {
 // initialise runs phase INIT.
 func (n *Node) initialise(known []*damage.Error) (err error) {
 	n.enter(Init)
-	if err := n.store.openDir(known); err != nil {
+	if n.store.dir, err = datadir.Lock(n.store.dirConfig()); err != nil {
 		return err
 	}
-	n.id = n.store.identity.NodeID()
+	if err := n.store.dir.Repair(known); err != nil {
+		return err
+	}
+	n.id = n.store.dir.Identity.NodeID()
 	n.log = n.log.With("node", short(n.id))
 	if err := n.openFaults(); err != nil {
 		return err
@@ -111,10 +114,10 @@ func (n *Node) initialise(known []*damage.Error) (err error) {
 			n.cfg.Name = short(n.id)
 		}
 	}
-	if n.store.outbox, err = outbox.Open(n.store.dir.sub("outbox"), n.cfg.Platform.outboxOptions()); err != nil {
-		return fmt.Errorf("open the outbox: %w", err)
+	if err := n.store.dir.OpenOutbox(); err != nil {
+		return err
 	}
-	n.journal = &journal{nodeID: n.id, boot: acts.CallID(), outbox: n.store.outbox, dir: n.store.dir.sub("outbox"), clock: n.faults.Now, logger: n.log}
+	n.journal = &journal{nodeID: n.id, boot: acts.CallID(), outbox: n.store.dir.Outbox, dir: n.store.dir.Path(datadir.OutboxDir), clock: n.faults.Now, logger: n.log}
 	return n.journal.record("init", "", catalog.BootInit{NodeID: n.id, Version: n.cfg.Version, Build: n.cfg.Build, GoVersion: runtime.Version()})
 }
 
@@ -162,7 +165,7 @@ func (n *Node) connect() (err error) {
 	n.clocks = clocks.New(clocks.Config{
 		Now: n.faults.Now, Voters: members.otherVoters, Ask: n.net.askClock, Log: n.log, Trusting: n.cfg.Platform.Without.Clocks,
 	})
-	n.tokens = tokenuse.Open(sharing(n.net, "tokens", func(r tokenuse.Record) tokenuse.Record { return n.tokens.Add(r) }), &tokenChain{store: store})
+	n.tokens = tokenuse.Open(sharing(n.net, "tokens", datadir.TokensFile, func(r tokenuse.Record) tokenuse.Record { return n.tokens.Add(r) }), &tokenChain{store: store})
 	n.access = newAccess(store)
 	n.access.used = n.tokens.Note
 	n.pipeline = pipeline.New(pipeline.Config{
@@ -197,7 +200,7 @@ func (n *Node) connect() (err error) {
 	if err := n.net.openMembership(); err != nil {
 		return err
 	}
-	progress := sharing(n.net, "webhook", func(p webhook.Progress) webhook.Progress { return n.webhook.Add(p) })
+	progress := sharing(n.net, "webhook", datadir.WebhookFile, func(p webhook.Progress) webhook.Progress { return n.webhook.Add(p) })
 	n.webhook = webhook.Open(progress, webhookDocket{n.reader, n.Acts, n.consoleURL}, n.cfg.Webhook)
 	n.openForwarder()
 	n.leadership = &leadership{
@@ -249,8 +252,8 @@ func (n *Node) Run(ctx context.Context) error {
 	context.AfterFunc(working, func() { n.store.ledger.SetHealer(ledger.Healer{}) })
 	n.enter(Network)
 	run("fork", n.stopOnFork)
-	work("scrub", n.store.runScrubs)
-	work("unrepaired", n.store.watchUnrepaired)
+	work("scrub", n.store.dir.RunScrubs)
+	work("unrepaired", n.store.dir.WatchUnrepaired)
 	work("compression", n.runCompression)
 	work("archive", n.runArchive)
 	run("peer listener", n.net.trans.Run)
@@ -337,7 +340,7 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 			return ctx.Err()
 		}
 	}
-	if err := n.store.dropAside(ctx); err != nil {
+	if err := n.store.dir.DropAside(ctx); err != nil {
 		return err
 	}
 	run("repairs", n.store.recordRepairs)

@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -36,37 +37,33 @@ type DataState struct {
 // damage within one. It changes nothing.
 func (c Config) CheckData() (state DataState, err error) {
 	state.Secret = c.Cluster.Secret
-	if _, err := os.Stat(c.DataDir); errors.Is(err, fs.ErrNotExist) {
-		return state, nil
-	}
-	d := newDataDir(c.DataDir)
-	if fresh, err := d.inspect(c.Cluster.Hash.String()); fresh || err != nil {
+	d, err := datadir.Peek(c.DataDir, c.Cluster.Hash.String())
+	if d == nil {
 		return state, err
 	}
-	if info, err := os.Stat(d.sub("raft/applied")); err == nil && info.Size() > 0 {
+	if info, err := os.Stat(d.Path(datadir.AppliedFile)); err == nil && info.Size() > 0 {
 		state.Used, state.Applied = true, info.ModTime()
 	}
-	_ = d.loadSums() // the node deals with damage
-	_, secret, _, err := d.readSecret(c.Cluster.Secret, withoutDamaged{d.files})
+	_, secret, _, err := readSecret(d, c.Cluster.Secret, d.IntactFiles())
 	if err != nil {
 		return state, err
 	}
 	state.Secret = secret
-	if restored, _ := d.judgeSecret(c.Cluster.Secret); restored != nil && restored.Founder { // readSecret had any error
+	if restored, _ := judgeSecret(d, c.Cluster.Secret); restored != nil && restored.Founder { // readSecret had any error
 		state.Used = true
 	}
-	if err := d.checkUnlocked(); err != nil {
+	if err := d.CheckUnlocked(); err != nil {
 		return state, err
 	}
-	if err := d.checkUsable(); err != nil {
+	if err := d.CheckUsable(); err != nil {
 		return state, err
 	}
-	if state.Identity, err = transport.LoadIdentity(d.sub("identity")); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return state, accessError(d.path, err)
+	if state.Identity, err = transport.LoadIdentity(d.Path(datadir.IdentityDir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return state, datadir.AccessError(d.DataDir, err)
 	}
-	backend, err := raftBackend(d.sub("raft"))
+	backend, err := d.RaftBackend()
 	if want := c.Storage.LogBackend; want != "" && backend != "" && want != backend {
-		return state, fmt.Errorf("%w: %s was created with --raft-log %s: omit the flag", ErrConfig, d.path, backend)
+		return state, fmt.Errorf("%w: %s was created with --raft-log %s: omit the flag", ErrConfig, d.DataDir, backend)
 	}
 	return state, err
 }

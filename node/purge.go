@@ -11,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/pipeline"
 )
@@ -41,10 +42,7 @@ type purge struct {
 	changed chan struct{} // closed and replaced after each attempt
 }
 
-// purgedFile records what is done.
-const purgedFile = "purged.json"
-
-// purged is the file's content, as JSON.
+// purged is the content of datadir.PurgedFile, as JSON.
 type purged struct {
 	// Sequence and Hash identify the newest redaction that is done. At is when it was
 	// done. Another chain, such as that of a restored directory, has a different entry at this
@@ -65,14 +63,14 @@ const (
 
 // openPurge reads what is already done.
 func openPurge(store *storage, host *raftHost) (*purge, error) {
-	path := store.dir.sub(purgedFile)
+	path := store.dir.Path(datadir.PurgedFile)
 	p := &purge{process: store.process, store: store, host: host, poke: make(chan struct{}, 1), changed: make(chan struct{})}
-	b, err := store.dir.files.ReadFile(path)
+	b, err := store.dir.Files().ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, nil
 	}
 	if err != nil {
-		return nil, accessError(path, err)
+		return nil, datadir.AccessError(path, err)
 	}
 	var last purged
 	if err := json.Unmarshal(b, &last); err != nil {
@@ -179,7 +177,7 @@ func (p *purge) purgeNew(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := p.store.dir.replace(purgedFile, b); err != nil {
+		if err := p.store.dir.Replace(datadir.PurgedFile, b); err != nil {
 			return err
 		}
 		p.log.Info("purged redacted payloads from disk", "through", last.Sequence, "took", time.Since(began).Round(time.Millisecond))

@@ -376,7 +376,7 @@ func (l rootedLog) GetLog(index uint64, log *raft.Log) error {
 
 // awaitApplied gives raft time to learn which entries in its log are committed, and to apply
 // them. Without a leader, it learns nothing more. This matters if a newer build starts next:
-// other nodes may have applied these entries by the older rules (see storage.forgetOlder).
+// other nodes may have applied these entries by the older rules (see forgetOlder in package datadir).
 func (h *raftHost) awaitApplied(ctx context.Context) {
 	r := h.get()
 	for last := r.LastIndex(); ; { // ignore later entries, which may keep coming

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/discovery"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/signing"
 	"github.com/exonode/exonode/transport"
@@ -53,34 +54,30 @@ const (
 	rejoinEvery = 250 * time.Millisecond
 )
 
-// askToRejoin returns the leader's answer once it agrees that this node may give up its
-// state. It changes nothing. The error is for the operator.
-func (s *storage) askToRejoin(seen *examination) (*rejoinAnswer, error) {
-	if err := s.dir.checkMovable(); err != nil {
-		return nil, err
-	}
-	_, secret, _, err := s.dir.readSecret(s.cfg.Cluster.Secret, withoutDamaged{s.dir.files})
+// askToRejoin implements datadir.Config.AskToRejoin. The leader decides.
+func (s *storage) askToRejoin(seen datadir.Rejoin) (members []string, tree signing.Head, err error) {
+	_, secret, _, err := readSecret(s.dir, s.cfg.Cluster.Secret, s.dir.IntactFiles())
 	if err != nil {
-		return nil, err
+		return nil, tree, err
 	}
 	trans, err := strangerTransport(secret, s.cfg.Cluster.Hash, nil, s.cfg.Platform.Dial)
 	if err != nil {
-		return nil, err
+		return nil, tree, err
 	}
 	defer trans.Close()
 	search, err := discovery.New(s.searchConfig(trans.NodeID()))
 	if err != nil {
-		return nil, err
+		return nil, tree, err
 	}
 	defer spawn(context.Background(), func(ctx context.Context) { _ = search.Run(ctx, func(discovery.Event) {}) })() // it never fails
-	request, err := json.Marshal(rejoinRequest{NodeID: seen.nodeID, Incarnation: seen.incarnation, Joining: seen.joining, Trees: seen.trees})
+	request, err := json.Marshal(rejoinRequest{NodeID: seen.NodeID, Incarnation: seen.Incarnation, Joining: seen.Joining, Trees: seen.Trees})
 	if err != nil {
-		return nil, err
+		return nil, tree, err
 	}
-	s.log.Warn("a file is damaged; asking the other nodes whether this one may join again", "error", seen.found[0])
+	s.log.Warn("a file is damaged; asking the other nodes whether this one may join again", "error", seen.Damage)
 	best := rejoinAnswer{Objection: "no other node responds"}
 	for deadline := time.Now().Add(rejoinPatience); time.Now().Before(deadline); wait.For(context.Background(), rejoinEvery) {
-		addrs := slices.Clone(seen.peers.Addrs)
+		addrs := slices.Clone(seen.Addrs)
 		for _, c := range search.Candidates() {
 			addrs = append(addrs, c.Addr)
 		}
@@ -90,9 +87,9 @@ func (s *storage) askToRejoin(seen *examination) (*rejoinAnswer, error) {
 		case !ok:
 			continue
 		case answer.Objection == "":
-			return &answer, nil
+			return answer.Members, answer.Tree, nil
 		case answer.Final:
-			return nil, fmt.Errorf("%s; keep the data directory; %s", answer.Objection, replaceNode)
+			return nil, tree, fmt.Errorf("%s; keep the data directory; %s", answer.Objection, datadir.ReplaceNode)
 		case answer.Queued:
 			if !best.Queued {
 				s.log.Info("waiting to join again", "reason", answer.Objection)
@@ -101,7 +98,7 @@ func (s *storage) askToRejoin(seen *examination) (*rejoinAnswer, error) {
 		}
 		best = answer
 	}
-	return nil, fmt.Errorf("this node can only join again with a quorum of the other voters, but %s: start them, and then this node; if they are lost, %s", best.Objection, withoutPeers)
+	return nil, tree, fmt.Errorf("this node can only join again with a quorum of the other voters, but %s: start them, and then this node; if they are lost, %s", best.Objection, datadir.WithoutPeers)
 }
 
 // askMembers sends a request to all addresses at once, and returns the most decisive answer, if there is any.

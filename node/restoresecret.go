@@ -11,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/node/rotation"
 	"github.com/exonode/exonode/transport"
@@ -18,11 +19,9 @@ import (
 
 // SpareClusterFile is the name under which `exonode restore` leaves a cluster file with a new secret in the
 // founder's data directory. The founder removes it if it first starts with another secret.
-const SpareClusterFile = "cluster.json"
+const SpareClusterFile = datadir.SpareClusterFile
 
-// retiredFile contains a restoredSecrets, from a restore until the node has accepted a cluster file.
-const retiredFile = "retired.json"
-
+// restoredSecrets is the content of datadir.RetiredFile, from a restore until the node has accepted a cluster file.
 type restoredSecrets struct {
 	rotation.History
 	Founder bool `json:"founder,omitempty"`
@@ -97,55 +96,50 @@ func RenewClusterFile(document []byte) (*ClusterFile, error) {
 	return NewClusterFile(secret, document)
 }
 
-// keepSecrets leaves what the backup says about secrets to the node's first start.
-func (r *restoring) keepSecrets(ctx context.Context) (err error) {
-	heritage := r.cfg.Heritage
-	if heritage == nil {
-		if heritage, err = ReadHeritage(ctx, r.cfg.Source, r.cfg.Head.Size); err != nil {
-			return err
+// retired implements datadir.Backup.Retired.
+func (cfg RestoreConfig) retired(ctx context.Context) (_ []byte, err error) {
+	if cfg.Heritage == nil {
+		if cfg.Heritage, err = ReadHeritage(ctx, cfg.Source, cfg.Head.Size); err != nil {
+			return nil, err
 		}
 	}
-	b, err := json.Marshal(restoredSecrets{heritage.Secrets, !r.cfg.Join})
-	if err != nil {
-		return err
-	}
-	return writeFileSynced(r.dir.sub(retiredFile), b)
+	return json.Marshal(restoredSecrets{cfg.Heritage.Secrets, !cfg.Join})
 }
 
 // judgeSecret returns an error if a restored node must not start with a secret. It returns nil and no
 // error unless this is the node's first start.
-func (d *dataDir) judgeSecret(file transport.Secret) (*restoredSecrets, error) {
-	b, err := os.ReadFile(d.sub(retiredFile))
+func judgeSecret(d *datadir.Dir, file transport.Secret) (*restoredSecrets, error) {
+	b, err := os.ReadFile(d.Path(datadir.RetiredFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	} else if err != nil {
-		return nil, accessError(d.path, err)
+		return nil, datadir.AccessError(d.DataDir, err)
 	}
 	var s restoredSecrets
 	if json.Unmarshal(b, &s) != nil {
-		return nil, fmt.Errorf("%w: %s is damaged: empty the directory, and restore again", ErrDataMissing, d.sub(retiredFile))
+		return nil, fmt.Errorf("%w: %s is damaged: empty the directory, and restore again", ErrDataMissing, d.Path(datadir.RetiredFile))
 	}
 	switch {
 	case !s.Retires(file):
 		return &s, nil
-	case d.has(SpareClusterFile):
-		return nil, fmt.Errorf("%w: use the newest cluster file or, if that is lost, %s", ErrRetiredSecret, d.sub(SpareClusterFile))
+	case d.Has(SpareClusterFile):
+		return nil, fmt.Errorf("%w: use the newest cluster file or, if that is lost, %s", ErrRetiredSecret, d.Path(SpareClusterFile))
 	}
 	return nil, fmt.Errorf("%w: use the newest cluster file, the same on all nodes", ErrRetiredSecret)
 }
 
 // adoptSecret makes the secret with which a founder first starts that of the restored cluster. Nodes that
-// join learn the state from it. The commit point is the removal of retiredFile.
+// join learn the state from it. The commit point is the removal of datadir.RetiredFile.
 func (n *network) adoptSecret() error {
 	d, file := n.store.dir, n.cfg.Cluster.Secret
-	s, err := d.judgeSecret(file)
+	s, err := judgeSecret(d, file)
 	if s == nil {
 		return err
 	}
 	if state := s.Continue(file); s.Founder && state.Secret != "" {
 		b, err := json.Marshal(state)
 		if err == nil {
-			err = d.replace(secretFile, b)
+			err = d.Replace(datadir.SecretFile, b)
 		}
 		if err != nil {
 			return err
@@ -154,13 +148,13 @@ func (n *network) adoptSecret() error {
 	if !s.Complete() && !rotation.Renewed(file) {
 		n.log.Warn("the backup does not show whether the cluster file has a retired secret", "hint", "unless it is the newest file, run `exonode cluster rotate-secret`")
 	}
-	if spare, err := LoadClusterFile(d.sub(SpareClusterFile)); err == nil && rotation.Renewed(spare.Secret) && !spare.Secret.Equal(file) {
-		if err := os.Remove(d.sub(SpareClusterFile)); err != nil {
-			return accessError(d.path, err)
+	if spare, err := LoadClusterFile(d.Path(SpareClusterFile)); err == nil && rotation.Renewed(spare.Secret) && !spare.Secret.Equal(file) {
+		if err := os.Remove(d.Path(SpareClusterFile)); err != nil {
+			return datadir.AccessError(d.DataDir, err)
 		}
 	}
-	if _, err := durable.Remove(durable.OS{}, d.sub(retiredFile)); err != nil {
-		return accessError(d.path, err)
+	if _, err := durable.Remove(durable.OS{}, d.Path(datadir.RetiredFile)); err != nil {
+		return datadir.AccessError(d.DataDir, err)
 	}
 	return nil
 }

@@ -61,23 +61,13 @@ func (s *storage) rules() transport.Rules {
 // outdated implements transport.Config.Outdated. The node can't apply the log, so it stops.
 func (s *storage) outdated(inForce uint64) { s.cfg.Fatal(gates.Supported(inForce)) }
 
-// keepOlderOut marks the data directory with the rules version in force, so that builds that don't support
-// it leave the directory alone. If a crash comes first, such a build stops when it reads the state.
-// From gates.RepairRules on, the directory's files have checksums.
+// keepOlderOut marks the data directory whenever the rules version rises.
 func (s *storage) keepOlderOut(v *fsm.View) error {
 	if v.Rules() <= s.marked {
 		return nil
 	}
-	s.marked = v.Rules()
-	if s.marked < gates.RepairRules {
-		return s.dir.raiseFormat(s.marked)
+	if s.marked = v.Rules(); s.marked >= gates.RepairRules {
+		wait.Wake(s.reconfigured, struct{}{}) // to save the members' addresses
 	}
-	wait.Wake(s.reconfigured, struct{}{}) // to write peersFile
-	if err := s.stores.EnableChecksums(); err != nil {
-		return err
-	}
-	if s.cfg.Platform.replacesFiles() {
-		return s.dir.raiseFormat(s.marked)
-	}
-	return s.dir.beginSums(s.marked)
+	return s.dir.RequireRules(s.marked)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
@@ -25,9 +26,6 @@ const (
 	// methodSecret exchanges rotation.State. Members prove their keys for it, not the secret, so it also
 	// reaches those that missed a rotation.
 	methodSecret = "secret"
-	secretFile   = "secret.json"
-	// lostSecret replaces the content of a damaged secretFile, until peers have supplied it.
-	lostSecret = "{}"
 	// exchangeFor limits how long a member may take to store a rotation.
 	exchangeFor = 5 * time.Second
 )
@@ -49,16 +47,16 @@ type secretKeeper struct {
 
 // readSecret returns the directory's state of rotations, and the secret in force with a cluster file's. lost
 // reports whether the state was lost to damage.
-func (d *dataDir) readSecret(file transport.Secret, fsys durable.FS) (state rotation.State, inForce transport.Secret, lost bool, err error) {
-	if _, err := d.judgeSecret(file); err != nil {
+func readSecret(d *datadir.Dir, file transport.Secret, fsys durable.FS) (state rotation.State, inForce transport.Secret, lost bool, err error) {
+	if _, err := judgeSecret(d, file); err != nil {
 		return state, inForce, false, err
 	}
-	b, err := fsys.ReadFile(d.sub(secretFile))
-	if errors.Is(err, fs.ErrNotExist) || string(b) == lostSecret {
+	b, err := fsys.ReadFile(d.Path(datadir.SecretFile))
+	if errors.Is(err, fs.ErrNotExist) || string(b) == datadir.LostSecret {
 		return state, file, err == nil, nil
 	}
 	if err != nil {
-		return state, inForce, false, accessError(d.path, err)
+		return state, inForce, false, datadir.AccessError(d.DataDir, err)
 	}
 	if json.Unmarshal(b, &state) == nil {
 		if _, err := transport.ParseSecret(state.Secret); err == nil {
@@ -66,7 +64,7 @@ func (d *dataDir) readSecret(file transport.Secret, fsys durable.FS) (state rota
 			return state, inForce, false, err
 		}
 	}
-	return state, inForce, false, fmt.Errorf("%w: %s is damaged: delete it, and start the node with the newest cluster file", ErrDataMissing, d.sub(secretFile))
+	return state, inForce, false, fmt.Errorf("%w: %s is damaged: delete it, and start the node with the newest cluster file", ErrDataMissing, d.Path(datadir.SecretFile))
 }
 
 func openSecret(n *network) (k *secretKeeper, err error) {
@@ -74,7 +72,7 @@ func openSecret(n *network) (k *secretKeeper, err error) {
 	if err := n.adoptSecret(); err != nil {
 		return nil, err
 	}
-	if k.state, k.inForce, k.lost, err = n.store.dir.readSecret(n.cfg.Cluster.Secret, n.store.dir.files); err != nil {
+	if k.state, k.inForce, k.lost, err = readSecret(n.store.dir, n.cfg.Cluster.Secret, n.store.dir.Files()); err != nil {
 		return nil, err
 	}
 	if !k.inForce.Equal(n.cfg.Cluster.Secret) {
@@ -102,7 +100,7 @@ func (k *secretKeeper) record(s rotation.State) error {
 func (k *secretKeeper) awaitRecord(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeFor)
 	defer cancel()
-	for k.net.store.outbox.Len() > 0 {
+	for k.net.store.dir.Outbox.Len() > 0 {
 		if !wait.For(ctx, 5*time.Millisecond) {
 			return // the outbox delivers them later
 		}
@@ -125,7 +123,7 @@ func (k *secretKeeper) update(change func(rotation.State) (rotation.State, error
 	}
 	b, err := json.Marshal(next)
 	if err == nil {
-		err = k.net.store.dir.replace(secretFile, b)
+		err = k.net.store.dir.Replace(datadir.SecretFile, b)
 	}
 	if err != nil {
 		return k.state, fmt.Errorf("store the cluster's secret: %w", err)

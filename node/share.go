@@ -9,11 +9,11 @@ import (
 	"github.com/exonode/exonode/node/shared"
 )
 
-// sharing connects a shared value with its file, NAME.json, and with the peers, which call the method NAME.
+// sharing connects a shared value with its file, and with the peers, which call the method name.
 // add is the value's Add.
-func sharing[T any](n *network, name string, add func(T) T) shared.Config[T] {
+func sharing[T any](n *network, name, file string, add func(T) T) shared.Config[T] {
 	return shared.Config[T]{
-		Path: n.store.dir.sub(name + ".json"), FS: n.store.dir.files, Peers: n.members.others, Log: n.log,
+		Path: n.store.dir.Path(file), FS: n.store.dir.Files(), Peers: n.members.others, Log: n.log,
 		Exchange: serve(n.trans, n.id, name, func(_ context.Context, theirs T) (T, error) { return add(theirs), nil }),
 	}
 }

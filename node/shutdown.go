@@ -76,7 +76,7 @@ func (n *Node) shutdown(stopPipeline func(), pipelineDone <-chan struct{}, stopB
 func (n *Node) awaitOutbox(ctx context.Context, pipelineDone <-chan struct{}) {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for n.store.outbox.Len() > 0 && n.net.members.Leader() != "" {
+	for n.store.dir.Outbox.Len() > 0 && n.net.members.Leader() != "" {
 		select {
 		case <-ctx.Done():
 			return
@@ -119,5 +119,5 @@ func (n *Node) close() error {
 			errs = append(errs, closeOpen(n.net.apiListener))
 		}
 	}
-	return errors.Join(append(errs, n.store.close())...)
+	return errors.Join(append(errs, closeOpen(n.store.dir))...)
 }

@@ -11,29 +11,23 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/outbox"
-	"github.com/exonode/exonode/transport"
 )
 
-// storage owns the data directory and everything in it, up to the state machine. It needs no network, so a
-// recovery can open it too.
+// storage connects the data directory to the running node, and follows the entries that the node applies.
 type storage struct {
 	*process
-	dir      *dataDir
-	identity *transport.Identity // as of the start
-	incarn   string
-	outbox   *outbox.Queue
-	stores   *raftstore.Stores
-	ledger   *ledger.Store
-	recent   *recent
-	fsm      *fsm.FSM
-	repairs  *repairLog
-	// rebuild is set if open must rebuild the ledger's database.
-	rebuild bool
+	dir *datadir.Dir
+	// These are the parts of dir that the node uses most. open sets them.
+	incarn string
+	stores *raftstore.Stores
+	ledger *ledger.Store
+	fsm    *fsm.FSM
 
+	recent *recent
 	// growth and clock follow the applied entries.
 	growth *growth
 	clock  *chainClock
@@ -78,6 +72,46 @@ func (s *storage) header(ctx context.Context, seq uint64) (chain.Header, error) 
 	return chain.DecodeHeader(b)
 }
 
+// dirConfig returns the configuration of the data directory.
+func (s *storage) dirConfig() datadir.Config {
+	p, store := &s.cfg.Platform, &s.cfg.Storage
+	c := datadir.Config{
+		DataDir: s.cfg.DataDir, LedgerOptions: s.ledgerOptions, OutboxOptions: p.outboxOptions(), LeaveArchive: s.leaveArchive,
+		Raft:     raftstore.Config{Backend: store.LogBackend, WriteTimeout: store.WriteTimeout, Wrap: s.cfg.WrapStores, Model: p.Stores},
+		NoRepair: store.Repair.Off, ScrubInterval: store.Repair.ScrubInterval, AskToRejoin: s.askToRejoin, Rebuilding: s.rebuildProgress(),
+		Signing: p.Signing, SetAside: p.SetAside, NoChecksums: p.replacesFiles(),
+		Board: s.board, Now: s.faults.Now, Log: s.log, Fatal: s.cfg.Fatal,
+	}
+	if cluster := s.cfg.Cluster; cluster != nil { // a recovery has none
+		c.Genesis, c.ChainID = cluster.Hash.String(), cluster.Genesis.ChainID
+	}
+	s.faultyStores(&c.Raft)
+	return c
+}
+
+// open opens raft's stores, the ledger and the state machine.
+func (s *storage) open() error {
+	s.dir.Config = s.dirConfig() // by now, the log names the node, and faults may be injected
+	if err := s.dir.OpenStores(); err != nil {
+		return err
+	}
+	s.incarn, s.stores, s.ledger = s.dir.Incarnation, s.dir.Stores, s.dir.Ledger
+	head := s.ledger.Meta().Head
+	s.growth, s.clock, s.recent = newGrowth(head.Size), newChainClock(head, s.faults.Now()), &recent{Store: s.ledger.Patient()}
+	if err := s.dir.OpenState(s.recent, s.applied); err != nil {
+		return err
+	}
+	s.fsm = s.dir.FSM
+	return s.keepOlderOut(s.view())
+}
+
+// recordRepairs moves the records of repairs to the outbox.
+func (s *storage) recordRepairs(ctx context.Context) error {
+	return s.dir.RecordRepairs(ctx, func(id string, r catalog.ClusterRepair) error {
+		return s.journal.put(catalog.KindClusterRepair, id, s.id, r)
+	})
+}
+
 // rebuildProgress returns a function that logs the progress of a rebuild: at its start, and every few seconds.
 func (s *storage) rebuildProgress() func(done, total uint64) {
 	var logged time.Time
@@ -118,7 +152,7 @@ func (s *storage) runReconfigured(ctx context.Context, recheck func()) error {
 		if err := s.ledger.Flush(); err != nil {
 			return fmt.Errorf("sync the members' addresses: %w", err)
 		}
-		if err := s.keepPeers(); err != nil {
+		if err := s.dir.KeepPeers(); err != nil {
 			s.log.Warn("failed to save the members' addresses", "error", err)
 		}
 	}

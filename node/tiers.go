@@ -53,11 +53,11 @@ func (t *Tiers) validate() error {
 }
 
 // leaveArchive carries out NoArchive, before the ledger is opened.
-func (s *storage) leaveArchive() error {
+func (s *storage) leaveArchive(dir string) error {
 	if s.cfg.Storage.Tiers.Archive != NoArchive {
 		return nil
 	}
-	if err := ledger.LeaveArchive(s.dir.sub("ledger"), s.ledgerOptions()); err != nil {
+	if err := ledger.LeaveArchive(dir, s.ledgerOptions()); err != nil {
 		return fmt.Errorf("%w: --archive off: %w; to bring the entries back, replace this node with a new one that has no archive", ErrConfig, err)
 	}
 	return nil

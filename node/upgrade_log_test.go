@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"io"
 	"strings"
 	"syscall"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/node/raftstore"
 )
@@ -123,6 +125,26 @@ func TestUpgradeAfterCrash(t *testing.T) {
 	if state, err := f.stores.State(); err != nil || state.FirstLog != 1 || state.SnapshotIndex != 0 {
 		t.Errorf("raft's stores have changed: %+v, %v", state, err)
 	}
+}
+
+func (f *follower) renew(migrate func() error) error {
+	return (&datadir.Dir{Config: datadir.Config{Log: f.log}, Stores: f.stores, FSM: f.fsm}).Renew(migrate)
+}
+
+func (f *follower) newestManifest() (*fsm.Manifest, error) {
+	metas, err := f.stores.Manifests.List()
+	if err != nil {
+		return nil, err
+	}
+	_, rc, err := f.stores.Manifests.Open(metas[0].ID)
+	if err != nil {
+		return nil, err
+	}
+	b, err := io.ReadAll(rc)
+	if err := errors.Join(err, rc.Close()); err != nil {
+		return nil, err
+	}
+	return fsm.DecodeManifest(b)
 }
 
 // makeOlder changes the state of a stopped node to an older build's. It adds a manifest at an

@@ -8,27 +8,25 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/diskspace"
 	"github.com/exonode/exonode/ledger"
 )
 
-// growthFile contains a diskspace.History, as JSON.
-const growthFile = "growth.json"
-
 // readGrowth returns an empty history if the file is missing or damaged.
-func (d *dataDir) readGrowth() (h diskspace.History) {
-	if b, err := d.files.ReadFile(d.sub(growthFile)); err != nil || json.Unmarshal(b, &h) != nil {
+func readGrowth(d *datadir.Dir) (h diskspace.History) {
+	if b, err := d.Files().ReadFile(d.Path(datadir.GrowthFile)); err != nil || json.Unmarshal(b, &h) != nil {
 		return diskspace.History{}
 	}
 	return h
 }
 
-func (d *dataDir) writeGrowth(h *diskspace.History) error {
+func writeGrowth(d *datadir.Dir, h *diskspace.History) error {
 	b, err := json.Marshal(h)
 	if err != nil {
 		return err
 	}
-	return d.replace(growthFile, b)
+	return d.Replace(datadir.GrowthFile, b)
 }
 
 // usage measures what takes the space in the data directory. It sets all fields but Growth.
@@ -37,7 +35,7 @@ func (s *storage) usage() *api.DiskUsage {
 	tier := func(t ledger.Tier) api.Tier { return api.Tier{Entries: t.Entries, Bytes: uint64(t.Bytes)} }
 	u := &api.DiskUsage{
 		Plain: tier(l.Plain), Compressed: tier(l.Compressed), Archived: tier(l.Archived),
-		IndexBytes: uint64(l.IndexBytes), RaftBytes: bytesIn(s.dir.sub("raft")), Problem: l.Problem,
+		IndexBytes: uint64(l.IndexBytes), RaftBytes: bytesIn(s.dir.Path(datadir.RaftDir)), Problem: l.Problem,
 	}
 	if a := l.Archive; a != nil {
 		u.Archive = &api.ArchiveStatus{Location: a.Location, Entries: a.Entries, Bytes: uint64(a.Bytes)}

@@ -17,7 +17,7 @@ test)
 	skip+='|internal/(intake|logtime|plaintext|verifier)|node/(clocks|raftstore|rotation|signing|single|tokenuse|webhook)'
 	# Helpers without a feature of their own run in the tests of their callers.
 	skip+='|internal/(backoff|codec|conns|durable|eddsa|framed|lanes|latency|logtail|outfile|pagecache|plural|raftlog)'
-	skip+='|internal/(reread|smallfile|sums|wording|yamldoc)|chaos/(history|lab)|gates/fields|ledger/segments|node/shared'
+	skip+='|internal/(reread|smallfile|wording|yamldoc)|chaos/(history|lab)|gates/fields|ledger/segments|node/shared'
 	# These are our own tools, or need other programs.
 	skip+='|scripts/.*|bench/limits|catalog/internal/gen|internal/(corrupt|property)|ledger/ledgertest|transport/transporttest'
 	skip+='|test/(crash|manual|mcp|planted|python|s3)'

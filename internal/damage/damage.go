@@ -1,5 +1,5 @@
 // Package damage describes damaged files of a data directory, and their repair. The stores report
-// damage with its types, package node chooses the remedy, and the server shows the outcome. It
+// damage with its types, package datadir chooses the remedy, and the server shows the outcome. It
 // reads and changes no file.
 package damage
 

@@ -69,9 +69,10 @@ var may = map[string][]string{
 	// A node, and its parts
 	"node/single": {"node"},
 	"node": {
-		"node/acts", "node/checkpoints", "node/clocks", "node/forward", "node/raftstore", "node/rotation", "node/tokenuse",
-		"ledger", "discovery", "membership", "outbox", "internal/handover", "internal/logtail", "internal/sums", "internal/verifier",
+		"node/acts", "node/clocks", "node/forward", "node/rotation", "node/tokenuse",
+		"internal/datadir", "discovery", "membership", "internal/handover", "internal/logtail",
 	},
+	"internal/datadir":  {"node/checkpoints", "node/raftstore", "ledger", "outbox"}, // see also TestDataDirIsOffline
 	"node/acts":         {"node/pipeline", "internal/calls", "transport", "internal/idtoken", "internal/wait"},
 	"node/checkpoints":  {"node/signing", "internal/nodeapi", "internal/verifier", "transport", "faults", "internal/wait"},
 	"node/clocks":       {"internal/wait"},
@@ -136,7 +137,6 @@ var may = map[string][]string{
 	"internal/raftlog":   {"internal/logdedup"},
 	"internal/reread":    {"internal/smallfile"},
 	"internal/smallfile": {"internal/plaintext"},
-	"internal/sums":      {"internal/damage", "internal/durable", "internal/smallfile"},
 	"internal/wait":      nil,
 	"internal/wording":   {"internal/plural"},
 	"internal/yamldoc":   nil,
@@ -152,9 +152,9 @@ var foreign = map[string][]string{
 	"github.com/coreos/go-oidc":           {"internal/idtoken"},
 	"github.com/google/pprof":             {"bench"},
 	"github.com/hashicorp/memberlist":     {"membership"},
-	"github.com/hashicorp/raft":           {"fsm", "node/...", "transport", "membership", "bench", "internal/raftlog"},
-	"github.com/hashicorp/raft-boltdb":    {"node/..."},
-	"github.com/hashicorp/raft-wal":       {"node/...", "bench"},
+	"github.com/hashicorp/raft":           {"fsm", "node/...", "internal/datadir", "transport", "membership", "bench", "internal/raftlog"},
+	"github.com/hashicorp/raft-boltdb":    {"node/...", "internal/datadir"},
+	"github.com/hashicorp/raft-wal":       {"node/...", "internal/datadir", "bench"},
 	"github.com/minio/minio-go":           {"internal/bucket"},
 	"github.com/prometheus/client_golang": {"server", "node/..."},
 	"github.com/robfig/cron":              {exonode + "cli/..."},

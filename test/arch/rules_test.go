@@ -157,7 +157,7 @@ func TestPlantedImports(t *testing.T) {
 		{"chain", module + "internal/framed", "internal/framed is above chain"},
 		{"chain/receipt", module + "internal/durable", "internal/durable is not below chain"},
 		{"internal/durable", module + "node", "node is above internal/durable"},
-		{"internal/durable", module + "internal/sums", "internal/sums is above internal/durable"},
+		{"internal/durable", module + "internal/datadir", "internal/datadir is above internal/durable"},
 		{"node/pipeline", module + "server", "server is not below node/pipeline"},
 		{"node/signing", module + "node/checkpoints", "node/checkpoints is above node/signing"},
 		{"client", module + "client/clienttest", "client/clienttest is above client"},

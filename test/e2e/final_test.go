@@ -22,8 +22,7 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/damage"
-	"github.com/exonode/exonode/internal/sums"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/signing"
 )
@@ -369,12 +368,14 @@ func (c *cluster) contradicted(s client.CheckpointStatus, names ...string) {
 // forget removes files from signed/ of a stopped node, and from its checksums, so that they don't count as damaged.
 func (c *cluster) forget(name, pattern string) {
 	c.t.Helper()
-	files := sums.New(c.DataDir(name), []sums.Rule{{Pattern: "signed/*", Remedy: damage.Reset}})
-	must(c.t, files.Load())
+	genesis, err := datadir.Genesis(c.DataDir(name))
+	must(c.t, err)
+	dir, err := datadir.Peek(c.DataDir(name), genesis)
+	must(c.t, err)
 	paths, err := filepath.Glob(filepath.Join(c.DataDir(name), "signed", pattern))
 	must(c.t, err)
 	for _, path := range paths {
-		must(c.t, files.Remove(path))
+		must(c.t, dir.Files().Remove(path))
 	}
 }
 

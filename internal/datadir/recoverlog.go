@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/checkpoints"
 )
 
@@ -21,7 +22,7 @@ func (s *survivor) end() (index, term uint64, err error) {
 		return s.state.SnapshotIndex, s.state.SnapshotTerm, nil
 	}
 	var last raft.Log
-	if err := s.stores.Log.GetLog(s.state.LastLog, &last); err != nil {
+	if err := s.Stores.Log.GetLog(s.state.LastLog, &last); err != nil {
 		return 0, 0, fmt.Errorf("read the end of raft's log: %w", err)
 	}
 	return last.Index, last.Term, nil
@@ -29,12 +30,19 @@ func (s *survivor) end() (index, term uint64, err error) {
 
 // chainID returns the chain ID from an entry, or from a genesis command that isn't applied yet.
 func (s *survivor) chainID() (chain.ID, error) {
-	if size := s.ledger.Meta().Head.Size; size > 0 {
-		h, err := s.header(context.Background(), size-1) // entry 0 may be in an archive that was lost with the other nodes
-		if err != nil {
-			h, err = s.header(context.Background(), 0)
+	if size := s.Ledger.Meta().Head.Size; size > 0 {
+		of := func(seq uint64) (chain.ID, error) {
+			b, err := s.Ledger.Reader(context.Background(), ledger.ReachPeers).Header(seq)
+			if err != nil {
+				return chain.ID{}, err
+			}
+			h, err := chain.DecodeHeader(b)
+			return h.ChainID, err
 		}
-		return h.ChainID, err
+		if id, err := of(size - 1); err == nil { // entry 0 may be in an archive that was lost with the other nodes
+			return id, nil
+		}
+		return of(0)
 	}
 	var id chain.ID
 	err := s.behind(func(l *raft.Log) error {
@@ -63,9 +71,9 @@ func (s *survivor) behind(yield func(*raft.Log) error) error {
 	if s.sealed() {
 		return nil
 	}
-	for i := max(s.ledger.Meta().Applied, s.state.SnapshotIndex) + 1; i <= s.state.LastLog; i++ {
+	for i := max(s.Ledger.Meta().Applied, s.state.SnapshotIndex) + 1; i <= s.state.LastLog; i++ {
 		l := new(raft.Log)
-		if err := s.stores.Log.GetLog(i, l); err != nil {
+		if err := s.Stores.Log.GetLog(i, l); err != nil {
 			return fmt.Errorf("read entry %d of raft's log: %w", i, err)
 		}
 		if err := yield(l); err != nil {
@@ -95,7 +103,7 @@ func (s *survivor) applyCommitted() error {
 		err = s.apply(index, size)
 	}
 	if err == nil {
-		size, err = checkpoints.Signed(s.dir.sub("signed"), withoutDamaged{s.signingFiles()}, s.fsm.View().Origin())
+		size, err = checkpoints.Signed(s.Path(SignedDir), withoutDamaged{s.SigningFiles()}, s.FSM.View().Origin())
 	}
 	if err == nil {
 		err = s.apply(0, size)
@@ -103,14 +111,14 @@ func (s *survivor) applyCommitted() error {
 	if err != nil {
 		return err
 	}
-	return s.ledger.Flush() // so that every attempt finds the same entries after it
+	return s.Ledger.Flush() // so that every attempt finds the same entries after it
 }
 
 // shown returns an index and a chain size up to which raft's log is known to be committed. It
 // uses what the node had applied when it was killed, and what the log itself proves.
 func (s *survivor) shown() (index, size uint64, err error) {
-	index, size = s.stores.Applied(), 1 // every epoch has a first entry
-	members, alone := s.fsm.View().Configuration(), false
+	index, size = s.Stores.Applied(), 1 // every epoch has a first entry
+	members, alone := s.FSM.View().Configuration(), false
 	err = s.behind(func(l *raft.Log) (err error) {
 		switch l.Type {
 		case raft.LogNoop, raft.LogBarrier:
@@ -133,7 +141,7 @@ func (s *survivor) shown() (index, size uint64, err error) {
 		return err
 	})
 	voters := slices.DeleteFunc(slices.Clone(members.Servers), func(m fsm.Server) bool { return !m.Voter })
-	if len(voters) == 1 && fsm.NodeID(voters[0].ID) == s.identity.NodeID() {
+	if len(voters) == 1 && fsm.NodeID(voters[0].ID) == s.Identity.NodeID() {
 		index = s.state.LastLog // this node alone is a quorum
 	}
 	return index, size, err
@@ -142,10 +150,10 @@ func (s *survivor) shown() (index, size uint64, err error) {
 // apply applies raft's log up to an index, and further until the chain has the given size.
 func (s *survivor) apply(index, size uint64) error {
 	return s.behind(func(l *raft.Log) error {
-		if l.Index > index && s.ledger.Meta().Head.Size >= size || l.Type != raft.LogCommand && l.Type != raft.LogConfiguration {
+		if l.Index > index && s.Ledger.Meta().Head.Size >= size || l.Type != raft.LogCommand && l.Type != raft.LogConfiguration {
 			return nil
 		}
-		if h, halted := s.fsm.Apply(l).(*fsm.Halted); halted {
+		if h, halted := s.FSM.Apply(l).(*fsm.Halted); halted {
 			return h.Err
 		}
 		return nil

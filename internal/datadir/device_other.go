@@ -1,6 +1,6 @@
 //go:build !unix
 
-package node
+package datadir
 
 // onOtherDevices is never needed here, since nodes only run on Unix.
 func onOtherDevices(_, _ string) bool { return false }

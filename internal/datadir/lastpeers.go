@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"encoding/json"
@@ -8,11 +8,8 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// peersFile contains lastPeers, as JSON. A node whose ledger or key is damaged learns from it who it was,
-// and where the other members are.
-const peersFile = "peers.json"
-
-// lastPeers describes the cluster as a node last knew it. The zero value means that nothing is known.
+// lastPeers is the content of peersFile, as JSON. A node whose ledger or key is damaged learns from it who it was,
+// and where the other members are. The zero value means that nothing is known.
 type lastPeers struct {
 	NodeID string `json:"node_id,omitempty"`
 	// Members and Voters are their numbers, including this node. Voter is set if it votes.
@@ -26,38 +23,41 @@ type lastPeers struct {
 func (p lastPeers) alone() bool { return p.Members == 1 }
 
 // readPeers returns the zero value if the file is missing or damaged.
-func (d *dataDir) readPeers() (p lastPeers) {
-	if b, err := d.files.ReadFile(d.sub(peersFile)); err != nil || json.Unmarshal(b, &p) != nil {
+func (d *Dir) readPeers() (p lastPeers) {
+	if b, err := d.files.ReadFile(d.Path(peersFile)); err != nil || json.Unmarshal(b, &p) != nil {
 		return lastPeers{}
 	}
 	return p
 }
 
-func (d *dataDir) writePeers(p lastPeers) error {
+func (d *Dir) writePeers(p lastPeers) error {
 	b, err := json.Marshal(p)
 	if err != nil {
 		return err
 	}
-	return d.replace(peersFile, b)
+	return d.Replace(peersFile, b)
 }
 
-// keepPeers brings the file up to date, if this node is a member.
-func (s *storage) keepPeers() error {
-	view := s.view()
+// KeepPeers brings peersFile up to date, if this node is a member.
+func (d *Dir) KeepPeers() error {
+	view := d.FSM.View()
 	servers := view.Configuration().Servers
 	p := lastPeers{Members: len(servers)}
 	for _, server := range servers {
 		if server.Voter {
 			p.Voters++
 		}
-		if id := fsm.NodeID(server.ID); id == s.id {
+		if id := fsm.NodeID(server.ID); id == d.Identity.NodeID() {
 			p.NodeID, p.Voter = id, server.Voter
 		} else if n, _ := view.Node(id); n.PeerAddr != "" {
 			p.Addrs = append(p.Addrs, n.PeerAddr)
 		}
 	}
-	if view.Rules() < gates.RepairRules || p.NodeID == "" || reflect.DeepEqual(p, s.dir.readPeers()) {
+	if view.Rules() < gates.RepairRules || p.NodeID == "" || reflect.DeepEqual(p, d.readPeers()) {
 		return nil
 	}
-	return s.dir.writePeers(p)
+	return d.writePeers(p)
 }
+
+// PeerAddrs returns the last known addresses of the other members.
+func (d *Dir) PeerAddrs() []string { return d.readPeers().Addrs }

@@ -1,4 +1,4 @@
-package node_test
+package datadir_test
 
 import (
 	"bytes"
@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/node/raftstore"
 )
 
@@ -46,13 +46,13 @@ func TestReadLogAhead(t *testing.T) {
 		name  string
 		flip  int // 0 for none
 		none  bool
-		ahead node.LogAhead
+		ahead datadir.LogAhead
 		want  error
 	}{
-		{name: "whole", ahead: node.LogAhead{Applied: 1, Last: 4, Commands: 3}},
-		{name: "torn", flip: torn, ahead: node.LogAhead{Applied: 1, Last: 3, Commands: 2}},
+		{name: "whole", ahead: datadir.LogAhead{Applied: 1, Last: 4, Commands: 3}},
+		{name: "torn", flip: torn, ahead: datadir.LogAhead{Applied: 1, Last: 3, Commands: 2}},
 		{name: "damaged", flip: damaged, want: raftstore.ErrDamaged},
-		{name: "no file", none: true, ahead: node.LogAhead{Applied: 1}},
+		{name: "no file", none: true, ahead: datadir.LogAhead{Applied: 1}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			b := append([]byte(nil), whole...)
@@ -67,7 +67,7 @@ func TestReadLogAhead(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			ahead, err := node.ReadLogAhead(dir, 1)
+			ahead, err := datadir.ReadLogAhead(dir, 1)
 			if !errors.Is(err, test.want) || err == nil && ahead != test.ahead {
 				t.Errorf("%+v, %v; want %+v, %v", ahead, err, test.ahead, test.want)
 			}

@@ -1,13 +1,11 @@
-package node
+package datadir
 
 import (
 	"errors"
 	"slices"
 
 	"github.com/exonode/exonode/internal/damage"
-	"github.com/exonode/exonode/internal/sums"
 	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/transport"
 )
 
 // This file lets a recovery continue from a directory with damaged files. A node without peers can't repair
@@ -16,31 +14,31 @@ import (
 
 // checkFiles finds the damage. It returns an error if the recovery needs a damaged small file.
 func (s *survivor) checkFiles() error {
-	if backend, err := raftBackend(s.dir.sub("raft")); backend == "" || s.cfg.platform.replacesFiles() {
+	if backend, err := s.RaftBackend(); backend == "" || s.NoChecksums {
 		return err // openStores refuses a directory without raft's state
 	}
-	var seen examination
-	if err := seen.note(s.dir.loadSums()); err != nil {
-		return accessError(s.dir.path, err)
+	var seen findings
+	if err := seen.note(s.loadSums()); err != nil {
+		return AccessError(s.DataDir, err)
 	}
-	found, err := s.dir.files.Check()
+	found, err := s.files.Check()
 	if err != nil {
-		return accessError(s.dir.path, err)
+		return AccessError(s.DataDir, err)
 	}
 	seen.add(found...)
 	for _, d := range seen.found {
-		if name := s.dir.name(d.Path); d.Remedy != damage.Reset && name != sums.File && name != "raft/"+transport.IncarnationFile {
+		if name := s.name(d.Path); d.Remedy != damage.Reset && name != sumsFile && name != incarnationFile {
 			return refusal([]*damage.Error{d}, "recover from another node, or restore a backup (`exonode restore`)")
 		}
 	}
 	s.damaged = seen.found
-	if s.dir.has(forkedFile) { // recovering is how an operator chooses the chain of a forked node
-		s.damaged = append(s.damaged, &damage.Error{Path: s.dir.sub(forkedFile), Err: ErrForked})
+	if s.Has(forkedFile) { // recovering is how an operator chooses the chain of a forked node
+		s.damaged = append(s.damaged, &damage.Error{Path: s.Path(forkedFile), Err: ErrForked})
 	}
-	if s.dir.has(recoveryFile) {
+	if s.Has(recoveryFile) {
 		return nil // raft's stores are being changed
 	}
-	_, err = raftstore.Inspect(raftstore.Config{Dir: s.dir.sub("raft")})
+	_, err = raftstore.Inspect(raftstore.Config{Dir: s.Path(RaftDir)})
 	if d, ok := errors.AsType[*damage.Error](err); ok {
 		s.accepted = append(s.accepted, d) // unless the stores can't be opened
 	}
@@ -50,11 +48,11 @@ func (s *survivor) checkFiles() error {
 // describeDamage returns RecoveryPlan.Damage.
 func (s *survivor) describeDamage() (lines []string) {
 	for _, d := range slices.Concat(s.accepted, s.damaged) {
-		line := s.dir.name(d.Path) + ": " + d.Err.Error()
+		line := s.name(d.Path) + ": " + d.Err.Error()
 		switch {
 		case slices.Contains(s.accepted, d):
 			line += "; if raft's log has lost its end, acknowledged events are lost with it, so prefer another node"
-		case d.Path == s.dir.sub(secretFile):
+		case d.Path == s.Path(SecretFile):
 			line += "; the secret in the cluster file will be in force, even if it was retired, so start the node with the newest file"
 		}
 		lines = append(lines, line)
@@ -65,27 +63,27 @@ func (s *survivor) describeDamage() (lines []string) {
 // dropDamaged removes the damaged files, and stores the records of all damage for the node's next start. If
 // the inventory itself was damaged, the new one lists the files as they are. The node is alone from now on.
 func (s *survivor) dropDamaged() (err error) {
-	if s.repairs, err = readRepairLog(s.dir); err != nil {
+	if s.repairs, err = readRepairLog(s.Dir); err != nil {
 		return err
 	}
 	if found := slices.Concat(s.accepted, s.damaged); len(found) > 0 {
 		err = s.repairs.update(func(state *repairState) {
 			for _, d := range found {
-				state.add(s.dir.describe(&damage.Error{Path: d.Path, Remedy: damage.Reset, Err: d.Err}))
+				state.add(s.describe(&damage.Error{Path: d.Path, Remedy: damage.Reset, Err: d.Err}))
 			}
 		})
 	}
 	for _, d := range s.damaged {
-		if err == nil && d.Path != s.dir.sub(repairsFile) {
-			err = s.dir.files.Drop(d.Path)
+		if err == nil && d.Path != s.Path(repairsFile) {
+			err = s.files.Drop(d.Path)
 		}
-		if err == nil && d.Path == s.dir.sub(sums.File) {
-			err = s.dir.files.Adopt()
+		if err == nil && d.Path == s.Path(sumsFile) {
+			err = s.files.Adopt()
 		}
 	}
 	s.damaged, s.accepted = nil, nil
-	if err != nil || !s.dir.files.InForce() {
+	if err != nil || !s.files.InForce() {
 		return err
 	}
-	return s.dir.writePeers(lastPeers{NodeID: s.identity.NodeID(), Members: 1, Voters: 1, Voter: true})
+	return s.writePeers(lastPeers{NodeID: s.Identity.NodeID(), Members: 1, Voters: 1, Voter: true})
 }

@@ -1,9 +1,8 @@
-package node
+package datadir
 
 import (
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/hashicorp/raft"
 
@@ -20,9 +19,9 @@ import (
 
 // inspectLedger is ledger.Inspect, and also checks that the state machine can start from the ledger.
 // manifest is the content of raft's newest listed manifest, or nil. It changes nothing.
-func (s *storage) inspectLedger(manifest []byte) (*ledger.Inspection, error) {
-	return ledger.Inspect(s.dir.sub("ledger"), s.ledgerOptions(), func(store *ledger.Store) error {
-		err := fsm.Inspect(store, store, s.cfg.Cluster.Genesis.ChainID, manifest)
+func (d *Dir) inspectLedger(manifest []byte) (*ledger.Inspection, error) {
+	return ledger.Inspect(d.Path(ledgerDir), d.LedgerOptions(), func(store *ledger.Store) error {
+		err := fsm.Inspect(store, store, d.ChainID, manifest)
 		switch {
 		case errors.Is(err, gates.ErrNewerRules), errors.Is(err, fsm.ErrManifest):
 		case errors.Is(err, fsm.ErrState), errors.Is(err, fsm.ErrFold), errors.Is(err, fsm.ErrDiverged):
@@ -35,25 +34,25 @@ func (s *storage) inspectLedger(manifest []byte) (*ledger.Inspection, error) {
 // canRebuild returns nil if rebuildLedger has what it needs, and otherwise a *damage.Error with the remedy
 // Rejoin. Other errors say nothing about the ledger. manifest is the content of raft's newest listed
 // manifest, or nil. It reads all entries up to the manifest, and changes nothing.
-func (s *storage) canRebuild(manifest []byte, state raftstore.State) error {
-	f, err := s.newRefold(manifest, state)
+func (d *Dir) canRebuild(manifest []byte, state raftstore.State) error {
+	f, err := d.newRefold(manifest, state)
 	if err != nil {
 		return err
 	}
-	err = ledger.CheckRebuild(s.dir.sub("ledger"), s.ledgerOptions(), f)
+	err = ledger.CheckRebuild(d.Path(ledgerDir), d.LedgerOptions(), f)
 	if ledger.IsUnreadable(err) && logIsComplete(state, f.Target()) {
 		return nil
 	}
 	return err
 }
 
-func (s *storage) newRefold(manifest []byte, state raftstore.State) (*fsm.Refold, error) {
-	f, err := fsm.NewRefold(s.cfg.Cluster.Genesis.ChainID, manifest)
+func (d *Dir) newRefold(manifest []byte, state raftstore.State) (*fsm.Refold, error) {
+	f, err := fsm.NewRefold(d.ChainID, manifest)
 	if err == nil && state.LastLog > 0 && state.FirstLog > state.SnapshotIndex+1 {
 		err = fmt.Errorf("raft's log starts at index %d, but the newest snapshot ends at index %d", state.FirstLog, state.SnapshotIndex)
 	}
 	if err != nil && !errors.Is(err, gates.ErrNewerRules) {
-		return nil, &damage.Error{Path: s.dir.sub("ledger"), Remedy: damage.Rejoin, Err: fmt.Errorf("it cannot be rebuilt: %w", err)}
+		return nil, &damage.Error{Path: d.Path(ledgerDir), Remedy: damage.Rejoin, Err: fmt.Errorf("it cannot be rebuilt: %w", err)}
 	}
 	return f, err
 }
@@ -67,75 +66,61 @@ func logIsComplete(state raftstore.State, target fsm.Meta) bool {
 // rebuildLedger leaves a closed ledger at the position of raft's newest listed manifest. Raft's stores must
 // be open and intact, since the ledger's later entries are discarded. progress is called with numbers of
 // entries. After a crash, inspectLedger reports damage again.
-func (s *storage) rebuildLedger(progress func(done, total uint64)) error {
-	state, err := s.stores.State()
+func (d *Dir) rebuildLedger(progress func(done, total uint64)) error {
+	state, err := d.Stores.State()
 	if err != nil {
 		return err
 	}
-	manifest, err := s.newestManifestBytes()
+	manifest, err := d.newestManifest()
 	if err != nil {
 		return err
 	}
-	f, err := s.newRefold(manifest, state)
+	f, err := d.newRefold(manifest, state)
 	if err != nil {
 		return err
 	}
 	if manifest == nil && state.LastLog > 0 { // an upgrade from version 0.1 ends with a manifest
-		if err := s.checkUnapplied(state.FirstLog, state.LastLog); err != nil {
+		if err := d.checkUnapplied(state.FirstLog, state.LastLog); err != nil {
 			return err
 		}
 	}
 	target := f.Target()
 	report := func(done uint64) { progress(done, target.Head.Size) }
-	err = ledger.Rebuild(s.dir.sub("ledger"), s.ledgerOptions(), f, report)
+	err = ledger.Rebuild(d.Path(ledgerDir), d.LedgerOptions(), f, report)
 	if !ledger.IsUnreadable(err) || !logIsComplete(state, target) {
 		return err
 	}
 	// If the log has the manifest's last entry, all earlier ones are the committed ones too.
 	var last raft.Log
-	if s.stores.Log.GetLog(target.Applied, &last) != nil || last.Term != target.AppliedTerm {
+	if d.Stores.Log.GetLog(target.Applied, &last) != nil || last.Term != target.AppliedTerm {
 		return err
 	}
-	return s.replayLedger(manifest, target.Applied, report)
-}
-
-// newestManifestBytes returns the content of the newest listed manifest, or nil if there is none.
-func (s *storage) newestManifestBytes() ([]byte, error) {
-	metas, err := s.stores.Manifests.List()
-	if err != nil || len(metas) == 0 {
-		return nil, err
-	}
-	_, rc, err := s.stores.Manifests.Open(metas[0].ID)
-	if err != nil {
-		return nil, err
-	}
-	defer rc.Close()
-	return io.ReadAll(rc)
+	return d.replayLedger(manifest, target.Applied, report)
 }
 
 // replayLedger applies raft's log up to an index to an empty ledger, and checks the result against the
 // manifest. A crash leaves a ledger that is behind the manifest.
-func (s *storage) replayLedger(manifest []byte, applied uint64, progress func(uint64)) (err error) {
-	dir, id := s.dir.sub("ledger"), s.cfg.Cluster.Genesis.ChainID
+func (d *Dir) replayLedger(manifest []byte, applied uint64, progress func(uint64)) (err error) {
+	dir, id := d.Path(ledgerDir), d.ChainID
 	empty, err := fsm.NewRefold(id, nil)
 	if err != nil {
 		return err
 	}
-	if err := ledger.Rebuild(dir, s.ledgerOptions(), empty, progress); err != nil {
+	if err := ledger.Rebuild(dir, d.LedgerOptions(), empty, progress); err != nil {
 		return err
 	}
-	store, err := ledger.Open(dir, s.ledgerOptions())
+	store, err := ledger.Open(dir, d.LedgerOptions())
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
-	f, err := fsm.New(fsm.Config{Store: store, Staging: store, ChainID: id, NodeID: s.id, Fatal: func(error) {}, Logger: s.log})
+	f, err := d.newOfflineFSM(store, id)
 	if err != nil {
 		return err
 	}
 	for index := uint64(1); index <= applied; index++ {
 		var entry raft.Log
-		if err := s.stores.Log.GetLog(index, &entry); err != nil {
+		if err := d.Stores.Log.GetLog(index, &entry); err != nil {
 			return fmt.Errorf("read raft's log entry %d: %w", index, err)
 		}
 		if entry.Type != raft.LogCommand && entry.Type != raft.LogConfiguration {

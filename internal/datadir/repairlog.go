@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -14,14 +15,10 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/wait"
-	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/signing"
 )
 
-// repairsFile contains a repairState, as JSON. It exists once the node has found damage.
-const repairsFile = "repairs.json"
-
-// repairState is what a node must remember about repairs across restarts, and across a change of its ID.
+// repairState is the content of repairsFile, as JSON. It lasts across restarts, and across a change of the node's ID.
 type repairState struct {
 	// Starts has the times of recent starts that had damage to repair.
 	Starts []time.Time `json:"starts,omitempty"`
@@ -45,7 +42,7 @@ const maxUnrecorded = 1000
 
 // repairLog owns repairsFile, and turns repairs into entries. It is safe for concurrent use.
 type repairLog struct {
-	dir *dataDir
+	dir *Dir
 	// added signals that Unrecorded has grown.
 	added chan struct{}
 
@@ -54,13 +51,13 @@ type repairLog struct {
 }
 
 // readRepairLog reads the file. If it is damaged, the log is empty; the inventory reports that.
-func readRepairLog(dir *dataDir) (*repairLog, error) {
+func readRepairLog(dir *Dir) (*repairLog, error) {
 	l := &repairLog{dir: dir, added: make(chan struct{}, 1)}
-	b, err := withoutDamaged{dir.files}.ReadFile(dir.sub(repairsFile))
+	b, err := dir.IntactFiles().ReadFile(dir.Path(repairsFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		return nil, accessError(dir.sub(repairsFile), err)
+		return nil, AccessError(dir.Path(repairsFile), err)
 	case json.Unmarshal(b, &l.state) != nil:
 		l.state = repairState{}
 	}
@@ -84,14 +81,14 @@ func (l *repairLog) update(change func(*repairState)) error {
 	if err != nil {
 		return err
 	}
-	return l.dir.replace(repairsFile, b)
+	return l.dir.Replace(repairsFile, b)
 }
 
 // add appends a repair, unless the same one already waits: a crash has interrupted it.
 func (s *repairState) add(r catalog.ClusterRepair) {
 	same := func(o repairRecord) bool { return o.ClusterRepair == r }
 	if len(s.Unrecorded) < maxUnrecorded && !slices.ContainsFunc(s.Unrecorded, same) {
-		s.Unrecorded = append(s.Unrecorded, repairRecord{"repair/" + acts.CallID(), r})
+		s.Unrecorded = append(s.Unrecorded, repairRecord{fmt.Sprintf("repair/%016x", rand.Uint64()), r})
 	}
 }
 
@@ -99,49 +96,51 @@ func (s *repairState) add(r catalog.ClusterRepair) {
 const maxFound = 1000
 
 // describe returns the payload for the repair of some damage, without the node's ID.
-func (d *dataDir) describe(found *damage.Error) catalog.ClusterRepair {
+func (d *Dir) describe(found *damage.Error) catalog.ClusterRepair {
 	return catalog.ClusterRepair{File: d.name(found.Path), Found: fmt.Sprintf("%.*s", maxFound, found.Err.Error()), Remedy: string(found.Remedy)}
 }
 
-// repaired records a repair that a running node has made.
-func (s *storage) repaired(r catalog.ClusterRepair) {
-	s.log.Warn("repaired damage; check the disk", "file", r.File, "found", r.Found, "remedy", r.Remedy)
-	s.post(r)
-	if err := s.repairs.update(func(state *repairState) { state.add(r) }); err != nil {
-		s.log.Error("failed to store the record of a repair", "error", err)
+// Repaired implements ledger.Healer.Repaired. It records that a running node has fetched the entries [from, to).
+func (d *Dir) Repaired(found *damage.Error, from, to uint64) {
+	r := d.describe(found)
+	r.FromSeq, r.ToSeq = int64(from), int64(to-1)
+	d.Log.Warn("repaired damage; check the disk", "file", r.File, "found", r.Found, "remedy", r.Remedy)
+	d.post(r)
+	if err := d.repairs.update(func(state *repairState) { state.add(r) }); err != nil {
+		d.Log.Error("failed to store the record of a repair", "error", err)
 	}
 }
 
 // post shows a repair in the node's status.
-func (s *storage) post(r catalog.ClusterRepair) {
-	s.board.Update(func(b *damage.State) {
+func (d *Dir) post(r catalog.ClusterRepair) {
+	d.Board.Update(func(b *damage.State) {
 		b.Repairs++
-		b.LastRepair, b.LastRepairAt = fmt.Sprintf("%s: %s (%s)", r.File, r.Found, r.Remedy), s.faults.Now()
+		b.LastRepair, b.LastRepairAt = fmt.Sprintf("%s: %s (%s)", r.File, r.Found, r.Remedy), d.Now()
 	})
 }
 
-// recordRepairs moves repairs to the outbox, once the rules version permits their entries.
-func (s *storage) recordRepairs(ctx context.Context) error {
-	for view := s.view(); view.Rules() < gates.RepairRules; view = s.view() {
-		if len(s.repairs.get().Unrecorded) == 0 && !wait.On(ctx, s.repairs.added) || !wait.For(ctx, time.Second) {
+// RecordRepairs passes repairs to put, once the rules version permits their entries. put must store them durably.
+func (d *Dir) RecordRepairs(ctx context.Context, put func(id string, r catalog.ClusterRepair) error) error {
+	for view := d.FSM.View(); view.Rules() < gates.RepairRules; view = d.FSM.View() {
+		if len(d.repairs.get().Unrecorded) == 0 && !wait.On(ctx, d.repairs.added) || !wait.For(ctx, time.Second) {
 			return nil
 		}
 	}
 	for {
-		waiting := s.repairs.get().Unrecorded
+		waiting := d.repairs.get().Unrecorded
 		if len(waiting) == 0 {
-			if !wait.On(ctx, s.repairs.added) {
+			if !wait.On(ctx, d.repairs.added) {
 				return nil
 			}
 			continue
 		}
 		for _, r := range waiting {
-			r.NodeID = s.id
-			if err := s.journal.put(catalog.KindClusterRepair, r.ID, s.id, r.ClusterRepair); err != nil {
+			r.NodeID = d.Identity.NodeID()
+			if err := put(r.ID, r.ClusterRepair); err != nil {
 				return err
 			}
 		}
-		if err := s.repairs.update(func(state *repairState) { state.Unrecorded = state.Unrecorded[len(waiting):] }); err != nil {
+		if err := d.repairs.update(func(state *repairState) { state.Unrecorded = state.Unrecorded[len(waiting):] }); err != nil {
 			return err
 		}
 	}

@@ -1,8 +1,4 @@
-// Package sums keeps an inventory of a directory's small files, with their checksums. With it, a node
-// notices that such a file has changed or is missing, whatever the file's own format.
-//
-// The package doesn't decide what to do about damage. Package node does, and is its only caller.
-package sums
+package datadir
 
 import (
 	"errors"
@@ -20,19 +16,17 @@ import (
 	"github.com/exonode/exonode/internal/smallfile"
 )
 
-// File is the name of the inventory's own file.
-const File = "SUMS"
+// maxSmallFile is far above the size of any small file.
+const maxSmallFile = 256 << 20
 
-// maxSize is far above the size of any small file.
-const maxSize = 256 << 20
-
-// A *damage.Error of this package wraps one of these errors, unless the disk reported an I/O error.
+// A *damage.Error of checksums wraps one of these errors, unless the disk reported an I/O error.
 var (
-	ErrMissing = errors.New("it is missing")
-	ErrChanged = errors.New("it does not match its checksum")
+	errMissing = errors.New("it is missing")
+	errChanged = errors.New("it does not match its checksum")
 )
 
-// Inventory is the file system for the small files of one directory. Until it is in force, it only
+// checksums is the inventory of a directory's small files, and their file system. It shows that such a file has
+// changed or is missing, whatever the file's own format. Until it is in force, it only
 // passes calls on. From then on, it checks each read and records each change. Safe for concurrent use.
 //
 // A crash never looks like damage, because of the order of writes:
@@ -40,29 +34,29 @@ var (
 //   - A new file is listed after it was written. Adopt lists it if a crash came in between.
 //   - A file's next checksum is listed beside the current one before the file is replaced.
 //   - A file is unlisted before it is removed.
-type Inventory struct {
+type checksums struct {
 	durable.OS
 	dir   string
-	rules []Rule
+	rules []sumRule
 
 	mu sync.Mutex // guards listed, and serialises changes of the files
-	// listed is the content of File, by slash-separated name. It is nil until the inventory is in force.
-	listed map[string]entry
+	// listed is the content of sumsFile, by slash-separated name. It is nil until the inventory is in force.
+	listed map[string]sumEntry
 }
 
-// Rule says that the files with a name belong in the inventory, and how damage to them is repaired.
-type Rule struct {
+// sumRule says that the files with a name belong in the inventory, and how damage to them is repaired.
+type sumRule struct {
 	// Pattern is relative to the directory, in the syntax of path.Match.
 	Pattern string
 	Remedy  damage.Remedy
 }
 
-// New returns an inventory that isn't in force. It doesn't touch the disk.
-func New(dir string, rules []Rule) *Inventory { return &Inventory{dir: dir, rules: rules} }
+// newChecksums returns an inventory that isn't in force. It doesn't touch the disk.
+func newChecksums(dir string, rules []sumRule) *checksums { return &checksums{dir: dir, rules: rules} }
 
 // Load reads the inventory's file, and puts it in force. If the file is missing or damaged, the error is a
 // *damage.Error.
-func (v *Inventory) Load() (err error) {
+func (v *checksums) Load() (err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.listed, err = v.readListed()
@@ -70,7 +64,7 @@ func (v *Inventory) Load() (err error) {
 }
 
 // Lists reports whether the inventory has a name.
-func (v *Inventory) Lists(name string) bool {
+func (v *checksums) Lists(name string) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	_, ok := v.listed[name]
@@ -78,27 +72,27 @@ func (v *Inventory) Lists(name string) bool {
 }
 
 // Expects reports whether a content matches the checksum that is listed for a name.
-func (v *Inventory) Expects(name string, content []byte) bool {
+func (v *checksums) Expects(name string, content []byte) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	e, sum := v.listed[name], sumOf(content)
 	return sum == e.current || sum == e.other
 }
 
-func (v *Inventory) readListed() (map[string]entry, error) {
-	b, err := v.read(File, damage.Rejoin)
+func (v *checksums) readListed() (map[string]sumEntry, error) {
+	b, err := v.read(sumsFile, damage.Rejoin)
 	if err != nil {
 		return nil, err
 	}
-	listed, ok := decode(b)
+	listed, ok := decodeSums(b)
 	if !ok {
-		return nil, &damage.Error{Path: v.path(File), Remedy: damage.Rejoin, Err: ErrChanged}
+		return nil, &damage.Error{Path: v.path(sumsFile), Remedy: damage.Rejoin, Err: errChanged}
 	}
 	return listed, nil
 }
 
 // InForce reports whether the inventory checks and records files.
-func (v *Inventory) InForce() bool {
+func (v *checksums) InForce() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.listed != nil
@@ -106,7 +100,7 @@ func (v *Inventory) InForce() bool {
 
 // Check reads the inventory and all listed files from the disk, and returns those that are damaged. It
 // changes nothing. Errors that say nothing about a file's content, such as missing permissions, end it.
-func (v *Inventory) Check() (found []*damage.Error, err error) {
+func (v *checksums) Check() (found []*damage.Error, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.listed == nil {
@@ -130,10 +124,10 @@ func (v *Inventory) Check() (found []*damage.Error, err error) {
 
 // Adopt puts the inventory in force, and lists all unlisted files with their current content,
 // except the named ones.
-func (v *Inventory) Adopt(except ...string) error {
+func (v *checksums) Adopt(except ...string) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	next := make(map[string]entry)
+	next := make(map[string]sumEntry)
 	maps.Copy(next, v.listed)
 	for _, r := range v.rules {
 		names, _ := fs.Glob(os.DirFS(v.dir), r.Pattern) // the patterns are constants
@@ -145,7 +139,7 @@ func (v *Inventory) Adopt(except ...string) error {
 			if err != nil {
 				return err
 			}
-			next[name] = entry{sumOf(b), sumOf(b)}
+			next[name] = sumEntry{sumOf(b), sumOf(b)}
 		}
 	}
 	if v.listed != nil && len(next) == len(v.listed) {
@@ -155,7 +149,7 @@ func (v *Inventory) Adopt(except ...string) error {
 }
 
 // Drop removes a damaged file, and then unlists it. After a crash in between, Check reports it as missing.
-func (v *Inventory) Drop(path string) error {
+func (v *checksums) Drop(path string) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if _, err := durable.Remove(v.OS, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -165,7 +159,7 @@ func (v *Inventory) Drop(path string) error {
 }
 
 // Change calls write, which replaces a file without using this file system, and then lists the new content.
-func (v *Inventory) Change(path string, write func() error) error {
+func (v *checksums) Change(path string, write func() error) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if err := v.unlist(path); err != nil {
@@ -182,11 +176,11 @@ func (v *Inventory) Change(path string, write func() error) error {
 	if err != nil {
 		return err
 	}
-	return v.list(name, entry{sumOf(b), sumOf(b)})
+	return v.list(name, sumEntry{sumOf(b), sumOf(b)})
 }
 
 // ReadFile implements durable.FS. If a listed file is damaged or missing, the error is a *damage.Error.
-func (v *Inventory) ReadFile(path string) ([]byte, error) {
+func (v *checksums) ReadFile(path string) ([]byte, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	name, _ := v.covers(path)
@@ -198,7 +192,7 @@ func (v *Inventory) ReadFile(path string) ([]byte, error) {
 
 // Rename implements durable.FS. If the inventory can't be written before a listed file is replaced, the
 // error wraps durable.ErrUnwritten.
-func (v *Inventory) Rename(from, to string) error {
+func (v *checksums) Rename(from, to string) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	name, covered := v.covers(to)
@@ -212,13 +206,13 @@ func (v *Inventory) Rename(from, to string) error {
 	next := sumOf(b)
 	old, known := v.listed[name]
 	if known {
-		if err := v.list(name, entry{next, old.current}); err != nil {
+		if err := v.list(name, sumEntry{next, old.current}); err != nil {
 			return err
 		}
 	}
 	if err := os.Rename(from, to); err != nil {
 		if known {
-			v.listed[name] = entry{old.current, next}
+			v.listed[name] = sumEntry{old.current, next}
 		}
 		return err
 	}
@@ -228,14 +222,14 @@ func (v *Inventory) Rename(from, to string) error {
 	if err := v.SyncDir(filepath.Dir(to)); err != nil {
 		return err
 	}
-	if err := v.list(name, entry{next, next}); err != nil {
+	if err := v.list(name, sumEntry{next, next}); err != nil {
 		return fmt.Errorf("list %s: %v", name, err) //nolint:errorlint // the file has changed, so this must not wrap ErrUnwritten
 	}
 	return nil
 }
 
 // Remove implements durable.FS.
-func (v *Inventory) Remove(path string) error {
+func (v *checksums) Remove(path string) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if err := v.unlist(path); err != nil {
@@ -244,17 +238,17 @@ func (v *Inventory) Remove(path string) error {
 	return os.Remove(path)
 }
 
-func (v *Inventory) path(name string) string { return filepath.Join(v.dir, filepath.FromSlash(name)) }
+func (v *checksums) path(name string) string { return filepath.Join(v.dir, filepath.FromSlash(name)) }
 
 // covers returns a file's name in the inventory, and whether it must be listed. The caller holds mu.
-func (v *Inventory) covers(path string) (name string, ok bool) {
+func (v *checksums) covers(path string) (name string, ok bool) {
 	name, err := filepath.Rel(v.dir, path)
 	name = filepath.ToSlash(name)
 	return name, err == nil && v.listed != nil && v.remedy(name) != ""
 }
 
 // remedy returns the remedy for a name, or "" if no rule has it.
-func (v *Inventory) remedy(name string) damage.Remedy {
+func (v *checksums) remedy(name string) damage.Remedy {
 	for _, r := range v.rules {
 		if ok, _ := filepath.Match(r.Pattern, name); ok {
 			return r.Remedy
@@ -264,13 +258,13 @@ func (v *Inventory) remedy(name string) damage.Remedy {
 }
 
 // read reads a file that must exist.
-func (v *Inventory) read(name string, remedy damage.Remedy) ([]byte, error) {
-	b, err := smallfile.Read(v.path(name), maxSize)
+func (v *checksums) read(name string, remedy damage.Remedy) ([]byte, error) {
+	b, err := smallfile.Read(v.path(name), maxSmallFile)
 	switch _, large := errors.AsType[*smallfile.Error](err); {
 	case errors.Is(err, fs.ErrNotExist):
-		err = ErrMissing
+		err = errMissing
 	case large:
-		err = ErrChanged
+		err = errChanged
 	case !errors.Is(err, syscall.EIO):
 		return b, err
 	}
@@ -278,7 +272,7 @@ func (v *Inventory) read(name string, remedy damage.Remedy) ([]byte, error) {
 }
 
 // readChecked reads a listed file. The caller holds mu.
-func (v *Inventory) readChecked(name string) ([]byte, error) {
+func (v *checksums) readChecked(name string) ([]byte, error) {
 	b, err := v.read(name, v.remedy(name))
 	if err != nil {
 		return nil, err
@@ -286,22 +280,22 @@ func (v *Inventory) readChecked(name string) ([]byte, error) {
 	switch e := v.listed[name]; sumOf(b) {
 	case e.current:
 	case e.other:
-		v.listed[name] = entry{e.other, e.current} // a crash came before the file was replaced
+		v.listed[name] = sumEntry{e.other, e.current} // a crash came before the file was replaced
 	default:
-		return nil, &damage.Error{Path: v.path(name), Remedy: v.remedy(name), Err: ErrChanged}
+		return nil, &damage.Error{Path: v.path(name), Remedy: v.remedy(name), Err: errChanged}
 	}
 	return b, nil
 }
 
 // list sets a file's entry. The caller holds mu.
-func (v *Inventory) list(name string, e entry) error {
+func (v *checksums) list(name string, e sumEntry) error {
 	next := maps.Clone(v.listed)
 	next[name] = e
 	return v.store(next)
 }
 
-// unlist removes a file's entry, if it has one. The caller holds mu.
-func (v *Inventory) unlist(path string) error {
+// unlist removes a file's sumEntry, if it has one. The caller holds mu.
+func (v *checksums) unlist(path string) error {
 	name, _ := v.covers(path)
 	if _, ok := v.listed[name]; !ok {
 		return nil
@@ -312,12 +306,12 @@ func (v *Inventory) unlist(path string) error {
 }
 
 // store replaces the inventory's file. The caller holds mu.
-func (v *Inventory) store(next map[string]entry) error {
-	if err := durable.Replace(v.OS, v.path(File), encode(next)); err != nil {
+func (v *checksums) store(next map[string]sumEntry) error {
+	if err := durable.Replace(v.OS, v.path(sumsFile), encodeSums(next)); err != nil {
 		return err
 	}
 	v.listed = next
 	return nil
 }
 
-var _ durable.FS = (*Inventory)(nil)
+var _ durable.FS = (*checksums)(nil)

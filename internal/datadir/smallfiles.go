@@ -1,6 +1,7 @@
-package node
+package datadir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,7 +13,51 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/sums"
+	"github.com/exonode/exonode/transport"
+)
+
+// These are the names that package node may use. Dir.Path turns a name into a path.
+const (
+	IdentityDir  = "identity"
+	RaftDir      = "raft"
+	KeysDir      = "keys"
+	SignedDir    = "signed"
+	FormationDir = "formation"
+	OutboxDir    = "outbox"
+
+	AppliedFile        = RaftDir + "/applied"
+	WitnessKeyFile     = KeysDir + "/witness.key"
+	WitnessHistoryFile = SignedDir + "/witness.json"
+	SecretFile         = "secret.json"
+	RetiredFile        = "retired.json"
+	SpareClusterFile   = "cluster.json"
+	PurgedFile         = "purged.json"
+	GrowthFile         = "growth.json"
+	TokensFile         = "tokens.json"
+	WebhookFile        = "webhook.json"
+	PositionsFile      = "positions.json"
+)
+
+// Only this package uses these names.
+const (
+	formatFile      = "FORMAT"
+	lockFile        = "LOCK"
+	sumsFile        = "SUMS"
+	ledgerDir       = "ledger"
+	keyFile         = IdentityDir + "/" + transport.KeyFile
+	incarnationFile = RaftDir + "/" + transport.IncarnationFile
+	backendFile     = RaftDir + "/backend"
+	peersFile       = "peers.json"
+	repairsFile     = "repairs.json"
+	forkedFile      = "forked.txt"
+	recoveryFile    = "recovery.json"
+	// restoringFile contains the hash of the backup's head. No node starts while it exists. At the end of
+	// the restore, it becomes restoredFile, which keeps the node from forming a new, empty ledger.
+	restoringFile = "restoring"
+	restoredFile  = "restored"
+	// asideDir has a numbered directory per attempt to rejoin, which is called movingDir until it is complete.
+	asideDir  = "damaged"
+	movingDir = asideDir + "/moving"
 )
 
 // smallFile describes the small files with one name. Raft's stores, the ledger and the outbox check their
@@ -27,7 +72,7 @@ type smallFile struct {
 	stays bool
 }
 
-// smallFiles lists the files in the inventory. The first match counts. Write them with dataDir.files.
+// smallFiles lists the files in the inventory. The first match counts. Write them with Dir.Files.
 var smallFiles = []smallFile{
 	{pattern: formatFile, remedy: damage.Rebuild, stays: true},
 	{pattern: "identity/node.key", remedy: damage.Rejoin},
@@ -43,10 +88,10 @@ var smallFiles = []smallFile{
 	{pattern: "signed/final.txt", remedy: damage.Reset},
 	{pattern: "signed/judged-*[0-9]", remedy: damage.Reset},
 	{pattern: "formation/promise.json", remedy: damage.Reset},
-	{pattern: purgedFile, remedy: damage.Reset},
-	{pattern: growthFile, remedy: damage.Reset},
+	{pattern: PurgedFile, remedy: damage.Reset},
+	{pattern: GrowthFile, remedy: damage.Reset},
 	{pattern: restoredFile, remedy: damage.Reset},
-	{pattern: secretFile, remedy: damage.Reset, voters: 2, stays: true},
+	{pattern: SecretFile, remedy: damage.Reset, voters: 2, stays: true},
 	{pattern: "tokens.json", remedy: damage.Reset, stays: true},
 	{pattern: "webhook.json", remedy: damage.Reset, stays: true},
 	{pattern: "positions.json", remedy: damage.Reset, stays: true},
@@ -65,26 +110,26 @@ func smallFileNamed(name string) smallFile {
 }
 
 // newInventory returns the inventory of a data directory, which isn't in force yet.
-func newInventory(dir string) *sums.Inventory {
-	rules := make([]sums.Rule, len(smallFiles))
+func newInventory(dir string) *checksums {
+	rules := make([]sumRule, len(smallFiles))
 	for i, f := range smallFiles {
-		rules[i] = sums.Rule{Pattern: f.pattern, Remedy: f.remedy}
+		rules[i] = sumRule{Pattern: f.pattern, Remedy: f.remedy}
 	}
-	return sums.New(dir, rules)
+	return newChecksums(dir, rules)
 }
 
 // name returns a path within the directory as entries and messages show it.
-func (d *dataDir) name(path string) string {
-	if name, err := filepath.Rel(d.path, path); err == nil {
+func (d *Dir) name(path string) string {
+	if name, err := filepath.Rel(d.DataDir, path); err == nil {
 		return filepath.ToSlash(name)
 	}
 	return path
 }
 
-// replace durably replaces a small file.
-func (d *dataDir) replace(name string, b []byte) error {
-	if err := durable.Replace(d.files, d.sub(name), b); err != nil {
-		return accessError(d.sub(name), err)
+// Replace durably replaces a small file.
+func (d *Dir) Replace(name string, b []byte) error {
+	if err := durable.Replace(d.files, d.Path(name), b); err != nil {
+		return AccessError(d.Path(name), err)
 	}
 	return nil
 }
@@ -99,9 +144,9 @@ func formatRules(format []byte) uint64 {
 // loadSums puts the inventory in force if the directory has reached gates.RepairRules. Two files show
 // that, so that damage to one of them can't turn the checks off: FORMAT has the version, and the inventory
 // lists FORMAT. The error is a *damage.Error if the inventory is damaged or missing.
-func (d *dataDir) loadSums() error {
-	format, _ := os.ReadFile(d.sub(formatFile)) // inspect reports errors
-	files, required := newInventory(d.path), formatRules(format) >= gates.RepairRules
+func (d *Dir) loadSums() error {
+	format, _ := os.ReadFile(d.Path(formatFile)) // inspect reports errors
+	files, required := newInventory(d.DataDir), formatRules(format) >= gates.RepairRules
 	switch err := files.Load(); {
 	case err == nil && (required || files.Lists(formatFile)):
 		d.files = files
@@ -114,22 +159,22 @@ func (d *dataDir) loadSums() error {
 // beginSums lists the small files that the inventory lacks, and raises the format. The commit point of the
 // migration is the new FORMAT. After a crash before it, the inventory doesn't count: an older build may
 // have changed the files.
-func (d *dataDir) beginSums(rules uint64) error {
+func (d *Dir) beginSums(rules uint64) error {
 	if err := d.files.Adopt(formatFile); err != nil {
-		return accessError(d.path, err)
+		return AccessError(d.DataDir, err)
 	}
 	if err := d.raiseFormat(rules); err != nil {
 		return err
 	}
 	if err := d.files.Adopt(); err != nil {
-		return accessError(d.path, err)
+		return AccessError(d.DataDir, err)
 	}
 	return nil
 }
 
 // intactFormat returns what FORMAT must contain according to the inventory. It returns nil if the
 // inventory has no such content for this cluster and build.
-func (d *dataDir) intactFormat(genesis string) []byte {
+func (d *Dir) intactFormat(genesis string) []byte {
 	for rules := uint64(gates.NewestRules); rules >= gates.RepairRules; rules-- {
 		if b := fmt.Appendf(nil, "%s%d\n%s\n", dataFormat, rules, genesis); d.files.Expects(formatFile, b) {
 			return b
@@ -148,4 +193,34 @@ func (w withoutDamaged) ReadFile(path string) ([]byte, error) {
 		return nil, fmt.Errorf("%v: %w", d, fs.ErrNotExist) //nolint:errorlint // callers must not see the damage
 	}
 	return b, err
+}
+
+// Files returns the file system for the small files, which checks and updates their checksums.
+func (d *Dir) Files() durable.FS { return d.files }
+
+// IntactFiles is like Files, but a damaged file counts as missing.
+func (d *Dir) IntactFiles() durable.FS { return withoutDamaged{d.files} }
+
+// SigningFiles returns the file system for the keys that sign checkpoints, and for what they have signed.
+func (d *Dir) SigningFiles() durable.FS { return cmp.Or(d.Signing, d.Files()) }
+
+// SaveIdentity replaces the node's key on disk.
+func (d *Dir) SaveIdentity(next *transport.Identity) error {
+	return d.files.Change(d.Path(keyFile), func() error { return next.Save(d.Path(IdentityDir)) })
+}
+
+// RequireRules marks the directory with the rules version in force, so that builds that don't support
+// it leave the directory alone. If a crash comes first, such a build stops when it reads the state.
+// From gates.RepairRules on, the directory's files have checksums.
+func (d *Dir) RequireRules(rules uint64) error {
+	if rules < gates.RepairRules {
+		return d.raiseFormat(rules)
+	}
+	if err := d.Stores.EnableChecksums(); err != nil {
+		return err
+	}
+	if d.NoChecksums {
+		return d.raiseFormat(rules)
+	}
+	return d.beginSums(rules)
 }

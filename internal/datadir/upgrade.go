@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"fmt"
@@ -13,10 +13,10 @@ import (
 // checkUnapplied returns an error if raft's log has an act about principals that an older build
 // wrote, but that the ledger lacks. A crash leaves such entries. That build may have served another
 // outcome than this one would seal, since their rules about last holders differ.
-func (s *storage) checkUnapplied(from, to uint64) error {
+func (d *Dir) checkUnapplied(from, to uint64) error {
 	for index := from; index <= to; index++ {
 		var entry raft.Log
-		if err := s.stores.Log.GetLog(index, &entry); err != nil {
+		if err := d.Stores.Log.GetLog(index, &entry); err != nil {
 			return fmt.Errorf("read raft's log entry %d: %w", index, err)
 		}
 		var c fsm.Command
@@ -33,22 +33,22 @@ func (s *storage) checkUnapplied(from, to uint64) error {
 	return nil
 }
 
-// renew completes the first start after an upgrade from version 0.1. That version can run on the
+// Renew completes the first start after an upgrade from version 0.1. That version can run on the
 // directory until migrate succeeds, so a refusal or a full disk leaves a way back.
-func (s *storage) renew(migrate func() error) error {
-	return s.fsm.Renew(func() error {
-		state, err := s.stores.State()
+func (d *Dir) Renew(migrate func() error) error {
+	return d.FSM.Renew(func() error {
+		state, err := d.Stores.State()
 		if err != nil {
 			return err
 		}
-		applied := max(s.view().Meta().Applied, state.SnapshotIndex)
-		if err := s.checkUnapplied(max(applied+1, state.FirstLog), state.LastLog); err != nil {
+		applied := max(d.FSM.View().Meta().Applied, state.SnapshotIndex)
+		if err := d.checkUnapplied(max(applied+1, state.FirstLog), state.LastLog); err != nil {
 			return err
 		}
 		if err := migrate(); err != nil {
 			return err
 		}
-		return s.forgetOlder(state)
+		return d.forgetOlder(state)
 	})
 }
 
@@ -60,15 +60,15 @@ func (s *storage) renew(migrate func() error) error {
 // Entries that were not applied stay, since this node doesn't know whether they are committed.
 // This build applies them by its own rules. No other node has applied them by the older rules
 // if all nodes were stopped while no events were submitted: each one then stops with every
-// committed entry applied (see awaitApplied).
-func (s *storage) forgetOlder(state raftstore.State) error {
-	v := s.fsm.View()
+// committed entry applied (see awaitApplied in package node).
+func (d *Dir) forgetOlder(state raftstore.State) error {
+	v := d.FSM.View()
 	index, term, c := v.Meta().Applied, v.Meta().AppliedTerm, v.Configuration()
 	if state.SnapshotIndex > index { // by entries that the state machine never sees
 		index, term = state.SnapshotIndex, state.SnapshotTerm
 	}
-	s.log.Info("dropping applied raft log entries written by an older build", "first_log", state.FirstLog, "last_log", state.LastLog, "applied", index)
-	if err := s.persist(index, term, c.Servers, c.RaftIndex); err != nil {
+	d.Log.Info("dropping applied raft log entries written by an older build", "first_log", state.FirstLog, "last_log", state.LastLog, "applied", index)
+	if err := d.persist(index, term, c.Servers, c.RaftIndex); err != nil {
 		return err
 	}
 	// Keep the last applied entry, since the log may continue with entries that were never
@@ -76,11 +76,11 @@ func (s *storage) forgetOlder(state raftstore.State) error {
 	// because it would need the one before. If an install dropped the entry, rootedLog replaces
 	// it.
 	if state.FirstLog > 0 && state.FirstLog < index {
-		if err := s.stores.Log.DeleteRange(state.FirstLog, min(index-1, state.LastLog)); err != nil {
+		if err := d.Stores.Log.DeleteRange(state.FirstLog, min(index-1, state.LastLog)); err != nil {
 			return fmt.Errorf("drop raft's log before %d: %w", index, err)
 		}
 	}
 	// raft-wal can still read deleted entries from a file that it continues to use, and raft
 	// would send them.
-	return s.stores.Rewrite()
+	return d.Stores.Rewrite()
 }

@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"errors"
@@ -10,28 +10,40 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/raftstore"
 )
 
-// This file examines and opens the directory of a node that doesn't run.
+// This file reads and opens the directory of a node that doesn't run.
 
-// DataGenesis returns the genesis hash of the cluster that a data directory belongs to. It
+// Genesis returns the genesis hash of the cluster that a data directory belongs to. It
 // checks the FORMAT file as a starting node does, and changes nothing.
-func DataGenesis(path string) (string, error) {
-	format, err := os.ReadFile(filepath.Join(path, "FORMAT"))
+func Genesis(path string) (string, error) {
+	format, err := os.ReadFile(filepath.Join(path, formatFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		if _, err := os.Stat(filepath.Join(path, "n1", "FORMAT")); err == nil { // made by `exonode dev`
+		if _, err := os.Stat(filepath.Join(path, "n1", formatFile)); err == nil { // made by `exonode dev`
 			return "", fmt.Errorf("%w: it has a directory for each node of a cluster, such as %s", ErrForeignData, filepath.Join(path, "n1"))
 		}
 		return "", fmt.Errorf("%w: %s contains no FORMAT file", ErrForeignData, path)
 	}
 	if err != nil {
-		return "", accessError(path, err)
+		return "", AccessError(path, err)
 	}
 	_, genesis, _ := strings.Cut(string(format), "\n")
 	genesis, _, _ = strings.Cut(genesis, "\n")
 	return genesis, checkFormat(path, string(format), genesis)
+}
+
+// Peek returns a directory without locking or changing it. It returns nil if the directory is missing or new.
+func Peek(path, genesis string) (*Dir, error) {
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	d := newDataDir(path)
+	if fresh, err := d.inspect(genesis); fresh || err != nil {
+		return nil, err
+	}
+	_ = d.loadSums() // a start deals with damage
+	return d, nil
 }
 
 // CheckFresh returns an error if a node can't join with a data directory. The directory must be
@@ -41,13 +53,12 @@ func CheckFresh(path, genesis string) error {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return tryCreate(path)
 	}
-	d := newDataDir(path)
-	fresh, err := d.inspect(genesis)
-	if fresh || err != nil {
+	d, err := Peek(path, genesis)
+	if d == nil {
 		return err
 	}
-	if _, err := os.Stat(d.sub("LOCK")); err == nil { // Lock would create a missing file
-		unlock, err := durable.Lock(d.sub("LOCK"))
+	if _, err := os.Stat(d.Path(lockFile)); err == nil { // Lock would create a missing file
+		unlock, err := durable.Lock(d.Path(lockFile))
 		if errors.Is(err, durable.ErrLocked) {
 			return fmt.Errorf("%w: %s: a node is running on it", ErrDataInUse, path)
 		}
@@ -59,12 +70,12 @@ func CheckFresh(path, genesis string) error {
 	if err != nil {
 		return err
 	}
-	manifests, err := filepath.Glob(filepath.Join(d.sub("raft"), "manifests", "*"))
+	manifests, err := filepath.Glob(filepath.Join(d.Path(RaftDir), "manifests", "*"))
 	if err != nil {
 		return err
 	}
 	if ahead.Last > 0 || len(manifests) > 0 {
-		return fmt.Errorf("%w: %s belongs to a node that is or was in the cluster: start that node as it is", membership.ErrHasState, path)
+		return HasStateError(fmt.Sprintf("%s belongs to a node that is or was in the cluster: start that node as it is", path))
 	}
 	return nil
 }
@@ -86,38 +97,38 @@ func tryCreate(path string) error {
 		}
 	}
 	if err != nil {
-		return accessError(path, err)
+		return AccessError(path, err)
 	}
 	return nil
 }
 
-// checkUnlocked returns an error if a process has locked the directory. It doesn't create the lock's file.
-func (d *dataDir) checkUnlocked() error {
-	if _, err := os.Stat(d.sub("LOCK")); errors.Is(err, fs.ErrNotExist) {
+// CheckUnlocked returns an error if a process has locked the directory. It doesn't create the lock's file.
+func (d *Dir) CheckUnlocked() error {
+	if _, err := os.Stat(d.Path(lockFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	unlock, err := durable.Lock(d.sub("LOCK"))
+	unlock, err := durable.Lock(d.Path(lockFile))
 	switch {
 	case errors.Is(err, durable.ErrLocked):
-		return fmt.Errorf("%w: %s: stop the other node, or use another directory", ErrDataInUse, d.path)
+		return fmt.Errorf("%w: %s: stop the other node, or use another directory", ErrDataInUse, d.DataDir)
 	case err != nil:
-		return accessError(d.path, err)
+		return AccessError(d.DataDir, err)
 	}
 	return unlock()
 }
 
-// raftBackend returns the backend of the raft stores in a directory, or "" if they were never opened there.
-func raftBackend(dir string) (raftstore.Backend, error) {
-	backend, err := os.ReadFile(filepath.Join(dir, "backend"))
+// RaftBackend returns the backend of raft's stores, or "" if they were never opened.
+func (d *Dir) RaftBackend() (raftstore.Backend, error) {
+	backend, err := os.ReadFile(d.Path(backendFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", accessError(dir, err)
+		return "", AccessError(d.Path(RaftDir), err)
 	}
 	return raftstore.Backend(backend), nil
 }
 
-// openStopped opens and locks the data directory of a stopped node, whichever cluster it belongs to.
-func openStopped(path string) (*dataDir, error) {
-	genesis, err := DataGenesis(path)
+// OpenStopped opens and locks the data directory of a stopped node, whichever cluster it belongs to.
+func OpenStopped(path string) (*Dir, error) {
+	genesis, err := Genesis(path)
 	if err != nil {
 		return nil, err
 	}
@@ -126,16 +137,16 @@ func openStopped(path string) (*dataDir, error) {
 
 // openRaft opens the raft stores of a stopped node. It returns nil if they were never created. With
 // forgetVote, it accepts a lost vote.
-func (d *dataDir) openRaft(forgetVote bool) (*raftstore.Stores, error) {
-	backend, err := raftBackend(d.sub("raft"))
+func (d *Dir) openRaft(forgetVote bool) (*raftstore.Stores, error) {
+	backend, err := d.RaftBackend()
 	if backend == "" {
 		return nil, err
 	}
-	return raftstore.Open(raftstore.Config{Dir: d.sub("raft"), Backend: backend, WriteTimeout: time.Minute, ForgetVote: forgetVote, Fatal: func(error) {}})
+	return raftstore.Open(raftstore.Config{Dir: d.Path(RaftDir), Backend: backend, WriteTimeout: time.Minute, ForgetVote: forgetVote, Fatal: func(error) {}})
 }
 
-// hasRaftState reports whether the raft stores of a stopped node contain anything.
-func (d *dataDir) hasRaftState() (_ bool, err error) {
+// HasRaftState reports whether the raft stores of a stopped node contain anything.
+func (d *Dir) HasRaftState() (_ bool, err error) {
 	stores, err := d.openRaft(false)
 	if stores == nil {
 		return false, err

@@ -1,4 +1,4 @@
-package sums_test
+package datadir
 
 import (
 	"errors"
@@ -13,10 +13,9 @@ import (
 	"github.com/exonode/exonode/internal/corrupt"
 	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/sums"
 )
 
-var rules = []sums.Rule{{Pattern: "*.key", Remedy: damage.Rejoin}, {Pattern: "*.json", Remedy: damage.Reset}}
+var rules = []sumRule{{Pattern: "*.key", Remedy: damage.Rejoin}, {Pattern: "*.json", Remedy: damage.Reset}}
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -26,10 +25,10 @@ func must(t *testing.T, err error) {
 }
 
 // filled returns an inventory in force, with an adopted file, a created one and a replaced one.
-func filled(t *testing.T) (*sums.Inventory, string) {
+func filled(t *testing.T) (*checksums, string) {
 	t.Helper()
 	dir := t.TempDir()
-	v := sums.New(dir, rules)
+	v := newChecksums(dir, rules)
 	must(t, durable.Replace(v, filepath.Join(dir, "adopted.key"), []byte("a key")))
 	must(t, v.Adopt())
 	must(t, durable.Replace(v, filepath.Join(dir, "created.json"), []byte(`{"next":1}`)))
@@ -40,9 +39,9 @@ func filled(t *testing.T) (*sums.Inventory, string) {
 }
 
 // restart returns the damage that a new process finds.
-func restart(t *testing.T, dir string) (*sums.Inventory, []*damage.Error) {
+func restart(t *testing.T, dir string) (*checksums, []*damage.Error) {
 	t.Helper()
-	v := sums.New(dir, rules)
+	v := newChecksums(dir, rules)
 	if d, ok := errors.AsType[*damage.Error](v.Load()); ok {
 		return v, []*damage.Error{d}
 	}
@@ -53,9 +52,9 @@ func restart(t *testing.T, dir string) (*sums.Inventory, []*damage.Error) {
 
 // TestDamage checks that each kind of damage to each file is found, and blamed on that file.
 func TestDamage(t *testing.T) {
-	remedies := map[string]damage.Remedy{sums.File: damage.Rejoin, "adopted.key": damage.Rejoin, "created.json": damage.Reset, "replaced.json": damage.Reset}
+	remedies := map[string]damage.Remedy{sumsFile: damage.Rejoin, "adopted.key": damage.Rejoin, "created.json": damage.Reset, "replaced.json": damage.Reset}
 	r := rand.New(rand.NewPCG(1, 2))
-	for _, name := range []string{sums.File, "adopted.key", "created.json", "replaced.json"} {
+	for _, name := range []string{sumsFile, "adopted.key", "created.json", "replaced.json"} {
 		for _, kind := range corrupt.Kinds {
 			running, dir := filled(t)
 			path := filepath.Join(dir, name)
@@ -70,7 +69,7 @@ func TestDamage(t *testing.T) {
 				}
 			}
 			// A missing file must not look like one that never existed.
-			if _, err := running.ReadFile(path); name != sums.File && (!errors.As(err, new(*damage.Error)) || errors.Is(err, fs.ErrNotExist)) {
+			if _, err := running.ReadFile(path); name != sumsFile && (!errors.As(err, new(*damage.Error)) || errors.Is(err, fs.ErrNotExist)) {
 				t.Errorf("%s, %s: a read returns %v", name, what, err)
 			}
 		}
@@ -98,7 +97,7 @@ func TestCrash(t *testing.T) {
 	}
 	must(t, v.Adopt())
 	must(t, os.Remove(unlisted))
-	if _, found = restart(t, dir); len(found) != 1 || !errors.Is(found[0], sums.ErrMissing) {
+	if _, found = restart(t, dir); len(found) != 1 || !errors.Is(found[0], errMissing) {
 		t.Errorf("the adopted file was removed, and a start finds %v", found)
 	}
 }
@@ -118,7 +117,7 @@ func TestChangeAndDrop(t *testing.T) {
 // TestNotInForce checks that nothing is added to a directory that older builds may still use.
 func TestNotInForce(t *testing.T) {
 	dir := t.TempDir()
-	must(t, durable.Replace(sums.New(dir, rules), filepath.Join(dir, "a.key"), []byte("a key")))
+	must(t, durable.Replace(newChecksums(dir, rules), filepath.Join(dir, "a.key"), []byte("a key")))
 	if names, err := corrupt.Files(vfs.Default, dir); err != nil || len(names) != 1 {
 		t.Errorf("the directory has %v (%v)", names, err)
 	}

@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"encoding/json"
@@ -22,27 +22,20 @@ import (
 	"github.com/exonode/exonode/node/raftstore"
 )
 
-// LogAhead describes how far a stopped node's raft log is ahead of its ledger. The ledger isn't
-// synced at every commit, and a follower may stop before it learns that an entry is committed.
-// The node applies the committed entries at its next start.
-type LogAhead struct {
-	// Applied is the last raft index that the ledger has applied. Last is the log's last index.
-	Applied uint64 `json:"applied_index"`
-	Last    uint64 `json:"last_index"`
-	// Commands is the number of log entries between them that carry events.
-	Commands uint64 `json:"commands"`
-}
+// LogAhead is node.LogAhead.
+type LogAhead struct{ Applied, Last, Commands uint64 }
 
 // ReadLogAhead returns how far a stopped node's raft log is ahead of the applied index. It
 // changes nothing. If there is no log, nothing is ahead.
 func ReadLogAhead(path string, applied uint64) (ahead LogAhead, err error) {
 	ahead.Applied = applied
-	log, closeLog, err := openLogReadOnly(filepath.Join(path, "raft"))
+	d := newDataDir(path)
+	log, closeLog, err := d.openLogReadOnly()
 	if err != nil || log == nil {
 		return ahead, err
 	}
 	defer func() { err = errors.Join(err, closeLog()) }()
-	key, err := raftstore.LoadKey(filepath.Join(path, "raft"))
+	key, err := raftstore.LoadKey(d.Path(RaftDir))
 	if err != nil {
 		return ahead, fmt.Errorf("read raft's log: %w", err)
 	}
@@ -70,8 +63,9 @@ func ReadLogAhead(path string, applied uint64) (ahead LogAhead, err error) {
 }
 
 // openLogReadOnly opens raft's log. It returns nil if there is none.
-func openLogReadOnly(dir string) (raft.LogStore, func() error, error) {
-	backend, err := raftBackend(dir)
+func (d *Dir) openLogReadOnly() (raft.LogStore, func() error, error) {
+	dir := d.Path(RaftDir)
+	backend, err := d.RaftBackend()
 	if backend == "" {
 		return nil, nil, err
 	}

@@ -1,0 +1,7 @@
+// Package datadir owns a node's data directory. It locks, checks, repairs and opens the directory, and scrubs it while the
+// node runs. It also restores a directory from a backup, and recovers one after a loss of quorum.
+//
+// A node starts with Lock, Repair, OpenOutbox, OpenStores and OpenState, in that order.
+//
+// The package uses no network, and imports transport only for keys and incarnations. Package node is its only caller.
+package datadir

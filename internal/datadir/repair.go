@@ -1,0 +1,212 @@
+package datadir
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/outbox"
+)
+
+// This file decides what a node does about damaged files. Only entries are repaired while it runs (see
+// ledger.Healer). For anything else it restarts, so that each remedy has one path, with nothing open.
+
+// A disk counts as failing if this many starts within repairWindow had damage to repair.
+const (
+	maxRepairStarts = 5
+	repairWindow    = 24 * time.Hour
+)
+
+// LostSecret replaces the content of a damaged SecretFile, until peers have supplied it.
+const LostSecret = "{}"
+
+// These remedies end the errors that wrap ErrDamaged.
+const (
+	ReplaceNode = "to replace the node, move its data directory away and start it without --bootstrap-expect"
+	// WithoutPeers is for damage that only other nodes could have repaired.
+	WithoutPeers = "keep the data directory, and restore a backup (`exonode restore`); " +
+		"if neither the ledger, raft's log nor the node's key is damaged, `exonode cluster recover` continues from this directory instead"
+	noOtherNode = "the cluster has no other node: " + WithoutPeers
+	repairIsOff = "automatic repair is off: start the node without --no-repair"
+)
+
+// refusal returns the error of a node that leaves damage as it is.
+func refusal(found []*damage.Error, why string) error {
+	others := ""
+	if len(found) > 1 {
+		others = fmt.Sprintf(" (and %d more)", len(found)-1)
+	}
+	return fmt.Errorf("%w: %w%s; %s", ErrDamaged, found[0], others, why)
+}
+
+// Failed returns the error with which a fatal error ends the node. If the next start can repair the damage, Failed notes
+// it on disk. The result then wraps ErrRestart, unless the node is stopping anyway.
+func (d *Dir) Failed(err error, stopping bool) error {
+	found, damaged := errors.AsType[*damage.Error](err)
+	switch {
+	case errors.Is(err, ledger.ErrFailingDisk):
+		return fmt.Errorf("%w: %w; replace the disk; %s", ErrDamaged, err, ReplaceNode)
+	case !damaged || d.repairs == nil || d.Board.State().Forked != "":
+		return err
+	case d.NoRepair:
+		return refusal([]*damage.Error{found}, repairIsOff)
+	case found.Remedy == damage.Rejoin && d.readPeers().alone():
+		return refusal([]*damage.Error{found}, noOtherNode)
+	}
+	r := d.describe(found)
+	if serr := d.repairs.update(func(state *repairState) { state.Found = cmp.Or(state.Found, &r) }); serr != nil || stopping {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrRestart, err)
+}
+
+// repair checks the locked directory, and applies the remedies for its damage, except that it leaves a
+// rebuild of the ledger to OpenStores. known is damage that an earlier attempt to start has met. If the error
+// wraps ErrDamaged, nothing has changed.
+func (d *Dir) repair(known []*damage.Error) (err error) {
+	if err := d.finishSettingAside(); err != nil {
+		return err
+	}
+	seen, err := d.check(known)
+	if err != nil {
+		return err
+	}
+	before := d.repairs.get()
+	if len(seen.found) == 0 && before.Found == nil {
+		return nil
+	}
+	starts := slices.DeleteFunc(slices.Clone(before.Starts), func(t time.Time) bool { return time.Since(t).Abs() > repairWindow })
+	if err := d.mayRepair(seen, before, len(starts)); err != nil {
+		return err
+	}
+	var members []string
+	var tree signing.Head
+	leave := seen.needs(damage.Rejoin)
+	if leave {
+		if err = d.checkMovable(); err == nil {
+			seen.Damage, seen.Addrs = seen.found[0], seen.peers.Addrs
+			members, tree, err = d.AskToRejoin(seen.Rejoin)
+		}
+		if err != nil {
+			return refusal(seen.found, err.Error())
+		}
+	}
+	// From here on, the directory changes. The record comes first, so that no crash hides a repair.
+	if seen.has(d.Path(repairsFile)) {
+		if err := d.files.Drop(d.Path(repairsFile)); err != nil {
+			return AccessError(d.DataDir, err)
+		}
+	}
+	err = d.repairs.update(func(state *repairState) {
+		if before.Found != nil || len(before.Unrecorded) == 0 { // otherwise this start only retries a repair
+			state.Starts = append(starts, time.Now())
+		}
+		state.Found = nil
+		if leave {
+			if !d.Has(asideDir) {
+				state.Aside = nil
+			}
+			state.Aside = append(state.Aside, tree)
+		}
+		for _, found := range seen.found {
+			r := d.describe(found)
+			if leave && !smallFileNamed(r.File).stays && !d.inOutbox(found) {
+				r.Remedy, r.PreviousNodeID = string(damage.Rejoin), seen.NodeID
+			}
+			d.Log.Warn("repairing damage; check the disk", "file", r.File, "found", r.Found, "remedy", r.Remedy)
+			d.post(r)
+			state.add(r)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for _, found := range seen.found {
+		if err := d.apply(found); err != nil {
+			return fmt.Errorf("repair %s: %w", found.Path, err)
+		}
+	}
+	if leave {
+		return d.setAside(members)
+	}
+	return nil
+}
+
+// mayRepair returns an error if the node must leave its damage to the operator. starts is the number of
+// recent starts with damage.
+func (d *Dir) mayRepair(seen *findings, before repairState, starts int) error {
+	found := seen.found
+	if len(found) == 0 { // the previous run saw damage that this start doesn't
+		found = []*damage.Error{d.foundBefore(before.Found)}
+	}
+	voters := 0 // that the repairs need, including this node
+	for _, bad := range seen.found {
+		voters = max(voters, smallFileNamed(d.name(bad.Path)).voters)
+	}
+	switch {
+	case (voters > 0 || seen.needs(damage.Rejoin)) && seen.peers.alone():
+		return refusal(found, noOtherNode)
+	case seen.peers.Voter && seen.peers.Voters < voters:
+		return refusal(found, "the cluster has too few other voters to repair that: "+WithoutPeers)
+	case d.NoRepair && len(seen.found) > 0:
+		return refusal(found, repairIsOff)
+	case starts >= maxRepairStarts && (before.Found != nil || len(before.Unrecorded) == 0):
+		return refusal(found, fmt.Sprintf("the disk keeps failing, with damage at %d other starts within a day: move the data directory to another disk, and delete %s there to allow more repairs", starts, repairsFile))
+	}
+	return nil
+}
+
+// apply carries out a remedy that needs no leave from the cluster.
+func (d *Dir) apply(found *damage.Error) error {
+	switch name := d.name(found.Path); {
+	case found.Remedy == damage.Rejoin, name == repairsFile:
+		return nil
+	case name == formatFile:
+		return d.Replace(formatFile, d.intactFormat(d.Genesis))
+	case name == SecretFile:
+		return d.Replace(SecretFile, []byte(LostSecret))
+	case d.inOutbox(found):
+		return outbox.Repair(d.Path(OutboxDir), d.OutboxOptions)
+	case found.Remedy == damage.Rebuild:
+		d.rebuild = true
+		return nil
+	}
+	return d.dropFile(found.Path)
+}
+
+func (d *Dir) inOutbox(found *damage.Error) bool {
+	return strings.HasPrefix(d.name(found.Path)+"/", "outbox/")
+}
+
+// dropFile removes a damaged file.
+func (d *Dir) dropFile(path string) error {
+	if model := d.Raft.Model; model != nil && filepath.Base(filepath.Dir(path)) == "manifests" {
+		return model.Files.Remove(path)
+	}
+	return d.files.Drop(path)
+}
+
+// Escalate returns the damage that an attempt to start has met after its checks, or nil if err is about
+// something else. If the previous attempt has already rebuilt the ledger, the node must rejoin.
+func Escalate(err error, dir string, known []*damage.Error) *damage.Error {
+	found, damaged := errors.AsType[*damage.Error](err)
+	corrupt, isCorrupt := errors.AsType[*ledger.CorruptError](err)
+	switch {
+	case errors.Is(err, ErrDamaged) || len(known) > 1:
+		return nil
+	case damaged && len(known) == 0 && found.Remedy != damage.Fetch:
+		return found
+	case damaged:
+		return &damage.Error{Path: found.Path, Remedy: damage.Rejoin, Err: found.Err}
+	case isCorrupt:
+		return &damage.Error{Path: filepath.Join(dir, ledgerDir), Remedy: damage.Rejoin, Err: corrupt}
+	}
+	return nil
+}

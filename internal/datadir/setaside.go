@@ -1,0 +1,154 @@
+package datadir
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node/signing"
+)
+
+// ownParts are the directories whose content belongs to a node's ID, except for the small files that stay.
+// The outbox stays too, since it may have the only copy of some events.
+var ownParts = []string{"identity", "raft", "ledger", "keys", "signed", "formation"}
+
+// checkMovable returns an error if the node's state can't be moved, or the disk can't hold a second copy of
+// the ledger.
+func (d *Dir) checkMovable() error {
+	for _, part := range ownParts {
+		if onOtherDevices(d.DataDir, d.Path(part)) {
+			return fmt.Errorf("the node cannot set %s aside, which is on another file system: %s", d.Path(part), ReplaceNode)
+		}
+	}
+	need := uint64(0)
+	_ = filepath.WalkDir(d.Path(ledgerDir), func(_ string, e fs.DirEntry, err error) error { // it may be missing
+		if err == nil {
+			if info, err := e.Info(); err == nil {
+				need += uint64(info.Size())
+			}
+		}
+		return nil
+	})
+	if free, _, err := ledger.DiskSpace(d.DataDir); err == nil && free < need {
+		return fmt.Errorf("joining again needs room for a second copy of the ledger, %d MB, but %d MB are free: make room; or, %s", need/1e6+1, free/1e6, ReplaceNode)
+	}
+	return nil
+}
+
+// setAside moves the node's state away. members are the addresses at which it joins again. The commit
+// point is the creation of movingDir: after a crash, the next start finishes the work.
+func (d *Dir) setAside(members []string) error {
+	if err := d.writePeers(lastPeers{Addrs: members}); err != nil {
+		return err
+	}
+	if err := makeSynced(d.Path(movingDir), durable.SyncDir); err != nil {
+		return AccessError(d.DataDir, err)
+	}
+	d.rebuild = false
+	return d.finishSettingAside()
+}
+
+// finishSettingAside does nothing unless movingDir exists. Each of its steps can be repeated.
+func (d *Dir) finishSettingAside() error {
+	if !d.Has(movingDir) {
+		return nil
+	}
+	if d.SetAside != nil {
+		if err := d.SetAside(); err != nil {
+			return err
+		}
+	}
+	if err := d.moveOwnFiles(); err != nil {
+		return AccessError(d.DataDir, fmt.Errorf("set the node's state aside: %w", err))
+	}
+	d.Log.Warn("set this node's state aside; joining again under a new ID", "directory", d.Path(asideDir))
+	return nil
+}
+
+func (d *Dir) moveOwnFiles() error {
+	names, _ := fs.Glob(os.DirFS(d.DataDir), "*") // the pattern is valid
+	for _, part := range ownParts {
+		inside, _ := fs.Glob(os.DirFS(d.DataDir), part+"/*")
+		names = append(names, inside...)
+	}
+	for _, name := range names {
+		// Of the top level, only the inventory and some of its files move.
+		f := smallFileNamed(name)
+		if f.stays || filepath.Dir(name) == "." && f.pattern == "" && name != sumsFile {
+			continue
+		}
+		if err := d.moveAside(name); err != nil {
+			return err
+		}
+	}
+	d.files = newInventory(d.DataDir)
+	if format, _ := os.ReadFile(d.Path(formatFile)); formatRules(format) >= gates.RepairRules {
+		if err := d.files.Adopt(); err != nil {
+			return err
+		}
+	}
+	earlier, err := os.ReadDir(d.Path(asideDir))
+	if err != nil {
+		return err
+	}
+	number := len(earlier)
+	for d.Has(asideDir + "/" + strconv.Itoa(number)) {
+		number++
+	}
+	if err := os.Rename(d.Path(movingDir), d.Path(asideDir+"/"+strconv.Itoa(number))); err != nil {
+		return err
+	}
+	return durable.SyncDir(d.Path(asideDir))
+}
+
+// moveAside durably moves a file or directory to the same place in movingDir.
+func (d *Dir) moveAside(name string) error {
+	from, to := d.Path(name), d.Path(movingDir+"/"+name)
+	if err := makeSynced(filepath.Dir(to), durable.SyncDir); err != nil {
+		return err
+	}
+	if err := os.Rename(from, to); err != nil {
+		return err
+	}
+	return errors.Join(durable.SyncDir(filepath.Dir(to)), durable.SyncDir(filepath.Dir(from)))
+}
+
+// DropAside deletes the previous state of a node that has caught up, since redactions don't reach it. It keeps
+// that state if the cluster has lost entries meanwhile, as after a restore.
+func (d *Dir) DropAside(ctx context.Context) error {
+	if !d.Has(asideDir) {
+		return nil
+	}
+	defer d.Board.Update(func(b *damage.State) { b.Rejoining = false })
+	trees := d.repairs.get().Aside
+	lacks := func(tree signing.Head) bool {
+		root, err := d.Ledger.Reader(ctx, ledger.ReachPeers).RootAt(tree.Size)
+		return err != nil || root != tree.Root
+	}
+	if keep := len(trees) == 0 || slices.ContainsFunc(trees, lacks); ctx.Err() != nil {
+		return ctx.Err()
+	} else if keep {
+		const hint = "it may hold the only copy of some events, and redactions don't reach it: move it to a safe place"
+		d.Log.Error("kept the state that was set aside, since this chain may not contain its entries", "directory", d.Path(asideDir), "hint", hint)
+		d.post(catalog.ClusterRepair{File: asideDir, Found: hint, Remedy: string(damage.Rejoin)})
+		return nil
+	}
+	if err := d.Ledger.Flush(); err != nil {
+		return err
+	}
+	if err := errors.Join(os.RemoveAll(d.Path(asideDir)), durable.SyncDir(d.DataDir)); err != nil {
+		return AccessError(d.Path(asideDir), err)
+	}
+	d.Log.Info("caught up, and deleted the state that was set aside")
+	return d.repairs.update(func(state *repairState) { state.Aside = nil })
+}
