@@ -38,6 +38,8 @@ type findings struct {
 	// found has the damage, with that which needs a rejoin first.
 	found []*damage.Error
 	peers lastPeers
+	// stores describes raft's stores. It is nil if they are damaged.
+	stores *raftstore.Inspection
 }
 
 // note adds damage, unless its file is already known to need that remedy. It returns any other error.
@@ -71,19 +73,34 @@ func (e *findings) has(path string) bool {
 
 // check checks every file that a start relies on, and that the files agree. It changes nothing. known is
 // damage that was found in another way. Errors are about anything but damage.
-func (d *Dir) check(known []*damage.Error) (_ *findings, err error) {
+func (d *Dir) check(known []*damage.Error) (*findings, error) {
 	e := new(findings)
 	e.add(known...)
-	if !d.NoChecksums {
-		if err := e.note(d.loadSums()); err != nil {
-			return nil, AccessError(d.DataDir, err)
+	for _, r := range layout {
+		if r.check == nil {
+			continue
+		}
+		if err := r.check(d, e); err != nil {
+			return nil, err
 		}
 	}
-	if err := d.checkSmallFiles(e); err != nil {
-		return nil, err
+	return e, nil
+}
+
+// checkSums loads the inventory, and checks the small files.
+func (d *Dir) checkSums(e *findings) error {
+	if !d.NoChecksums {
+		if err := e.note(d.loadSums()); err != nil {
+			return AccessError(d.DataDir, err)
+		}
 	}
+	return d.checkSmallFiles(e)
+}
+
+// checkHistory reads what earlier runs have left: their repairs, their peers, and the trees that they signed.
+func (d *Dir) checkHistory(e *findings) (err error) {
 	if d.repairs, err = readRepairLog(d); err != nil {
-		return nil, err
+		return err
 	}
 	e.peers = d.readPeers()
 	e.NodeID, e.Trees = e.peers.NodeID, checkpoints.SignedTrees(d.Path(SignedDir), d.SigningFiles())
@@ -93,17 +110,16 @@ func (d *Dir) check(known []*damage.Error) (_ *findings, err error) {
 			e.add(bad)
 		}
 	}
-	stores, err := raftstore.Inspect(d.raftConfig())
+	return nil
+}
+
+// checkRaft checks raft's stores.
+func (d *Dir) checkRaft(e *findings) (err error) {
+	e.stores, err = raftstore.Inspect(d.raftConfig())
 	if errors.Is(err, raftstore.ErrBackend) && e.has(d.Path(backendFile)) {
 		err = nil
 	}
-	if err := e.note(err); err != nil {
-		return nil, err
-	}
-	if err := d.checkIdentity(e, stores == nil || stores.State.Exists()); err != nil {
-		return nil, err
-	}
-	return e, d.checkLedger(e, stores)
+	return e.note(err)
 }
 
 // foundBefore returns the damage that a previous run has described.
@@ -111,27 +127,27 @@ func (d *Dir) foundBefore(r *catalog.ClusterRepair) *damage.Error {
 	return &damage.Error{Path: d.Path(r.File), Remedy: damage.Remedy(r.Remedy), Err: errors.New(r.Found)}
 }
 
-// checkSmallFiles checks the files in the inventory, and the outbox. It may run while the node does.
+// checkSmallFiles checks the files in the inventory. It may run while the node does.
 func (d *Dir) checkSmallFiles(e *findings) error {
 	found, err := d.files.Check()
 	if err != nil {
 		return AccessError(d.DataDir, err)
 	}
 	e.add(found...)
-	return e.note(d.checkOutbox())
+	return nil
 }
 
-// checkOutbox returns a *damage.Error if the outbox is damaged. A node creates its outbox before its
+// checkOutbox may run while the node does. A node creates its outbox before its
 // inventory, so the inventory shows that one must exist.
-func (d *Dir) checkOutbox() error {
+func (d *Dir) checkOutbox(e *findings) error {
 	dir := d.Path(OutboxDir)
 	err := outbox.Check(dir, d.OutboxOptions)
 	corrupt, isCorrupt := errors.AsType[*outbox.CorruptError](err)
 	switch missing := errors.Is(err, fs.ErrNotExist); {
 	case isCorrupt:
-		return &damage.Error{Path: filepath.Join(dir, corrupt.File), Remedy: damage.Reset, Err: errors.New(corrupt.What)}
+		return e.note(&damage.Error{Path: filepath.Join(dir, corrupt.File), Remedy: damage.Reset, Err: errors.New(corrupt.What)})
 	case missing && d.files.InForce():
-		return &damage.Error{Path: dir, Remedy: damage.Reset, Err: errors.New("its segments are missing")}
+		return e.note(&damage.Error{Path: dir, Remedy: damage.Reset, Err: errors.New("its segments are missing")})
 	case missing || err == nil:
 		return nil
 	}
@@ -139,7 +155,8 @@ func (d *Dir) checkOutbox() error {
 }
 
 // checkIdentity reads the node's key and incarnation. If raft has state, both must exist.
-func (d *Dir) checkIdentity(e *findings, required bool) error {
+func (d *Dir) checkIdentity(e *findings) error {
+	required := e.stores == nil || e.stores.State.Exists()
 	check := func(name string, load func(dir string) error) error {
 		path := d.Path(name)
 		info, err := os.Stat(path)
@@ -171,8 +188,9 @@ func (d *Dir) checkIdentity(e *findings, required bool) error {
 		}))
 }
 
-// checkLedger checks the ledger, by itself and against raft's stores. stores is nil if these are damaged.
-func (d *Dir) checkLedger(e *findings, stores *raftstore.Inspection) error {
+// checkLedger checks the ledger, by itself and against raft's stores.
+func (d *Dir) checkLedger(e *findings) error {
+	stores := e.stores
 	var manifest []byte
 	var snapshot fsm.Manifest
 	if stores != nil && stores.Manifest != nil {

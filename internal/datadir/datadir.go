@@ -143,7 +143,7 @@ func Lock(cfg Config) (_ *Dir, err error) {
 // makeParts creates the subdirectories that no other package creates. It syncs their parent, so
 // that a crash doesn't lose them with the synced files in them.
 func (d *Dir) makeParts() error {
-	for _, part := range []string{"identity", "keys", "signed", "formation", "raft"} {
+	for _, part := range folders(func(r row) bool { return r.create }) {
 		if err := os.MkdirAll(d.Path(part), 0o700); err != nil {
 			return AccessError(d.Path(part), err)
 		}

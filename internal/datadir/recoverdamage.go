@@ -18,14 +18,9 @@ func (s *survivor) checkFiles() error {
 		return err // openStores refuses a directory without raft's state
 	}
 	var seen findings
-	if err := seen.note(s.loadSums()); err != nil {
-		return AccessError(s.DataDir, err)
+	if err := s.checkSums(&seen); err != nil {
+		return err
 	}
-	found, err := s.files.Check()
-	if err != nil {
-		return AccessError(s.DataDir, err)
-	}
-	seen.add(found...)
 	for _, d := range seen.found {
 		if name := s.name(d.Path); d.Remedy != damage.Reset && name != sumsFile && name != incarnationFile {
 			return refusal([]*damage.Error{d}, "recover from another node, or restore a backup (`exonode restore`)")
@@ -38,7 +33,7 @@ func (s *survivor) checkFiles() error {
 	if s.Has(recoveryFile) {
 		return nil // raft's stores are being changed
 	}
-	_, err = raftstore.Inspect(raftstore.Config{Dir: s.Path(RaftDir)})
+	_, err := raftstore.Inspect(raftstore.Config{Dir: s.Path(RaftDir)})
 	if d, ok := errors.AsType[*damage.Error](err); ok {
 		s.accepted = append(s.accepted, d) // unless the stores can't be opened
 	}

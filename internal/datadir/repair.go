@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/exonode/exonode/internal/damage"
@@ -117,7 +116,7 @@ func (d *Dir) repair(known []*damage.Error) (err error) {
 		}
 		for _, found := range seen.found {
 			r := d.describe(found)
-			if leave && !smallFileNamed(r.File).stays && !d.inOutbox(found) {
+			if leave && !rowOf(r.File).stays {
 				r.Remedy, r.PreviousNodeID = string(damage.Rejoin), seen.NodeID
 			}
 			d.Log.Warn("repairing damage; check the disk", "file", r.File, "found", r.Found, "remedy", r.Remedy)
@@ -129,7 +128,7 @@ func (d *Dir) repair(known []*damage.Error) (err error) {
 		return err
 	}
 	for _, found := range seen.found {
-		if err := d.apply(found); err != nil {
+		if err := d.repairFile(found); err != nil {
 			return fmt.Errorf("repair %s: %w", found.Path, err)
 		}
 	}
@@ -148,7 +147,7 @@ func (d *Dir) mayRepair(seen *findings, before repairState, starts int) error {
 	}
 	voters := 0 // that the repairs need, including this node
 	for _, bad := range seen.found {
-		voters = max(voters, smallFileNamed(d.name(bad.Path)).voters)
+		voters = max(voters, rowOf(d.name(bad.Path)).voters)
 	}
 	switch {
 	case (voters > 0 || seen.needs(damage.Rejoin)) && seen.peers.alone():
@@ -163,34 +162,44 @@ func (d *Dir) mayRepair(seen *findings, before repairState, starts int) error {
 	return nil
 }
 
-// apply carries out a remedy that needs no leave from the cluster.
-func (d *Dir) apply(found *damage.Error) error {
-	switch name := d.name(found.Path); {
-	case found.Remedy == damage.Rejoin, name == repairsFile:
-		return nil
-	case name == formatFile:
-		return d.Replace(formatFile, d.intactFormat(d.Genesis))
-	case name == SecretFile:
-		return d.Replace(SecretFile, []byte(LostSecret))
-	case d.inOutbox(found):
-		return outbox.Repair(d.Path(OutboxDir), d.OutboxOptions)
-	case found.Remedy == damage.Rebuild:
-		d.rebuild = true
+// repairFile carries out a remedy that needs no leave from the cluster.
+func (d *Dir) repairFile(found *damage.Error) error {
+	if found.Remedy == damage.Rejoin {
 		return nil
 	}
-	return d.dropFile(found.Path)
-}
-
-func (d *Dir) inOutbox(found *damage.Error) bool {
-	return strings.HasPrefix(d.name(found.Path)+"/", "outbox/")
-}
-
-// dropFile removes a damaged file.
-func (d *Dir) dropFile(path string) error {
-	if model := d.Raft.Model; model != nil && filepath.Base(filepath.Dir(path)) == "manifests" {
-		return model.Files.Remove(path)
+	name := d.name(found.Path)
+	for _, r := range []row{rowOf(name), folderOf(name)} {
+		if r.repair != nil {
+			return r.repair(d, found)
+		}
 	}
-	return d.files.Drop(path)
+	return d.files.Drop(found.Path)
+}
+
+func (d *Dir) repairFormat(*damage.Error) error {
+	return d.Replace(formatFile, d.intactFormat(d.Genesis))
+}
+
+func (d *Dir) repairSecret(*damage.Error) error { return d.Replace(SecretFile, []byte(LostSecret)) }
+
+func (d *Dir) repairOutbox(*damage.Error) error {
+	return outbox.Repair(d.Path(OutboxDir), d.OutboxOptions)
+}
+
+func (d *Dir) repairRaft(found *damage.Error) error {
+	if model := d.Raft.Model; model != nil && filepath.Base(filepath.Dir(found.Path)) == "manifests" {
+		return model.Files.Remove(found.Path)
+	}
+	return d.files.Drop(found.Path)
+}
+
+// repairLedger leaves a rebuild to OpenStores, since it needs raft's stores.
+func (d *Dir) repairLedger(found *damage.Error) error {
+	if found.Remedy != damage.Rebuild {
+		return d.files.Drop(found.Path)
+	}
+	d.rebuild = true
+	return nil
 }
 
 // Escalate returns the damage that an attempt to start has met after its checks, or nil if err is about

@@ -77,6 +77,9 @@ func (d *Dir) scrubFiles(ctx context.Context) error {
 		if err := d.checkSmallFiles(&seen); err != nil {
 			return err
 		}
+		if err := d.checkOutbox(&seen); err != nil {
+			return err
+		}
 		if len(seen.found) == 0 {
 			return d.Stores.Check(ctx)
 		}

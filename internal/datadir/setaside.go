@@ -18,14 +18,13 @@ import (
 	"github.com/exonode/exonode/node/signing"
 )
 
-// ownParts are the directories whose content belongs to a node's ID, except for the small files that stay.
-// The outbox stays too, since it may have the only copy of some events.
-var ownParts = []string{"identity", "raft", "ledger", "keys", "signed", "formation"}
+// ownFolders returns the folders whose content belongs to a node's ID, except for the files that stay.
+func ownFolders() []string { return folders(func(r row) bool { return !r.stays }) }
 
 // checkMovable returns an error if the node's state can't be moved, or the disk can't hold a second copy of
 // the ledger.
 func (d *Dir) checkMovable() error {
-	for _, part := range ownParts {
+	for _, part := range ownFolders() {
 		if onOtherDevices(d.DataDir, d.Path(part)) {
 			return fmt.Errorf("the node cannot set %s aside, which is on another file system: %s", d.Path(part), ReplaceNode)
 		}
@@ -77,14 +76,13 @@ func (d *Dir) finishSettingAside() error {
 
 func (d *Dir) moveOwnFiles() error {
 	names, _ := fs.Glob(os.DirFS(d.DataDir), "*") // the pattern is valid
-	for _, part := range ownParts {
+	for _, part := range ownFolders() {
 		inside, _ := fs.Glob(os.DirFS(d.DataDir), part+"/*")
 		names = append(names, inside...)
 	}
 	for _, name := range names {
-		// Of the top level, only the inventory and some of its files move.
-		f := smallFileNamed(name)
-		if f.stays || filepath.Dir(name) == "." && f.pattern == "" && name != sumsFile {
+		// At the top level, folders and unknown files stay.
+		if r := rowOf(name); r.stays || r.paths == "" || r.paths == name+"/" {
 			continue
 		}
 		if err := d.moveAside(name); err != nil {

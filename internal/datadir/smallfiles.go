@@ -16,104 +16,15 @@ import (
 	"github.com/exonode/exonode/transport"
 )
 
-// These are the names that package node may use. Dir.Path turns a name into a path.
-const (
-	IdentityDir  = "identity"
-	RaftDir      = "raft"
-	KeysDir      = "keys"
-	SignedDir    = "signed"
-	FormationDir = "formation"
-	OutboxDir    = "outbox"
-
-	AppliedFile        = RaftDir + "/applied"
-	WitnessKeyFile     = KeysDir + "/witness.key"
-	WitnessHistoryFile = SignedDir + "/witness.json"
-	SecretFile         = "secret.json"
-	RetiredFile        = "retired.json"
-	SpareClusterFile   = "cluster.json"
-	PurgedFile         = "purged.json"
-	GrowthFile         = "growth.json"
-	TokensFile         = "tokens.json"
-	WebhookFile        = "webhook.json"
-	PositionsFile      = "positions.json"
-)
-
-// Only this package uses these names.
-const (
-	formatFile      = "FORMAT"
-	lockFile        = "LOCK"
-	sumsFile        = "SUMS"
-	ledgerDir       = "ledger"
-	keyFile         = IdentityDir + "/" + transport.KeyFile
-	incarnationFile = RaftDir + "/" + transport.IncarnationFile
-	backendFile     = RaftDir + "/backend"
-	peersFile       = "peers.json"
-	repairsFile     = "repairs.json"
-	forkedFile      = "forked.txt"
-	recoveryFile    = "recovery.json"
-	// restoringFile contains the hash of the backup's head. No node starts while it exists. At the end of
-	// the restore, it becomes restoredFile, which keeps the node from forming a new, empty ledger.
-	restoringFile = "restoring"
-	restoredFile  = "restored"
-	// asideDir has a numbered directory per attempt to rejoin, which is called movingDir until it is complete.
-	asideDir  = "damaged"
-	movingDir = asideDir + "/moving"
-)
-
-// smallFile describes the small files with one name. Raft's stores, the ledger and the outbox check their
-// other files themselves.
-type smallFile struct {
-	pattern string
-	remedy  damage.Remedy
-	// voters is how many voters the cluster must have, if a node can only do without the file with their help.
-	// One other node can supply a file, but only a quorum of others can confirm new cosigning keys.
-	voters int
-	// stays is set if the file doesn't belong to the node's ID, and so stays when the node rejoins.
-	stays bool
-}
-
-// smallFiles lists the files in the inventory. The first match counts. Write them with Dir.Files.
-var smallFiles = []smallFile{
-	{pattern: formatFile, remedy: damage.Rebuild, stays: true},
-	{pattern: "identity/node.key", remedy: damage.Rejoin},
-	{pattern: "raft/incarnation", remedy: damage.Rejoin},
-	{pattern: "raft/backend", remedy: damage.Rejoin},
-	{pattern: "raft/sum.key", remedy: damage.Rejoin},
-	{pattern: "keys/witness.key", remedy: damage.Reset, stays: true},
-	{pattern: "signed/witness.json", remedy: damage.Reset, stays: true},
-	{pattern: "keys/log-*.key", remedy: damage.Reset, voters: 2},
-	{pattern: "keys/*.key", remedy: damage.Reset, voters: 3},
-	{pattern: "signed/cosign.json", remedy: damage.Reset, voters: 3},
-	{pattern: "signed/log.json", remedy: damage.Reset},
-	{pattern: "signed/final.txt", remedy: damage.Reset},
-	{pattern: "signed/judged-*[0-9]", remedy: damage.Reset},
-	{pattern: "formation/promise.json", remedy: damage.Reset},
-	{pattern: PurgedFile, remedy: damage.Reset},
-	{pattern: GrowthFile, remedy: damage.Reset},
-	{pattern: restoredFile, remedy: damage.Reset},
-	{pattern: SecretFile, remedy: damage.Reset, voters: 2, stays: true},
-	{pattern: "tokens.json", remedy: damage.Reset, stays: true},
-	{pattern: "webhook.json", remedy: damage.Reset, stays: true},
-	{pattern: "positions.json", remedy: damage.Reset, stays: true},
-	{pattern: peersFile, remedy: damage.Reset, stays: true},
-	{pattern: repairsFile, remedy: damage.Reset, stays: true},
-}
-
-// smallFileNamed returns the row for a name in the data directory, or the zero value.
-func smallFileNamed(name string) smallFile {
-	for _, f := range smallFiles {
-		if ok, _ := filepath.Match(f.pattern, name); ok {
-			return f
-		}
-	}
-	return smallFile{}
-}
-
 // newInventory returns the inventory of a data directory, which isn't in force yet.
 func newInventory(dir string) *checksums {
-	rules := make([]sumRule, len(smallFiles))
-	for i, f := range smallFiles {
-		rules[i] = sumRule{Pattern: f.pattern, Remedy: f.remedy}
+	var rules []sumRule
+	for _, r := range layout {
+		for _, pattern := range r.patterns() {
+			if r.summed {
+				rules = append(rules, sumRule{Pattern: pattern, Remedy: r.remedy})
+			}
+		}
 	}
 	return newChecksums(dir, rules)
 }
