@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/membership"
@@ -124,12 +125,16 @@ func start(t testing.TB, cfg node.Config) *testNode {
 // again restarts a stopped node.
 func (n *testNode) again() *testNode { return start(n.owner, n.cfg) }
 
+// stop also checks that the table of paths covers what the node has left, whatever the test made it do.
 func (n *testNode) stop(t testing.TB) {
 	t.Helper()
 	n.once.Do(func() {
 		n.cancel()
 		if err := <-n.done; err != nil {
 			t.Errorf("node stopped: %v", err)
+		}
+		if names, err := datadir.Unlisted(n.cfg.DataDir); len(names) > 0 || err != nil {
+			t.Errorf("add rows for %q to internal/datadir/layout.go (%v)", names, err)
 		}
 	})
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/internal/corrupt"
 	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/test/residue"
 )
 
@@ -293,6 +294,9 @@ func (s *scene) checkWhole() string {
 		verify.Env = lab.Environment()
 		if out, err := verify.CombinedOutput(); err != nil {
 			s.t.Errorf("verify the directory of %s: %v\n%s", b.Node, err, out)
+		}
+		if names, err := datadir.Unlisted(s.DataDir(b.Node)); len(names) > 0 || err != nil {
+			s.t.Errorf("add rows for %q to internal/datadir/layout.go (%v)", names, err)
 		}
 	}
 	return outcome
