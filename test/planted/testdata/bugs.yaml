@@ -70,7 +70,7 @@ no_lookup: # Every lookup fails.
   checkers: [workload]
   edits:
   - in: node
-    find: "slot, ok, err := r.Slot(key)\n"
+    find: "slot, ok, err := r.read(ctx).Find(key)\n"
     after: |
       if planted("no_lookup") { err = errPlanted }
 
