@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/calls"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/server/describe"
 )
 
@@ -122,7 +123,9 @@ func (g *guarded) recordFor(ctx context.Context, seq uint64, of item) (chain.Rec
 			return chain.Record{}, v.refusal(&it, seq)
 		}
 	}
-	g.tell(ctx, r.Header)
+	if err := g.tell(ctx, r.Header); err != nil {
+		return chain.Record{}, err
+	}
 	return r, nil
 }
 
@@ -137,35 +140,56 @@ func (v visibility) refusal(it *item, seq uint64) error {
 	}
 }
 
-// tell reports to Access that the caller read an entry, even if the request has ended.
-func (g *guarded) tell(ctx context.Context, header []byte) {
+// tell reports to Access that the caller read an entry, even if the request has ended. The workspace that the entry is
+// about may be in another entry. If ctx ends the wait for that one, tell fails, and the caller must not get the entry.
+func (g *guarded) tell(ctx context.Context, header []byte) (ended error) {
 	g.access.Shown(callerOf(ctx).Principal, header, func(h *chain.Header) string {
 		if h.Workspace != catalog.SystemWorkspace {
 			return h.Workspace
 		}
 		r, err := g.Node.Record(ctx, h.Sequence)
 		if err != nil {
+			ended = ifEnded(ctx, err)
 			return h.Workspace
 		}
-		it, _ := g.itemOf(ctx, &r) // after an error, it concerns the entry itself
+		it, err := g.itemOf(ctx, &r) // after an error, it concerns the entry itself
+		ended = ifEnded(ctx, err)
 		return it.concerns().Workspace
 	})
+	return ended
+}
+
+// ifEnded returns err if ctx has ended, and otherwise nil. It is for reads whose failure an answer can do without,
+// but which must not be skipped because the caller chose a short deadline.
+func ifEnded(ctx context.Context, err error) error {
+	if ctx.Err() == nil {
+		return nil
+	}
+	return err
 }
 
 // shows reports whether the caller may see a request, permit or review. If so, that counts as a read of its
-// entry.
-func (g *guarded) shows(ctx context.Context, it item, seq uint64) bool {
+// entry. It returns false and an error if that read can't be recorded.
+func (g *guarded) shows(ctx context.Context, it item, seq uint64) (bool, error) {
 	if !g.visibility(ctx).sees(it) {
-		return false
+		return false, nil
 	}
-	if policy := g.View().Gates().Policy(); policy != nil && len(policy.ReadLogging) > 0 {
-		r, err := g.Node.Record(ctx, seq)
-		if err != nil {
-			return false // no read may go unrecorded
-		}
-		g.tell(ctx, r.Header)
+	if policy := g.View().Gates().Policy(); policy == nil || len(policy.ReadLogging) == 0 {
+		return true, nil
 	}
-	return true
+	r, err := g.Node.Record(ctx, seq)
+	if err == nil {
+		err = g.tell(ctx, r.Header)
+	}
+	return err == nil, err
+}
+
+// pending returns a pending request, and is otherwise like shows.
+func (g *guarded) pending(ctx context.Context, state gates.State, seq uint64) (r gates.Request, shown bool, err error) {
+	if r, shown = state.Request(seq); shown {
+		shown, err = g.shows(ctx, requestItem(&r), seq)
+	}
+	return r, shown, err
 }
 
 // Submit implements Writer. It checks the token again, since a stream can outlive it. The client can resend
@@ -220,6 +244,7 @@ func (g *guarded) Scan(ctx context.Context, f chain.Filter, from, to uint64, rev
 		return func(yield func(chain.Record, error) bool) { yield(chain.Record{}, err) }
 	}
 	all, everything := g.Node.Scan(ctx, f, from, to, reverse), v.covers(chain.Filter{Workspace: f.Workspace})
+	ctx = nodeapi.WithoutScanLimit(ctx) // the limit must not end the reads that a match needs
 	return func(yield func(chain.Record, error) bool) {
 		for r, err := range all {
 			if err == nil && !everything {
@@ -232,8 +257,12 @@ func (g *guarded) Scan(ctx context.Context, f chain.Filter, from, to uint64, rev
 			if !yield(r, err) {
 				return
 			}
-			if err == nil {
-				g.tell(ctx, r.Header)
+			if err != nil {
+				continue
+			}
+			if err := g.tell(ctx, r.Header); err != nil {
+				yield(chain.Record{}, err)
+				return
 			}
 		}
 	}
@@ -256,7 +285,7 @@ func (g *guarded) Headers(ctx context.Context, from, to uint64) iter.Seq2[[]byte
 	return func(yield func([]byte, error) bool) {
 		for header, err := range all {
 			if err == nil {
-				g.tell(ctx, header)
+				err = g.tell(ctx, header)
 			}
 			if !yield(header, err) {
 				return
@@ -279,8 +308,8 @@ func (g *guarded) Ended(ctx context.Context, request uint64) (gates.Request, str
 		}
 		it.deciders = c.Deciders()
 	}
-	if !g.shows(ctx, it, request) {
-		return gates.Request{}, "", NoRequest(request)
+	if shown, err := g.shows(ctx, it, request); !shown {
+		return gates.Request{}, "", cmp.Or[error](err, NoRequest(request))
 	}
 	return r, how, nil
 }

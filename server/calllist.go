@@ -199,7 +199,9 @@ func (s *service) scanCalls(ctx context.Context, q *query, list listing, take fu
 				break
 			}
 			moved = true
-			s.node.tell(ctx, record.Header)
+			if err := s.node.tell(ctx, record.Header); err != nil {
+				return out, err
+			}
 		}
 		*p.next() = end
 	}

@@ -53,8 +53,10 @@ func (s *service) DescribeRequest(ctx context.Context, req *exonodev1.DescribeRe
 		return nil, err
 	}
 	state, who, out := view.Gates(), callerOf(ctx).Principal, new(exonodev1.DescribeRequestResponse)
-	r, pending := state.Request(req.GetSequence())
-	if !pending || !s.node.shows(ctx, requestItem(&r), r.Sequence) {
+	r, shown, err := s.node.pending(ctx, state, req.GetSequence())
+	if err != nil {
+		return nil, err
+	} else if !shown {
 		return s.describeEnded(ctx, req.GetSequence())
 	}
 	if out.Request, err = s.withReasons(ctx, s.requestFor(ctx, state, &r)); err != nil {
@@ -238,7 +240,7 @@ func (s *service) target(ctx context.Context, state gates.State, kind string, pa
 	}
 	if p, ok := describe.Payload[catalog.GovernanceVeto](kind, payload); ok {
 		seq, _ := strconv.ParseUint(p.Target, 10, 64) // no request has sequence 0
-		if r, ok := state.Request(seq); ok && s.node.shows(ctx, requestItem(&r), seq) {
+		if r, shown, _ := s.node.pending(ctx, state, seq); shown {
 			return lines("vetoes", describe.Title(r.Workspace, r.Kind, r.Subject), "by", r.Actor)
 		}
 		return unseen

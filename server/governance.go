@@ -31,14 +31,16 @@ func (s *service) ListRequests(ctx context.Context, req *exonodev1.ListRequestsR
 	}
 	summary := s.summariser(ctx, view)
 	out := &exonodev1.ListRequestsResponse{Partial: !s.node.visibility(ctx).docket()}
+	var unread error
 	for _, r := range view.Gates().Requests() {
-		if s.node.shows(ctx, requestItem(r), r.Sequence) {
+		shown, err := s.node.shows(ctx, requestItem(r), r.Sequence)
+		if unread = cmp.Or(unread, err); shown {
 			request := s.requestFor(ctx, view.Gates(), r)
 			request.Summary = summary(r)
 			out.Requests = append(out.Requests, request)
 		}
 	}
-	return out, nil
+	return out, ifEnded(ctx, unread)
 }
 
 // GetRequest implements exonodev1connect.GovernanceServiceHandler.
@@ -110,8 +112,11 @@ func (s *service) GetRequested(ctx context.Context, req *exonodev1.GetRequestedR
 // waiting returns a pending request, if the caller may see it.
 func (s *service) waiting(ctx context.Context, request uint64, c *exonodev1.Consistency) (*fsm.View, *gates.Request, error) {
 	view, err := s.view(ctx, c)
-	r, ok := view.Gates().Request(request)
-	if err == nil && (!ok || !s.node.shows(ctx, requestItem(&r), request)) {
+	if err != nil {
+		return nil, nil, err
+	}
+	r, shown, err := s.node.pending(ctx, view.Gates(), request)
+	if err == nil && !shown {
 		err = s.ended(ctx, request)
 	}
 	return view, &r, err
@@ -273,8 +278,10 @@ func (s *service) ListPermits(ctx context.Context, req *exonodev1.ListPermitsReq
 	}
 	out := &exonodev1.ListPermitsResponse{Partial: !s.node.visibility(ctx).docket()}
 	now := s.node.Now().UnixNano()
+	var unread error
 	for _, p := range view.Gates().Permits() {
-		if !s.node.shows(ctx, permitItem(p), p.Sequence) {
+		if shown, err := s.node.shows(ctx, permitItem(p), p.Sequence); !shown {
+			unread = cmp.Or(unread, err)
 			continue
 		}
 		out.Permits = append(out.Permits, &exonodev1.Permit{
@@ -282,7 +289,7 @@ func (s *service) ListPermits(ctx context.Context, req *exonodev1.ListPermitsReq
 			ExpiresUnixNano: p.Expires, Dangling: p.Expires <= now, Emergency: p.Emergency,
 		})
 	}
-	return out, nil
+	return out, ifEnded(ctx, unread)
 }
 
 // DeclareEmergency implements exonodev1connect.GovernanceServiceHandler.
@@ -324,7 +331,10 @@ func (s *service) ListReviews(ctx context.Context, req *exonodev1.ListReviewsReq
 		if err != nil {
 			return nil, err
 		}
-		if it.owner = r.Principal; !s.node.shows(ctx, it, r.Sequence) {
+		it.owner = r.Principal
+		if shown, err := s.node.shows(ctx, it, r.Sequence); err != nil {
+			return nil, err
+		} else if !shown {
 			continue
 		}
 		out.Reviews = append(out.Reviews, &exonodev1.Review{

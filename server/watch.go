@@ -180,6 +180,14 @@ func (w *watch) deliver(ctx context.Context, to uint64) error {
 		if err != nil {
 			return err
 		}
+		// A full batch waits for the next record, since Scan has recorded its reads only then. A search through large
+		// payloads must not be silent for longer than the heartbeat.
+		if len(batch) == watchBatch || bytes > pageBytes || w.due() {
+			if err := w.message(&exonodev1.WatchResponse{Entries: batch, NextSequence: record.Sequence}); err != nil {
+				return err
+			}
+			batch, bytes = nil, 0
+		}
 		entry, err := w.search.entry(ctx, w.node, record, w.form)
 		if err != nil {
 			return err
@@ -187,13 +195,6 @@ func (w *watch) deliver(ctx context.Context, to uint64) error {
 		if entry != nil {
 			batch = append(batch, entry)
 			bytes += recordSize(record)
-		}
-		// A search through large payloads must not be silent for longer than the heartbeat.
-		if len(batch) == watchBatch || bytes > pageBytes || entry == nil && w.due() {
-			if err := w.message(&exonodev1.WatchResponse{Entries: batch, NextSequence: record.Sequence + 1}); err != nil {
-				return err
-			}
-			batch, bytes = nil, 0
 		}
 	}
 	if ctx.Err() != nil {
