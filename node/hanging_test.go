@@ -186,7 +186,10 @@ func (n *hangingNode) checkRoute(route, input string, want archiveUse) {
 			n.t.Errorf("%s, after %s has left: %v", route, who, a)
 		}
 		if !strings.Contains(route, " ") {
-			if a := n.call(who, route, input, expires); a.took > callerDeadline || missed(a) {
+			a := n.call(who, route, input, expires)
+			// Clients show the last error that they get, so that one too must name the archive. A watch just ends.
+			vague := a.asked && a.status >= 500 && !strings.Contains(a.body, "from the archive")
+			if a.took > callerDeadline || missed(a) || vague {
 				n.t.Errorf("%s, for %s with a deadline: %v", route, who, a)
 			}
 		}

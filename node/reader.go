@@ -89,9 +89,10 @@ type reader struct {
 	chainID  chain.ID
 }
 
-// readError is like nodeapi.StoreError, but lets the caller retry if an entry is damaged.
+// readError is like nodeapi.StoreError, but lets the caller retry if an entry is not at hand. After a deadline, the
+// error thus says what the node was waiting for.
 func readError(err error) error {
-	if !ledger.IsEntryDamage(err) {
+	if !notAtHand(err) || errors.As(err, new(*nodeapi.Interrupted)) {
 		return nodeapi.StoreError(err)
 	}
 	hint := "retry, or use another node"
@@ -109,11 +110,11 @@ func (r *reader) read(ctx context.Context) ledger.Reader {
 // ProverFor implements nodeapi.ContextProver.
 func (r *reader) ProverFor(ctx context.Context) nodeapi.Prover { return prover{r.read(ctx)} }
 
-// prover implements nodeapi.Prover. It converts the error of a proof if an entry is damaged. The server converts all others.
+// prover implements nodeapi.Prover. It converts the error of a proof if an entry is not at hand. The server converts all others.
 type prover struct{ ledger ledger.Reader }
 
 func proved[T any](proof T, err error) (T, error) {
-	if ledger.IsEntryDamage(err) {
+	if notAtHand(err) {
 		err = readError(err)
 	}
 	return proof, err
