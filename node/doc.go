@@ -1,18 +1,8 @@
-// Package node starts a node in named phases, connects its parts, and stops them in order. It decides nothing
-// that another package could decide.
+// Package node starts a node in named phases, connects its parts, and stops them in order.
 //
 // # Parts
 //
-// Node only boots, runs and closes. Each part owns its state, and uses parts from earlier in this list:
-//
-//   - process: configuration, log, node ID and phase. Its journal records the node's own events.
-//   - storage: the open data directory (package datadir), with raft's stores, the ledger and the state machine.
-//   - raftHost: the raft instance, its snapshots and restarts. members says who belongs to the cluster.
-//   - network: the transport, gossip and discovery. It forms or joins a cluster.
-//   - access, reader and acts.Acts: who calls, what callers read, and what they do to the cluster.
-//   - notary: checkpoints and the log's key. purge: the removal of redacted bytes from the disk.
-//   - planner: the leader's changes to the members. leadership: who leads, and the leader's duties.
-//   - operator: status, removals and this node's departure.
+// Node boots, connects, runs and closes its parts, which own all state. docs/ARCHITECTURE.md lists them.
 //
 // # Boot
 //
