@@ -79,9 +79,8 @@ func (c forwardChain) Extent() (epoch, size uint64) {
 
 func (c forwardChain) Expiry() *chain.Expiry { return c.view().Expiry() }
 
-// Header doesn't wait, since the status asks for each destination in turn. The destination's own read fills the cache.
 func (c forwardChain) Header(sequence uint64) (chain.Header, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 0)
+	ctx, cancel := context.WithTimeout(context.Background(), optionalRead)
 	defer cancel()
 	return c.storage.header(ctx, sequence)
 }

@@ -125,11 +125,11 @@ func (s *storage) rebuildProgress() func(done, total uint64) {
 
 // applied is called after every commit of the state machine, on raft's goroutine.
 func (s *storage) applied(v *fsm.View) {
+	s.ledger.SetExpiry(v.Expiry())
 	s.stores.SetApplied(v.Meta().Applied) // before any client can learn of it
 	if err := s.keepOlderOut(v); err != nil {
 		s.cfg.Fatal(err)
 	}
-	s.ledger.SetExpiry(v.Expiry())
 	s.clock.set(v.Head())
 	s.growth.set(v.Head().Size)
 	// Every change to the node records creates a new slice, so there is no need to compare the contents.

@@ -129,6 +129,9 @@ func (s *service) record(ctx context.Context, from *intake.Source, items []*inta
 			case conflict:
 				o.Ack = ack
 				r.add(i, from.Repeats(items[i], func() []byte { return s.payload(ctx, api.AsError(ack.Err).Sequence) })...)
+				if err := ctx.Err(); err != nil { // the comparison may have been cut short
+					return nil, err
+				}
 			default:
 				o.Ack = ack
 			}

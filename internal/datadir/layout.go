@@ -179,7 +179,7 @@ func init() { // the rows' functions use layout
 		{paths: asideDir + "/", purpose: "the node's previous state, if it had to join again", stays: true,
 			checked: "not checked, since the node never reads it", note: "none needed"},
 		{paths: forkedFile, purpose: "if this node's chain has forked, the checkpoint that the chain contradicts", stays: true,
-			checked: "not checked; no node starts while it exists", note: "none needed"},
+			checked: "not checked; no node starts while it exists", note: "none; keep the directory as evidence, and let the machine join as a new node"},
 		{paths: recoveryFile, purpose: "the decisions of a recovery that is in progress", stays: true,
 			checked: "must parse", note: "none; the recovery stops", missed: "changes that leave it valid"},
 		{paths: restoringFile, purpose: "a mark that a restore from a backup is in progress", stays: true,
@@ -188,11 +188,11 @@ func init() { // the rows' functions use layout
 		{paths: RetiredFile, purpose: "after a restore, the secrets that the node refuses on its first start", stays: true,
 			checked: "must parse", note: "none; empty the directory, and restore again", missed: "its loss, and changes that leave it valid"},
 		{paths: SpareClusterFile, purpose: "after a restore, a cluster file with a new secret", stays: true,
-			checked: "must parse, like any cluster file", note: "none; use another copy", missed: "its loss, and changes that leave it valid"},
+			checked: "not checked until it is used as the cluster file", note: "none; use another copy", missed: "its loss, and changes that leave it valid"},
 
 		{paths: "*.new *.tmp", purpose: "the unfinished next version of another file", stays: true,
 			checked: "not checked: such a file is the unfinished next version of another file, left by a crash", note: "none needed; the next write replaces it"},
-		{paths: "*/*.new */*.tmp", purpose: "the same, in a folder", checked: "not checked", note: "as for `*.new`"},
+		{paths: "*/*.new */*.tmp", purpose: "the same, in a folder other than `outbox/`", checked: "not checked", note: "as for `*.new`"},
 	}
 }
 

@@ -45,6 +45,7 @@ const (
 type Chain interface {
 	// Extent returns the chain's epoch and size.
 	Extent() (epoch, size uint64)
+	// Header is for the status, and should fail rather than wait long.
 	Header(sequence uint64) (chain.Header, error)
 	// Scan yields the entries among [from, to) whose headers match.
 	Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error]
@@ -154,7 +155,7 @@ func (f *Forwarder) follow(ctx context.Context, s route, leads func() bool, deli
 	// Without a quorum, the local position still serves to report the lag.
 	agreed := f.agree(ctx)
 	epoch, _ := f.chain.Extent()
-	next, err := f.Get()[s.Name].resume(f.chain)
+	next, err := f.Get()[s.Name].resume(ctx, f.chain)
 	if err != nil {
 		return err
 	}

@@ -31,6 +31,9 @@ func must(t testing.TB, err error) {
 
 // testChain is a Chain in memory.
 type testChain struct {
+	// evicted makes Header fail, as it does for entries in a slow archive.
+	evicted atomic.Bool
+
 	t       testing.TB
 	mu      sync.Mutex
 	epoch   uint64
@@ -77,13 +80,16 @@ func (c *testChain) record(sequence uint64) chain.Record {
 }
 
 func (c *testChain) Header(sequence uint64) (chain.Header, error) {
+	if c.evicted.Load() {
+		return chain.Header{}, context.DeadlineExceeded
+	}
 	return chain.DecodeHeader(c.record(sequence).Header)
 }
 
 func (c *testChain) Scan(_ context.Context, f chain.Filter, from, to uint64, _ bool) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
 		for n := from; n < to; n++ {
-			if h, err := c.Header(n); (err != nil || f.Match(&h)) && !yield(c.record(n), err) {
+			if h, err := chain.DecodeHeader(c.record(n).Header); (err != nil || f.Match(&h)) && !yield(c.record(n), err) {
 				return
 			}
 		}
@@ -262,6 +268,7 @@ func TestRecovery(t *testing.T) {
 		r.expect(t, 0, 1, 2, 3)
 		stop()
 		c.epoch, c.records = 1, c.records[:2]
+		c.evicted.Store(true)
 		c.add("order.paid", "2", "3", "4")
 		second, stop := lead(t, c, first, "", r)
 		r.expect(t, 2, 3, 4)

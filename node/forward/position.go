@@ -2,8 +2,10 @@ package forward
 
 import (
 	"cmp"
+	"context"
 	"maps"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/nodeapi"
 )
 
@@ -35,10 +37,20 @@ func merge(a, b Positions) Positions {
 
 // resume returns the sequence at which to continue. A recovery can reuse sequences that were already
 // forwarded. In that case, the result is the first entry of a later epoch.
-func (p Position) resume(c Chain) (uint64, error) {
+func (p Position) resume(ctx context.Context, c Chain) (uint64, error) {
 	epoch, size := c.Extent()
 	if epoch == p.Epoch {
 		return p.Next, nil
 	}
-	return nodeapi.EpochEnd(c.Header, p.Epoch, min(p.Next, size))
+	// Unlike Header, Scan waits for a slow archive.
+	header := func(seq uint64) (chain.Header, error) {
+		for r, err := range c.Scan(ctx, chain.Filter{}, seq, seq+1, false) {
+			if err != nil {
+				return chain.Header{}, err
+			}
+			return chain.DecodeHeader(r.Header)
+		}
+		return chain.Header{}, chain.ErrNotFound
+	}
+	return nodeapi.EpochEnd(header, p.Epoch, min(p.Next, size))
 }

@@ -1,6 +1,8 @@
 package forward
 
 import (
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -13,23 +15,38 @@ type Status = nodeapi.Destination
 
 // Status returns the state of all destinations.
 func (f *Forwarder) Status() (all []Status) {
-	for _, s := range f.allStreams() {
+	streams := f.allStreams()
+	all = slices.Grow(all, len(streams)) // its elements must not move
+	var reads sync.WaitGroup
+	defer reads.Wait()
+	for _, s := range streams {
 		d, _ := s.destination()
 		if d == nil {
 			continue
 		}
-		var st Status
-		s.update(func(current *Status) { st = *current })
+		s.update(func(current *Status) { all = append(all, *current) })
+		st := &all[len(all)-1]
 		st.Name = s.name
 		if _, size := f.chain.Extent(); st.Sending && st.Next < size {
 			st.Behind = size - st.Next
-			if h, err := f.chain.Header(st.Next); err == nil { // follow reports the error
-				st.Lag = max(f.chain.Now().Sub(time.Unix(0, h.Time))-d.maxAge, 0)
-			}
+			reads.Go(func() { st.Lag = max(f.age(s, st.Next)-d.maxAge, 0) })
 		}
-		all = append(all, st)
 	}
 	return all
+}
+
+// age returns the age of a stream's oldest unsent entry, or 0 if that can't be read. follow reports the error.
+func (f *Forwarder) age(s *stream, seq uint64) time.Duration {
+	h := s.oldest.Load()
+	if h == nil || h.Sequence != seq {
+		read, err := f.chain.Header(seq)
+		if err != nil {
+			return 0
+		}
+		h = &read
+		s.oldest.Store(h)
+	}
+	return f.chain.Now().Sub(time.Unix(0, h.Time))
 }
 
 // Describe implements prometheus.Collector. It describes nothing, so that registration reads nothing.

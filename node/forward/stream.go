@@ -4,7 +4,9 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/wait"
 )
 
@@ -14,6 +16,8 @@ type stream struct {
 	name string
 	// turn is full from the start of a batch until a quorum has its position, and during a pause.
 	turn chan struct{}
+	// oldest is the header of the oldest unsent entry, as of the last status. Reading it again may need the archive.
+	oldest atomic.Pointer[chain.Header]
 
 	mu sync.Mutex // guards the fields below
 	// to is nil after a removal. replaced closes when it changes.
