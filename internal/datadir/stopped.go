@@ -15,8 +15,7 @@ import (
 
 // This file reads and opens the directory of a node that doesn't run.
 
-// Genesis returns the genesis hash of the cluster that a data directory belongs to. It
-// checks the FORMAT file as a starting node does, and changes nothing.
+// Genesis implements node.DataGenesis. It changes nothing.
 func Genesis(path string) (string, error) {
 	format, err := os.ReadFile(filepath.Join(path, formatFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -46,9 +45,7 @@ func Peek(path, genesis string) (*Dir, error) {
 	return d, nil
 }
 
-// CheckFresh returns an error if a node can't join with a data directory. The directory must be
-// missing or empty, or belong to the same cluster and contain no state yet. CheckFresh changes
-// nothing.
+// CheckFresh implements node.CheckFresh. It changes nothing.
 func CheckFresh(path, genesis string) error {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return tryCreate(path)
