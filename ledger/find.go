@@ -116,14 +116,12 @@ func (r Reader) verifySlot(key chain.Key, slot chain.Slot, v *view) error {
 // order of their rows. Get would set up an iterator in every memtable and level for each key, which
 // costs three times as much.
 func (s *Store) FindAll(keys []chain.Key, slots []chain.Slot) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.leave()
-	if err := s.findAll(keys, slots[:len(keys)]); err != nil {
-		return s.failRead(fmt.Errorf("find keys: %w", err))
-	}
-	return nil
+	return s.reading(func() error {
+		if err := s.findAll(keys, slots[:len(keys)]); err != nil {
+			return fmt.Errorf("find keys: %w", err)
+		}
+		return nil
+	})
 }
 
 // sought is a key that FindAll looks for.

@@ -225,17 +225,15 @@ func matcher(f chain.Filter) func(*chain.Header) bool {
 // next returns the next matching entries, and whether there may be more. It may return no entries
 // although more follow.
 func (sc *scan) next() (batch []chain.Record, more bool, err error) {
-	s := sc.reader.store
-	if err := s.enter(); err != nil {
-		return nil, false, err
-	}
-	defer s.leave()
-	if sc.indexed || sc.match != nil {
-		batch, more, err = sc.look()
-	} else {
-		batch, more, err = sc.readOn()
-	}
-	return batch, more, s.failRead(err)
+	err = sc.reader.store.reading(func() (err error) {
+		if sc.indexed || sc.match != nil {
+			batch, more, err = sc.look()
+		} else {
+			batch, more, err = sc.readOn()
+		}
+		return err
+	})
+	return batch, more, err
 }
 
 // readOn reads one batch of a scan in which every entry matches.

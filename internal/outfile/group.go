@@ -123,7 +123,7 @@ func (g *Group) Undo(keep ...string) (err error) {
 		case m.Sum == nil:
 			_ = syscall.Rmdir(m.Path) // only if it is empty
 			RemoveLeftovers(filepath.Dir(m.Path))
-		case !slices.ContainsFunc(keep, func(k string) bool { return sameFile(k, m.Path) }):
+		case !slices.ContainsFunc(keep, func(k string) bool { return SameFile(k, m.Path) }):
 			if b, unread := os.ReadFile(m.Path); unread == nil && bytes.Equal(sum(b), m.Sum) {
 				err = errors.Join(err, os.Remove(m.Path))
 			}
@@ -136,7 +136,8 @@ func (g *Group) Undo(keep ...string) (err error) {
 	return os.Truncate(g.journal.path, 0)
 }
 
-func sameFile(a, b string) bool {
+// SameFile reports whether two paths lead to the same existing file.
+func SameFile(a, b string) bool {
 	x, errX := os.Stat(a)
 	y, errY := os.Stat(b)
 	return errX == nil && errY == nil && os.SameFile(x, y)

@@ -66,7 +66,7 @@ status 4.`,
 				return cli.Usagef("--out is -, but standard output is a terminal: redirect it")
 			case namesFolder(out):
 				return cli.Usagef("--out needs the name of an object, as in s3://BUCKET/full.backup; for a folder, use --series")
-			case sameFile(out, after) || sameObject(out, after):
+			case outfile.SameFile(out, after) || sameObject(out, after):
 				return cli.Usagef("--out would replace --after: name a new file")
 			}
 			if series != "" && !bucket.IsS3(series) {
@@ -104,12 +104,6 @@ status 4.`,
 	flags.StringVar(&series, "series", "", "`directory` of an incremental series, created if missing, or s3://BUCKET/PREFIX")
 	cmd.AddCommand(backupVerifyCommand(a))
 	return cmd
-}
-
-func sameFile(a, b string) bool {
-	x, errX := os.Stat(a)
-	y, errY := os.Stat(b)
-	return errX == nil && errY == nil && os.SameFile(x, y)
 }
 
 // backingUp is a backup in progress. It is also the source that is verified, up to its end.

@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/internal/outfile"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/raftstore"
 )
@@ -106,7 +107,7 @@ func checkRestoreFlags(cfg *node.RestoreConfig, dirs []string) error {
 		return cli.Usagef("--raft-log is %q: choose wal or boltdb", cfg.LogBackend)
 	}
 	for i, dir := range dirs {
-		if slices.ContainsFunc(dirs[:i], func(d string) bool { return filepath.Clean(d) == filepath.Clean(dir) || sameFile(d, dir) }) {
+		if slices.ContainsFunc(dirs[:i], func(d string) bool { return filepath.Clean(d) == filepath.Clean(dir) || outfile.SameFile(d, dir) }) {
 			return cli.Usagef("--data-dir names %s twice: each node needs its own directory", dir)
 		}
 	}

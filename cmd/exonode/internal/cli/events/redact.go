@@ -68,7 +68,9 @@ See docs/guides/redact.md.`,
 			if err := a.Confirm(yes, "Permanently delete the payloads of these entries (%d)?", len(seqs)); err != nil {
 				return err
 			}
-			return redact(a, cmd, reason, seqs, wait)
+			return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
+				return redact(ctx, a, cmd, c, reason, seqs, wait)
+			})
 		},
 	}
 	cli.RequireReason(cmd, &reason)
@@ -77,14 +79,7 @@ See docs/guides/redact.md.`,
 	return cmd
 }
 
-func redact(a *cli.App, cmd *cobra.Command, reason string, seqs []uint64, wait time.Duration) error {
-	ctx, cancel := a.WithTimeout(cmd)
-	defer cancel()
-	c, err := a.Connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func redact(ctx context.Context, a *cli.App, cmd *cobra.Command, c *client.Client, reason string, seqs []uint64, wait time.Duration) error {
 	done, err := c.Redact(ctx, reason, seqs...)
 	if err != nil {
 		return err

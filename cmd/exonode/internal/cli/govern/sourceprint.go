@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/outfile"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/internal/wording"
 )
@@ -182,7 +182,7 @@ func (s *source) nodeStates(ctx context.Context, c *client.Client, f *localFiles
 			copies = copies || remote(address)
 		case list.Problem != "":
 			lines = append(lines, fmt.Sprintf("The node at %s can't use %s: %s", address, list.File, list.Problem))
-		case slices.Contains(list.Hooks, s.Name) && (remote(address) || !sameFile(s.HooksFile, list.File)):
+		case slices.Contains(list.Hooks, s.Name) && (remote(address) || !outfile.SameFile(s.HooksFile, list.File)):
 			lines, copies = append(lines, fmt.Sprintf("The node at %s has a hook of that name in its own %s, whose settings and secrets may differ.", address, list.File)), true
 		case slices.Contains(list.Hooks, s.Name):
 			lines = append(lines, fmt.Sprintf("The node at %s has it.", address))
@@ -214,14 +214,8 @@ func (s *source) loadedAt(ctx context.Context, address string) (api.HookList, er
 	for start := time.Now(); ; {
 		list, err := c.Hooks(ctx)
 		loaded := slices.Contains(list.Hooks, s.Name) && list.Problem == ""
-		if err != nil || loaded || !sameFile(s.HooksFile, list.File) || time.Since(start) > patience || !wait.For(ctx, pause) {
+		if err != nil || loaded || !outfile.SameFile(s.HooksFile, list.File) || time.Since(start) > patience || !wait.For(ctx, pause) {
 			return list, err
 		}
 	}
-}
-
-func sameFile(a, b string) bool {
-	x, _ := os.Stat(a) // a missing file is like no other
-	y, _ := os.Stat(b)
-	return os.SameFile(x, y)
 }
