@@ -56,12 +56,8 @@ func (o Options) logger() *slog.Logger { return cmp.Or(o.Logger, slog.New(slog.D
 // pebble returns the database's options. fatal is called with errors from which the database can't
 // recover.
 func (o Options) pebble(readOnly bool, fatal func(error), opening *atomic.Bool) *pebble.Options {
-	if o.CacheBytes == 0 {
-		o.CacheBytes = defaultCacheBytes
-	}
-	if o.MemTableBytes == 0 {
-		o.MemTableBytes = defaultMemTableBytes
-	}
+	o.CacheBytes = cmp.Or(o.CacheBytes, defaultCacheBytes)
+	o.MemTableBytes = cmp.Or(o.MemTableBytes, defaultMemTableBytes)
 	o.Logger = o.logger()
 	p := &pebble.Options{
 		ReadOnly: readOnly,

@@ -43,9 +43,8 @@ func (p peerCaller) Call(ctx context.Context, nodeID, method string, request []b
 	if err == nil {
 		return reply, nil
 	}
-	var remote *transport.RemoteError
 	notSent := errors.Is(err, transport.ErrUnreachable)
-	if errors.As(err, &remote) {
+	if remote, ok := errors.AsType[*transport.RemoteError](err); ok {
 		switch remote.Code {
 		case codeNotLeading, transport.CodeUnknownMethod, transport.CodeBusy, transport.CodeRefused:
 			notSent = true

@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -16,12 +17,8 @@ func Open(dir string, options Options) (*Queue, error) {
 	if options.MaxBytes < 0 || options.SegmentBytes < 0 {
 		return nil, errors.New("outbox: a size is negative")
 	}
-	if options.MaxBytes == 0 {
-		options.MaxBytes = 256 << 20
-	}
-	if options.SegmentBytes == 0 {
-		options.SegmentBytes = 4 << 20
-	}
+	options.MaxBytes = cmp.Or(options.MaxBytes, 256<<20)
+	options.SegmentBytes = cmp.Or(options.SegmentBytes, 4<<20)
 	if err := makeDir(dir); err != nil {
 		return nil, fmt.Errorf("outbox: %w", err)
 	}

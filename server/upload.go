@@ -115,8 +115,7 @@ func bodyError(err error) error {
 	if errors.Is(err, errIncomplete) {
 		e.Hint = "compress the body again, and send all of it"
 	}
-	var corrupt flate.CorruptInputError
-	if errors.Is(err, gzip.ErrHeader) || errors.Is(err, gzip.ErrChecksum) || errors.As(err, &corrupt) {
+	if errors.Is(err, gzip.ErrHeader) || errors.Is(err, gzip.ErrChecksum) || errors.As(err, new(flate.CorruptInputError)) {
 		e.Message, e.Hint = "the body is not valid gzip, as Content-Encoding says", "compress the body, or omit Content-Encoding"
 	}
 	return e

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -25,8 +26,7 @@ import (
 // LogAhead is node.LogAhead.
 type LogAhead struct{ Applied, Last, Commands uint64 }
 
-// ReadLogAhead returns how far a stopped node's raft log is ahead of the applied index. It
-// changes nothing. If there is no log, nothing is ahead.
+// ReadLogAhead implements node.ReadLogAhead. It changes nothing.
 func ReadLogAhead(path string, applied uint64) (ahead LogAhead, err error) {
 	ahead.Applied = applied
 	d := newDataDir(path)
@@ -173,10 +173,7 @@ type cutFile struct {
 func (f *cutFile) ReadAt(b []byte, at int64) (int, error) {
 	if left := max(f.end-at, 0); left < int64(len(b)) {
 		n, err := f.ReadableFile.ReadAt(b[:left], at)
-		if err == nil {
-			err = io.EOF
-		}
-		return n, err
+		return n, cmp.Or(err, io.EOF)
 	}
 	return f.ReadableFile.ReadAt(b, at)
 }

@@ -185,8 +185,7 @@ func (p *Pipeline) serveAppend(ctx context.Context, peer string, at place, encod
 		return nil, err
 	}
 	if pushErr != nil {
-		var full *api.Error
-		if errors.As(pushErr, &full) {
+		if full, ok := errors.AsType[*api.Error](pushErr); ok {
 			acks := make([]nodeapi.Ack, len(batch.Events))
 			for i := range acks {
 				acks[i].Err = full

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -119,20 +120,13 @@ type Limits struct {
 }
 
 func (l Limits) withDefaults() Limits {
-	for _, d := range []struct {
-		field *int
-		value int
-	}{{&l.QueueEvents, 1 << 16}, {&l.QueueBytes, 64 << 20}, {&l.CommandBytes, 128 << 10}, {&l.InFlight, 4}, {&l.Payload, 1 << 20}} {
-		if *d.field == 0 {
-			*d.field = d.value
-		}
-	}
-	if l.Leaderless == 0 {
-		l.Leaderless = 5 * time.Second
-	}
-	if l.Forward == 0 {
-		l.Forward = 10 * time.Second
-	}
+	l.QueueEvents = cmp.Or(l.QueueEvents, 1<<16)
+	l.QueueBytes = cmp.Or(l.QueueBytes, 64<<20)
+	l.CommandBytes = cmp.Or(l.CommandBytes, 128<<10)
+	l.InFlight = cmp.Or(l.InFlight, 4)
+	l.Payload = cmp.Or(l.Payload, 1<<20)
+	l.Leaderless = cmp.Or(l.Leaderless, 5*time.Second)
+	l.Forward = cmp.Or(l.Forward, 10*time.Second)
 	return l
 }
 

@@ -28,10 +28,9 @@ func damaged(path, format string, args ...any) error {
 // asDamage turns an error from reading a file that must exist into damage, unless the cause lies
 // elsewhere: in permissions, for example, or in a closed store.
 func asDamage(path string, err error) error {
-	var known *damage.Error
 	var errno syscall.Errno
 	switch {
-	case err == nil, errors.Is(err, errStopWalk), errors.As(err, &known):
+	case err == nil, errors.Is(err, errStopWalk), errors.As(err, new(*damage.Error)):
 		return err
 	case errors.Is(err, fs.ErrNotExist):
 		return damaged(path, "it is missing")

@@ -116,8 +116,7 @@ func (s Source) Records(ctx context.Context, from, to uint64) iter.Seq2[chain.Re
 		for e, err := range s.Reader.Watch(ctx, query) {
 			// The client verifies entries, too. If it refuses one, that is
 			// the chain's fault, not the connection's.
-			var bad *client.VerifyError
-			if errors.As(err, &bad) {
+			if bad, ok := errors.AsType[*client.VerifyError](err); ok {
 				err = &chain.BadEntryError{Sequence: bad.Sequence, Part: chain.PartRecord, Err: errors.New(bad.Problem)}
 			} else if err == nil && e.Sequence != next {
 				err = hidden(next)

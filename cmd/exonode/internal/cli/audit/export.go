@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -145,9 +146,7 @@ func (x *exporting) bounds() error {
 	if size == 0 {
 		return noGenesis(x.target.Ahead)
 	}
-	if x.to == 0 {
-		x.to = size
-	}
+	x.to = cmp.Or(x.to, size)
 	if x.to > size || x.from > x.to {
 		return cli.Usagef("the chain has %d entries: entries %d to %d are not all there", size, x.from, x.to)
 	}
@@ -183,8 +182,7 @@ func (x *exporting) write(ctx context.Context) error {
 	}
 	if _, err := chain.Verify(ctx, x, options); err != nil {
 		// A full disk says nothing about the entry.
-		var failed writeError
-		if errors.As(err, &failed) {
+		if failed, ok := errors.AsType[writeError](err); ok {
 			return failed.error
 		}
 		return err
@@ -259,8 +257,7 @@ func (x *exporting) begin() (err error) {
 
 // exportFailed returns the error of an export that wrote no file.
 func exportFailed(err error) error {
-	var file *fs.PathError
-	if errors.As(err, &file) {
+	if cli.Is[*fs.PathError](err) {
 		return cli.Failf(cli.CodeFile, "", "nothing was exported: %w", err)
 	}
 	return fmt.Errorf("nothing was exported: %w", err)

@@ -141,8 +141,7 @@ var untrusted = cli.ErrorCodes{
 
 // tilesFailed returns the error of an export that left the published log as it was.
 func tilesFailed(dir string, err error) error {
-	var fork *tiledir.ForkError
-	if errors.As(err, &fork) {
+	if fork, ok := errors.AsType[*tiledir.ForkError](err); ok {
 		file, pathErr := filepath.Abs(dir)
 		file += ".fork"
 		if pathErr == nil {

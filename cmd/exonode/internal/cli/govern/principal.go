@@ -237,8 +237,7 @@ func changePeople(a *cli.App, cmd *cobra.Command, done string, change func(conte
 
 // escalated returns the request that an operation became, if it requires approval.
 func escalated(err error) (request uint64, ok bool) {
-	var e *api.Error
-	if errors.As(err, &e) && e.Code == api.Escalated {
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.Escalated {
 		return e.Sequence, true
 	}
 	return 0, false

@@ -1,6 +1,7 @@
 package nodes
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -250,9 +251,7 @@ func fatal(logger *slog.Logger, exit func(int)) func(error) {
 				err = errors.Join(err, execSelf())
 			}
 			text, hint := cli.Describe(err)
-			if hint == "" {
-				hint = "check the disk, and restart the node"
-			}
+			hint = cmp.Or(hint, "check the disk, and restart the node")
 			logger.Error("the node must stop", "code", cli.CodeOf(err), "error", text, "hint", hint)
 			exit(cli.ExitFatal)
 		})

@@ -535,8 +535,7 @@ func (r *linesRun) refuse(at linePlace, err error) {
 			return
 		}
 		text, hint := cli.Describe(err)
-		var e *api.Error
-		if errors.As(err, &e) && !strings.Contains(text, e.Field) {
+		if e, ok := errors.AsType[*api.Error](err); ok && !strings.Contains(text, e.Field) {
 			text = e.Field + ": " + text
 		}
 		r.a.Note("%v: %s (%s)", at, cli.Visible(text), cli.CodeOf(err))
