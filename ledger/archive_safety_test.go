@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/archive"
 )
 
@@ -150,4 +151,40 @@ func TestRedactionWaitsForLeftovers(t *testing.T) {
 		}
 	}
 	restored.expect("", 1500, false)
+}
+
+// TestLeftoverDoesNotSplitUploads has more packs before another history's than one round verifies. The leftover must not
+// count as this chain's meanwhile.
+func TestLeftoverDoesNotSplitUploads(t *testing.T) {
+	old := newMember(t, nil, nil, 700, 800, 900, 1000)
+	old.commit(old.b.NextN(10, 40))
+	old.closeSegment()
+	old.sync()
+	restored := newMember(t, old.bucket, nil, 700, 800, 900, 1000)
+	restored.epoch = 7
+	restored.commit(restored.b.NextN(50, 41))
+	restored.closeSegment()
+	ok(t, restored.archiver.Bucket.Claim(t.Context(), old.archiver.Status().Listing, 7))
+	before := len(old.bucket.names(".headers"))
+	restored.expect("a history that this cluster has left", 1500, true)
+	if names := old.bucket.names(".headers"); len(names) != before+1 {
+		t.Errorf("one segment was uploaded, and %d packs became %q", before, names)
+	}
+}
+
+// TestWindowByAge moves the clock past the end of one segment after another.
+func TestWindowByAge(t *testing.T) {
+	m := newMember(t, nil, nil, 700, 800, 1000)
+	m.archiver.Window = archive.Window{Age: time.Hour}
+	evicted := uint64(0)
+	for _, end := range []uint64{607, 700, 800, 1000, 1500} {
+		h, err := chain.DecodeHeader(m.want[end-1].Header)
+		ok(t, err)
+		for _, beyond := range []time.Duration{0, 1} {
+			if m.archiver.Now = func() time.Time { return time.Unix(0, h.Time).Add(time.Hour + beyond) }; beyond > 0 {
+				evicted = end
+			}
+			m.expect("", evicted, false)
+		}
+	}
 }

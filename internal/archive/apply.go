@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -41,12 +40,14 @@ func (r *round) apply(ctx context.Context, a action) (counts bool, err error) {
 		return false, r.dropVersions(ctx, a.pack)
 	case claim:
 		r.behind = true
+		r.ForgetListing()
 		return false, r.write(ctx, func() error { return r.Bucket.Claim(ctx, r.listing, r.epoch) })
 	case upload:
 		// The headers go first, so that an interrupted upload never leaves payloads that erasures would miss.
 		r.behind = true
 		return false, r.put(ctx, &pack{Pack: Pack{Range: a.segment.Range}}, segments.Header, segments.Envelope)
 	case publish:
+		r.ForgetListing()
 		return false, r.write(ctx, func() error { return r.Bucket.PutCheckpoint(ctx, r.checkpoint, r.note, r.lockUntil()) })
 	case evict:
 		return r.evict(ctx, a.segment)
@@ -59,22 +60,11 @@ func (r *round) write(ctx context.Context, change func() error) error {
 	if !r.Leads(ctx) {
 		return errNotLeading
 	}
-	r.ForgetListing()
 	return change()
 }
 
 // verify downloads a pack, compares it with the chain, and sets its state. If nothing is missing, it saves the stub.
 func (r *round) verify(ctx context.Context, p *pack) error {
-	if p.stub == nil {
-		header, err := r.Files.Part(p.To-1, segments.Header)
-		if err != nil {
-			return r.Store.NoteDamage(err)
-		}
-		if r.Bucket.Name(p.Range, chain.HeaderHash(header)) != p.Name {
-			p.state = foreign
-			return nil
-		}
-	}
 	began, expiry, extra := time.Now(), r.Erasures.Expiry(), false
 	defer r.Files.Hold(p.Range)()
 	stub, err := r.Files.Expect(p.Range, p.Name, r.Store.Source(ctx))
@@ -126,6 +116,7 @@ func (r *round) replace(ctx context.Context, p *pack) error {
 // put uploads objects of a pack, in the given order, and then verifies it. That also finds the redactions that
 // came during the upload. If the pack has no name yet, put sets it.
 func (r *round) put(ctx context.Context, p *pack, parts ...segments.Part) error {
+	r.ForgetListing()
 	err := r.Store.WithDraft(ctx, p.Range, func(d *segments.Draft) (err error) {
 		p.Name = r.Bucket.Name(p.Range, d.Last)
 		for _, part := range parts {

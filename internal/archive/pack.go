@@ -36,6 +36,8 @@ type pack struct {
 	state packState
 	// stub is the stub that the survey found, or nil. It is also nil once a check has replaced that stub.
 	stub *segments.Segment
+	// named is set once its name has been compared with this node's chain.
+	named bool
 
 	// tags identifies the objects that were last checked. checked and expiry are the time and the expiry of that
 	// check. checked is zero if it took place before the node started.

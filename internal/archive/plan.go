@@ -46,8 +46,8 @@ type localSegment struct {
 	segments.Segment
 	// bytes is its size on this disk, or 0 if it has been evicted.
 	bytes int64
-	// old is set if it is beyond the window's age, and unreadable if its age is unknown.
-	old, unreadable bool
+	// old is set if it is beyond the window's age.
+	old bool
 }
 
 // actionKind says what to do.
@@ -227,7 +227,7 @@ func (s *snapshot) evictions() (list []action) {
 		case segment.To+KeepEntries > s.size:
 			return list
 		// Damage can keep a segment plain. It would seem to extend over its successor if that left the disk.
-		case segment.Tier != segments.Compressed, i > 0 && s.local[i-1].Tier == segments.Plain, segment.unreadable:
+		case segment.Tier != segments.Compressed, i > 0 && s.local[i-1].Tier == segments.Plain:
 		// Another epoch's leader may change the archive at will. A new node has no choice but to rely on it.
 		case !s.owns() && segment.From < s.head:
 		// During a catch-up, a start also needs the end of the chain, and the first staged entry.
@@ -249,7 +249,7 @@ func (s *snapshot) copiesOf(segment segments.Range) (list []*pack) {
 	for ; i < len(s.packs) && s.packs[i].From < segment.To; i++ {
 		switch p := s.packs[i]; {
 		case !p.ours() || !p.Overlaps(segment):
-		case p.From > next, p.state == wrong, p.retries[verify].err != nil, p.retries[replace].err != nil:
+		case p.From > next, p.state == wrong, p.state != oldVersions && p.retries[s.correction(p)].err != nil:
 			return nil
 		// Staged entries can be dropped, and with them a stub that reaches back into the chain.
 		case p.From < s.head && s.head < p.To:

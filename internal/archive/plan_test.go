@@ -107,6 +107,7 @@ func TestPlan(t *testing.T) {
 		{"a recent surplus", surplus, func(s *snapshot, p *pack) { evicted(s); p.since = s.now }, "replace", ""},
 		{"wholly ahead", ahead, func(s *snapshot, p *pack) { evicted(s); p.From, p.To = s.size, s.size+5 }, "problem:erasure", "clean"},
 		{"a failed download", unchecked, func(_ *snapshot, p *pack) { p.retries[verify] = refused }, "verify problem:unavailable", "verify problem:unavailable"},
+		{"a failed replacement", surplus, func(s *snapshot, p *pack) { p.retries[replace], p.since = refused, s.now }, "replace problem:unavailable", "evict 0-100"},
 		{"downloads that keep failing", unchecked, func(s *snapshot, p *pack) {
 			p.retries[verify] = refused.after(refused.err, s.now.Add(-time.Hour)).after(refused.err, s.now)
 		}, "problem:unavailable", "problem:unavailable"},

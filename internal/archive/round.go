@@ -27,17 +27,19 @@ type round struct {
 
 // run plans and acts until the plan has nothing new, and returns that plan. An error ends the round early.
 func (r *round) run(ctx context.Context) (plan, error) {
-	isTried := func(a action) bool { return r.tried[a] }
 	for {
 		p := r.plan()
-		actions := slices.DeleteFunc(p.corrections, isTried)
+		actions := slices.DeleteFunc(p.corrections, r.skips)
 		if len(actions) == 0 {
-			actions = slices.DeleteFunc(p.transfers, isTried)
+			actions = slices.DeleteFunc(p.transfers, r.skips)
 		}
 		if len(actions) == 0 {
 			return p, nil
 		}
 		for _, a := range actions {
+			if r.skips(a) {
+				continue
+			}
 			if err := r.attempt(ctx, a); err != nil {
 				return r.plan(), err
 			}
@@ -45,18 +47,21 @@ func (r *round) run(ctx context.Context) (plan, error) {
 	}
 }
 
-// attempt applies an action if the round has room for it, and notes its failure.
+// skips reports whether the round has tried an action, or takes no more of its kind.
+func (r *round) skips(a action) bool {
+	if !r.tried[a] && r.counted[a.kind] == roundPacks {
+		r.behind = true
+		return true
+	}
+	return r.tried[a] || r.failures[a.kind] != nil
+}
+
+// attempt applies an action, and notes its failure.
 //
 // If a correction fails, perhaps because its pack is in cold storage, the other packs still get their turn. But if the
 // failures take long, the bucket is probably down, and attempt returns the error.
 func (r *round) attempt(ctx context.Context, a action) error {
 	r.tried[a] = true
-	if r.counted[a.kind] == roundPacks {
-		r.behind = true
-	}
-	if r.counted[a.kind] == roundPacks || r.failures[a.kind] != nil {
-		return nil
-	}
 	began := time.Now()
 	counts, err := r.apply(ctx, a)
 	if counts {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -91,7 +92,8 @@ func (a *Archiver) classify(p *pack, size uint64, redacted []segments.Place) {
 		p.state = headersOnly
 	case p.stub == nil && p.To > size:
 		p.state = ahead
-	case p.state == foreign:
+	case p.state == foreign, p.stub == nil && !p.named && a.isForeign(p):
+		p.state = foreign
 	case p.state == wrong && unchanged:
 		p.harmless = a.wasClean(p, redacted)
 	case p.complete() && unchanged && p.stub != nil && !a.expectsGone(*p.stub, redacted, expiry, p.expiry):
@@ -99,6 +101,14 @@ func (a *Archiver) classify(p *pack, size uint64, redacted []segments.Place) {
 	default:
 		p.state = unchecked
 	}
+}
+
+// isForeign reports whether a pack's name shows that it has other entries than this node. If the entry can't be read,
+// the pack's check reports that.
+func (a *Archiver) isForeign(p *pack) bool {
+	header, err := a.Files.Part(p.To-1, segments.Header)
+	p.named = err == nil
+	return p.named && a.Bucket.Name(p.Range, chain.HeaderHash(header)) != p.Name
 }
 
 // wasClean reports whether a pack's stub shows that it was verified, and that none of its envelopes has gone since.
@@ -129,19 +139,27 @@ func (a *Archiver) expectsGone(stub segments.Segment, redacted []segments.Place,
 func (a *Archiver) localSegments(size uint64) ([]localSegment, error) {
 	list, err := a.Files.Below(size)
 	local := make([]localSegment, len(list))
-	ageing := a.Window.Age != 0 // times ascend, so no later segment is old once one isn't
+	young := 0
+	if a.Window.Age != 0 {
+		young = sort.Search(len(list), func(i int) bool { return !a.beginsOld(list[i:]) })
+	}
 	for i, segment := range list {
-		l := &local[i]
-		if l.Segment = segment; a.Window == (Window{}) || segment.Tier == segments.Archived {
-			continue
-		}
-		if l.bytes = a.Files.Bytes(segment); ageing && segment.Tier == segments.Compressed {
-			newest, err := a.Files.Newest(segment)
-			if l.unreadable = a.Store.NoteDamage(err) != nil; !l.unreadable { // otherwise, the repair reports it
-				l.old = a.Now().Sub(time.Unix(0, newest)) > a.Window.Age
-				ageing = l.old
-			}
+		if local[i].Segment = segment; a.Window != (Window{}) && segment.Tier != segments.Archived {
+			local[i].bytes, local[i].old = a.Files.Bytes(segment), i < young
 		}
 	}
 	return local, err
+}
+
+// beginsOld reports whether the first compressed segment of a list whose age can be read is beyond the window's age.
+func (a *Archiver) beginsOld(list []segments.Segment) bool {
+	for _, segment := range list {
+		if segment.Tier != segments.Compressed {
+			continue
+		}
+		if newest, err := a.Files.Newest(segment); a.Store.NoteDamage(err) == nil { // otherwise, the repair reports it
+			return a.Now().Sub(time.Unix(0, newest)) > a.Window.Age
+		}
+	}
+	return false
 }
