@@ -144,7 +144,7 @@ func (k *compressor) due(segment segments.Segment, expiry *chain.Expiry) (bool, 
 // redact rewrites the compressed segments that have redacted envelopes, and forgets the redactions that are done.
 func (k *compressor) redact(ctx context.Context) (failure error) {
 	s := k.store
-	defer s.erasures.Segments.Attend()()
+	defer s.erasures.Segments.BeginRedactions()()
 	if len(s.erasures.Redacted()) == 0 {
 		return nil
 	}

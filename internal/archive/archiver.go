@@ -103,7 +103,7 @@ func (a *Archiver) Run(ctx context.Context) {
 // Round does one round, and reports whether the next one should follow at once.
 func (a *Archiver) Round(ctx context.Context) (behind bool) {
 	check, r := a.Erasures.Archive.Begin(), round{Archiver: a, tried: map[action]bool{}}
-	defer a.Erasures.Archive.Attend()()
+	defer a.Erasures.Archive.BeginRedactions()()
 	var outcome plan
 	var err error
 	if r.snapshot, err = a.survey(ctx); err == nil {

@@ -3,5 +3,5 @@
 //
 // A node starts with Lock, Repair, OpenOutbox, OpenStores and OpenState, in that order.
 //
-// The package uses no network, and imports transport only for keys and incarnations. Package node is its only caller.
+// The package has no network code, and imports transport only for keys and incarnations. Package node calls it.
 package datadir

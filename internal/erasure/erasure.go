@@ -102,8 +102,8 @@ func (t *Tracker) SetExpiry(x *chain.Expiry) {
 type Copies struct {
 	tracker *Tracker
 	wake    chan struct{}
-	// attended is what Tracker.redactions was when the goroutine last began to attend to redactions.
-	attended atomic.Uint64
+	// handled is what Tracker.redactions was when the goroutine last began to work on redactions.
+	handled atomic.Uint64
 
 	// due counts the erasures that concern the place, and verified those that a check has covered.
 	due, verified uint64
@@ -162,10 +162,10 @@ func (c *Copies) SetObstacle(err error) {
 }
 
 // Urgent reports whether a redaction waits for the goroutine, which then shouldn't rest.
-func (c *Copies) Urgent() bool { return c.attended.Load() != c.tracker.redactions.Load() }
+func (c *Copies) Urgent() bool { return c.handled.Load() != c.tracker.redactions.Load() }
 
-// Attend begins work on the redactions so far. They stop being urgent when done is called, whatever the result.
-func (c *Copies) Attend() (done func()) {
+// BeginRedactions begins work on the redactions so far. They stop being urgent when done is called, whatever the result.
+func (c *Copies) BeginRedactions() (done func()) {
 	redactions := c.tracker.redactions.Load()
-	return func() { c.attended.Store(redactions) }
+	return func() { c.handled.Store(redactions) }
 }

@@ -40,6 +40,16 @@ func TestNodeReadsWithContext(t *testing.T) {
 	check := func(pkg, planted string) []string {
 		return findUnboundedReads(t, pkg, planted, forbidden, func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })
 	}
+	// These need payloads that a later sweep has expired: the replay, and peers that catch up.
+	var stored []string
+	eachFile(t, []string{"node", "internal", "server"}, func(name string, source []byte, _ *ast.File) {
+		if containsAny(source, ".Stored()") {
+			stored = append(stored, name)
+		}
+	})
+	if !slices.Equal(stored, []string{"node/checkpoint.go", "node/peers.go"}) {
+		t.Errorf("these files read expired payloads: %v", stored)
+	}
 	checked, imports := 0, readImports(t)
 	for _, pkg := range slices.Sorted(maps.Keys(imports)) {
 		if (within(pkg, "node") || pkg == "internal/datadir") && slices.Contains(imports[pkg], module+"ledger") {
