@@ -188,3 +188,14 @@ func TestWindowByAge(t *testing.T) {
 		}
 	}
 }
+
+// TestEvictionPastDamage damages a segment after its upload, on a node without peers. After a restart, its pack can't be
+// compared with it. The later segments must still leave the disk.
+func TestEvictionPastDamage(t *testing.T) {
+	m := newMember(t, nil, nil)
+	m.archiver.Window = archive.Window{}
+	m.expect("", 0, false)
+	m = m.join(m.bucket)
+	ok(t, replaceFile(m.disk, "ledger/entries", "0000000000000000-0000000000000606.headers", nil), m.files.Reopen())
+	m.expect("", 893, false)
+}

@@ -228,6 +228,8 @@ func (s *snapshot) evictions() (list []action) {
 			return list
 		// Damage can keep a segment plain. It would seem to extend over its successor if that left the disk.
 		case segment.Tier != segments.Compressed, i > 0 && s.local[i-1].Tier == segments.Plain:
+		// Reading its packs back would fail, and keep the later segments waiting.
+		case slices.ContainsFunc(s.damaged, segment.Overlaps):
 		// Another epoch's leader may change the archive at will. A new node has no choice but to rely on it.
 		case !s.owns() && segment.From < s.head:
 		// During a catch-up, a start also needs the end of the chain, and the first staged entry.
