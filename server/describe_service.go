@@ -240,7 +240,9 @@ func (s *service) target(ctx context.Context, state gates.State, kind string, pa
 	}
 	if p, ok := describe.Payload[catalog.GovernanceVeto](kind, payload); ok {
 		seq, _ := strconv.ParseUint(p.Target, 10, 64) // no request has sequence 0
-		if r, shown, _ := s.node.pending(ctx, state, seq); shown {
+		if r, shown, err := s.node.pending(ctx, state, seq); err != nil {
+			return lines("target", "not shown: "+err.Error())
+		} else if shown {
 			return lines("vetoes", describe.Title(r.Workspace, r.Kind, r.Subject), "by", r.Actor)
 		}
 		return unseen

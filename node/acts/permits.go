@@ -84,14 +84,14 @@ func (a *Acts) sealLinked(ctx context.Context, caller nodeapi.Caller, l linkedPe
 }
 
 // sameArgs reports whether a permit with an args_hash is for the arguments of an Authorization.
-func (a *Acts) sameArgs(ctx context.Context, argsHash string, q *nodeapi.Authorization) bool {
+func (a *Acts) sameArgs(ctx context.Context, argsHash string, q *nodeapi.Authorization) (bool, error) {
 	seq, link := gates.CallOf(argsHash)
 	if !link {
-		return argsHash == q.ArgsHash
+		return argsHash == q.ArgsHash, nil
 	}
 	call, err := a.entry(ctx, seq)
 	arguments, wrong := readObject("arguments", q.Arguments)
-	return err == nil && wrong == nil && call.Envelope != nil && arguments.sameArguments(call.Envelope.Payload)
+	return err == nil && wrong == nil && call.Envelope != nil && arguments.sameArguments(call.Envelope.Payload), err
 }
 
 // authorized returns the answer for an ID that was used before.
@@ -115,10 +115,15 @@ func (a *Acts) authorized(ctx context.Context, slot chain.Slot, q nodeapi.Author
 	}
 	if envelope != nil { // otherwise, it was decided just now, and the caller retries
 		var by catalog.GovernancePermit // governance.warn has the same fields
-		switch err := json.Unmarshal(envelope.Payload, &by); {
+		err := json.Unmarshal(envelope.Payload, &by)
+		same := by.Workspace == q.Workspace && by.Kind == q.Kind && by.Subject == q.Subject && by.Source == q.Source
+		if err == nil && same {
+			same, err = a.sameArgs(ctx, by.ArgsHash, &q)
+		}
+		switch {
 		case err != nil:
 			return none, 0, err
-		case by.Workspace != q.Workspace || by.Kind != q.Kind || by.Subject != q.Subject || by.Source != q.Source || !a.sameArgs(ctx, by.ArgsHash, &q):
+		case !same:
 			return none, 0, errorAt(seq, api.Conflict, "this id is already used by a permit for a different operation", "use a new id")
 		case by.Call != q.Call && pending:
 			return none, 0, errorAt(seq, api.Taken, "another call is waiting for this permit", fmt.Sprintf("if that call has ended, run `exonode request withdraw %d` and retry with a new id", seq))
