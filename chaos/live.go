@@ -132,11 +132,11 @@ func (s *session) live() Live {
 	defer s.mu.Unlock()
 	s.watch()
 	out.Command = s.command
-	out.Cut, out.Bad, out.Timeline = s.course.last.Cut, s.course.last.Bad, append([]Moment{}, s.course.timeline...)
-	for _, n := range s.course.last.Nodes {
+	out.Cut, out.Bad, out.Timeline = s.timeline.last.Cut, s.timeline.last.Bad, append([]Moment{}, s.timeline.moments...)
+	for _, n := range s.timeline.last.Nodes {
 		if i := slices.Index(names, n.Name); i >= 0 {
 			out.Nodes = append(out.Nodes, LiveNode{
-				Name: n.Name, API: addrs[i], State: stateOf(n), Leader: n.Leader, Term: n.Term, Size: n.Size, States: slices.Clone(s.course.states[n.Name]),
+				Name: n.Name, API: addrs[i], State: stateOf(n), Leader: n.Leader, Term: n.Term, Size: n.Size, States: slices.Clone(s.timeline.states[n.Name]),
 				Damaged: slices.Contains(damaged, n.Name),
 			})
 		}

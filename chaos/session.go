@@ -32,12 +32,12 @@ type session struct {
 	// commandFor is Hooks.Command, and never nil.
 	commandFor func(dir string) string
 
-	mu      sync.Mutex // guards the fields below
-	course  course
-	script  script
-	watched time.Time // the last request for the state
-	command string    // from commandFor, when watching began
-	answers []*answer // oldest first
+	mu       sync.Mutex // guards the fields below
+	timeline timeline
+	script   script
+	watched  time.Time // the last request for the state
+	command  string    // from commandFor, when watching began
+	answers  []*answer // oldest first
 }
 
 // answer is the result of a request for an action.
@@ -54,7 +54,7 @@ func newSession(c *Controller, command func(dir string) string) *session {
 	s.probes = newProbes(func(at time.Time, text string) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.course.resumed(at, text)
+		s.timeline.resumed(at, text)
 	})
 	return s
 }
@@ -100,11 +100,11 @@ func (s *session) observe(ctx context.Context) {
 			sample := s.control.Sample(ctx)
 			sampled = time.Now()
 			s.mu.Lock()
-			s.course.observe(sampled, sample)
+			s.timeline.observe(sampled, sample)
 			s.mu.Unlock()
 			for _, r := range s.control.examine(ctx) {
 				s.mu.Lock()
-				s.course.add(Moment{At: time.Now(), Kind: momentHeal, Text: r.text})
+				s.timeline.add(Moment{At: time.Now(), Kind: momentHeal, Text: r.text})
 				s.mu.Unlock()
 			}
 		}
@@ -116,7 +116,7 @@ func (s *session) notice() {
 	s.mu.Lock()
 	now := time.Now()
 	moments := s.script.follow(now, s.control.Active(), s.control.Names())
-	s.course.add(moments...)
+	s.timeline.add(moments...)
 	s.mu.Unlock()
 	if len(moments) > 0 {
 		s.probes.recount(now)
@@ -135,7 +135,7 @@ func (s *session) obey(ctx context.Context, request io.Reader) (string, error) {
 	case a.breaks() && !Lasts(a.Verb): // the controller doesn't list them as active
 		s.mu.Lock()
 		s.script.add(step{action: a, at: began, until: began})
-		s.course.add(Moment{At: began, Kind: momentFault, Text: text, Action: a.String()})
+		s.timeline.add(Moment{At: began, Kind: momentFault, Text: text, Action: a.String()})
 		s.mu.Unlock()
 	case a.breaks():
 		s.probes.recount(time.Now()) // only now do all nodes have the fault

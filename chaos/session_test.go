@@ -56,15 +56,15 @@ func TestSessionAsScenario(t *testing.T) {
 }
 
 func TestLongSessionStaysSmall(t *testing.T) {
-	s, c, now := script{nodes: 3}, course{}, time.Now()
+	s, c, now := script{nodes: 3}, timeline{}, time.Now()
 	isolate, _ := ParseAction("isolate n1")
 	for id := 1; id <= 2*maxSteps; id++ {
 		c.add(s.follow(now, []Active{{Action: isolate, ID: id, groups: isolate.Groups, since: now}}, nil)...)
 		c.observe(now, history.Sample{Nodes: []history.NodeSample{{Name: "n1", Up: id%2 == 0}}})
 		now = now.Add(time.Hour)
 	}
-	if len(s.steps) != maxSteps || len(c.timeline) != maxMoments || len(c.states["n1"]) > 2 {
-		t.Errorf("%d steps, %d moments, %d states", len(s.steps), len(c.timeline), len(c.states["n1"]))
+	if len(s.steps) != maxSteps || len(c.moments) != maxMoments || len(c.states["n1"]) > 2 {
+		t.Errorf("%d steps, %d moments, %d states", len(s.steps), len(c.moments), len(c.states["n1"]))
 	}
 	file, err := s.file(now)
 	if want := fmt.Sprintf("length: %v\n", leadIn+maxSteps*longestWait+leadOut); err != nil || !strings.Contains(string(file), want) {
@@ -111,7 +111,7 @@ func TestProbesNeedAWatcher(t *testing.T) {
 
 func TestTimeline(t *testing.T) {
 	// Each word is a node: its leader and term, or its state.
-	var c course
+	var c timeline
 	for i, line := range []string{"n1/2 n1/2 n1/2", "n1/2 -/2 n1/2", "n1/2 -/2 -/2", "-/2 n3/3 n3/3", "-/2 silent n3/3", "-/2 silent n3/3", "n3/3 n3/3 n3/3", "n3/3 n3/3 down", "n1/4 n1/4 n1/4"} {
 		var s history.Sample
 		for k, word := range strings.Fields(line) {
@@ -127,7 +127,7 @@ func TestTimeline(t *testing.T) {
 		t.Errorf("n2 isn't silent from its second missed sample on: %v", states)
 	}
 	var got []string
-	for _, m := range c.timeline {
+	for _, m := range c.moments {
 		got = append(got, m.Text)
 	}
 	want := []string{

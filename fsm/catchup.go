@@ -278,7 +278,7 @@ func (c *Catchup) resume(staged chain.Head) error {
 
 // fetch fetches, checks and stages the entries before to.
 func (c *Catchup) fetch(ctx context.Context, to uint64) error {
-	chunk := newChunk(c, foresight(ctx, c.fetcher))
+	chunk := newChunk(c, lazySweeps(ctx, c.fetcher))
 	for record, err := range c.fetcher.Fetch(ctx, c.at.Size, to) {
 		if err == nil {
 			err = chunk.add(&record)

@@ -22,8 +22,8 @@ type sweepSource interface {
 	Foresee(ctx context.Context) (*chain.Expiry, error)
 }
 
-// foresight returns a function that asks a source for its sweeps when it is first called.
-func foresight(ctx context.Context, source any) func() *chain.Expiry {
+// lazySweeps returns a function that asks a source for its sweeps when it is first called.
+func lazySweeps(ctx context.Context, source any) func() *chain.Expiry {
 	var expiry *chain.Expiry
 	from, ask := source.(sweepSource)
 	return func() *chain.Expiry {

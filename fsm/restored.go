@@ -21,7 +21,7 @@ func (f *FSM) Import(ctx context.Context, source chain.Source, head chain.Head, 
 	if err := c.locked(func() error { return c.resume(f.cfg.Staging.Staged()) }); err != nil {
 		return err
 	}
-	chunk := newChunk(c, foresight(ctx, source))
+	chunk := newChunk(c, lazySweeps(ctx, source))
 	keep := func() error {
 		if err := chunk.stage(); err != nil {
 			return err

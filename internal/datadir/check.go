@@ -87,7 +87,7 @@ func (d *Dir) check(known []*damage.Error) (*findings, error) {
 	return e, nil
 }
 
-// checkSums loads the inventory, and checks the small files.
+// checkSums loads the checksum list, and checks the small files.
 func (d *Dir) checkSums(e *findings) error {
 	if !d.NoChecksums {
 		if err := e.note(d.loadSums()); err != nil {
@@ -127,7 +127,7 @@ func (d *Dir) foundBefore(r *catalog.ClusterRepair) *damage.Error {
 	return &damage.Error{Path: d.Path(r.File), Remedy: damage.Remedy(r.Remedy), Err: errors.New(r.Found)}
 }
 
-// checkSmallFiles checks the files in the inventory. It may run while the node does.
+// checkSmallFiles checks the files in the checksum list. It may run while the node does.
 func (d *Dir) checkSmallFiles(e *findings) error {
 	found, err := d.files.Check()
 	if err != nil {
@@ -138,7 +138,7 @@ func (d *Dir) checkSmallFiles(e *findings) error {
 }
 
 // checkOutbox may run while the node does. A node creates its outbox before its
-// inventory, so the inventory shows that one must exist.
+// checksum list, so the list shows that one must exist.
 func (d *Dir) checkOutbox(e *findings) error {
 	dir := d.Path(OutboxDir)
 	err := outbox.Check(dir, d.OutboxOptions)
@@ -254,7 +254,7 @@ func describes(m *fsm.Manifest, meta fsm.Meta) bool {
 }
 
 // checkOwnID returns a *damage.Error if the chain knows this node's incarnation under another ID. Before the
-// inventory is in force, nothing else notices a changed bit in the key.
+// checksum list is in force, nothing else notices a changed bit in the key.
 func (d *Dir) checkOwnID() error {
 	for _, server := range d.FSM.View().Configuration().Servers {
 		if id, incarnation, _ := strings.Cut(server.ID, "."); incarnation == d.Incarnation && id != d.Identity.NodeID() {

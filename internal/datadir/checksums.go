@@ -25,7 +25,7 @@ var (
 	errChanged = errors.New("it does not match its checksum")
 )
 
-// checksums is the inventory of a directory's small files, and their file system. It shows that such a file has
+// checksums lists a directory's small files, and is their file system. It shows that such a file has
 // changed or is missing, whatever the file's own format. Until it is in force, it only
 // passes calls on. From then on, it checks each read and records each change. Safe for concurrent use.
 //
@@ -40,21 +40,21 @@ type checksums struct {
 	rules []sumRule
 
 	mu sync.Mutex // guards listed, and serialises changes of the files
-	// listed is the content of sumsFile, by slash-separated name. It is nil until the inventory is in force.
+	// listed is the content of sumsFile, by slash-separated name. It is nil until the checksum list is in force.
 	listed map[string]sumEntry
 }
 
-// sumRule says that the files with a name belong in the inventory, and how damage to them is repaired.
+// sumRule says that the files with a name belong in the checksum list, and how damage to them is repaired.
 type sumRule struct {
 	// Pattern is relative to the directory, in the syntax of path.Match.
 	Pattern string
 	Remedy  damage.Remedy
 }
 
-// newChecksums returns an inventory that isn't in force. It doesn't touch the disk.
+// newChecksums returns a checksum list that isn't in force. It doesn't touch the disk.
 func newChecksums(dir string, rules []sumRule) *checksums { return &checksums{dir: dir, rules: rules} }
 
-// Load reads the inventory's file, and puts it in force. If the file is missing or damaged, the error is a
+// Load reads the checksum list's file, and puts it in force. If the file is missing or damaged, the error is a
 // *damage.Error.
 func (v *checksums) Load() (err error) {
 	v.mu.Lock()
@@ -63,7 +63,7 @@ func (v *checksums) Load() (err error) {
 	return err
 }
 
-// Lists reports whether the inventory has a name.
+// Lists reports whether the checksum list has a name.
 func (v *checksums) Lists(name string) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -91,14 +91,14 @@ func (v *checksums) readListed() (map[string]sumEntry, error) {
 	return listed, nil
 }
 
-// InForce reports whether the inventory checks and records files.
+// InForce reports whether the checksum list checks and records files.
 func (v *checksums) InForce() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.listed != nil
 }
 
-// Check reads the inventory and all listed files from the disk, and returns those that are damaged. It
+// Check reads the checksum list and all listed files from the disk, and returns those that are damaged. It
 // changes nothing. Errors that say nothing about a file's content, such as missing permissions, end it.
 func (v *checksums) Check() (found []*damage.Error, err error) {
 	v.mu.Lock()
@@ -122,7 +122,7 @@ func (v *checksums) Check() (found []*damage.Error, err error) {
 	return found, nil
 }
 
-// Adopt puts the inventory in force, and lists all unlisted files with their current content,
+// Adopt puts the checksum list in force, and lists all unlisted files with their current content,
 // except the named ones.
 func (v *checksums) Adopt(except ...string) error {
 	v.mu.Lock()
@@ -190,7 +190,7 @@ func (v *checksums) ReadFile(path string) ([]byte, error) {
 	return v.readChecked(name)
 }
 
-// Rename implements durable.FS. If the inventory can't be written before a listed file is replaced, the
+// Rename implements durable.FS. If the checksum list can't be written before a listed file is replaced, the
 // error wraps durable.ErrUnwritten.
 func (v *checksums) Rename(from, to string) error {
 	v.mu.Lock()
@@ -240,7 +240,7 @@ func (v *checksums) Remove(path string) error {
 
 func (v *checksums) path(name string) string { return filepath.Join(v.dir, filepath.FromSlash(name)) }
 
-// covers returns a file's name in the inventory, and whether it must be listed. The caller holds mu.
+// covers returns a file's name in the checksum list, and whether it must be listed. The caller holds mu.
 func (v *checksums) covers(path string) (name string, ok bool) {
 	name, err := filepath.Rel(v.dir, path)
 	name = filepath.ToSlash(name)
@@ -305,7 +305,7 @@ func (v *checksums) unlist(path string) error {
 	return v.store(next)
 }
 
-// store replaces the inventory's file. The caller holds mu.
+// store replaces the checksum list's file. The caller holds mu.
 func (v *checksums) store(next map[string]sumEntry) error {
 	if err := durable.Replace(v.OS, v.path(sumsFile), encodeSums(next)); err != nil {
 		return err

@@ -24,7 +24,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// filled returns an inventory in force, with an adopted file, a created one and a replaced one.
+// filled returns a checksum list in force, with an adopted file, a created one and a replaced one.
 func filled(t *testing.T) (*checksums, string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -110,7 +110,7 @@ func TestChangeAndDrop(t *testing.T) {
 	must(t, v.Drop(filepath.Join(dir, "created.json")))
 	v, found := restart(t, dir)
 	if len(found) > 0 || v.Lists("created.json") || !v.Expects("adopted.key", []byte("the next key")) || v.Expects("adopted.key", []byte("a key")) {
-		t.Errorf("found %v, or the inventory is out of date", found)
+		t.Errorf("found %v, or the checksum list is out of date", found)
 	}
 }
 

@@ -87,7 +87,7 @@ type Dir struct {
 }
 
 func newDataDir(path string) *Dir {
-	return &Dir{Config: Config{DataDir: path}, files: newInventory(path)}
+	return &Dir{Config: Config{DataDir: path}, files: layoutChecksums(path)}
 }
 
 // Path returns the path of a name in the directory.
@@ -117,7 +117,7 @@ func Lock(cfg Config) (_ *Dir, err error) {
 			return nil, AccessError(path, err)
 		}
 	}
-	d := &Dir{Config: cfg, files: newInventory(path)}
+	d := &Dir{Config: cfg, files: layoutChecksums(path)}
 	// Check before writing anything: a directory that isn't ours must stay unchanged.
 	if _, err := d.inspect(genesis); err != nil {
 		return nil, err
@@ -155,7 +155,7 @@ func (d *Dir) makeParts() error {
 }
 
 // inspect reports whether the directory is new. It returns an error if the directory isn't for
-// this cluster. If FORMAT is damaged, the inventory tells, and the node repairs the file.
+// this cluster. If FORMAT is damaged, the checksum list tells, and the node repairs the file.
 func (d *Dir) inspect(genesis string) (fresh bool, err error) {
 	format, err := os.ReadFile(d.Path(formatFile))
 	listed := newDataDir(d.DataDir)

@@ -19,14 +19,14 @@ func TestDocs(t *testing.T) {
 	contents := "| path | contents | when the node rejoins |\n| --- | --- | --- |\n"
 	checks := "| file | how damage is found | remedy | what can't be detected |\n| --- | --- | --- | --- |\n"
 	for _, r := range layout {
-		paths, fate, checked := "`"+strings.Join(r.patterns(), "`, `")+"`", "set aside", r.checked
+		paths, onSetAside, checked := "`"+strings.Join(r.patterns(), "`, `")+"`", "set aside", r.checked
 		if r.stays {
-			fate = "stays"
+			onSetAside = "stays"
 		}
 		if r.summed {
 			checked = sumsFile
 		}
-		contents += fmt.Sprintf("| %s | %s | %s |\n", paths, r.purpose, fate)
+		contents += fmt.Sprintf("| %s | %s | %s |\n", paths, r.purpose, onSetAside)
 		remedy := string(r.remedy) + r.note
 		switch {
 		case r.purpose != "" && checked != "" && remedy != "":

@@ -56,7 +56,7 @@ func (s *survivor) describeDamage() (lines []string) {
 }
 
 // dropDamaged removes the damaged files, and stores the records of all damage for the node's next start. If
-// the inventory itself was damaged, the new one lists the files as they are. The node is alone from now on.
+// the checksum list itself was damaged, the new one lists the files as they are. The node is alone from now on.
 func (s *survivor) dropDamaged() (err error) {
 	if s.repairs, err = readRepairLog(s.Dir); err != nil {
 		return err

@@ -50,7 +50,7 @@ type repairLog struct {
 	state repairState
 }
 
-// readRepairLog reads the file. If it is damaged, the log is empty; the inventory reports that.
+// readRepairLog reads the file. If it is damaged, the log is empty; the checksum list reports that.
 func readRepairLog(dir *Dir) (*repairLog, error) {
 	l := &repairLog{dir: dir, added: make(chan struct{}, 1)}
 	b, err := dir.IntactFiles().ReadFile(dir.Path(repairsFile))

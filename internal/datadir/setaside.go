@@ -89,7 +89,7 @@ func (d *Dir) moveOwnFiles() error {
 			return err
 		}
 	}
-	d.files = newInventory(d.DataDir)
+	d.files = layoutChecksums(d.DataDir)
 	if format, _ := os.ReadFile(d.Path(formatFile)); formatRules(format) >= gates.RepairRules {
 		if err := d.files.Adopt(); err != nil {
 			return err

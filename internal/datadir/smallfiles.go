@@ -16,8 +16,8 @@ import (
 	"github.com/exonode/exonode/transport"
 )
 
-// newInventory returns the inventory of a data directory, which isn't in force yet.
-func newInventory(dir string) *checksums {
+// layoutChecksums returns the checksums for the files that layout marks as summed. They aren't in force yet.
+func layoutChecksums(dir string) *checksums {
 	var rules []sumRule
 	for _, r := range layout {
 		for _, pattern := range r.patterns() {
@@ -52,12 +52,12 @@ func formatRules(format []byte) uint64 {
 	return rules
 }
 
-// loadSums puts the inventory in force if the directory has reached gates.RepairRules. Two files show
-// that, so that damage to one of them can't turn the checks off: FORMAT has the version, and the inventory
-// lists FORMAT. The error is a *damage.Error if the inventory is damaged or missing.
+// loadSums puts the checksum list in force if the directory has reached gates.RepairRules. Two files show
+// that, so that damage to one of them can't turn the checks off: FORMAT has the version, and the checksum list
+// lists FORMAT. The error is a *damage.Error if the checksum list is damaged or missing.
 func (d *Dir) loadSums() error {
 	format, _ := os.ReadFile(d.Path(formatFile)) // inspect reports errors
-	files, required := newInventory(d.DataDir), formatRules(format) >= gates.RepairRules
+	files, required := layoutChecksums(d.DataDir), formatRules(format) >= gates.RepairRules
 	switch err := files.Load(); {
 	case err == nil && (required || files.Lists(formatFile)):
 		d.files = files
@@ -67,8 +67,8 @@ func (d *Dir) loadSums() error {
 	return nil
 }
 
-// beginSums lists the small files that the inventory lacks, and raises the format. The commit point of the
-// migration is the new FORMAT. After a crash before it, the inventory doesn't count: an older build may
+// beginSums lists the small files that the checksum list lacks, and raises the format. The commit point of the
+// migration is the new FORMAT. After a crash before it, the checksum list doesn't count: an older build may
 // have changed the files.
 func (d *Dir) beginSums(rules uint64) error {
 	if err := d.files.Adopt(formatFile); err != nil {
@@ -83,8 +83,8 @@ func (d *Dir) beginSums(rules uint64) error {
 	return nil
 }
 
-// intactFormat returns what FORMAT must contain according to the inventory. It returns nil if the
-// inventory has no such content for this cluster and build.
+// intactFormat returns what FORMAT must contain according to the checksum list. It returns nil if the
+// checksum list has no such content for this cluster and build.
 func (d *Dir) intactFormat(genesis string) []byte {
 	for rules := uint64(gates.NewestRules); rules >= gates.RepairRules; rules-- {
 		if b := fmt.Appendf(nil, "%s%d\n%s\n", dataFormat, rules, genesis); d.files.Expects(formatFile, b) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// The inventory is text. After the header, each line has two checksums and a name. The file must match
+// The checksum list is text. After the header, each line has two checksums and a name. The file must match
 // one of them: the first is that of its newest content, the second that of the content it replaces. The
 // last line is the checksum of all previous lines. A checksum is the first 8 bytes of SHA-256, in hex.
 //

@@ -30,8 +30,8 @@ func wantFiles(t *testing.T, dir string, want ...string) {
 	}
 }
 
-// TestSweep checks that RemoveLeftovers removes what killed commands left, and nothing else.
-func TestSweep(t *testing.T) {
+// TestRemoveLeftovers checks that RemoveLeftovers removes what killed commands left, and nothing else.
+func TestRemoveLeftovers(t *testing.T) {
 	dir := t.TempDir()
 	live, err := NewTempDir(dir, "live")
 	must(t, err)

@@ -20,7 +20,8 @@ import (
 var (
 	// ErrNoAnchor: the policy has no log with the chain's name, or the chain never had the log
 	// key or the voters that the policy names. The latter happens if two clusters were created
-	// from the same genesis document.
+	// from the same genesis document. The "anchor" is what ties the policy to the chain: that
+	// name, log key and voters.
 	ErrNoAnchor = errors.New("the trust file belongs to another log")
 	// ErrUnsigned: no checkpoint proves that the chain is the one that the policy's signers
 	// know. The keys and voters named in a chain prove nothing: anyone can write them.

@@ -48,11 +48,11 @@ func TestLeaderCommitsInOrder(t *testing.T) {
 // TestUnknownOutcomesAreRetried loses commands in every way. Each event must still be in the
 // chain once, and its caller must learn that.
 func TestUnknownOutcomesAreRetried(t *testing.T) {
-	for name, what := range map[string]fate{"lost": lost, "lost but in the log": lostInLog, "not leader": notLeader, "not applied": notApplied} {
+	for name, what := range map[string]outcome{"lost": lost, "lost but in the log": lostInLog, "not leader": notLeader, "not applied": notApplied} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := newGroup(t, gates.Development)
-				g.fate = func(n int) fate {
+				g.outcome = func(n int) outcome {
 					if n%3 != 2 {
 						return what
 					}
@@ -184,7 +184,7 @@ func TestLeaderless(t *testing.T) {
 func TestDeadlineWithOpenOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, gates.Development)
-		g.fate = func(int) fate { return waits }
+		g.outcome = func(int) outcome { return waits }
 		p, stop := start(g, new(mesh), "n1", pipeline.Limits{})
 		defer stop()
 		p.SetRole(pipeline.Role{Leading: true})

@@ -132,7 +132,7 @@ func TestGovernedBeforeCommit(t *testing.T) {
 				p, stop := start(g, &mesh{identify: identify}, "n1", pipeline.Limits{})
 				defer stop()
 				g.mu.Lock()
-				g.fate = func(n int) fate {
+				g.outcome = func(n int) outcome {
 					if n == 0 {
 						return waits
 					}

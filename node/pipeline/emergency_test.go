@@ -36,7 +36,7 @@ func TestEmergencyOvertakes(t *testing.T) {
 		t.Run(through, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := newGroup(t, gates.Production)
-				g.fate = func(int) fate { return waits }
+				g.outcome = func(int) outcome { return waits }
 				m := new(mesh)
 				leader, follower, stop := narrow(g, m)
 				defer stop()
@@ -85,7 +85,7 @@ func TestEmergencyOvertakes(t *testing.T) {
 				}
 
 				g.mu.Lock()
-				g.fate = func(int) fate { return commits }
+				g.outcome = func(int) outcome { return commits }
 				g.mu.Unlock()
 				g.release()
 				time.Sleep(time.Minute)

@@ -18,13 +18,13 @@ func TestFailureIsNoVerdict(t *testing.T) {
 	broken := errors.New("the disk is broken")
 	for name, test := range map[string]struct {
 		index, entry bool
-		fate         fate
+		outcome      outcome
 		want         [2]api.Code
 	}{
 		"ledger":        {index: true, want: [2]api.Code{api.UnknownOutcome, api.UnknownOutcome}},
 		"damaged entry": {entry: true, want: [2]api.Code{api.UnknownOutcome, ""}},
-		"raft's log":    {fate: lost, want: [2]api.Code{"", api.UnknownOutcome}},
-		"state machine": {fate: notApplied, want: [2]api.Code{"", api.UnknownOutcome}},
+		"raft's log":    {outcome: lost, want: [2]api.Code{"", api.UnknownOutcome}},
+		"state machine": {outcome: notApplied, want: [2]api.Code{"", api.UnknownOutcome}},
 	} {
 		for _, at := range []string{"leader", "follower"} {
 			t.Run(name+"/"+at, func(t *testing.T) {
@@ -58,7 +58,7 @@ func TestFailureIsNoVerdict(t *testing.T) {
 						t.Fatal(acks, err)
 					}
 					synctest.Wait()
-					failing, g.fate = true, func(int) fate { return test.fate }
+					failing, g.outcome = true, func(int) outcome { return test.outcome }
 					acks, err := submit(ctx, p, event(0), event(1))
 					if err != nil {
 						t.Fatal(err)

@@ -345,7 +345,7 @@ func TestEscalationsTravelWithOthers(t *testing.T) {
 		p.SetRole(pipeline.Role{Leading: true})
 		g.register(p, "local")
 		g.mu.Lock()
-		g.fate = func(int) fate { return waits }
+		g.outcome = func(int) outcome { return waits }
 		g.mu.Unlock()
 		var all []nodeapi.Pending
 		for i := range 4 {
@@ -456,7 +456,7 @@ func TestRefusedActs(t *testing.T) {
 			t.Fatalf("%+v, %v", acks, err)
 		}
 		g.mu.Lock()
-		g.fate = func(int) fate { return waits }
+		g.outcome = func(int) outcome { return waits }
 		before := g.count
 		g.mu.Unlock()
 		pending, err := p.Submit(t.Context(), local, []chain.Event{event(0)})

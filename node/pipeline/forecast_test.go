@@ -66,7 +66,7 @@ func TestRatesCountWhatIsInFlight(t *testing.T) {
 		p, stop := start(g, new(mesh), "n1", pipeline.Limits{})
 		defer stop()
 		p.SetRole(pipeline.Role{Leading: true})
-		g.fate = func(int) fate { return waits }
+		g.outcome = func(int) outcome { return waits }
 		var all []nodeapi.Pending
 		for i := range 12 {
 			pending, err := p.Submit(t.Context(), local, []chain.Event{tool(fmt.Sprint(i))})
@@ -108,7 +108,7 @@ func TestTwinsHoldNobodyUp(t *testing.T) {
 		defer stop()
 		p.SetRole(pipeline.Role{Leading: true})
 		g.mu.Lock()
-		g.fate = func(int) fate { return waits }
+		g.outcome = func(int) outcome { return waits }
 		g.mu.Unlock()
 		done := make(chan struct{})
 		go func() { // the disk, in the bubble's time

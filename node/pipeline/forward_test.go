@@ -15,7 +15,7 @@ import (
 )
 
 func TestFollowerForwards(t *testing.T) {
-	fates := map[string]func(n int) (before, after error){
+	outcomes := map[string]func(n int) (before, after error){
 		"well": nil,
 		"not sent": func(n int) (error, error) {
 			if n%2 == 0 {
@@ -30,11 +30,11 @@ func TestFollowerForwards(t *testing.T) {
 			return nil, nil
 		},
 	}
-	for name, f := range fates {
+	for name, f := range outcomes {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := newGroup(t, gates.Development)
-				m := &mesh{fate: f}
+				m := &mesh{outcome: f}
 				leader, stopLeader := start(g, m, "n1", pipeline.Limits{})
 				defer stopLeader()
 				follower, stopFollower := start(g, m, "n2", pipeline.Limits{CommandBytes: 1500})
@@ -70,7 +70,7 @@ func TestFollowerForwards(t *testing.T) {
 func TestLeaderChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, gates.Development)
-		g.fate = func(n int) fate { return []fate{commits, lostInLog, notLeader, lost}[n%4] }
+		g.outcome = func(n int) outcome { return []outcome{commits, lostInLog, notLeader, lost}[n%4] }
 		m := new(mesh)
 		a, stopA := start(g, m, "n1", pipeline.Limits{CommandBytes: 1000})
 		defer stopA()

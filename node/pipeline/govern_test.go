@@ -24,7 +24,7 @@ import (
 func TestGovernanceTravelsAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, gates.Staging)
-		g.fate = func(int) fate { return waits }
+		g.outcome = func(int) outcome { return waits }
 		p, stop := start(g, new(mesh), "n1", pipeline.Limits{})
 		defer stop()
 		p.SetRole(pipeline.Role{Leading: true})
@@ -66,7 +66,7 @@ func TestGovernanceTravelsAlone(t *testing.T) {
 				t.Fatalf("%d: %+v, %v", i, acks, err)
 			}
 		}
-		g.fate = func(int) fate { return commits }
+		g.outcome = func(int) outcome { return commits }
 		acks, err := submit(t.Context(), p, chain.Event{Workspace: "default", Source: "test", ID: "x", Kind: "my.kind", Payload: []byte("{}")})
 		if err != nil || acks[0].Err != nil {
 			t.Fatalf("registered kind: %+v, %v", acks, err)
@@ -302,7 +302,7 @@ func TestRefusalIsNoLastWord(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := newGroup(t, gates.Development)
 				g.change("register/1", catalog.KindCatalogRegister, `{"kind":"my.kind","schema":{},"gate":""}`)
-				g.fate = func(int) fate { return lostInLog }
+				g.outcome = func(int) outcome { return lostInLog }
 				m := new(mesh)
 				nodes := make(map[string]*pipeline.Pipeline)
 				for _, id := range []string{"n1", "n2"} {
@@ -321,7 +321,7 @@ func TestRefusalIsNoLastWord(t *testing.T) {
 				synctest.Wait() // it is lost, and in the chain
 				g.change("retire/1", catalog.KindCatalogRetire, `{"kind":"my.kind"}`)
 				g.mu.Lock()
-				g.fate = func(int) fate { return commits }
+				g.outcome = func(int) outcome { return commits }
 				g.mu.Unlock()
 				acks, err := pending.Wait(t.Context())
 				if err != nil || code(acks[0].Err) != api.UnknownOutcome {
@@ -341,7 +341,7 @@ func TestRulesChangeWhileItWaits(t *testing.T) {
 		p, stop := start(g, new(mesh), "n1", pipeline.Limits{})
 		defer stop()
 		p.SetRole(pipeline.Role{Leading: true})
-		g.fate = func(int) fate { return waits }
+		g.outcome = func(int) outcome { return waits }
 		register, err := p.SubmitActs([]fsm.Proposal{{
 			Event: chain.Event{
 				Workspace: "system", Source: "exonode:catalog", ID: "register/2", Kind: catalog.KindCatalogRegister,
@@ -360,7 +360,7 @@ func TestRulesChangeWhileItWaits(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		g.fate = func(int) fate { return commits }
+		g.outcome = func(int) outcome { return commits }
 		g.release()
 		waitAll(t, []nodeapi.Pending{register})
 		acks, err := pending.Wait(t.Context())

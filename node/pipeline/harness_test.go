@@ -23,7 +23,7 @@ import (
 	"github.com/exonode/exonode/node/pipeline"
 )
 
-// group is a raft log with a real state machine, shared by the pipelines of a test's nodes. fate
+// group is a raft log with a real state machine, shared by the pipelines of a test's nodes. outcome
 // decides what happens to each command.
 type group struct {
 	t     testing.TB
@@ -32,24 +32,24 @@ type group struct {
 
 	secret []byte // must not be in any command
 
-	mu     sync.Mutex              // guards the fields below; tests need not hold it while the pipeline is idle
-	denied map[pipeline.Denial]int // without an entry of their own
-	index  uint64
-	fate   func(n int) fate // of the n-th command
-	count  int
+	mu      sync.Mutex              // guards the fields below; tests need not hold it while the pipeline is idle
+	denied  map[pipeline.Denial]int // without an entry of their own
+	index   uint64
+	outcome func(n int) outcome // of the n-th command
+	count   int
 	// held contains the commits of commands that wait for release.
 	held []func()
 }
 
-type fate int
+type outcome int
 
 const (
-	commits    fate = iota
-	lost            // ErrLeadershipLost, and the command is not in the log
-	lostInLog       // ErrLeadershipLost, but the command is in the log
-	notLeader       // ErrNotLeader: raft never accepted the command
-	waits           // commits when the test calls release
-	notApplied      // the state machine halted
+	commits    outcome = iota
+	lost               // ErrLeadershipLost, and the command is not in the log
+	lostInLog          // ErrLeadershipLost, but the command is in the log
+	notLeader          // ErrNotLeader: raft never accepted the command
+	waits              // commits when the test calls release
+	notApplied         // the state machine halted
 )
 
 type future struct {
@@ -72,7 +72,7 @@ func newGroup(t testing.TB, env gates.Environment) *group {
 
 func newGroupUnder(t testing.TB, policy *gates.Policy, people ...func(*fsm.Genesis)) *group {
 	t.Helper()
-	g := &group{t: t, store: ledgertest.NewMemory(), denied: make(map[pipeline.Denial]int), fate: func(int) fate { return commits }}
+	g := &group{t: t, store: ledgertest.NewMemory(), denied: make(map[pipeline.Denial]int), outcome: func(int) outcome { return commits }}
 	var err error
 	id := chain.ID{7}
 	g.fsm, err = fsm.New(fsm.Config{
@@ -121,7 +121,7 @@ func (g *group) Apply(command []byte, _ time.Duration) pipeline.Future {
 		g.t.Errorf("raft's log has %q", g.secret)
 	}
 	f := &future{done: make(chan struct{})}
-	what := g.fate(g.count)
+	what := g.outcome(g.count)
 	g.count++
 	commit := func() {
 		f.response = g.append(raft.LogCommand, command)
@@ -169,8 +169,8 @@ type mesh struct {
 	mu    sync.Mutex // guards the fields below
 	nodes map[string]*pipeline.Pipeline
 	calls int
-	// fate returns the errors of a call, from before and after it is carried out.
-	fate func(n int) (before, after error)
+	// outcome returns the errors of a call, from before and after it is carried out.
+	outcome func(n int) (before, after error)
 	// as, if not "", is the node ID that all callers appear to have.
 	as string
 	// silent is a node that receives calls but never responds.
@@ -188,8 +188,8 @@ func (m meshPeer) Call(ctx context.Context, nodeID, method string, request []byt
 	m.mu.Lock()
 	p, silent, self := m.nodes[nodeID], m.silent == nodeID, cmp.Or(m.as, m.self)
 	var before, after error
-	if m.fate != nil {
-		before, after = m.fate(m.calls)
+	if m.outcome != nil {
+		before, after = m.outcome(m.calls)
 	}
 	m.calls++
 	m.mu.Unlock()

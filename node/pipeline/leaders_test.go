@@ -102,7 +102,7 @@ func TestFirstGroupRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := newGroup(t, gates.Development)
-				m := &mesh{fate: func(n int) (before, after error) {
+				m := &mesh{outcome: func(n int) (before, after error) {
 					if n%7 == 0 {
 						return failure, nil
 					}
@@ -169,11 +169,11 @@ func TestLeaderRestarts(t *testing.T) {
 // others forwarded to it. The next leader would take it for a forgery where it is
 // the peer's own, and nobody knows the caller's deadline here.
 func TestForwardedEventsGoBack(t *testing.T) {
-	for name, what := range map[string]fate{"lost": lost, "lost but in the log": lostInLog, "never taken": notLeader} {
+	for name, what := range map[string]outcome{"lost": lost, "lost but in the log": lostInLog, "never taken": notLeader} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := newGroup(t, gates.Development)
-				g.fate = func(n int) fate {
+				g.outcome = func(n int) outcome {
 					if n < 2 {
 						return what
 					}
@@ -188,13 +188,13 @@ func TestForwardedEventsGoBack(t *testing.T) {
 				defer stopNext()
 				old.SetRole(pipeline.Role{Leading: true})
 				p.SetRole(pipeline.Role{Leader: "n1"})
-				type outcome struct {
+				type attempt struct {
 					id  string
 					ack nodeapi.Ack
 				}
-				got := make(chan outcome, 2)
-				go func() { got <- outcome{"own", seal(t.Context(), p, fsm.NodePrincipal("n2"), "own")} }()
-				go func() { got <- outcome{"a caller's", seal(t.Context(), old, "local", "a caller's")} }()
+				got := make(chan attempt, 2)
+				go func() { got <- attempt{"own", seal(t.Context(), p, fsm.NodePrincipal("n2"), "own")} }()
+				go func() { got <- attempt{"a caller's", seal(t.Context(), old, "local", "a caller's")} }()
 				synctest.Wait()
 				old.SetRole(pipeline.Role{Leader: "n3", Term: 2})
 				next.SetRole(pipeline.Role{Leading: true, Term: 2})

@@ -178,7 +178,7 @@ func TestReleaseWhileRedacted(t *testing.T) {
 		}
 
 		g.mu.Lock()
-		g.fate, g.secret = func(int) fate { return waits }, []byte("a secret")
+		g.outcome, g.secret = func(int) outcome { return waits }, []byte("a secret")
 		g.mu.Unlock()
 		redacted, err := p.SubmitActs([]fsm.Proposal{{
 			Event: chain.Event{

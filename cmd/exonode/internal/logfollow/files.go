@@ -96,10 +96,10 @@ var ErrNotRegular = errors.New("not a regular file")
 type Reader struct {
 	*os.File
 	sighting
-	start []byte // its first bytes when it was sighted
+	start []byte // its first bytes when it was scanned
 }
 
-// openLogFile opens a file. Call sight before reading it.
+// openLogFile opens a file. Call scan before reading it.
 func openLogFile(path string) (*Reader, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a pipe would block
 		return nil, &os.PathError{Op: "follow", Path: path, Err: ErrNotRegular}
@@ -111,8 +111,8 @@ func openLogFile(path string) (*Reader, error) {
 	return &Reader{File: f}, nil
 }
 
-// sight reads the file's size and head.
-func (l *Reader) sight() (err error) {
+// scan reads the file's size and head.
+func (l *Reader) scan() (err error) {
 	if l.start, err = io.ReadAll(io.NewSectionReader(l.File, 0, headBytes)); err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (l *Reader) ReadAt(p []byte, offset int64) (int, error) {
 	return n, err
 }
 
-// Content returns the bytes that the file had when it was sighted.
+// Content returns the bytes that the file had when it was scanned.
 func (l *Reader) Content() *io.SectionReader { return io.NewSectionReader(l, 0, l.info.Size()) }
 
 // unchanged reports whether two descriptions are of the same file, with the same contents.

@@ -34,7 +34,7 @@ func TestTruncatedWhileRead(t *testing.T) {
 	}
 	log, err := openLogFile(path)
 	if err == nil {
-		err = log.sight()
+		err = log.scan()
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -76,13 +76,13 @@ func (f *follower) Poll(link string) error {
 			return err
 		}
 	}
-	others, err := f.sightRotated(path, link, opened)
+	others, err := f.scanRotated(path, link, opened)
 	if err != nil {
 		return err
 	}
 	var live *sighting
 	if log != nil {
-		if err := log.sight(); err != nil {
+		if err := log.scan(); err != nil {
 			return err
 		} else if len(log.head) > 0 {
 			live = &log.sighting
@@ -120,8 +120,8 @@ func (f *follower) Poll(link string) error {
 	return nil
 }
 
-// sightRotated returns the rotated files that have text, oldest first. live is nil if the log doesn't exist.
-func (f *follower) sightRotated(path, link string, live os.FileInfo) (found []*sighting, err error) {
+// scanRotated returns the rotated files that have text, oldest first. live is nil if the log doesn't exist.
+func (f *follower) scanRotated(path, link string, live os.FileInfo) (found []*sighting, err error) {
 	// A log may be renamed to anything, so look at all names while the last live file is missing.
 	last := f.files.lastLive()
 	moved := last != nil && (live == nil || inodeOf(path, live) != last.Inode)
@@ -166,11 +166,11 @@ func sameState(earlier map[string]*sighting, s *sighting) *sighting {
 	return nil
 }
 
-// open opens and sights a rotated file. It returns nil if that must wait for a later poll.
+// open opens and scans a rotated file. It returns nil if that must wait for a later poll.
 func (f *follower) open(path string) *Reader {
 	log, err := openLogFile(path)
 	if err == nil {
-		if err = log.sight(); err == nil {
+		if err = log.scan(); err == nil {
 			return log
 		}
 		log.Close()

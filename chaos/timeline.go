@@ -38,33 +38,33 @@ func stateOf(n history.NodeSample) string {
 // maxMoments is the length of the timeline.
 const maxMoments = 100
 
-// course turns samples into the recent states of each node, and a timeline.
-type course struct {
-	last     history.Sample
-	missed   map[string]bool // the nodes that didn't answer for last
-	states   map[string][]StateSince
-	timeline []Moment // ordered by time
+// timeline turns samples into moments, and the recent states of each node.
+type timeline struct {
+	last    history.Sample
+	missed  map[string]bool // the nodes that didn't answer for last
+	states  map[string][]StateSince
+	moments []Moment // ordered by time
 	// answered is each node's last sample with an answer, and term that of the newest leader.
 	answered map[string]history.NodeSample
 	term     uint64
 }
 
 // add adds moments to the timeline.
-func (c *course) add(moments ...Moment) {
-	c.timeline = append(c.timeline, moments...)
-	slices.SortStableFunc(c.timeline, func(a, b Moment) int { return a.At.Compare(b.At) })
-	c.timeline = newest(c.timeline, maxMoments)
+func (c *timeline) add(moments ...Moment) {
+	c.moments = append(c.moments, moments...)
+	slices.SortStableFunc(c.moments, func(a, b Moment) int { return a.At.Compare(b.At) })
+	c.moments = newest(c.moments, maxMoments)
 }
 
 // resumed adds a moment about writes, unless the previous moment is one too. Slow writes would fill the timeline.
-func (c *course) resumed(at time.Time, text string) {
-	if n := len(c.timeline); n == 0 || c.timeline[n-1].Kind != momentWrites {
+func (c *timeline) resumed(at time.Time, text string) {
+	if n := len(c.moments); n == 0 || c.moments[n-1].Kind != momentWrites {
 		c.add(Moment{At: at, Kind: momentWrites, Text: text})
 	}
 }
 
 // observe records a sample, and what has changed since the previous one.
-func (c *course) observe(at time.Time, s history.Sample) {
+func (c *timeline) observe(at time.Time, s history.Sample) {
 	if c.states == nil {
 		c.states, c.answered = make(map[string][]StateSince), make(map[string]history.NodeSample)
 	}
@@ -108,7 +108,7 @@ func (c *course) observe(at time.Time, s history.Sample) {
 }
 
 // enter records a node's state, forgets states that are too old, and returns the previous state.
-func (c *course) enter(at time.Time, name, state string) (previous string) {
+func (c *timeline) enter(at time.Time, name, state string) (previous string) {
 	list := c.states[name]
 	if len(list) > 0 {
 		previous = list[len(list)-1].State
@@ -127,13 +127,13 @@ func (c *course) enter(at time.Time, name, state string) (previous string) {
 const together = 2 * time.Second
 
 // tell adds one moment for all nodes that did the same. It extends the newest moment if it can.
-func (c *course) tell(at time.Time, names []string, one, many string) {
+func (c *timeline) tell(at time.Time, names []string, one, many string) {
 	if len(names) == 0 {
 		return
 	}
-	if n := len(c.timeline) - 1; n >= 0 && c.timeline[n].did == one && at.Sub(c.timeline[n].At) < together {
-		at, names = c.timeline[n].At, nodesOf([][]string{c.timeline[n].nodes, names})
-		c.timeline = c.timeline[:n]
+	if n := len(c.moments) - 1; n >= 0 && c.moments[n].did == one && at.Sub(c.moments[n].At) < together {
+		at, names = c.moments[n].At, nodesOf([][]string{c.moments[n].nodes, names})
+		c.moments = c.moments[:n]
 	}
 	text := names[0] + " " + one
 	if last := len(names) - 1; last > 0 {
