@@ -32,7 +32,7 @@ const (
 	tokenNull    = tokenObject + 1
 )
 
-var tokenNames = [...]string{"nothing", "string", "integer", "number", "boolean", "array", "object", "null"}
+var tokenNames = [...]string{gotNothing, "string", "integer", "number", "boolean", "array", "object", "null"}
 
 func (t token) String() string { return tokenNames[t] }
 

@@ -183,10 +183,10 @@ func leafError(name string, e *jsonschema.ValidationError) *FieldError {
 	case *kind.Required:
 		missing := slices.Sorted(slices.Values(k.Missing))
 		path = append(path, missing[0])
-		fe.Want, fe.Got = "a value", nothing(missing[1:])
+		fe.Want, fe.Got = wantValue, nothing(missing[1:])
 	case *kind.DependentRequired:
 		path = append(path, slices.Min(k.Missing))
-		fe.Want, fe.Got = "a value beside "+strconv.Quote(k.Prop), "nothing"
+		fe.Want, fe.Got = "a value beside "+strconv.Quote(k.Prop), gotNothing
 	case *kind.AdditionalProperties:
 		path = append(path, slices.Min(k.Properties))
 		fe.Want, fe.Got = "no such field", "a value"

@@ -31,18 +31,20 @@ func (e *FieldError) Error() string {
 
 // Reason says what is wrong, to follow the field's name: " is missing: want integer".
 func (e *FieldError) Reason() string {
-	others, missing := strings.CutPrefix(e.Got, "nothing")
+	others, missing := strings.CutPrefix(e.Got, gotNothing)
 	switch {
 	case !missing:
 		return fmt.Sprintf(": want %s, got %s", e.Want, e.Got)
-	case e.Want == "a value":
+	case e.Want == wantValue:
 		return " is missing" + others
 	}
 	return " is missing: want " + e.Want + others
 }
 
-// Values of FieldError.Want that Undecided and Mislabelled recognise.
+// Values of FieldError.Want and Got that its methods recognise.
 const (
+	gotNothing   = "nothing"
+	wantValue    = "a value"
 	wantDeclared = "JSON, as the content type says"
 	wantCompiled = "a kind whose schema compiles"
 	wantQuick    = "a payload that its schema checks quickly"
@@ -150,13 +152,13 @@ const maxMissing = 20
 // nothing returns FieldError.Got for a missing field. It lists the other missing fields.
 func nothing(others []string) string {
 	if len(others) == 0 {
-		return "nothing"
+		return gotNothing
 	}
 	more := ""
 	if len(others) > maxMissing {
 		others, more = others[:maxMissing], ", ..."
 	}
-	return "nothing (also missing: " + strings.Join(others, ", ") + more + ")"
+	return gotNothing + " (also missing: " + strings.Join(others, ", ") + more + ")"
 }
 
 // member reads one member's value, and checks it if the kind has such a field.

@@ -1929,6 +1929,7 @@ components:
         scores: {type: array, items: {$ref: '#/components/schemas/Score'}}
         overridden: {type: boolean, description: An override changes the thresholds.}
         at_least: {$ref: '#/components/schemas/Decision', description: The mildest decision that overrides allow.}
+        protect_items: {type: array, items: {type: string}, description: Those reasons in the cases that only name an item of the protect list.}
         kinds: {type: array, items: {$ref: '#/components/schemas/GatedKind'}}
     Score:
       type: object

@@ -68,4 +68,7 @@ func TestGates(t *testing.T) {
 	if diff := cmp.Diff(want, all[i].Kinds); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
+	if got := all[i].ProtectItems; !slices.Equal(got, want[0].Cases[0].Why) {
+		t.Errorf("items of the protect list: %q", got)
+	}
 }

@@ -15,6 +15,8 @@ type Gate struct {
 	Limits
 	// Kinds are the kinds that pass the gate.
 	Kinds []GatedKind `json:"kinds"`
+	// ProtectItems are those reasons in the kinds' cases that only name an item of the protect list.
+	ProtectItems []string `json:"protect_items,omitempty"`
 }
 
 // GatedKind says what becomes of the events of a kind, unless they declare a higher effect.
@@ -38,9 +40,24 @@ func Gates(s gates.State, other string, time int64) (list []Gate) {
 	}
 	for _, g := range gates.Gates() {
 		if kinds[g.Name] != nil {
-			list = append(list, Gate{Name: g.Name, Purpose: g.Purpose, Limits: limits(s.Policy(), g.Name, "", "", g.Effect), Kinds: kinds[g.Name]})
+			list = append(list, Gate{
+				Name: g.Name, Purpose: g.Purpose, Limits: limits(s.Policy(), g.Name, "", "", g.Effect), Kinds: kinds[g.Name],
+				ProtectItems: protectItems(s.Policy(), kinds[g.Name]),
+			})
 		}
 	}
 	slices.SortFunc(list, func(a, b Gate) int { return strings.Compare(a.Name, b.Name) })
 	return list
+}
+
+// protectItems returns Gate.ProtectItems.
+func protectItems(p *gates.Policy, kinds []GatedKind) (items []string) {
+	for i := range p.Protect {
+		item := protectItem(&p.Protect[i])
+		names := func(c Case) bool { return slices.Contains(c.Why, item) }
+		if slices.ContainsFunc(kinds, func(k GatedKind) bool { return slices.ContainsFunc(k.Cases, names) }) {
+			items = append(items, item)
+		}
+	}
+	return items
 }

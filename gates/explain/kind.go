@@ -66,7 +66,7 @@ func Kind(s gates.State, e gates.Event, other string) (cases []Case) {
 		}
 		always = always || when == nil
 		need := gates.TeamNeed{Count: x.Approvals, Teams: x.By}
-		c := Case{When: strings.Join(when, ", "), Decision: chain.Escalate.String(), Why: []string{"protect: " + policyfile.Selected(x)}}
+		c := Case{When: strings.Join(when, ", "), Decision: chain.Escalate.String(), Why: []string{protectItem(x)}}
 		if x.Deny != "" {
 			c.Decision, c.Why = chain.Deny.String(), append(c.Why, x.Deny)
 		} else {
@@ -95,6 +95,9 @@ func Kind(s gates.State, e gates.Event, other string) (cases []Case) {
 	}
 	return cases
 }
+
+// protectItem returns the reason that names an item of the protect list.
+func protectItem(x *gates.Protection) string { return "protect: " + policyfile.Selected(x) }
 
 // workspacesOf returns the workspaces in which a policy has overrides or approvals for an event's kind,
 // unless the event names its workspace.

@@ -152,3 +152,7 @@ func Command(args []string) string {
 	}
 	return strings.Join(words, " ")
 }
+
+// MaxSummary is how many characters a request's summary keeps if it is shortened. A note about the rest follows them.
+// Commands rely on it to tell which summaries are whole, so it must not be raised.
+const MaxSummary = 1000

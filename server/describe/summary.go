@@ -17,7 +17,7 @@ import (
 
 // The most characters of a summary, and of each value in it other than a command.
 const (
-	maxSummary = 1000
+	maxSummary = wording.MaxSummary
 	maxValue   = 120
 )
 

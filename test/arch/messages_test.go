@@ -2,43 +2,46 @@ package arch
 
 import (
 	"go/ast"
+	"go/token"
 	gotypes "go/types"
 	"io/fs"
-	"maps"
 	"os"
 	"path"
 	"regexp"
-	"slices"
-	"strings"
 	"testing"
 )
 
-// readsMessages lists the files that may search or cut the text of an error, by the reason.
-var readsMessages = map[string][]string{
-	"older nodes send only sentences": {"api/oldnodes.go", "node/oldnodes.go", "server/console/ui/oldnodes.js"},
+// readsMessages says how often each file may search, cut or compare a message, by the reason.
+var readsMessages = map[string]map[string]int{
+	"older nodes send only sentences": {"api/oldnodes.go": 3, "node/oldnodes.go": 1, "server/console/ui/oldnodes.js": 2},
 	"another project's error has no type": {
-		"audit/source/load.go", "catalog/schema.go", "client/errors.go", "cmd/exonode/internal/cli/run.go", "internal/idtoken/verify.go",
-		"internal/plaintext/plaintext.go", "internal/yamldoc/yamldoc.go", "ledger/inspect.go", "node/snapshots.go",
-		"node/webhook/endpoint.go", "server/codec.go", "server/otlp/salvage.go",
+		"audit/source/load.go": 1, "catalog/schema.go": 1, "client/errors.go": 1, "cmd/exonode/internal/cli/run.go": 1,
+		"internal/idtoken/verify.go": 2, "internal/plaintext/plaintext.go": 1, "internal/yamldoc/yamldoc.go": 2, "ledger/inspect.go": 1,
+		"node/snapshots.go": 1, "node/webhook/endpoint.go": 1, "server/codec.go": 1, "server/otlp/salvage.go": 1,
 	},
 	"it only shortens a text for people": {
-		"api/health/rules.go", "audit/source/skipped.go", "client/errors.go", "cmd/exoguard/internal/guard/guard.go",
-		"cmd/exonode/internal/cli/hookfile/follow.go", "gates/policyfile/values.go",
+		"api/health/rules.go": 1, "audit/source/skipped.go": 1, "client/errors.go": 1, "cmd/exoguard/internal/guard/guard.go": 1,
+		"cmd/exonode/internal/cli/hookfile/follow.go": 1, "gates/policyfile/values.go": 1,
+		"cmd/exonode/internal/cli/audit/findings.go": 1, "server/console/ui/views/events-outcome.js": 1,
 	},
+	"it looks for the user's command, not for our words": {"cmd/exonode/internal/cli/govern/requestview.go": 1},
+	"it looks for a flag, not for our words":             {"cmd/exonode/internal/cli/submit/lines.go": 1},
 }
 
 var (
-	goSearch  = regexp.MustCompile(`^strings\.(Contains|Has|Cut|Index|LastIndex|Split|Replace|Trim(Prefix|Suffix)|EqualFold)|^fmt\.Sscan|\.(Match|Find)String`)
-	goMessage = regexp.MustCompile(`\.(Error\(\)|(Get)?(Message|Hint|Warning)\b)`)
+	goSearch  = regexp.MustCompile(`^strings\.(Contains|Has|Cut|Index|LastIndex|Split|Replace|Trim(Prefix|Suffix)|EqualFold)|^fmt\.Sscan|^describe\.Shortened|\.(Match|Find)String`)
+	goMessage = regexp.MustCompile(`\.(Error\(\)|(Get)?(Message|Hint|Warning|Summary|Ending|Why)\b)|^hint$`)
+	goCompare = regexp.MustCompile(`^"[^"]`) // a text that isn't empty
 	// scriptSearch finds the same in JavaScript and Python.
-	scriptSearch = regexp.MustCompile(`(\b(message|hint)|\bstr\((e|err|error)\)|\.args\[0\])\??\.(?i:includes|startswith|endswith|indexof|find|match|search|split|partition|replace)\(` +
-		`|(\.test|\.exec|\bre\.\w+)\([^()]*(\.message|\.hint|\bstr\((e|err|error))\b|["'] (not )?in (str\((e|err|error)\)|\w+\.(hint|args))`)
+	scriptSearch = regexp.MustCompile(`(\b(message|hint|summary|ending|why|reason)|\bstr\((e|err|error)\)|\.args\[0\])\??\.(?i:includes|startswith|endswith|indexof|find|match|search|split|partition|replace)\(` +
+		`|(\.test|\.exec|\bre\.\w+)\([^()]*(\.message|\.hint|\bwords|\bstr\((e|err|error))\b|["'] (not )?in (str\((e|err|error)\)|\w+\.(hint|args))` +
+		`|\b(message|hint|summary|ending|why|words) [!=]==? "[^"]`)
 )
 
 // TestNoCodeReadsMessages checks that programs decide by types, codes and reasons, so that messages can be reworded.
 // It doesn't follow a text through variables.
 func TestNoCodeReadsMessages(t *testing.T) {
-	found := make(map[string]string)
+	found := make(map[string][]string)
 	eachFile(t, []string{"."}, func(path string, _ []byte, file *ast.File) {
 		if within(path, "test") || within(path, "scripts") {
 			return
@@ -46,8 +49,12 @@ func TestNoCodeReadsMessages(t *testing.T) {
 		ast.Inspect(file, func(n ast.Node) bool {
 			if call, ok := n.(*ast.CallExpr); ok && len(call.Args) > 0 {
 				if f, ok := call.Fun.(*ast.SelectorExpr); ok && goSearch.MatchString(gotypes.ExprString(f)) && goMessage.MatchString(gotypes.ExprString(call.Args[0])) {
-					found[path] = gotypes.ExprString(call)
+					found[path] = append(found[path], gotypes.ExprString(call))
 				}
+			}
+			if b, ok := n.(*ast.BinaryExpr); ok && goCompare.MatchString(gotypes.ExprString(b.Y)) && (b.Op == token.EQL || b.Op == token.NEQ) &&
+				goMessage.MatchString(gotypes.ExprString(b.X)) {
+				found[path] = append(found[path], gotypes.ExprString(b))
 			}
 			return true
 		})
@@ -59,8 +66,8 @@ func TestNoCodeReadsMessages(t *testing.T) {
 				return err
 			}
 			source, err := fs.ReadFile(root, name)
-			if match := scriptSearch.Find(source); match != nil {
-				found[name] = string(match)
+			if matches := scriptSearch.FindAllString(string(source), -1); matches != nil {
+				found[name] = matches
 			}
 			return err
 		})
@@ -68,15 +75,21 @@ func TestNoCodeReadsMessages(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	allowed := slices.Concat(slices.Collect(maps.Values(readsMessages))...)
-	for _, name := range allowed {
-		if found[name] == "" {
-			t.Errorf("%s reads no message: remove it from readsMessages", name)
+	allowed := make(map[string]int)
+	for _, files := range readsMessages {
+		for name, n := range files {
+			allowed[name] += n
+		}
+	}
+	for name, n := range allowed {
+		if len(found[name]) < n {
+			t.Errorf("%s reads %d messages, not %d: correct readsMessages", name, len(found[name]), n)
 		}
 	}
 	for name, code := range found {
-		if !slices.Contains(allowed, name) {
-			t.Errorf("%s reads a message: %s\nuse a typed error, or an api.Reason across the network", name, strings.TrimSpace(code))
+		if len(code) > allowed[name] {
+			t.Errorf("%s reads %d messages, but may read %d: %q\nuse a typed error, or an api.Reason across the network",
+				name, len(code), allowed[name], code)
 		}
 	}
 }

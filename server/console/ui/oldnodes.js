@@ -11,3 +11,9 @@ export const oldReason = (status, message) => (status === 401 && message.include
  * @param {string} ending
  */
 export const oldEventSequence = (ending) => /^was approved: its event is entry (\d+)$/.exec(ending)?.[1];
+
+/**
+ * Reports whether a case's reason only names an item of the protect list.
+ * @param {string} why
+ */
+export const oldProtectItem = (why) => why.startsWith("protect: ");

@@ -3,27 +3,29 @@
 import { get, rpc } from "../api.js";
 import { concerns } from "../entries.js";
 import { list } from "../format.js";
+import { oldEventSequence } from "../oldnodes.js";
 import { local } from "./inbox-docket.js";
 import { unsettled } from "./inbox-parts.js";
 
 /**
  * @typedef {import("../entries.js").Entry} Entry
  * @typedef {Parameters<typeof import("../dom.js").icon>[0]} Sign
+ * @typedef {[sign: Sign, words: string, routine?: boolean]} Says  routine is true if the event was permitted and all is well.
  *
  * @typedef {object} Outcome
- * @property {[Sign, string]} [says]  Replaces the entry's own verdict.
+ * @property {Says} [says]  Replaces the entry's own verdict.
  * @property {{kind: string, subject: string}} [event]  The event of the request.
  * @property {string} [summary]  Replaces the summary of the entry's payload.
  * @property {string} [request]
  * @property {boolean} [pending]  It can still change.
  */
 
-/** @type {Record<string, [Sign, string]>} */
-export const verdicts = { permit: ["check", "permitted"], warn: ["warn", "warned"], escalate: ["wait", "needed approval"], deny: ["cross", "denied"], emergency: ["warn", "emergency"] };
+/** @type {Record<string, Says>} */
+export const verdicts = { permit: ["check", "permitted", true], warn: ["warn", "warned"], escalate: ["wait", "needed approval"], deny: ["cross", "denied"], emergency: ["warn", "emergency"] };
 
 /**
  * The outcomes of an operation that got its permit.
- * @type {Record<string, [Sign, string]>}
+ * @type {Record<string, Says>}
  */
 const outcomes = {
 	approved: ["wait", "not run yet"], permitted: ["wait", "no outcome yet"], started: ["wait", "started"], succeeded: ["check", "succeeded"], failed: ["warn", "failed"],
@@ -32,19 +34,19 @@ const outcomes = {
 
 /**
  * Adds an operation's outcome to the words about its permit.
- * @param {[Sign, string]} says @param {string} state @returns {[Sign, string]}
+ * @param {Says} says @param {string} state @returns {Says}
  */
-const andThen = (says, state) => (outcomes[state] ? [outcomes[state][0], `${says[1]}; ${outcomes[state][1]}`] : says);
+const andThen = (says, state) => (outcomes[state] ? [outcomes[state][0], `${says[1]}; ${outcomes[state][1]}`, says[2] && state === "succeeded"] : says);
 
 /** @param {number} sequence @param {AbortSignal} signal @returns {Promise<Outcome>} */
 async function ofRequest(sequence, signal) {
 	/** @type {v1.Description} */
-	const { request: r, ending, decisions = [], outcome } = await rpc("GovernanceService/DescribeRequest", { sequence: String(sequence), ...local }, signal);
+	const { request: r, ending, eventSequence, decisions = [], outcome } = await rpc("GovernanceService/DescribeRequest", { sequence: String(sequence), ...local }, signal);
 	const approvers = [...new Set(ending ? decisions.filter((x) => x.approved).map((x) => x.principal) : r.approvals?.filter((a) => !a.void).map((a) => a.principal))];
 	const [approved, state] = [`approved${approvers.length ? ` by ${list(approvers)}` : ""}`, outcome?.state ?? ""];
-	/** @type {[Sign, string]} */
+	/** @type {Says} */
 	const says = !ending ? ["wait", !approvers.length ? "waits for approval" : `${approved}; ${r.state === "open" ? "waits for more" : "not in effect yet"}`]
-		: ending.startsWith("was approved: ") ? andThen(["check", approved], state) : ["cross", ending.replace(/^(was|has) /, "").split(": ")[0]];
+		: (eventSequence ?? oldEventSequence(ending)) ? andThen(["check", approved], state) : ["cross", ending.replace(/^(was|has) /, "").split(": ")[0]];
 	return { says, event: concerns(r), summary: r.summary, request: r.sequence, pending: !ending || unsettled.includes(state) };
 }
 

@@ -27,14 +27,14 @@ const roles = {
 function cells(e, text, outcome = {}) {
 	const own = concerns(e);
 	const { kind, subject } = (own.kind === e.kind && e.workspace === "system" && e.kind in roles && outcome.event) || { kind: own.kind, subject: about(e) };
-	const [sign, words = ""] = outcome.says ?? verdicts[e.verdict?.decision ?? ""] ?? [];
+	const [sign, words = "", routine] = outcome.says ?? verdicts[e.verdict?.decision ?? ""] ?? [];
 	const role = kind !== e.kind ? roles[e.kind] : e.verdict?.permit && "outcome";
 	const cell = (/** @type {string} */ name, /** @type {import("../dom.js").Child} */ content, title = "") => h("td", { class: name, role: "cell", title: title || null }, content);
 	return [
 		cell("kind", [h("code", null, kind), role && h("small", null, ` ${role}`)], e.kind),
 		cell("subject", visible(subject)), cell("summary", visible(outcome.summary || text).replace(/\s+/g, " ")), cell("workspace", e.workspace),
 		cell("by", visible(e.principal.replace(/^node:(.*)/, (_, id) => `node ${nodeName(id)}`))),
-		cell(`verdict ${/^permitted(; succeeded)?$/.test(words) ? "permit" : ""}`, sign && [icon(sign), visible(words)]),
+		cell(`verdict ${routine ? "permit" : ""}`, sign && [icon(sign), visible(words)]),
 	];
 }
 

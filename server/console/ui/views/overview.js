@@ -163,7 +163,8 @@ async function docket(signal) {
 	const { requests = [], reviews = [], permits = [] } = /** @type {Record<string, Record<string, unknown>[]>} */ (Object.assign({}, ...lists));
 	const count = (/** @type {Record<string, unknown>[]} */ items, /** @type {string} */ flag) => items.filter((item) => item[flag]).length;
 	const [dangling, overdue] = [count(permits, "dangling"), count(reviews, "overdue")];
-	const parts = [plural(requests.length, "request"), plural(reviews.length, "review"), `${plural(dangling, "permit")} without an outcome`].filter((part) => !part.startsWith("0"));
+	const parts = [plural(requests.length, "request"), plural(reviews.length, "review"), `${plural(dangling, "permit")} without an outcome`]
+		.filter((_, i) => [requests.length, reviews.length, dangling][i] > 0);
 	return [
 		h("dt", null, "Policy"), h("dd", null, h("a", { href: "#policy" }, `revision ${number(policy.revision)}`)),
 		h("dt", null, "Waiting"), h("dd", null, parts.length ? h("a", { href: "#inbox" }, list(parts)) : "nothing",

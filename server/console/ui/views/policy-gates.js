@@ -2,13 +2,15 @@
 
 import { h, icon, visible } from "../dom.js";
 import { sentence } from "../format.js";
+import { oldProtectItem } from "../oldnodes.js";
 import { exceeded, position, scale, scales, value } from "../scales.js";
 import { state } from "../states.js";
 
 /**
  * @typedef {{when?: string, decision: string, asks?: string[], why?: string[]}} Case  What becomes of some events.
  * @typedef {{kind: string, cases: Case[]}} Kind
- * @typedef {{name: string, purpose: string, scores: import("../scales.js").Score[], overridden?: boolean, kinds: Kind[]}} Gate
+ * @typedef {{name: string, purpose: string, scores: import("../scales.js").Score[], overridden?: boolean, kinds: Kind[],
+ *   protect_items?: string[]}} Gate
  */
 
 const dimensions = ["risk", "fairness", "privacy", "novelty", "security", "norm"];
@@ -70,15 +72,15 @@ export function gatePanel(gates, name, query) {
 			h("p", null, gate.scores.length ? "Submitters can raise these scores, but not lower them." : "This gate has no effect of its own. Submitters can declare one.",
 				gate.overridden && " An override sets the thresholds."),
 			scales(gate.scores)),
-		h("section", null, h("h3", null, "Kinds that pass this gate"), h("ul", { class: "kinds" }, gate.kinds.map(kind))),
+		h("section", null, h("h3", null, "Kinds that pass this gate"), h("ul", { class: "kinds" }, gate.kinds.map((k) => kind(k, gate)))),
 	];
 }
 
-/** @param {Kind} k */
-function kind(k) {
+/** @param {Kind} k @param {Gate} gate */
+function kind(k, gate) {
 	const detail = (/** @type {Case} */ c) => {
 		const result = c.asks ? `needs ${c.asks.join(", and ")}` : c.when && decisions[c.decision][0];
-		const why = c.why?.filter((reason) => !reason.startsWith("protect: ")).join("; ");
+		const why = c.why?.filter((reason) => !(gate.protect_items?.includes(reason) ?? oldProtectItem(reason))).join("; ");
 		return [result && h("p", null, visible(sentence(c.when ? `${c.when}: ${result}` : result))), why && h("small", null, sentence(why))];
 	};
 	return h("li", null, h("a", { href: `#events?kind=${k.kind}` }, h("code", null, k.kind)), outcome(k.cases), k.cases.map(detail));

@@ -1,7 +1,6 @@
 package govern
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/internal/wording"
 	"github.com/exonode/exonode/server/describe"
 )
 
@@ -224,11 +224,12 @@ func (v *requestView) namedSubject() string {
 // named returns a request for display, if the caller may read its event. If its subject is a node, the subject has the
 // node's name and address. If the summary of a call is shortened, it gets the whole command.
 func named(ctx context.Context, c *client.Client, r client.Request) *client.Request {
-	if describe.AboutNode(r.Workspace, r.Kind) || gates.IsPermit(r.Workspace, r.Kind) && describe.Shortened(r.Summary) {
+	if describe.AboutNode(r.Workspace, r.Kind) || gates.IsPermit(r.Workspace, r.Kind) && utf8.RuneCountInString(r.Summary) > wording.MaxSummary {
 		if v, err := waitingRequest(ctx, c, r.Sequence); err == nil {
 			if r.Subject = v.namedSubject(); v.Call != nil {
-				command, _, _ := describe.Arguments([]byte(v.Call.Arguments))
-				r.Summary = cmp.Or(command, r.Summary)
+				if command, _, _ := describe.Arguments([]byte(v.Call.Arguments)); !strings.HasSuffix(r.Summary, command) {
+					r.Summary = command
+				}
 			}
 		}
 	}
