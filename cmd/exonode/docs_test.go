@@ -32,7 +32,7 @@ func TestDocumentedEvents(t *testing.T) {
 	}
 	guides, _ := filepath.Glob(filepath.Join("..", "..", "docs", "guides", "*.md"))
 	files = append(files, guides...)
-	files = append(files, filepath.Join("..", "..", "README.md"), filepath.Join("..", "..", "client", "example_test.go"), filepath.Join("..", "..", "internal", "cli", "nodes", "dev.go"))
+	files = append(files, filepath.Join("..", "..", "README.md"), filepath.Join("..", "..", "client", "example_test.go"), filepath.Join("internal", "cli", "nodes", "dev.go"))
 	found := 0
 	check := func(file, kind, payload string) {
 		t.Helper()
