@@ -35,6 +35,7 @@ func TestReleased(t *testing.T) {
 	for _, r := range []release{
 		{"51b0d3d", "city", 93, "008cb5fc8ce73dcda7e5255e0b986f8341cb2bc21d8e1f8fbc53a84d0bd7e88f"},
 		{"79cdd75", "harbour", 272, "60764684cc3ae52f633f491a667ecc366fe7918c95850e6b4f1c9e2a368e2f09"},
+		{"a88cfd9c", "orchard", 4726, "a97fc05f18f2e4f5f8c40c1922f057ce8bfc892c1c7fb80cd396ccd86454465c"},
 	} {
 		t.Run(r.Commit, func(t *testing.T) {
 			t.Parallel()
@@ -43,7 +44,13 @@ func TestReleased(t *testing.T) {
 			if out, err := exec.Command("tar", "xzf", archive, "--no-same-owner", "-C", dir).CombinedOutput(); err != nil {
 				t.Fatalf("unpack %s: %v\n%s", archive, err, out)
 			}
-			_, err := job{Dir: filepath.Join(dir, r.Lab), Release: &r}.run()
+			dir = filepath.Join(dir, r.Lab)
+			locations, err := fs.Glob(os.DirFS(dir), "*/ledger/ARCHIVE") // the archive has moved with the nodes
+			must(t, err)
+			for _, name := range locations {
+				must(t, os.WriteFile(filepath.Join(dir, name), []byte(filepath.Join(dir, "archive")+"\n"), 0o600))
+			}
+			_, err = job{Dir: dir, Release: &r}.run()
 			must(t, err)
 		})
 	}
