@@ -74,7 +74,7 @@ func TestStreamMovesOn(t *testing.T) {
 	})
 }
 
-// replaced are credentials that have a new token once the old one is refused.
+// replaced switches to a new token once a node refuses the old one.
 type replaced struct{ switched }
 
 func (r *replaced) Renew(_ context.Context, refused *client.Credential, _ bool) bool {
