@@ -25,6 +25,9 @@ type StorageStatus struct {
 	// ScrubBegan and ScrubEnded are the times of the last complete scrub, or zero.
 	ScrubBegan time.Time `json:"scrub_began,omitzero"`
 	ScrubEnded time.Time `json:"scrub_ended,omitzero"`
+	// That scrub has read ScrubArchived entries in the archive, and has skipped ScrubSkipped others there.
+	ScrubArchived uint64 `json:"scrub_archived,omitempty"`
+	ScrubSkipped  uint64 `json:"scrub_skipped,omitempty"`
 
 	// Unrepaired is the number of damaged entries that no peer has supplied yet. FirstUnrepaired
 	// is the lowest of their sequences.
@@ -70,7 +73,7 @@ func StorageToProto(s *StorageStatus) *exonodev1.StorageStatus {
 		Unrepaired: s.Unrepaired, FirstUnrepaired: s.FirstUnrepaired,
 		Repairs: s.Repairs, LastRepair: strings.ToValidUTF8(s.LastRepair, "\uFFFD"), LastRepairAt: stamp(s.LastRepairAt),
 		Rejoining: s.Rejoining, Forked: strings.ToValidUTF8(s.Forked, "\uFFFD"), DiskFree: s.DiskFree, DiskSize: s.DiskSize,
-		Usage: usageToProto(s.Usage),
+		Usage: usageToProto(s.Usage), ScrubArchived: s.ScrubArchived, ScrubSkipped: s.ScrubSkipped,
 	}
 	if s.Scrubbing {
 		p.Scrub = &exonodev1.Progress{Have: s.ScrubDone, Want: s.ScrubTotal}
@@ -99,6 +102,6 @@ func StorageFromProto(p *exonodev1.StorageStatus) *StorageStatus {
 		Repairs: p.GetRepairs(), LastRepair: p.GetLastRepair(), LastRepairAt: at(p.GetLastRepairAt()),
 		Rejoining: p.GetRejoining(), Forked: p.GetForked(),
 		DiskFree: p.GetDiskFree(), DiskSize: p.GetDiskSize(), DiskFullSeconds: p.GetDiskFullIn().GetSeconds(),
-		Usage: usageFromProto(p.GetUsage()),
+		Usage: usageFromProto(p.GetUsage()), ScrubArchived: p.GetScrubArchived(), ScrubSkipped: p.GetScrubSkipped(),
 	}
 }

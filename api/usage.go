@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"strings"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
@@ -45,6 +46,34 @@ type ArchiveStatus struct {
 	Bytes   uint64 `json:"bytes"`
 	// Problems has at most one problem of each kind.
 	Problems []ArchiveProblem `json:"problems,omitempty"`
+	// Faults has the entries behind a problem of kind ArchiveObject, in order. It is cut off after 1,000 ranges, and
+	// is empty from older builds.
+	Faults []ArchiveFault `json:"faults,omitempty"`
+}
+
+// Disagreement returns the problem that shows that the archive disagrees with the chain, or nil. No node should give
+// up a copy of any entry meanwhile. An outage is no disagreement. a may be nil.
+func (a *ArchiveStatus) Disagreement() *ArchiveProblem {
+	if a == nil {
+		return nil
+	}
+	if i := slices.IndexFunc(a.Problems, func(p ArchiveProblem) bool { return p.Kind == ArchiveObject || p.Kind == ArchiveHistory }); i >= 0 {
+		return &a.Problems[i]
+	}
+	return nil
+}
+
+// ArchiveFault is a range of entries that the archive should supply, but doesn't.
+type ArchiveFault struct {
+	First uint64 `json:"first"`
+	Last  uint64 `json:"last"`
+	// Headers is set if the entries' headers are affected, and not only their payloads.
+	Headers bool `json:"headers,omitempty"`
+	// Erased is set if the object is intact, but was written without some of these payloads. Another history of the
+	// chain may have redacted them, or let them expire.
+	Erased bool `json:"erased,omitempty"`
+	// Local is set if the node still has the entries on its own disk.
+	Local bool `json:"local,omitempty"`
 }
 
 // ArchiveProblem is something that keeps the archive from its job.
@@ -59,6 +88,7 @@ const (
 	ArchiveObject      = "object"      // an object is missing or changed
 	ArchiveErasure     = "erasure"     // redacted or expired payloads are still in the archive
 	ArchiveOwner       = "owner"       // another epoch owns the archive
+	ArchiveHistory     = "history"     // another history of the same epoch uses the archive too
 )
 
 // Bytes returns the space that all parts take on the node's disk.
@@ -84,6 +114,9 @@ func usageToProto(u *DiskUsage) *exonodev1.DiskUsage {
 		for _, problem := range a.Problems {
 			p.Archive.Problems = append(p.Archive.Problems, &exonodev1.ArchiveProblem{Kind: problem.Kind, Text: valid(problem.Text)})
 		}
+		for _, f := range a.Faults {
+			p.Archive.Faults = append(p.Archive.Faults, &exonodev1.ArchiveFault{First: f.First, Last: f.Last, Headers: f.Headers, Erased: f.Erased, Local: f.Local})
+		}
 	}
 	return p
 }
@@ -104,6 +137,9 @@ func usageFromProto(p *exonodev1.DiskUsage) *DiskUsage {
 		u.Archive = &ArchiveStatus{Location: a.GetLocation(), Entries: a.GetEntries(), Bytes: a.GetBytes()}
 		for _, problem := range a.GetProblems() {
 			u.Archive.Problems = append(u.Archive.Problems, ArchiveProblem{problem.GetKind(), problem.GetText()})
+		}
+		for _, f := range a.GetFaults() {
+			u.Archive.Faults = append(u.Archive.Faults, ArchiveFault{f.GetFirst(), f.GetLast(), f.GetHeaders(), f.GetErased(), f.GetLocal()})
 		}
 	}
 	return u

@@ -17,6 +17,8 @@ type Archiving struct {
 	ChainID string
 	// Window says which entries stay on disk. The zero value keeps everything.
 	Window Window
+	// Keep is the number of newest entries that stay whatever the window; 0 means 4,096. Only simulations need fewer.
+	Keep uint64
 	// Lock is the period for which new headers and checkpoints get Object Lock, or 0.
 	Lock time.Duration
 	Now  func() time.Time
@@ -61,7 +63,7 @@ func newArchiver(s *Store, c Archiving) *archive.Archiver {
 	a := &archive.Archiver{Config: archive.Config{
 		Bucket: archive.Bucket{Bucket: s.archive.bucket, ChainID: c.ChainID}, Files: s.files, Erasures: s.erasures, Log: s.log,
 		Store:  &archivedStore{pacer{store: s, copies: s.erasures.Archive}},
-		Window: archive.Window(c.Window), Lock: c.Lock, Now: c.Now, Epoch: c.Epoch, Leads: c.Leads, Checkpoint: c.Checkpoint,
+		Window: archive.Window(c.Window), Keep: c.Keep, Lock: c.Lock, Now: c.Now, Epoch: c.Epoch, Leads: c.Leads, Checkpoint: c.Checkpoint,
 		Release: func() error { return errors.Join(c.Release(), s.Flush()) },
 	}}
 	s.archiver.Store(a)

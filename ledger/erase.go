@@ -87,6 +87,10 @@ func (s *Store) redacting(redacted erasure.Set) {
 // meanwhile.
 func (s *Store) SetExpiry(x *chain.Expiry) { s.erasures.SetExpiry(x) }
 
+// SetLosses tells the store what is recorded as lost. If the archive doesn't supply such an entry, that is no longer a
+// fault. A read returns the entry without its erasable envelope, or else fails with a *chain.LostError.
+func (s *Store) SetLosses(list chain.Losses) { s.erasures.SetLosses(list) }
+
 // Unerased returns the number of redacted envelopes that stay on disk until their entries are repaired, or
 // their segments rewritten.
 func (s *Store) Unerased() int { return len(s.erasures.Redacted()) }

@@ -90,16 +90,24 @@ func (m *memoryBucket) Stat(ctx context.Context, name string) (o bucket.Object, 
 	return o, err
 }
 
-func (m *memoryBucket) List(context.Context, string) iter.Seq2[bucket.Object, error] {
+func (m *memoryBucket) List(_ context.Context, prefix, after string) iter.Seq2[bucket.Object, error] {
 	return func(yield func(bucket.Object, error) bool) {
+		var found []bucket.Object
 		err := m.do("list", "", func([]string) error {
 			for _, name := range slices.Sorted(maps.Keys(m.objects)) {
-				yield(objectOf(name, m.objects[name]), nil)
+				if strings.HasPrefix(name, prefix) && name > after {
+					found = append(found, objectOf(name, m.objects[name]))
+				}
 			}
 			return nil
 		})
 		if err != nil {
 			yield(bucket.Object{}, err)
+		}
+		for _, o := range found {
+			if !yield(o, nil) {
+				return
+			}
 		}
 	}
 }

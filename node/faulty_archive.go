@@ -46,13 +46,13 @@ func (b faultyBucket) Stat(ctx context.Context, name string) (bucket.Object, err
 	return b.Bucket.Stat(ctx, name)
 }
 
-func (b faultyBucket) List(ctx context.Context, prefix string) iter.Seq2[bucket.Object, error] {
+func (b faultyBucket) List(ctx context.Context, prefix, after string) iter.Seq2[bucket.Object, error] {
 	return func(yield func(bucket.Object, error) bool) {
 		if err := b.faults.Request(ctx, false); err != nil {
 			yield(bucket.Object{}, err)
 			return
 		}
-		b.Bucket.List(ctx, prefix)(yield)
+		b.Bucket.List(ctx, prefix, after)(yield)
 	}
 }
 

@@ -506,11 +506,11 @@ func (b *hangingBucket) Stat(ctx context.Context, name string) (bucket.Object, e
 	return b.Bucket.Stat(ctx, name)
 }
 
-func (b *hangingBucket) List(ctx context.Context, prefix string) iter.Seq2[bucket.Object, error] {
+func (b *hangingBucket) List(ctx context.Context, prefix, after string) iter.Seq2[bucket.Object, error] {
 	if err := b.wait(ctx, ""); err != nil {
 		return func(yield func(bucket.Object, error) bool) { yield(bucket.Object{}, err) }
 	}
-	return b.Bucket.List(ctx, prefix)
+	return b.Bucket.List(ctx, prefix, after)
 }
 
 // pipeListener accepts the connections that are sent to conns.

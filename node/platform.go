@@ -38,6 +38,8 @@ type Platform struct {
 	// Die ends the node where an injected fault crashes it. Its caller continues after Die
 	// returns, and must not affect anything any more.
 	Die func()
+	// KeepEntries is ledger.Archiving.Keep.
+	KeepEntries uint64
 	// Without disables safeguards.
 	Without Without
 }

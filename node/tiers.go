@@ -92,7 +92,7 @@ func (n *Node) runArchive(ctx context.Context) error {
 	}
 	t := &n.cfg.Storage.Tiers
 	_ = n.store.ledger.Archive(ctx, ledger.Archiving{ // as in runCompression
-		ChainID: n.cfg.Cluster.Genesis.ChainID.String(), Window: t.Window, Lock: t.Lock,
+		ChainID: n.cfg.Cluster.Genesis.ChainID.String(), Window: t.Window, Keep: n.cfg.Platform.KeepEntries, Lock: t.Lock,
 		Now: n.faults.Now, Epoch: n.store.epoch, Leads: n.stillLeads, Release: n.release,
 		Checkpoint: func() (uint64, []byte) {
 			if final := n.notary.checkpoints.Final(); final != nil {

@@ -2096,6 +2096,8 @@ components:
         scrub_total: {$ref: '#/components/schemas/Count'}
         scrub_began: {$ref: '#/components/schemas/Time', description: The start of the last complete scrub.}
         scrub_ended: {$ref: '#/components/schemas/Time'}
+        scrub_archived: {$ref: '#/components/schemas/Count', description: The entries in the archive that the last complete scrub has read.}
+        scrub_skipped: {$ref: '#/components/schemas/Count', description: The entries in the archive that it has skipped.}
         unrepaired: {$ref: '#/components/schemas/Count', description: The damaged entries that no peer has supplied yet.}
         first_unrepaired: {$ref: '#/components/schemas/Count'}
         repairs: {$ref: '#/components/schemas/Count', description: The repairs since the node started.}
@@ -2143,11 +2145,22 @@ components:
         entries: {$ref: '#/components/schemas/Count', description: The entries whose copies the node has checked.}
         bytes: {$ref: '#/components/schemas/Count', description: The size of the objects.}
         problems: {type: array, items: {$ref: '#/components/schemas/ArchiveProblem'}}
+        faults: {type: array, items: {$ref: '#/components/schemas/ArchiveFault'}}
+    ArchiveFault:
+      type: object
+      description: A range of entries that the archive should supply, but doesn't.
+      required: [first, last]
+      properties:
+        first: {$ref: '#/components/schemas/Count'}
+        last: {$ref: '#/components/schemas/Count'}
+        headers: {type: boolean, description: "The headers are affected, and not only the payloads."}
+        erased: {type: boolean, description: "The object is intact, but was written without some of these payloads."}
+        local: {type: boolean, description: The node still has the entries on its own disk.}
     ArchiveProblem:
       type: object
       required: [kind, text]
       properties:
-        kind: {type: string, description: "`unavailable`, `object`, `erasure` or `owner`. Later versions may add more."}
+        kind: {type: string, description: "`unavailable`, `object`, `erasure`, `owner` or `history`. Later versions may add more."}
         text: {type: string}
     NodeAnswer:
       type: object

@@ -59,6 +59,7 @@ type Config struct {
 	Log      *slog.Logger
 
 	Window     Window
+	Keep       uint64
 	Lock       time.Duration
 	Now        func() time.Time
 	Epoch      func() uint64

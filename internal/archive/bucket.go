@@ -71,7 +71,7 @@ func (b Bucket) Read(ctx context.Context) (*Listing, error) {
 	defer cancel(nil)
 	stalled := time.AfterFunc(listTimeout, func() { cancel(fmt.Errorf("%v has not answered within %v", b.Bucket, listTimeout)) })
 	defer stalled.Stop()
-	for object, err := range b.List(ctx, b.ChainID+"/") {
+	for object, err := range b.List(ctx, b.ChainID+"/", "") {
 		if err != nil {
 			return nil, cmp.Or(context.Cause(ctx), err)
 		}

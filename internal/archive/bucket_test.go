@@ -20,7 +20,7 @@ type slowBucket struct {
 
 func (slowBucket) String() string { return "slow" }
 
-func (b slowBucket) List(ctx context.Context, _ string) iter.Seq2[bucket.Object, error] {
+func (b slowBucket) List(ctx context.Context, _, _ string) iter.Seq2[bucket.Object, error] {
 	return func(yield func(bucket.Object, error) bool) {
 		for _, name := range b.names {
 			select {

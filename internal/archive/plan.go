@@ -37,6 +37,8 @@ type snapshot struct {
 	local   []localSegment
 	damaged []segments.Range
 	window  Window
+	// keep is the number of newest entries that are never evicted.
+	keep uint64
 	// redacted has the redacted envelopes that a stub may still expect, in order. Later ones cause another round.
 	redacted []segments.Place
 }
@@ -224,7 +226,7 @@ func (s *snapshot) evictions() (list []action) {
 	}
 	for i, segment := range s.local {
 		switch {
-		case segment.To+KeepEntries > s.size:
+		case segment.To+s.keep > s.size:
 			return list
 		// Damage can keep a segment plain. It would seem to extend over its successor if that left the disk.
 		case segment.Tier != segments.Compressed, i > 0 && s.local[i-1].Tier == segments.Plain:
@@ -233,7 +235,7 @@ func (s *snapshot) evictions() (list []action) {
 		// Another epoch's leader may change the archive at will. A new node has no choice but to rely on it.
 		case !s.owns() && segment.From < s.head:
 		// During a catch-up, a start also needs the end of the chain, and the first staged entry.
-		case segment.From <= s.head && s.head < segment.To+KeepEntries:
+		case segment.From <= s.head && s.head < segment.To+s.keep:
 		case !segment.old && bytes <= cmp.Or(s.window.Bytes, bytes):
 			return list
 		case s.copiesOf(segment.Range) != nil:

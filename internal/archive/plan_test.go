@@ -21,7 +21,8 @@ func onePack(state packState, leads bool) *snapshot {
 	p := &pack{Pack: Pack{Range: entries, Name: "p"}, state: state, checked: now, since: now.Add(-time.Hour)}
 	p.fault = &segments.ArchiveError{Object: "p.payloads", Err: fs.ErrNotExist}
 	return &snapshot{
-		now: now, head: 10_000, size: 10_000, leads: leads, window: Window{Bytes: 1},
+		keep: KeepEntries,
+		now:  now, head: 10_000, size: 10_000, leads: leads, window: Window{Bytes: 1},
 		listing: &Listing{Owners: 1, Packs: []Pack{p.Pack}}, packs: []*pack{p},
 		local: []localSegment{
 			{Segment: segments.Segment{Range: entries, Tier: segments.Compressed}, bytes: 10},

@@ -15,7 +15,7 @@ import (
 
 // survey gathers what a round needs to know. It downloads no pack, and changes nothing in the bucket or on the disk.
 func (a *Archiver) survey(ctx context.Context) (s *snapshot, err error) {
-	s = &snapshot{leads: a.Leads(ctx), location: a.Bucket.String(), window: a.Window}
+	s = &snapshot{leads: a.Leads(ctx), location: a.Bucket.String(), window: a.Window, keep: cmp.Or(a.Keep, KeepEntries)}
 	if cuts := a.Store.Cuts(); cuts != a.cuts {
 		a.known, a.names, a.cuts = nil, nil, cuts
 	}

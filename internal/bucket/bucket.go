@@ -15,6 +15,9 @@ import (
 	"time"
 )
 
+// PageSize is the number of objects that one request lists.
+const PageSize = 1000
+
 // Object describes the current version of an object.
 type Object struct {
 	Name string
@@ -35,8 +38,9 @@ type Bucket interface {
 	// Get reads length bytes from an offset, or fewer if the object ends first. A length of -1 reads to the end.
 	Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error)
 	Stat(ctx context.Context, name string) (Object, error)
-	// List yields the objects whose names start with prefix, at any depth, sorted by name. It stops after an error.
-	List(ctx context.Context, prefix string) iter.Seq2[Object, error]
+	// List yields the objects whose names start with prefix and sort after the given one, at any depth, in order. It
+	// stops after an error. A store is asked for PageSize objects at a time, and only once they are needed.
+	List(ctx context.Context, prefix, after string) iter.Seq2[Object, error]
 	// OldVersions counts the versions of an object other than the current one.
 	OldVersions(ctx context.Context, name string) (int, error)
 	// DropOldVersions deletes those versions, and never the current one. It refuses if the object has been

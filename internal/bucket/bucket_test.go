@@ -193,7 +193,7 @@ func TestVanishedDirectory(t *testing.T) {
 		_, stat := b.Stat(t.Context(), "a/x")
 		_, old := b.OldVersions(t.Context(), "a/x")
 		var list error
-		for _, list = range b.List(t.Context(), "") {
+		for _, list = range b.List(t.Context(), "", "") {
 		}
 		for _, err := range []error{get, stat, old, list, put(t, b), b.DropOldVersions(t.Context(), "a/x")} {
 			fails(t, err, words)

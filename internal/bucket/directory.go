@@ -176,7 +176,7 @@ func fileObject(name string, info fs.FileInfo) Object {
 	return Object{Name: name, Size: info.Size(), Tag: fmt.Sprintf("%d-%d", info.Size(), info.ModTime().UnixNano())}
 }
 
-func (d *directory) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
+func (d *directory) List(ctx context.Context, prefix, after string) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
 		objects, err := d.list(ctx, prefix)
 		if err != nil {
@@ -184,7 +184,7 @@ func (d *directory) List(ctx context.Context, prefix string) iter.Seq2[Object, e
 			return
 		}
 		for _, o := range objects {
-			if !yield(o, nil) {
+			if o.Name > after && !yield(o, nil) {
 				return
 			}
 		}

@@ -144,16 +144,20 @@ func (s *S3) Stat(ctx context.Context, name string) (Object, error) {
 }
 
 // List implements Bucket.
-func (s *S3) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
+func (s *S3) List(ctx context.Context, prefix, after string) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
-		for info, err := range s.list(ctx, minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true}) {
+		options := minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true}
+		if after != "" {
+			options.StartAfter = s.prefix + after
+		}
+		for info, err := range s.list(ctx, options) {
 			if err != nil {
 				yield(Object{}, s.explain(listing, prefix, err))
 				return
 			}
 			// Consoles create objects such as "folder/", which have no valid name.
 			name := strings.TrimPrefix(info.Key, s.prefix)
-			if checkName(name) == nil && !yield(Object{Name: name, Size: info.Size, Tag: info.ETag}, nil) {
+			if checkName(name) == nil && name > after && !yield(Object{Name: name, Size: info.Size, Tag: info.ETag}, nil) {
 				return
 			}
 		}

@@ -25,6 +25,7 @@ type Tracker struct {
 	hasArchive bool
 	redacted   atomic.Pointer[Set]
 	expiry     atomic.Pointer[chain.Expiry]
+	losses     atomic.Pointer[chain.Losses]
 	// redactions counts the calls of NoteRedaction.
 	redactions atomic.Uint64
 	// mu guards changes of expiry, and the checks of all Copies.
@@ -96,6 +97,22 @@ func (t *Tracker) SetExpiry(x *chain.Expiry) {
 	t.expiry.Store(x)
 	t.Segments.require()
 	t.Archive.require()
+}
+
+// Losses returns what is recorded as lost. A lost envelope isn't gone: nothing erases it.
+func (t *Tracker) Losses() chain.Losses {
+	if list := t.losses.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+// SetLosses replaces the losses, and wakes the archiver if there are new ones.
+func (t *Tracker) SetLosses(list chain.Losses) {
+	if len(list) != len(t.Losses()) {
+		t.losses.Store(&list)
+		t.Archive.Wake()
+	}
 }
 
 // Copies is one place that keeps copies of envelopes. One goroutine checks that place, and removes those that are gone.

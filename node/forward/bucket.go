@@ -99,7 +99,7 @@ func objectName(prefix string, first uint64) string {
 // next returns the sequence after the last entry in the objects with a prefix, or 0 if there are none.
 func (o *objects) next(ctx context.Context, prefix string) (uint64, error) {
 	newest := ""
-	for object, err := range o.store.List(ctx, prefix) {
+	for object, err := range o.store.List(ctx, prefix, "") {
 		if err != nil {
 			return 0, err
 		}

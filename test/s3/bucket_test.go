@@ -63,7 +63,7 @@ func get(b bucket.Bucket, name string, offset, length int64) (string, error) {
 }
 
 func list(ctx context.Context, b bucket.Bucket, prefix string) (names []string, _ error) {
-	for o, err := range b.List(ctx, prefix) {
+	for o, err := range b.List(ctx, prefix, "") {
 		if err != nil {
 			return nil, err
 		}
@@ -121,7 +121,7 @@ func conform(t *testing.T, b bucket.Bucket) {
 			t.Errorf("list %q: got %q, %v; want %q", prefix, got, err, want)
 		}
 	}
-	for range b.List(ctx, "") {
+	for range b.List(ctx, "", "") {
 		break
 	}
 	for r, want := range map[[2]int64]string{

@@ -3862,7 +3862,11 @@ type StorageStatus struct {
 	// The time until it is full at the current rate; unset if that isn't known, or is over ten years.
 	DiskFullIn *durationpb.Duration `protobuf:"bytes,15,opt,name=disk_full_in,json=diskFullIn,proto3" json:"disk_full_in,omitempty"`
 	// What takes the space; unset from older builds.
-	Usage         *DiskUsage `protobuf:"bytes,16,opt,name=usage,proto3" json:"usage,omitempty"`
+	Usage *DiskUsage `protobuf:"bytes,16,opt,name=usage,proto3" json:"usage,omitempty"`
+	// The number of entries in the archive that the last complete scrub has read.
+	ScrubArchived uint64 `protobuf:"varint,17,opt,name=scrub_archived,json=scrubArchived,proto3" json:"scrub_archived,omitempty"`
+	// The number of entries in the archive that it has skipped.
+	ScrubSkipped  uint64 `protobuf:"varint,18,opt,name=scrub_skipped,json=scrubSkipped,proto3" json:"scrub_skipped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4007,6 +4011,20 @@ func (x *StorageStatus) GetUsage() *DiskUsage {
 		return x.Usage
 	}
 	return nil
+}
+
+func (x *StorageStatus) GetScrubArchived() uint64 {
+	if x != nil {
+		return x.ScrubArchived
+	}
+	return 0
+}
+
+func (x *StorageStatus) GetScrubSkipped() uint64 {
+	if x != nil {
+		return x.ScrubSkipped
+	}
+	return 0
 }
 
 // DiskUsage says what takes the space in a node's data directory, and how fast that grows.
@@ -4239,7 +4257,9 @@ type ArchiveStatus struct {
 	// The size of the objects.
 	Bytes uint64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// At most one of each kind.
-	Problems      []*ArchiveProblem `protobuf:"bytes,4,rep,name=problems,proto3" json:"problems,omitempty"`
+	Problems []*ArchiveProblem `protobuf:"bytes,4,rep,name=problems,proto3" json:"problems,omitempty"`
+	// The entries behind a problem of kind "object", in order. At most 1,000; none from older builds.
+	Faults        []*ArchiveFault `protobuf:"bytes,5,rep,name=faults,proto3" json:"faults,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4302,11 +4322,101 @@ func (x *ArchiveStatus) GetProblems() []*ArchiveProblem {
 	return nil
 }
 
+func (x *ArchiveStatus) GetFaults() []*ArchiveFault {
+	if x != nil {
+		return x.Faults
+	}
+	return nil
+}
+
+// ArchiveFault is a range of entries that the archive should supply, but doesn't.
+type ArchiveFault struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The sequence of the first entry.
+	First uint64 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	// The sequence of the last entry.
+	Last uint64 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
+	// Set if the entries' headers are affected, and not only their payloads.
+	Headers bool `protobuf:"varint,3,opt,name=headers,proto3" json:"headers,omitempty"`
+	// Set if the object is intact, but was written without some of these payloads.
+	Erased bool `protobuf:"varint,4,opt,name=erased,proto3" json:"erased,omitempty"`
+	// Set if the node still has the entries on its own disk.
+	Local         bool `protobuf:"varint,5,opt,name=local,proto3" json:"local,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ArchiveFault) Reset() {
+	*x = ArchiveFault{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ArchiveFault) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ArchiveFault) ProtoMessage() {}
+
+func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ArchiveFault.ProtoReflect.Descriptor instead.
+func (*ArchiveFault) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *ArchiveFault) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *ArchiveFault) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *ArchiveFault) GetHeaders() bool {
+	if x != nil {
+		return x.Headers
+	}
+	return false
+}
+
+func (x *ArchiveFault) GetErased() bool {
+	if x != nil {
+		return x.Erased
+	}
+	return false
+}
+
+func (x *ArchiveFault) GetLocal() bool {
+	if x != nil {
+		return x.Local
+	}
+	return false
+}
+
 // ArchiveProblem is something that keeps the archive from its job.
 type ArchiveProblem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "unavailable": a request failed. "object": an object is missing or changed. "erasure": redacted or expired
-	// payloads are still in the archive. "owner": another epoch owns it. Later versions may add more.
+	// payloads are still in the archive. "owner": another epoch owns it. "history": another history of the same epoch
+	// uses it too. Later versions may add more.
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	// The details.
 	Text          string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
@@ -4316,7 +4426,7 @@ type ArchiveProblem struct {
 
 func (x *ArchiveProblem) Reset() {
 	*x = ArchiveProblem{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4328,7 +4438,7 @@ func (x *ArchiveProblem) String() string {
 func (*ArchiveProblem) ProtoMessage() {}
 
 func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4341,7 +4451,7 @@ func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveProblem.ProtoReflect.Descriptor instead.
 func (*ArchiveProblem) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ArchiveProblem) GetKind() string {
@@ -4390,7 +4500,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4402,7 +4512,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4415,7 +4525,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Destination) GetName() string {
@@ -4508,7 +4618,7 @@ type ForgottenToken struct {
 
 func (x *ForgottenToken) Reset() {
 	*x = ForgottenToken{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4520,7 +4630,7 @@ func (x *ForgottenToken) String() string {
 func (*ForgottenToken) ProtoMessage() {}
 
 func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4533,7 +4643,7 @@ func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenToken.ProtoReflect.Descriptor instead.
 func (*ForgottenToken) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ForgottenToken) GetId() string {
@@ -4574,7 +4684,7 @@ type CheckpointStatus struct {
 
 func (x *CheckpointStatus) Reset() {
 	*x = CheckpointStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4586,7 +4696,7 @@ func (x *CheckpointStatus) String() string {
 func (*CheckpointStatus) ProtoMessage() {}
 
 func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4599,7 +4709,7 @@ func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointStatus.ProtoReflect.Descriptor instead.
 func (*CheckpointStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CheckpointStatus) GetFinalSize() uint64 {
@@ -4664,7 +4774,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4676,7 +4786,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4689,7 +4799,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Progress) GetHave() uint64 {
@@ -4751,7 +4861,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4763,7 +4873,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4776,7 +4886,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Member) GetNodeId() string {
@@ -4914,7 +5024,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4926,7 +5036,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4939,7 +5049,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -4953,7 +5063,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4965,7 +5075,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4978,7 +5088,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -4999,7 +5109,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5011,7 +5121,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5024,7 +5134,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -5043,7 +5153,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5055,7 +5165,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5068,7 +5178,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -5082,7 +5192,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5094,7 +5204,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5107,7 +5217,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -5126,7 +5236,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5138,7 +5248,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5151,7 +5261,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -5165,7 +5275,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5177,7 +5287,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5190,7 +5300,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -5209,7 +5319,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5221,7 +5331,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5234,7 +5344,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -5246,7 +5356,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5258,7 +5368,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5271,7 +5381,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -5285,7 +5395,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5297,7 +5407,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5310,7 +5420,7 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
@@ -5331,7 +5441,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5343,7 +5453,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5356,7 +5466,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ScrubRequest) GetNodeId() string {
@@ -5378,7 +5488,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5390,7 +5500,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5403,7 +5513,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ScrubResponse) GetStorage() *StorageStatus {
@@ -5436,7 +5546,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5448,7 +5558,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5461,7 +5571,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Kind) GetName() string {
@@ -5524,7 +5634,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5536,7 +5646,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5549,7 +5659,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -5570,7 +5680,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5582,7 +5692,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5595,7 +5705,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -5617,7 +5727,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5629,7 +5739,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5642,7 +5752,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -5663,7 +5773,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5675,7 +5785,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5688,7 +5798,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -5711,7 +5821,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5723,7 +5833,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5736,7 +5846,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -5764,7 +5874,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5776,7 +5886,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5789,7 +5899,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -6090,7 +6200,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x16\n" +
 	"\x06remedy\x18\x03 \x01(\tR\x06remedy\x125\n" +
-	"\bduration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\xb9\x05\n" +
+	"\bduration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\x85\x06\n" +
 	"\rStorageStatus\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x124\n" +
 	"\astarted\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x12*\n" +
@@ -6114,7 +6224,9 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\tdisk_size\x18\x0e \x01(\x04R\bdiskSize\x12;\n" +
 	"\fdisk_full_in\x18\x0f \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"diskFullIn\x12+\n" +
-	"\x05usage\x18\x10 \x01(\v2\x15.exonode.v1.DiskUsageR\x05usage\"\xce\x02\n" +
+	"\x05usage\x18\x10 \x01(\v2\x15.exonode.v1.DiskUsageR\x05usage\x12%\n" +
+	"\x0escrub_archived\x18\x11 \x01(\x04R\rscrubArchived\x12#\n" +
+	"\rscrub_skipped\x18\x12 \x01(\x04R\fscrubSkipped\"\xce\x02\n" +
 	"\tDiskUsage\x12&\n" +
 	"\x05plain\x18\x01 \x01(\v2\x10.exonode.v1.TierR\x05plain\x120\n" +
 	"\n" +
@@ -6133,12 +6245,19 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"@\n" +
 	"\x06Growth\x12\"\n" +
 	"\rbytes_per_day\x18\x01 \x01(\x03R\vbytesPerDay\x12\x12\n" +
-	"\x04days\x18\x02 \x01(\rR\x04days\"\x93\x01\n" +
+	"\x04days\x18\x02 \x01(\rR\x04days\"\xc5\x01\n" +
 	"\rArchiveStatus\x12\x1a\n" +
 	"\blocation\x18\x01 \x01(\tR\blocation\x12\x18\n" +
 	"\aentries\x18\x02 \x01(\x04R\aentries\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x126\n" +
-	"\bproblems\x18\x04 \x03(\v2\x1a.exonode.v1.ArchiveProblemR\bproblems\"8\n" +
+	"\bproblems\x18\x04 \x03(\v2\x1a.exonode.v1.ArchiveProblemR\bproblems\x120\n" +
+	"\x06faults\x18\x05 \x03(\v2\x18.exonode.v1.ArchiveFaultR\x06faults\"\x80\x01\n" +
+	"\fArchiveFault\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x18\n" +
+	"\aheaders\x18\x03 \x01(\bR\aheaders\x12\x16\n" +
+	"\x06erased\x18\x04 \x01(\bR\x06erased\x12\x14\n" +
+	"\x05local\x18\x05 \x01(\bR\x05local\"8\n" +
 	"\x0eArchiveProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\"\xd6\x02\n" +
@@ -6306,7 +6425,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 75)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -6359,41 +6478,42 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*Tier)(nil),                        // 48: exonode.v1.Tier
 	(*Growth)(nil),                      // 49: exonode.v1.Growth
 	(*ArchiveStatus)(nil),               // 50: exonode.v1.ArchiveStatus
-	(*ArchiveProblem)(nil),              // 51: exonode.v1.ArchiveProblem
-	(*Destination)(nil),                 // 52: exonode.v1.Destination
-	(*ForgottenToken)(nil),              // 53: exonode.v1.ForgottenToken
-	(*CheckpointStatus)(nil),            // 54: exonode.v1.CheckpointStatus
-	(*Progress)(nil),                    // 55: exonode.v1.Progress
-	(*Member)(nil),                      // 56: exonode.v1.Member
-	(*MembersRequest)(nil),              // 57: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 58: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 59: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 60: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 61: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 62: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 63: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 64: exonode.v1.TransferResponse
-	(*RotateLogKeyRequest)(nil),         // 65: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 66: exonode.v1.RotateLogKeyResponse
-	(*ScrubRequest)(nil),                // 67: exonode.v1.ScrubRequest
-	(*ScrubResponse)(nil),               // 68: exonode.v1.ScrubResponse
-	(*Kind)(nil),                        // 69: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 70: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 71: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 72: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 73: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 74: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 75: exonode.v1.RetireKindResponse
-	nil,                                 // 76: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 77: exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	nil,                                 // 78: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 79: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 80: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 81: google.protobuf.Duration
+	(*ArchiveFault)(nil),                // 51: exonode.v1.ArchiveFault
+	(*ArchiveProblem)(nil),              // 52: exonode.v1.ArchiveProblem
+	(*Destination)(nil),                 // 53: exonode.v1.Destination
+	(*ForgottenToken)(nil),              // 54: exonode.v1.ForgottenToken
+	(*CheckpointStatus)(nil),            // 55: exonode.v1.CheckpointStatus
+	(*Progress)(nil),                    // 56: exonode.v1.Progress
+	(*Member)(nil),                      // 57: exonode.v1.Member
+	(*MembersRequest)(nil),              // 58: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 59: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 60: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 61: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 62: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 63: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 64: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 65: exonode.v1.TransferResponse
+	(*RotateLogKeyRequest)(nil),         // 66: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 67: exonode.v1.RotateLogKeyResponse
+	(*ScrubRequest)(nil),                // 68: exonode.v1.ScrubRequest
+	(*ScrubResponse)(nil),               // 69: exonode.v1.ScrubResponse
+	(*Kind)(nil),                        // 70: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 71: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 72: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 73: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 74: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 75: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 76: exonode.v1.RetireKindResponse
+	nil,                                 // 77: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 78: exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	nil,                                 // 79: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 80: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 81: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 82: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,   // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	76,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	77,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
 	19,  // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
 	9,   // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
 	5,   // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
@@ -6405,7 +6525,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,   // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18,  // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,   // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	80,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	81,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19,  // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,   // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,   // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -6419,17 +6539,17 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,   // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,   // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17,  // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	80,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	80,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	80,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
-	80,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	81,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	81,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	81,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	81,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
 	26,  // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
 	16,  // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
 	1,   // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
 	17,  // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
 	26,  // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
 	1,   // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	81,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	82,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
 	17,  // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
 	33,  // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
 	16,  // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
@@ -6437,95 +6557,96 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	16,  // 42: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
 	16,  // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
 	33,  // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
-	55,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	80,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
-	56,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
-	54,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	81,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
-	53,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
-	52,  // 51: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
+	56,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
+	81,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	57,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
+	55,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
+	82,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	54,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
+	53,  // 51: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
 	46,  // 52: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
 	45,  // 53: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
 	44,  // 54: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
-	77,  // 55: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	80,  // 56: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
-	80,  // 57: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
-	81,  // 58: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
-	80,  // 59: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
-	80,  // 60: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
-	55,  // 61: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
-	80,  // 62: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
-	80,  // 63: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
-	80,  // 64: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
-	81,  // 65: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	78,  // 55: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	81,  // 56: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
+	81,  // 57: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
+	82,  // 58: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
+	81,  // 59: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	81,  // 60: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	56,  // 61: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
+	81,  // 62: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	81,  // 63: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	81,  // 64: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	82,  // 65: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
 	47,  // 66: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
 	48,  // 67: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
 	48,  // 68: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
 	48,  // 69: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
 	49,  // 70: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
 	50,  // 71: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
-	51,  // 72: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
-	81,  // 73: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	80,  // 74: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	78,  // 75: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	79,  // 76: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,   // 77: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	81,  // 78: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	46,  // 79: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	56,  // 80: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	46,  // 81: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	69,  // 82: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	69,  // 83: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,   // 84: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10,  // 85: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12,  // 86: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14,  // 87: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22,  // 88: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24,  // 89: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27,  // 90: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29,  // 91: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31,  // 92: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34,  // 93: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36,  // 94: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38,  // 95: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40,  // 96: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42,  // 97: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	57,  // 98: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	59,  // 99: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	61,  // 100: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	63,  // 101: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	65,  // 102: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	67,  // 103: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	70,  // 104: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	72,  // 105: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	74,  // 106: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11,  // 107: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13,  // 108: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15,  // 109: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23,  // 110: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25,  // 111: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28,  // 112: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30,  // 113: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32,  // 114: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35,  // 115: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37,  // 116: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39,  // 117: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41,  // 118: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43,  // 119: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	58,  // 120: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	60,  // 121: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	62,  // 122: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	64,  // 123: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	66,  // 124: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	68,  // 125: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	71,  // 126: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	73,  // 127: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	75,  // 128: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	107, // [107:129] is the sub-list for method output_type
-	85,  // [85:107] is the sub-list for method input_type
-	85,  // [85:85] is the sub-list for extension type_name
-	85,  // [85:85] is the sub-list for extension extendee
-	0,   // [0:85] is the sub-list for field type_name
+	52,  // 72: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
+	51,  // 73: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
+	82,  // 74: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	81,  // 75: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	79,  // 76: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	80,  // 77: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,   // 78: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	82,  // 79: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	46,  // 80: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
+	57,  // 81: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	46,  // 82: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	70,  // 83: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	70,  // 84: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 85: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 86: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 87: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 88: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 89: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 90: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 91: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 92: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 93: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 94: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 95: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 96: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 97: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 98: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	58,  // 99: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	60,  // 100: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	62,  // 101: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	64,  // 102: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	66,  // 103: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	68,  // 104: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	71,  // 105: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	73,  // 106: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	75,  // 107: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 108: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 109: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 110: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 111: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 112: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 113: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 114: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 115: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 116: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 117: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 118: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 119: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 120: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	59,  // 121: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	61,  // 122: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	63,  // 123: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	65,  // 124: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	67,  // 125: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	69,  // 126: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	72,  // 127: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	74,  // 128: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	76,  // 129: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	108, // [108:130] is the sub-list for method output_type
+	86,  // [86:108] is the sub-list for method input_type
+	86,  // [86:86] is the sub-list for extension type_name
+	86,  // [86:86] is the sub-list for extension extendee
+	0,   // [0:86] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -6548,7 +6669,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   75,
+			NumMessages:   76,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

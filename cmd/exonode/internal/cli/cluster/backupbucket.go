@@ -82,7 +82,7 @@ func partsAt(ctx context.Context, location string) (parts []backup.File, _ error
 	if err != nil {
 		return nil, err
 	}
-	for o, err := range b.List(ctx, "") {
+	for o, err := range b.List(ctx, "", "") {
 		if err != nil {
 			return nil, err
 		}
