@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/ledger/segments"
 )
 
-// Archiving configures Archive. All functions are required.
+// Archiving configures Archive. All functions are required, except Finalize and Others.
 type Archiving struct {
 	ChainID string
 	// Window says which entries stay on disk. The zero value keeps everything.
@@ -28,6 +28,11 @@ type Archiving struct {
 	Leads func(context.Context) bool
 	// Checkpoint returns the newest final checkpoint, or nil.
 	Checkpoint func() (size uint64, note []byte)
+	// Finalize waits a short while for a final checkpoint that covers some entries. If it is set, the archive loses no
+	// payload before a checkpoint with the cause is published there.
+	Finalize func(ctx context.Context, size uint64) error
+	// Others asks the other nodes whether the archive disagrees with the chain, and about which entries.
+	Others func(context.Context) (disagree bool, faults []segments.Range)
 	// Release is called before entries are evicted. Once it returns, a start must not need any existing entry.
 	Release func() error
 }
@@ -60,12 +65,13 @@ func (s *Store) Archive(ctx context.Context, c Archiving) error {
 }
 
 func newArchiver(s *Store, c Archiving) *archive.Archiver {
-	a := &archive.Archiver{Config: archive.Config{
+	a := archive.New(archive.Config{
 		Bucket: archive.Bucket{Bucket: s.archive.bucket, ChainID: c.ChainID}, Files: s.files, Erasures: s.erasures, Log: s.log,
 		Store:  &archivedStore{pacer{store: s, copies: s.erasures.Archive}},
 		Window: archive.Window(c.Window), Keep: c.Keep, Lock: c.Lock, Now: c.Now, Epoch: c.Epoch, Leads: c.Leads, Checkpoint: c.Checkpoint,
+		Finalize: c.Finalize, Others: c.Others,
 		Release: func() error { return errors.Join(c.Release(), s.Flush()) },
-	}}
+	})
 	s.archiver.Store(a)
 	return a
 }
@@ -88,9 +94,47 @@ func (a *archivedStore) Damaged() (list []segments.Range) {
 	return list
 }
 
-func (a *archivedStore) WithDraft(ctx context.Context, entries segments.Range, use func(*segments.Draft) error) error {
-	return a.store.withDraft(entries, a.Source(ctx), use)
+func (a *archivedStore) WithDraft(entries segments.Range, source segments.Source, use func(*segments.Draft) error) error {
+	return a.store.withDraft(entries, source, use)
 }
+
+func (a *archivedStore) Marked() uint64 { return a.store.marked.Load() }
+
+// HasTree says yes if the tree's entries are missing or lost. That is a problem of its own, whose remedy must not wait.
+func (a *archivedStore) HasTree(ctx context.Context, size uint64, root chain.Hash) (bool, error) {
+	have, err := a.store.Reader(ctx, ReachPeers).RootAt(size)
+	if fault, ok := errors.AsType[*segments.ArchiveError](err); ok && (fault.Wrong() || errors.As(err, new(*chain.LostError))) {
+		return true, nil
+	}
+	return have == root, err
+}
+
+// mark tells the archiver if entries change what may be erased. Other histories must learn of those soon.
+func (s *Store) mark(entries []chain.Sealing) {
+	for i := range entries {
+		if e := &entries[i]; e.Key.Workspace == "system" && (e.Kind == chain.RedactKind || e.Kind == chain.ExpireKind || e.Kind == "chain.hold") {
+			s.marked.Store(e.Sequence + 1)
+			s.erasures.Archive.Wake()
+		}
+	}
+}
+
+// ArchivedFuture returns an error if the archive has a checkpoint of an epoch that is beyond the chain. If this node has
+// applied all that its cluster has committed, the cluster has gone back in time, or is a copy of another one. An archive
+// that can't be read gives no error.
+func (s *Store) ArchivedFuture(ctx context.Context, chainID string, epoch uint64) error {
+	if s.archive == nil {
+		return nil
+	}
+	err := archive.Bucket{Bucket: s.archive.bucket, ChainID: chainID}.Future(ctx, epoch, s.Meta().Head.Size)
+	if errors.As(err, new(*archive.ForeignError)) {
+		return err
+	}
+	return nil
+}
+
+// Archiver returns the archiver once Archive runs, and otherwise nil. It is for use within this module.
+func (s *Store) Archiver() *archive.Archiver { return s.archiver.Load() }
 
 // Archives reports whether the archive had an entry when it was last listed.
 func (s *Store) Archives(seq uint64) bool { return s.archiver.Load().Status().Listing.With(seq) != nil }

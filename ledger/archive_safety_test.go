@@ -29,7 +29,7 @@ func TestEvictionReadsBack(t *testing.T) {
 			return nil
 		}
 		m.archiver.Window, m.leads = archive.Window{Bytes: 1}, false
-		m.expect("object: "+lost, 893, false)
+		m.expect("object: "+lost, 0, false)
 		m.readsAll()
 	})
 }

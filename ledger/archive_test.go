@@ -19,6 +19,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/ledger/segments"
@@ -86,7 +87,10 @@ func (p *victim) join(b *memoryBucket) *member {
 	m.archiver = newArchiver(p.Store, Archiving{
 		ChainID: "chain", Window: Window{Bytes: 1}, Lock: time.Hour, Now: time.Now, Release: func() error { return nil },
 		Epoch: func() uint64 { return m.epoch }, Leads: func(context.Context) bool { return m.leads },
-		Checkpoint: func() (uint64, []byte) { return p.Meta().Head.Size, []byte("note") },
+		Checkpoint: func() (uint64, []byte) {
+			c := checkpoint.Checkpoint{Origin: fmt.Sprint("chain/", m.epoch), Size: p.Meta().Head.Size, Root: p.Meta().Root}
+			return c.Size, []byte(c.Text() + "\n— chain c2lnbmF0dXJl\n")
+		},
 	})
 	return m
 }
@@ -235,7 +239,7 @@ func TestEvictionNeedsRightCopy(t *testing.T) {
 		name := m.bucket.names(".payloads")[0]
 		m.bucket.objects[name] = []string{"changed"}
 		m.archiver.Window, m.leads = archive.Window{Bytes: 1}, false
-		m.expect("object: "+name, 893, false)
+		m.expect("object: "+name, 0, false)
 		m.readsAll()
 		m.leads = true
 		m.expect("", 1500, false)
@@ -272,7 +276,7 @@ func TestRedactionDuringUpload(t *testing.T) {
 	puts := 0
 	m.bucket.hook = func(op string) error {
 		if op == "put" {
-			if puts++; puts == 3 { // after the claim and the headers
+			if puts++; puts == 4 { // after the claim, the checkpoint and the headers
 				m.redact(50)
 			}
 		}

@@ -48,6 +48,9 @@ func (s *Store) commit(v *view, u *chain.Update) error {
 	for _, r := range u.Redact {
 		redacted = redacted.With(r)
 	}
+	if s.archive != nil { // before the redactions take effect
+		s.mark(u.Entries)
+	}
 	return s.publish(&w, u.State, redacted, pebble.NoSync, &next)
 }
 

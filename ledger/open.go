@@ -243,6 +243,7 @@ func openDB(root, name string, o Options, readOnly bool, check func() error) (_ 
 	}
 	s.erasures = erasure.NewTracker(archive != nil)
 	s.files = archive.files(fs, root, s.erasures.Gone)
+	s.files.Watch(s.erasures.Losses, func(seq uint64) { s.archiver.Load().Suspect(seq) })
 	close(s.moved)
 	s.damage.repairing = make(chan struct{}, 1)
 	s.unwritten.generation = o.generation()

@@ -130,7 +130,7 @@ func (c *scrub) entries() error {
 	return nil
 }
 
-// stub checks the stub of an archived segment. Archive watches the objects, which aren't downloaded again.
+// stub checks the stub of an archived segment. The archiver's scrub reads the objects.
 func (c *scrub) stub(segment segments.Segment) error {
 	s := c.store
 	var stored segments.Copy

@@ -64,8 +64,10 @@ type Store struct {
 	// damage has the damaged entries, and the state of their repairs.
 	damage damageState
 	// archive is nil if there is none. archiver is nil until Archive runs, and compressing is set while Compress does.
-	archive     *remote
-	archiver    atomic.Pointer[archive.Archiver]
+	archive  *remote
+	archiver atomic.Pointer[archive.Archiver]
+	// marked is archive.Store.Marked.
+	marked      atomic.Uint64
 	compressing atomic.Bool
 	// rises has the results of risesFrom by epoch, since finding one may need the archive.
 	rises sync.Map

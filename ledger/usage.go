@@ -35,10 +35,12 @@ type Tier struct {
 // ArchiveUsage describes the archive as this node last saw it.
 type ArchiveUsage struct {
 	Location string
-	// Entries is the number of entries whose copies this node has checked. Bytes is the size of the objects.
+	// Entries is the number of entries whose copies this node has checked. Bytes is the size of those copies.
 	Entries  uint64
 	Bytes    int64
 	Problems []ArchiveProblem
+	// Faults has the entries behind a problem of kind ArchiveObject.
+	Faults []archive.Fault
 }
 
 // ArchiveProblem describes a fault of the archive. There is at most one of each kind.
@@ -54,12 +56,14 @@ type ArchiveProblemKind string
 const (
 	// ArchiveUnavailable: a request failed. Check the bucket, its space and the credentials.
 	ArchiveUnavailable = ArchiveProblemKind(archive.Unavailable)
-	// ArchiveObject: an object is missing or changed. Restore it, or let a node that has its entries lead.
+	// ArchiveObject: an object is missing or changed. Restore it, or refill the archive.
 	ArchiveObject = ArchiveProblemKind(archive.WrongObject)
 	// ArchiveErasure: payloads that are gone are still in the archive. The text says what prevents their removal.
 	ArchiveErasure = ArchiveProblemKind(archive.Unerased)
 	// ArchiveOwner: another epoch owns the archive. Hand it over, or use another location.
 	ArchiveOwner = ArchiveProblemKind(archive.OtherOwner)
+	// ArchiveHistory: another history of this epoch uses the archive. Stop one of them, and hand it over to the other.
+	ArchiveHistory = ArchiveProblemKind(archive.OtherHistory)
 )
 
 // Usage returns the current usage. It asks neither peers nor the archive.
@@ -87,15 +91,23 @@ func (s *Store) Usage() (u Usage) {
 			u.IndexBytes += info.Size()
 		}
 	}
-	if u.Problem = text(s.erasures.Segments.Obstacle()); s.archive != nil {
-		u.Archive = &ArchiveUsage{Location: s.archive.bucket.String(), Entries: covered(stubs)}
-		status := s.archiver.Load().Status()
-		if status.Listing != nil {
-			u.Archive.Bytes = status.Listing.Bytes
-		}
-		for _, p := range status.Problems {
-			u.Archive.Problems = append(u.Archive.Problems, ArchiveProblem{ArchiveProblemKind(p.Kind), p.Err.Error()})
-		}
+	u.Problem, u.Archive = text(s.erasures.Segments.Obstacle()), s.ArchiveUsage()
+	return u
+}
+
+// ArchiveUsage returns Usage().Archive, without touching the disk.
+func (s *Store) ArchiveUsage() *ArchiveUsage {
+	if s.archive == nil {
+		return nil
+	}
+	stubs, _ := s.files.Stubs() // the layout is loaded
+	status := s.archiver.Load().Status()
+	u := &ArchiveUsage{Location: s.archive.bucket.String(), Entries: covered(stubs), Faults: status.Faults}
+	if status.Listing != nil {
+		u.Bytes = status.Listing.Bytes
+	}
+	for _, p := range status.Problems {
+		u.Problems = append(u.Problems, ArchiveProblem{ArchiveProblemKind(p.Kind), p.Err.Error()})
 	}
 	return u
 }

@@ -73,6 +73,7 @@ func (c *condition) status() *api.StorageStatus {
 	s := &api.StorageStatus{
 		At: time.Now().UTC(), Started: c.started.UTC(),
 		Scrubbing: b.Scrub.Running, ScrubBegan: b.Scrub.Began.UTC(), ScrubEnded: b.Scrub.Ended.UTC(),
+		ScrubArchived: b.Scrub.Archived, ScrubSkipped: b.Scrub.Skipped,
 		Unrepaired: b.Unrepaired, FirstUnrepaired: b.FirstUnrepaired,
 		Repairs: b.Repairs, LastRepair: b.LastRepair, LastRepairAt: b.LastRepairAt.UTC(),
 		Rejoining: b.Rejoining, Forked: b.Forked,
@@ -83,5 +84,9 @@ func (c *condition) status() *api.StorageStatus {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.DiskFree, s.DiskSize, s.DiskFullSeconds, s.Usage = c.free, c.size, int64(c.left/time.Second), c.usage
+	if c.usage != nil && c.usage.Archive != nil { // other nodes must learn of a fault before they evict
+		usage := *c.usage
+		usage.Archive, s.Usage = archiveStatus(c.store.ledger.ArchiveUsage()), &usage
+	}
 	return s
 }

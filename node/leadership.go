@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,9 @@ type leadership struct {
 	forwarder   *forward.Forwarder
 	slowDisk    *slowDisk
 	leaders     leaderChanges
+	// refused receives the error with which lead ends the node. led is set once lead has let the chain grow.
+	refused chan error
+	led     bool
 }
 
 const (
@@ -77,6 +81,8 @@ func (l *leadership) run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
+		case err := <-l.refused:
+			return err
 		case <-tick.C:
 		case o := <-l.host.observed:
 			l.planner.observe(o)
@@ -101,6 +107,10 @@ func (l *leadership) startLeading(ctx context.Context, r *instance, term uint64)
 		for turn := mathrand.IntN(1 << 20); ; turn++ {
 			err := l.lead(ctx, r, term)
 			if ctx.Err() != nil {
+				return
+			}
+			if errors.Is(err, ErrArchiveAhead) {
+				wait.Wake(l.refused, err)
 				return
 			}
 			l.log.Warn("stopped leading", "term", term, "error", err)
@@ -136,6 +146,12 @@ func (l *leadership) lead(ctx context.Context, r *instance, term uint64) error {
 		if !wait.For(ctx, observeEvery) {
 			return ctx.Err()
 		}
+	}
+	if !l.led {
+		if err := cmp.Or(l.checkFuture(ctx), ctx.Err()); err != nil {
+			return err
+		}
+		l.led = true
 	}
 	if err := l.clocks.Agree(ctx); err != nil {
 		return err

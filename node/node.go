@@ -205,7 +205,7 @@ func (n *Node) connect() (err error) {
 	n.openForwarder()
 	n.leadership = &leadership{
 		process: p, store: store, host: host, members: members, pipeline: n.pipeline, clocks: n.clocks, checkpoints: checkpoints, planner: plans,
-		webhook: n.webhook, forwarder: n.forwarder, slowDisk: newSlowDisk(plans, trans),
+		webhook: n.webhook, forwarder: n.forwarder, slowDisk: newSlowDisk(plans, trans), refused: make(chan error, 1),
 	}
 	n.operator = &operator{
 		process: p, store: store, host: host, members: members, net: n.net, planner: plans, reader: n.reader,
@@ -287,7 +287,7 @@ func (n *Node) ended(ctx context.Context, name string, err error) error {
 	switch {
 	case err == nil || errors.Is(err, ctx.Err()):
 		return nil
-	case errors.Is(err, membership.ErrRemoved) || errors.Is(err, ErrOlderEpoch) || errors.Is(err, ErrRetiredKey):
+	case errors.Is(err, membership.ErrRemoved) || errors.Is(err, ErrOlderEpoch) || errors.Is(err, ErrRetiredKey) || errors.Is(err, ErrArchiveAhead):
 		return err // says everything
 	case errors.As(err, new(*damage.Error)):
 		n.cfg.Fatal(err)

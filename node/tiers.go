@@ -9,7 +9,6 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger"
 )
@@ -83,44 +82,6 @@ func (n *Node) runCompression(ctx context.Context) error {
 		_ = n.store.ledger.Compress(ctx, ledger.Compression{Age: n.cfg.Storage.Tiers.SegmentAge, Now: n.faults.Now})
 	}
 	return nil
-}
-
-// runArchive keeps the archive, if there is one, for as long as the node runs.
-func (n *Node) runArchive(ctx context.Context) error {
-	if !n.awaitTierRules(ctx) {
-		return nil
-	}
-	t := &n.cfg.Storage.Tiers
-	_ = n.store.ledger.Archive(ctx, ledger.Archiving{ // as in runCompression
-		ChainID: n.cfg.Cluster.Genesis.ChainID.String(), Window: t.Window, Keep: n.cfg.Platform.KeepEntries, Lock: t.Lock,
-		Now: n.faults.Now, Epoch: n.store.epoch, Leads: n.stillLeads, Release: n.release,
-		Checkpoint: func() (uint64, []byte) {
-			if final := n.notary.checkpoints.Final(); final != nil {
-				return final.Note.Checkpoint.Size, final.Bytes
-			}
-			return 0, nil
-		},
-	})
-	return nil
-}
-
-// release implements ledger.Archiving.Release.
-func (n *Node) release() error {
-	if !n.cfg.Checkpoints.Off && n.phase.Load() == Ready { // until then, nothing is verified
-		n.notary.checkpoints.SaveProgress()
-	}
-	return n.store.fsm.SaveState()
-}
-
-// stillLeads implements ledger.Archiving.Leads.
-func (n *Node) stillLeads(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, askFor)
-	defer cancel()
-	if !n.operator.planner.leads() {
-		return false
-	}
-	_, err := n.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable})
-	return err == nil && n.operator.planner.leads()
 }
 
 // archiveFirst is an fsm.Fetcher that takes entries from the archive if they are there, and otherwise from peers.

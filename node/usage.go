@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/diskspace"
 	"github.com/exonode/exonode/ledger"
@@ -33,17 +34,29 @@ func writeGrowth(d *datadir.Dir, h *diskspace.History) error {
 func (s *storage) usage() *api.DiskUsage {
 	l := s.ledger.Usage()
 	tier := func(t ledger.Tier) api.Tier { return api.Tier{Entries: t.Entries, Bytes: uint64(t.Bytes)} }
-	u := &api.DiskUsage{
+	return &api.DiskUsage{
 		Plain: tier(l.Plain), Compressed: tier(l.Compressed), Archived: tier(l.Archived),
-		IndexBytes: uint64(l.IndexBytes), RaftBytes: bytesIn(s.dir.Path(datadir.RaftDir)), Problem: l.Problem,
+		IndexBytes: uint64(l.IndexBytes), RaftBytes: bytesIn(s.dir.Path(datadir.RaftDir)), Problem: l.Problem, Archive: archiveStatus(l.Archive),
 	}
-	if a := l.Archive; a != nil {
-		u.Archive = &api.ArchiveStatus{Location: a.Location, Entries: a.Entries, Bytes: uint64(a.Bytes)}
-		for _, p := range a.Problems {
-			u.Archive.Problems = append(u.Archive.Problems, api.ArchiveProblem{Kind: string(p.Kind), Text: p.Text})
-		}
+}
+
+// archiveStatus returns nil for nil.
+func archiveStatus(a *ledger.ArchiveUsage) *api.ArchiveStatus {
+	if a == nil {
+		return nil
 	}
-	return u
+	s := &api.ArchiveStatus{Location: a.Location, Entries: a.Entries, Bytes: uint64(a.Bytes), Faults: archiveFaults(a.Faults)}
+	for _, p := range a.Problems {
+		s.Problems = append(s.Problems, api.ArchiveProblem{Kind: string(p.Kind), Text: p.Text})
+	}
+	return s
+}
+
+func archiveFaults(faults []archive.Fault) (list []api.ArchiveFault) {
+	for _, f := range faults {
+		list = append(list, api.ArchiveFault{First: f.From, Last: f.To - 1, Headers: f.Headers, Erased: f.Erased, Local: f.Local})
+	}
+	return list
 }
 
 // bytesIn returns the size of the files below a directory. It skips those that disappear meanwhile.

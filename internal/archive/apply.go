@@ -10,22 +10,19 @@ import (
 	"slices"
 	"time"
 
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
 // FreshFor is how recently its packs must have been read back before a segment is evicted.
-const FreshFor = 10 * time.Minute
+const FreshFor = 10 * time.Second
 
-var (
-	// errNotLeading stops a write to the archive.
-	errNotLeading = errors.New("this node no longer leads")
-	// errVersionsRemain means that old versions wait for the leader, or for the next round.
-	errVersionsRemain = errors.New("old versions remain")
-)
+// errVersionsRemain means that old versions wait for the leader, or for the next round.
+var errVersionsRemain = errors.New("old versions remain")
 
 // isInterruption reports whether an error only means that the round must begin again.
 func isInterruption(err error) bool {
-	return errors.Is(err, errNotLeading) || errors.Is(err, segments.ErrOvertaken)
+	return errors.Is(err, errNotLeading) || errors.Is(err, errOvertaken) || errors.Is(err, segments.ErrOvertaken)
 }
 
 // apply carries out an action. counts is set if it has used up some of the round's share for such actions.
@@ -35,7 +32,7 @@ func (r *round) apply(ctx context.Context, a action) (counts bool, err error) {
 		err = r.verify(ctx, a.pack)
 		return err == nil && a.pack.complete(), err // a wrong pack must not keep the others waiting
 	case replace:
-		return false, r.replace(ctx, a.pack)
+		return false, r.replace(ctx, a.pack, r.Store.Source(ctx), false)
 	case dropVersions:
 		return false, r.dropVersions(ctx, a.pack)
 	case claim:
@@ -43,112 +40,99 @@ func (r *round) apply(ctx context.Context, a action) (counts bool, err error) {
 		r.ForgetListing()
 		return false, r.write(ctx, func() error { return r.Bucket.Claim(ctx, r.listing, r.epoch) })
 	case upload:
-		// The headers go first, so that an interrupted upload never leaves payloads that erasures would miss.
 		r.behind = true
-		return false, r.put(ctx, &pack{Pack: Pack{Range: a.segment.Range}}, segments.Header, segments.Envelope)
+		return false, r.upload(ctx, a.segment.Range)
 	case publish:
-		r.ForgetListing()
-		return false, r.write(ctx, func() error { return r.Bucket.PutCheckpoint(ctx, r.checkpoint, r.note, r.lockUntil()) })
+		if err = r.publish(ctx, r.due); errors.Is(err, errNotFinal) {
+			err = nil // that is no problem of the archive
+		}
+		return false, err
 	case evict:
 		return r.evict(ctx, a.segment)
 	}
 	return false, fmt.Errorf("unknown action %d", a.kind)
 }
 
-// write makes a change to the bucket, unless this node has stopped leading since the round began.
-func (r *round) write(ctx context.Context, change func() error) error {
-	if !r.Leads(ctx) {
-		return errNotLeading
+// replace uploads the objects of a pack that are wrong, or have envelopes that are gone. Unless erased is set, it puts
+// back no payload that was erased elsewhere. It verifies each upload, which also finds the redactions that came meanwhile.
+func (r *round) replace(ctx context.Context, p *pack, source segments.Source, erased bool) error {
+	if p.erasedElsewhere() && !erased {
+		return nil
 	}
-	return change()
-}
-
-// verify downloads a pack, compares it with the chain, and sets its state. If nothing is missing, it saves the stub.
-func (r *round) verify(ctx context.Context, p *pack) error {
-	began, expiry, extra := time.Now(), r.Erasures.Expiry(), false
-	defer r.Files.Hold(p.Range)()
-	stub, err := r.Files.Expect(p.Range, p.Name, r.Store.Source(ctx))
-	if err == nil && r.Bucket.Name(p.Range, stub.Last) != p.Name {
-		err = segments.ErrOvertaken
-	}
-	if err == nil {
-		extra, err = stub.Compare(func() error { return r.Store.Pace(ctx) })
-	}
-	if err == nil {
-		// The stub has no tags yet. So a start checks the pack again, even if the redactions' rows are gone.
-		p.stub, err = nil, stub.Save("")
-	}
-	switch fault, _ := errors.AsType[*segments.ArchiveError](err); {
-	case fault != nil && fault.Wrong():
-		p.state, p.fault, p.harmless = wrong, fault, r.wasClean(p, r.redacted)
-	case err != nil:
-		return r.Store.NoteDamage(err)
-	case extra:
-		p.state = surplus
-	default:
-		p.state = oldVersions
-		clear(p.retries[:])
-	}
-	p.tags, p.checked, p.expiry, p.since = p.Tags(), began, expiry, cmp.Or(p.since, began)
-	return nil
-}
-
-// replace uploads the objects of a pack that are wrong, or have envelopes that are gone.
-func (r *round) replace(ctx context.Context, p *pack) error {
-	for range 2 { // each of the two objects may be wrong
-		part := segments.Envelope
-		if p.state == wrong {
-			if p.fault.Object == p.Object(segments.Header) {
-				part = segments.Header
-			}
-			r.Log.Warn("replacing an object of the archive that is missing or changed", "object", p.fault.Object, "error", p.fault.Err)
-		}
-		if err := r.put(ctx, p, part); err != nil || !r.replaceable(p) {
-			return err
-		}
-	}
-	if p.state == wrong {
-		return fmt.Errorf("%s is wrong right after its upload: %w", p.fault.Object, p.fault.Err)
-	}
-	return nil
-}
-
-// put uploads objects of a pack, in the given order, and then verifies it. That also finds the redactions that
-// came during the upload. If the pack has no name yet, put sets it.
-func (r *round) put(ctx context.Context, p *pack, parts ...segments.Part) error {
 	r.ForgetListing()
-	err := r.Store.WithDraft(ctx, p.Range, func(d *segments.Draft) (err error) {
-		p.Name = r.Bucket.Name(p.Range, d.Last)
-		for _, part := range parts {
-			object, lock := &p.Payloads, time.Time{}
+	return r.Store.WithDraft(p.Range, source, func(d *segments.Draft) error {
+		if err := d.Matches(); err != nil {
+			return err
+		} else if r.Bucket.Name(p.Range, d.Last) != p.Name {
+			return segments.ErrOvertaken
+		}
+		for _, part := range []segments.Part{segments.Header, segments.Envelope} {
+			needed := p.state == surplus || p.state == wrong && (erased || !p.erasedElsewhere())
 			if part == segments.Header {
-				object, lock = &p.Headers, r.lockUntil()
+				needed = slices.ContainsFunc(p.faults, func(f segments.Fault) bool { return f.Headers })
 			}
-			// An interrupted upload may have left the headers. A second version would be locked, and could never be deleted.
-			if part == segments.Header && len(parts) > 1 {
-				if *object, err = r.Bucket.Stat(ctx, p.Object(part)); err == nil {
-					continue
-				} else if !errors.Is(err, fs.ErrNotExist) {
-					return err
-				}
+			if !needed {
+				continue
 			}
-			err = d.Send(part, func(content io.Reader, size int64) error {
-				return r.write(ctx, func() error { return r.Bucket.Put(ctx, p.Object(part), content, size, lock) })
-			})
-			if err != nil {
+			mends := p.state == wrong
+			if mends {
+				r.Log.Warn("replacing an object of the archive that is missing or changed", "object", p.Object(part), "error", p.fault.Err)
+			}
+			if err := r.put(ctx, d, p, part); err != nil {
 				return err
 			}
-			if *object, err = r.Bucket.Stat(ctx, p.Object(part)); err != nil {
+			if err := r.verify(ctx, p); err != nil {
 				return err
 			}
+			if mends && p.state != wrong {
+				r.replaced.Add(1)
+			}
+		}
+		if p.state == wrong && !p.erasedElsewhere() {
+			return fmt.Errorf("%s is wrong right after its upload: %w", p.fault.Object, p.fault.Err)
 		}
 		return nil
+	})
+}
+
+// upload adds a pack, and verifies it.
+func (r *round) upload(ctx context.Context, entries segments.Range) error {
+	r.ForgetListing()
+	p := &pack{Pack: Pack{Range: entries}}
+	err := r.Store.WithDraft(entries, r.Store.Source(ctx), func(d *segments.Draft) (err error) {
+		p.Name = r.Bucket.Name(entries, d.Last)
+		// The headers go first, so that an interrupted upload never leaves payloads that erasures would miss. It may have
+		// left the headers. A second version of them would be locked, and could never be deleted.
+		if p.Headers, err = r.Bucket.Stat(ctx, p.Object(segments.Header)); errors.Is(err, fs.ErrNotExist) {
+			err = r.put(ctx, d, p, segments.Header)
+		}
+		if err != nil {
+			return err
+		}
+		return r.put(ctx, d, p, segments.Envelope)
 	})
 	if err != nil {
 		return err
 	}
 	r.known[p.Name] = p
 	return r.verify(ctx, p)
+}
+
+// put uploads one object of a pack.
+func (r *round) put(ctx context.Context, d *segments.Draft, p *pack, part segments.Part) error {
+	object, lock, write := &p.Payloads, time.Time{}, r.write
+	if part == segments.Header {
+		object, lock = &p.Headers, r.lockUntil()
+	} else if p.Payloads.Name != "" {
+		write = r.erase
+	}
+	err := d.Send(part, func(content io.Reader, size int64) error {
+		return write(ctx, func() error { return r.Bucket.Put(ctx, p.Object(part), content, size, lock) })
+	})
+	if err == nil {
+		*object, err = r.Bucket.Stat(ctx, p.Object(part))
+	}
+	return err
 }
 
 func (r *round) lockUntil() time.Time {
@@ -167,7 +151,7 @@ func (r *round) dropVersions(ctx context.Context, p *pack) error {
 		if !r.mayWrite(p.Range) {
 			return errVersionsRemain
 		}
-		err = r.write(ctx, func() error {
+		err = r.erase(ctx, func() error {
 			// If the object has been replaced since it was checked, an old version may be the only right one.
 			if now, err := r.Bucket.Stat(ctx, name); err != nil || now.Tag != p.Payloads.Tag {
 				return cmp.Or(err, errVersionsRemain)
@@ -195,8 +179,13 @@ func (r *round) evict(ctx context.Context, segment segments.Segment) (done bool,
 			}
 		}
 	}
-	if packs == nil || slices.ContainsFunc(packs, func(p *pack) bool { return !p.complete() }) {
+	if packs == nil || slices.ContainsFunc(packs, func(p *pack) bool { return !p.complete() || p.lost }) {
 		return false, nil
+	}
+	if segment.From < r.head {
+		if agrees, err := r.stillAgrees(ctx, packs); !agrees {
+			return false, err
+		}
 	}
 	if err := r.Release(); err != nil {
 		return false, err
@@ -204,5 +193,27 @@ func (r *round) evict(ctx context.Context, segment segments.Segment) (done bool,
 	if err = r.Files.Evict(segment); errors.Is(err, segments.ErrOvertaken) {
 		return false, nil
 	}
+	return err == nil, err
+}
+
+// stillAgrees reports whether no node has found the archive to disagree with the chain, up to this moment, and whether
+// it still has some packs.
+func (r *round) stillAgrees(ctx context.Context, packs []*pack) (bool, error) {
+	if r.Others != nil && !r.disputed {
+		r.disputed, _ = r.Others(ctx)
+	}
+	if r.disagrees() || r.suspects.any() {
+		return false, nil
+	}
+	for _, p := range packs {
+		for _, object := range []bucket.Object{p.Headers, p.Payloads} {
+			if now, err := r.Bucket.Stat(ctx, object.Name); errors.Is(err, fs.ErrNotExist) || err == nil && now.Tag != object.Tag {
+				return false, errOvertaken
+			} else if err != nil {
+				return false, err
+			}
+		}
+	}
+	err := r.confirm(ctx)
 	return err == nil, err
 }

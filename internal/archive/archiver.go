@@ -2,12 +2,12 @@ package archive
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/backoff"
 	"github.com/exonode/exonode/internal/erasure"
 	"github.com/exonode/exonode/ledger/segments"
@@ -17,8 +17,6 @@ const (
 	// The pauses between rounds begin with shortestPause after an erasure or a new segment, and end with LongestPause.
 	shortestPause = 250 * time.Millisecond
 	LongestPause  = 30 * time.Second
-	// A listing is reused for listRest times as long as it took to read. Listing ten years takes about 100 requests.
-	listRest = 20
 	// KeepEntries is the number of newest entries that are never evicted. A start and the search index need them.
 	KeepEntries = 4096
 )
@@ -29,6 +27,10 @@ type Store interface {
 	Err() error
 	// Sizes returns the size of the chain, without and with the staged entries.
 	Sizes() (head, staged uint64)
+	// Marked returns the size of the chain up to the newest hold, redaction or sweep since the start.
+	Marked() uint64
+	// HasTree is as in Chain.
+	HasTree(ctx context.Context, size uint64, root chain.Hash) (bool, error)
 	// Cuts changes whenever entries are dropped, after which others may take their sequences.
 	Cuts() uint64
 	// Damaged returns the entries that wait for a repair. NoteDamage adds to them if an error of the files is
@@ -39,7 +41,7 @@ type Store interface {
 	Pace(context.Context) error
 	Source(context.Context) segments.Source
 	// WithDraft compresses entries into temporary files, and removes them after use.
-	WithDraft(ctx context.Context, entries segments.Range, use func(*segments.Draft) error) error
+	WithDraft(entries segments.Range, source segments.Source, use func(*segments.Draft) error) error
 	// ForgetErased forgets the redactions whose envelopes no segment and no stub has any more.
 	ForgetErased()
 }
@@ -65,37 +67,69 @@ type Config struct {
 	Epoch      func() uint64
 	Leads      func(context.Context) bool
 	Checkpoint func() (size uint64, note []byte)
+	Finalize   func(ctx context.Context, size uint64) error
+	Others     func(context.Context) (disagree bool, faults []segments.Range)
 	Release    func() error
 }
 
-// Archiver keeps an archive up to date, and evicts segments. Only Status is safe for concurrent use.
+// Archiver keeps an archive up to date, and evicts segments. Its methods are safe for concurrent use, except ForgetListing.
 type Archiver struct {
 	Config
-	status atomic.Pointer[Status]
+	status   atomic.Pointer[Status]
+	suspects suspects
+	// replaced counts the wrong packs that were put right. scrubbed is where the next routine scrub begins.
+	replaced atomic.Uint64
+	scrubbed int
 
-	// recent is the newest listing. It is used again until relist.
-	recent *Listing
-	relist time.Time
+	// busy is full during a round or a refill. It guards the fields below.
+	busy chan struct{}
+	lister
+	checkpoints Judge
+	// published is the size of this history's newest checkpoint in the archive. periodSize is the chain's size when the
+	// current period of publishEvery began.
+	published, periodSize uint64
+	periodBegan           time.Time
+	// heard has the faults that the other nodes reported at the time asked.
+	heard []segments.Range
+	asked time.Time
 	// known has the packs by name, and names the name for each stub. Both are void if the store's Cuts is no longer cuts.
 	known map[string]*pack
 	names map[segments.Segment]string
 	cuts  uint64
-	// led is set if this node led in the last round.
-	led bool
+	// led is set if this node led in the last round. ledFrom is the chain's size when it began to.
+	led     bool
+	ledFrom uint64
 }
+
+// New returns an archiver that hasn't asked the bucket yet.
+func New(c Config) *Archiver { return &Archiver{Config: c, busy: make(chan struct{}, 1)} }
+
+func (a *Archiver) lock(ctx context.Context) bool {
+	select {
+	case a.busy <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (a *Archiver) unlock() { <-a.busy }
 
 // Run does rounds until ctx ends or the ledger fails. Errors of the bucket only delay the work.
 func (a *Archiver) Run(ctx context.Context) {
 	pauses := backoff.Delays{First: shortestPause, Max: LongestPause}
 	for ctx.Err() == nil && a.Store.Err() == nil {
-		if a.Round(ctx) {
+		behind, woken := a.round(ctx)
+		if behind || woken {
 			pauses.Reset()
+		}
+		if behind {
 			continue
 		}
 		select {
 		case <-ctx.Done():
 		case <-a.Erasures.Archive.Woken():
-			pauses.Reset()
+			a.Erasures.Archive.Wake() // the round takes note of it
 		case <-time.After(pauses.Next()):
 		}
 	}
@@ -103,7 +137,25 @@ func (a *Archiver) Run(ctx context.Context) {
 
 // Round does one round, and reports whether the next one should follow at once.
 func (a *Archiver) Round(ctx context.Context) (behind bool) {
-	check, r := a.Erasures.Archive.Begin(), round{Archiver: a, tried: map[action]bool{}}
+	behind, woken := a.round(ctx)
+	if woken {
+		a.Erasures.Archive.Wake() // Run must shorten its pauses
+	}
+	return behind
+}
+
+// round is like Round. woken is set if there was new work.
+func (a *Archiver) round(ctx context.Context) (behind, woken bool) {
+	if !a.lock(ctx) {
+		return false, false
+	}
+	defer a.unlock()
+	check, r := a.Erasures.Archive.Begin(), round{Archiver: a, entitled: a.Leads, tried: map[action]bool{}}
+	select {
+	case <-a.Erasures.Archive.Woken():
+		woken, a.waiting, a.woken = true, true, time.Now()
+	default:
+	}
 	defer a.Erasures.Archive.BeginRedactions()()
 	var outcome plan
 	var err error
@@ -111,7 +163,14 @@ func (a *Archiver) Round(ctx context.Context) (behind bool) {
 		outcome, err = r.run(ctx)
 	}
 	if a.Store.ForgetErased(); ctx.Err() != nil {
-		return false
+		return false, woken
+	}
+	status := a.Status()
+	if r.snapshot == nil { // an outage doesn't end a disagreement
+		outcome.problems = slices.DeleteFunc(slices.Clone(status.Problems), func(p Problem) bool { return p.Kind != WrongObject && p.Kind != OtherHistory })
+	} else {
+		status.Faults, status.wrong = r.reported()
+		a.waiting = outcome.waits
 	}
 	for _, failure := range append(r.failures[:], err) {
 		if failure != nil {
@@ -122,80 +181,10 @@ func (a *Archiver) Round(ctx context.Context) (behind bool) {
 			outcome.problems.add(Unavailable, failure)
 		}
 	}
-	a.report(&Status{Listing: a.recent, Tried: true, Behind: r.behind, Problems: outcome.problems})
+	status.Listing, status.Tried, status.Behind, status.Problems = a.recent, true, r.behind, outcome.problems
+	a.report(&status)
 	if err == nil && outcome.clean {
 		check.Verified()
 	}
-	return r.behind
-}
-
-// ForgetListing makes the next round list the bucket.
-func (a *Archiver) ForgetListing() { a.relist = time.Time{} }
-
-// Status is the result of the last round.
-type Status struct {
-	// Listing is nil until the bucket has answered. Tried is set once it has been asked.
-	Listing *Listing
-	Tried   bool
-	// Behind is set if the round has left work for the next one.
-	Behind   bool
-	Problems []Problem
-}
-
-// Status returns the result of the last round. Callers must not change it. a may be nil.
-func (a *Archiver) Status() Status {
-	if a == nil || a.status.Load() == nil {
-		return Status{}
-	}
-	return *a.status.Load()
-}
-
-// report publishes a status, and logs the kinds of problem that have begun or ended. The first problem counts as the
-// obstacle to erasures.
-func (a *Archiver) report(status *Status) {
-	before := problems(a.Status().Problems)
-	for _, p := range status.Problems {
-		if !before.has(p.Kind) {
-			a.Log.Warn("the archive has a problem; will retry", "archive", a.Bucket.String(), "kind", p.Kind, "error", p.Err.Error())
-		}
-	}
-	var obstacle error
-	if len(status.Problems) > 0 {
-		obstacle = fmt.Errorf("archive: %w", status.Problems[0].Err)
-	} else if len(before) > 0 {
-		a.Log.Info("the archive has no more problems", "archive", a.Bucket.String())
-	}
-	a.status.Store(status)
-	a.Erasures.Archive.SetObstacle(obstacle)
-}
-
-// Problem is a fault of the archive.
-type Problem struct {
-	Kind ProblemKind
-	Err  error
-}
-
-// ProblemKind has the values of ledger.ArchiveProblemKind, which says what an operator should do about each.
-type ProblemKind string
-
-// These are the kinds of problem.
-const (
-	Unavailable ProblemKind = "unavailable"
-	WrongObject ProblemKind = "object"
-	Unerased    ProblemKind = "erasure"
-	OtherOwner  ProblemKind = "owner"
-)
-
-// problems has at most one problem of each kind.
-type problems []Problem
-
-func (list problems) has(kind ProblemKind) bool {
-	return slices.ContainsFunc(list, func(p Problem) bool { return p.Kind == kind })
-}
-
-// add adds a problem, unless err is nil or there is one of its kind.
-func (list *problems) add(kind ProblemKind, err error) {
-	if err != nil && !list.has(kind) {
-		*list = append(*list, Problem{kind, err})
-	}
+	return r.behind, woken
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"sort"
@@ -22,7 +23,7 @@ import (
 //	CHAIN/segments/FIRST-LAST-HASH.headers    a compressed segment (see ledger/segments); HASH is the
 //	CHAIN/segments/FIRST-LAST-HASH.payloads   beginning of the hash of entry LAST
 //	CHAIN/checkpoints/SIZE-HASH.txt           a final checkpoint; HASH is that of the object
-//	CHAIN/owners/NUMBER-EPOCH                 the epoch with the highest number may write
+//	CHAIN/owners/NUMBER-EPOCH                 the epoch with the highest number may write; see checkpoints.go
 //
 // Because of the hashes, two histories of one chain never use the same name for different entries.
 type Bucket struct {
@@ -49,11 +50,12 @@ func (p *Pack) Object(part segments.Part) string { return segments.Copy{Name: p.
 type Listing struct {
 	// Packs are sorted by their names, and so by their first entries.
 	Packs []Pack
-	// Checkpoint is the size of the newest checkpoint.
-	Checkpoint uint64
+	// Checkpoints are sorted by their sizes.
+	Checkpoints []Published
 	// Owner is the epoch that may write. Owners is the number of its claim, or 0 if there is none.
 	Owner, Owners uint64
-	Bytes         int64
+	// Bytes is the size of the packs.
+	Bytes int64
 }
 
 // Name returns the name of the pack whose last entry has a hash.
@@ -65,24 +67,29 @@ func (b Bucket) Name(entries segments.Range, last chain.Hash) string {
 const listTimeout = 20 * time.Second
 
 // Read lists the archive. It ignores objects with other names.
-func (b Bucket) Read(ctx context.Context) (*Listing, error) {
+func (b Bucket) Read(ctx context.Context) (*Listing, error) { return b.read(ctx, "", true) }
+
+// read lists the objects after a name. Unless whole is set, it stops before the packs.
+func (b Bucket) read(ctx context.Context, after string, whole bool) (*Listing, error) {
 	l, packs := &Listing{}, map[string]*Pack{}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stalled := time.AfterFunc(listTimeout, func() { cancel(fmt.Errorf("%v has not answered within %v", b.Bucket, listTimeout)) })
 	defer stalled.Stop()
-	for object, err := range b.List(ctx, b.ChainID+"/", "") {
+	for object, err := range b.List(ctx, b.ChainID+"/", after) {
 		if err != nil {
 			return nil, cmp.Or(context.Cause(ctx), err)
 		}
 		stalled.Reset(listTimeout)
-		l.Bytes += object.Size
 		folder, file, _ := strings.Cut(strings.TrimPrefix(object.Name, b.ChainID+"/"), "/")
 		base, suffix, _ := strings.Cut(file, ".")
 		dash := max(0, strings.LastIndexByte(base, '-'))
 		number, _ := strconv.ParseUint(base[:dash], 10, 63)
 		switch entries, isRange := segments.ParseRange(base[:dash]); {
+		case folder == "segments" && !whole:
+			return l, nil
 		case folder == "segments" && isRange:
+			l.Bytes += object.Size
 			name := strings.TrimSuffix(object.Name, "."+suffix)
 			p := cmp.Or(packs[name], &Pack{Range: entries, Name: name})
 			switch object.Name {
@@ -92,7 +99,9 @@ func (b Bucket) Read(ctx context.Context) (*Listing, error) {
 				p.Payloads, packs[name] = object, p
 			}
 		case folder == "checkpoints":
-			l.Checkpoint = max(l.Checkpoint, number)
+			if p, ok := parsePublished(base); ok && suffix == "txt" {
+				l.Checkpoints = append(l.Checkpoints, p)
+			}
 		case folder == "owners" && number > 0 && number >= l.Owners:
 			if epoch, err := strconv.ParseUint(base[dash+1:], 10, 64); err == nil {
 				l.Owner, l.Owners = epoch, number
@@ -120,14 +129,20 @@ func (l *Listing) With(seq uint64) *Pack {
 	return nil
 }
 
-// Claim makes an epoch the owner, in place of the one in a listing.
-func (b Bucket) Claim(ctx context.Context, l *Listing, epoch uint64) error {
-	text := fmt.Sprintf("Epoch %d of chain %s may change this archive.\n", epoch, b.ChainID)
-	return b.Put(ctx, fmt.Sprintf("%s/owners/%06d-%d", b.ChainID, l.Owners+1, epoch), strings.NewReader(text), int64(len(text)), time.Time{})
+func (b Bucket) claimName(number, epoch uint64) string {
+	return fmt.Sprintf("%s/owners/%06d-%d", b.ChainID, number, epoch)
+}
+
+func (b Bucket) checkpointName(p Published) string {
+	return fmt.Sprintf("%s/checkpoints/%v.txt", b.ChainID, p)
+}
+
+func publishedAs(size uint64, note []byte) Published {
+	hash := sha256.Sum256(note)
+	return Published{size, binary.BigEndian.Uint64(hash[:])}
 }
 
 // PutCheckpoint stores a signed checkpoint of a size. lockUntil is as for Put.
 func (b Bucket) PutCheckpoint(ctx context.Context, size uint64, note []byte, lockUntil time.Time) error {
-	hash := sha256.Sum256(note)
-	return b.Put(ctx, fmt.Sprintf("%s/checkpoints/%016d-%x.txt", b.ChainID, size, hash[:8]), bytes.NewReader(note), int64(len(note)), lockUntil)
+	return b.Put(ctx, b.checkpointName(publishedAs(size, note)), bytes.NewReader(note), int64(len(note)), lockUntil)
 }

@@ -8,6 +8,9 @@
 //  2. plan.go turns that into actions. It is a pure function, and alone decides whether erasures are done.
 //  3. apply.go carries the actions out, which changes the states. The round plans again until nothing new is left.
 //
+// Each change first checks that no other history uses the archive (guard.go, checkpoints.go). A failed check of an
+// object, wherever it happened, stops evictions (suspects.go, scrub.go) until the object is right again (refill.go).
+//
 // The work follows from the files, so a crash or a change of leader may interrupt a round at any point.
 // docs/decisions/0018-tiers.md has the reasons.
 package archive

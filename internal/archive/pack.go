@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"slices"
 	"time"
 
 	"github.com/exonode/exonode/chain"
@@ -21,7 +22,9 @@ const (
 	foreign
 	// wrong: an object is missing, changed or incomplete.
 	wrong
-	// surplus: it has all that it should, but also envelopes that are gone.
+	// headersLost: all that it lacks is recorded as lost, but that includes headers, without which it can't be rewritten.
+	headersLost
+	// surplus: it has all that it should, but may also have envelopes that are gone.
 	surplus
 	// oldVersions: its objects are right, but their old versions may have envelopes that are gone.
 	oldVersions
@@ -39,23 +42,46 @@ type pack struct {
 	// named is set once its name has been compared with this node's chain.
 	named bool
 
-	// tags identifies the objects that were last checked. checked and expiry are the time and the expiry of that
-	// check. checked is zero if it took place before the node started.
+	// tags identifies the objects that were last checked. checked is the time of that check, and is zero if it took
+	// place before the node started. known is what could be absent then.
 	tags    string
 	checked time.Time
-	expiry  *chain.Expiry
+	known   excuses
 	// since is when the pack was first found in another state than verified.
 	since time.Time
-	// fault says why the pack is wrong. harmless is set if it was verified before, and none of its envelopes has gone since.
-	fault    *segments.ArchiveError
-	harmless bool
+	// fault says why the pack is wrong, and faults where. stale is set if another check may have another result.
+	fault  *segments.ArchiveError
+	faults []segments.Fault
+	stale  bool
+	// harmless is set if the pack was verified before, and none of its envelopes has gone since. lost is set if it lacks
+	// something that is recorded as lost.
+	harmless, lost bool
 
 	// retries has the failures of each kind of correction.
 	retries [dropVersions + 1]retryState
 }
 
+// excuses stands for the reasons for which parts of a pack may be absent.
+type excuses struct {
+	expiry           *chain.Expiry
+	redacted, losses int
+}
+
+// doubtful reports whether the pack needs a check before the archive can be said to agree with the chain.
+func (p *pack) doubtful() bool {
+	return p.state == unchecked && p.stub != nil && p.tags != p.Tags() || p.state == wrong && p.stale
+}
+
+// erasedElsewhere reports whether the pack was written without payloads that this chain still has. Damage doesn't do
+// that, but a redaction or a sweep does: one that this node has yet to apply, or one of another history.
+func (p *pack) erasedElsewhere() bool {
+	return p.state == wrong && slices.ContainsFunc(p.faults, func(f segments.Fault) bool { return f.Erased })
+}
+
 // ours reports whether the pack stands for entries of this node's chain, so that they need no other pack.
-func (p *pack) ours() bool { return p.state == unchecked || p.state == wrong || p.complete() }
+func (p *pack) ours() bool {
+	return p.state == unchecked || p.state == wrong || p.state == headersLost || p.complete()
+}
 
 // complete reports whether the last check found every entry and envelope that the pack should have.
 func (p *pack) complete() bool {

@@ -25,9 +25,13 @@ type snapshot struct {
 	head, size uint64
 	epoch      uint64
 	leads      bool
-	// checkpoint is the size of the newest final checkpoint, which is in note.
-	checkpoint uint64
-	note       []byte
+	// foreign is set if the archive has a checkpoint that the chain lacks. unjudged says why that isn't known.
+	foreign  *ForeignError
+	unjudged error
+	// disputed is set if another node has reported that the archive disagrees with the chain.
+	disputed bool
+	// due is the number of entries that the next published checkpoint must cover, or 0 if none is needed.
+	due uint64
 
 	location string
 	listing  *Listing
@@ -79,7 +83,9 @@ type plan struct {
 	// corrections bring packs closer to the state verified. They go before the transfers, which don't delay erasures.
 	corrections, transfers []action
 	// clean is set if the archive has no envelope that is gone.
-	clean    bool
+	clean bool
+	// waits is set if the packs are expected to change.
+	waits    bool
 	problems problems
 }
 
@@ -87,11 +93,17 @@ type plan struct {
 func (s *snapshot) plan() (p plan) {
 	p.clean = true
 	switch l := s.listing; {
-	case l.Owners == 0 && s.leads:
-		p.transfers = append(p.transfers, action{kind: claim})
+	case s.foreign != nil && s.leads:
+		p.problems.add(OtherHistory, s.foreign)
 	case l.Owners > 0 && !s.owns() && s.head > 0:
 		p.clean = len(l.Packs) == 0
-		p.problems.add(OtherOwner, fmt.Errorf("%s belongs to epoch %d, so this cluster, in epoch %d, changes nothing in it", s.location, l.Owner, s.epoch))
+		p.problems.add(OtherOwner, s.otherOwner())
+	case s.unjudged != nil:
+		p.problems.add(Unavailable, s.unjudged)
+	case l.Owners == 0 && s.leads && !s.emptied():
+		p.transfers = append(p.transfers, action{kind: claim})
+	case s.due > 0 && s.mayWrite(segments.Range{}):
+		p.transfers = append(p.transfers, action{kind: publish})
 	}
 	var ours []*pack
 	for _, k := range s.packs {
@@ -101,6 +113,7 @@ func (s *snapshot) plan() (p plan) {
 			p.corrections = append(p.corrections, action{kind: kind, pack: k})
 		}
 		p.clean = p.clean && s.erased(k) && retry.err == nil
+		p.problems.add(WrongObject, s.wrongObject(k))
 		p.problems.add(s.problem(k, kind))
 		if k.ours() {
 			ours = append(ours, k)
@@ -109,21 +122,42 @@ func (s *snapshot) plan() (p plan) {
 	uploads := s.uploads(ours, &p.problems)
 	// A redaction can overtake an upload, so only the next round knows what the new packs have.
 	p.transfers, p.clean = append(p.transfers, uploads...), p.clean && len(uploads) == 0
-	if len(uploads) == 0 && len(ours) > 0 && s.note != nil {
-		if last := ours[len(ours)-1].Range; s.checkpoint >= last.To && s.listing.Checkpoint < last.To && s.mayWrite(last) {
-			p.transfers = append(p.transfers, action{kind: publish})
-		}
-	}
 	p.transfers = append(p.transfers, s.evictions()...)
+	p.waits = !p.clean || len(p.problems) > 0 || len(ours) > 0 && ours[len(ours)-1].To < s.compressed()
 	return p
 }
 
 // owns reports whether the archive is this epoch's.
 func (s *snapshot) owns() bool { return s.listing.Owners > 0 && s.listing.Owner == s.epoch }
 
+func (s *snapshot) otherOwner() error {
+	return fmt.Errorf("%s belongs to epoch %d, so this cluster, in epoch %d, changes nothing in it", s.location, s.listing.Owner, s.epoch)
+}
+
+// emptied reports whether the archive has lost its owner and all its packs. It may be a share that isn't mounted, so
+// only an operator can decide to fill it again.
+func (s *snapshot) emptied() bool {
+	return s.listing.Owners == 0 && len(s.listing.Packs) == 0 && len(s.packs) > 0
+}
+
 // mayWrite reports whether this node may try to write the objects of a range.
 func (s *snapshot) mayWrite(entries segments.Range) bool {
-	return s.owns() && s.leads && entries.To <= s.head
+	return s.owns() && s.leads && s.foreign == nil && s.unjudged == nil && entries.To <= s.head
+}
+
+// disagrees reports whether the archive may disagree with the chain. A follower that is only behind can't tell, and waits too.
+func (s *snapshot) disagrees() bool {
+	return s.foreign != nil || s.unjudged != nil || s.disputed || slices.ContainsFunc(s.packs, func(p *pack) bool { return p.state == wrong || p.doubtful() })
+}
+
+// compressed returns where the chain's newest compressed segment ends.
+func (s *snapshot) compressed() uint64 {
+	for _, segment := range slices.Backward(s.local) {
+		if segment.Tier == segments.Compressed {
+			return min(segment.To, s.head)
+		}
+	}
+	return 0
 }
 
 // erased reports whether a pack is known to lack all envelopes that are gone. A state that isn't listed here keeps
@@ -136,6 +170,8 @@ func (s *snapshot) erased(p *pack) bool {
 		return !s.leads && p.From >= s.size
 	case wrong:
 		return p.harmless
+	case headersLost:
+		return p.harmless || p.Payloads.Name == ""
 	}
 	return false
 }
@@ -143,9 +179,10 @@ func (s *snapshot) erased(p *pack) bool {
 // correction returns the next step for a pack.
 func (s *snapshot) correction(p *pack) actionKind {
 	switch {
-	case p.state == unchecked:
+	case p.state == unchecked, p.state == wrong && p.stale:
 		return verify
-	case p.state == wrong && s.now.Sub(p.checked) >= min(max(verifyAgain, p.checked.Sub(p.since)), time.Hour):
+	// The listing shows when a missing object is back.
+	case p.state == wrong && p.Headers.Name != "" && p.Payloads.Name != "" && s.now.Sub(p.checked) >= min(max(verifyAgain, p.checked.Sub(p.since)), time.Hour):
 		return verify
 	case s.replaceable(p):
 		return replace
@@ -156,9 +193,9 @@ func (s *snapshot) correction(p *pack) actionKind {
 }
 
 // replaceable reports whether a pack needs new objects, and this node can make them. The entries of a wrong pack can
-// only come from the disk.
+// only come from the disk. Only an operator can decide to put back what was erased elsewhere.
 func (s *snapshot) replaceable(p *pack) bool {
-	return s.mayWrite(p.Range) && (p.state == surplus || p.state == wrong && s.hasLocally(p.Range))
+	return s.mayWrite(p.Range) && (p.state == surplus || p.state == wrong && s.hasLocally(p.Range) && !p.erasedElsewhere())
 }
 
 // hasLocally reports whether no entry of a range has been evicted.
@@ -172,18 +209,31 @@ func (s *snapshot) hasLocally(entries segments.Range) bool {
 	return true
 }
 
-// problem returns what an operator must know about a pack whose next step is given. err is nil if there is nothing.
+// wrongObject describes a pack's fault, unless there is none that an operator must know about. Payloads that were
+// erased elsewhere count only on the owner's leader: others may just be behind.
+func (s *snapshot) wrongObject(p *pack) error {
+	switch {
+	case p.state != wrong, !(s.leads && s.owns()) && p.erasedElsewhere() && !slices.ContainsFunc(p.faults, func(f segments.Fault) bool { return !f.Erased }):
+		return nil
+	case s.emptied():
+		return fmt.Errorf("%s: %w; %s has nothing of this chain any more, so if it is a share, mount it", p.fault.Object, p.fault.Err, s.location)
+	}
+	return fmt.Errorf("%s, with entries %d to %d: %w", p.fault.Object, p.From, p.To-1, p.fault.Err)
+}
+
+// problem returns what else an operator must know about a pack whose next step is given. err is nil if there is nothing.
 func (s *snapshot) problem(p *pack, next actionKind) (kind ProblemKind, err error) {
 	failure, recent := p.retries[next].err, s.now.Sub(p.since) < leaderDelay
 	switch {
 	case failure != nil && next != dropVersions:
 		return Unavailable, failure
-	case !s.owns():
+	case !s.owns() || s.foreign != nil:
 	case p.state == foreign, p.state == ahead && s.leads:
-		return Unerased, fmt.Errorf("%s belongs to a history that this cluster has left, so redactions and sweeps don't reach it: move or delete it, and its .headers",
-			p.Object(segments.Envelope))
-	case p.state == wrong && !(recent && errors.Is(p.fault, segments.ErrLacks) && !s.leads):
-		return WrongObject, fmt.Errorf("%s, with entries %d to %d: %w", p.fault.Object, p.From, p.To-1, p.fault.Err)
+		return Unerased, fmt.Errorf("%s belongs to a history that this cluster has left, so redactions and sweeps don't reach it; "+
+			"it may be the only copy of its entries, so export them (`exonode export --archive %s --object %[1]s`), and then move it and its .headers somewhere safe",
+			p.Object(segments.Envelope), s.location)
+	case p.state == headersLost && !s.erased(p):
+		return Unerased, fmt.Errorf("%s can't be rewritten without its lost headers: move it out of the archive", p.Object(segments.Envelope))
 	case failure != nil && !errors.Is(failure, errVersionsRemain):
 		return Unerased, failure
 	case (p.state == surplus || p.state == oldVersions) && !recent:
@@ -224,6 +274,7 @@ func (s *snapshot) evictions() (list []action) {
 	for _, segment := range s.local {
 		bytes += segment.bytes
 	}
+	disagrees := s.disagrees()
 	for i, segment := range s.local {
 		switch {
 		case segment.To+s.keep > s.size:
@@ -232,8 +283,9 @@ func (s *snapshot) evictions() (list []action) {
 		case segment.Tier != segments.Compressed, i > 0 && s.local[i-1].Tier == segments.Plain:
 		// Reading its packs back would fail, and keep the later segments waiting.
 		case slices.ContainsFunc(s.damaged, segment.Overlaps):
-		// Another epoch's leader may change the archive at will. A new node has no choice but to rely on it.
-		case !s.owns() && segment.From < s.head:
+		// Another history's leader may change the archive at will, and what has destroyed one object may destroy the next.
+		// A new node has no choice but to rely on the archive. Its staged entries are no last copies.
+		case (!s.owns() || disagrees) && segment.From < s.head:
 		// During a catch-up, a start also needs the end of the chain, and the first staged entry.
 		case segment.From <= s.head && s.head < segment.To+s.keep:
 		case !segment.old && bytes <= cmp.Or(s.window.Bytes, bytes):
@@ -253,7 +305,7 @@ func (s *snapshot) copiesOf(segment segments.Range) (list []*pack) {
 	for ; i < len(s.packs) && s.packs[i].From < segment.To; i++ {
 		switch p := s.packs[i]; {
 		case !p.ours() || !p.Overlaps(segment):
-		case p.From > next, p.state == wrong, p.state != oldVersions && p.retries[s.correction(p)].err != nil:
+		case p.From > next, p.state == wrong, p.lost, p.state != oldVersions && p.retries[s.correction(p)].err != nil:
 			return nil
 		// Staged entries can be dropped, and with them a stub that reaches back into the chain.
 		case p.From < s.head && s.head < p.To:

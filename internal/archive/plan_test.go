@@ -3,7 +3,6 @@ package archive
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 	"testing"
@@ -19,7 +18,9 @@ var kindNames = [actionKinds]string{"", "verify", "replace", "dropVersions", "cl
 func onePack(state packState, leads bool) *snapshot {
 	now, entries := time.Unix(1e9, 0), segments.Range{To: 100}
 	p := &pack{Pack: Pack{Range: entries, Name: "p"}, state: state, checked: now, since: now.Add(-time.Hour)}
-	p.fault = &segments.ArchiveError{Object: "p.payloads", Err: fs.ErrNotExist}
+	p.Headers.Name, p.Payloads.Name = "p.headers", "p.payloads"
+	p.lost = state == headersLost
+	p.fault, p.faults = &segments.ArchiveError{Object: "p.payloads", Err: segments.ErrChanged}, []segments.Fault{{Range: entries}}
 	return &snapshot{
 		keep: KeepEntries,
 		now:  now, head: 10_000, size: 10_000, leads: leads, window: Window{Bytes: 1},
@@ -55,6 +56,7 @@ func TestPlanForEachState(t *testing.T) {
 		ahead:       {"upload 0-100 problem:erasure", ""},
 		foreign:     {"upload 0-100 problem:erasure", "problem:erasure"},
 		wrong:       {"replace problem:object", "problem:object"},
+		headersLost: {"problem:erasure", "problem:erasure"},
 		surplus:     {"replace evict 0-100 problem:erasure", "evict 0-100 problem:erasure"},
 		oldVersions: {"dropVersions evict 0-100 problem:erasure", "dropVersions evict 0-100 problem:erasure"},
 		verified:    {"evict 0-100 clean", "evict 0-100 clean"},
@@ -94,8 +96,7 @@ func TestPlan(t *testing.T) {
 		{"no owner yet", verified, func(s *snapshot, _ *pack) { s.listing.Owners = 0 }, "claim clean", "clean"},
 		{"another owner", verified, func(s *snapshot, _ *pack) { s.epoch = 7 }, "problem:owner", "problem:owner"},
 		{"another owner, and a surplus", surplus, func(s *snapshot, _ *pack) { s.epoch = 7 }, "problem:owner", "problem:owner"},
-		{"a final checkpoint", verified, func(s *snapshot, _ *pack) { s.checkpoint, s.note, s.window = 100, []byte("n"), Window{} }, "publish clean", "clean"},
-		{"a checkpoint below the packs", verified, func(s *snapshot, _ *pack) { s.checkpoint, s.note, s.window = 99, []byte("n"), Window{} }, "clean", "clean"},
+		{"a checkpoint is due", verified, func(s *snapshot, _ *pack) { s.due, s.window = 100, Window{} }, "publish clean", "clean"},
 		{"within the window", verified, func(s *snapshot, _ *pack) { s.window = Window{Bytes: 10, Age: time.Hour} }, "clean", "clean"},
 		{"beyond the window's age", verified, func(s *snapshot, _ *pack) { s.window, s.local[0].old = Window{Age: time.Hour}, true }, "evict 0-100 clean", "evict 0-100 clean"},
 		{"among the newest entries", verified, func(s *snapshot, _ *pack) { s.head, s.size = 4195, 4195 }, "clean", "clean"},
@@ -104,7 +105,17 @@ func TestPlan(t *testing.T) {
 		{"wrong, and the only copy", wrong, func(s *snapshot, _ *pack) { evicted(s) }, "problem:object", "problem:object"},
 		{"wrong, but harmless", wrong, func(s *snapshot, p *pack) { evicted(s); p.harmless = true }, "clean problem:object", "clean problem:object"},
 		{"wrong for long", wrong, func(s *snapshot, _ *pack) { s.now = s.now.Add(time.Hour) }, "verify problem:object", "verify problem:object"},
-		{"the leader has just erased", wrong, func(s *snapshot, p *pack) { p.since, p.fault.Err = s.now, segments.ErrLacks }, "replace problem:object", ""},
+		{"missing for long", wrong, func(s *snapshot, p *pack) { evicted(s); s.now, p.Payloads.Name = s.now.Add(time.Hour), "" }, "problem:object", "problem:object"},
+		{"erased elsewhere", wrong, func(_ *snapshot, p *pack) { p.faults[0].Erased = true }, "problem:object", ""},
+		{"emptied", wrong, func(s *snapshot, _ *pack) { s.listing = &Listing{} }, "problem:object", "problem:object"},
+		{"lost, except on this disk", verified, func(_ *snapshot, p *pack) { p.lost = true }, "clean", "clean"},
+		{"another history", verified, func(s *snapshot, _ *pack) { s.foreign, s.due = &ForeignError{}, 100 }, "clean problem:history", "clean"},
+		{"another history, and a surplus", surplus, func(s *snapshot, _ *pack) { s.foreign = &ForeignError{} }, "problem:history", ""},
+		{"another history, and a wrong pack", wrong, func(s *snapshot, _ *pack) { s.foreign = &ForeignError{} }, "problem:history problem:object", "problem:object"},
+		{"another history's pack", foreign, func(s *snapshot, _ *pack) { s.foreign = &ForeignError{} }, "problem:history", ""},
+		{"another history, and no owner", verified, func(s *snapshot, _ *pack) { s.foreign, s.listing.Owners = &ForeignError{}, 0 }, "clean problem:history", "clean"},
+		{"unreadable checkpoints", headersOnly, func(s *snapshot, _ *pack) { s.unjudged = refused.err }, "clean problem:unavailable", "clean problem:unavailable"},
+		{"disputed by another node", verified, func(s *snapshot, _ *pack) { s.disputed = true }, "clean", "clean"},
 		{"a recent surplus", surplus, func(s *snapshot, p *pack) { evicted(s); p.since = s.now }, "replace", ""},
 		{"wholly ahead", ahead, func(s *snapshot, p *pack) { evicted(s); p.From, p.To = s.size, s.size+5 }, "problem:erasure", "clean"},
 		{"a failed download", unchecked, func(_ *snapshot, p *pack) { p.retries[verify] = refused }, "verify problem:unavailable", "verify problem:unavailable"},

@@ -13,6 +13,8 @@ const roundPacks = 4
 type round struct {
 	*Archiver
 	*snapshot
+	// entitled reports whether this node may still write.
+	entitled func(context.Context) bool
 	// tried has the actions that the round has attempted. It attempts none twice.
 	tried map[action]bool
 	// counted has the number of actions of each kind that count towards roundPacks.

@@ -24,25 +24,39 @@ func (a *Archiver) survey(ctx context.Context) (s *snapshot, err error) {
 			p.retries[dropVersions] = retryState{}
 		}
 	}
-	a.led = s.leads
 	s.head, s.size = a.Store.Sizes()
-	if began := time.Now(); !began.Before(a.relist) {
-		listing, err := a.Bucket.Read(ctx)
-		if err != nil {
-			return nil, err
-		}
-		a.recent, a.relist = listing, began.Add(min(listRest*time.Since(began), LongestPause))
+	if s.leads && !a.led {
+		a.ledFrom = s.head
+		a.ForgetListing()
 	}
-	s.now, s.listing, s.epoch, s.damaged = time.Now(), a.recent, a.Epoch(), a.Store.Damaged()
-	s.checkpoint, s.note = a.Checkpoint()
+	a.led = s.leads
+	if s.listing, err = a.list(ctx, a.Bucket, a.checkpoints.after); err != nil {
+		return nil, err
+	}
+	s.foreign, s.unjudged = a.judge(ctx, s.listing)
+	if s.foreign != nil && s.leads { // a later leader may have published the checkpoint meanwhile
+		s.leads = a.Leads(ctx)
+		s.foreign, s.unjudged = a.judge(ctx, s.listing)
+	}
+	s.now, s.epoch, s.damaged = time.Now(), a.Epoch(), a.Store.Damaged()
 	if s.packs, err = a.knownPacks(s.listing); err != nil {
 		return nil, err
 	}
+	if s.head > 0 {
+		a.hear(ctx, s.packs)
+	}
 	s.redacted = slices.SortedFunc(maps.Keys(a.Erasures.Redacted()), bySequence)
+	suspects := a.suspects.take()
 	for _, p := range s.packs {
+		if p.complete() && slices.ContainsFunc(suspects, p.Overlaps) {
+			p.tags = suspectTags
+		}
 		a.classify(p, s.size, s.redacted)
 	}
 	s.local, err = a.localSegments(s.size)
+	if due := a.toPublish(s); due > a.published {
+		s.due = due
+	}
 	return s, err
 }
 
@@ -86,7 +100,7 @@ func (a *Archiver) knownPacks(listing *Listing) ([]*pack, error) {
 
 // classify brings a pack's state up to date. A pack keeps the result of its last check only if that still holds.
 func (a *Archiver) classify(p *pack, size uint64, redacted []segments.Place) {
-	unchanged, expiry := p.tags == p.Tags(), a.Erasures.Expiry()
+	unchanged, now := p.tags == p.Tags(), a.excuses(p, redacted)
 	switch {
 	case p.stub == nil && p.Payloads.Name == "":
 		p.state = headersOnly
@@ -94,13 +108,23 @@ func (a *Archiver) classify(p *pack, size uint64, redacted []segments.Place) {
 		p.state = ahead
 	case p.state == foreign, p.stub == nil && !p.named && a.isForeign(p):
 		p.state = foreign
-	case p.state == wrong && unchanged:
+	case p.state == wrong: // only a check ends a disagreement
+		p.harmless = unchanged && a.wasClean(p, redacted)
+		p.stale = !unchanged || now.losses != p.known.losses || now != p.known && !p.harmless
+	case p.state == headersLost && unchanged && now.redacted == p.known.redacted:
 		p.harmless = a.wasClean(p, redacted)
-	case p.complete() && unchanged && p.stub != nil && !a.expectsGone(*p.stub, redacted, expiry, p.expiry):
-		p.expiry = expiry
+	case p.complete() && unchanged && p.stub != nil && !a.expectsGone(*p.stub, redacted, now.expiry, p.known.expiry):
+		p.known = now
 	default:
 		p.state = unchecked
 	}
+}
+
+// excuses returns what may be absent from a pack now.
+func (a *Archiver) excuses(p *pack, redacted []segments.Place) excuses {
+	from, _ := slices.BinarySearchFunc(redacted, segments.Place{Sequence: p.From}, bySequence)
+	to, _ := slices.BinarySearchFunc(redacted, segments.Place{Sequence: p.To}, bySequence)
+	return excuses{a.Erasures.Expiry(), to - from, len(a.Erasures.Losses())}
 }
 
 // isForeign reports whether a pack's name shows that it has other entries than this node. If the entry can't be read,

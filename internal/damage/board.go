@@ -29,6 +29,8 @@ type Scrub struct {
 	Done, Total uint64
 	// Began and Ended are the times of the last complete pass, or zero.
 	Began, Ended time.Time
+	// Archived is the number of entries that it has read in the archive, and Skipped that of the others there.
+	Archived, Skipped uint64
 }
 
 // Board is where the parts of a node post its State. It is safe for concurrent use.

@@ -3,6 +3,7 @@ package datadir
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/exonode/exonode/internal/damage"
@@ -20,11 +21,24 @@ const (
 	unrepairedEvery = 2 * time.Second
 )
 
+// occasion says why a pass runs.
+type occasion int
+
+const (
+	// atStart leaves out the files that the start has just read in full.
+	atStart occasion = iota
+	routine
+	onRequest
+)
+
+// scrubPacks is how much of the archive the leader reads. The cost of a routine pass must not grow with the history.
+var scrubPacks = [...]int{atStart: 0, routine: 64, onRequest: math.MaxInt}
+
 // RunScrubs reads all files in the background: after the start, then at the configured interval, and on request.
 func (d *Dir) RunScrubs(ctx context.Context) error {
-	for first := true; ; first = false {
+	for occasion := atStart; ; {
 		pause := d.ScrubInterval
-		switch err := d.scrub(ctx, first); {
+		switch err := d.scrub(ctx, occasion); {
 		case ctx.Err() != nil || d.Ledger.Err() != nil: // the node ends
 			return nil
 		case errors.As(err, new(*damage.Error)):
@@ -38,33 +52,47 @@ func (d *Dir) RunScrubs(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-d.Board.ScrubRequests():
+			occasion = onRequest
 		case <-time.After(pause):
+			occasion = routine
 		}
 	}
 }
 
-// scrub runs one pass. The first one leaves out the files that the start has just read in full.
-func (d *Dir) scrub(ctx context.Context, first bool) error {
+// scrub runs one pass.
+func (d *Dir) scrub(ctx context.Context, why occasion) error {
 	began := time.Now()
 	d.Board.Update(func(b *damage.State) { b.Scrub.Running, b.Scrub.Done, b.Scrub.Total = true, 0, 0 })
 	defer d.Board.Update(func(b *damage.State) { b.Scrub.Running = false })
-	if !first {
+	if why != atStart {
 		if err := d.scrubFiles(ctx); err != nil {
 			return err
 		}
 	}
 	rested := time.Now()
-	err := d.Ledger.Scrub(ctx, func(done, total uint64, _ int) error {
-		d.Board.Update(func(b *damage.State) { b.Scrub.Done, b.Scrub.Total = done, total })
+	rest := func() error {
 		wait.For(ctx, min(scrubRest*time.Since(rested), scrubPause))
 		rested = time.Now()
 		return ctx.Err()
+	}
+	err := d.Ledger.Scrub(ctx, func(done, total uint64, _ int) error {
+		d.Board.Update(func(b *damage.State) { b.Scrub.Done, b.Scrub.Total = done, total })
+		return rest()
 	})
 	if err != nil {
 		return err
 	}
+	archived, err := d.Ledger.Archiver().Scrub(ctx, scrubPacks[why], rest)
+	if err != nil {
+		return err
+	}
 	d.postUnrepaired()
-	d.Board.Update(func(b *damage.State) { b.Scrub.Began, b.Scrub.Ended = began, time.Now() })
+	d.Board.Update(func(b *damage.State) {
+		b.Scrub.Began, b.Scrub.Ended, b.Scrub.Archived, b.Scrub.Skipped = began, time.Now(), archived.Read, archived.Skipped
+		if archived.Replaced > 0 {
+			b.Repairs, b.LastRepair, b.LastRepairAt = b.Repairs+archived.Replaced, "uploaded a damaged object of the archive again", time.Now()
+		}
+	})
 	return nil
 }
 

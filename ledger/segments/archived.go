@@ -53,6 +53,9 @@ type ArchiveError struct {
 	Sequence uint64
 	Object   string
 	Err      error
+
+	// entries has all entries that the error is known to affect.
+	entries Range
 }
 
 // Error implements error.
@@ -120,12 +123,15 @@ func (f *Files) openObject(p *pack, h half, name string) (*object, error) {
 
 // fetchBlock returns a block of an object. check is as for readBlock.
 func (f *Files) fetchBlock(p *pack, h half, seq uint64, c Copy, check func(*block, []byte) error) (b *block, err error) {
-	name := c.Object(Part(h))
+	name, affected := c.Object(Part(h)), p.Range
 	// The leader may have replaced the object since a piece of it was cached.
 	for range 2 {
 		var o *object
 		if o, err = f.openObject(p, h, name); err == nil {
 			b, err = f.readBlock(p, h, seq, o.table, o, check)
+			if info, ok := o.table.blockOf(seq); ok {
+				affected = Range{info.first, info.first + uint64(info.Entries)}
+			}
 		}
 		if !errors.Is(err, errMalformed) {
 			break
@@ -136,7 +142,7 @@ func (f *Files) fetchBlock(p *pack, h half, seq uint64, c Copy, check func(*bloc
 		err = ErrChanged
 	}
 	if err != nil && !errors.As(err, new(*ArchiveError)) {
-		err = &ArchiveError{seq, name, err}
+		err = &ArchiveError{seq, name, err, affected}
 	}
 	return b, err
 }
@@ -175,27 +181,16 @@ func matches(r chain.Record) bool {
 	return err == nil && (r.Envelope == nil || chain.EnvelopeHash(r.Envelope) == h.Envelope.Hash)
 }
 
-// expected returns an archived envelope if it should exist, and nil if it shouldn't.
+// expected returns an archived envelope if the stub has it, and nil if it doesn't.
 func (r *packReader) expected(place Place, envelope []byte) ([]byte, error) {
 	stub, err := r.from.files.table(r.pack, payloads)
 	switch {
 	case err != nil || !stub.has(r.pack.Range, place):
 		return nil, err
-	case envelope != nil:
-		return envelope, nil
+	case envelope == nil:
+		return nil, &ArchiveError{place.Sequence, stub.Copy.Object(Envelope), ErrLacks, Range{place.Sequence, place.Sequence + 1}}
 	}
-	record := chain.Record{Sequence: place.Sequence}
-	if record.Header, err = r.part(place.Sequence, Header); err == nil && place.Part == Beside {
-		record.Envelope, err = r.part(place.Sequence, Envelope)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if e, ok, _ := chain.ErasableOf(&record); ok && ErasablePlace(&e) == place && r.from.files.gone(&e) {
-		return nil, nil
-	}
-	r.from.files.cache.drop(func(p *pack) bool { return p == r.pack }) // the next read sees a corrected object
-	return nil, &ArchiveError{place.Sequence, stub.Copy.Object(Envelope), ErrLacks}
+	return envelope, nil
 }
 
 // Unchecked yields some entries of a pack in the archive, as they are. The caller must verify them. The
@@ -247,7 +242,11 @@ func (f *Files) Expect(entries Range, name string, source Source) (*Stub, error)
 	f.writing.Lock()
 	cuts := f.cuts
 	f.writing.Unlock()
-	b := builder{Range: entries, gone: f.gone, emit: func(half, Range, []byte) error { return nil }}
+	old, err := f.stubOf(entries)
+	if err != nil {
+		return nil, err
+	}
+	b := builder{Range: entries, gone: f.gone, losses: f.losses(), expected: old, emit: func(half, Range, []byte) error { return nil }}
 	if err := b.run(source); err != nil {
 		return nil, err
 	}
@@ -255,29 +254,13 @@ func (f *Files) Expect(entries Range, name string, source Source) (*Stub, error)
 	return &Stub{b.last, f, &pack{Range: entries, archived: true, unsaved: &b.table}, cuts}, nil
 }
 
-// Compare downloads the whole pack, and returns an *ArchiveError unless it has everything that the stub
-// expects. surplus is set if it has other envelopes too. Compare calls step after each block.
+// Compare is like Examine, but returns the first fault as an *ArchiveError.
 func (s *Stub) Compare(step func() error) (surplus bool, err error) {
-	f, p := s.files, s.pack
-	defer f.cache.drop(func(q *pack) bool { return q == p })
-	r := packReader{from: f.reader(), pack: p}
-	for seq := p.From; seq < p.To; seq++ {
-		for part := Header; part <= Beside; part++ {
-			b, err := r.part(seq, part)
-			if err != nil {
-				return false, err
-			}
-			if stored := r.recent[halfOf(part)]; b == nil && stored.parts[2*(seq-stored.From)+uint64(part-Envelope)] != nil {
-				surplus = true
-			}
-		}
-		if (seq+1)%blockEntries == 0 {
-			if err := step(); err != nil {
-				return false, err
-			}
-		}
+	report, err := s.Examine(step)
+	if err == nil && report.Err != nil {
+		return false, report.Err
 	}
-	return surplus, nil
+	return report.Surplus || report.Unreadable, err
 }
 
 // Save durably adds the stub, or replaces the one of its range. tags is as in Copy.
@@ -312,18 +295,28 @@ func (s *Stub) Save(tags string) error {
 
 // SetTags durably changes the tags in the stub of a range, unless it is missing or damaged.
 func (f *Files) SetTags(entries Range, tags string) error {
-	f.writing.Lock()
-	stubs, cuts := f.current.Load().stubs, f.cuts
-	f.writing.Unlock()
-	i, found := slices.BinarySearchFunc(stubs, &pack{Range: entries}, byRange)
+	s, err := f.Recall(entries)
+	if err != nil {
+		return ignore(err, errNoStub)
+	}
+	return s.Save(tags)
+}
+
+// stubOf returns the table in the stub of a range, or nil if that is missing or damaged.
+func (f *Files) stubOf(entries Range) (*table, error) {
+	l, err := f.layout()
+	if err != nil {
+		return nil, err
+	}
+	i, found := slices.BinarySearchFunc(l.stubs, &pack{Range: entries}, byRange)
 	if !found {
-		return nil
+		return nil, nil
 	}
-	t, err := f.table(stubs[i], headers)
+	t, err := f.table(l.stubs[i], headers)
 	if err != nil || t.damaged {
-		return err
+		return nil, err
 	}
-	return (&Stub{files: f, pack: &pack{Range: entries, unsaved: t}, cuts: cuts}).Save(tags)
+	return t, nil
 }
 
 // Stubs returns the archived packs that this node knows, in order.

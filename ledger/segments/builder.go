@@ -15,10 +15,12 @@ import (
 // returns an error. It must not go beyond to.
 type Source func(from, to uint64, yield func(uint64, *Entry)) error
 
-// Source returns the files' own entries.
+// Source returns the files' own entries, without the envelopes that are lost.
 func (f *Files) Source() Source {
 	return func(from, to uint64, yield func(uint64, *Entry)) error {
-		return f.Read(from, to, false, Tiles, blockBytes, yield)
+		r := f.reader()
+		r.remains = true
+		return r.Read(from, to, false, Tiles, blockBytes, yield)
 	}
 }
 
@@ -26,7 +28,11 @@ func (f *Files) Source() Source {
 // out the envelopes that are gone.
 type builder struct {
 	Range
-	gone func(*chain.Erasable) bool
+	gone   func(*chain.Erasable) bool
+	losses chain.Losses
+	// expected is the stub that the table will replace, or nil. The table keeps expecting its lost envelopes, so that
+	// one that turns up again isn't taken for an erased one. The content is then useless.
+	expected *table
 	// emit receives each complete block. It must not keep the content.
 	emit func(h half, entries Range, content []byte) error
 
@@ -66,7 +72,13 @@ func ErasablePlace(e *chain.Erasable) Place {
 }
 
 func (b *builder) add(seq uint64, e Entry) error {
-	if err := b.thin(seq, &e); err != nil {
+	_, lost := b.losses.Of(seq, false)
+	for _, p := range [...]Part{Envelope, Beside} {
+		if lost && len(e[p]) == 0 && b.expected != nil && b.expected.has(b.Range, Place{seq, p}) {
+			e[p] = []byte{0}
+		}
+	}
+	if err := b.thin(seq, &e); err != nil && !lost { // a request can't be read without its own envelope
 		return fmt.Errorf("entry %d: %w", seq, err)
 	}
 	var linked bool

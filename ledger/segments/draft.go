@@ -28,6 +28,8 @@ type Draft struct {
 
 	files *Files
 	names [halves]string
+	// digests is as in a stub's table.
+	digests []byte
 	// cuts is Files.cuts when the draft began.
 	cuts uint64
 }
@@ -70,7 +72,7 @@ func (d *Draft) write(source Source) (err error) {
 	}
 	var tables [halves]table
 	var buf []byte
-	b := builder{Range: d.Range, gone: f.gone, emit: func(h half, entries Range, content []byte) (err error) {
+	b := builder{Range: d.Range, gone: f.gone, losses: f.losses(), emit: func(h half, entries Range, content []byte) (err error) {
 		if buf, err = f.codec.appendBlock(buf[:0], h, entries, content); err != nil {
 			return err
 		}
@@ -81,7 +83,7 @@ func (d *Draft) write(source Source) (err error) {
 	if err := b.run(source); err != nil {
 		return err
 	}
-	d.Last, d.Dropped = b.last, b.dropped
+	d.Last, d.Dropped, d.digests = b.last, b.dropped, b.table.Digests
 	tables[headers].Roots, tables[headers].Upper, tables[headers].Newest = b.table.Roots, b.table.Upper, b.table.Newest
 	tables[payloads].Present, tables[payloads].Oldest = b.table.Present, b.table.Oldest
 	for h := range halves {

@@ -11,11 +11,13 @@ type Reader struct {
 	files *Files
 	// ctx is nil if the reader doesn't use the archive.
 	ctx context.Context
+	// remains is set if any envelope that is recorded as lost may be absent, and not only an erasable one.
+	remains bool
 }
 
 // Waiting returns a reader that waits for the archive until ctx ends. Its error then wraps that of ctx. The download
 // continues into the cache, so that a later read may find its block there.
-func (f *Files) Waiting(ctx context.Context) Reader { return Reader{f, ctx} }
+func (f *Files) Waiting(ctx context.Context) Reader { return Reader{files: f, ctx: ctx} }
 
 // Local returns a reader that sends no request to the archive. If it needs one, its error is an *ArchiveError.
 func (f *Files) Local() Reader { return Reader{files: f} }
@@ -39,7 +41,7 @@ func (r Reader) await(p *pack, h half, seq uint64, c Copy, fetch func() (*block,
 	}
 	switch {
 	case r.ctx == nil:
-		return nil, &ArchiveError{seq, c.Object(Part(h)), errNotLocal}
+		return nil, &ArchiveError{Sequence: seq, Object: c.Object(Part(h)), Err: errNotLocal}
 	case r.ctx.Done() == nil:
 		return fetch()
 	}

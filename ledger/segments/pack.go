@@ -208,15 +208,32 @@ type packReader struct {
 	pack *pack
 	// recent has the block of each half that was used last.
 	recent [halves]*block
+	// wrong has the last fault of each half, so that the next entry doesn't download the same block again.
+	wrong [halves]*ArchiveError
 }
 
-func (r *packReader) part(seq uint64, p Part) (_ []byte, err error) {
+func (r *packReader) part(seq uint64, p Part) ([]byte, error) {
+	b, err := r.stored(seq, p)
+	if err != nil {
+		if fault := wrongObject(err); fault != nil {
+			return nil, r.excuse(Place{seq, p}, fault)
+		}
+	}
+	return b, err
+}
+
+// stored is like part, but excuses no fault of the archive.
+func (r *packReader) stored(seq uint64, p Part) (_ []byte, err error) {
 	if p == Tiles {
 		return r.tiles(seq)
 	}
 	h := halfOf(p)
 	if r.recent[h] == nil || !r.recent[h].contains(seq) {
+		if fault := r.wrong[h]; fault != nil && fault.entries.contains(seq) {
+			return nil, &ArchiveError{seq, fault.Object, fault.Err, fault.entries}
+		}
 		if r.recent[h], err = r.from.block(r.pack, h, seq); err != nil {
+			r.recent[h], r.wrong[h] = nil, wrongObject(err)
 			if damage, ok := errors.AsType[*DamageError](err); ok {
 				damage.Part = p
 			}

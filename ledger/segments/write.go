@@ -37,6 +37,8 @@ type Files struct {
 	cache   cache
 	archive Archive
 	gone    func(*chain.Erasable) bool
+	losses  func() chain.Losses
+	failed  func(seq uint64)
 	// unchecked is the pack that Unchecked has read last.
 	unchecked atomic.Pointer[pack]
 	// fetches counts the downloads that run beside their readers, and turns has an element for each.
@@ -86,7 +88,9 @@ func OpenWith(fs vfs.FS, dir string, archive Archive, gone func(*chain.Erasable)
 	if gone == nil {
 		gone = func(*chain.Erasable) bool { return false }
 	}
-	return &Files{fs: fs, dir: dir, codec: newCodec(), archive: archive, gone: gone, turns: make(chan struct{}, maxFetches)}
+	f := &Files{fs: fs, dir: dir, codec: newCodec(), archive: archive, gone: gone, turns: make(chan struct{}, maxFetches)}
+	f.Watch(func() chain.Losses { return nil }, func(uint64) {})
+	return f
 }
 
 func (f *Files) path(name string) string { return f.fs.PathJoin(f.dir, name) }

@@ -36,6 +36,7 @@ func NewCode(name Code, meaning string) Code {
 var (
 	CodeAddressInUse   = NewCode("address_in_use", "Another process is listening on one of the node's addresses.")
 	CodeAnchor         = NewCode("anchor_fails", "A log is not consistent with one of its anchored checkpoints.")
+	CodeArchiveAhead   = NewCode("archive_ahead", "The archive has later entries of this node's epoch: the data directory is a copy, or is out of date.")
 	CodeBackup         = NewCode("backup_damaged", "The backup is damaged or incomplete, or the file is not a backup.")
 	CodeBadReceipt     = NewCode("receipt_false", "The receipt is forged or was altered.")
 	CodeClusterFile    = NewCode("cluster_file", "The cluster file is missing or invalid.")
@@ -125,6 +126,7 @@ var known = []struct {
 	{backup.ErrSeries, CodeSeries, "pass all parts of one series, in order"},
 	{node.ErrRetiredKey, CodeRetiredKey, ""},
 	{node.ErrOlderEpoch, CodeOlderEpoch, ""},
+	{node.ErrArchiveAhead, CodeArchiveAhead, ""},
 	{node.ErrEpoch, CodeUsage, ""},
 	{node.ErrGrant, CodeUsage, ""},
 	{fsm.ErrNotRecoverable, CodeNoRecovery, "use the data directory of a stopped node that was a member of the cluster"},

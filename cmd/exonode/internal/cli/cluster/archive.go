@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/archive"
@@ -16,17 +17,21 @@ func takeArchiveCommand(a *cli.App) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "take-archive LOCATION",
-		Short: "Hand an archive over to a restored or recovered cluster",
-		Long: `Let the cluster at --addr change the archive at LOCATION, which belongs to another epoch of
-the same chain. A restore or a recovery begins a new epoch. The cluster then only reads the
-archive, since the old cluster may still be using it.
+		Short: "Hand an archive over to this cluster",
+		Long: `Let the cluster at --addr change the archive at LOCATION, which another history of the same
+chain has used. You need this in two cases:
 
-After the handover, the old cluster changes nothing in the archive. This cluster uploads to
-it, and removes the payloads that it has redacted or let expire. So don't run the command
-for a restore that is only a drill.
+- After a restore or a recovery, the archive belongs to the previous epoch. The new cluster
+  only reads it, since the old one may still be using it.
+- A clone of the cluster has used the archive, or the cluster has gone back to a snapshot.
+  The archive then has checkpoints that aren't in the chain. The command retires them.
 
-The command writes one small object, with this machine's credentials for the bucket. See
-docs/guides/archive.md.`,
+After the handover, the other cluster changes nothing in the archive. This cluster uploads
+to it, and removes the payloads that it has redacted or let expire. So never run the command
+for a clone, or for a restore that is only a drill.
+
+The command writes one small object, with this machine's credentials for the bucket, and
+deletes nothing. See docs/guides/archive.md.`,
 		Example: "  exonode cluster take-archive s3://audit/exonode",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -34,39 +39,61 @@ docs/guides/archive.md.`,
 			if err != nil {
 				return cli.Usagef("%v", err)
 			}
-			var head client.Head
-			if err := a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
-				status, err := c.Status(ctx)
-				head = status.Head
-				return err
-			}); err != nil {
-				return err
-			}
-			return takeArchive(cmd.Context(), a, archive.Bucket{Bucket: b, ChainID: head.Chain.String()}, head.Epoch, yes)
+			return takeArchive(a, cmd, b, yes)
 		},
 	}
 	cli.YesFlag(cmd, &yes)
 	return cmd
 }
 
-func takeArchive(ctx context.Context, a *cli.App, b archive.Bucket, epoch uint64, yes bool) error {
-	listing, err := b.Read(ctx)
+func takeArchive(a *cli.App, cmd *cobra.Command, location bucket.Bucket, yes bool) error {
+	var head client.Head
+	readHead := func(ctx context.Context, c *client.Client) (err error) {
+		head, err = c.At(client.Linearizable).Head(ctx)
+		return err
+	}
+	if err := a.WithClient(cmd, readHead); err != nil {
+		return err
+	}
+	b := archive.Bucket{Bucket: location, ChainID: head.Chain.String()}
+	listing, err := b.Read(cmd.Context())
 	if err != nil {
 		return err
 	}
-	if listing.Owners == 0 {
+	if listing.Owners == 0 && len(listing.Checkpoints) == 0 {
 		return fmt.Errorf("%v has no archive of chain %s: give the location that the nodes have in --archive", b, b.ChainID)
 	}
-	text := fmt.Sprintf("%v already belongs to this cluster, in epoch %d.", b, epoch)
-	if listing.Owner != epoch {
-		if err := a.Confirm(yes, "take %v from epoch %d, whose cluster can then no longer archive?", b, listing.Owner); err != nil {
-			return err
+	// The head must be newer than the listing, or the cluster's own checkpoints could seem foreign. A checkpoint that
+	// can't be compared stops the leader too.
+	var foreign error
+	if err := a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
+		err := readHead(ctx, c)
+		if err == nil && (listing.Owner == head.Epoch || listing.Owners == 0) {
+			_, foreign = new(archive.Judge).Compare(ctx, b, listing, archive.Chain{Epoch: head.Epoch, Size: head.Size,
+				Has: func(ctx context.Context, size uint64, root chain.Hash) (bool, error) {
+					proof, err := c.At(client.Linearizable).ConsistencyProof(ctx, size, head.Size)
+					return proof.FromRoot == root, err
+				}})
 		}
-		if err := b.Claim(ctx, listing, epoch); err != nil {
-			return err
-		}
-		text = fmt.Sprintf("%v now belongs to this cluster, in epoch %d. The nodes notice within a minute.", b, epoch)
+		return err
+	}); err != nil {
+		return err
 	}
-	result := map[string]any{"archive": b.String(), "chain": b.ChainID, "epoch": epoch, "previous_epoch": listing.Owner}
+	text := fmt.Sprintf("%v already belongs to this cluster, in epoch %d.", b, head.Epoch)
+	if listing.Owner != head.Epoch || foreign != nil {
+		from := fmt.Sprint("epoch ", listing.Owner)
+		if foreign != nil {
+			from = "another history"
+			a.Note("%s", cli.Visible(foreign.Error()))
+		}
+		if err := a.Confirm(yes, "take %v from %s, whose cluster can then no longer archive?", b, from); err != nil {
+			return err
+		}
+		if err := b.Take(cmd.Context(), listing, head.Epoch, head.Size, head.Root); err != nil {
+			return err
+		}
+		text = fmt.Sprintf("%v now belongs to this cluster, in epoch %d. The nodes notice within a minute.", b, head.Epoch)
+	}
+	result := map[string]any{"archive": b.String(), "chain": b.ChainID, "epoch": head.Epoch, "previous_epoch": listing.Owner}
 	return a.Show(result, func(p *cli.Page) { p.Printf("%s\n", text) })
 }

@@ -33,6 +33,9 @@ func scrubCommand(a *cli.App) *cobra.Command {
 serving, and repair the damage that they find. To repair itself, a node may restart, or
 join again under a new ID.
 
+The leader also downloads and checks the whole archive, which can take long. Damage in the
+archive that a node already knows of counts too.
+
 The command waits until each node has finished, and shows what it repaired. --timeout
 limits each single request, but not this wait. If a node doesn't answer or makes no
 progress for 90 seconds, the command stops waiting for it.
@@ -151,6 +154,11 @@ type nodeScrub struct {
 	Restarted  bool   `json:"restarted,omitempty"`
 	// NewNode is the node's ID if it has joined again.
 	NewNode string `json:"new_node,omitempty"`
+	// The node has read Archived entries in the archive, and has skipped Skipped others there. Archive says how the
+	// archive disagrees with the chain.
+	Archived uint64 `json:"archived,omitempty"`
+	Skipped  uint64 `json:"skipped,omitempty"`
+	Archive  string `json:"archive,omitempty"`
 
 	asked  time.Time          // by the node's clock
 	last   *api.StorageStatus // the node's newest report
@@ -218,11 +226,21 @@ func (s *nodeScrub) update(report *api.StorageStatus, now time.Time) (restarted 
 		s.active = now
 	}
 	s.last, s.Unrepaired, s.share = report, report.Unrepaired, float64(report.ScrubDone)/float64(max(report.ScrubTotal, 1))
+	done := !report.Rejoining && report.ScrubbedSince(s.asked)
+	if done && report.Usage != nil && report.Usage.Archive != nil {
+		archive := report.Usage.Archive
+		if s.Archived, s.Skipped = report.ScrubArchived, report.ScrubSkipped; s.Archived+s.Skipped == 0 {
+			s.Skipped = archive.Entries // an older build
+		}
+		if p := archive.Disagreement(); p != nil {
+			s.Archive = p.Text
+		}
+	}
 	switch {
 	case report.Forked != "":
 		s.end(scrubForked)
-	case report.Rejoining || !report.ScrubbedSince(s.asked):
-	case s.Unrepaired > 0:
+	case !done:
+	case s.Unrepaired > 0 || s.Archive != "":
 		s.end(scrubDamaged)
 	case s.Repairs > 0 || s.NewNode != "":
 		s.end(scrubRepaired)
@@ -242,6 +260,8 @@ func (s *nodeScrub) String() string {
 	}
 	add(s.Problem != "", s.Problem)
 	add(s.Unrepaired > 0, plural.Of(s.Unrepaired, "entry")+" not repaired")
+	add(s.Archive != "", "in the archive: "+s.Archive)
+	add(s.Archived > 0, "read "+plural.Of(s.Archived, "entry")+" in the archive")
 	add(s.Repairs == 1, s.LastRepair)
 	add(s.Repairs > 1, fmt.Sprintf("%d repairs, the last: %s", s.Repairs, s.LastRepair))
 	add(s.NewNode != "", "joined again as "+s.NewNode)
@@ -269,6 +289,10 @@ func showScrubs(a *cli.App, scrubs []*nodeScrub) error {
 		last = "`exonode status` shows the progress."
 	case seen[scrubRepaired]:
 		last = "No damage remains. `exonode list --workspace system --kind cluster.repair` lists the repairs."
+	}
+	if slices.ContainsFunc(scrubs, func(s *nodeScrub) bool { return s.Skipped > 0 }) &&
+		!slices.ContainsFunc(scrubs, func(s *nodeScrub) bool { return s.Archived > 0 && s.Skipped == 0 }) {
+		last += "\nEntries in the archive were skipped. Only the leader reads them, and only if the archive answers."
 	}
 	return cmp.Or(a.Show(map[string]any{"nodes": scrubs}, func(p *cli.Page) { p.Table(rows); p.Printf("\n%s\n", last) }), status)
 }

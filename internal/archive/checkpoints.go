@@ -1,0 +1,229 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/checkpoint"
+)
+
+// Two histories of a chain can have the same epoch: a cluster and a clone of its disks, or a cluster that went back to a
+// snapshot. So the owner's epoch doesn't prove that the archive is this cluster's. The published checkpoints do.
+//
+// A leader reads them before each change, and publishes only if all of its epoch are in its chain. So a checkpoint of
+// another history is always among the newest ones. Signatures aren't checked: a cluster that went back may not know the
+// key, and anyone who could plant a checkpoint could also delete the archive.
+
+const (
+	// judged is the number of newest checkpoints that are compared with the chain.
+	judged = 16
+	// maxClaim limits the size of an owner's object. It has room for a million retired checkpoints.
+	maxClaim = 64 << 20
+)
+
+// Published identifies a checkpoint in the archive.
+type Published struct{ Size, Hash uint64 }
+
+// String returns the name of its object, without folder and suffix.
+func (p Published) String() string { return fmt.Sprintf("%016d-%016x", p.Size, p.Hash) }
+
+func parsePublished(name string) (p Published, ok bool) {
+	size, hash, _ := strings.Cut(name, "-")
+	p.Size, _ = strconv.ParseUint(size, 10, 63)
+	p.Hash, _ = strconv.ParseUint(hash, 16, 64)
+	return p, p.String() == name
+}
+
+// Chain is one history of a chain.
+type Chain struct {
+	Epoch, Size uint64
+	// Has reports whether the tree of the first size entries has a root. size is at most Size.
+	Has func(ctx context.Context, size uint64, root chain.Hash) (bool, error)
+}
+
+// ForeignError means that the archive has a checkpoint of a chain's own epoch that isn't in that chain.
+type ForeignError struct {
+	Location, Object string
+	// Size is that of the checkpoint, and Have that of the chain.
+	Size, Have uint64
+}
+
+// Error implements error.
+func (e *ForeignError) Error() string {
+	if e.Size > e.Have {
+		return fmt.Sprintf("%s has a checkpoint of this epoch with %d entries, more than this chain has (%s)", e.Location, e.Size, e.Object)
+	}
+	return fmt.Sprintf("%s has a checkpoint of this epoch whose %d entries are not those of this chain (%s)", e.Location, e.Size, e.Object)
+}
+
+// tree is what a checkpoint or a handover says about a chain. The zero value says nothing.
+type tree struct {
+	epoch, size uint64
+	root        chain.Hash
+	// settled is set once the tree needs no more comparing.
+	settled bool
+}
+
+// Judge compares an archive's checkpoints with a chain. It remembers what it has read. The zero value is ready to use.
+type Judge struct {
+	// claim is the name of the owner's object. If that is a handover, taken is the new owner's tree. It retires all
+	// smaller checkpoints, and those in retired.
+	claim   string
+	taken   *tree
+	retired map[Published]bool
+	trees   map[Published]*tree
+	// after is where the next listing may begin.
+	after string
+}
+
+// Compare returns the size of the largest published tree of the chain's epoch. If the chain lacks one of these trees,
+// the error is a *ForeignError.
+func (j *Judge) Compare(ctx context.Context, b Bucket, l *Listing, c Chain) (published uint64, err error) {
+	if err := j.readClaim(ctx, b, l); err != nil {
+		return 0, err
+	}
+	compare := func(object string, t *tree, err error) error {
+		if err == nil && t.epoch == c.Epoch && t.size > 0 && !t.settled {
+			if t.size <= c.Size {
+				t.settled, err = c.Has(ctx, t.size, t.root)
+			}
+			if err == nil && !t.settled {
+				return &ForeignError{b.String(), object, t.size, c.Size}
+			}
+		}
+		if err != nil && published == 0 {
+			return fmt.Errorf("compare %s with the chain: %w", object, err)
+		}
+		// An old checkpoint, or its entries, may be in cold storage. It is enough that a newer one is ours.
+		if t.settled = t.settled || err != nil && ctx.Err() == nil; t.epoch == c.Epoch {
+			published = max(published, t.size)
+		}
+		return ctx.Err()
+	}
+	trees, counted, after := map[Published]*tree{}, 0, j.after
+	for _, p := range slices.Backward(l.Checkpoints) {
+		if p.Size < j.taken.size || counted == judged {
+			break
+		} else if j.retired[p] {
+			continue
+		}
+		t, err := j.trees[p], error(nil)
+		if t == nil {
+			t, err = b.readCheckpoint(ctx, p)
+		}
+		if err == nil || published > 0 {
+			trees[p], j.trees[p] = t, t
+		}
+		if err := compare(b.checkpointName(p), t, err); err != nil {
+			return 0, err
+		}
+		// What another epoch has published beyond this chain must not crowd out the checkpoints of this one.
+		if t.epoch == c.Epoch || p.Size <= c.Size {
+			if counted++; counted == judged {
+				after = strings.TrimSuffix(b.checkpointName(p), ".txt")
+			}
+		}
+	}
+	j.trees, j.after = trees, after
+	if err := compare(j.claim, j.taken, nil); err != nil {
+		return 0, err
+	}
+	return published, nil
+}
+
+// readCheckpoint returns the zero tree for an object that has vanished or is damaged. The result isn't nil.
+func (b Bucket) readCheckpoint(ctx context.Context, p Published) (*tree, error) {
+	content, err := b.readSmall(ctx, b.checkpointName(p), checkpoint.MaxNote)
+	note, malformed := checkpoint.ParseNote(content)
+	if err != nil || malformed != nil || publishedAs(note.Checkpoint.Size, content) != p {
+		return new(tree), err
+	}
+	c := note.Checkpoint
+	epoch, _ := strconv.ParseUint(c.Origin[strings.LastIndexByte(c.Origin, '/')+1:], 10, 64)
+	return &tree{epoch: epoch, size: c.Size, root: c.Root}, nil
+}
+
+// readSmall returns the beginning of an object, or nothing if it is missing.
+func (b Bucket) readSmall(ctx context.Context, name string, limit int64) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	body, err := b.Get(ctx, name, 0, limit)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer body.Close() // nothing was written
+	return io.ReadAll(body)
+}
+
+// readClaim reads the owner's object if it is new.
+func (j *Judge) readClaim(ctx context.Context, b Bucket, l *Listing) error {
+	var name string
+	var content []byte
+	if l.Owners > 0 {
+		name = b.claimName(l.Owners, l.Owner)
+	}
+	if name == j.claim && j.taken != nil {
+		return nil
+	}
+	if l.Owners > 0 {
+		var err error
+		if content, err = b.readSmall(ctx, name, maxClaim); err != nil {
+			return err
+		}
+	}
+	*j = Judge{claim: name, taken: &tree{epoch: l.Owner}, retired: map[Published]bool{}, trees: map[Published]*tree{}}
+	for line := range strings.Lines(string(content)) {
+		switch words := strings.Fields(line); {
+		case len(words) == 3 && words[0] == "tree" && j.taken.root.UnmarshalText([]byte(words[2])) == nil:
+			j.taken.size, _ = strconv.ParseUint(words[1], 10, 63)
+		case len(words) == 2 && words[0] == "retired":
+			p, _ := parsePublished(words[1])
+			j.retired[p] = true
+		}
+	}
+	return nil
+}
+
+// Claim makes an epoch the owner, in place of the one in a listing. It retires no checkpoint.
+func (b Bucket) Claim(ctx context.Context, l *Listing, epoch uint64) error {
+	return b.putClaim(ctx, l, epoch, "")
+}
+
+// Take hands the archive over to the history that has a tree, and retires the checkpoints of a listing. Every other
+// history of that epoch lacks the tree, and so stops changing the archive. Nothing is deleted, since checkpoints may be locked.
+func (b Bucket) Take(ctx context.Context, l *Listing, epoch, size uint64, root chain.Hash) error {
+	var text strings.Builder
+	fmt.Fprintf(&text, "tree %d %s\n", size, root)
+	i, _ := slices.BinarySearchFunc(l.Checkpoints, size, func(p Published, size uint64) int { return cmp.Compare(p.Size, size) })
+	for _, p := range l.Checkpoints[i:] {
+		fmt.Fprintf(&text, "retired %v\n", p)
+	}
+	return b.putClaim(ctx, l, epoch, text.String())
+}
+
+func (b Bucket) putClaim(ctx context.Context, l *Listing, epoch uint64, details string) error {
+	text := fmt.Sprintf("Epoch %d of chain %s may change this archive.\n%s", epoch, b.ChainID, details)
+	return b.Put(ctx, b.claimName(l.Owners+1, epoch), strings.NewReader(text), int64(len(text)), time.Time{})
+}
+
+// Future returns a *ForeignError if the archive has a tree of an epoch with more than size entries. Unlike
+// Judge.Compare, it lists little and needs no entries.
+func (b Bucket) Future(ctx context.Context, epoch, size uint64) error {
+	l, err := b.read(ctx, b.checkpointName(Published{Size: size}), false)
+	if err == nil {
+		all := func(context.Context, uint64, chain.Hash) (bool, error) { return true, nil }
+		_, err = new(Judge).Compare(ctx, b, l, Chain{epoch, size, all})
+	}
+	return err
+}

@@ -1,0 +1,103 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Every change to the bucket passes through round.write, which first checks that this history still owns the archive.
+
+// publishEvery is the longest time for which a leader publishes no checkpoint although its chain has grown. A clone
+// that starts sooner after it was made may find nothing that it lacks.
+const publishEvery = 10 * time.Minute
+
+var (
+	// These errors mean that the round must begin again.
+	errNotLeading = errors.New("this node no longer leads")
+	errOvertaken  = errors.New("the archive has changed in the meantime")
+	// errNotFinal means that there is no checkpoint to publish yet.
+	errNotFinal = errors.New("erasures wait for a final checkpoint, which is published first")
+)
+
+// judge compares the published checkpoints with the chain. foreign is set if the chain lacks one of them. That proves
+// nothing unless this node has applied all that was committed when they were listed.
+func (a *Archiver) judge(ctx context.Context, l *Listing) (foreign *ForeignError, err error) {
+	head, _ := a.Store.Sizes()
+	if head == 0 { // the epoch isn't known yet
+		return nil, nil
+	}
+	published, err := a.checkpoints.Compare(ctx, a.Bucket, l, Chain{a.Epoch(), head, a.Store.HasTree})
+	if foreign, ok := errors.AsType[*ForeignError](err); ok {
+		return foreign, nil
+	} else if err == nil {
+		a.published = published
+	}
+	return nil, err
+}
+
+// confirm returns errOvertaken unless the archive's owner and checkpoints are still as the round has found them.
+func (r *round) confirm(ctx context.Context) error {
+	l, err := r.Bucket.read(ctx, r.checkpoints.after, false)
+	if err != nil {
+		return err
+	}
+	foreign, err := r.judge(ctx, l)
+	if err == nil && (foreign != nil || l.Owners != r.listing.Owners || l.Owner != r.listing.Owner) {
+		return errOvertaken
+	}
+	return err
+}
+
+// write makes a change to the bucket, unless this node has lost the right to since the round began.
+func (r *round) write(ctx context.Context, change func() error) error {
+	if !r.entitled(ctx) {
+		return errNotLeading
+	}
+	if err := r.confirm(ctx); err != nil {
+		return err
+	}
+	return change()
+}
+
+// erase is like write, for a change that may remove payloads. It first publishes a checkpoint with the entries that
+// caused it. So if two histories erase at the same time, at least one of them sees the other.
+func (r *round) erase(ctx context.Context, change func() error) error {
+	if err := r.publish(ctx, max(r.Store.Marked(), r.ledFrom)); err != nil {
+		return err
+	}
+	return r.write(ctx, change)
+}
+
+// toPublish returns how many entries the published checkpoints should cover.
+func (a *Archiver) toPublish(s *snapshot) uint64 {
+	if time.Since(a.periodBegan) >= publishEvery {
+		a.periodBegan, a.periodSize = time.Now(), s.head
+	}
+	return max(a.Store.Marked(), a.ledFrom, a.periodSize, s.compressed())
+}
+
+// publish makes sure that a published checkpoint covers some entries, unless the cluster makes no checkpoints.
+func (r *round) publish(ctx context.Context, entries uint64) error {
+	if r.published >= entries {
+		return nil
+	}
+	if r.Finalize != nil {
+		if err := r.Finalize(ctx, entries); err != nil {
+			return fmt.Errorf("%w: %v", errNotFinal, err)
+		}
+	}
+	size, note := r.Checkpoint()
+	if size < entries {
+		return nil
+	}
+	r.relist = time.Time{} // a listing that is used again would lack it
+	return r.write(ctx, func() error {
+		err := r.Bucket.PutCheckpoint(ctx, size, note, r.lockUntil())
+		if err == nil {
+			r.published = size
+		}
+		return err
+	})
+}

@@ -1,0 +1,116 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+// ErrArchiveAhead means that a cluster's only voter has found later entries of its own epoch in the archive. If it went
+// on, it would sign a second history.
+var ErrArchiveAhead = errors.New("the archive knows more than this node")
+
+const (
+	// finalizeFor is how long the archiver waits for a final checkpoint.
+	finalizeFor = 2 * time.Second
+	// futureFor is how long a sole voter waits for the archive before it starts without it.
+	futureFor = 5 * time.Second
+)
+
+// runArchive keeps the archive, if there is one, for as long as the node runs.
+func (n *Node) runArchive(ctx context.Context) error {
+	if !n.awaitTierRules(ctx) {
+		return nil
+	}
+	t := &n.cfg.Storage.Tiers
+	c := ledger.Archiving{
+		ChainID: n.cfg.Cluster.Genesis.ChainID.String(), Window: t.Window, Keep: n.cfg.Platform.KeepEntries, Lock: t.Lock,
+		Now: n.faults.Now, Epoch: n.store.epoch, Leads: n.stillLeads, Release: n.release, Others: n.operator.othersOnArchive,
+		Checkpoint: func() (uint64, []byte) {
+			if final := n.notary.checkpoints.Final(); final != nil && final.Note.Checkpoint.Origin == n.store.view().Origin() {
+				return final.Note.Checkpoint.Size, final.Bytes
+			}
+			return 0, nil
+		},
+	}
+	if !n.cfg.Checkpoints.Off {
+		c.Finalize = func(ctx context.Context, size uint64) error {
+			ctx, cancel := context.WithTimeout(ctx, finalizeFor)
+			defer cancel()
+			_, err := n.notary.checkpoints.Await(ctx, size, false)
+			return err
+		}
+	}
+	_ = n.store.ledger.Archive(ctx, c) // as in runCompression
+	return nil
+}
+
+// release implements ledger.Archiving.Release.
+func (n *Node) release() error {
+	if !n.cfg.Checkpoints.Off && n.phase.Load() == Ready { // until then, nothing is verified
+		n.notary.checkpoints.SaveProgress()
+	}
+	return n.store.fsm.SaveState()
+}
+
+// stillLeads implements ledger.Archiving.Leads.
+func (n *Node) stillLeads(ctx context.Context) bool {
+	return n.operator.planner.leads() && n.reader.current(ctx) && n.operator.planner.leads()
+}
+
+// current reports whether this node has applied everything that was committed before the call.
+func (r *reader) current(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, askFor)
+	defer cancel()
+	_, err := r.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable})
+	return err == nil
+}
+
+// othersOnArchive implements ledger.Archiving.Others. A member that doesn't answer has no say.
+func (o *operator) othersOnArchive(ctx context.Context) (disagree bool, faults []segments.Range) {
+	ctx, cancel := context.WithTimeout(ctx, askFor)
+	defer cancel()
+	servers := o.members.configuration().Servers
+	answers := make([]serverStats, len(servers))
+	var wg sync.WaitGroup
+	for i, s := range servers {
+		if id := fsm.NodeID(string(s.ID)); id != o.id {
+			wg.Go(func() { answers[i], _ = o.net.stats(ctx, id, struct{}{}) })
+		}
+	}
+	wg.Wait()
+	for _, answer := range answers {
+		if s := answer.Storage; s != nil && s.Usage != nil && s.Usage.Archive.Disagreement() != nil {
+			disagree = true
+			for _, f := range s.Usage.Archive.Faults {
+				faults = append(faults, segments.Range{From: f.First, To: f.Last + 1})
+			}
+		}
+	}
+	return disagree, faults
+}
+
+// checkFuture returns ErrArchiveAhead if this node is the only voter, and the archive has a later checkpoint of its
+// epoch. The node must have applied its whole log, and added nothing to the chain since it started.
+func (l *leadership) checkFuture(ctx context.Context) error {
+	view := l.store.view()
+	if others, _ := l.members.otherVoters(); len(others) > 0 || view.Genesis() == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, futureFor)
+	defer cancel()
+	err := l.store.ledger.ArchivedFuture(ctx, view.Genesis().ChainID.String(), view.Epoch())
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w; this data directory is a copy, or has gone back to an earlier state, or a copy of it has used the archive. "+
+		"Start the newer directory instead, if that is the real one. Otherwise begin a new epoch with `exonode cluster recover --data-dir %s`, "+
+		`after which the node only reads the archive; see "Clones and snapshots" in docs/guides/archive.md`, ErrArchiveAhead, err, l.cfg.DataDir)
+}
