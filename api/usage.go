@@ -41,7 +41,7 @@ type Growth struct {
 // ArchiveStatus describes the archive as a node last saw it.
 type ArchiveStatus struct {
 	Location string `json:"location"`
-	// Entries is the number of entries whose copies the node has checked. Bytes is the size of the objects.
+	// Entries is the number of entries whose copies the node has checked. Bytes is the size of the archived segments.
 	Entries uint64 `json:"entries"`
 	Bytes   uint64 `json:"bytes"`
 	// Problems has at most one problem of each kind.
@@ -110,12 +110,9 @@ func usageToProto(u *DiskUsage) *exonodev1.DiskUsage {
 		p.Growth = &exonodev1.Growth{BytesPerDay: g.BytesPerDay, Days: g.Days}
 	}
 	if a := u.Archive; a != nil {
-		p.Archive = &exonodev1.ArchiveStatus{Location: valid(a.Location), Entries: a.Entries, Bytes: a.Bytes}
+		p.Archive = &exonodev1.ArchiveStatus{Location: valid(a.Location), Entries: a.Entries, Bytes: a.Bytes, Faults: faultsToProto(a.Faults)}
 		for _, problem := range a.Problems {
 			p.Archive.Problems = append(p.Archive.Problems, &exonodev1.ArchiveProblem{Kind: problem.Kind, Text: valid(problem.Text)})
-		}
-		for _, f := range a.Faults {
-			p.Archive.Faults = append(p.Archive.Faults, &exonodev1.ArchiveFault{First: f.First, Last: f.Last, Headers: f.Headers, Erased: f.Erased, Local: f.Local})
 		}
 	}
 	return p
@@ -134,12 +131,9 @@ func usageFromProto(p *exonodev1.DiskUsage) *DiskUsage {
 		u.Growth = &Growth{g.GetBytesPerDay(), g.GetDays()}
 	}
 	if a := p.GetArchive(); a != nil {
-		u.Archive = &ArchiveStatus{Location: a.GetLocation(), Entries: a.GetEntries(), Bytes: a.GetBytes()}
+		u.Archive = &ArchiveStatus{Location: a.GetLocation(), Entries: a.GetEntries(), Bytes: a.GetBytes(), Faults: faultsFromProto(a.GetFaults())}
 		for _, problem := range a.GetProblems() {
 			u.Archive.Problems = append(u.Archive.Problems, ArchiveProblem{problem.GetKind(), problem.GetText()})
-		}
-		for _, f := range a.GetFaults() {
-			u.Archive.Faults = append(u.Archive.Faults, ArchiveFault{f.GetFirst(), f.GetLast(), f.GetHeaders(), f.GetErased(), f.GetLocal()})
 		}
 	}
 	return u

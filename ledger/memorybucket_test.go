@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -31,6 +33,10 @@ type memoryBucket struct {
 	refuse func(op, name string) error
 	// delay is how long Get and Stat take.
 	delay time.Duration
+	// tags has the tags that don't follow from the content, as after silent damage.
+	tags map[string]string
+	// requests counts each page of a listing too.
+	requests atomic.Int64
 }
 
 func (m *memoryBucket) clone() *memoryBucket {
@@ -40,7 +46,7 @@ func (m *memoryBucket) clone() *memoryBucket {
 }
 
 func (m *memoryBucket) do(op, name string, request func(versions []string) error) error {
-	if m.hook != nil {
+	if m.requests.Add(1); m.hook != nil {
 		if err := m.hook(op); err != nil {
 			return err
 		}
@@ -58,9 +64,9 @@ func (m *memoryBucket) do(op, name string, request func(versions []string) error
 	return request(m.objects[name])
 }
 
-func objectOf(name string, versions []string) bucket.Object {
-	content := versions[len(versions)-1]
-	return bucket.Object{Name: name, Size: int64(len(content)), Tag: chain.EnvelopeHash([]byte(content)).String()}
+func (m *memoryBucket) objectOf(name string) bucket.Object {
+	content := m.objects[name][len(m.objects[name])-1]
+	return bucket.Object{Name: name, Size: int64(len(content)), Tag: cmp.Or(m.tags[name], chain.EnvelopeHash([]byte(content)).String())}
 }
 
 func (m *memoryBucket) Put(_ context.Context, name string, r io.Reader, _ int64, lockUntil time.Time) error {
@@ -86,7 +92,7 @@ func (m *memoryBucket) Stat(ctx context.Context, name string) (o bucket.Object, 
 	if m.delay > 0 && !wait.For(ctx, m.delay) {
 		return o, ctx.Err()
 	}
-	err = m.do("stat", name, func(versions []string) error { o = objectOf(name, versions); return nil })
+	err = m.do("stat", name, func(versions []string) error { o = m.objectOf(name); return nil })
 	return o, err
 }
 
@@ -96,7 +102,7 @@ func (m *memoryBucket) List(_ context.Context, prefix, after string) iter.Seq2[b
 		err := m.do("list", "", func([]string) error {
 			for _, name := range slices.Sorted(maps.Keys(m.objects)) {
 				if strings.HasPrefix(name, prefix) && name > after {
-					found = append(found, objectOf(name, m.objects[name]))
+					found = append(found, m.objectOf(name))
 				}
 			}
 			return nil
@@ -104,7 +110,10 @@ func (m *memoryBucket) List(_ context.Context, prefix, after string) iter.Seq2[b
 		if err != nil {
 			yield(bucket.Object{}, err)
 		}
-		for _, o := range found {
+		for i, o := range found {
+			if i > 0 && i%bucket.PageSize == 0 {
+				m.requests.Add(1)
+			}
 			if !yield(o, nil) {
 				return
 			}

@@ -43,6 +43,7 @@ type operator struct {
 	remove      acts.Operation[string, struct{}]
 	transfer    acts.Operation[string, struct{}]
 	purged      memberCall[uint64, purgeState]
+	refill      memberCall[refillRequest, api.Refilled]
 
 	// left ends once the node has left the cluster, which stops it. end ends left.
 	left context.Context

@@ -72,6 +72,7 @@ var matrix = map[string]string{
 	"/exonode.v1.ClusterService/RotateLogKey":        "operator",
 	"/exonode.v1.ClusterService/Transfer":            "operator",
 	"/exonode.v1.ClusterService/Scrub":               "operator",
+	"/exonode.v1.ClusterService/RefillArchive":       "operator",
 	"/exonode.v1.CatalogService/ListKinds":           everyRole,
 	"/exonode.v1.CatalogService/RegisterKind":        "operator",
 	"/exonode.v1.CatalogService/RetireKind":          "operator",
@@ -147,7 +148,7 @@ var matrix = map[string]string{
 
 // unrestricted lists the calls that require an unrestricted role. For the others, a role in one
 // workspace is enough to pass authorization, and each entry or change is checked.
-var unrestricted = []string{"/backup", "/debug", "/log-level", "/node-key", "/secret", "/lab/actions", "/lab/probes", "Remove", "Leave", "RotateLogKey", "Transfer", "Scrub", "RegisterKind", "RetireKind", "/tile/", "Redact", "AddHold", "ReleaseHold", "ResumeExpiry"}
+var unrestricted = []string{"/backup", "/debug", "/log-level", "/node-key", "/secret", "/lab/actions", "/lab/probes", "Remove", "Leave", "RotateLogKey", "Transfer", "Scrub", "RefillArchive", "RegisterKind", "RetireKind", "/tile/", "Redact", "AddHold", "ReleaseHold", "ResumeExpiry"}
 
 // acting lists the calls that a principal may make while it is suspended from everything. They
 // change something, and the node decides which changes are still allowed, or they tell the

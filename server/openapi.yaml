@@ -2143,7 +2143,7 @@ components:
       properties:
         location: {type: string}
         entries: {$ref: '#/components/schemas/Count', description: The entries whose copies the node has checked.}
-        bytes: {$ref: '#/components/schemas/Count', description: The size of the objects.}
+        bytes: {$ref: '#/components/schemas/Count', description: The size of the archived segments.}
         problems: {type: array, items: {$ref: '#/components/schemas/ArchiveProblem'}}
         faults: {type: array, items: {$ref: '#/components/schemas/ArchiveFault'}}
     ArchiveFault:

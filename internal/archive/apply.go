@@ -56,9 +56,6 @@ func (r *round) apply(ctx context.Context, a action) (counts bool, err error) {
 // replace uploads the objects of a pack that are wrong, or have envelopes that are gone. Unless erased is set, it puts
 // back no payload that was erased elsewhere. It verifies each upload, which also finds the redactions that came meanwhile.
 func (r *round) replace(ctx context.Context, p *pack, source segments.Source, erased bool) error {
-	if p.erasedElsewhere() && !erased {
-		return nil
-	}
 	r.ForgetListing()
 	return r.Store.WithDraft(p.Range, source, func(d *segments.Draft) error {
 		if err := d.Matches(); err != nil {

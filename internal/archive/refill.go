@@ -21,8 +21,9 @@ type Refill struct {
 	Suspects []segments.Range
 	// Erased allows putting back payloads that an intact object lacks, and that another history may have erased.
 	Erased bool
-	// Supply returns copies of evicted entries, in order. Without it, only this node's disk is used.
-	Supply func(seq uint64) (chain.Record, error)
+	// Supply returns copies of the entries in Supplied, in order. Without it, only this node's disk is used.
+	Supplied segments.Range
+	Supply   func(seq uint64) (chain.Record, error)
 }
 
 // Refilled is the result of a refill.
@@ -56,11 +57,11 @@ func (a *Archiver) Refill(ctx context.Context, request Refill) (result Refilled,
 				return result, err
 			}
 		}
-		if p.state != wrong || p.To > r.head {
+		if p.state != wrong || p.To > r.head || p.erasedElsewhere() && !request.Erased {
 			continue
 		}
 		source := r.Store.Source(ctx)
-		if request.Supply != nil {
+		if request.Supply != nil && p.Overlaps(request.Supplied) {
 			source = r.Files.Mended(source, p.faults, request.Supply)
 		} else if !r.hasLocally(p.Range) || result.Entries > 0 && time.Since(began) > refillFor {
 			continue

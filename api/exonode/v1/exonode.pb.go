@@ -4254,7 +4254,7 @@ type ArchiveStatus struct {
 	Location string `protobuf:"bytes,1,opt,name=location,proto3" json:"location,omitempty"`
 	// The number of entries whose copies the node has checked.
 	Entries uint64 `protobuf:"varint,2,opt,name=entries,proto3" json:"entries,omitempty"`
-	// The size of the objects.
+	// The size of the archived segments.
 	Bytes uint64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// At most one of each kind.
 	Problems []*ArchiveProblem `protobuf:"bytes,4,rep,name=problems,proto3" json:"problems,omitempty"`
@@ -4329,6 +4329,143 @@ func (x *ArchiveStatus) GetFaults() []*ArchiveFault {
 	return nil
 }
 
+// RefillArchiveRequest is one message of a refill. Only the first one needs other fields than entries.
+type RefillArchiveRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Also put back the payloads of faults that have erased set.
+	RestoreErased bool `protobuf:"varint,1,opt,name=restore_erased,json=restoreErased,proto3" json:"restore_erased,omitempty"`
+	// The sequence of the stream's first entry.
+	First uint64 `protobuf:"varint,2,opt,name=first,proto3" json:"first,omitempty"`
+	// The sequence of its last entry.
+	Last uint64 `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
+	// Entries in their raw form, in order. Those without a fault may be left out.
+	Entries       []*Entry `protobuf:"bytes,4,rep,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefillArchiveRequest) Reset() {
+	*x = RefillArchiveRequest{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefillArchiveRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefillArchiveRequest) ProtoMessage() {}
+
+func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefillArchiveRequest.ProtoReflect.Descriptor instead.
+func (*RefillArchiveRequest) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *RefillArchiveRequest) GetRestoreErased() bool {
+	if x != nil {
+		return x.RestoreErased
+	}
+	return false
+}
+
+func (x *RefillArchiveRequest) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *RefillArchiveRequest) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *RefillArchiveRequest) GetEntries() []*Entry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+// RefillArchiveResponse is the result of a refill.
+type RefillArchiveResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of entries in the segments whose objects were replaced.
+	Entries uint64 `protobuf:"varint,1,opt,name=entries,proto3" json:"entries,omitempty"`
+	// Up to 1,000 of the faults that remain.
+	Faults []*ArchiveFault `protobuf:"bytes,2,rep,name=faults,proto3" json:"faults,omitempty"`
+	// Why an attempt has failed, if one has.
+	Problem       string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefillArchiveResponse) Reset() {
+	*x = RefillArchiveResponse{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefillArchiveResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefillArchiveResponse) ProtoMessage() {}
+
+func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefillArchiveResponse.ProtoReflect.Descriptor instead.
+func (*RefillArchiveResponse) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *RefillArchiveResponse) GetEntries() uint64 {
+	if x != nil {
+		return x.Entries
+	}
+	return 0
+}
+
+func (x *RefillArchiveResponse) GetFaults() []*ArchiveFault {
+	if x != nil {
+		return x.Faults
+	}
+	return nil
+}
+
+func (x *RefillArchiveResponse) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
 // ArchiveFault is a range of entries that the archive should supply, but doesn't.
 type ArchiveFault struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4348,7 +4485,7 @@ type ArchiveFault struct {
 
 func (x *ArchiveFault) Reset() {
 	*x = ArchiveFault{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4360,7 +4497,7 @@ func (x *ArchiveFault) String() string {
 func (*ArchiveFault) ProtoMessage() {}
 
 func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4373,7 +4510,7 @@ func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveFault.ProtoReflect.Descriptor instead.
 func (*ArchiveFault) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ArchiveFault) GetFirst() uint64 {
@@ -4426,7 +4563,7 @@ type ArchiveProblem struct {
 
 func (x *ArchiveProblem) Reset() {
 	*x = ArchiveProblem{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4438,7 +4575,7 @@ func (x *ArchiveProblem) String() string {
 func (*ArchiveProblem) ProtoMessage() {}
 
 func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4451,7 +4588,7 @@ func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveProblem.ProtoReflect.Descriptor instead.
 func (*ArchiveProblem) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ArchiveProblem) GetKind() string {
@@ -4500,7 +4637,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4512,7 +4649,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4525,7 +4662,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Destination) GetName() string {
@@ -4618,7 +4755,7 @@ type ForgottenToken struct {
 
 func (x *ForgottenToken) Reset() {
 	*x = ForgottenToken{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4630,7 +4767,7 @@ func (x *ForgottenToken) String() string {
 func (*ForgottenToken) ProtoMessage() {}
 
 func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4643,7 +4780,7 @@ func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenToken.ProtoReflect.Descriptor instead.
 func (*ForgottenToken) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ForgottenToken) GetId() string {
@@ -4684,7 +4821,7 @@ type CheckpointStatus struct {
 
 func (x *CheckpointStatus) Reset() {
 	*x = CheckpointStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4696,7 +4833,7 @@ func (x *CheckpointStatus) String() string {
 func (*CheckpointStatus) ProtoMessage() {}
 
 func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4709,7 +4846,7 @@ func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointStatus.ProtoReflect.Descriptor instead.
 func (*CheckpointStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CheckpointStatus) GetFinalSize() uint64 {
@@ -4774,7 +4911,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4786,7 +4923,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4799,7 +4936,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Progress) GetHave() uint64 {
@@ -4861,7 +4998,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4873,7 +5010,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4886,7 +5023,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Member) GetNodeId() string {
@@ -5024,7 +5161,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5036,7 +5173,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5049,7 +5186,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -5063,7 +5200,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5075,7 +5212,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5088,7 +5225,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -5109,7 +5246,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5121,7 +5258,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5134,7 +5271,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -5153,7 +5290,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5165,7 +5302,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5178,7 +5315,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -5192,7 +5329,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5204,7 +5341,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5217,7 +5354,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -5236,7 +5373,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5248,7 +5385,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5261,7 +5398,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -5275,7 +5412,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5287,7 +5424,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5300,7 +5437,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -5319,7 +5456,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5331,7 +5468,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5344,7 +5481,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -5356,7 +5493,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5368,7 +5505,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5381,7 +5518,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -5395,7 +5532,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5407,7 +5544,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5420,7 +5557,7 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
@@ -5441,7 +5578,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5453,7 +5590,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5466,7 +5603,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ScrubRequest) GetNodeId() string {
@@ -5488,7 +5625,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5500,7 +5637,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5513,7 +5650,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ScrubResponse) GetStorage() *StorageStatus {
@@ -5546,7 +5683,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5558,7 +5695,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5571,7 +5708,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Kind) GetName() string {
@@ -5634,7 +5771,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5646,7 +5783,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5659,7 +5796,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -5680,7 +5817,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5692,7 +5829,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5705,7 +5842,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -5727,7 +5864,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5739,7 +5876,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5752,7 +5889,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -5773,7 +5910,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5785,7 +5922,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5798,7 +5935,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -5821,7 +5958,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5833,7 +5970,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5846,7 +5983,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -5874,7 +6011,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5886,7 +6023,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5899,7 +6036,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -6251,7 +6388,16 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\aentries\x18\x02 \x01(\x04R\aentries\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x126\n" +
 	"\bproblems\x18\x04 \x03(\v2\x1a.exonode.v1.ArchiveProblemR\bproblems\x120\n" +
-	"\x06faults\x18\x05 \x03(\v2\x18.exonode.v1.ArchiveFaultR\x06faults\"\x80\x01\n" +
+	"\x06faults\x18\x05 \x03(\v2\x18.exonode.v1.ArchiveFaultR\x06faults\"\x94\x01\n" +
+	"\x14RefillArchiveRequest\x12%\n" +
+	"\x0erestore_erased\x18\x01 \x01(\bR\rrestoreErased\x12\x14\n" +
+	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x12\n" +
+	"\x04last\x18\x03 \x01(\x04R\x04last\x12+\n" +
+	"\aentries\x18\x04 \x03(\v2\x11.exonode.v1.EntryR\aentries\"}\n" +
+	"\x15RefillArchiveResponse\x12\x18\n" +
+	"\aentries\x18\x01 \x01(\x04R\aentries\x120\n" +
+	"\x06faults\x18\x02 \x03(\v2\x18.exonode.v1.ArchiveFaultR\x06faults\x12\x18\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\"\x80\x01\n" +
 	"\fArchiveFault\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x18\n" +
@@ -6397,7 +6543,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x11GetInclusionProof\x12$.exonode.v1.GetInclusionProofRequest\x1a%.exonode.v1.GetInclusionProofResponse\"\x03\x90\x02\x01\x12k\n" +
 	"\x13GetConsistencyProof\x12&.exonode.v1.GetConsistencyProofRequest\x1a'.exonode.v1.GetConsistencyProofResponse\"\x03\x90\x02\x01\x12Y\n" +
 	"\rGetCheckpoint\x12 .exonode.v1.GetCheckpointRequest\x1a!.exonode.v1.GetCheckpointResponse\"\x03\x90\x02\x01\x12\\\n" +
-	"\x0eGetTrustPolicy\x12!.exonode.v1.GetTrustPolicyRequest\x1a\".exonode.v1.GetTrustPolicyResponse\"\x03\x90\x02\x012\x80\x04\n" +
+	"\x0eGetTrustPolicy\x12!.exonode.v1.GetTrustPolicyRequest\x1a\".exonode.v1.GetTrustPolicyResponse\"\x03\x90\x02\x012\xda\x04\n" +
 	"\x0eClusterService\x12D\n" +
 	"\x06Status\x12\x19.exonode.v1.StatusRequest\x1a\x1a.exonode.v1.StatusResponse\"\x03\x90\x02\x01\x12G\n" +
 	"\aMembers\x12\x1a.exonode.v1.MembersRequest\x1a\x1b.exonode.v1.MembersResponse\"\x03\x90\x02\x01\x12A\n" +
@@ -6405,7 +6551,8 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x05Leave\x12\x18.exonode.v1.LeaveRequest\x1a\x19.exonode.v1.LeaveResponse\"\x00\x12G\n" +
 	"\bTransfer\x12\x1b.exonode.v1.TransferRequest\x1a\x1c.exonode.v1.TransferResponse\"\x00\x12S\n" +
 	"\fRotateLogKey\x12\x1f.exonode.v1.RotateLogKeyRequest\x1a .exonode.v1.RotateLogKeyResponse\"\x00\x12>\n" +
-	"\x05Scrub\x12\x18.exonode.v1.ScrubRequest\x1a\x19.exonode.v1.ScrubResponse\"\x002\x83\x02\n" +
+	"\x05Scrub\x12\x18.exonode.v1.ScrubRequest\x1a\x19.exonode.v1.ScrubResponse\"\x00\x12X\n" +
+	"\rRefillArchive\x12 .exonode.v1.RefillArchiveRequest\x1a!.exonode.v1.RefillArchiveResponse\"\x00(\x012\x83\x02\n" +
 	"\x0eCatalogService\x12M\n" +
 	"\tListKinds\x12\x1c.exonode.v1.ListKindsRequest\x1a\x1d.exonode.v1.ListKindsResponse\"\x03\x90\x02\x01\x12S\n" +
 	"\fRegisterKind\x12\x1f.exonode.v1.RegisterKindRequest\x1a .exonode.v1.RegisterKindResponse\"\x00\x12M\n" +
@@ -6425,7 +6572,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 78)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -6478,42 +6625,44 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*Tier)(nil),                        // 48: exonode.v1.Tier
 	(*Growth)(nil),                      // 49: exonode.v1.Growth
 	(*ArchiveStatus)(nil),               // 50: exonode.v1.ArchiveStatus
-	(*ArchiveFault)(nil),                // 51: exonode.v1.ArchiveFault
-	(*ArchiveProblem)(nil),              // 52: exonode.v1.ArchiveProblem
-	(*Destination)(nil),                 // 53: exonode.v1.Destination
-	(*ForgottenToken)(nil),              // 54: exonode.v1.ForgottenToken
-	(*CheckpointStatus)(nil),            // 55: exonode.v1.CheckpointStatus
-	(*Progress)(nil),                    // 56: exonode.v1.Progress
-	(*Member)(nil),                      // 57: exonode.v1.Member
-	(*MembersRequest)(nil),              // 58: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 59: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 60: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 61: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 62: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 63: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 64: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 65: exonode.v1.TransferResponse
-	(*RotateLogKeyRequest)(nil),         // 66: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 67: exonode.v1.RotateLogKeyResponse
-	(*ScrubRequest)(nil),                // 68: exonode.v1.ScrubRequest
-	(*ScrubResponse)(nil),               // 69: exonode.v1.ScrubResponse
-	(*Kind)(nil),                        // 70: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 71: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 72: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 73: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 74: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 75: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 76: exonode.v1.RetireKindResponse
-	nil,                                 // 77: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 78: exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	nil,                                 // 79: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 80: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 81: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 82: google.protobuf.Duration
+	(*RefillArchiveRequest)(nil),        // 51: exonode.v1.RefillArchiveRequest
+	(*RefillArchiveResponse)(nil),       // 52: exonode.v1.RefillArchiveResponse
+	(*ArchiveFault)(nil),                // 53: exonode.v1.ArchiveFault
+	(*ArchiveProblem)(nil),              // 54: exonode.v1.ArchiveProblem
+	(*Destination)(nil),                 // 55: exonode.v1.Destination
+	(*ForgottenToken)(nil),              // 56: exonode.v1.ForgottenToken
+	(*CheckpointStatus)(nil),            // 57: exonode.v1.CheckpointStatus
+	(*Progress)(nil),                    // 58: exonode.v1.Progress
+	(*Member)(nil),                      // 59: exonode.v1.Member
+	(*MembersRequest)(nil),              // 60: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 61: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 62: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 63: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 64: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 65: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 66: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 67: exonode.v1.TransferResponse
+	(*RotateLogKeyRequest)(nil),         // 68: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 69: exonode.v1.RotateLogKeyResponse
+	(*ScrubRequest)(nil),                // 70: exonode.v1.ScrubRequest
+	(*ScrubResponse)(nil),               // 71: exonode.v1.ScrubResponse
+	(*Kind)(nil),                        // 72: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 73: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 74: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 75: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 76: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 77: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 78: exonode.v1.RetireKindResponse
+	nil,                                 // 79: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 80: exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	nil,                                 // 81: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 82: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 83: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 84: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,   // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	77,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	79,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
 	19,  // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
 	9,   // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
 	5,   // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
@@ -6525,7 +6674,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,   // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18,  // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,   // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	81,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	83,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19,  // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,   // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,   // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -6539,17 +6688,17 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,   // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,   // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17,  // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	81,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	81,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	81,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
-	81,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	83,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	83,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	83,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	83,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
 	26,  // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
 	16,  // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
 	1,   // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
 	17,  // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
 	26,  // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
 	1,   // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	82,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	84,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
 	17,  // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
 	33,  // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
 	16,  // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
@@ -6557,96 +6706,100 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	16,  // 42: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
 	16,  // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
 	33,  // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
-	56,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	81,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
-	57,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
-	55,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	82,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
-	54,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
-	53,  // 51: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
+	58,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
+	83,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	59,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
+	57,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
+	84,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	56,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
+	55,  // 51: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
 	46,  // 52: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
 	45,  // 53: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
 	44,  // 54: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
-	78,  // 55: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	81,  // 56: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
-	81,  // 57: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
-	82,  // 58: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
-	81,  // 59: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
-	81,  // 60: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
-	56,  // 61: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
-	81,  // 62: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
-	81,  // 63: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
-	81,  // 64: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
-	82,  // 65: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	80,  // 55: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	83,  // 56: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
+	83,  // 57: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
+	84,  // 58: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
+	83,  // 59: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	83,  // 60: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	58,  // 61: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
+	83,  // 62: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	83,  // 63: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	83,  // 64: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	84,  // 65: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
 	47,  // 66: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
 	48,  // 67: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
 	48,  // 68: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
 	48,  // 69: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
 	49,  // 70: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
 	50,  // 71: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
-	52,  // 72: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
-	51,  // 73: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
-	82,  // 74: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	81,  // 75: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	79,  // 76: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	80,  // 77: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,   // 78: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	82,  // 79: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	46,  // 80: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	57,  // 81: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	46,  // 82: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	70,  // 83: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	70,  // 84: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,   // 85: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10,  // 86: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12,  // 87: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14,  // 88: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22,  // 89: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24,  // 90: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27,  // 91: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29,  // 92: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31,  // 93: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34,  // 94: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36,  // 95: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38,  // 96: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40,  // 97: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42,  // 98: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	58,  // 99: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	60,  // 100: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	62,  // 101: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	64,  // 102: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	66,  // 103: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	68,  // 104: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	71,  // 105: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	73,  // 106: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	75,  // 107: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11,  // 108: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13,  // 109: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15,  // 110: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23,  // 111: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25,  // 112: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28,  // 113: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30,  // 114: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32,  // 115: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35,  // 116: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37,  // 117: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39,  // 118: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41,  // 119: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43,  // 120: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	59,  // 121: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	61,  // 122: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	63,  // 123: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	65,  // 124: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	67,  // 125: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	69,  // 126: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	72,  // 127: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	74,  // 128: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	76,  // 129: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	108, // [108:130] is the sub-list for method output_type
-	86,  // [86:108] is the sub-list for method input_type
-	86,  // [86:86] is the sub-list for extension type_name
-	86,  // [86:86] is the sub-list for extension extendee
-	0,   // [0:86] is the sub-list for field type_name
+	54,  // 72: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
+	53,  // 73: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
+	17,  // 74: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
+	53,  // 75: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
+	84,  // 76: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	83,  // 77: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	81,  // 78: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	82,  // 79: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,   // 80: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	84,  // 81: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	46,  // 82: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
+	59,  // 83: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	46,  // 84: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	72,  // 85: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	72,  // 86: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 87: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 88: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 89: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 90: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 91: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 92: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 93: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 94: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 95: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 96: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 97: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 98: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 99: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 100: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	60,  // 101: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	62,  // 102: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	64,  // 103: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	66,  // 104: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	68,  // 105: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	70,  // 106: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	51,  // 107: exonode.v1.ClusterService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
+	73,  // 108: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	75,  // 109: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	77,  // 110: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 111: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 112: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 113: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 114: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 115: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 116: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 117: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 118: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 119: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 120: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 121: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 122: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 123: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	61,  // 124: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	63,  // 125: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	65,  // 126: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	67,  // 127: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	69,  // 128: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	71,  // 129: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	52,  // 130: exonode.v1.ClusterService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
+	74,  // 131: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	76,  // 132: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	78,  // 133: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	111, // [111:134] is the sub-list for method output_type
+	88,  // [88:111] is the sub-list for method input_type
+	88,  // [88:88] is the sub-list for extension type_name
+	88,  // [88:88] is the sub-list for extension extendee
+	0,   // [0:88] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -6669,7 +6822,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   76,
+			NumMessages:   78,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

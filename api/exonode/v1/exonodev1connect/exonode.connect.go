@@ -90,6 +90,9 @@ const (
 	ClusterServiceRotateLogKeyProcedure = "/exonode.v1.ClusterService/RotateLogKey"
 	// ClusterServiceScrubProcedure is the fully-qualified name of the ClusterService's Scrub RPC.
 	ClusterServiceScrubProcedure = "/exonode.v1.ClusterService/Scrub"
+	// ClusterServiceRefillArchiveProcedure is the fully-qualified name of the ClusterService's
+	// RefillArchive RPC.
+	ClusterServiceRefillArchiveProcedure = "/exonode.v1.ClusterService/RefillArchive"
 	// CatalogServiceListKindsProcedure is the fully-qualified name of the CatalogService's ListKinds
 	// RPC.
 	CatalogServiceListKindsProcedure = "/exonode.v1.CatalogService/ListKinds"
@@ -565,6 +568,9 @@ type ClusterServiceClient interface {
 	RotateLogKey(context.Context, *v1.RotateLogKeyRequest) (*v1.RotateLogKeyResponse, error)
 	// Scrub asks a member to check all its files. It doesn't wait: Status shows the progress.
 	Scrub(context.Context, *v1.ScrubRequest) (*v1.ScrubResponse, error)
+	// RefillArchive replaces the archive's missing and damaged objects, with the entries of the stream. If it has none,
+	// each member uses those on its own disk, for about ten seconds.
+	RefillArchive(context.Context) (*connect.ClientStreamForClientSimple[v1.RefillArchiveRequest, v1.RefillArchiveResponse], error)
 }
 
 // NewClusterServiceClient constructs a client for the exonode.v1.ClusterService service. By
@@ -622,18 +628,25 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("Scrub")),
 			connect.WithClientOptions(opts...),
 		),
+		refillArchive: connect.NewClient[v1.RefillArchiveRequest, v1.RefillArchiveResponse](
+			httpClient,
+			baseURL+ClusterServiceRefillArchiveProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("RefillArchive")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // clusterServiceClient implements ClusterServiceClient.
 type clusterServiceClient struct {
-	status       *connect.Client[v1.StatusRequest, v1.StatusResponse]
-	members      *connect.Client[v1.MembersRequest, v1.MembersResponse]
-	remove       *connect.Client[v1.RemoveRequest, v1.RemoveResponse]
-	leave        *connect.Client[v1.LeaveRequest, v1.LeaveResponse]
-	transfer     *connect.Client[v1.TransferRequest, v1.TransferResponse]
-	rotateLogKey *connect.Client[v1.RotateLogKeyRequest, v1.RotateLogKeyResponse]
-	scrub        *connect.Client[v1.ScrubRequest, v1.ScrubResponse]
+	status        *connect.Client[v1.StatusRequest, v1.StatusResponse]
+	members       *connect.Client[v1.MembersRequest, v1.MembersResponse]
+	remove        *connect.Client[v1.RemoveRequest, v1.RemoveResponse]
+	leave         *connect.Client[v1.LeaveRequest, v1.LeaveResponse]
+	transfer      *connect.Client[v1.TransferRequest, v1.TransferResponse]
+	rotateLogKey  *connect.Client[v1.RotateLogKeyRequest, v1.RotateLogKeyResponse]
+	scrub         *connect.Client[v1.ScrubRequest, v1.ScrubResponse]
+	refillArchive *connect.Client[v1.RefillArchiveRequest, v1.RefillArchiveResponse]
 }
 
 // Status calls exonode.v1.ClusterService.Status.
@@ -699,6 +712,11 @@ func (c *clusterServiceClient) Scrub(ctx context.Context, req *v1.ScrubRequest) 
 	return nil, err
 }
 
+// RefillArchive calls exonode.v1.ClusterService.RefillArchive.
+func (c *clusterServiceClient) RefillArchive(ctx context.Context) (*connect.ClientStreamForClientSimple[v1.RefillArchiveRequest, v1.RefillArchiveResponse], error) {
+	return c.refillArchive.CallClientStreamSimple(ctx)
+}
+
 // ClusterServiceHandler is an implementation of the exonode.v1.ClusterService service.
 type ClusterServiceHandler interface {
 	// Status returns this node's view of itself and of the cluster.
@@ -715,6 +733,9 @@ type ClusterServiceHandler interface {
 	RotateLogKey(context.Context, *v1.RotateLogKeyRequest) (*v1.RotateLogKeyResponse, error)
 	// Scrub asks a member to check all its files. It doesn't wait: Status shows the progress.
 	Scrub(context.Context, *v1.ScrubRequest) (*v1.ScrubResponse, error)
+	// RefillArchive replaces the archive's missing and damaged objects, with the entries of the stream. If it has none,
+	// each member uses those on its own disk, for about ten seconds.
+	RefillArchive(context.Context, *connect.ClientStream[v1.RefillArchiveRequest]) (*v1.RefillArchiveResponse, error)
 }
 
 // NewClusterServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -768,6 +789,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("Scrub")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceRefillArchiveHandler := connect.NewClientStreamHandlerSimple(
+		ClusterServiceRefillArchiveProcedure,
+		svc.RefillArchive,
+		connect.WithSchema(clusterServiceMethods.ByName("RefillArchive")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/exonode.v1.ClusterService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case ClusterServiceStatusProcedure:
@@ -784,6 +811,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceRotateLogKeyHandler.ServeHTTP(w, r)
 		case ClusterServiceScrubProcedure:
 			clusterServiceScrubHandler.ServeHTTP(w, r)
+		case ClusterServiceRefillArchiveProcedure:
+			clusterServiceRefillArchiveHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -819,6 +848,10 @@ func (UnimplementedClusterServiceHandler) RotateLogKey(context.Context, *v1.Rota
 
 func (UnimplementedClusterServiceHandler) Scrub(context.Context, *v1.ScrubRequest) (*v1.ScrubResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("exonode.v1.ClusterService.Scrub is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) RefillArchive(context.Context, *connect.ClientStream[v1.RefillArchiveRequest]) (*v1.RefillArchiveResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("exonode.v1.ClusterService.RefillArchive is not implemented"))
 }
 
 // CatalogServiceClient is a client for the exonode.v1.CatalogService service.

@@ -1,0 +1,56 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+
+	"github.com/exonode/exonode/api"
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+)
+
+// refillBatch is the size at which RefillArchive ends a message.
+const refillBatch = 256 << 10
+
+// RefillArchive asks a node to replace the archive's missing and damaged objects. It needs the role operator. The node
+// checks each entry against its chain, and leaves out the payloads that are redacted or have expired.
+//
+// Without r.Entries, each node works for about ten seconds, with the entries on its own disk. Call it again while the
+// result has both entries and faults. It is never retried, and only ctx limits its time. It uses the node that has
+// answered the client's last call.
+func (c *Client) RefillArchive(ctx context.Context, r api.Refill) (api.Refilled, error) {
+	ctx, cancel := c.attach(ctx)
+	defer cancel()
+	endpoints, at := c.route()
+	stream, err := endpoints[at%len(endpoints)].RefillArchive(ctx)
+	if err != nil {
+		return api.Refilled{}, fromConnect(err)
+	}
+	m, size := &exonodev1.RefillArchiveRequest{RestoreErased: r.RestoreErased, First: r.First, Last: r.Last}, 0
+	if r.Entries != nil {
+		for record, failed := range r.Entries {
+			if failed != nil {
+				return api.Refilled{}, failed
+			}
+			n := len(record.Header) + len(record.Envelope) + len(record.Beside)
+			if size > 0 && size+n > refillBatch {
+				if err = stream.Send(m); err != nil {
+					break
+				}
+				m, size = new(exonodev1.RefillArchiveRequest), 0
+			}
+			m.Entries, size = append(m.Entries, &exonodev1.Entry{
+				Sequence: record.Sequence, Header: slices.Clone(record.Header), Envelope: slices.Clone(record.Envelope), Beside: slices.Clone(record.Beside),
+			}), size+n
+		}
+	}
+	if err == nil {
+		err = stream.Send(m)
+	}
+	if err != nil && !errors.Is(err, io.EOF) { // io.EOF means that the node has answered already
+		return api.Refilled{}, fromConnect(err)
+	}
+	res, err := stream.CloseAndReceive()
+	return api.RefilledFromProto(res), fromConnect(err)
+}

@@ -1,0 +1,191 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/backup"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+func refillArchiveCommand(a *cli.App) *cobra.Command {
+	var from []string
+	var erased bool
+	cmd := &cobra.Command{
+		Use:   "refill-archive",
+		Short: "Replace missing and damaged objects of the archive",
+		Long: `Replace the archive's missing and damaged objects. Nodes that still have the entries on
+their disks upload them again. The other entries come from the backup that --from names,
+as for "exonode backup verify". The backup must have all faulty entries of a segment.
+
+A node checks each entry against its chain, and leaves out every payload that has been
+redacted or has expired since. It writes with its own credentials for the bucket.
+
+An object may be intact, but lack payloads that this chain has never erased. Another
+history of the chain has then erased them: a clone, or the cluster before a recovery or a
+restore. First repeat the redactions that should stand. Then pass --restore-erased, to put
+back the others.
+
+You need the operator role. --timeout doesn't limit the work. The exit status is 1 if
+faults remain. See docs/guides/archive.md.`,
+		Example: "  exonode cluster refill-archive\n  exonode cluster refill-archive --from /backup/exonode",
+		Args:    cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			r := refill{app: a, erased: erased}
+			if len(from) > 0 {
+				series, done, err := openBackup(cmd.Context(), a, from)
+				if err != nil {
+					return err
+				}
+				defer done()
+				r.backup = series
+			}
+			return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
+				if _, err := c.At(client.Linearizable).Head(ctx); err != nil { // finds a node that works
+					return err
+				}
+				r.client = c
+				if err := r.run(cmd.Context()); err != nil {
+					return err
+				}
+				return r.show()
+			})
+		},
+	}
+	cmd.Flags().StringArrayVar(&from, "from", nil, "a `BACKUP`: the directory of a series, or one of its files; repeat it for each file, in order")
+	cmd.Flags().BoolVar(&erased, "restore-erased", false, "also put back payloads that another history of the chain has erased")
+	return cmd
+}
+
+// refill is one run of the command.
+type refill struct {
+	app    *cli.App
+	client *client.Client
+	backup *backup.Series // or nil
+	erased bool
+	// result has the sum of all entries, and the faults that were reported last.
+	result api.Refilled
+}
+
+// run refills from the nodes' disks, and then from the backup, until neither helps any more.
+func (r *refill) run(ctx context.Context) error {
+	for {
+		before := r.result.Entries
+		r.result.Problem = ""
+		if err := r.call(ctx, api.Refill{}); err != nil {
+			return err
+		}
+		if r.result.Entries == before && r.backup != nil {
+			if err := r.fromBackup(ctx); err != nil {
+				return err
+			}
+		}
+		if r.result.Entries == before {
+			return nil
+		}
+		r.app.Note("refilled %s so far", plural.Of(r.result.Entries, "entry"))
+	}
+}
+
+func (r *refill) call(ctx context.Context, request api.Refill) error {
+	request.RestoreErased = r.erased
+	result, err := r.client.RefillArchive(ctx, request)
+	r.result = api.Refilled{Entries: r.result.Entries + result.Entries, Faults: result.Faults, Problem: cmp.Or(result.Problem, r.result.Problem)}
+	return err
+}
+
+// fromBackup sends the entries of the remaining faults. It reads the backup once. Each call has only faults that are
+// close together, so that the node doesn't wait while the backup is skipped.
+func (r *refill) fromBackup(ctx context.Context) error {
+	faults := slices.DeleteFunc(slices.Clone(r.result.Faults), func(f api.ArchiveFault) bool {
+		return f.Erased && !r.erased || f.Last < r.backup.From || f.First >= r.backup.Size()
+	})
+	next, stop := iter.Pull2(r.backup.Records(ctx, 0, r.backup.Size()))
+	defer stop()
+	record, err, more := next()
+	for len(faults) > 0 && err == nil {
+		n := 1
+		for n < len(faults) && faults[n].First <= faults[n-1].Last+segments.Length {
+			n++
+		}
+		group := faults[:n]
+		for faults = faults[n:]; more && err == nil && record.Sequence < group[0].First; {
+			record, err, more = next()
+		}
+		entries := func(yield func(chain.Record, error) bool) {
+			for rest := group; more && err == nil && record.Sequence <= group[n-1].Last; record, err, more = next() {
+				for rest[0].Last < record.Sequence {
+					rest = rest[1:]
+				}
+				if rest[0].First <= record.Sequence && !yield(record, nil) {
+					return
+				}
+			}
+		}
+		if err == nil {
+			if err := r.call(ctx, api.Refill{Entries: entries, First: group[0].First, Last: group[n-1].Last}); err != nil {
+				return err
+			}
+		}
+	}
+	return err
+}
+
+// show prints the result, and returns the error that sets the exit status.
+func (r *refill) show() error {
+	faults := r.result.Faults
+	err := r.app.Show(r.result, func(p *cli.Page) {
+		p.Printf("Refilled %s.\n", plural.Of(r.result.Entries, "entry"))
+		if len(faults) == 0 {
+			p.Printf("The nodes know of no missing or damaged object. `exonode cluster scrub` checks all of them.\n")
+			return
+		}
+		p.Printf("\nThe archive still lacks:\n")
+		for _, f := range faults[:min(len(faults), 20)] {
+			p.Printf("  %s: %s\n", entriesOf(f), r.advice(f))
+		}
+		if len(faults) > 20 {
+			p.Printf("  and more, which --output json lists\n")
+		}
+		if r.result.Problem != "" {
+			p.Printf("\n%s\n", cli.Visible(r.result.Problem))
+		}
+		p.Printf("\nIf no copy is left anywhere, record the loss with `exonode cluster record-loss`.\n")
+	})
+	if len(faults) > 0 {
+		return cmp.Or(err, cli.ErrSilent)
+	}
+	return err
+}
+
+func entriesOf(f api.ArchiveFault) string {
+	switch {
+	case f.Headers:
+		return fmt.Sprintf("entries %d to %d", f.First, f.Last)
+	case f.First == f.Last:
+		return fmt.Sprintf("the payload of entry %d", f.First)
+	}
+	return fmt.Sprintf("payloads of entries %d to %d", f.First, f.Last)
+}
+
+func (r *refill) advice(f api.ArchiveFault) string {
+	switch {
+	case f.Erased && !r.erased:
+		return "erased by another history; repeat its redaction, or pass --restore-erased"
+	case r.backup == nil:
+		return "name a backup with --from"
+	case f.Last >= r.backup.Size() || f.First < r.backup.From:
+		return fmt.Sprintf("the backup has only entries %d to %d", r.backup.From, r.backup.Size()-1)
+	}
+	return "the backup could not supply the segment"
+}

@@ -1,0 +1,181 @@
+package ledger
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/archive"
+)
+
+// take hands the archive over to a member, as `exonode cluster take-archive` does.
+func (m *member) take() {
+	l, err := m.archiver.Bucket.Read(m.t.Context())
+	ok(m.t, err)
+	ok(m.t, m.archiver.Bucket.Take(m.t.Context(), l, m.epoch, m.Meta().Head.Size, m.Meta().Root))
+}
+
+// hold commits an entry of the kind that places a legal hold.
+func (m *member) hold() {
+	m.commit(m.b.Next(chain.Event{Workspace: systemWorkspace, Source: "s", ID: fmt.Sprint(len(m.want)), Kind: "chain.hold", Payload: []byte("{}")}))
+}
+
+// unchanged fails the test if work changes the bucket.
+func (m *member) unchanged(work func()) {
+	m.t.Helper()
+	before := m.bucket.clone()
+	if work(); !maps.EqualFunc(before.objects, m.bucket.objects, slices.Equal) {
+		m.t.Fatalf("the archive has changed from %q to %q", before.names(""), m.bucket.names(""))
+	}
+}
+
+// TestClone lets the original publish something that its clone lacks. The clone may then be shorter or longer.
+func TestClone(t *testing.T) {
+	for name, act := range map[string]func(*member){
+		"a hold":                         (*member).hold,
+		"a redaction in an open segment": func(m *member) { m.redact(5000) },
+		"a closed segment":               func(m *member) { m.commit(m.b.NextN(1, 40)); m.closeSegment() },
+		"ten minutes":                    func(m *member) { m.commit(m.b.NextN(1, 40)); <-time.After(10 * time.Minute) },
+		"a restart":                      func(m *member) { m.commit(m.b.NextN(1, 40)); *m = *m.join(m.bucket) },
+	} {
+		for _, more := range []int{0, 20} {
+			t.Run(fmt.Sprint(name, "/", more), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					original := newMember(t, nil, nil)
+					original.expect("", 1500, false)
+					original.commit(original.b.NextN(3, 40))
+					act(original)
+					original.sync()
+					clone := newMember(t, original.bucket, nil)
+					clone.commit(clone.b.NextN(more, 41))
+					clone.redact(10)
+					clone.closeSegment()
+					clone.unchanged(func() { clone.expect("history: memory has a checkpoint of this epoch", 0, true) })
+					clone.leads = false // a follower may only be behind, but it keeps its segments too
+					clone.unchanged(func() { clone.expect("", 0, true) })
+					original.readsAll()
+				})
+			})
+		}
+	}
+}
+
+// TestOtherHistoryDuringRound publishes a foreign checkpoint after the round has listed the bucket, before each of
+// its changes in turn.
+func TestOtherHistoryDuringRound(t *testing.T) {
+	clone := newMember(t, nil, nil)
+	clone.commit(clone.b.NextN(30, 41))
+	clone.sync()
+	name := clone.bucket.names(".txt")[0]
+	for changes := 0; ; changes++ {
+		m := newMember(t, nil, nil)
+		m.archiver.Window = archive.Window{}
+		m.expect("", 0, false)
+		m.redact(10)
+		m.closeSegment()
+		done, lists, planted := 0, 0, false
+		m.bucket.hook = func(op string) error {
+			switch changing := op == "put" || op == "drop"; {
+			case changing && planted:
+				t.Errorf("after %d changes, the leader has missed the checkpoint before %q", changes, op)
+			case changing:
+				done++
+			case op == "list" && done == changes:
+				if lists++; lists > 1 || changes > 0 { // the first listing is the survey
+					m.bucket.objects[name], planted = clone.bucket.objects[name], true
+				}
+			}
+			return nil
+		}
+		if m.sync(); !planted {
+			if changes < 5 { // a checkpoint, payloads, their old versions, and the two objects of a new pack
+				t.Errorf("only %d changes were tried", changes)
+			}
+			return
+		}
+	}
+}
+
+// TestErasureIsPublishedFirst matters if two histories erase at the same time.
+func TestErasureIsPublishedFirst(t *testing.T) {
+	m := newMember(t, nil, nil)
+	m.expect("", 1500, false)
+	stalled := errors.New("no quorum")
+	m.archiver.Finalize = func(context.Context, uint64) error { return stalled }
+	m.redact(10)
+	m.unchanged(func() { m.expect("wait for a final checkpoint", 1500, true) })
+	stalled = nil
+	var puts []string
+	m.bucket.refuse = func(op, name string) error {
+		if op == "put" {
+			puts = append(puts, name)
+		}
+		return nil
+	}
+	if m.expect("", 1500, false); len(puts) != 2 || !strings.Contains(puts[0], fmt.Sprintf("checkpoints/%016d", len(m.want))) {
+		t.Errorf("the leader has written %q", puts)
+	}
+}
+
+// TestTakeArchive lets a clone run far ahead of an original that had published nothing newer.
+func TestTakeArchive(t *testing.T) {
+	original := newMember(t, nil, nil)
+	original.expect("", 1500, false)
+	clone := newMember(t, original.bucket, nil)
+	for range 40 {
+		clone.hold()
+		clone.sync()
+	}
+	original.redact(10)
+	original.unchanged(func() { original.expect("history: ", 1500, true) })
+	if err := original.ArchivedFuture(t.Context(), "chain", 0); err == nil {
+		t.Error("the archive isn't ahead")
+	}
+	ok(t, original.ArchivedFuture(t.Context(), "chain", 1))
+	original.take()
+	ok(t, original.ArchivedFuture(t.Context(), "chain", 0))
+	original.expect("", 1500, false)
+	original.hasRightObjects()
+	clone.redact(11)
+	clone.unchanged(func() { clone.expect("history: ", 1500, true) })
+
+	// The retired checkpoints don't hide a later one of a third history.
+	third := newMember(t, nil, nil)
+	third.commit(third.b.NextN(2, 42))
+	third.sync()
+	name := third.bucket.names(".txt")[0]
+	original.bucket.objects[name] = third.bucket.objects[name]
+	original.expect("history: ", 1500, false)
+}
+
+// TestIdleRequests compares the requests of an hour for an archive of five years with those for a new one.
+func TestIdleRequests(t *testing.T) {
+	idle := func(packs int) (pages int) {
+		synctest.Test(t, func(t *testing.T) {
+			m := newMember(t, nil, nil)
+			m.expect("", 1500, false)
+			for i := range packs { // to a follower, these are only ahead
+				name := fmt.Sprintf("chain/segments/%016d-%016d-00", 1_000_000+i, 1_000_000+i)
+				m.bucket.objects[name+".headers"], m.bucket.objects[name+".payloads"] = []string{""}, []string{""}
+			}
+			m.leads = false
+			ctx, cancel := context.WithTimeout(t.Context(), 70*time.Minute)
+			defer cancel()
+			time.AfterFunc(10*time.Minute, func() { m.bucket.requests.Store(0) })
+			m.archiver.ForgetListing()
+			m.archiver.Run(ctx)
+			pages = int(m.bucket.requests.Load())
+		})
+		return pages
+	}
+	if young, old := idle(0), idle(1800); young > 125 || old > young*3/2 {
+		t.Errorf("an idle hour takes %d requests with a new archive, and %d with an old one", young, old)
+	}
+}

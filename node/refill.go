@@ -1,0 +1,103 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/archive"
+	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+// methodRefill asks a member to refill the archive from its own disk.
+const methodRefill = "refill-archive"
+
+// refillCall is how long a node waits for another member's refill.
+const refillCall = 5 * time.Minute
+
+// refillRequest is the request of methodRefill.
+type refillRequest struct {
+	// Suspects has the entries in which members have found faults.
+	Suspects      []segments.Range
+	RestoreErased bool
+}
+
+// RefillArchive replaces the archive's missing and damaged objects, as client.Client.RefillArchive describes.
+func (n *Node) RefillArchive(ctx context.Context, caller nodeapi.Caller, request api.Refill) (api.Refilled, error) {
+	o, q := n.operator, refillRequest{RestoreErased: request.RestoreErased}
+	_, q.Suspects = o.othersOnArchive(ctx)
+	var others api.Refilled
+	for _, s := range o.members.configuration().Servers {
+		if id := fsm.NodeID(string(s.ID)); id != n.id && request.Entries == nil {
+			call, cancel := context.WithTimeout(ctx, refillCall)
+			result, err := o.refill(call, id, q)
+			if cancel(); err != nil {
+				result.Problem = err.Error()
+			}
+			if others.Entries += result.Entries; others.Problem == "" && result.Problem != "" {
+				others.Problem = n.net.nameOf(id) + ": " + result.Problem
+			}
+		}
+	}
+	result, err := o.refillWith(ctx, q, request)
+	if err != nil {
+		return result, &api.Error{Code: api.Precondition, Message: "refill the archive: " + err.Error(), Hint: "run `exonode status`"}
+	}
+	if result.Entries += others.Entries; len(result.Faults) > 0 {
+		result.Problem = cmp.Or(result.Problem, others.Problem)
+	}
+	if result.Entries > 0 {
+		n.access.did(caller, methodRefill, fmt.Sprintf("%d entries, restore erased: %t", result.Entries, request.RestoreErased))
+	}
+	return result, nil
+}
+
+// refillHere serves methodRefill.
+func (o *operator) refillHere(ctx context.Context, q refillRequest) (api.Refilled, error) {
+	return o.refillWith(ctx, q, api.Refill{})
+}
+
+// refillWith refills the archive from this node's disk, and from the entries of a request.
+func (o *operator) refillWith(ctx context.Context, q refillRequest, copies api.Refill) (api.Refilled, error) {
+	archiver := o.store.ledger.Archiver()
+	if archiver == nil {
+		return api.Refilled{}, errors.New("this node uses no archive")
+	}
+	request := archive.Refill{Current: o.reader.current, Suspects: q.Suspects, Erased: q.RestoreErased}
+	if copies.Entries != nil {
+		var stop func()
+		request.Supplied = segments.Range{From: copies.First, To: copies.Last + 1}
+		request.Supply, stop = supplier(copies.Entries)
+		defer stop()
+	}
+	result, err := archiver.Refill(ctx, request)
+	answer := api.Refilled{Entries: result.Entries, Faults: archiveFaults(result.Faults)}
+	if result.Failure != nil {
+		answer.Problem = result.Failure.Error()
+	}
+	return answer, err
+}
+
+// supplier returns a function that picks entries from a sorted sequence, in order.
+func supplier(entries iter.Seq2[chain.Record, error]) (supply func(uint64) (chain.Record, error), stop func()) {
+	next, stop := iter.Pull2(entries)
+	var r chain.Record
+	var err error
+	more := true
+	return func(seq uint64) (chain.Record, error) {
+		for more && err == nil && (r.Header == nil || r.Sequence < seq) {
+			r, err, more = next()
+		}
+		if err == nil && (!more || r.Sequence != seq) {
+			return r, fmt.Errorf("there is no copy of entry %d", seq)
+		}
+		return r, err
+	}, stop
+}

@@ -1,0 +1,126 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/residue"
+)
+
+// These tests bring the archive to disagree with the chain, and follow the way out that the status names.
+
+// evictAll grows the chain until no running node has an entry on its disk any more.
+func (c *cluster) evictAll(s secret) {
+	c.t.Helper()
+	for _, name := range c.running() {
+		c.await(name+" to close the segment", func(ctx context.Context) (bool, error) {
+			_, err := c.on(name).Get(ctx, s.sequence)
+			plain := c.entryFiles(name, "*.data")
+			return err == nil && (len(plain) == 0 || plain[0] > fmt.Sprintf("%016d.data", s.sequence)), fmt.Errorf("it has %q: %v", plain, err)
+		})
+	}
+	c.pump(fmt.Sprint("after-", s.sequence), 4200, 10)
+	for _, name := range c.running() {
+		c.await(name+" to evict", func(context.Context) (bool, error) { return !c.hasPayload(c.DataDir(name)+"/ledger", s), nil })
+	}
+}
+
+func (c *cluster) hasPayload(dir string, s secret) bool {
+	file, err := residue.Find(dir, s.payload)
+	return file != "" || err != nil // a file may vanish meanwhile
+}
+
+// archiveProblems waits until a node reports exactly these kinds of problem.
+func (c *cluster) archiveProblems(name string, want ...string) {
+	c.t.Helper()
+	c.await(fmt.Sprintf("%s to report %q", name, want), func(context.Context) (bool, error) {
+		var kinds []string
+		usage := c.status(name).Storage.Usage
+		if usage == nil {
+			return false, nil
+		}
+		for _, p := range usage.Archive.Problems {
+			kinds = append(kinds, p.Kind)
+		}
+		return slices.Equal(kinds, want), fmt.Errorf("it reports %v", usage.Archive.Problems)
+	})
+}
+
+func TestRefillArchive(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, lab.Config{Archive: true, Args: []string{"--local-window", "1s"}})
+	gone, kept, backup := c.submitSecret("gone"), c.submitSecret("kept"), t.TempDir()
+	c.evictAll(kept)
+	c.cli(0, "n1", "backup", "--series", backup)
+	if report := c.redact("n1", gone.sequence); !report.Complete {
+		t.Fatalf("redact says %+v", report)
+	}
+	follower := c.follower()
+
+	// One bit changes, and the file keeps its size and time.
+	file, err := residue.Find(c.Archive(), kept.payload)
+	must(t, err)
+	info, err := os.Stat(file)
+	must(t, err)
+	content, err := os.ReadFile(file)
+	must(t, err)
+	content[20] ^= 1
+	must(t, os.WriteFile(file, content, 0o600))
+	must(t, os.Chtimes(file, info.ModTime(), info.ModTime()))
+	c.contains(c.cli(0, follower, "cluster", "scrub", follower), "Entries in the archive were skipped")
+	c.contains(c.cli(1, follower, "cluster", "scrub"), "Damage remains", filepath.Base(file))
+	c.contains(c.cli(4, follower, "status"), "refill-archive")
+	c.contains(c.cli(1, follower, "cluster", "refill-archive"), "name a backup with --from")
+	c.cli(0, follower, "cluster", "refill-archive", "--from", backup)
+	c.cli(0, follower, "status")
+
+	// A lifecycle rule empties the archive.
+	chains, err := filepath.Glob(filepath.Join(c.Archive(), "[0-9a-f]*"))
+	must(t, err)
+	must(t, os.RemoveAll(chains[0]))
+	c.cli(1, follower, "cluster", "scrub")
+	c.cli(0, follower, "cluster", "refill-archive", "--from", backup)
+	c.cli(0, follower, "status")
+	if c.hasPayload(c.Archive(), gone) || !c.hasPayload(c.Archive(), kept) {
+		t.Error("the archive has the redacted payload again, or lacks the other one")
+	}
+	c.contains(c.cli(0, follower, "cluster", "scrub"), "No damage", "in the archive")
+	c.cli(0, follower, "verify")
+	c.evictAll(c.submitSecret("later"))
+}
+
+// TestSoleVoterGoesBack reverts a node to a snapshot from before a redaction.
+func TestSoleVoterGoesBack(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, lab.Config{Nodes: 1, Archive: true, Args: []string{"--local-window", "1s"}})
+	gone := c.submitSecret("gone")
+	c.evictAll(gone)
+	c.stop("n1")
+	c.copyData("n1", "snapshot")
+	c.start("n1")
+	c.redact("n1", gone.sequence)
+	c.kill("n1")
+	must(t, os.RemoveAll(c.DataDir("n1")))
+	c.copyData("snapshot", "n1")
+	for range 2 { // a refused start adds nothing to the chain
+		must(t, c.Start("n1"))
+		c.ends("n1", 1, "the archive knows more than this node", "exonode cluster recover")
+	}
+
+	c.recovers(0, "--data-dir", c.DataDir("n1"), "--reason", "went back", "--yes")
+	c.start("n1")
+	c.archiveProblems("n1", api.ArchiveOwner)
+	c.cli(0, "n1", "cluster", "take-archive", c.Archive(), "--yes")
+	c.contains(c.cli(1, "n1", "cluster", "refill-archive"), fmt.Sprintf("the payload of entry %d: erased by another history", gone.sequence))
+	c.redact("n1", gone.sequence)
+	c.cli(0, "n1", "backup", "--out", filepath.Join(t.TempDir(), "full.backup"))
+	if c.hasPayload(c.Archive(), gone) {
+		t.Error("the redacted payload is back")
+	}
+}
