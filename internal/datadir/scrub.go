@@ -32,7 +32,7 @@ const (
 )
 
 // scrubPacks is how much of the archive the leader reads. The cost of a routine pass must not grow with the history.
-var scrubPacks = [...]int{atStart: 0, routine: 64, onRequest: math.MaxInt}
+var scrubPacks = [...]int{atStart: 0, routine: 256, onRequest: math.MaxInt}
 
 // RunScrubs reads all files in the background: after the start, then at the configured interval, and on request.
 func (d *Dir) RunScrubs(ctx context.Context) error {

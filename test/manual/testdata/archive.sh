@@ -23,5 +23,13 @@ eventually evicted
 EXONODE_ADDR=host1:7482 exonode get "$first" >"$OUT"
 says note-first
 
+mkdir -p /var/backups
+mount -t tmpfs backups /var/backups
+exonode backup --series /var/backups/exonode >/dev/null
+rm /mnt/share/archive/*/segments/0000000000000000-*.payloads
+exonode cluster scrub >/dev/null || true
+run refill-archive
+says 'no missing or damaged object'
+
 run take-archive
 says 'already belongs'
