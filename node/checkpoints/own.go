@@ -109,10 +109,13 @@ func (s *Service) OwnKeys() (rotations int, settled bool) {
 // RotateOwnKeys begins this node's n-th rotation of its identity and cosigning keys. It does nothing
 // unless that is the next one, and the previous one has finished, so calls may be repeated. Run
 // finishes the rotation, even after a restart.
+//
+// It also does nothing before the chain's first checkpoint. Until then, no voters would have to confirm the new keys, so a
+// trust file with the old ones could never follow.
 func (s *Service) RotateOwnKeys(n int) error {
 	s.own.changing.Lock()
 	defer s.own.changing.Unlock()
-	if rotations, settled := s.OwnKeys(); !settled || n != rotations+1 {
+	if rotations, settled := s.OwnKeys(); !settled || n != rotations+1 || len(s.cfg.View().Trusted()) == 0 {
 		return nil
 	}
 	id, err := s.own.Load().identity.Next()

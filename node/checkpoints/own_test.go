@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -68,6 +69,36 @@ func TestRotateOwnKeys(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestRotationBeforeFirstCheckpoint asks for a rotation when the chain has the voter's keys, but no checkpoint yet.
+func TestRotationBeforeFirstCheckpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var early atomic.Bool
+		early.Store(true)
+		c := newCluster(t, 1, func(_ string, cfg *Config) {
+			write := cfg.Write
+			cfg.Write = func(kind, cause, subject string, payload any) error {
+				if early.Load() && kind == catalog.KindChainCheckpoint {
+					return nil
+				}
+				return write(kind, cause, subject, payload)
+			}
+		})
+		n1 := c.members["n1"]
+		<-time.After(time.Minute)
+		before := c.policy()
+		for range 2 { // the caller repeats its request
+			c.must(n1.RotateOwnKeys(1))
+			<-time.After(time.Minute)
+			early.Store(false)
+			<-time.After(time.Minute)
+		}
+		n1.rotated(1)
+		if f, err := c.follow(n1.Size(), before); err != nil || !same(f.Policy, c.policy()) {
+			t.Errorf("the first policy leads to %+v, %v", f, err)
+		}
+	})
 }
 
 // TestInterruptedRotation interrupts the only voter's rotation before and after its commit point.
