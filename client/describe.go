@@ -24,6 +24,8 @@ type Description struct {
 	// Why is like Held, but if an override is the only reason, it says that the policy requires approval. Older nodes
 	// leave it empty.
 	Why string
+	// Target describes what the event names only by a number or an ID, such as the entry that a redaction deletes.
+	Target []Detail
 	// Deciders may still approve the request. It is empty if the caller may not see who has which role.
 	Deciders []string
 	// Ending says how the request ended, and is "" while it is pending. Decisions and Outcome are then set too,
@@ -31,6 +33,12 @@ type Description struct {
 	Ending    string
 	Decisions []RequestDecision
 	Outcome   *RequestOutcome
+}
+
+// Detail is one line of a description.
+type Detail struct {
+	Name  string `json:"name"`
+	Value string `json:"value"`
 }
 
 // CallArguments is the entry that says what a guarded call would do.
@@ -75,6 +83,9 @@ func (r Reader) DescribeRequest(ctx context.Context, sequence uint64) (Descripti
 	}
 	if c := res.GetCall(); c != nil {
 		d.Call = &CallArguments{c.GetSequence(), c.GetSession(), c.GetArguments(), c.GetRedacted()}
+	}
+	for _, x := range res.GetTarget() {
+		d.Target = append(d.Target, Detail{x.GetName(), x.GetValue()})
 	}
 	for _, x := range res.GetDecisions() {
 		d.Decisions = append(d.Decisions, RequestDecision{x.GetSequence(), unix(x.GetTimeUnixNano()), x.GetPrincipal(), x.GetApproved(), x.GetReason()})

@@ -60,7 +60,7 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 		Ledger: checkpoints.Ledger{
 			View: n.store.view, Tree: tree, Grown: n.store.growth.beyond, Consistency: tree.ConsistencyProof,
 			Records: func(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
-				return n.store.read(ctx).Stored().Scan(chain.Filter{}, from, to, false) // the replay may be behind the sweeps
+				return recordsOrHeaders(ctx, n.store.read(ctx).Stored(), chain.Filter{}, from, to, false) // the replay may be behind the sweeps
 			},
 			Recent:       n.store.recent.since,
 			RecordedFrom: n.recorded, Damaged: ledger.IsEntryDamage,

@@ -83,3 +83,8 @@ func (cfg RestoreConfig) Reaching(reached func(step string) error) RestoreConfig
 	cfg.reached = reached
 	return cfg
 }
+
+// StoredHeader returns an entry's header.
+func (n *Node) StoredHeader(ctx context.Context, seq uint64) (chain.Header, error) {
+	return n.store.header(ctx, seq)
+}

@@ -171,8 +171,10 @@ func (n *Node) connect() (err error) {
 	n.pipeline = pipeline.New(pipeline.Config{
 		NodeID: n.id, Log: host, Peer: peerCaller{trans}, Identify: n.access.Identify, Denied: n.access.denied,
 		View: store.view, Head: store.head, Find: store.read(context.Background()).Find, // a lookup never needs the archive
-		RecordContext: func(ctx context.Context, seq uint64) (chain.Record, error) { return store.read(ctx).Record(seq) },
-		Clock:         n.clocks.Time, Steady: n.clocks.Steady, Limits: n.cfg.Limits, Logger: n.log,
+		RecordContext: func(ctx context.Context, seq uint64) (chain.Record, error) {
+			return recordOrHeader(ctx, store.read(ctx), seq)
+		},
+		Clock: n.clocks.Time, Steady: n.clocks.Steady, Limits: n.cfg.Limits, Logger: n.log,
 		Committed: func(took time.Duration) {
 			host.metrics.commits.Observe(took.Seconds())
 			host.metrics.recentCommits.Observe(time.Now(), took)

@@ -180,7 +180,7 @@ func (r *reader) Head(context.Context) (nodeapi.Head, error) {
 
 // Record implements nodeapi.Reader.
 func (r *reader) Record(ctx context.Context, seq uint64) (chain.Record, error) {
-	rec, err := r.read(ctx).Record(seq)
+	rec, err := recordOrHeader(ctx, r.read(ctx), seq)
 	if errors.Is(err, chain.ErrNotFound) {
 		return chain.Record{}, &api.Error{
 			Code:    api.NotFound,
@@ -208,7 +208,7 @@ func (r *reader) Lookup(ctx context.Context, key chain.Key) (nodeapi.Lookup, err
 // Scan implements nodeapi.Reader.
 func (r *reader) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
-		for rec, err := range r.read(nodeapi.WithoutScanLimit(ctx)).ScanUntil(ctx, f, from, to, reverse) {
+		for rec, err := range recordsOrHeaders(ctx, r.read(nodeapi.WithoutScanLimit(ctx)), f, from, to, reverse) {
 			if i, ok := errors.AsType[*ledger.Interrupted](err); ok {
 				err = &nodeapi.Interrupted{Next: i.Next, Err: i.Err}
 			}

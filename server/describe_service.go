@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/calls"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wording"
 	"github.com/exonode/exonode/server/describe"
 )
@@ -253,7 +254,7 @@ func (s *service) target(ctx context.Context, state gates.State, kind string, pa
 // redactionTarget describes the event that a redaction would delete. For a request's entry, that is the
 // event that needed approval.
 func (s *service) redactionTarget(ctx context.Context, seq uint64) ([]describe.Detail, error) {
-	record, err := s.node.Record(ctx, seq)
+	record, err := s.node.Record(nodeapi.WithHeaderFallback(ctx), seq)
 	if err != nil {
 		return nil, err
 	}
@@ -268,8 +269,14 @@ func (s *service) redactionTarget(ctx context.Context, seq uint64) ([]describe.D
 	} else if entry.Envelope != nil {
 		e.Payload = entry.Envelope.Payload
 	}
-	return lines("deletes", what, "kind", e.Kind, "workspace", e.Workspace, "source", e.Source, "id", e.ID, "subject", e.Subject,
-		"by", h.Principal, describe.Data, describe.Text(e.Payload)), nil
+	data := describe.Detail{Name: describe.Data, Value: describe.Text(e.Payload)}
+	if entry.Envelope == nil {
+		if _, err := s.node.Node.Record(ctx, seq); err != nil {
+			data = describe.Detail{Name: describe.Unreadable, Value: api.AsError(err).Message}
+		}
+	}
+	return append(lines("deletes", what, "kind", e.Kind, "workspace", e.Workspace, "source", e.Source, "id", e.ID, "subject", e.Subject,
+		"by", h.Principal), data), nil
 }
 
 // lines returns the details with these names and values, which alternate.

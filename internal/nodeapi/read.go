@@ -122,6 +122,18 @@ func WithoutScanLimit(ctx context.Context) context.Context {
 	return ctx
 }
 
+type headerFallback struct{}
+
+// WithHeaderFallback returns a context for callers that can do without payloads. If the archive lacks an entry's envelopes,
+// or has damaged them, Reader.Record and a forward Reader.Scan return the entry with only its header. So a missing envelope
+// doesn't mean that it was erased, and even an entry of workspace system may have none.
+func WithHeaderFallback(ctx context.Context) context.Context {
+	return context.WithValue(ctx, headerFallback{}, true)
+}
+
+// HeaderFallback reports whether ctx comes from WithHeaderFallback.
+func HeaderFallback(ctx context.Context) bool { return ctx.Value(headerFallback{}) != nil }
+
 // Policy is a policy of the chain.
 type Policy struct {
 	// Document is the canonical form.

@@ -18,7 +18,8 @@ import (
 	"github.com/exonode/exonode/internal/plural"
 )
 
-// Redact implements nodeapi.Acts. It checks all redactions before it commits the first one.
+// Redact implements nodeapi.Acts. It checks all redactions before it commits the first one. It needs only the headers of
+// the entries that it reads, and only the index says whether an entry is redacted.
 func (a *Acts) Redact(ctx context.Context, caller nodeapi.Caller, seqs []uint64, reason string) ([]nodeapi.Redaction, error) {
 	view, err := a.current(ctx)
 	if err != nil {
@@ -27,7 +28,7 @@ func (a *Acts) Redact(ctx context.Context, caller nodeapi.Caller, seqs []uint64,
 	var done []nodeapi.Redaction
 	var todo []nodeapi.Act
 	var waiting []uint64 // requests for redactions
-	copies, err := a.copiesOf(ctx, seqs, view.Head().Size)
+	copies, err := a.copiesOf(nodeapi.WithHeaderFallback(ctx), seqs, view.Head().Size)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +42,7 @@ func (a *Acts) Redact(ctx context.Context, caller nodeapi.Caller, seqs []uint64,
 		case chain.SlotPending:
 			waiting = append(waiting, slot.Sequence)
 		case chain.SlotSealed:
-			kept, err := a.keptOf(ctx, h)
+			kept, err := a.keptOf(nodeapi.WithHeaderFallback(ctx), h)
 			if err = cmp.Or(err, a.chain.AwaitSize(ctx, slot.Sequence+1)); err != nil {
 				return nil, err
 			}
@@ -91,7 +92,8 @@ func redactionsWait(requests []uint64) error {
 // payloadCopy is an envelope to delete.
 type payloadCopy struct {
 	header *chain.Header
-	hash   string
+	// hash is "" for a request whose own payload can't be read.
+	hash string
 	// decisions are other entries whose verdicts have read the payload.
 	decisions []*chain.Header
 }
@@ -131,14 +133,16 @@ func (a *Acts) copiesOf(ctx context.Context, seqs []uint64, size uint64) (all []
 			continue
 		}
 		c := payloadCopy{header: &e.Header, hash: e.Header.Envelope.Hash.String()}
-		if isRequest(&e.Header) { // the envelope beside it may have expired
+		if isRequest(&e.Header) && e.Envelope == nil {
+			c.hash = ""
+		} else if isRequest(&e.Header) { // the envelope beside it may have expired
 			c.hash = fields.Read(e.Envelope.Payload).Text("envelope_hash")
 		}
 		if seq == arguments {
 			c.decisions = calls[arguments].decisions
 		}
 		all = append(all, c)
-		if twin, err := a.twinOf(&rec, &e.Header); err != nil {
+		if twin, err := a.twinOf(ctx, &rec, &e.Header, size); err != nil {
 			return nil, err
 		} else if twin != 0 {
 			targets = append(targets, twin)
@@ -148,9 +152,12 @@ func (a *Acts) copiesOf(ctx context.Context, seqs []uint64, size uint64) (all []
 }
 
 // twinOf returns the request of an approved event, the event of a granted request, or 0. Both have the payload.
-func (a *Acts) twinOf(rec *chain.Record, h *chain.Header) (uint64, error) {
+func (a *Acts) twinOf(ctx context.Context, rec *chain.Record, h *chain.Header, size uint64) (uint64, error) {
 	if !isRequest(h) {
 		return gates.BasisOf(h.Verdict).Request, nil
+	}
+	if rec.Envelope == nil {
+		return a.grantedBy(ctx, h, size)
 	}
 	key, err := fsm.KeyOf(rec)
 	if err != nil {
@@ -161,6 +168,20 @@ func (a *Acts) twinOf(rec *chain.Record, h *chain.Header) (uint64, error) {
 		return 0, err
 	}
 	return slot.Sequence, err
+}
+
+// grantedBy searches the first size entries for the event of a request, whose payload would have named its key.
+func (a *Acts) grantedBy(ctx context.Context, request *chain.Header, size uint64) (uint64, error) {
+	alike := chain.Filter{Principal: request.Principal, Subject: request.Subject}
+	for record, err := range a.chain.Scan(ctx, alike, min(request.Sequence+1, size), size, false) {
+		if err != nil {
+			return 0, err
+		}
+		if h, err := chain.DecodeHeader(record.Header); err != nil || !isDenial(&h) && gates.BasisOf(h.Verdict).Request == request.Sequence {
+			return record.Sequence, err
+		}
+	}
+	return 0, nil
 }
 
 // stays names what headers keep of a redacted event, as in "the subject; the fact amount". It gives no values, since
@@ -212,6 +233,9 @@ func (a *Acts) keptOf(ctx context.Context, h *chain.Header) (uint64, error) {
 		}
 		if p := &e.Header; !gates.IsPermit(p.Workspace, p.Kind) || p.Principal != h.Principal || p.Subject != subject {
 			continue
+		}
+		if e.Envelope == nil {
+			return seq, nil // its other copies may have them
 		}
 		var asked catalog.GovernancePermit
 		if err := json.Unmarshal(e.Envelope.Payload, &asked); err != nil {

@@ -93,6 +93,9 @@ func decides(e *chain.Entry, call *chain.Header) bool {
 // reports reports whether an effect of a permit is the event that it permits, or the request for that event.
 func reports(e *chain.Entry, permit *chain.Header) bool {
 	of := eventOf(e)
+	if of.Kind == "" {
+		of.Workspace, of.Kind, of.Source, _ = gates.ParsePermitSubject(permit.Subject)
+	}
 	return !isDenial(&e.Header) && e.Header.Principal == permit.Principal &&
 		permit.Subject == gates.PermitSubject(of.Workspace, of.Kind, of.Source, of.Subject)
 }
@@ -100,14 +103,20 @@ func reports(e *chain.Entry, permit *chain.Header) bool {
 // eventName has the fields with which requests and denials name their event.
 type eventName struct{ Workspace, Source, Kind, Subject string }
 
-// eventOf returns the event that an entry records, requests or denies.
+// eventOf returns the event that an entry records, requests or denies. If the payload that names it can't be read, only
+// its subject is known, whose form shows whether it is a permit.
 func eventOf(e *chain.Entry) (name eventName) {
 	h := &e.Header
-	if isRequest(h) || isDenial(h) {
+	switch {
+	case !isRequest(h) && !isDenial(h):
+		return eventName{h.Workspace, h.Source, h.Kind, h.Subject}
+	case e.Envelope != nil:
 		_ = json.Unmarshal(e.Envelope.Payload, &name) // nodes write these payloads, and never redact them
 		return name
+	case h.OperationSubject() != h.Subject:
+		return eventName{Workspace: catalog.SystemWorkspace, Kind: catalog.KindGovernancePermit, Subject: h.Subject}
 	}
-	return eventName{h.Workspace, h.Source, h.Kind, h.Subject}
+	return eventName{Subject: h.Subject}
 }
 
 func isDenial(h *chain.Header) bool {

@@ -1,6 +1,7 @@
 package acts
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -13,20 +14,22 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// sealedChain has entries, but no requests that were granted.
+// sealedChain has entries, but no index of keys.
 type sealedChain struct {
 	Chain
 	t       *testing.T
 	head    chain.Head
 	records []chain.Record
+	// request is the basis of the next verdicts, or 0.
+	request uint64
 }
 
 func (c *sealedChain) add(principal string, e chain.Event, counts ...chain.Count) uint64 {
 	c.t.Helper()
 	e.ID = fmt.Sprint(len(c.records))
 	in := chain.SealInput{ChainID: chain.ID{1}, Prev: c.head, Stamp: 1, Event: &e, Principal: principal, SealingNode: "n"}
-	if counts != nil {
-		in.Verdict = &chain.Verdict{Gate: "g", Decision: chain.Permit, Counts: counts}
+	if counts != nil || c.request != 0 {
+		in.Verdict = &chain.Verdict{Gate: "g", Decision: chain.Permit, Counts: counts, Request: c.request}
 	}
 	s, err := chain.Seal(&in)
 	if err != nil {
@@ -52,12 +55,13 @@ func (c *sealedChain) Scan(_ context.Context, f chain.Filter, from, to uint64, _
 	}
 }
 
-// TestCopiesOfCalls names each entry of some calls, and entries that only cite them.
+// TestCopiesOfCalls names each entry of some calls, and entries that only cite them. Their headers must be enough.
 func TestCopiesOfCalls(t *testing.T) {
 	c := &sealedChain{t: t}
 	act := func(kind string, about map[string]string, causes ...uint64) chain.Event {
 		payload, _ := json.Marshal(about)
-		return chain.Event{Workspace: "system", Source: "api", Kind: kind, Subject: gates.PermitSubject("app", "agent.tool", "hook", "Bash"), Payload: payload, Causes: causes}
+		subject := cmp.Or(about["subject"], gates.PermitSubject("app", "agent.tool", "hook", "Bash"))
+		return chain.Event{Workspace: "system", Source: "api", Kind: kind, Subject: subject, Payload: payload, Causes: causes}
 	}
 	event := func(kind string, causes ...uint64) chain.Event {
 		return chain.Event{Workspace: "app", Source: "hook", Kind: kind, Subject: "Bash", Causes: causes}
@@ -94,7 +98,10 @@ func TestCopiesOfCalls(t *testing.T) {
 	} {
 		tests = append(tests, test{[]uint64{other}, []uint64{other}})
 	}
-	for _, test := range tests {
+	for i, test := range slices.Concat(tests, tests) {
+		if i == len(tests) {
+			c.losePayloads()
+		}
 		for _, seq := range test.named {
 			copies, err := a.copiesOf(t.Context(), []uint64{seq}, c.head.Size)
 			var got []uint64
@@ -108,6 +115,37 @@ func TestCopiesOfCalls(t *testing.T) {
 			if got := stays(copies[0].header, copies[0].decisions); seq == denial && got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
+		}
+	}
+}
+
+func (c *sealedChain) losePayloads() {
+	for i := range c.records {
+		c.records[i].Envelope = nil
+	}
+}
+
+// TestCopiesOfUnreadableRequests finds the event of a request by headers alone.
+func TestCopiesOfUnreadableRequests(t *testing.T) {
+	c := &sealedChain{t: t}
+	c.add("cluster", chain.Event{Workspace: "system", Source: "api", Kind: "chain.genesis"})
+	asks := chain.Event{Workspace: "system", Source: gates.SourceGovernance, Kind: catalog.KindGovernanceEscalate, Subject: "x"}
+	event := chain.Event{Workspace: "app", Source: "s", Kind: "app.x", Subject: "x"}
+	granted, denied := c.add("bot", asks), c.add("bot", asks)
+	c.add("bot", event)
+	c.request = denied
+	c.add("bot", chain.Event{Workspace: "system", Source: gates.SourceGovernance, Kind: catalog.KindGovernanceDeny, Subject: "x"})
+	c.request = granted
+	twin := c.add("bot", event)
+	c.losePayloads()
+	for seq, want := range map[uint64][]uint64{granted: {granted, twin}, twin: {twin, granted}, denied: {denied}} {
+		copies, err := (&Acts{chain: c}).copiesOf(t.Context(), []uint64{seq}, c.head.Size)
+		var got []uint64
+		for _, c := range copies {
+			got = append(got, c.header.Sequence)
+		}
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("entry %d stands for %v, want %v: %v", seq, got, want, err)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
 )
 
@@ -64,7 +65,7 @@ func (p *replayer) begin(replay *fsm.Replay) {
 		return root, err
 	}
 	replay.Target = func(seq uint64) (*chain.Header, error) {
-		for r, err := range p.entries(context.Background(), seq, seq+1) {
+		for r, err := range p.entries(nodeapi.WithHeaderFallback(context.Background()), seq, seq+1) {
 			if err != nil {
 				return nil, err
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/fields"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // readAhead reads the earlier entries that an act needs, before it is queued. They may be in a slow archive, so the
@@ -23,7 +24,7 @@ func (p *Pipeline) readAhead(ctx context.Context, it *item) *api.Error {
 		if err != nil || seq >= p.cfg.Head().Size {
 			return nil // the state machine refuses it, and says why
 		}
-		record, err := p.cfg.RecordContext(ctx, seq)
+		record, err := p.cfg.RecordContext(nodeapi.WithHeaderFallback(ctx), seq)
 		if err != nil {
 			return &api.Error{
 				Code: api.NotReady, Message: fmt.Sprintf("read entry %d, which is to be redacted: %v", seq, err),

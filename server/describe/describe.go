@@ -28,6 +28,9 @@ type Detail struct{ Name, Value string }
 // Data names the detail whose value is a payload.
 const Data = "data"
 
+// Unreadable names the detail that stands in for Data if the node can't read the payload. Its value says why.
+const Unreadable = "unreadable"
+
 // NotVisible completes "the event" for a caller who may not read it.
 const NotVisible = "is not visible to you: you need a role that may decide the request, or read access to its workspace or to system"
 

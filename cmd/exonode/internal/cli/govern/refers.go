@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/server/describe"
 )
 
 // refersView describes what a request's event identifies only by a number or an ID. Approvers must
@@ -24,6 +25,8 @@ type refersView struct {
 	Request *client.Request `json:"request,omitempty"`
 	Token   *referredToken  `json:"token,omitempty"`
 	Hold    *client.Hold    `json:"hold,omitempty"`
+	// Unreadable is the node's description of an entry whose payload it can't read.
+	Unreadable []client.Detail `json:"unreadable_entry,omitempty"`
 	// Unseen explains why the others are missing.
 	Unseen string `json:"unseen,omitempty"`
 }
@@ -49,11 +52,16 @@ type referredToken struct {
 }
 
 // refers finds what an event refers to. It returns nil if the event shows everything itself.
-func refers(ctx context.Context, c *client.Client, kind string, payload []byte) *refersView {
+func refers(ctx context.Context, c *client.Client, request uint64, kind string, payload []byte) *refersView {
 	return cmp.Or(
 		referring(kind, payload, func(p catalog.ChainRedact) (*refersView, error) {
 			if err := checkRole(ctx, c, entryReaders()); err != nil {
 				return nil, err
+			}
+			// Get would retry until the command's time is up.
+			d, _ := c.DescribeRequest(ctx, request)
+			if slices.ContainsFunc(d.Target, func(line client.Detail) bool { return line.Name == describe.Unreadable }) {
+				return &refersView{Unreadable: d.Target}, nil
 			}
 			e, err := c.Get(ctx, uint64(p.TargetSeq))
 			if err != nil {
@@ -175,10 +183,15 @@ func (v *refersView) print(p *cli.Page) {
 		if e.Payload.Expired {
 			line("data", "has expired already")
 		} else if e.Payload.Redacted {
-			line("data", "is redacted already")
+			line("data", "is absent")
 		} else {
 			line("data", e.Payload.ContentType)
 			cli.PrintData(&lines, e.Payload.Data)
+		}
+	case v.Unreadable != nil:
+		p.Printf("%-10s %s:\n", "deletes", cli.Visible(v.Unreadable[0].Value))
+		for _, d := range v.Unreadable[1:] {
+			line(d.Name, d.Value)
 		}
 	case v.Token != nil:
 		t := v.Token

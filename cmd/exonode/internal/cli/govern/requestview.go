@@ -168,7 +168,7 @@ func waitingRequest(ctx context.Context, c *client.Client, seq uint64) (*request
 		v.Amends = amends(ctx, c, &amendment)
 	}
 	if p.Workspace == catalog.SystemWorkspace {
-		v.Refers = refers(ctx, c, p.Kind, p.Payload)
+		v.Refers = refers(ctx, c, seq, p.Kind, p.Payload)
 	}
 	return v, nil
 }
