@@ -21,6 +21,7 @@ import (
 func exportCommand(a *cli.App) *cobra.Command {
 	var t cli.TargetFlags
 	var tiles tilesFlags
+	var archived archiveFlags
 	var out, format string
 	var from, to uint64
 	cmd := &cobra.Command{
@@ -38,6 +39,12 @@ value that works.
 To export new entries regularly, set --from to the sequence after the last exported entry,
 and omit --to.
 
+With --archive, the command reads an archive's objects, even those that are ahead of the
+cluster's chain. After a rollback or a restore, an archive can have several histories. Name
+any object of one with --object. The command checks links and payload hashes, and counts the
+absent payloads. It saves the newest published checkpoint that fits as FILE.checkpoint, for
+"exonode verify --checkpoint". It needs a node only if the archive lacks the first entries.
+
 With --tiles, the command exports a running cluster's log as static files for a web server
 (C2SP tlog-tiles). The files contain the newest final checkpoint, the hashes and the
 headers, but no payloads. The command verifies the checkpoint's signatures only if you
@@ -46,11 +53,15 @@ command saves the evidence in DIR.fork. See docs/TRANSPARENCY.md.`,
 		Example: `  exonode export --out chain.jsonl
   exonode export --format binary --out chain.bin --data-dir /var/lib/exonode
   exonode export --from 1000 --to 2000 --out part.jsonl
+  exonode export --archive s3://audit/exonode --out archived.jsonl
   exonode export --tiles /srv/www/log --trust trust.txt`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := tiles.check(cmd); err != nil {
 				return err
+			}
+			if archived.location == "" && archived != (archiveFlags{}) {
+				return cli.Usagef("--object and --chain are for --archive, which says where the objects are")
 			}
 			if tiles.dir != "" {
 				return exportTiles(cmd.Context(), a, t.Node, &tiles)
@@ -69,6 +80,9 @@ command saves the evidence in DIR.fork. See docs/TRANSPARENCY.md.`,
 			}
 			if err := t.Check(); err != nil {
 				return err
+			}
+			if archived.location != "" {
+				return exportArchive(cmd.Context(), a, &archived, &t, form, exportResult{File: out, Format: format, From: from, To: to})
 			}
 			s, err := a.OpenTarget(cmd.Context(), &t)
 			if err != nil {
@@ -94,14 +108,9 @@ command saves the evidence in DIR.fork. See docs/TRANSPARENCY.md.`,
 			}
 			end := x.out.Trailer()
 			result := struct {
-				File    string     `json:"file"`
-				Format  string     `json:"format"`
-				From    uint64     `json:"from"`
-				To      uint64     `json:"to"`
-				Hash    chain.Hash `json:"hash"`
-				Root    chain.Hash `json:"root"`
-				Seconds float64    `json:"seconds"`
-			}{out, format, x.from, x.to, end.Head.Hash, end.Root, time.Since(began).Seconds()}
+				exportResult
+				Seconds float64 `json:"seconds"`
+			}{exportResult{out, format, x.from, x.to, end.Head.Hash, end.Root}, time.Since(began).Seconds()}
 			what := "no entries"
 			if x.from < x.to {
 				what = fmt.Sprintf("entries %d to %d", x.from, x.to-1)
@@ -117,7 +126,18 @@ command saves the evidence in DIR.fork. See docs/TRANSPARENCY.md.`,
 	flags.Uint64Var(&to, "to", 0, "stop before this `sequence` (default: the end of the chain)")
 	flags.StringVar(&tiles.dir, "tiles", "", "`directory` for the log as static files")
 	cli.TrustFlag(cmd, &tiles.policy)
+	archived.register(cmd)
 	return cmd
+}
+
+// exportResult describes a file that was exported.
+type exportResult struct {
+	File   string     `json:"file"`
+	Format string     `json:"format"`
+	From   uint64     `json:"from"`
+	To     uint64     `json:"to"`
+	Hash   chain.Hash `json:"hash"`
+	Root   chain.Hash `json:"root"`
 }
 
 // exporting is an export in progress. It is also the source that is verified, up to its end.

@@ -31,7 +31,7 @@ func (f *tilesFlags) check(cmd *cobra.Command) error {
 		}
 		return nil
 	}
-	for _, name := range []string{"out", "format", "from", "to"} {
+	for _, name := range []string{"out", "format", "from", "to", "archive"} {
 		if cmd.Flags().Changed(name) {
 			return cli.Usagef("--%s cannot be combined with --tiles, which exports the whole log", name)
 		}
