@@ -68,7 +68,8 @@ func collectUsage(ch chan<- prometheus.Metric, u *api.DiskUsage) {
 	a := cmp.Or(u.Archive, new(api.ArchiveStatus))
 	gauge("exonode_archive_entries", "Entries whose copies in the archive this node has checked.", nil, float64(a.Entries))
 	gauge("exonode_archive_bytes", "Size of the archive's objects.", nil, float64(a.Bytes))
-	for _, kind := range []string{api.ArchiveUnavailable, api.ArchiveObject, api.ArchiveErasure, api.ArchiveOwner} {
+	gauge("exonode_archive_disagrees", "1 if this node finds that the archive disagrees with the chain, which stops eviction.", nil, one[a.Disagreement() != nil])
+	for _, kind := range []string{api.ArchiveUnavailable, api.ArchiveObject, api.ArchiveErasure, api.ArchiveOwner, api.ArchiveHistory} {
 		has := slices.ContainsFunc(a.Problems, func(p api.ArchiveProblem) bool { return p.Kind == kind })
 		gauge("exonode_archive_problem", "1 if the archive has a problem of this kind. `exonode status` describes it.", prometheus.Labels{"kind": kind}, one[has])
 	}

@@ -343,7 +343,9 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 			return ctx.Err()
 		}
 	}
-	if err := n.store.dir.DropAside(ctx); err != nil {
+	if n.net.needsAside(ctx) {
+		run("set aside", n.net.dropAsideLater)
+	} else if err := n.store.dir.DropAside(ctx); err != nil {
 		return err
 	}
 	run("repairs", n.store.recordRepairs)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/internal/lastcopy"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/membership"
@@ -126,6 +127,13 @@ func (p *planner) remove(ctx context.Context, caller nodeapi.Caller, nodeID stri
 func (p *planner) sealRemoval(ctx context.Context, caller nodeapi.Caller, nodeID string) error {
 	if err := membership.MayRemove(p.planInput(), nodeID); err != nil {
 		return apiError(err)
+	}
+	// A node that is dead or cut off can always be removed.
+	if atRisk, answers := p.net.mayHaveLastCopy(ctx, nodeID); atRisk && answers {
+		return &api.Error{
+			Code: api.Precondition, Message: "the node may have the last copy of some entries: " + lastcopy.Reason,
+			Hint: "follow `exonode status` first; if the node must go now, stop it or cut it off, keep its data directory, and run `exonode cluster remove`",
+		}
 	}
 	for _, r := range p.store.view().Gates().Requests() {
 		if r.Workspace == pipeline.SystemWorkspace && r.Kind == catalog.KindClusterPeerRemove && r.Subject == nodeID {

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/lastcopy"
 	"github.com/exonode/exonode/node/signing"
 	"github.com/exonode/exonode/transport"
 )
@@ -106,7 +107,7 @@ func (r *replacements) decide(ctx context.Context, q rejoinRequest) (rejoinAnswe
 }
 
 // lacks says what the cluster would lose with the damaged node's state, or returns "". final is set if
-// waiting can't help.
+// waiting alone can't help.
 func (r *replacements) lacks(ctx context.Context, q rejoinRequest) (why string, final bool) {
 	size := r.store.head().Size
 	for _, tree := range q.Trees {
@@ -122,6 +123,9 @@ func (r *replacements) lacks(ctx context.Context, q rejoinRequest) (why string, 
 	}
 	if count, first := r.store.ledger.Unrepaired(); count > 0 {
 		return fmt.Sprintf("they have no intact copy of entry %d", first), false
+	}
+	if atRisk, _ := r.net.mayHaveLastCopy(ctx, q.NodeID); atRisk {
+		return lastcopy.Reason + ", so this node may hold the only copy of some: follow `exonode status`, and then start it again", true
 	}
 	if r.cfg.Checkpoints.Off {
 		return "", false

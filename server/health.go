@@ -13,6 +13,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
+	"github.com/exonode/exonode/internal/lastcopy"
 )
 
 // healthChecker answers /readyz and grpc.health.v1.
@@ -72,8 +73,8 @@ func (h *healthChecker) ready(ctx context.Context) error {
 	return nil
 }
 
-// readyz answers /readyz. With ?to=stop, it says whether the cluster can spare the node: 200 if so, and
-// 409 if not.
+// readyz answers /readyz. With ?to=stop, it says whether the cluster can spare the node: 200 if so, 409 if the
+// quorum needs it, and 412 if its data is needed. Callers wait only after 409, so that 412 delays no restart.
 func (h *healthChecker) readyz() http.HandlerFunc {
 	serves := probe(h.ready)
 	asking := make(turn, 1) // callers need no token, so they must not multiply the calls to peers
@@ -95,6 +96,8 @@ func (h *healthChecker) readyz() http.HandlerFunc {
 			writeError(w, err)
 		} else if needed := mayStop(status); needed != nil {
 			writeError(w, &statusError{err: needed, status: http.StatusConflict})
+		} else if needed := mayLoseData(status); needed != nil {
+			writeError(w, &statusError{err: needed, status: http.StatusPreconditionFailed})
 		} else {
 			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 			_, _ = w.Write([]byte("may stop\n")) // fails only if the client is gone
@@ -132,6 +135,23 @@ func mayStop(status Status) *api.Error {
 		Code:    api.NotReady,
 		Message: fmt.Sprintf("the quorum needs this node: it takes %d voters, and only %d of the others can take part", quorum, current),
 		Hint:    "start the other voters, and let them catch up; `exonode status` shows which are missing",
+	}
+}
+
+// mayLoseData returns an error if this node may have the last copy of an entry. status is as for mayStop.
+func mayLoseData(status Status) *api.Error {
+	var members []lastcopy.Member
+	for _, m := range status.Members {
+		if m.Suffrage != "none" {
+			members = append(members, lastcopy.Member{ID: m.NodeID, Storage: m.Storage, Leaving: m.Removing})
+		}
+	}
+	if !lastcopy.AtRisk(members, status.NodeID) {
+		return nil
+	}
+	return &api.Error{
+		Code: api.Precondition, Message: "this node may have the last copy of some entries: " + lastcopy.Reason,
+		Hint: "the quorum allows a restart, but keep the node's disk until you have followed `exonode status`",
 	}
 }
 

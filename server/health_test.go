@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/server"
 )
 
@@ -32,6 +33,21 @@ func TestReadyToStop(t *testing.T) {
 		}})
 		if res, body := r.do(t, "GET", "/readyz?to=stop", nil, nil); !strings.HasPrefix(fmt.Sprint(res.StatusCode, " ", body), want) {
 			t.Errorf("with a voter at %d: %s %q", applied, res.Status, body)
+		}
+	}
+}
+
+// TestReadyToStopWithLastCopy checks the status too, since callers would wait after 409.
+func TestReadyToStopWithLastCopy(t *testing.T) {
+	r := start(t, nil)
+	for kind, want := range map[string]string{api.ArchiveUnavailable: "200 may stop\n", api.ArchiveObject: "412 "} {
+		evicted := &api.DiskUsage{Archived: api.Tier{Entries: 1}, Archive: &api.ArchiveStatus{Problems: []api.ArchiveProblem{{Kind: kind}}}}
+		r.node.SetStatus(server.Status{NodeID: "n0", Members: []server.Member{
+			{NodeID: "n0", Suffrage: "voter", Storage: &api.StorageStatus{Usage: &api.DiskUsage{Plain: api.Tier{Entries: 1}}}},
+			{NodeID: "n1", Suffrage: "voter", Storage: &api.StorageStatus{Usage: evicted}}, {NodeID: "n2", Suffrage: "voter"},
+		}})
+		if res, body := r.do(t, "GET", "/readyz?to=stop", nil, nil); !strings.HasPrefix(fmt.Sprint(res.StatusCode, " ", body), want) {
+			t.Errorf("%s: %s %q", kind, res.Status, body)
 		}
 	}
 }

@@ -9,6 +9,9 @@ import (
 	"github.com/exonode/exonode/api"
 )
 
+const exportAdvice = "Objects of another history may be the only copy of acknowledged events, so export them " +
+	"(`exonode export --archive LOCATION --object NAME --out FILE`)."
+
 // archiveProblems says what each kind of problem means, and what to do.
 var archiveProblems = map[string]struct{ what, remedy string }{
 	api.ArchiveUnavailable: {
@@ -16,15 +19,16 @@ var archiveProblems = map[string]struct{ what, remedy string }{
 		"Check the bucket, its free space, and the nodes' credentials and network. New events are still accepted. " +
 			"Until the archive is back, the disks fill faster, and reads and retries of entries that are only there fail.",
 	},
-	api.ArchiveObject: {
-		"an object in the archive is missing or changed",
-		"Restore the object from an old version or a copy of the bucket. If a node still has these entries on its disk, " +
-			"make it the leader instead, and it uploads them again (`exonode cluster transfer`).",
+	api.ArchiveObject: {what: "an object in the archive is missing or changed, so eviction has stopped"}, // see faultRemedy
+	api.ArchiveHistory: {
+		"another history of this chain uses the archive, so nothing is archived or erased there, and eviction has stopped",
+		"A node was copied, or went back to an older snapshot. If this cluster is the copy, stop it, or give it its own copy of the " +
+			"archive (--archive). " + exportAdvice + " If this is the real cluster, stop the copy, and take the archive back (`exonode cluster take-archive LOCATION`).",
 	},
 	api.ArchiveErasure: {
 		"redacted or expired payloads are still in the archive",
 		"Allow the nodes to delete objects and their old versions, and keep locks and the bucket's default retention off the payloads. " +
-			"If an object is left from before a restore, move or delete it. The leader retries automatically.",
+			"The leader retries automatically. " + exportAdvice + " Then move them somewhere safe, since redactions don't reach them.",
 	},
 	api.ArchiveOwner: {
 		"the archive belongs to another epoch, so nothing is archived or erased there",
@@ -39,13 +43,17 @@ func archives(c *cluster) (out []Problem) {
 	for _, s := range c.stores {
 		for _, p := range s.GetUsage().GetArchive().GetProblems() {
 			if !slices.Contains(kinds, p.GetKind()) {
-				kinds, texts[p.GetKind()] = append(kinds, p.GetKind()), p.GetText()
+				kinds, texts[p.GetKind()] = append(kinds, p.GetKind()), archiveText(p)
 			}
 			nodes[p.GetKind()] = append(nodes[p.GetKind()], s.title)
 		}
 	}
 	for _, kind := range kinds {
 		known := archiveProblems[kind]
+		if kind == api.ArchiveObject {
+			faults := c.faults()
+			texts[kind], known.remedy = texts[kind]+describeFaults(faults), faultRemedy(faults)
+		}
 		out = append(out, Problem{
 			Warning, nodes[kind][0],
 			fmt.Sprintf("%s (seen by %s): %s", cmp.Or(known.what, "the archive has a problem"), strings.Join(nodes[kind], ", "), texts[kind]),

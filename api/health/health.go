@@ -7,6 +7,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/internal/plural"
@@ -106,6 +107,8 @@ func (r *Report) summary(c *cluster) string {
 		return "The cluster is healthy, but it stops if a node fails."
 	case r.State == Healthy:
 		return fmt.Sprintf("The cluster is healthy. It keeps working if %s.", fail(r.Survives))
+	case r.State == Degraded && slices.ContainsFunc(c.nodes, func(n *node) bool { return n.member() && c.atRisk(n.GetNodeId()) }):
+		return "The cluster works but needs attention: its archive disagrees with the chain, so losing a node's disk could lose entries."
 	case r.State == Degraded && r.Survives == 0:
 		return "The cluster works but needs attention: it stops if another node fails."
 	case r.State == Degraded:

@@ -88,6 +88,7 @@ func missing(c *cluster) (out []Problem) {
 		default:
 			p.Remedy = fmt.Sprintf("Its replacement, %s (%s), is joining. Wait until it votes.", next.title(), next.GetNodeId())
 		}
+		p.Remedy = c.keepData(n.GetNodeId()) + p.Remedy
 		out = append(out, p)
 	}
 	return out
@@ -201,7 +202,7 @@ func strangers(c *cluster) (out []Problem) {
 			}
 			out = append(out, Problem{
 				Notice, c.find(s.GetNodeId()).title(), text,
-				"A new node becomes a member once it has fetched the chain. A node that was removed can join again with an empty data directory.",
+				c.keepData(s.GetNodeId()) + "A new node becomes a member once it has fetched the chain. A node that was removed can join again with an empty data directory.",
 			})
 		}
 	}

@@ -33,7 +33,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The leader does not reach {{ $value }} of the voters.
-          description: Start or replace them before another one fails. `exonode status` names them.
+          description: Start or replace them before another one fails. `exonode status` names them, and says if their disks must be kept.
 
       - alert: ExonodeNodeCutOff
         expr: exonode_raft_heartbeat_age_seconds{job="exonode"} > 10
@@ -112,8 +112,15 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: An object in the archive is missing or changed. It may be the only copy of its entries.
-          description: Restore the object that `exonode status` names.
+          summary: An object in the archive is missing or changed, so eviction has stopped.
+          description: Keep every node's disk, which may have the last copy. `exonode status` names the entries, and how to refill the archive.
+
+      - alert: ExonodeArchiveShared
+        expr: max by (job) (exonode_archive_problem{job="exonode", kind="history"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: Another history of the chain uses the archive, so archiving, erasure and eviction have stopped.
+          description: Keep every node's disk. Stop the copy of the cluster, and run `exonode cluster take-archive` on the real one.
 
       - alert: ExonodeArchiveErasureBlocked
         expr: max by (job) (exonode_archive_problem{job="exonode", kind="erasure"}) == 1

@@ -124,6 +124,7 @@ tests:
       - {series: 'exonode_archive_problem{job="exonode", instance="a", kind="object"}', values: 0x4 1x75}
       - {series: 'exonode_archive_problem{job="exonode", instance="a", kind="erasure"}', values: 0x4 1x75}
       - {series: 'exonode_archive_problem{job="exonode", instance="a", kind="owner"}', values: 0x4 1x75}
+      - {series: 'exonode_archive_problem{job="exonode", instance="b", kind="history"}', values: 0x4 1x75}
       - {series: 'exonode_compression_failing{job="exonode", instance="a"}', values: 0x4 1x75}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 2m, exp_samples: []}
@@ -132,6 +133,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="ExonodeArchiveUnavailable"}', value: 1}
           - {labels: '{alertname="ExonodeArchiveDamaged"}', value: 1}
+          - {labels: '{alertname="ExonodeArchiveShared"}', value: 1}
           - {labels: '{alertname="ExonodeArchiveErasureBlocked"}', value: 1}
           - {labels: '{alertname="ExonodeArchiveNotOwned"}', value: 1}
           - {labels: '{alertname="ExonodeCompressionFailing"}', value: 1}

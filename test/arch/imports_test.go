@@ -84,7 +84,7 @@ var may = map[string][]string{
 	"node/signing":      {"chain", "internal/durable"},
 	"node/tokenuse":     {"node/shared", "internal/nodeapi"},
 	"node/webhook":      {"node/shared", "chain", "internal/backoff", "internal/reread", "internal/wording"},
-	"server":            {"internal/calls", "internal/intake", "internal/nodeapi", "internal/conns", "internal/framed", "internal/httpgzip", "internal/latency", "internal/logdedup", "internal/wording"},
+	"server":            {"api/health", "internal/calls", "internal/intake", "internal/nodeapi", "internal/conns", "internal/framed", "internal/httpgzip", "internal/latency", "internal/logdedup", "internal/wording"},
 	"internal/calls":    {"api", "fsm"},
 	"internal/nodeapi":  {"api", "fsm"},
 	"internal/verifier": {"fsm", "internal/outfile"},
@@ -100,14 +100,16 @@ var may = map[string][]string{
 	"outbox":            {"internal/durable"},
 
 	// Formats and rules
-	"api/mapping":      {"internal/logtime", "internal/yamldoc"},
-	"internal/intake":  {"api/mapping"},
-	"internal/framed":  {"api"},
-	"internal/logtime": {"api"},
-	"api":              {"internal/wording", "chain", "internal/diskspace", "internal/plaintext"},
-	"gates":            {"chain", "catalog", "internal/codec", "internal/yamldoc"},
-	"chain":            {"internal/eddsa", "internal/lanes", "internal/plural"},
-	"catalog":          nil,
+	"api/health":        {"internal/lastcopy"},
+	"internal/lastcopy": {"api"},
+	"api/mapping":       {"internal/logtime", "internal/yamldoc"},
+	"internal/intake":   {"api/mapping"},
+	"internal/framed":   {"api"},
+	"internal/logtime":  {"api"},
+	"api":               {"internal/wording", "chain", "internal/diskspace", "internal/plaintext"},
+	"gates":             {"chain", "catalog", "internal/codec", "internal/yamldoc"},
+	"chain":             {"internal/eddsa", "internal/lanes", "internal/plural"},
+	"catalog":           nil,
 
 	"catalog/internal/gen": nil,
 

@@ -5,7 +5,7 @@ import { number, plural } from "../format.js";
 
 /**
  * @typedef {{entries: number, bytes: number}} Tier
- * @typedef {{location: string, entries: number, bytes: number, problems?: unknown[]}} Archive
+ * @typedef {{location: string, entries: number, bytes: number, problems?: {kind: string}[]}} Archive
  * @typedef {{bytes_per_day: number, days: number}} Growth
  * @typedef {{plain: Tier, compressed: Tier, archived: Tier, index_bytes: number, raft_bytes: number, growth?: Growth, archive?: Archive}} Usage
  * @typedef {{disk_free_bytes: number, disk_size_bytes: number, disk_full_seconds?: number, usage?: Usage}} Disk
@@ -22,7 +22,14 @@ export function disks(nodes) {
 		known.map(({ name, disk, usage }) => h("li", null, h("b", null, visible(name)), used(usage, most), h("div", null, left(disk), h("small", null, growth(usage.growth))))),
 		archives.length > 0 && h("li", null, h("b", null, "Archive"),
 			h("div", null, `${plural(archives[0].entries, "entry")} in ${size(archives[0].bytes)}`, h("small", null, visible(archives[0].location))),
-			archives.some((a) => a.problems) ? h("div", { class: "alarm" }, "needs attention") : h("div", null, "no known problem"))));
+			archiveState(archives.flatMap((a) => a.problems ?? [])))));
+}
+
+/** @param {{kind: string}[]} problems */
+function archiveState(problems) {
+	if (problems.length === 0) return h("div", null, "no known problem");
+	const disagrees = problems.some((p) => p.kind === "object" || p.kind === "history");
+	return h("div", { class: "alarm" }, disagrees ? "disagrees with the chain; eviction has stopped" : "needs attention");
 }
 
 /** @param {Usage} u @returns {[string, number][]} */

@@ -182,7 +182,10 @@ node at --addr. If the policy requires approval, as in production, the command p
 number of a request. The node leaves once that request is approved.
 
 Afterwards, delete the node's data directory, because it contains the log's signing key.
-The machine can then join as a new node.`,
+The machine can then join as a new node.
+
+The command refuses if the archive disagrees with the chain, and the node may have the last
+copy of some entries.`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: a.CompleteOnline(cli.NodeWords),
 		RunE: a.Online(func(ctx context.Context, c *client.Client, args []string) error {
@@ -220,6 +223,9 @@ usually takes seconds, during which "exonode status" shows the node as "removing
 checkpoints have stalled, the cluster removes a dead voter without this wait. So don't
 remove a dead voter that may come back: the cluster may need its signature for later
 checkpoints.
+
+While the archive disagrees with the chain, a node may have the last copy of some entries.
+The command then refuses a node that answers. If you remove one that doesn't, keep its disk.
 
 The disk of a removed voter still contains the log's signing key. Destroy the disk, or run
 "exonode cluster rotate-log-key" after the removal.`,

@@ -37,6 +37,8 @@ node.
 With --to-stop, the command checks instead that the other voters would keep a quorum
 without this node. This check also passes if waiting wouldn't help. That is the case if
 the quorum is already lost, or if it needs every voter, as in a cluster of two.
+It fails, even with --wait, if the archive disagrees with the chain and the node may have
+the last copy of some entries. You can still restart the node, but keep its disk.
 
 The command needs no token. For a loopback address without --tls-ca, it finds out whether
 the node uses TLS, and accepts any certificate.`,

@@ -1,0 +1,107 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/internal/lastcopy"
+)
+
+// fault is a range of entries that the archive doesn't supply.
+type fault struct {
+	first, last uint64
+	erased      bool
+	// holders names the nodes that have the entries on their disks.
+	holders string
+}
+
+// faults merges the faults that the nodes report, in order.
+func (c *cluster) faults() (out []fault) {
+	reports := make([]*api.StorageStatus, len(c.stores))
+	own := make([][]api.ArchiveFault, len(c.stores))
+	for i, s := range c.stores {
+		if reports[i] = api.StorageFromProto(s.StorageStatus); s.GetUsage().GetArchive() != nil {
+			own[i] = reports[i].Usage.Archive.Faults
+		}
+	}
+	all := slices.Concat(own...)
+	slices.SortStableFunc(all, func(a, b api.ArchiveFault) int { return cmp.Compare(a.First, b.First) })
+	for _, f := range all {
+		var holders []string
+		for i, s := range c.stores {
+			covers := func(g api.ArchiveFault) bool { return g.Local && g.First <= f.First && f.Last <= g.Last }
+			if lastcopy.HasFirst(reports[i], f.Last+1) || slices.ContainsFunc(own[i], covers) {
+				holders = append(holders, s.title)
+			}
+		}
+		next := fault{f.First, f.Last, f.Erased, strings.Join(holders, ", ")}
+		if i := len(out) - 1; i >= 0 && next.first <= out[i].last+1 && next.erased == out[i].erased && next.holders == out[i].holders {
+			out[i].last = max(out[i].last, next.last)
+		} else {
+			out = append(out, next)
+		}
+	}
+	return out
+}
+
+// faultsShown is the number of ranges that a problem names.
+const faultsShown = 5
+
+// describeFaults returns a clause that names the entries, or "".
+func describeFaults(faults []fault) string {
+	var text string
+	for _, f := range faults[:min(len(faults), faultsShown)] {
+		what, where := "entries", "on the disk of "+f.holders
+		if f.erased {
+			what = "some payloads of entries"
+		}
+		if f.holders == "" {
+			where = "not known to be on any node"
+		}
+		text += fmt.Sprintf("; %s %d to %d are affected, and are %s", what, f.first, f.last, where)
+	}
+	if more := len(faults) - faultsShown; more > 0 {
+		text += fmt.Sprintf("; `exonode status -o json` lists further ranges (%d)", more)
+	}
+	return text
+}
+
+// faultRemedy names the way out of each state that the faults are in. Older builds report no faults.
+func faultRemedy(faults []fault) string {
+	has := func(test func(fault) bool) bool { return slices.ContainsFunc(faults, test) }
+	steps := []string{"Check that the share is mounted, and that no lifecycle rule or other program changes the objects."}
+	if has(func(f fault) bool { return f.erased }) {
+		steps = append(steps, "If the missing payloads were redacted before a recovery or on a copy of this cluster, and should stay erased, "+
+			"repeat the redaction (`exonode redact`). Otherwise, put them back (`exonode cluster refill-archive --restore-erased`).")
+	}
+	if has(func(f fault) bool { return !f.erased && f.holders != "" }) {
+		steps = append(steps, "Upload the entries that nodes still have (`exonode cluster refill-archive`).")
+	}
+	if len(faults) == 0 || has(func(f fault) bool { return f.holders == "" }) {
+		steps = append(steps, "If no node has the entries, restore the objects' old versions, or use a backup "+
+			"(`exonode cluster refill-archive --from BACKUP`). If no copy is left, record the loss (`exonode cluster record-loss`).")
+	}
+	return strings.Join(steps, " ")
+}
+
+// atRisk reports whether a node may have the last copy of an entry.
+func (c *cluster) atRisk(id string) bool {
+	var members []lastcopy.Member
+	for _, s := range c.stores {
+		if n := c.find(s.id); n.member() {
+			members = append(members, lastcopy.Member{ID: s.id, Storage: api.StorageFromProto(s.StorageStatus), Leaving: n.GetRemoving()})
+		}
+	}
+	return lastcopy.AtRisk(members, id)
+}
+
+// keepData returns a sentence that must precede any advice to replace or wipe a node, or "".
+func (c *cluster) keepData(id string) string {
+	if !c.atRisk(id) {
+		return ""
+	}
+	return "Keep its old data directory while the archive disagrees with the chain: it may have the last copy of some entries. "
+}

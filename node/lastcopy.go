@@ -1,0 +1,58 @@
+package node
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/lastcopy"
+	"github.com/exonode/exonode/internal/wait"
+)
+
+// mayHaveLastCopy asks all members, and reports whether a node is lastcopy.AtRisk, and whether it has answered.
+func (n *network) mayHaveLastCopy(ctx context.Context, nodeID string) (atRisk, answers bool) {
+	ctx, cancel := context.WithTimeout(ctx, askFor)
+	defer cancel()
+	servers := n.members.configuration().Servers
+	members := make([]lastcopy.Member, len(servers))
+	var wg sync.WaitGroup
+	for i, server := range servers {
+		m := &members[i]
+		m.ID = fsm.NodeID(string(server.ID))
+		m.Leaving = n.members.removed(m.ID)
+		wg.Go(func() {
+			if s, err := n.stats(ctx, m.ID, struct{}{}); err == nil {
+				m.Storage = s.Storage
+			}
+		})
+	}
+	wg.Wait()
+	for _, m := range members {
+		answers = answers || m.ID == nodeID && m.Storage != nil
+	}
+	return lastcopy.AtRisk(members, nodeID), answers
+}
+
+// asideEvery is the interval at which a node checks whether it may delete the state that it has set aside.
+const asideEvery = 10 * time.Second
+
+// needsAside reports whether this node has set aside a previous state that may have the last copy of an entry.
+func (n *network) needsAside(ctx context.Context) bool {
+	if !n.board.State().Rejoining {
+		return false
+	}
+	atRisk, _ := n.mayHaveLastCopy(ctx, "")
+	return atRisk
+}
+
+// dropAsideLater deletes that state once the cluster can spare it.
+func (n *network) dropAsideLater(ctx context.Context) error {
+	n.log.Warn("keeping the state that was set aside for now", "reason", lastcopy.Reason)
+	for wait.For(ctx, asideEvery) {
+		if !n.needsAside(ctx) && ctx.Err() == nil {
+			return n.store.dir.DropAside(ctx)
+		}
+	}
+	return nil
+}
