@@ -52,37 +52,45 @@ const faultsShown = 5
 
 // describeFaults returns a clause that names the entries, or "".
 func describeFaults(faults []fault) string {
-	var text string
+	var parts []string
 	for _, f := range faults[:min(len(faults), faultsShown)] {
-		what, where := "entries", "on the disk of "+f.holders
+		text := fmt.Sprintf("entries %d to %d", f.first, f.last)
+		if f.first == f.last {
+			text = fmt.Sprint("entry ", f.first)
+		}
 		if f.erased {
-			what = "some payloads of entries"
+			text = "erased payloads in " + text
 		}
-		if f.holders == "" {
-			where = "not known to be on any node"
-		}
-		text += fmt.Sprintf("; %s %d to %d are affected, and are %s", what, f.first, f.last, where)
+		parts = append(parts, fmt.Sprintf("%s (%s)", text, cmp.Or(f.holders, "no node")))
 	}
 	if more := len(faults) - faultsShown; more > 0 {
-		text += fmt.Sprintf("; `exonode status -o json` lists further ranges (%d)", more)
+		parts = append(parts, fmt.Sprintf("and %d more in `exonode status -o json`", more))
 	}
-	return text
+	if parts == nil {
+		return ""
+	}
+	return "; affected, with the nodes known to have a copy: " + strings.Join(parts, ", ")
 }
 
 // faultRemedy names the way out of each state that the faults are in. Older builds report no faults.
 func faultRemedy(faults []fault) string {
 	has := func(test func(fault) bool) bool { return slices.ContainsFunc(faults, test) }
-	steps := []string{"Check that the share is mounted, and that no lifecycle rule or other program changes the objects."}
-	if has(func(f fault) bool { return f.erased }) {
-		steps = append(steps, "If the missing payloads were redacted before a recovery or on a copy of this cluster, and should stay erased, "+
-			"repeat the redaction (`exonode redact`). Otherwise, put them back (`exonode cluster refill-archive --restore-erased`).")
+	var steps []string
+	if len(faults) == 0 || has(func(f fault) bool { return !f.erased }) {
+		steps = append(steps, "Check that the share is mounted, and that no lifecycle rule or other program changes the objects.")
 	}
 	if has(func(f fault) bool { return !f.erased && f.holders != "" }) {
 		steps = append(steps, "Upload the entries that nodes still have (`exonode cluster refill-archive`).")
 	}
+	refill := "exonode cluster refill-archive"
+	if has(func(f fault) bool { return f.erased }) {
+		refill += " --restore-erased"
+		steps = append(steps, "If the erased payloads were redacted before a recovery or on a copy of this cluster, and should stay erased, "+
+			"repeat the redaction (`exonode redact`). Otherwise, put them back (`"+refill+"`).")
+	}
 	if len(faults) == 0 || has(func(f fault) bool { return f.holders == "" }) {
-		steps = append(steps, "If no node has the entries, restore the objects' old versions, or use a backup "+
-			"(`exonode cluster refill-archive --from BACKUP`). If no copy is left, record the loss (`exonode cluster record-loss`).")
+		steps = append(steps, "If no node has a copy, restore the objects' old versions, or use a backup "+
+			"(`"+refill+" --from BACKUP`). If no copy is left, record the loss with `exonode cluster record-loss`.")
 	}
 	return strings.Join(steps, " ")
 }

@@ -4,11 +4,14 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 )
 
-// TestDisagreement checks what the report says, and doesn't say, in each state. Node A reports for all.
+// TestDisagreement checks what the report says, and doesn't say, in each state. Node A reports for all. B does so later,
+// but has an older build.
 func TestDisagreement(t *testing.T) {
 	node := func(evicted uint64, kind, text string, faults ...api.ArchiveFault) *api.StorageStatus {
 		a := &api.ArchiveStatus{Faults: faults}
@@ -29,20 +32,20 @@ func TestDisagreement(t *testing.T) {
 	}{
 		"ranges are merged": {
 			[3]*api.StorageStatus{faulty(first, second), faulty(second), quiet},
-			[]string{risk, "eviction has stopped", "why; entries 0 to 19 are affected, and are not known to be on any node\n", "--from BACKUP", "record-loss"},
+			[]string{risk, "eviction has stopped", "copy: entries 0 to 19 (no node)\n", "--from BACKUP", "record-loss"},
 			[]string{"--restore-erased"},
 		},
 		"one node has a range": {
 			[3]*api.StorageStatus{faulty(first, second), faulty(api.ArchiveFault{First: 10, Last: 19, Local: true}), quiet},
-			[]string{risk, "0 to 9 are affected, and are not known", "10 to 19 are affected, and are on the disk of nB\n", "refill-archive`"}, nil,
+			[]string{risk, "entries 0 to 9 (no node), entries 10 to 19 (nB)\n", "refill-archive`"}, nil,
 		},
 		"two nodes have everything": {
 			[3]*api.StorageStatus{faulty(first), whole, whole},
-			[]string{spare, "on the disk of nB, nC", "refill-archive`"}, []string{"record-loss"},
+			[]string{spare, "(nB, nC)", "refill-archive`"}, []string{"record-loss"},
 		},
 		"payloads are erased": {
 			[3]*api.StorageStatus{faulty(api.ArchiveFault{Last: 9, Erased: true}), whole, quiet},
-			[]string{risk, "some payloads of entries 0 to 9", "exonode redact", "--restore-erased"}, []string{"refill-archive`"},
+			[]string{risk, "erased payloads in entries 0 to 9", "exonode redact", "--restore-erased"}, []string{"refill-archive`"},
 		},
 		"an older build": {[3]*api.StorageStatus{quiet, faulty(), quiet}, []string{risk, "refill-archive --from", "record-loss"}, nil},
 		"a node is down": {[3]*api.StorageStatus{faulty(first), quiet, nil}, []string{risk, "Keep its old data directory"}, nil},
@@ -63,6 +66,11 @@ func TestDisagreement(t *testing.T) {
 		got := Judge([]Answer{said("A", "A", reaches, "ABC", func(s *exonodev1.StatusResponse) {
 			for i, m := range s.Members {
 				m.Storage = api.StorageToProto(test.nodes[i])
+			}
+		}), said("B", "A", reaches, "ABC", func(s *exonodev1.StatusResponse) {
+			for i, m := range s.Members[:2] {
+				m.Storage = api.StorageToProto(test.nodes[i])
+				m.Storage.At, m.Storage.Usage.Archive.Faults = &timestamppb.Timestamp{Seconds: 1}, nil
 			}
 		})})
 		text := got.Summary

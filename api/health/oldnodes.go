@@ -2,8 +2,10 @@ package health
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 )
 
@@ -12,6 +14,14 @@ var oldIncompatible = regexp.MustCompile(`^node (\S+) runs an incompatible build
 // archiveText returns a problem's text. Nodes of release a88cfd9c advise deleting objects that may be the only copy.
 func archiveText(p *exonodev1.ArchiveProblem) string {
 	return strings.TrimSuffix(p.GetText(), ": move or delete it, and its .headers")
+}
+
+// lacksFaults reports whether a status has a wrong object without its faults. Nodes of release a88cfd9c drop those when
+// they pass on another node's status.
+func lacksFaults(s *exonodev1.StorageStatus) bool {
+	a := s.GetUsage().GetArchive()
+	isObject := func(p *exonodev1.ArchiveProblem) bool { return p.GetKind() == api.ArchiveObject }
+	return len(a.GetFaults()) == 0 && slices.ContainsFunc(a.GetProblems(), isObject)
 }
 
 // warningParts returns why the builds of a node's peers are incompatible, by node ID, and the rest of its warning.

@@ -39,6 +39,10 @@ func stores(answers []Answer) (out []store) {
 		switch i := slices.IndexFunc(out, func(known store) bool { return known.id == id }); {
 		case i < 0:
 			out = append(out, store{StorageStatus: s, id: id})
+		case lacksFaults(s) != lacksFaults(out[i].StorageStatus):
+			if !lacksFaults(s) {
+				out[i].StorageStatus = s
+			}
 		case s.GetAt().AsTime().After(out[i].GetAt().AsTime()):
 			out[i].StorageStatus = s
 		}

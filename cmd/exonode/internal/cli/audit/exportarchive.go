@@ -96,7 +96,7 @@ func exportArchive(ctx context.Context, a *cli.App, f *archiveFlags, t *cli.Targ
 	err = outfile.Write(ctx, x.File, 0o600, func(file *os.File) error {
 		x.file = file
 		if err := x.addFirst(ctx, a, t, h.From); err != nil {
-			return fmt.Errorf("the archive lacks the entries before %d, so their hashes must come from a node (--addr or --data-dir): %w", h.From, err)
+			return fmt.Errorf("the archive lacks the entries before %d, so their hashes must come from a node (--addr or --data-dir): %v", h.From, err)
 		}
 		if err := h.Each(x.To, x.add); err != nil {
 			return err
