@@ -28,6 +28,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
@@ -237,15 +238,15 @@ type hangingNode struct {
 const (
 	evictedSecret = "00112233445566778899aabbccddeeff"
 	evictedPolicy = `environment: development
-protect: [{what: agent.tool, if: "has(risky)", by: sre, approvals: 3}]
+protect: [{what: agent.tool, if: "has(risky)", by: sre, approvals: 3}, {what: test.ask, by: sre}]
 teams: {sre: [ann, bob, cat]}
 read_logging: [default]
 `
 )
 
-// evictedNode returns a node that has evicted an EVENT, a REDACTION, a PENDING call with one approval, permits, an
-// emergency, a token, a checkpoint and two policies. A second APPROVAL is on its disk, and ends the first
-// message of a watch from BATCH. Its cache is empty, and its archive hangs.
+// evictedNode returns a node that has evicted an EVENT, a REDACTION, a PENDING call with one approval, an event that has
+// ASKED for approval, permits, an emergency, a token, a checkpoint and two policies. A second APPROVAL is on its
+// disk, and ends the first message of a watch from BATCH. Its cache is empty, and its archive hangs.
 func evictedNode(t *testing.T) *hangingNode {
 	policy, err := policyfile.Parse([]byte(evictedPolicy))
 	if err != nil {
@@ -344,6 +345,18 @@ func evictedNode(t *testing.T) *hangingNode {
 	}
 	name("PENDING", do("root", "POST /v1/permits", fmt.Sprintf(call, "risky"))["sequence"])
 	approve("ann")
+	asks := event("asks", 0)
+	asks.Kind, asks.Payload = "test.ask", []byte("{}")
+	pending, err := n.Submit(t.Context(), root, []chain.Event{asks})
+	if err != nil {
+		t.Fatal(err)
+	}
+	acks, err := pending.Wait(t.Context())
+	if err != nil || api.CodeOf(acks[0].Err) != api.Escalated {
+		t.Fatal(err, acks)
+	}
+	name("ASKED", api.AsError(acks[0].Err).Sequence)
+	do("root", "GovernanceService/Withdraw", `{"sequence":ASKED,"reason":"test"}`)
 	do("root", "GovernanceService/DeclareEmergency",
 		`{"reason":"test","event":{"source":"s","id":"e","kind":"agent.tool","salt":`+someBytes+`}}`)
 	do("root", "LedgerService/GetCheckpoint", `{"minSize":PENDING}`)

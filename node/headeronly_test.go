@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/gates/policyfile"
 )
 
-// TestRedactionNeedsOnlyHeader redacts an event and a call after the archive has lost all payloads.
+// TestRedactionNeedsOnlyHeader redacts an event, a call and a request after the archive has lost all payloads.
 func TestRedactionNeedsOnlyHeader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -39,8 +39,9 @@ func TestRedactionNeedsOnlyHeader(t *testing.T) {
 		}
 		want(http.StatusServiceUnavailable, "from the archive", "LedgerService/Get", `{"sequence":EVENT}`)
 		// While any hold is in force, voters read a redaction's target before they cosign.
-		want(http.StatusOK, "", "RedactionService/AddHold", `{"hold":{"id":"h","source":"other","reason":"test"}}`)
-		for target, kind := range map[string]string{"EVENT": event("s", 0).Kind, "PENDING": catalog.KindGovernanceCall} {
+		want(http.StatusOK, "", "RedactionService/AddHold", `{"hold":{"id":"h","from":"2100-01-01T00:00:00Z","reason":"test"}}`)
+		kinds := map[string]string{"EVENT": event("s", 0).Kind, "PENDING": catalog.KindGovernanceCall, "ASKED": catalog.KindGovernanceEscalate}
+		for target, kind := range kinds {
 			var answer struct {
 				Redactions []struct {
 					Target uint64 `json:",string"`

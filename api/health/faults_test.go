@@ -32,7 +32,7 @@ func TestDisagreement(t *testing.T) {
 	}{
 		"ranges are merged": {
 			[3]*api.StorageStatus{faulty(first, second), faulty(second), quiet},
-			[]string{risk, "eviction has stopped", "copy: entries 0 to 19 (no node)\n", "--from BACKUP", "record-loss"},
+			[]string{risk, "an object in the archive is missing or changed, so eviction has stopped", "copy: entries 0 to 19 (no node)\n", "--from BACKUP", "record-loss"},
 			[]string{"--restore-erased"},
 		},
 		"one node has a range": {
@@ -51,7 +51,7 @@ func TestDisagreement(t *testing.T) {
 		"a node is down": {[3]*api.StorageStatus{faulty(first), quiet, nil}, []string{risk, "Keep its old data directory"}, nil},
 		"another history": {
 			[3]*api.StorageStatus{node(50, api.ArchiveHistory, "why"), quiet, quiet},
-			[]string{risk, "eviction has stopped", "its own copy", "take-archive", "export --archive"}, nil,
+			[]string{risk, "another history of this chain uses the archive", "eviction has stopped", "its own copy", "take-archive", "export --archive"}, nil,
 		},
 		"an outage": {[3]*api.StorageStatus{node(50, api.ArchiveUnavailable, "why"), quiet, quiet}, []string{spare}, []string{"eviction"}},
 		"foreign objects": {

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/internal/bucket"
@@ -77,7 +75,7 @@ func OpenHistory(ctx context.Context, b Bucket, object string, limit uint64) (*H
 		return nil, err
 	}
 	h := &History{bucket: b, reader: NewReader(b.Bucket), checkpoints: listing.Checkpoints}
-	h.files = segments.OpenWith(vfs.NewMem(), "", h.reader, nil)
+	h.files = segments.OpenWith(nil, "", h.reader, nil) // it has no local files
 	context.AfterFunc(ctx, h.reader.Close)
 	name, _, _ := strings.Cut(path.Base(object), ".")
 	var starts []*Pack
