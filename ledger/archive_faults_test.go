@@ -86,10 +86,14 @@ func TestFailedCheckStopsEviction(t *testing.T) {
 			m = m.join(m.bucket)
 			m.expect("object: "+object, 607, erasing)
 
+			// Voters that replay the chain make no checkpoint final until the payloads are back.
 			m.bucket.tags = nil
+			m.hold()
+			m.archiver.Finalize = func(context.Context, uint64) error { return errors.New("the replay waits") }
 			if result := m.refill(m.unredacted, false); result.Entries != 607 || result.Failure != nil || len(result.Faults) > 0 {
 				t.Errorf("the refill gave %+v", result)
 			}
+			m.archiver.Finalize = nil
 			m.expect("", 1500, false)
 			m.readsAll()
 			m.hasRightObjects()

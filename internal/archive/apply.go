@@ -120,7 +120,7 @@ func (r *round) put(ctx context.Context, d *segments.Draft, p *pack, part segmen
 	object, lock, write := &p.Payloads, time.Time{}, r.write
 	if part == segments.Header {
 		object, lock = &p.Headers, r.lockUntil()
-	} else if p.Payloads.Name != "" {
+	} else if p.state == surplus { // a repair must not wait for a checkpoint, whose voters may need the payloads first
 		write = r.erase
 	}
 	err := d.Send(part, func(content io.Reader, size int64) error {

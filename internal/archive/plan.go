@@ -230,8 +230,7 @@ func (s *snapshot) problem(p *pack, next actionKind) (kind ProblemKind, err erro
 	case !s.owns() || s.foreign != nil:
 	case p.state == foreign, p.state == ahead && s.leads:
 		return Unerased, fmt.Errorf("%s belongs to a history that this cluster has left, so redactions and sweeps don't reach it; "+
-			"it may be the only copy of its entries, so export them (`exonode export --archive %s --object %[1]s`), and then move it and its .headers somewhere safe",
-			p.Object(segments.Envelope), s.location)
+			"it may be the only copy of its entries, so export them, and then move it and its .headers somewhere safe", p.Object(segments.Envelope))
 	case p.state == headersLost && !s.erased(p):
 		return Unerased, fmt.Errorf("%s can't be rewritten without its lost headers: move it out of the archive", p.Object(segments.Envelope))
 	case failure != nil && !errors.Is(failure, errVersionsRemain):

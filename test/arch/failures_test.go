@@ -14,6 +14,7 @@ var failureTests = map[string]struct{ file, name string }{
 	"the node must stop": {"test/e2e/failures_test.go", "TestFailingDisk"},
 	"newer_data":         {"test/e2e/upgrade_test.go", "TestRollingUpgrade"},
 	"retired_key":        {"test/e2e/nodekey_test.go", "TestNodeKeyRotation"},
+	"archive_ahead":      {"test/e2e/disagreement_test.go", "TestSoleVoterGoesBack"},
 	"older_epoch":        {"test/e2e/recover_test.go", "TestRecover"},
 	"corrupt":            {"test/e2e/failures_test.go", "TestDamagedLedger"},
 	"fork":               {"test/e2e/equivocate_test.go", "TestEquivocation"},

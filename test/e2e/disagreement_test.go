@@ -110,7 +110,7 @@ func TestSoleVoterGoesBack(t *testing.T) {
 	c.copyData("snapshot", "n1")
 	for range 2 { // a refused start adds nothing to the chain
 		must(t, c.Start("n1"))
-		c.ends("n1", 1, "the archive knows more than this node", "exonode cluster recover")
+		c.ends("n1", 1, "archive_ahead", "the archive knows more than this node", "exonode cluster recover")
 	}
 
 	c.recovers(0, "--data-dir", c.DataDir("n1"), "--reason", "went back", "--yes")
