@@ -40,8 +40,12 @@ type Bucket interface {
 	Stat(ctx context.Context, name string) (Object, error)
 	// List yields the objects whose names start with prefix and sort after the given one, at any depth, in order. It
 	// stops after an error. A store is asked for PageSize objects at a time, and only once they are needed.
+	//
+	// SeaweedFS sorts each folder by itself. So after must not name a folder, and no name should begin with that of a
+	// folder beside it.
 	List(ctx context.Context, prefix, after string) iter.Seq2[Object, error]
-	// OldVersions counts the versions of an object other than the current one.
+	// OldVersions counts the versions of an object other than the current one. It fails unless the store has shown
+	// how many there are.
 	OldVersions(ctx context.Context, name string) (int, error)
 	// DropOldVersions deletes those versions, and never the current one. It refuses if the object has been
 	// deleted, since the old versions are then its only copies. Don't Put the same object meanwhile.

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -22,6 +23,8 @@ var errNoCredentials = errors.New("no credentials for S3: set AWS_ACCESS_KEY_ID 
 // credentials.Credentials serialises the calls.
 type keyring struct {
 	current credentials.Provider
+	// last has the credentials that were found last, so that errors can leave them out. It is nil if none were ever found.
+	last atomic.Pointer[credentials.Value]
 }
 
 // IsExpired is always true for keys from a file, so each request rereads the file.
@@ -39,6 +42,7 @@ func (k *keyring) RetrieveWithCredContext(cc *credentials.CredContext) (credenti
 			return v, errNoKeys
 		} else if err == nil {
 			k.current = p
+			k.last.Store(&v)
 		}
 		return v, err
 	}

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,6 +28,8 @@ var (
 	locking         = operation{"write and lock", "s3:PutObject, s3:PutObjectRetention and s3:GetBucketObjectLockConfiguration"}
 	listingVersions = operation{"list the versions of", "s3:ListBucketVersions"}
 	dropping        = operation{"delete old versions of", "s3:DeleteObjectVersion, and on MinIO s3:DeleteObject"}
+	deleting        = operation{"delete", "s3:DeleteObjectVersion or s3:DeleteObject"}
+	readingRules    = operation{"read the lifecycle rules of", "s3:GetLifecycleConfiguration"}
 )
 
 // explain adds the object, the cause and the remedy to an error. It returns nil for nil.
@@ -34,7 +38,8 @@ func (s *S3) explain(op operation, name string, err error) error {
 		return nil
 	}
 	if answer, ok := errors.AsType[minio.ErrorResponse](err); ok {
-		err = s.refusal(op, answer)
+		hint, is := s.hint(op, answer)
+		err = s.advise(answer, hint, is)
 	} else if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		err = fmt.Errorf("%w: set AWS_CA_BUNDLE to the file with the certificate of the server's authority", withoutURL(err))
 	} else if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -42,7 +47,8 @@ func (s *S3) explain(op operation, name string, err error) error {
 	} else if _, ok := errors.AsType[*net.OpError](err); ok {
 		err = fmt.Errorf("%w: check the endpoint %s, the server and the network", withoutURL(err), s.endpoint)
 	}
-	return fmt.Errorf("%s s3://%s/%s%s: %w", op.verb, s.bucket, s.prefix, name, err)
+	// The library's own errors can quote an answer at any length.
+	return fmt.Errorf("%s s3://%s/%s%s: %.2000w", op.verb, s.bucket, s.prefix, name, err)
 }
 
 func withoutURL(err error) error {
@@ -52,34 +58,77 @@ func withoutURL(err error) error {
 	return err
 }
 
-// refusal explains a server's error. It leaves out the server's message about credentials, which may quote them.
-func (s *S3) refusal(op operation, answer minio.ErrorResponse) error {
+// advise returns an error with the server's own reason, and then a hint if there is one. The error wraps is.
+func (s *S3) advise(refusal error, hint string, is error) error {
+	return likeFile{strings.TrimSuffix(fmt.Sprintf("the server at %s %s; %s", s.endpoint, s.symptom(refusal), hint), "; "), is}
+}
+
+// symptom says what the server did with a request.
+func (s *S3) symptom(err error) string {
+	answer, ok := errors.AsType[minio.ErrorResponse](err)
+	if !ok {
+		return fmt.Sprintf("didn't answer (%s)", s.quote(withoutURL(err).Error(), 200))
+	}
+	text := fmt.Sprintf("answered %s (status %d)", s.quote(answer.Code, 80), answer.StatusCode)
+	if answer.Message != "" {
+		text += ": " + s.quote(answer.Message, 600) // Amazon names the principal, the action and the resource before the cause
+	}
+	return text
+}
+
+var word = regexp.MustCompile(`[^\s"'<>,]+`)
+
+// quote makes a server's text harmless, and cuts it off at a length. A server or proxy may repeat the request, so quote
+// leaves out each word with a signature or with the beginning of a credential.
+func (s *S3) quote(text string, length int) string {
+	secrets := []string{"Signature="}
+	if v := s.keys.last.Load(); v != nil {
+		secrets = append(secrets, v.AccessKeyID, v.SecretAccessKey, v.SessionToken)
+	}
+	return fmt.Sprintf("%.*q", length, word.ReplaceAllStringFunc(text, func(w string) string {
+		if slices.ContainsFunc(secrets, func(secret string) bool { return secret != "" && strings.Contains(w, secret[:min(len(secret), 16)]) }) {
+			return "[hidden]"
+		}
+		return w
+	}))
+}
+
+// hint returns the usual remedy for a server's error, and the error of a file that means the same, if there are any.
+func (s *S3) hint(op operation, answer minio.ErrorResponse) (string, error) {
 	switch code := answer.Code; {
 	case code == "NoSuchKey" || code == "NoSuchVersion":
-		return likeFile{"no such object", fs.ErrNotExist}
+		return "", fs.ErrNotExist
 	case code == "NoSuchBucket":
-		return fmt.Errorf("the server at %s has no bucket %q: create it, or correct the name or the endpoint", s.endpoint, s.bucket)
+		return fmt.Sprintf("it has no bucket %q: create it, or correct the name or the endpoint", s.bucket), nil
 	case code == "InvalidAccessKeyId" || code == "SignatureDoesNotMatch" || code == "Unauthorized" || strings.Contains(code, "Token"):
-		return fmt.Errorf("the server at %s rejects the credentials (%s): check that they are current, and meant for this server", s.endpoint, code)
+		return "check that the credentials are current, and meant for this server", nil
 	case code == "RequestTimeTooSkewed":
-		return errors.New("the clocks of this machine and the server differ too much: correct the wrong one")
+		return "check the clocks of this machine and the server", nil
 	case code == "AuthorizationHeaderMalformed" || code == "InvalidRegion" || answer.StatusCode == http.StatusMovedPermanently:
+		const remedy = "set AWS_REGION, or add ?region=NAME to the location; if you set an endpoint, it must be that region's"
 		if answer.Region != "" {
-			return fmt.Errorf("the bucket is in the region %s: set AWS_REGION, or add ?region=%[1]s to the location", answer.Region)
+			return fmt.Sprintf("the bucket is in the region %s: %s", s.quote(answer.Region, 40), remedy), nil
 		}
-		return fmt.Errorf("the server rejects the region (%s): set AWS_REGION, or add ?region=NAME to the location", code)
-	case strings.Contains(code, "Quota") || strings.Contains(code, "StorageFull") || answer.StatusCode == http.StatusInsufficientStorage:
-		return fmt.Errorf("the bucket is full (%s): free some space, or raise its quota", code)
+		return remedy, nil
+	case full(answer):
+		return "the bucket is full: free some space, or raise its quota", nil
 	case code == "InvalidObjectState":
-		return errors.New("the object is in a storage class that can't be read at once: restore it, and change the bucket's lifecycle rules")
+		return "restore the object from its storage class, and change the bucket's lifecycle rules", nil
 	case code == "AccessDenied":
-		return likeFile{"access denied: the credentials need " + op.needs, fs.ErrPermission}
+		return "check that the credentials have " + op.needs + ", and that no policy, encryption key or lock forbids the request", fs.ErrPermission
 	case answer.StatusCode == http.StatusPreconditionFailed:
-		return errors.New("the object was replaced while it was being read: try again")
-	case answer.StatusCode >= 500 && answer.StatusCode != http.StatusNotImplemented:
-		return fmt.Errorf("the server at %s failed with %.80q (status %d): try again, or check the server", s.endpoint, code, answer.StatusCode)
+		return "the object was replaced while it was being read: try again", nil
+	case busy(answer):
+		return "try again later, or check the server", nil
 	}
-	return fmt.Errorf("the server at %s answered %.80q: %.200q", s.endpoint, answer.Code, answer.Message)
+	return "", nil
+}
+
+func full(answer minio.ErrorResponse) bool {
+	if answer.StatusCode == http.StatusTooManyRequests { // that quota is one of requests
+		return false
+	}
+	return strings.Contains(answer.Code, "Quota") || strings.Contains(answer.Code, "StorageFull") || answer.StatusCode == http.StatusInsufficientStorage
 }
 
 // likeFile is an error that callers can test for as they do with files.
@@ -91,18 +140,20 @@ type likeFile struct {
 func (e likeFile) Error() string { return e.text }
 func (e likeFile) Unwrap() error { return e.is }
 
-// whyKept replaces the refusal to delete a version with its cause, if that is a lock.
+// whyKept adds the lock to the refusal to delete a version, if there is one.
 func (s *S3) whyKept(ctx context.Context, name, id string, refusal error) error {
+	locked := func(how string) error { return s.advise(refusal, "version "+s.quote(id, 80)+" is locked"+how, nil) }
+	const noDefault = ", and check that the bucket has no default retention"
 	hold, err := s.core.GetObjectLegalHold(ctx, s.bucket, s.prefix+name, minio.GetObjectLegalHoldOptions{VersionID: id})
 	if err == nil && hold != nil && *hold == minio.LegalHoldEnabled {
-		return fmt.Errorf("version %s is locked by a legal hold in the bucket: release that hold", id)
+		return locked(" by a legal hold in the bucket: release that hold")
 	}
 	_, until, err := s.core.GetObjectRetention(ctx, s.bucket, s.prefix+name, id)
 	if err == nil && until != nil && until.After(time.Now()) {
-		return fmt.Errorf("version %s is locked until %s: wait until then, and check that the bucket has no default retention", id, until.UTC().Format(time.RFC3339))
+		return locked(" until " + until.UTC().Format(time.RFC3339) + ": wait until then" + noDefault)
 	}
 	if text := strings.ToLower(refusal.Error()); strings.Contains(text, "object lock") || strings.Contains(text, "worm") {
-		return fmt.Errorf("version %s is locked: wait until its Object Lock ends, and check that the bucket has no default retention", id)
+		return locked(": wait until its Object Lock ends" + noDefault)
 	}
 	return refusal
 }

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"net/http"
 	"testing"
 	"time"
 
@@ -15,4 +16,18 @@ func SetStall(t *testing.T, d time.Duration) {
 	old := stall
 	stall = d
 	t.Cleanup(func() { stall = old })
+}
+
+// OpenWith is OpenS3 with a transport in place of the network.
+func OpenWith(t *testing.T, location string, transport http.RoundTripper) *S3 {
+	t.Helper()
+	at, err := parseLocation(location)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := connectWith(at, transport)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
 }

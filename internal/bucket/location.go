@@ -13,11 +13,12 @@ import (
 
 // location is a parsed s3:// location, completed from the environment.
 type location struct {
-	text     string // as the user wrote it
-	bucket   string
-	prefix   string // empty, or ends with a slash
-	endpoint *url.URL
-	region   string // empty if the server is to be asked
+	text       string // as the user wrote it
+	bucket     string
+	prefix     string // empty, or ends with a slash
+	endpoint   *url.URL
+	configured bool   // the user chose the endpoint
+	region     string // empty if the server is to be asked
 }
 
 // Locate returns the location of an object.
@@ -63,11 +64,12 @@ func parseLocation(text string) (location, error) {
 	if strings.HasPrefix(at.region, "cn-") {
 		aws = "https://s3." + at.region + ".amazonaws.com.cn"
 	}
-	u, err := url.Parse(cmp.Or(query.Get("endpoint"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), aws))
+	configured := cmp.Or(query.Get("endpoint"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"))
+	u, err := url.Parse(cmp.Or(configured, aws))
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil || u.RawQuery != "" || strings.Trim(u.Path, "/") != "" {
 		return location{}, fmt.Errorf("s3://%s: the endpoint (?endpoint=, AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL) must be "+
 			"https://HOST[:PORT] or http://HOST[:PORT], without credentials or a path", rest)
 	}
-	at.endpoint = u
+	at.endpoint, at.configured = u, configured != ""
 	return at, nil
 }

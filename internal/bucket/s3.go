@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"iter"
 	"net/http"
 	"path"
@@ -20,8 +19,10 @@ import (
 // forwarding need in place of file locks and open files.
 type S3 struct {
 	location
-	core     *minio.Core
-	lockable atomic.Bool // checkLockable has passed
+	core      *minio.Core
+	keys      *keyring
+	transport http.RoundTripper
+	lockable  atomic.Bool // checkLockable has passed
 }
 
 // OpenS3 is Open for a location that starts with s3://.
@@ -53,8 +54,13 @@ func connect(at location) (*S3, error) {
 	if err != nil {
 		return nil, err
 	}
+	return connectWith(at, transport)
+}
+
+func connectWith(at location, transport http.RoundTripper) (*S3, error) {
+	keys := &keyring{}
 	core, err := minio.NewCore(at.endpoint.Host, &minio.Options{
-		Creds:      credentials.New(&keyring{}),
+		Creds:      credentials.New(keys),
 		Secure:     at.endpoint.Scheme == "https",
 		Region:     at.region,
 		Transport:  transport,
@@ -63,7 +69,15 @@ func connect(at location) (*S3, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", at.text, err)
 	}
-	return &S3{location: at, core: core}, nil
+	if at.configured {
+		// The library replaces most of Amazon's hosts with the dual-stack host of the region. Only its setting for
+		// acceleration takes a host as it is, and changes nothing else. But that setting refuses buckets with dots.
+		core.SetS3EnableDualstack(strings.Contains(at.endpoint.Host, ".dualstack."))
+		if !strings.Contains(at.bucket, ".") {
+			core.SetS3TransferAccelerate(at.endpoint.Host)
+		}
+	}
+	return &S3{location: at, core: core, keys: keys, transport: transport}, nil
 }
 
 // String implements Bucket.
@@ -88,7 +102,12 @@ func (s *S3) get(ctx context.Context, name, tag string, offset, length int64) (i
 	} else if offset > 0 {
 		options.Set("Range", fmt.Sprintf("bytes=%d-", offset))
 	}
-	body, _, header, err := s.core.GetObject(ctx, s.bucket, s.prefix+name, options)
+	var body io.ReadCloser
+	var header http.Header
+	err := s.send(ctx, func() (err error) {
+		body, _, header, err = s.core.GetObject(ctx, s.bucket, s.prefix+name, options)
+		return err
+	})
 	if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
 		return http.NoBody, nil
 	} else if err != nil {
@@ -128,38 +147,60 @@ func (s *S3) Stat(ctx context.Context, name string) (Object, error) {
 	if err := checkName(name); err != nil {
 		return Object{}, err
 	}
-	info, err := s.core.StatObject(ctx, s.bucket, s.prefix+name, minio.StatObjectOptions{})
-	if minio.ToErrorResponse(err).StatusCode/100 == 4 {
-		// An answer to HEAD has no body, so a missing bucket looks like a missing object. GET tells them apart.
-		body, cause := s.Get(ctx, name, 0, 1)
-		if cause != nil {
-			return Object{}, cause
-		}
-		body.Close()
-	}
+	info, err := s.head(ctx, name)
 	if err != nil {
 		return Object{}, s.explain(reading, name, err)
 	}
 	return Object{Name: name, Size: info.Size, Tag: info.ETag}, nil
 }
 
+func (s *S3) head(ctx context.Context, name string) (info minio.ObjectInfo, _ error) {
+	err := s.send(ctx, func() (err error) {
+		info, err = s.core.StatObject(ctx, s.bucket, s.prefix+name, minio.StatObjectOptions{})
+		if minio.ToErrorResponse(err).StatusCode == 0 {
+			return err
+		}
+		// An answer to HEAD has no body, and so no reason: a missing bucket looks like a missing object. GET gives the reason.
+		var options minio.GetObjectOptions
+		options.Set("Range", "bytes=0-0")
+		body, _, _, cause := s.core.GetObject(ctx, s.bucket, s.prefix+name, options)
+		if cause == nil {
+			body.Close()
+		} else if minio.ToErrorResponse(cause).StatusCode != http.StatusRequestedRangeNotSatisfiable {
+			return cause
+		}
+		return err
+	})
+	return info, err
+}
+
 // List implements Bucket.
 func (s *S3) List(ctx context.Context, prefix, after string) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
-		options := minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true}
-		if after != "" {
-			options.StartAfter = s.prefix + after
-		}
-		for info, err := range s.list(ctx, options) {
-			if err != nil {
-				yield(Object{}, s.explain(listing, prefix, err))
-				return
+		last := after
+		err := s.send(ctx, func() error { // a repetition continues after the last object
+			options, after := minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true}, last
+			// SeaweedFS omits objects if the start is outside the prefix, or in a folder whose name the prefix only begins.
+			folder := prefix == "" || strings.HasSuffix(prefix, "/")
+			if rest, within := strings.CutPrefix(after, prefix); within && rest != "" && (folder || !strings.Contains(rest, "/")) {
+				options.StartAfter = s.prefix + after
 			}
-			// Consoles create objects such as "folder/", which have no valid name.
-			name := strings.TrimPrefix(info.Key, s.prefix)
-			if checkName(name) == nil && name > after && !yield(Object{Name: name, Size: info.Size, Tag: info.ETag}, nil) {
-				return
+			for info, err := range s.list(ctx, options) {
+				if err != nil {
+					return err
+				}
+				// Consoles create objects such as "folder/", which have no valid name.
+				name := strings.TrimPrefix(info.Key, s.prefix)
+				if checkName(name) == nil && strings.HasPrefix(name, prefix) && name > after {
+					if last = name; !yield(Object{Name: name, Size: info.Size, Tag: info.ETag}, nil) {
+						break
+					}
+				}
 			}
+			return nil
+		})
+		if err != nil {
+			yield(Object{}, s.explain(listing, prefix, err))
 		}
 	}
 }
@@ -176,60 +217,4 @@ func (s *S3) list(ctx context.Context, options minio.ListObjectsOptions) iter.Se
 			yield(minio.ObjectInfo{}, err)
 		}
 	}
-}
-
-// oldVersions returns the IDs of an object's old versions, and whether it has a current one.
-func (s *S3) oldVersions(ctx context.Context, name string) (ids []string, exists bool, err error) {
-	if err := checkName(name); err != nil {
-		return nil, false, err
-	}
-	for info, err := range s.list(ctx, minio.ListObjectsOptions{Prefix: s.prefix + name, Recursive: true, WithVersions: true}) {
-		switch {
-		case minio.ToErrorResponse(err).StatusCode == http.StatusNotImplemented: // a store without versions, such as R2
-			return nil, false, nil
-		case err != nil:
-			return nil, false, s.explain(listingVersions, name, err)
-		case info.Key != s.prefix+name || info.IsDeleteMarker:
-		case info.IsLatest || info.VersionID == "": // a DELETE without an ID would hit the current version
-			exists = true
-		default:
-			ids = append(ids, info.VersionID)
-		}
-	}
-	return ids, exists, nil
-}
-
-// OldVersions implements Bucket.
-func (s *S3) OldVersions(ctx context.Context, name string) (int, error) {
-	ids, _, err := s.oldVersions(ctx, name)
-	return len(ids), err
-}
-
-// DropOldVersions implements Bucket.
-func (s *S3) DropOldVersions(ctx context.Context, name string) error {
-	ids, exists, err := s.oldVersions(ctx, name)
-	if err != nil {
-		return err
-	}
-	if len(ids) > 0 && !exists {
-		return s.explain(dropping, name, errors.New("the object has been deleted, so its old versions are the only copies: remove its delete marker"))
-	}
-	var first error // one locked version doesn't protect the others
-	for _, id := range ids {
-		err := s.core.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{VersionID: id})
-		if err == nil {
-			continue
-		}
-		refused := minio.ToErrorResponse(err).StatusCode/100 == 4
-		if refused {
-			err = s.whyKept(ctx, name, id, err)
-		}
-		if err = s.explain(dropping, name, err); first == nil && !errors.Is(err, fs.ErrNotExist) {
-			first = err
-		}
-		if !refused {
-			break
-		}
-	}
-	return first
 }

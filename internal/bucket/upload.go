@@ -41,11 +41,11 @@ func (s *S3) Create(ctx context.Context, name string, r io.Reader, size int64) e
 }
 
 // commit sends the request that makes an object appear.
-func commit(replace bool, options minio.PutObjectOptions, send func(minio.PutObjectOptions) (minio.UploadInfo, error)) error {
+func (s *S3) commit(ctx context.Context, replace bool, options minio.PutObjectOptions, request func(minio.PutObjectOptions) error) error {
 	if !replace {
 		conditional := options
 		conditional.SetMatchETagExcept("*")
-		switch _, err := send(conditional); minio.ToErrorResponse(err).StatusCode {
+		switch err := s.send(ctx, func() error { return request(conditional) }); minio.ToErrorResponse(err).StatusCode {
 		case http.StatusPreconditionFailed:
 			return fs.ErrExist
 		case http.StatusNotImplemented:
@@ -53,8 +53,7 @@ func commit(replace bool, options minio.PutObjectOptions, send func(minio.PutObj
 			return err
 		}
 	}
-	_, err := send(options)
-	return err
+	return s.send(ctx, func() error { return request(options) })
 }
 
 // put doesn't use the library's PutObject. That takes io.ErrUnexpectedEOF from the reader for the end
@@ -76,8 +75,9 @@ func (s *S3) put(ctx context.Context, name string, r io.Reader, size int64, lock
 	content := &parts{r: &source{ctx: ctx, r: r, size: size}, size: size}
 	first, err := content.next()
 	if err == nil && content.ended {
-		err = commit(replace, options, func(o minio.PutObjectOptions) (minio.UploadInfo, error) {
-			return s.core.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(first), int64(len(first)), checksum(first), "", o)
+		err = s.commit(ctx, replace, options, func(o minio.PutObjectOptions) error {
+			_, err := s.core.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(first), int64(len(first)), checksum(first), "", o)
+			return err
 		})
 	} else if err == nil {
 		err = s.putParts(ctx, s.prefix+name, first, content, options, replace)
@@ -87,15 +87,17 @@ func (s *S3) put(ctx context.Context, name string, r io.Reader, size int64, lock
 
 // putParts uploads an object in several requests. The object appears with the last one.
 func (s *S3) putParts(ctx context.Context, key string, part []byte, rest *parts, options minio.PutObjectOptions, replace bool) (err error) {
-	id, err := s.core.NewMultipartUpload(ctx, s.bucket, key, options)
+	var id string
+	err = s.send(ctx, func() (err error) {
+		id, err = s.core.NewMultipartUpload(ctx, s.bucket, key, options)
+		return err
+	})
 	if err != nil {
 		return err
 	}
 	defer func() {
-		if err != nil { // if this fails too, the parts stay invisible until a lifecycle rule removes them
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
-			defer cancel()
-			_ = s.core.AbortMultipartUpload(ctx, s.bucket, key, id)
+		if err != nil {
+			s.abort(ctx, key, id)
 		}
 	}()
 	var done []minio.CompletePart
@@ -103,8 +105,12 @@ func (s *S3) putParts(ctx context.Context, key string, part []byte, rest *parts,
 		if len(done) == maxParts {
 			return errors.New("an upload is limited to 1,000 GiB: write a file, and copy it with another tool")
 		}
-		sent, err := s.core.PutObjectPart(ctx, s.bucket, key, id, len(done)+1, bytes.NewReader(part), int64(len(part)),
-			minio.PutObjectPartOptions{Md5Base64: checksum(part), DisableContentSha256: true})
+		var sent minio.ObjectPart
+		err := s.send(ctx, func() (err error) {
+			sent, err = s.core.PutObjectPart(ctx, s.bucket, key, id, len(done)+1, bytes.NewReader(part), int64(len(part)),
+				minio.PutObjectPartOptions{Md5Base64: checksum(part), DisableContentSha256: true})
+			return err
+		})
 		if err != nil {
 			return err
 		}
@@ -113,9 +119,17 @@ func (s *S3) putParts(ctx context.Context, key string, part []byte, rest *parts,
 			return err
 		}
 	}
-	return commit(replace, minio.PutObjectOptions{}, func(o minio.PutObjectOptions) (minio.UploadInfo, error) {
-		return s.core.CompleteMultipartUpload(ctx, s.bucket, key, id, done, o)
+	return s.commit(ctx, replace, minio.PutObjectOptions{}, func(o minio.PutObjectOptions) error {
+		_, err := s.core.CompleteMultipartUpload(ctx, s.bucket, key, id, done, o)
+		return err
 	})
+}
+
+// abort ends an upload. If that fails, its parts stay invisible until a lifecycle rule removes them.
+func (s *S3) abort(ctx context.Context, key, id string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
+	defer cancel()
+	_ = s.core.AbortMultipartUpload(ctx, s.bucket, key, id)
 }
 
 func checksum(b []byte) string {
@@ -159,15 +173,12 @@ func (s *S3) checkLockable(ctx context.Context) error {
 		return nil
 	}
 	enabled, _, _, _, err := s.core.GetObjectLockConfig(ctx, s.bucket)
-	answer := minio.ToErrorResponse(err)
-	if err == nil && enabled != "Enabled" || answer.Code == "ObjectLockConfigurationNotFoundError" || answer.StatusCode == http.StatusNotImplemented {
-		return errors.New("the bucket has no Object Lock: enable it, or ask for no lock")
+	const remedy = "the bucket has no Object Lock: enable it, or ask for no lock"
+	if answer := minio.ToErrorResponse(err); answer.Code == "ObjectLockConfigurationNotFoundError" || answer.StatusCode == http.StatusNotImplemented {
+		return s.advise(err, remedy, nil)
+	} else if err == nil && enabled != "Enabled" {
+		return errors.New(remedy)
 	}
 	s.lockable.Store(err == nil)
 	return err
-}
-
-// CheckLock returns an error unless the bucket has Object Lock.
-func (s *S3) CheckLock(ctx context.Context) error {
-	return s.explain(locking, "", s.checkLockable(ctx))
 }

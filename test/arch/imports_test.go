@@ -116,7 +116,7 @@ var may = map[string][]string{
 	// Helpers
 	"internal/auditrun":  nil,
 	"internal/backoff":   nil,
-	"internal/bucket":    {"internal/outfile"},
+	"internal/bucket":    {"internal/backoff", "internal/outfile"},
 	"internal/certfile":  {"internal/reread"},
 	"internal/codec":     nil,
 	"internal/conns":     nil,

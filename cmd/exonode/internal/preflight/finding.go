@@ -1,5 +1,5 @@
-// Package preflight checks whether a node can start on this machine, for `exonode check`. It changes
-// nothing and prints nothing: each check returns findings with their remedies.
+// Package preflight checks whether a node can start on this machine, for `exonode check`. It leaves
+// nothing behind and prints nothing: each check returns findings with their remedies.
 package preflight
 
 import "fmt"

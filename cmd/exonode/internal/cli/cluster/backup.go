@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"os"
 
 	"github.com/spf13/cobra"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/backup"
 	"github.com/exonode/exonode/chain/checkpoint"
@@ -40,6 +42,8 @@ and --after.
 
 All three flags also take s3://BUCKET/PATH, and then need no room on the local disk. The
 credentials come from the usual places, such as AWS_ACCESS_KEY_ID (see docs/BUCKETS.md).
+If the store is busy, the command repeats each request for up to five minutes. If the
+node can't read an entry from its archive, the command waits for three times --timeout.
 
 The command verifies the entries as it reads them. The file appears only once it is
 complete. If the file already exists and has entries that the node lacks, the command
@@ -76,21 +80,21 @@ status 4.`,
 				}
 				defer unlock()
 			}
-			b := &backingUp{app: a}
+			b, ctx := &backingUp{app: a}, patiently(cmd.Context(), a)
 			after, out := after, out // the flags must stay as typed, for ExplainSort
-			err := b.findStart(cmd.Context(), series, after)
+			err := b.findStart(ctx, series, after)
 			if series != "" && err == nil {
 				after = series
 				out, err = partPath(series, b.start.Head.Size)
 			}
 			if err == nil {
-				err = b.open(cmd.Context(), node, after, out)
+				err = b.open(ctx, node, after, out)
 			}
 			if err != nil {
 				return fmt.Errorf("nothing was backed up: %w", err)
 			}
 			defer b.close()
-			if err := b.run(cmd.Context(), out, series != ""); err != nil {
+			if err := b.run(ctx, out, series != ""); err != nil {
 				return err
 			}
 			reportBackup(cmd.Context(), a, node)
@@ -240,6 +244,28 @@ func (b *backingUp) header(ctx context.Context, sequence uint64) (chain.Entry, e
 		return r.Decode()
 	}
 	return chain.Entry{}, errors.Join(ctx.Err(), fmt.Errorf("%s did not send entry %d", b.name, sequence))
+}
+
+// Records implements chain.Source. A node gives up on a busy archive at once, and the client after --timeout. So that a
+// minute of that doesn't end the backup, Records asks for an entry three times.
+func (b *backingUp) Records(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
+	return func(yield func(chain.Record, error) bool) {
+		for next, failures, again := from, 0, true; again; {
+			again = false
+			for r, err := range b.Source.Records(ctx, next, to) {
+				if err == nil {
+					next, failures = next+1, 0
+				} else if failures++; failures < 3 && api.CodeOf(err) == api.NotReady && !cli.Is[*client.UnreachableError](err) {
+					b.app.Note("%s; trying again", cli.PlainText(err))
+					again = true
+					break
+				}
+				if !yield(r, err) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // Size implements chain.Source.

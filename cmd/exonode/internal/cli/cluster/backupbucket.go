@@ -32,6 +32,13 @@ func checkLocations(locations ...string) error {
 	return nil
 }
 
+// patiently returns a context whose requests wait for a busy store, and tell the user so.
+func patiently(ctx context.Context, a *cli.App) context.Context {
+	return bucket.WithPatience(ctx, func(cause error) {
+		a.Note("%v; trying again for up to %.0f minutes", cause, bucket.Patience.Minutes())
+	})
+}
+
 // namesFolder reports whether an s3:// location lacks the name of an object.
 func namesFolder(location string) bool {
 	_, name, err := bucket.OpenObject(location)

@@ -78,6 +78,7 @@ func openBackup(ctx context.Context, a *cli.App, args []string) (s *backup.Serie
 	if err := checkLocations(args...); err != nil {
 		return nil, nil, err
 	}
+	ctx = patiently(ctx, a)
 	var files []backup.File
 	var temporary []*outfile.ScratchFile
 	free := func() {

@@ -24,9 +24,14 @@ func checkCommand(a *cli.App) *cobra.Command {
 as "exonode serve", and run it as the same user. For each problem, it suggests a remedy.
 
 It checks the settings, the certificate, the ports, the data directory, the disk's space
-and speed, discovery, the other nodes' versions, the clock, and whether it can list the
-archive that --archive names. It changes nothing, apart from writing a temporary file to
-time the disk. It doesn't check the stored data: use "exonode verify --data-dir" for that.
+and speed, discovery, the other nodes' versions, the clock, and the archive that --archive
+names. It writes a temporary file to time the disk, and a scratch object to try the
+archive, and deletes both. It doesn't check the stored data: use "exonode verify --data-dir"
+for that.
+
+It warns if no redaction could complete in the archive, if a lifecycle rule would delete
+the archive or make it unreadable, and if --local-window relies on an archive that keeps
+no old versions.
 
 The command lists the nodes that it finds through --seeds and --mdns, and connects to
 each. If it finds none, it names the likely cause. With --mdns and --bootstrap-expect,

@@ -1,0 +1,95 @@
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"encoding/xml"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// Rule is the effect of a lifecycle rule. The store chooses ID and Freezes, so quote them.
+type Rule struct {
+	ID string
+	// Unknown is set if the rule isn't in Amazon's form, as on Google's store.
+	Unknown bool
+	// Expires is set if the rule deletes current objects.
+	Expires bool
+	// Freezes is a storage class to which the rule moves objects, and in which they can't be read.
+	Freezes string
+	// VersionDays is the number of days after which the rule deletes old versions, or 0.
+	VersionDays int
+}
+
+// ruleXML is a rule as S3 describes it. The library's type keeps only one of a rule's transitions.
+type ruleXML struct {
+	ID, Status, Prefix string
+	Filter             struct {
+		filterXML
+		And filterXML
+	}
+	Date            string   `xml:"Expiration>Date"`
+	Days            int      `xml:"Expiration>Days"`
+	AllVersionsDays int      `xml:"AllVersionsExpiration>Days"` // MinIO's
+	VersionDays     int      `xml:"NoncurrentVersionExpiration>NoncurrentDays"`
+	Classes         []string `xml:"Transition>StorageClass"`
+}
+
+type filterXML struct {
+	Prefix string
+	Tag    string `xml:"Tag>Key"`
+}
+
+// Lifecycle returns the enabled rules that can apply to objects that Put writes into a folder.
+func (s *S3) Lifecycle(ctx context.Context, folder string) (rules []Rule, _ error) {
+	answer := &recorder{RoundTripper: s.transport}
+	recorded, err := connectWith(s.location, answer)
+	if err != nil {
+		return nil, err
+	}
+	var config struct{ Rule []ruleXML }
+	if _, err = recorded.core.GetBucketLifecycle(ctx, s.bucket); err == nil {
+		err = xml.Unmarshal(answer.body.Bytes(), &config)
+	}
+	if err != nil && minio.ToErrorResponse(err).Code != "NoSuchLifecycleConfiguration" {
+		return nil, recorded.explain(readingRules, "", err)
+	}
+	folder = s.prefix + folder + "/"
+	for _, r := range config.Rule {
+		prefix, tagged := r.Prefix+r.Filter.Prefix+r.Filter.And.Prefix, r.Filter.Tag+r.Filter.And.Tag != "" // Put sets no tags
+		if r.Status == "Disabled" || tagged || !strings.HasPrefix(folder, prefix) && !strings.HasPrefix(prefix, folder) {
+			continue
+		}
+		rule := Rule{ID: r.ID, Unknown: r.Status != "Enabled", Expires: r.Date != "" || r.Days+r.AllVersionsDays > 0, VersionDays: r.VersionDays}
+		if i := slices.IndexFunc(r.Classes, frozen); i >= 0 {
+			rule.Freezes = r.Classes[i]
+		}
+		rules = append(rules, rule)
+	}
+	return rules, nil
+}
+
+// frozen reports whether the objects of a storage class must be restored before they can be read.
+func frozen(class string) bool {
+	class = strings.ToUpper(class)
+	return class == "GLACIER" || strings.Contains(class, "ARCHIVE")
+}
+
+// recorder keeps the body of the last answer.
+type recorder struct {
+	http.RoundTripper
+	body bytes.Buffer
+}
+
+func (r *recorder) RoundTrip(request *http.Request) (*http.Response, error) {
+	answer, err := r.RoundTripper.RoundTrip(request)
+	if err == nil {
+		r.body.Reset()
+		answer.Body = readCloser{io.TeeReader(answer.Body, &r.body), answer.Body}
+	}
+	return answer, err
+}

@@ -1,0 +1,73 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/exonode/exonode/internal/backoff"
+)
+
+// Patience is for how long WithPatience repeats a request.
+const Patience = 5 * time.Minute
+
+type patienceKey struct{}
+
+type patience struct {
+	waiting func(cause error)
+	// reached is set once a store has answered. Until then, a failed connection probably means a wrong endpoint.
+	reached atomic.Bool
+}
+
+// WithPatience returns a context whose requests outlast a store that is busy or briefly down. Other requests fail within
+// seconds. waiting is called once for each request that has to wait.
+func WithPatience(ctx context.Context, waiting func(cause error)) context.Context {
+	return context.WithValue(ctx, patienceKey{}, &patience{waiting: waiting})
+}
+
+// send makes a request, and repeats it if the context asks for patience. The caller explains the error.
+func (s *S3) send(ctx context.Context, request func() error) error {
+	p, patient := ctx.Value(patienceKey{}).(*patience)
+	if !patient {
+		return request()
+	}
+	delays, began := backoff.Delays{First: time.Second, Max: 15 * time.Second, Rand: rand.Float64}, time.Now()
+	for first := true; ; first = false {
+		err := request()
+		answer, refused := errors.AsType[minio.ErrorResponse](err)
+		if err == nil || refused {
+			p.reached.Store(true)
+		}
+		// A busy store may also close the connection before it has read an upload.
+		_, broken := errors.AsType[*url.Error](err)
+		if passing := busy(answer) || broken && p.reached.Load(); !passing || ctx.Err() != nil || time.Since(began) >= Patience {
+			return err
+		}
+		if first {
+			p.waiting(fmt.Errorf("the server at %s %s", s.endpoint, s.symptom(err)))
+		}
+		if err := delays.Wait(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// busy reports whether the same request may succeed later. The codes matter because a store can put an error into an
+// answer with status 200, when it completes an upload.
+func busy(answer minio.ErrorResponse) bool {
+	switch status := answer.StatusCode; {
+	case full(answer) || status == http.StatusNotImplemented:
+		return false
+	case status >= 500 || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout:
+		return true
+	}
+	return slices.Contains([]string{"SlowDown", "InternalError", "ServiceUnavailable", "RequestTimeout"}, answer.Code)
+}
