@@ -295,8 +295,12 @@ interop: ## test with other tools for transparency logs: x/mod, formats, tessera
 bridges: bridges-kill ## run bridges-kill, and kill sqlbox with SQLite and PostgreSQL (needs Debian's package postgresql)
 	cd test/sqlbox && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 60m -v . -args -kills=$(KILLS)
 
-s3-test: build ## test buckets, the archive, backups and forwarding with MinIO, and query the history with DuckDB (needs micromamba)
-	tools=$$(scripts/s3.sh) && EXONODE_S3_TOOLS=$$tools EXONODE_BINARY=$(CURDIR)/$(BIN) $(GOTEST) -count=1 -timeout 30m $(ARGS) ./test/s3 ./node/forward ./cmd/exonode/internal/preflight
+S3_SERVERS ?= minio seaweedfs
+s3-test: build ## test buckets, the archive, backups and forwarding with each of S3_SERVERS, and query the history with DuckDB (needs micromamba)
+	tools=$$(scripts/s3.sh) && failed= && for server in $(S3_SERVERS); do echo "== $$server"; \
+		EXONODE_S3_SERVER=$$server EXONODE_S3_TOOLS=$$tools EXONODE_BINARY=$(CURDIR)/$(BIN) \
+		$(GOTEST) -count=1 -timeout 30m $(ARGS) ./test/s3 ./node/forward ./cmd/exonode/internal/preflight || failed=1; \
+	done && test -z "$$failed"
 
 integrations: ## run the recipes of docs/guides and docs/SHIPPERS.md with real programs, and kill the importer and the forwarder KILLS=100 times (installs them on Debian)
 	test/integrations/install.sh

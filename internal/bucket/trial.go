@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"strings"
 	"time"
@@ -51,7 +52,7 @@ func (d *directory) try(ctx context.Context, folder string) (t Trial) {
 			break
 		}
 		defer temp.Remove()
-		t.Use = cmp.Or(t.Use, exercise(ctx, &directory{root: temp.Path}, "check", new(bool)))
+		t.Use = cmp.Or(t.Use, exercise(ctx, &directory{root: temp.Path}, "check"))
 	}
 	return t
 }
@@ -68,8 +69,13 @@ func (s *S3) try(ctx context.Context, name string, lock time.Duration) (t Trial)
 			"writing wasn't tried, since the scratch object would be locked too", s)
 		return t
 	}
-	var written bool
-	if t.Use = exercise(ctx, s, name, &written); t.Use == nil {
+	// Large objects are written in parts, for which some stores have further permissions.
+	t.Use = s.explain(writing, name, s.putParts(ctx, s.prefix+name, []byte(scratchText), &parts{ended: true}, minio.PutObjectOptions{}, true))
+	written := t.Use == nil
+	if written {
+		t.Use = exercise(ctx, s, name)
+	}
+	if t.Use == nil {
 		var old int
 		if old, t.Erase = s.OldVersions(ctx, name); t.Erase == nil {
 			t.NoVersions = old == 0
@@ -100,7 +106,9 @@ func (s *S3) tryLock(ctx context.Context, name string, lock time.Duration) error
 // purge deletes an object with all its versions.
 func (s *S3) purge(ctx context.Context, name string) error {
 	v, err := s.versions(ctx, name)
-	if err != nil {
+	if _, missing := s.Stat(ctx, name); errors.Is(missing, fs.ErrNotExist) && len(v.old) == 0 {
+		return err // a deletion would leave a delete marker
+	} else if err != nil {
 		return cmp.Or(s.remove(ctx, deleting, name, ""), err)
 	}
 	err = s.remove(ctx, deleting, name, append(v.old, v.current)...)
@@ -116,12 +124,11 @@ func (s *S3) purge(ctx context.Context, name string) error {
 const scratchText = "exonode check wrote this object. You can delete it.\n"
 
 // exercise writes, replaces, lists and reads an object.
-func exercise(ctx context.Context, b Bucket, name string, written *bool) error {
+func exercise(ctx context.Context, b Bucket, name string) error {
 	for _, text := range []string{strings.ToUpper(scratchText), scratchText} {
 		if err := b.Put(ctx, name, strings.NewReader(text), int64(len(text)), time.Time{}); err != nil {
 			return err
 		}
-		*written = true
 	}
 	o, err := b.Stat(ctx, name)
 	if err != nil {

@@ -158,6 +158,13 @@ func TestArchiveFaults(t *testing.T) {
 	s.Inject(nil)
 	a.awaitWell()
 
+	t.Log("busy during a backup")
+	s.Inject(s3.Refuse(http.StatusServiceUnavailable, "SlowDown"))
+	reader := a.withRole("Follower")
+	restart(reader)
+	a.outlasts("trying again", func() { s.Inject(nil) }, "backup", "--node", reader, "--timeout", "10s", "--out", filepath.Join(a.Dir(), "busy.backup"))
+	a.awaitWell()
+
 	t.Log("slow, and then silent")
 	s.Inject(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
 		<-time.After(200 * time.Millisecond)

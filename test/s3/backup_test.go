@@ -29,7 +29,7 @@ func TestBackup(t *testing.T) {
 	c.says(2, "needs the name of an object", "backup", "--out", at)
 	c.says(2, "gs:// is not supported", "backup", "--series", "gs://acme")
 	c.says(2, "would replace --after", "backup", "--out", at+"full", "--after", at+"full?region=us-east-1")
-	c.says(1, "access denied", "backup", "--series", "s3://"+s.NewBucket(s3.Plain))
+	c.says(1, "AccessDenied", "backup", "--series", "s3://"+s.NewBucket(s3.Plain))
 	c.says(1, "neither an object, nor a folder", "backup", "verify", series)
 
 	c.submit("order.paid", `"first"`)
@@ -100,9 +100,15 @@ func TestBackup(t *testing.T) {
 		if requests.Load() <= healthy {
 			must(t, err)
 			break
-		} else if healthy > 0 && (err == nil || !strings.Contains(string(out), "access denied") || strings.Contains(string(out), "damaged")) {
+		} else if healthy > 0 && (err == nil || !strings.Contains(string(out), "AccessDenied") || strings.Contains(string(out), "damaged")) {
 			t.Errorf("after %d requests: %v\n%s", healthy, err, out)
 		}
+	}
+
+	t.Log("a busy store ends no command")
+	for _, args := range [][]string{{"backup", "--out", at + "patient"}, {"backup", "verify", series}} {
+		s.Inject(s3.Refuse(http.StatusServiceUnavailable, "SlowDown"))
+		c.outlasts(`"SlowDown" (status 503): "The test says so."; trying again`, func() { s.Inject(nil) }, args...)
 	}
 
 	t.Log("a restore survives broken connections, and needs no temporary file")

@@ -113,12 +113,28 @@ func conform(t *testing.T, b bucket.Bucket) {
 	}
 
 	names := []string{"a.b", "a/b", "a/c/d", "a0", "dt=2026/ü +%20&#?"}
+	if _, remote := b.(*bucket.S3); remote && s3.Seaweed() {
+		names[0] = "a/a" // it would sort a.b after the folder a
+	}
 	for _, name := range slices.Backward(names) {
 		must(t, put(b, name, "0123456789"))
 	}
-	for prefix, want := range map[string][]string{"": names, "a": names[:4], "a/": names[1:3], "a/c/d": names[2:3], "z/": nil} {
+	for prefix, want := range map[string][]string{"": names, "a": names[:4], "a/c": names[2:3], "a/c/": names[2:3], "a/c/d": names[2:3], "z/": nil} {
 		if got, err := list(ctx, b, prefix); err != nil || !slices.Equal(got, want) {
 			t.Errorf("list %q: got %q, %v; want %q", prefix, got, err, want)
+		}
+	}
+	for _, prefix := range []string{"", "a", "a/", "a/c/"} {
+		for _, after := range append([]string{"0", "a/bb", "a/c/c", "a/c/e", "b", "dt=2026/ü +", "z"}, names...) {
+			var got []string
+			for o, err := range b.List(ctx, prefix, after) {
+				must(t, err)
+				got = append(got, o.Name)
+			}
+			want := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name <= after || !strings.HasPrefix(name, prefix) })
+			if !slices.Equal(got, want) {
+				t.Errorf("list %q after %q: got %q, want %q", prefix, after, got, want)
+			}
 		}
 	}
 	for range b.List(ctx, "", "") {
@@ -168,6 +184,35 @@ func conform(t *testing.T, b bucket.Bucket) {
 	for i, err := range everyCall(ended, b) {
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("call %d with an ended context: %v", i, err)
+		}
+	}
+}
+
+// TestListPages checks that the server itself skips the objects up to a name, and that pages are fetched only when needed.
+func TestListPages(t *testing.T) {
+	s := s3.Start(t)
+	name, requests := s.NewBucket(s3.Versioned), new(atomic.Int64)
+	const objects = bucket.PageSize + 10
+	for i := range objects {
+		s.Write(name, fmt.Sprintf("p/chain/segments/%04d", i), nil)
+	}
+	s.Inject(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		requests.Add(1)
+		server.ServeHTTP(w, r)
+	})
+	for _, c := range []struct{ after, take, want, requests int }{{0, objects, objects - 1, 2}, {0, 5, 5, 1}, {objects - 3, objects, 2, 1}} {
+		requests.Store(0)
+		got := 0
+		for o, err := range open(t, "s3://"+name+"/p").List(t.Context(), "chain/", fmt.Sprintf("chain/segments/%04d", c.after)) {
+			must(t, err)
+			if got++; o.Name != fmt.Sprintf("chain/segments/%04d", c.after+got) {
+				t.Fatalf("%+v: object %d is %s", c, got, o.Name)
+			} else if got == c.take {
+				break
+			}
+		}
+		if got != c.want || requests.Load() != int64(c.requests) {
+			t.Errorf("%+v: got %d objects in %d requests", c, got, requests.Load())
 		}
 	}
 }
@@ -228,17 +273,24 @@ func TestRefusals(t *testing.T) {
 	s := s3.Start(t)
 	name := s.NewBucket(s3.Versioned)
 	for words, prepare := range map[string]func(*testing.T) (suffix string){
-		"has no bucket":                     func(*testing.T) string { return "-missing" },
-		"the bucket is in the region":       func(*testing.T) string { return "?region=eu-west-1" },
-		"credentials (InvalidAccessKeyId)":  func(t *testing.T) string { t.Setenv("AWS_ACCESS_KEY_ID", "unknown"); return "" },
-		"credentials (SignatureDoesNotMatc": func(t *testing.T) string { t.Setenv("AWS_SECRET_ACCESS_KEY", s3.SecretKey+"2"); return "" },
-		"access denied: the credentials need s3:": func(t *testing.T) string {
+		"has no bucket":                              func(*testing.T) string { return "-missing" },
+		"the bucket is in the region":                func(*testing.T) string { return "?region=eu-west-1" },
+		`"InvalidAccessKeyId" (status 403): "The`:    func(t *testing.T) string { t.Setenv("AWS_ACCESS_KEY_ID", "unknown"); return "" },
+		`"SignatureDoesNotMatch" (status 403): "The`: func(t *testing.T) string { t.Setenv("AWS_SECRET_ACCESS_KEY", s3.SecretKey+"2"); return "" },
+		"check that the credentials have s3:": func(t *testing.T) string {
 			s.Restrict(t, `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"arn:aws:s3:::other"}]}`)
 			return ""
 		},
 	} {
 		t.Run(words, func(t *testing.T) {
-			for _, err := range everyCall(t.Context(), open(t, "s3://"+name+prepare(t))) {
+			if s3.Seaweed() && strings.Contains(words, "region") {
+				t.Skip("SeaweedFS has no regions")
+			}
+			all := everyCall(t.Context(), open(t, "s3://"+name+prepare(t)))
+			if s3.Seaweed() && words == "has no bucket" {
+				all = all[:len(all)-1] // SeaweedFS creates the bucket for an administrator's Put
+			}
+			for _, err := range all {
 				fails(t, err, words)
 			}
 		})

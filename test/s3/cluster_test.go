@@ -1,6 +1,7 @@
 package s3_test
 
 import (
+	"bufio"
 	"context"
 	"os"
 	"os/exec"
@@ -96,6 +97,24 @@ func (c *cluster) says(status int, words string, args ...string) {
 	cmd := c.command(args...)
 	if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != status || !strings.Contains(string(out), words) {
 		c.t.Fatalf("%q: %v, want status %d and %q:\n%s", args, err, status, words, out)
+	}
+}
+
+// outlasts runs a command, and ends a fault once the command has said some words. The command must then succeed.
+func (c *cluster) outlasts(words string, end func(), args ...string) {
+	c.t.Helper()
+	cmd := c.command(args...)
+	stderr, err := cmd.StderrPipe()
+	must(c.t, err)
+	must(c.t, cmd.Start())
+	said := ""
+	for lines := bufio.NewScanner(stderr); lines.Scan(); {
+		if said += lines.Text() + "\n"; strings.Contains(lines.Text(), words) {
+			end()
+		}
+	}
+	if err := cmd.Wait(); err != nil || !strings.Contains(said, words) {
+		c.t.Fatalf("%q: %v, want success after %q:\n%s", args, err, words, said)
 	}
 }
 

@@ -19,8 +19,8 @@ import (
 // TestOutageOfTheArchive kills all nodes while their bucket hangs, and checks that they do everything that doesn't
 // need an archived entry. Each step has less time than one read of the bucket takes to fail.
 func TestOutageOfTheArchive(t *testing.T) {
-	s := startAcme(t)
-	c := startCluster(t, lab.Config{Nodes: 3, Args: []string{"--archive", "s3://" + acme + "/archive", "--local-window", "1KB", "--segment-age", "1s"}})
+	s := s3.Start(t)
+	c := startCluster(t, lab.Config{Nodes: 3, Args: []string{"--archive", "s3://" + s.NewBucket(s3.Versioned), "--local-window", "1KB", "--segment-age", "1s"}})
 	event := func(id int) chain.Event {
 		return chain.Event{Source: "shop", ID: fmt.Sprint(id), Kind: "order.paid", ContentType: "application/json", Payload: []byte(`{}`)}
 	}

@@ -1,6 +1,6 @@
-// Package s3 runs a real S3 server, MinIO, on loopback for a test. It has versions, Object Lock, quotas
-// and policies. The tests that use it are skipped unless EXONODE_S3_TOOLS names the directory with the
-// program minio, as `make s3-test` does.
+// Package s3 runs a real S3 server on loopback for a test. It has versions, Object Lock and policies. The tests that use
+// it are skipped unless EXONODE_S3_TOOLS names the directory with the server's program, as `make s3-test` does. The server
+// is MinIO, or SeaweedFS if EXONODE_S3_SERVER is seaweedfs.
 package s3
 
 import (
@@ -19,6 +19,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -36,7 +37,7 @@ const (
 
 const region = "us-east-1"
 
-// Server is a running MinIO behind a proxy, which can inject faults.
+// Server is a running server behind a proxy, which can inject faults.
 type Server struct {
 	// URL is the proxy's.
 	URL string
@@ -47,6 +48,7 @@ type Server struct {
 	direct  string
 	buckets atomic.Int64
 	fault   atomic.Pointer[Fault]
+	full    sync.Map // the names of the buckets for which the proxy refuses uploads
 }
 
 // Tool returns the path of a program in EXONODE_S3_TOOLS, or skips the test if that isn't set.
@@ -78,19 +80,22 @@ func Isolate(t testing.TB, endpoint string) {
 // Start starts a server, which stops when the test ends, and calls Isolate.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	program, dir := Tool(t, "minio"), t.TempDir()
-	s := &Server{t: t}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	Tool(t, "")
+	s, dir := &Server{t: t}, t.TempDir()
+	var cmd *exec.Cmd
+	switch name := os.Getenv("EXONODE_S3_SERVER"); name {
+	case "", "minio":
+		cmd = s.minio(dir)
+	case "seaweedfs":
+		cmd = s.seaweed(dir)
+	default:
+		t.Fatalf("EXONODE_S3_SERVER is %q: want minio or seaweedfs", name)
+	}
+	var err error
+	s.Client, err = minio.New(s.direct, &minio.Options{Creds: credentials.NewStaticV4(AccessKey, SecretKey, ""), Region: region})
 	s.must(err)
-	s.direct = l.Addr().String()
-	s.must(l.Close())
 
 	var output bytes.Buffer
-	cmd := exec.Command(program, "server", "--quiet", "--address", s.direct, filepath.Join(dir, "data"))
-	cmd.Env = []string{
-		"HOME=" + dir, "MINIO_ROOT_USER=" + AccessKey, "MINIO_ROOT_PASSWORD=" + SecretKey, "MINIO_SITE_REGION=" + region,
-		"MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off", "MINIO_CI_CD=on", // the last one saves memory
-	}
 	cmd.Stdout, cmd.Stderr = &output, &output
 	s.must(cmd.Start())
 	ended := make(chan error, 1)
@@ -101,19 +106,20 @@ func Start(t testing.TB) *Server {
 		select {
 		case <-tick:
 		case err := <-ended:
-			t.Fatalf("minio ended: %v\n%s", err, &output)
+			t.Fatalf("the server ended: %v\n%s", err, &output)
 		case <-patience:
 			stop()
-			t.Fatalf("minio didn't become ready:\n%s", &output)
+			t.Fatalf("the server didn't become ready:\n%s", &output)
 		}
 	}
-	s.Client, err = minio.New(s.direct, &minio.Options{Creds: credentials.NewStaticV4(AccessKey, SecretKey, ""), Region: region})
-	s.must(err)
 
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.direct})
 	proxy.ErrorLog, proxy.Transport = log.New(io.Discard, "", 0), &http.Transport{DisableCompression: true}
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if fault := s.fault.Load(); fault != nil && *fault != nil {
+		bucket, _, _ := strings.Cut(r.URL.Path[1:], "/")
+		if full, _ := s.full.Load(bucket); full == true && r.Method == http.MethodPut {
+			Refuse(http.StatusInsufficientStorage, "InsufficientStorage")(w, r, proxy)
+		} else if fault := s.fault.Load(); fault != nil && *fault != nil {
 			(*fault)(w, r, proxy)
 		} else {
 			proxy.ServeHTTP(w, r)
@@ -125,7 +131,32 @@ func Start(t testing.TB) *Server {
 	return s
 }
 
+// ports returns free ports of loopback, and makes the first one the server's.
+func (s *Server) ports(n int) (ports []string) {
+	for range n {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		s.must(err)
+		defer l.Close()
+		ports = append(ports, fmt.Sprint(l.Addr().(*net.TCPAddr).Port))
+	}
+	s.direct = "127.0.0.1:" + ports[0]
+	return ports
+}
+
+func (s *Server) minio(dir string) *exec.Cmd {
+	s.ports(1)
+	cmd := exec.Command(Tool(s.t, "minio"), "server", "--quiet", "--address", s.direct, filepath.Join(dir, "data"))
+	cmd.Env = []string{
+		"HOME=" + dir, "MINIO_ROOT_USER=" + AccessKey, "MINIO_ROOT_PASSWORD=" + SecretKey, "MINIO_SITE_REGION=" + region,
+		"MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off", "MINIO_CI_CD=on", // the last one saves memory
+	}
+	return cmd
+}
+
 func (s *Server) ready() bool {
+	if Seaweed() {
+		return s.seaweedReady()
+	}
 	r, err := http.Get("http://" + s.direct + "/minio/health/cluster")
 	return err == nil && r.Body.Close() == nil && r.StatusCode == http.StatusOK
 }
@@ -200,9 +231,14 @@ func (s *Server) Remove(bucket, key string) {
 	s.must(s.Client.RemoveObject(context.Background(), bucket, key, minio.RemoveObjectOptions{}))
 }
 
-// SetFull gives a bucket a quota of one byte, or removes the quota.
+// SetFull gives a bucket a quota of one byte, or removes the quota. SeaweedFS checks its quotas only from time to time, so
+// the proxy stands in for it.
 func (s *Server) SetFull(bucket string, full bool) {
 	s.t.Helper()
+	if Seaweed() {
+		s.full.Store(bucket, full)
+		return
+	}
 	quota := map[bool]string{true: `{"quota":1,"size":1,"quotatype":"hard"}`, false: `{}`}[full]
 	r, err := http.NewRequest(http.MethodPut, "http://"+s.direct+"/minio/admin/v3/set-bucket-quota?bucket="+bucket, strings.NewReader(quota))
 	s.must(err)
@@ -218,6 +254,10 @@ func (s *Server) SetFull(bucket string, full bool) {
 // Restrict puts credentials into the environment that allow only what an IAM policy does, until t ends.
 func (s *Server) Restrict(t testing.TB, policy string) {
 	t.Helper()
+	if Seaweed() {
+		s.seaweedRestrict(t, policy)
+		return
+	}
 	role, err := credentials.NewSTSAssumeRole("http://"+s.direct, credentials.STSAssumeRoleOptions{
 		AccessKey: AccessKey, SecretKey: SecretKey, Policy: policy, Location: region,
 	})
@@ -241,6 +281,15 @@ func (s *Server) Inject(f Fault) { s.fault.Store(&f) }
 
 // Down closes each connection without an answer.
 func Down(http.ResponseWriter, *http.Request, http.Handler) { panic(http.ErrAbortHandler) }
+
+// Refuse answers with an error.
+func Refuse(status int, code string) Fault {
+	return func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		w.WriteHeader(status)
+		fmt.Fprintf(w, "<Error><Code>%s</Code><Message>The test says so.</Message></Error>", code)
+	}
+}
 
 // Hang never answers.
 func Hang(_ http.ResponseWriter, r *http.Request, _ http.Handler) {
