@@ -304,3 +304,35 @@ func TestArchiveRestore(t *testing.T) {
 	a.checkEntries("n1")
 	a.checkUndamaged()
 }
+
+// TestArchiveRefill empties the bucket as a lifecycle rule would, and refills it from a backup that is older than a redaction.
+func TestArchiveRefill(t *testing.T) {
+	a, old := startWithHistory(t)
+	s, series := a.server, "s3://"+a.server.NewBucket(s3.Plain)+"/backups"
+	a.says(0, "wrote", "backup", "--series", series)
+	a.redact(0, "", old-1)
+	a.awaitWell()
+
+	s.Inject(s3.Down) // so that the nodes see all deletions at once
+	for _, v := range s.Versions(a.bucket) {
+		if v.Current {
+			s.Remove(a.bucket, v.Key)
+		}
+	}
+	s.Inject(nil)
+	a.add(1, "wakes the nodes")
+	a.awaitProblem(api.ArchiveObject, "")
+	a.says(4, "refill-archive", "status")
+	a.says(1, "name a backup with --from", "cluster", "refill-archive")
+	a.says(0, "no missing or damaged object", "cluster", "refill-archive", "--from", series)
+
+	a.awaitWell()
+	a.checkGone(secret)
+	later := a.add(1, "later")
+	a.add(kept, "new")
+	a.awaitStub(later, true)
+	for _, name := range a.running() {
+		a.checkEntries(name)
+	}
+	a.checkUndamaged()
+}

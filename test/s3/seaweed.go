@@ -36,16 +36,19 @@ func (s *Server) seaweed(dir string) *exec.Cmd {
 	return cmd
 }
 
-// seaweedReady writes an object, since the server answers before it can store one.
+// seaweedReady writes to two buckets. In its first 15 seconds, the server answers, but stalls the writes to a second bucket.
 func (s *Server) seaweedReady() bool {
 	ctx := context.Background()
 	r, err := http.Get("http://" + s.direct + "/status")
 	if err != nil || r.Body.Close() != nil {
 		return false
 	}
-	_ = s.Client.MakeBucket(ctx, "ready", minio.MakeBucketOptions{}) // it may exist already
-	_, err = s.Client.PutObject(ctx, "ready", "x", strings.NewReader("x"), 1, minio.PutObjectOptions{})
-	return err == nil
+	for _, bucket := range []string{"ready-1", "ready-2"} { // the server creates them
+		if _, err := s.Client.PutObject(ctx, bucket, "x", strings.NewReader("x"), 1, minio.PutObjectOptions{}); err != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // seaweedRestrict creates a user with a policy, and with the further permissions that docs/BUCKETS.md names for SeaweedFS.
