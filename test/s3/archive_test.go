@@ -287,7 +287,7 @@ func TestArchiveRestore(t *testing.T) {
 
 	a.says(0, "now belongs to this cluster", "cluster", "take-archive", a.location(), "--yes")
 	a.awaitStub(restored, false)
-	a.redact(4, "move or delete it", seq)
+	a.redact(4, "exonode export --archive", seq)
 	await(t, func() error { // as the message says
 		all, err := a.problems()
 		for _, p := range all {

@@ -98,7 +98,9 @@ func TestBackup(t *testing.T) {
 		})
 		out, err := c.command("backup", "verify", series).CombinedOutput()
 		if requests.Load() <= healthy {
-			must(t, err)
+			if err != nil {
+				t.Fatalf("%v\n%s", err, out)
+			}
 			break
 		} else if healthy > 0 && (err == nil || !strings.Contains(string(out), "AccessDenied") || strings.Contains(string(out), "damaged")) {
 			t.Errorf("after %d requests: %v\n%s", healthy, err, out)
