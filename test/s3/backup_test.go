@@ -30,7 +30,7 @@ func TestBackup(t *testing.T) {
 	c.says(2, "gs:// is not supported", "backup", "--series", "gs://acme")
 	c.says(2, "would replace --after", "backup", "--out", at+"full", "--after", at+"full?region=us-east-1")
 	c.says(1, "AccessDenied", "backup", "--series", "s3://"+s.NewBucket(s3.Plain))
-	c.says(1, "neither an object, nor a folder", "backup", "verify", series)
+	c.says(1, "neither a backup, nor a folder", "backup", "verify", series)
 
 	c.submit("order.paid", `"first"`)
 	c.says(0, "wrote "+series+"/000000000000.backup", "backup", "--series", series)

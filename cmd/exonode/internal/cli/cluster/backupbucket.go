@@ -71,7 +71,7 @@ func (r objectReader) Read(p []byte) (int, error) {
 	return n, bucketError(err)
 }
 
-// findObject returns the object at a location. If there is none, the error wraps fs.ErrNotExist.
+// findObject returns the object at a location. If there is none, or it is empty, the error wraps fs.ErrNotExist.
 func findObject(ctx context.Context, location string) (backup.File, error) {
 	b, name, err := bucket.OpenObject(location)
 	if err != nil {
@@ -80,6 +80,9 @@ func findObject(ctx context.Context, location string) (backup.File, error) {
 		return backup.File{}, fs.ErrNotExist
 	}
 	o, err := b.Stat(ctx, name)
+	if err == nil && o.Size == 0 { // SeaweedFS shows a folder as an empty object
+		err = fs.ErrNotExist
+	}
 	return backupObject(ctx, b, o), err
 }
 
@@ -115,7 +118,7 @@ func objectsAt(ctx context.Context, location string) ([]backup.File, error) {
 	case listErr != nil:
 		err = listErr
 	default:
-		err = fmt.Errorf("%s is neither an object, nor a folder with objects whose names end with %s", location, partSuffix)
+		err = fmt.Errorf("%s is neither a backup, nor a folder with objects whose names end with %s", location, partSuffix)
 	}
 	return nil, bucketError(err)
 }
