@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
-	"net/url"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -47,8 +48,7 @@ func (s *S3) send(ctx context.Context, request func() error) error {
 			p.reached.Store(true)
 		}
 		// A busy store may also close the connection before it has read an upload.
-		_, broken := errors.AsType[*url.Error](err)
-		if passing := busy(answer) || broken && p.reached.Load(); !passing || ctx.Err() != nil || time.Since(began) >= Patience {
+		if passing := busy(answer) || broken(err) && p.reached.Load(); !passing || ctx.Err() != nil || time.Since(began) >= Patience {
 			return err
 		}
 		if first {
@@ -58,6 +58,12 @@ func (s *S3) send(ctx context.Context, request func() error) error {
 			return err
 		}
 	}
+}
+
+// broken reports whether the connection failed before the whole answer had arrived.
+func broken(err error) bool {
+	_, failed := errors.AsType[net.Error](err)
+	return failed || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // busy reports whether the same request may succeed later. The codes matter because a store can put an error into an

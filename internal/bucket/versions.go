@@ -6,13 +6,12 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
-	"net/url"
 
 	"github.com/minio/minio-go/v7"
 )
 
 // errUnclear means that a store has answered, but hasn't shown which versions it keeps.
-var errUnclear = errors.New("the server doesn't list versions as S3 does, so old ones may remain: use another store")
+var errUnclear = errors.New("can't tell which versions the server keeps: check that it lists them as S3 does")
 
 // versionHeaders are tried in turn. Google's store lists versions in its own form unless a header asks for Amazon's. Its
 // documents name the last header, but its users report that a request with Amazon's signature needs the other spelling.
@@ -49,9 +48,8 @@ func (s *S3) listVersions(ctx context.Context, name, header string) (v versions,
 	}
 	for info, err := range s.list(ctx, options) {
 		_, refused := errors.AsType[minio.ErrorResponse](err)
-		_, broken := errors.AsType[*url.Error](err)
 		switch {
-		case refused || broken || err != nil && (ctx.Err() != nil || s.keys.last.Load() == nil):
+		case refused || broken(err) || err != nil && (ctx.Err() != nil || s.keys.last.Load() == nil):
 			return v, err
 		case err != nil:
 			return v, fmt.Errorf("%.200q: %w", err, errUnclear)
