@@ -328,6 +328,7 @@ func TestArchiveRefill(t *testing.T) {
 	a.awaitWell()
 	a.checkGone(secret)
 	later := a.add(1, "later")
+	a.awaitStub(later, false)
 	a.add(kept, "new")
 	a.awaitStub(later, true)
 	for _, name := range a.running() {
