@@ -322,6 +322,7 @@ func TestArchiveRefill(t *testing.T) {
 	s.Inject(nil)
 	a.add(1, "wakes the nodes")
 	a.awaitProblem(api.ArchiveObject, "")
+	a.says(4, "refill-archive", "status")
 	a.says(1, "name a backup with --from", "cluster", "refill-archive")
 	a.says(0, "no missing or damaged object", "cluster", "refill-archive", "--from", series)
 
