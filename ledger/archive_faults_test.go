@@ -239,6 +239,18 @@ func TestLostPayloads(t *testing.T) {
 	})
 }
 
+// TestLossOfLocalEntries records a loss right after this node has verified the pack, and without its knowing of the damage.
+func TestLossOfLocalEntries(t *testing.T) {
+	m := newMember(t, nil, nil)
+	m.archiver.Window = archive.Window{}
+	m.expect("", 0, false)
+	m.rot(".headers")
+	m.SetLosses(chain.Losses{{Last: 606, Headers: true}})
+	m.archiver.Window = archive.Window{Bytes: 1}
+	m.expect("", 893, false)
+	m.readsAll()
+}
+
 func TestLostHeaders(t *testing.T) {
 	m, widen := halfEvicted(t)
 	m.rot(".headers")

@@ -33,6 +33,9 @@ type refillRequest struct {
 func (n *Node) RefillArchive(ctx context.Context, caller nodeapi.Caller, request api.Refill) (api.Refilled, error) {
 	o, q := n.operator, refillRequest{RestoreErased: request.RestoreErased}
 	_, q.Suspects = o.othersOnArchive(ctx)
+	for _, f := range n.store.ledger.Archiver().Status().Faults {
+		q.Suspects = append(q.Suspects, f.Range)
+	}
 	var others api.Refilled
 	for _, s := range o.members.configuration().Servers {
 		if id := fsm.NodeID(string(s.ID)); id != n.id && request.Entries == nil {

@@ -69,6 +69,11 @@ const listTimeout = 20 * time.Second
 // Read lists the archive. It ignores objects with other names.
 func (b Bucket) Read(ctx context.Context) (*Listing, error) { return b.read(ctx, "", true) }
 
+// ReadPacks is like Read, but skips the checkpoints, which are most of an old archive's objects.
+func (b Bucket) ReadPacks(ctx context.Context) (*Listing, error) {
+	return b.read(ctx, b.checkpointName(Published{Size: 9_999_999_999_999_999}), true)
+}
+
 // read lists the objects after a name. Unless whole is set, it stops before the packs.
 func (b Bucket) read(ctx context.Context, after string, whole bool) (*Listing, error) {
 	l, packs := &Listing{}, map[string]*Pack{}

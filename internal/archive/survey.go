@@ -114,6 +114,9 @@ func (a *Archiver) classify(p *pack, size uint64, redacted []segments.Place) {
 	case p.state == headersLost && unchanged && now.redacted == p.known.redacted:
 		p.harmless = a.wasClean(p, redacted)
 	case p.complete() && unchanged && p.stub != nil && !a.expectsGone(*p.stub, redacted, now.expiry, p.known.expiry):
+		if now.losses != p.known.losses { // this node may have the last copy of what is lost, so it must look before it evicts
+			p.checked = time.Time{}
+		}
 		p.known = now
 	default:
 		p.state = unchecked

@@ -51,7 +51,7 @@ func (d *directory) present(ctx context.Context) error {
 		return fmt.Errorf("the directory %s doesn't exist: create it, or mount its share", d.root)
 	}
 	if used {
-		return fmt.Errorf("the directory %s has lost its folder %s: check that its share is mounted", d.root, workDir)
+		return fmt.Errorf("the directory %s has lost its folder %s: check that its share is mounted; if the directory was emptied, create that folder again", d.root, workDir)
 	}
 	return nil
 }
@@ -178,47 +178,41 @@ func fileObject(name string, info fs.FileInfo) Object {
 
 func (d *directory) List(ctx context.Context, prefix, after string) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
-		objects, err := d.list(ctx, prefix)
-		if err != nil {
-			yield(Object{}, err)
-			return
-		}
-		for _, o := range objects {
-			if o.Name > after && !yield(o, nil) {
+		names, err := d.names(ctx, prefix, after)
+		// On a share, each Stat is a request, and the caller may need only the first names.
+		for ; err == nil && len(names) > 0; names = names[1:] {
+			var info fs.FileInfo
+			if info, err = os.Stat(d.path(names[0])); err == nil && info.Mode().IsRegular() && !yield(fileObject(names[0], info), nil) {
 				return
 			}
+		}
+		if gone := d.present(ctx); gone != nil {
+			yield(Object{}, gone)
+		} else if err != nil {
+			yield(Object{}, fmt.Errorf("list %s: %v", d.root, d.explain(ctx, err)))
 		}
 	}
 }
 
-func (d *directory) list(ctx context.Context, prefix string) (objects []Object, err error) {
+// names returns the sorted names that List needs.
+func (d *directory) names(ctx context.Context, prefix, after string) (names []string, err error) {
 	if err := d.present(ctx); err != nil {
 		return nil, err
 	}
-	root := os.DirFS(d.root)
-	err = fs.WalkDir(root, ".", func(name string, e fs.DirEntry, err error) error {
+	err = fs.WalkDir(os.DirFS(d.root), ".", func(name string, e fs.DirEntry, err error) error {
 		if err != nil || name == "." {
 			return err
 		}
 		wanted := checkName(name) == nil && (strings.HasPrefix(name, prefix) || e.IsDir() && strings.HasPrefix(prefix, name+"/"))
 		if e.IsDir() && (!wanted || name == "lost+found") {
 			return fs.SkipDir
-		} else if e.IsDir() || !wanted {
-			return ctx.Err()
+		} else if !e.IsDir() && wanted && name > after {
+			names = append(names, name)
 		}
-		info, err := fs.Stat(root, name)
-		if err == nil && info.Mode().IsRegular() {
-			objects = append(objects, fileObject(name, info))
-		}
-		return err
+		return ctx.Err()
 	})
-	if gone := d.present(ctx); gone != nil {
-		return nil, gone
-	} else if err != nil {
-		return nil, fmt.Errorf("list %s: %v", d.root, d.explain(ctx, err))
-	}
-	slices.SortFunc(objects, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
-	return objects, nil
+	slices.Sort(names)
+	return names, err
 }
 
 func (d *directory) OldVersions(ctx context.Context, name string) (int, error) {

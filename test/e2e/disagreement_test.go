@@ -19,10 +19,9 @@ import (
 func (c *cluster) evictAll(s secret) {
 	c.t.Helper()
 	for _, name := range c.running() {
-		c.await(name+" to close the segment", func(ctx context.Context) (bool, error) {
-			_, err := c.on(name).Get(ctx, s.sequence)
-			plain := c.entryFiles(name, "*.data")
-			return err == nil && (len(plain) == 0 || plain[0] > fmt.Sprintf("%016d.data", s.sequence)), fmt.Errorf("it has %q: %v", plain, err)
+		c.await(name+" to compress the segment", func(context.Context) (bool, error) {
+			files := c.entryFiles(name, "*.headers")
+			return len(files) > 0 && files[len(files)-1][17:] >= fmt.Sprintf("%016d", s.sequence), fmt.Errorf("it has %q", files)
 		})
 	}
 	c.pump(fmt.Sprint("after-", s.sequence), 4200, 10)

@@ -41,7 +41,7 @@ func Archive(ctx context.Context, cfg node.Config) (found []Finding) {
 		return err != nil
 	}
 	chainID, window := cfg.Cluster.Genesis.ChainID.String(), tiers.Window != ledger.Window{}
-	listing, err := archive.Bucket{Bucket: b, ChainID: chainID}.Read(ctx)
+	listing, err := archive.Bucket{Bucket: b, ChainID: chainID}.ReadPacks(ctx)
 	if warn(err, "", remedy) {
 		return found
 	}
