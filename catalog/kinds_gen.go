@@ -57,6 +57,7 @@ const (
 	KindChainExport               = "chain.export"
 	KindChainGenesis              = "chain.genesis"
 	KindChainHold                 = "chain.hold"
+	KindChainLoss                 = "chain.loss"
 	KindChainRecover              = "chain.recover"
 	KindChainRedact               = "chain.redact"
 	KindChainRelease              = "chain.release"
@@ -481,6 +482,10 @@ var kinds = [...]Kind{
 		{Name: "kind", Type: TypeString, Optional: true},
 		{Name: "from", Type: TypeInteger, Optional: true},
 		{Name: "to", Type: TypeInteger, Optional: true},
+	}},
+	{Name: KindChainLoss, Subsystem: "chain", Gate: GateWorkspaceDelete, SchemaVersion: 1, Fields: []Field{
+		{Name: "ranges", Type: TypeArray, Elem: TypeObject},
+		{Name: "reason", Type: TypeString},
 	}},
 	{Name: KindChainRecover, Subsystem: "chain", Item: "C-2", SchemaVersion: 1, Fields: []Field{
 		{Name: "epoch", Type: TypeInteger},

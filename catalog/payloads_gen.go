@@ -400,6 +400,12 @@ type ChainHold struct {
 	To        int64  `json:"to,omitempty"`
 }
 
+// ChainLoss is the payload of kind chain.loss.
+type ChainLoss struct {
+	Ranges List[Object] `json:"ranges"`
+	Reason string       `json:"reason"`
+}
+
 // ChainRecover is the payload of kind chain.recover.
 type ChainRecover struct {
 	Epoch     int64        `json:"epoch"`
@@ -1502,6 +1508,8 @@ func KindOf(payload any) string {
 		return KindChainGenesis
 	case ChainHold, *ChainHold:
 		return KindChainHold
+	case ChainLoss, *ChainLoss:
+		return KindChainLoss
 	case ChainRecover, *ChainRecover:
 		return KindChainRecover
 	case ChainRedact, *ChainRedact:

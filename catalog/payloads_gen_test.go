@@ -61,6 +61,7 @@ var payloads = []struct {
 	{KindChainExport, &ChainExport{}},
 	{KindChainGenesis, &ChainGenesis{}},
 	{KindChainHold, &ChainHold{}},
+	{KindChainLoss, &ChainLoss{}},
 	{KindChainRecover, &ChainRecover{}},
 	{KindChainRedact, &ChainRedact{}},
 	{KindChainRelease, &ChainRelease{}},

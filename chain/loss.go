@@ -1,15 +1,31 @@
 package chain
 
-import "fmt"
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// LossKind is the kind of the entries in workspace system that record a loss.
+const LossKind = "chain.loss"
+
+// MaxLossRanges limits the ranges of one such entry.
+const MaxLossRanges = 256
 
 // Loss is a range of entries whose data is recorded as lost for good. A loss permits data to be absent, but erases
 // nothing: a node that still has the data keeps it, and returns it.
 type Loss struct {
-	First, Last uint64
+	First uint64 `json:"first"`
+	Last  uint64 `json:"last"`
 	// Headers is set if the entries' headers may be absent too, and not only their envelopes.
-	Headers bool
+	Headers bool `json:"headers"`
 	// Entry is the sequence of the entry that records the loss.
-	Entry uint64
+	Entry uint64 `json:"entry"`
+	// Expiry is what had expired before that entry. Those envelopes count as expired, and not as lost.
+	Expiry *Expiry `json:"-"`
 }
 
 // Losses has a chain's losses, in the order in which they were recorded. It is immutable.
@@ -23,6 +39,63 @@ func (list Losses) Of(seq uint64, header bool) (Loss, bool) {
 		}
 	}
 	return Loss{}, false
+}
+
+// Explains returns the first loss that covers an absent envelope, unless that had expired before. It doesn't know
+// whether the envelope was redacted before.
+func (list Losses) Explains(e Erasable) (Loss, bool) {
+	l, ok := list.Of(e.Sequence, false)
+	return l, ok && !l.Expiry.Covers(e)
+}
+
+// With returns the list after an entry that records further losses. expiry is what had expired before that entry.
+func (list Losses) With(recorded Losses, expiry *Expiry) Losses {
+	all := slices.Concat(list, recorded)
+	for i := len(list); i < len(all); i++ {
+		all[i].Expiry = expiry
+	}
+	return all
+}
+
+// Encode returns the member "ranges" of a chain.loss entry's payload. The form is frozen.
+func (list Losses) Encode() []byte {
+	ranges := make([]string, len(list))
+	for i, l := range list {
+		ranges[i] = fmt.Sprintf(`{"first":%d,"last":%d,"headers":%t}`, l.First, l.Last, l.Headers)
+	}
+	return []byte("[" + strings.Join(ranges, ",") + "]")
+}
+
+// ParseLosses reads the payload of the chain.loss entry with a sequence. It accepts only ranges that Encode writes.
+func ParseLosses(payload []byte, sequence uint64) (list Losses, err error) {
+	raw, err := member(payload, "ranges")
+	if err != nil {
+		return nil, err
+	}
+	if json.Unmarshal(raw, &list) != nil || !bytes.Equal(list.Encode(), raw) {
+		return nil, errors.New("the loss's ranges are not in canonical form")
+	}
+	if len(list) == 0 || len(list) > MaxLossRanges {
+		return nil, fmt.Errorf("the loss has %d ranges, want 1 to %d", len(list), MaxLossRanges)
+	}
+	for i, l := range list {
+		switch {
+		case l.First > l.Last || i > 0 && l.First <= list[i-1].Last:
+			return nil, errors.New("the loss's ranges overlap, or are not in ascending order")
+		case l.Last >= sequence:
+			return nil, fmt.Errorf("the loss includes entry %d, which is not an earlier entry", l.Last)
+		}
+		list[i].Entry = sequence
+	}
+	return list, nil
+}
+
+// Losses returns the losses that e records, or nil if e is another kind of entry.
+func (e *Entry) Losses() (Losses, error) {
+	if e.Header.Kind != LossKind || e.Header.Workspace != systemWorkspace || e.Envelope == nil {
+		return nil, nil
+	}
+	return ParseLosses(e.Envelope.Payload, e.Header.Sequence)
 }
 
 // LostError means that an entry can't be read, because its header or an envelope that can't be erased is lost.

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/chain"
 )
 
 // Redaction is the redaction of one entry.
@@ -112,4 +113,15 @@ func (r Reader) Holds(ctx context.Context) ([]Hold, error) {
 // chain.expire.resume entry. The chain records the reason. The caller needs the operator role.
 func (c *Client) ResumeExpiry(ctx context.Context, reason string) (uint64, error) {
 	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).ResumeExpiry, &exonodev1.ResumeExpiryRequest{Reason: reason}))
+}
+
+// RecordLoss records that the data of archived entries is lost for good, and returns the sequence of the chain.loss
+// entry. The ranges are in ascending order, and their Entry is ignored. It needs the same role and approval as Redact,
+// but erases nothing. Nodes refuse entries that none of them reports as a fault of the archive, or that one still has.
+func (c *Client) RecordLoss(ctx context.Context, reason string, ranges ...chain.Loss) (uint64, error) {
+	req := &exonodev1.RecordLossRequest{Reason: reason}
+	for _, r := range ranges {
+		req.Ranges = append(req.Ranges, &exonodev1.LostRange{First: r.First, Last: r.Last, Headers: r.Headers})
+	}
+	return sequenceOf(invoke(ctx, c.Reader, idempotent, (*endpoint).RecordLoss, req))
 }

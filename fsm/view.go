@@ -56,6 +56,9 @@ func (v *View) Rules() uint64 { return v.state.gates.Rules() }
 // Expiry returns what has expired so far. The pointer stays the same until the next sweep.
 func (v *View) Expiry() *chain.Expiry { return v.state.gates.Expiry() }
 
+// Losses returns the ranges of entries whose data is recorded as lost. Callers must not change them.
+func (v *View) Losses() chain.Losses { return v.state.gates.Losses() }
+
 // Revision returns the governance revision.
 func (v *View) Revision() uint64 { return v.state.gates.Revision() }
 

@@ -16,7 +16,7 @@ const (
 	// FirstRules is in force unless the chain names a later version. It never changes.
 	FirstRules = 4
 	// NewestRules is the newest version that this build supports.
-	NewestRules = 5
+	NewestRules = 6
 	// RepairRules adds the act cluster.repair, and checksums for all files of a data directory.
 	RepairRules = 5
 	// PositionRules lets page tokens and the IDs of server-sent events name their epoch.
@@ -28,13 +28,15 @@ const (
 	ExpiryRules = 5
 	// ArchiveRules applies commands without reading earlier entries, which may then be in an archive.
 	ArchiveRules = 5
+	// LossRules adds the act chain.loss.
+	LossRules = 6
 )
 
 // laterActs has the rules version of each act that came after FirstRules. State.Admit refuses the act until
 // then. A chain may have registered its name earlier: that registration applies only to other workspaces.
 var laterActs = map[string]uint64{
 	catalog.KindClusterRepair: RepairRules, catalog.KindGovernanceStart: CallRules, catalog.KindGovernanceForgo: CallRules,
-	catalog.KindChainExpire: ExpiryRules, catalog.KindChainExpireResume: ExpiryRules,
+	catalog.KindChainExpire: ExpiryRules, catalog.KindChainExpireResume: ExpiryRules, catalog.KindChainLoss: LossRules,
 }
 
 // addedIn returns the rules version that added an act, or 0 for all other entries.

@@ -45,6 +45,9 @@ type Act struct {
 	Outcome string
 	// Redacts is set if the act deletes the envelope of its target.
 	Redacts bool
+	// JudgedAs is another act, or "". Policies and scopes can't name this act: they treat it as the other one. So an
+	// act that is newer than a policy doesn't escape it.
+	JudgedAs string
 
 	// The functions below may be nil. They can read the payload with f.Text and its neighbours.
 

@@ -23,8 +23,17 @@ type Event struct {
 }
 
 // About returns what a gate decides about: the event itself, or the operation for which it
-// requests a permit.
+// requests a permit. For an act with JudgedAs, it has that kind.
 func (e *Event) About() Event {
+	a := e.asked()
+	if as := ActOf(e.Workspace, e.Kind).JudgedAs; as != "" {
+		a.Kind = as
+	}
+	return a
+}
+
+// asked returns the event itself, or the operation for which it requests a permit.
+func (e *Event) asked() Event {
 	a := *e
 	if IsPermit(e.Workspace, e.Kind) {
 		a.Workspace, a.Kind, a.Source, a.Subject = ParsePermitSubject(e.Subject)
@@ -33,12 +42,12 @@ func (e *Event) About() Event {
 }
 
 // Action returns the kind of the operation that a gate decides about.
-func (e *Event) Action() string { return e.About().Kind }
+func (e *Event) Action() string { return e.asked().Kind }
 
-// Operation returns what the event's principal must be allowed to submit. That is the event's About, or for the
-// arguments of a call, the call.
+// Operation returns what the event's principal must be allowed to submit. That is the event itself, or the operation
+// of a permit or call.
 func (e *Event) Operation() Event {
-	o := e.About()
+	o := e.asked()
 	if IsCall(e.Workspace, e.Kind) {
 		o.Kind, o.Subject = ParseCallSubject(e.Subject)
 	}

@@ -91,6 +91,8 @@ func (p *Policy) checkSelector(workspace, kind string) error {
 		return nil
 	case strings.HasSuffix(kind, "*"):
 		return fmt.Errorf("no event has the kind %.140q: write kind.startsWith(%.140q)", kind, strings.TrimSuffix(kind, "*"))
+	case ActOf(catalog.SystemWorkspace, kind).JudgedAs != "":
+		return fmt.Errorf("the policy treats %s as %s: name that kind instead", kind, acts[kind].JudgedAs)
 	case (reserved || system) && known && k.Gate == "":
 		return errUngated(kind)
 	case reserved && !ActOf(catalog.SystemWorkspace, kind).Proposed():

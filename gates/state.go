@@ -29,6 +29,7 @@ type State struct {
 	legalHolds []Hold    // sorted by ID; never modified in place
 	sessions   []session // oldest first; never modified in place
 	retention  retention
+	losses     chain.Losses
 	revision   uint64
 	raised     uint64 // the rules version, or 0 while it is FirstRules
 }

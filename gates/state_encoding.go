@@ -59,6 +59,7 @@ func (s *State) code(c *codec.Coder) {
 	c.Section(11, s.results, func(c *codec.Coder) { c.Bool(&s.results) })
 	c.Section(12, s.retention != retention{}, s.retention.code)
 	c.Section(13, s.docket.hasCalls(), s.docket.codeCalls)
+	c.Section(14, len(s.losses) > 0, s.codeLosses)
 }
 
 // codePolicy codes the policy's canonical form, which is empty if there is no policy.

@@ -8,12 +8,17 @@ import (
 	"github.com/exonode/exonode/internal/codec"
 )
 
-// code defines the encoding of the state of expiry. Each hold can keep one sweep in the state, and later sweeps
-// repeat that hold. So a sweep's holds are encoded as their difference from the previous sweep's.
+// code defines the encoding of the state of expiry.
 func (r *retention) code(c *codec.Coder) {
 	c.Int(&r.paced, &r.jump.From, &r.jump.To)
 	c.Uint63(&r.jump.Sequence)
-	sweeps := r.expiry.Sweeps()
+	codeExpiry(c, &r.expiry)
+}
+
+// codeExpiry codes sweeps. Each hold can keep one sweep in the state, and later sweeps repeat that hold. So a sweep's
+// holds are encoded as their difference from the previous sweep's.
+func codeExpiry(c *codec.Coder, expiry **chain.Expiry) {
+	sweeps := (*expiry).Sweeps()
 	var previous []chain.SweepHold
 	codec.List(c, &sweeps, codec.Unlimited, codec.Pointer(func(s *chain.Sweep, c *codec.Coder) {
 		c.Uint63(&s.Size)
@@ -37,7 +42,7 @@ func (r *retention) code(c *codec.Coder) {
 		previous = s.Holds
 	}))
 	c.Check(func() error {
-		r.expiry = chain.NewExpiry(sweeps)
+		*expiry = chain.NewExpiry(sweeps)
 		return nil
 	})
 }

@@ -117,6 +117,7 @@ var otherRoutes = strings.Split(strings.Join(strings.Fields(`
 	GovernanceService/Decide, GovernanceService/Withdraw, GovernanceService/Veto, GovernanceService/Authorize,
 	GovernanceService/DeclareEmergency, GovernanceService/CloseReview,
 	RedactionService/Redact, RedactionService/AddHold, RedactionService/ReleaseHold, RedactionService/ResumeExpiry,
+	RedactionService/RecordLoss,
 	POST /v1/events, OPTIONS /v1/events, POST /v1/append, POST /v1/logs, POST /v1/hooks/{name}, GET /v1/hooks/{name},
 	POST /v1/permits, POST /v1/permits/{sequence}/outcome, POST /witness/add-checkpoint, POST /v1/health,
 	POST /v1/log-level, POST /v1/node-key, POST /v1/secret, POST /v1/backup,

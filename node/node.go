@@ -188,6 +188,7 @@ func (n *Node) connect() (err error) {
 	n.Acts = acts.New(acts.Config{
 		NodeID: n.id, Chain: actChain{n.reader}, Pipeline: n.pipeline, Transport: trans, Leader: members.Leader,
 		Clock: n.faults.Now, Check: n.access.again, Refused: n.access.refusedAct, KubernetesAccount: n.cfg.API.KubernetesAccount,
+		Storage: n.net.storageOfMembers,
 	})
 	plans := (&planner{
 		process: p, store: store, host: host, members: members, net: n.net, pipeline: n.pipeline, acts: n.Acts, access: n.access, clocks: n.clocks,

@@ -129,6 +129,24 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 	o.net.addMismatches(status)
 }
 
+// storageOfMembers implements acts.Config.Storage.
+func (n *network) storageOfMembers(ctx context.Context) []*api.StorageStatus {
+	ctx, cancel := context.WithTimeout(ctx, askFor)
+	defer cancel()
+	servers := n.members.configuration().Servers
+	all := make([]*api.StorageStatus, len(servers))
+	var wg sync.WaitGroup
+	for i, server := range servers {
+		wg.Go(func() {
+			if s, err := n.stats(ctx, fsm.NodeID(string(server.ID)), struct{}{}); err == nil {
+				all[i] = s.Storage
+			}
+		})
+	}
+	wg.Wait()
+	return all
+}
+
 // serverStats is a node's replication progress and clock. Members send it to each other as JSON, so its
 // field names are part of the peer protocol.
 type serverStats struct {

@@ -126,6 +126,7 @@ func (s *storage) rebuildProgress() func(done, total uint64) {
 // applied is called after every commit of the state machine, on raft's goroutine.
 func (s *storage) applied(v *fsm.View) {
 	s.ledger.SetExpiry(v.Expiry())
+	s.ledger.SetLosses(v.Losses())
 	s.stores.SetApplied(v.Meta().Applied) // before any client can learn of it
 	if err := s.keepOlderOut(v); err != nil {
 		s.cfg.Fatal(err)

@@ -157,6 +157,7 @@ var needs = map[string]need{
 	"/exonode.v1.RedactionService/ReleaseHold":  {roles: []gates.Role{gates.Judge}, everywhere: true, acts: true},
 	"/exonode.v1.RedactionService/ListHolds":    governs,
 	"/exonode.v1.RedactionService/ResumeExpiry": operates,
+	"/exonode.v1.RedactionService/RecordLoss":   operates,
 
 	"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo":      anybody,
 	"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo": anybody,

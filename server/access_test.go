@@ -107,6 +107,7 @@ var matrix = map[string]string{
 	"/exonode.v1.RedactionService/AddHold":           "operator judge",
 	"/exonode.v1.RedactionService/ReleaseHold":       "judge",
 	"/exonode.v1.RedactionService/ResumeExpiry":      "operator",
+	"/exonode.v1.RedactionService/RecordLoss":        "operator",
 	"/exonode.v1.RedactionService/ListHolds":         "auditor approver operator legislator judge",
 
 	"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo":      everyRole,
@@ -148,7 +149,7 @@ var matrix = map[string]string{
 
 // unrestricted lists the calls that require an unrestricted role. For the others, a role in one
 // workspace is enough to pass authorization, and each entry or change is checked.
-var unrestricted = []string{"/backup", "/debug", "/log-level", "/node-key", "/secret", "/lab/actions", "/lab/probes", "Remove", "Leave", "RotateLogKey", "Transfer", "Scrub", "RefillArchive", "RegisterKind", "RetireKind", "/tile/", "Redact", "AddHold", "ReleaseHold", "ResumeExpiry"}
+var unrestricted = []string{"/backup", "/debug", "/log-level", "/node-key", "/secret", "/lab/actions", "/lab/probes", "Remove", "Leave", "RotateLogKey", "Transfer", "Scrub", "RefillArchive", "RegisterKind", "RetireKind", "/tile/", "Redact", "AddHold", "ReleaseHold", "ResumeExpiry", "RecordLoss"}
 
 // acting lists the calls that a principal may make while it is suspended from everything. They
 // change something, and the node decides which changes are still allowed, or they tell the

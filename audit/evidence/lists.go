@@ -148,7 +148,7 @@ func (c *collector) listRefused(h *chain.Header, f *facts) {
 	details := c.about(catalog.SystemWorkspace, f.Method, attempted) // an act's method is its kind
 	if h.Kind == catalog.KindGovernanceDeny && h.Verdict != nil {
 		denied := gates.Event{Workspace: f.Workspace, Kind: f.Kind, Subject: h.Subject}
-		about := denied.About()
+		about := denied.Operation()
 		attempted, reason = strings.TrimSpace(about.Kind+" "+about.Subject), strings.Join(h.Verdict.Reasons, " ")
 		details = cmp.Or(c.about(about.Workspace, about.Kind, about.Subject), c.details(h))
 	} else if !c.format.first {

@@ -81,7 +81,7 @@ func (c *collector) about(workspace, kind, subject string) string {
 // askedIn returns what a request is for: its event, or the operation that a permit would allow.
 func askedIn(r *gates.Request) gates.Event {
 	asked := gates.Event{Workspace: r.Workspace, Source: r.Source, ID: r.ID, Kind: r.Kind, Subject: r.Subject, Principal: r.Actor}
-	return asked.About()
+	return asked.Operation()
 }
 
 // join joins the texts that aren't empty.

@@ -51,7 +51,7 @@ func Kind(s gates.State, e gates.Event, other string) (cases []Case) {
 		x := &p.Protect[i]
 		workspace, _ := x.Selects()
 		event := in(workspace)
-		if !x.Matches(event.Workspace, e.Kind) {
+		if !x.Matches(event.Workspace, event.About().Kind) {
 			continue
 		}
 		if d := Event(s.Unprotected(), event).Decision; d == Refuse || d == chain.Deny.String() {

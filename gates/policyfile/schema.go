@@ -111,7 +111,7 @@ func selectors() object {
 		gateNames = append(gateNames, g.Name)
 	}
 	for _, k := range catalog.Kinds() {
-		if k.Gate != "" {
+		if k.Gate != "" && gates.ActOf(catalog.SystemWorkspace, k.Name).JudgedAs == "" {
 			kinds = append(kinds, k.Name)
 		}
 	}

@@ -93,6 +93,7 @@ func (d *Dir) OpenState(store fsm.Store, applied func(*fsm.View)) (err error) {
 		return err
 	}
 	d.Ledger.SetExpiry(d.FSM.View().Expiry())
+	d.Ledger.SetLosses(d.FSM.View().Losses())
 	if err := errors.Join(d.checkOwnID(), d.checkBoot()); err != nil {
 		return err
 	}

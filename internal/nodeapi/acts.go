@@ -63,6 +63,14 @@ type Calls interface {
 	Tell(ctx context.Context, caller Caller, permit uint64, r api.CallReport) (Ack, error)
 }
 
+// Losses is a node that records losses. Like Calls, it isn't part of Acts.
+type Losses interface {
+	// RecordLoss records that the data of some entries is lost for good. The ranges are in ascending order. It refuses
+	// entries that no member reports as a fault of the archive, or that a member still has. Recording the same
+	// ranges again has no effect.
+	RecordLoss(ctx context.Context, caller Caller, ranges chain.Losses, reason string) (uint64, error)
+}
+
 // Act is an event of workspace system.
 type Act struct {
 	// Payload is a payload of package catalog. Its type determines the kind, unless Kind is set. The

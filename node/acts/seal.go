@@ -33,7 +33,7 @@ import (
 // The sources of acts, besides calls.Source.
 const (
 	sourceCatalog   = "exonode:catalog"
-	sourceRedaction = "exonode:redaction" // also of holds
+	sourceRedaction = "exonode:redaction" // also of holds and losses
 )
 
 // Chain is this node's copy of the chain. Its methods are safe for concurrent use, and their errors are
@@ -60,6 +60,8 @@ type Config struct {
 	Check func(nodeapi.Caller, nodeapi.Secret) error
 	// Refused records a refused act, unless err is nil or has an entry of its own.
 	Refused func(caller nodeapi.Caller, kind, subject string, err error)
+	// Storage asks all members for the state of their storage. It is nil for those that don't answer.
+	Storage func(context.Context) []*api.StorageStatus
 	// KubernetesAccount is the directory of a service account, with which the leader reads the keys of its issuer.
 	KubernetesAccount string
 }

@@ -73,7 +73,7 @@ var may = map[string][]string{
 		"internal/datadir", "discovery", "membership", "internal/handover", "internal/logtail",
 	},
 	"internal/datadir":  {"node/checkpoints", "node/raftstore", "ledger", "outbox"}, // see also TestDataDirIsOffline
-	"node/acts":         {"node/pipeline", "internal/calls", "transport", "internal/idtoken", "internal/wait"},
+	"node/acts":         {"node/pipeline", "internal/calls", "internal/losses", "transport", "internal/idtoken", "internal/wait"},
 	"node/checkpoints":  {"node/signing", "internal/nodeapi", "internal/verifier", "transport", "faults", "internal/wait"},
 	"node/clocks":       {"internal/wait"},
 	"node/forward":      {"node/webhook", "server", "internal/bucket", "internal/certfile"}, // it selects entries as a search does
@@ -85,6 +85,7 @@ var may = map[string][]string{
 	"node/tokenuse":     {"node/shared", "internal/nodeapi"},
 	"node/webhook":      {"node/shared", "chain", "internal/backoff", "internal/reread", "internal/wording"},
 	"server":            {"api/health", "internal/calls", "internal/intake", "internal/nodeapi", "internal/conns", "internal/framed", "internal/httpgzip", "internal/latency", "internal/logdedup", "internal/wording"},
+	"internal/losses":   {"api"},
 	"internal/calls":    {"api", "fsm"},
 	"internal/nodeapi":  {"api", "fsm"},
 	"internal/verifier": {"fsm", "internal/outfile"},

@@ -1270,7 +1270,7 @@ type Entry struct {
 	Hash []byte `protobuf:"bytes,2,opt,name=hash,proto3" json:"hash,omitempty"`
 	// The encoded header: what is hashed.
 	Header []byte `protobuf:"bytes,3,opt,name=header,proto3" json:"header,omitempty"`
-	// The encoded envelope; empty where it is redacted or has expired.
+	// The encoded envelope; empty if it is redacted, has expired or is lost.
 	Envelope []byte `protobuf:"bytes,4,opt,name=envelope,proto3" json:"envelope,omitempty"`
 	// The encoded envelope of the event that an escalation reserves.
 	Beside []byte `protobuf:"bytes,5,opt,name=beside,proto3" json:"beside,omitempty"`
@@ -1278,7 +1278,10 @@ type Entry struct {
 	Readable *ReadableEntry `protobuf:"bytes,6,opt,name=readable,proto3" json:"readable,omitempty"`
 	// The envelope is gone because its retention period is over; ReadableEntry.redacted is set too.
 	// In an escalation, this is about beside.
-	Expired       bool `protobuf:"varint,7,opt,name=expired,proto3" json:"expired,omitempty"`
+	Expired bool `protobuf:"varint,7,opt,name=expired,proto3" json:"expired,omitempty"`
+	// If the envelope is lost for good, the chain.loss entry that records this; otherwise 0. ReadableEntry.redacted
+	// is not set then. In an escalation, this is about beside.
+	Lost          uint64 `protobuf:"varint,8,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1360,6 +1363,13 @@ func (x *Entry) GetExpired() bool {
 		return x.Expired
 	}
 	return false
+}
+
+func (x *Entry) GetLost() uint64 {
+	if x != nil {
+		return x.Lost
+	}
+	return 0
 }
 
 // ReadableEntry is an entry decoded. Hashes and identifiers are lower-case hex.
@@ -6121,7 +6131,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x04acks\x18\x01 \x03(\v2\x0f.exonode.v1.AckR\x04acks\"]\n" +
 	"\vConsistency\x122\n" +
 	"\x05level\x18\x01 \x01(\x0e2\x1c.exonode.v1.ConsistencyLevelR\x05level\x12\x1a\n" +
-	"\bsequence\x18\x02 \x01(\x04R\bsequence\"\xd4\x01\n" +
+	"\bsequence\x18\x02 \x01(\x04R\bsequence\"\xe8\x01\n" +
 	"\x05Entry\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12\x16\n" +
@@ -6129,7 +6139,8 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\benvelope\x18\x04 \x01(\fR\benvelope\x12\x16\n" +
 	"\x06beside\x18\x05 \x01(\fR\x06beside\x125\n" +
 	"\breadable\x18\x06 \x01(\v2\x19.exonode.v1.ReadableEntryR\breadable\x12\x18\n" +
-	"\aexpired\x18\a \x01(\bR\aexpired\"\xd4\x04\n" +
+	"\aexpired\x18\a \x01(\bR\aexpired\x12\x12\n" +
+	"\x04lost\x18\b \x01(\x04R\x04lost\"\xd4\x04\n" +
 	"\rReadableEntry\x12'\n" +
 	"\x05event\x18\x01 \x01(\v2\x11.exonode.v1.EventR\x05event\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x1c\n" +

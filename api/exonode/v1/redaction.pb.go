@@ -853,6 +853,171 @@ func (x *ResumeExpiryResponse) GetSequence() uint64 {
 	return 0
 }
 
+// RecordLossRequest says which data is lost, and why.
+type RecordLossRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 1 to 256 ranges, in ascending order.
+	Ranges []*LostRange `protobuf:"bytes,1,rep,name=ranges,proto3" json:"ranges,omitempty"`
+	// For the record; required.
+	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordLossRequest) Reset() {
+	*x = RecordLossRequest{}
+	mi := &file_exonode_v1_redaction_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordLossRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordLossRequest) ProtoMessage() {}
+
+func (x *RecordLossRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_redaction_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordLossRequest.ProtoReflect.Descriptor instead.
+func (*RecordLossRequest) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *RecordLossRequest) GetRanges() []*LostRange {
+	if x != nil {
+		return x.Ranges
+	}
+	return nil
+}
+
+func (x *RecordLossRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// LostRange is a range of entries whose payloads are lost.
+type LostRange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The sequence of the first entry.
+	First uint64 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	// The sequence of the last entry.
+	Last uint64 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
+	// Set if the entries' headers are lost too.
+	Headers       bool `protobuf:"varint,3,opt,name=headers,proto3" json:"headers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LostRange) Reset() {
+	*x = LostRange{}
+	mi := &file_exonode_v1_redaction_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LostRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LostRange) ProtoMessage() {}
+
+func (x *LostRange) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_redaction_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LostRange.ProtoReflect.Descriptor instead.
+func (*LostRange) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *LostRange) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *LostRange) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *LostRange) GetHeaders() bool {
+	if x != nil {
+		return x.Headers
+	}
+	return false
+}
+
+// RecordLossResponse tells where the loss is recorded.
+type RecordLossResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The chain.loss entry's sequence.
+	Sequence      uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordLossResponse) Reset() {
+	*x = RecordLossResponse{}
+	mi := &file_exonode_v1_redaction_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordLossResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordLossResponse) ProtoMessage() {}
+
+func (x *RecordLossResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_redaction_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordLossResponse.ProtoReflect.Descriptor instead.
+func (*RecordLossResponse) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *RecordLossResponse) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
 var File_exonode_v1_redaction_proto protoreflect.FileDescriptor
 
 const file_exonode_v1_redaction_proto_rawDesc = "" +
@@ -905,14 +1070,25 @@ const file_exonode_v1_redaction_proto_rawDesc = "" +
 	"\x13ResumeExpiryRequest\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\"2\n" +
 	"\x14ResumeExpiryResponse\x12\x1a\n" +
-	"\bsequence\x18\x01 \x01(\x04R\bsequence2\xdd\x03\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\"Z\n" +
+	"\x11RecordLossRequest\x12-\n" +
+	"\x06ranges\x18\x01 \x03(\v2\x15.exonode.v1.LostRangeR\x06ranges\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"O\n" +
+	"\tLostRange\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x18\n" +
+	"\aheaders\x18\x03 \x01(\bR\aheaders\"0\n" +
+	"\x12RecordLossResponse\x12\x1a\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence2\xac\x04\n" +
 	"\x10RedactionService\x12A\n" +
 	"\x06Redact\x12\x19.exonode.v1.RedactRequest\x1a\x1a.exonode.v1.RedactResponse\"\x00\x12J\n" +
 	"\bGetPurge\x12\x1b.exonode.v1.GetPurgeRequest\x1a\x1c.exonode.v1.GetPurgeResponse\"\x03\x90\x02\x01\x12D\n" +
 	"\aAddHold\x12\x1a.exonode.v1.AddHoldRequest\x1a\x1b.exonode.v1.AddHoldResponse\"\x00\x12P\n" +
 	"\vReleaseHold\x12\x1e.exonode.v1.ReleaseHoldRequest\x1a\x1f.exonode.v1.ReleaseHoldResponse\"\x00\x12M\n" +
 	"\tListHolds\x12\x1c.exonode.v1.ListHoldsRequest\x1a\x1d.exonode.v1.ListHoldsResponse\"\x03\x90\x02\x01\x12S\n" +
-	"\fResumeExpiry\x12\x1f.exonode.v1.ResumeExpiryRequest\x1a .exonode.v1.ResumeExpiryResponse\"\x00B5Z3github.com/exonode/exonode/api/exonode/v1;exonodev1b\x06proto3"
+	"\fResumeExpiry\x12\x1f.exonode.v1.ResumeExpiryRequest\x1a .exonode.v1.ResumeExpiryResponse\"\x00\x12M\n" +
+	"\n" +
+	"RecordLoss\x12\x1d.exonode.v1.RecordLossRequest\x1a\x1e.exonode.v1.RecordLossResponse\"\x00B5Z3github.com/exonode/exonode/api/exonode/v1;exonodev1b\x06proto3"
 
 var (
 	file_exonode_v1_redaction_proto_rawDescOnce sync.Once
@@ -926,7 +1102,7 @@ func file_exonode_v1_redaction_proto_rawDescGZIP() []byte {
 	return file_exonode_v1_redaction_proto_rawDescData
 }
 
-var file_exonode_v1_redaction_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_exonode_v1_redaction_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_exonode_v1_redaction_proto_goTypes = []any{
 	(*RedactRequest)(nil),         // 0: exonode.v1.RedactRequest
 	(*RedactResponse)(nil),        // 1: exonode.v1.RedactResponse
@@ -943,33 +1119,39 @@ var file_exonode_v1_redaction_proto_goTypes = []any{
 	(*ListHoldsResponse)(nil),     // 12: exonode.v1.ListHoldsResponse
 	(*ResumeExpiryRequest)(nil),   // 13: exonode.v1.ResumeExpiryRequest
 	(*ResumeExpiryResponse)(nil),  // 14: exonode.v1.ResumeExpiryResponse
-	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
+	(*RecordLossRequest)(nil),     // 15: exonode.v1.RecordLossRequest
+	(*LostRange)(nil),             // 16: exonode.v1.LostRange
+	(*RecordLossResponse)(nil),    // 17: exonode.v1.RecordLossResponse
+	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
 }
 var file_exonode_v1_redaction_proto_depIdxs = []int32{
 	2,  // 0: exonode.v1.RedactResponse.redactions:type_name -> exonode.v1.Redaction
 	5,  // 1: exonode.v1.GetPurgeResponse.members:type_name -> exonode.v1.MemberPurge
-	15, // 2: exonode.v1.MemberPurge.gone:type_name -> google.protobuf.Timestamp
-	15, // 3: exonode.v1.Hold.from:type_name -> google.protobuf.Timestamp
-	15, // 4: exonode.v1.Hold.to:type_name -> google.protobuf.Timestamp
+	18, // 2: exonode.v1.MemberPurge.gone:type_name -> google.protobuf.Timestamp
+	18, // 3: exonode.v1.Hold.from:type_name -> google.protobuf.Timestamp
+	18, // 4: exonode.v1.Hold.to:type_name -> google.protobuf.Timestamp
 	6,  // 5: exonode.v1.AddHoldRequest.hold:type_name -> exonode.v1.Hold
 	6,  // 6: exonode.v1.ListHoldsResponse.holds:type_name -> exonode.v1.Hold
-	0,  // 7: exonode.v1.RedactionService.Redact:input_type -> exonode.v1.RedactRequest
-	3,  // 8: exonode.v1.RedactionService.GetPurge:input_type -> exonode.v1.GetPurgeRequest
-	7,  // 9: exonode.v1.RedactionService.AddHold:input_type -> exonode.v1.AddHoldRequest
-	9,  // 10: exonode.v1.RedactionService.ReleaseHold:input_type -> exonode.v1.ReleaseHoldRequest
-	11, // 11: exonode.v1.RedactionService.ListHolds:input_type -> exonode.v1.ListHoldsRequest
-	13, // 12: exonode.v1.RedactionService.ResumeExpiry:input_type -> exonode.v1.ResumeExpiryRequest
-	1,  // 13: exonode.v1.RedactionService.Redact:output_type -> exonode.v1.RedactResponse
-	4,  // 14: exonode.v1.RedactionService.GetPurge:output_type -> exonode.v1.GetPurgeResponse
-	8,  // 15: exonode.v1.RedactionService.AddHold:output_type -> exonode.v1.AddHoldResponse
-	10, // 16: exonode.v1.RedactionService.ReleaseHold:output_type -> exonode.v1.ReleaseHoldResponse
-	12, // 17: exonode.v1.RedactionService.ListHolds:output_type -> exonode.v1.ListHoldsResponse
-	14, // 18: exonode.v1.RedactionService.ResumeExpiry:output_type -> exonode.v1.ResumeExpiryResponse
-	13, // [13:19] is the sub-list for method output_type
-	7,  // [7:13] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	16, // 7: exonode.v1.RecordLossRequest.ranges:type_name -> exonode.v1.LostRange
+	0,  // 8: exonode.v1.RedactionService.Redact:input_type -> exonode.v1.RedactRequest
+	3,  // 9: exonode.v1.RedactionService.GetPurge:input_type -> exonode.v1.GetPurgeRequest
+	7,  // 10: exonode.v1.RedactionService.AddHold:input_type -> exonode.v1.AddHoldRequest
+	9,  // 11: exonode.v1.RedactionService.ReleaseHold:input_type -> exonode.v1.ReleaseHoldRequest
+	11, // 12: exonode.v1.RedactionService.ListHolds:input_type -> exonode.v1.ListHoldsRequest
+	13, // 13: exonode.v1.RedactionService.ResumeExpiry:input_type -> exonode.v1.ResumeExpiryRequest
+	15, // 14: exonode.v1.RedactionService.RecordLoss:input_type -> exonode.v1.RecordLossRequest
+	1,  // 15: exonode.v1.RedactionService.Redact:output_type -> exonode.v1.RedactResponse
+	4,  // 16: exonode.v1.RedactionService.GetPurge:output_type -> exonode.v1.GetPurgeResponse
+	8,  // 17: exonode.v1.RedactionService.AddHold:output_type -> exonode.v1.AddHoldResponse
+	10, // 18: exonode.v1.RedactionService.ReleaseHold:output_type -> exonode.v1.ReleaseHoldResponse
+	12, // 19: exonode.v1.RedactionService.ListHolds:output_type -> exonode.v1.ListHoldsResponse
+	14, // 20: exonode.v1.RedactionService.ResumeExpiry:output_type -> exonode.v1.ResumeExpiryResponse
+	17, // 21: exonode.v1.RedactionService.RecordLoss:output_type -> exonode.v1.RecordLossResponse
+	15, // [15:22] is the sub-list for method output_type
+	8,  // [8:15] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_redaction_proto_init() }
@@ -983,7 +1165,7 @@ func file_exonode_v1_redaction_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_redaction_proto_rawDesc), len(file_exonode_v1_redaction_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -50,6 +50,9 @@ const (
 	// RedactionServiceResumeExpiryProcedure is the fully-qualified name of the RedactionService's
 	// ResumeExpiry RPC.
 	RedactionServiceResumeExpiryProcedure = "/exonode.v1.RedactionService/ResumeExpiry"
+	// RedactionServiceRecordLossProcedure is the fully-qualified name of the RedactionService's
+	// RecordLoss RPC.
+	RedactionServiceRecordLossProcedure = "/exonode.v1.RedactionService/RecordLoss"
 )
 
 // RedactionServiceClient is a client for the exonode.v1.RedactionService service.
@@ -70,6 +73,10 @@ type RedactionServiceClient interface {
 	ListHolds(context.Context, *v1.ListHoldsRequest) (*v1.ListHoldsResponse, error)
 	// ResumeExpiry lets payloads expire again after a jump of the chain's time, for an operator.
 	ResumeExpiry(context.Context, *v1.ResumeExpiryRequest) (*v1.ResumeExpiryResponse, error)
+	// RecordLoss records that the data of archived entries is lost for good, for an operator. It needs the same
+	// approval as a redaction, but erases nothing. It refuses entries that no member reports as a fault of the
+	// archive, or that a member still has. Recording the same ranges again has no effect.
+	RecordLoss(context.Context, *v1.RecordLossRequest) (*v1.RecordLossResponse, error)
 }
 
 // NewRedactionServiceClient constructs a client for the exonode.v1.RedactionService service. By
@@ -121,6 +128,12 @@ func NewRedactionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(redactionServiceMethods.ByName("ResumeExpiry")),
 			connect.WithClientOptions(opts...),
 		),
+		recordLoss: connect.NewClient[v1.RecordLossRequest, v1.RecordLossResponse](
+			httpClient,
+			baseURL+RedactionServiceRecordLossProcedure,
+			connect.WithSchema(redactionServiceMethods.ByName("RecordLoss")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -132,6 +145,7 @@ type redactionServiceClient struct {
 	releaseHold  *connect.Client[v1.ReleaseHoldRequest, v1.ReleaseHoldResponse]
 	listHolds    *connect.Client[v1.ListHoldsRequest, v1.ListHoldsResponse]
 	resumeExpiry *connect.Client[v1.ResumeExpiryRequest, v1.ResumeExpiryResponse]
+	recordLoss   *connect.Client[v1.RecordLossRequest, v1.RecordLossResponse]
 }
 
 // Redact calls exonode.v1.RedactionService.Redact.
@@ -188,6 +202,15 @@ func (c *redactionServiceClient) ResumeExpiry(ctx context.Context, req *v1.Resum
 	return nil, err
 }
 
+// RecordLoss calls exonode.v1.RedactionService.RecordLoss.
+func (c *redactionServiceClient) RecordLoss(ctx context.Context, req *v1.RecordLossRequest) (*v1.RecordLossResponse, error) {
+	response, err := c.recordLoss.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // RedactionServiceHandler is an implementation of the exonode.v1.RedactionService service.
 type RedactionServiceHandler interface {
 	// Redact deletes the envelopes of entries on every member, and keeps their headers.
@@ -206,6 +229,10 @@ type RedactionServiceHandler interface {
 	ListHolds(context.Context, *v1.ListHoldsRequest) (*v1.ListHoldsResponse, error)
 	// ResumeExpiry lets payloads expire again after a jump of the chain's time, for an operator.
 	ResumeExpiry(context.Context, *v1.ResumeExpiryRequest) (*v1.ResumeExpiryResponse, error)
+	// RecordLoss records that the data of archived entries is lost for good, for an operator. It needs the same
+	// approval as a redaction, but erases nothing. It refuses entries that no member reports as a fault of the
+	// archive, or that a member still has. Recording the same ranges again has no effect.
+	RecordLoss(context.Context, *v1.RecordLossRequest) (*v1.RecordLossResponse, error)
 }
 
 // NewRedactionServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -253,6 +280,12 @@ func NewRedactionServiceHandler(svc RedactionServiceHandler, opts ...connect.Han
 		connect.WithSchema(redactionServiceMethods.ByName("ResumeExpiry")),
 		connect.WithHandlerOptions(opts...),
 	)
+	redactionServiceRecordLossHandler := connect.NewUnaryHandlerSimple(
+		RedactionServiceRecordLossProcedure,
+		svc.RecordLoss,
+		connect.WithSchema(redactionServiceMethods.ByName("RecordLoss")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/exonode.v1.RedactionService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case RedactionServiceRedactProcedure:
@@ -267,6 +300,8 @@ func NewRedactionServiceHandler(svc RedactionServiceHandler, opts ...connect.Han
 			redactionServiceListHoldsHandler.ServeHTTP(w, r)
 		case RedactionServiceResumeExpiryProcedure:
 			redactionServiceResumeExpiryHandler.ServeHTTP(w, r)
+		case RedactionServiceRecordLossProcedure:
+			redactionServiceRecordLossHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -298,4 +333,8 @@ func (UnimplementedRedactionServiceHandler) ListHolds(context.Context, *v1.ListH
 
 func (UnimplementedRedactionServiceHandler) ResumeExpiry(context.Context, *v1.ResumeExpiryRequest) (*v1.ResumeExpiryResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("exonode.v1.RedactionService.ResumeExpiry is not implemented"))
+}
+
+func (UnimplementedRedactionServiceHandler) RecordLoss(context.Context, *v1.RecordLossRequest) (*v1.RecordLossResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("exonode.v1.RedactionService.RecordLoss is not implemented"))
 }

@@ -1,0 +1,75 @@
+package gates
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/codec"
+)
+
+func init() {
+	// Legal holds don't prevent it, since it erases nothing.
+	define(Act{
+		Kind: catalog.KindChainLoss, Gate: catalog.GateWorkspaceDelete, By: Caller, Roles: []Role{Operator},
+		JudgedAs: chain.RedactKind, subject: lossSubject, fold: foldLoss, check: checkLoss,
+	})
+}
+
+// maxLosses limits the ranges of all losses of a chain, since they stay in the state for ever.
+const maxLosses = 4096
+
+// Losses returns the ranges of entries whose data is recorded as lost. Callers must not change them.
+func (s State) Losses() chain.Losses { return s.losses }
+
+// lossSubject returns the first and the last entry of all ranges, as in "12-4095".
+func lossSubject(_ *State, f *Fact) string {
+	list, err := chain.ParseLosses(f.Payload, 1<<63)
+	if err != nil {
+		return ""
+	}
+	return fmt.Sprintf("%d-%d", list[0].First, list[len(list)-1].Last)
+}
+
+func foldLoss(s *State, f *Fact) error {
+	if s.Rules() < LossRules {
+		return fmt.Errorf("%w: recording a loss needs rules version %d", ErrOlderRules, LossRules)
+	}
+	list, err := chain.ParseLosses(f.Payload, f.Sequence)
+	if err != nil {
+		return err
+	}
+	if len(s.losses)+len(list) > maxLosses {
+		return fmt.Errorf("the chain already has %d lost ranges, and can't have more than %d", len(s.losses), maxLosses)
+	}
+	s.losses = s.losses.With(list, s.Expiry())
+	return f.checkSubject(s)
+}
+
+// checkLoss folds a loss on trial, so that approvers aren't asked in vain.
+func checkLoss(s *State, f *Fact) error {
+	f.Sequence, f.Subject = 1<<63, lossSubject(s, f)
+	return foldLoss(s, f)
+}
+
+// codeLosses codes the losses. The ranges of one entry share their expiry, so only the first has it.
+func (s *State) codeLosses(c *codec.Coder) {
+	list := slices.Clone([]chain.Loss(s.losses)) // coding the expiry writes to the element
+	var previous chain.Loss
+	codec.List(c, &list, maxLosses, func(l *chain.Loss, c *codec.Coder) {
+		c.Uint63(&l.First, &l.Last, &l.Entry)
+		c.Bool(&l.Headers)
+		c.Require(l.First <= l.Last && l.Last < l.Entry && l.Entry >= previous.Entry, "bad range of a loss")
+		if l.Entry == previous.Entry {
+			l.Expiry = previous.Expiry
+		} else {
+			codeExpiry(c, &l.Expiry)
+		}
+		previous = *l
+	})
+	c.Check(func() error {
+		s.losses = list
+		return nil
+	})
+}

@@ -1,0 +1,58 @@
+package acts
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/losses"
+	"github.com/exonode/exonode/internal/nodeapi"
+)
+
+// RecordLoss implements nodeapi.Losses.
+func (a *Acts) RecordLoss(ctx context.Context, caller nodeapi.Caller, ranges chain.Losses, reason string) (uint64, error) {
+	view, err := a.current(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if view.Rules() < gates.LossRules {
+		return 0, &api.Error{
+			Code:    api.Precondition,
+			Message: fmt.Sprintf("recording a loss needs rules version %d, but version %d is in force", gates.LossRules, view.Rules()),
+			Hint:    "upgrade all nodes, and start them without --hold-rules; `exonode status` shows which nodes the version waits for",
+		}
+	}
+	encoded := ranges.Encode()
+	if _, err := chain.ParseLosses(fmt.Appendf(nil, `{"ranges":%s}`, encoded), view.Head().Size); err != nil {
+		return 0, &api.Error{Code: api.BadField, Field: "ranges", Message: err.Error()}
+	}
+	loss := catalog.ChainLoss{Reason: reason}
+	if err := json.Unmarshal(encoded, &loss.Ranges); err != nil {
+		return 0, err
+	}
+	id, slot, err := a.attempt(sourceRedaction, fmt.Sprintf("loss/%.12x", sha256.Sum256(encoded)))
+	switch {
+	case err != nil:
+		return 0, err
+	case slot.State == chain.SlotPending:
+		return 0, WaitsFor("recording the loss", slot.Sequence)
+	case slot.State == chain.SlotSealed:
+		return slot.Sequence, a.chain.AwaitSize(ctx, slot.Sequence+1)
+	}
+	if err := losses.Check(losses.Of(a.cfg.Storage(ctx)), ranges); err != nil {
+		return 0, a.refuse(caller, loss, "", &api.Error{
+			Code: api.Precondition, Field: "ranges", Message: err.Error(),
+			Hint: "run `exonode status` to see the archive's faults; `exonode cluster refill-archive` uploads what the nodes still have",
+		})
+	}
+	ack, err := a.seal(ctx, caller, sourceRedaction, nodeapi.Act{ID: id, Payload: loss})
+	if api.CodeOf(err) == api.Escalated {
+		err = WaitsFor("recording the loss", api.AsError(err).Sequence)
+	}
+	return ack.Sequence, err
+}

@@ -1,0 +1,27 @@
+package server
+
+import (
+	"context"
+
+	"github.com/exonode/exonode/api"
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/nodeapi"
+)
+
+// RecordLoss implements exonodev1connect.RedactionServiceHandler.
+func (s *service) RecordLoss(ctx context.Context, req *exonodev1.RecordLossRequest) (*exonodev1.RecordLossResponse, error) {
+	if err := requiredReason(req.GetReason()); err != nil {
+		return nil, err
+	}
+	var ranges chain.Losses
+	for _, r := range req.GetRanges() {
+		ranges = append(ranges, chain.Loss{First: r.GetFirst(), Last: r.GetLast(), Headers: r.GetHeaders()})
+	}
+	node, ok := s.cfg.Node.(nodeapi.Losses)
+	if !ok {
+		return nil, &api.Error{Code: api.Unimplemented, Message: "this server does not record losses"}
+	}
+	seq, err := node.RecordLoss(ctx, callerOf(ctx), ranges, req.GetReason())
+	return &exonodev1.RecordLossResponse{Sequence: seq}, err
+}
