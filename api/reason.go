@@ -20,9 +20,13 @@ const (
 
 // The reasons of NotComparable say what happened to the earlier event with the ID.
 const (
-	EventErased  Reason = "event_erased"  // it was redacted or has expired
+	EventErased  Reason = "event_erased"  // its payload is gone: it was redacted, has expired or is lost
 	EventRefused Reason = "event_refused" // it was denied, or its request ended without approval
 )
+
+// EntryLost is a reason of Precondition: the read needs an entry that the chain records as lost, so don't retry it.
+// Error.Sequence is the first entry after that loss.
+const EntryLost Reason = "entry_lost"
 
 // NotUTF8 is a reason of Malformed: convert the text to UTF-8.
 const NotUTF8 Reason = "not_utf8"

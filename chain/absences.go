@@ -13,7 +13,8 @@ type Scratch interface {
 }
 
 // Absences follows the entries of a chain in order, and finds those whose envelope is missing although no
-// later entry redacts it or lets it expire. The zero value is ready to use.
+// later entry redacts it, lets it expire or records its loss. If both a loss and an erasure explain an absence,
+// the earlier entry counts. The zero value is ready to use.
 //
 // A sweep may come years after the entries that it covers, so Absences keeps about 8 bytes for each absent
 // envelope. Beyond a few megabytes, they go to a temporary file if Scratch is set.
@@ -21,18 +22,26 @@ type Absences struct {
 	// Scratch creates that file. It may be nil.
 	Scratch func() (Scratch, error)
 
-	missing           bitmap // the entries in log that are still unexplained
-	log               erasableLog
-	expiry            *Expiry
-	redacted, expired uint64
+	missing                 bitmap // the entries in log that are still unexplained
+	log                     erasableLog
+	expiry                  *Expiry
+	losses                  Losses
+	redacted, expired, lost uint64
 }
 
 // Add takes note of the next entry. A [*BadEntryError] means that its payload can't be read. Any other error
 // comes from the temporary file.
 func (a *Absences) Add(e *Entry) error {
 	seq := e.Record.Sequence
-	if target, ok := e.Redacts(); ok && a.missing.remove(target) {
-		a.redacted++
+	if target, ok := e.Redacts(); ok {
+		if _, lost := a.losses.Of(target, false); !lost && a.missing.remove(target) {
+			a.redacted++
+		}
+	}
+	if recorded, err := e.Losses(); err != nil {
+		return &BadEntryError{Sequence: seq, Part: PartEnvelope, Err: err}
+	} else if recorded != nil {
+		a.losses = a.losses.With(recorded, a.expiry)
 	}
 	if sweep, err := e.Sweep(); err != nil {
 		return &BadEntryError{Sequence: seq, Part: PartEnvelope, Err: err}
@@ -58,12 +67,15 @@ func (a *Absences) Add(e *Entry) error {
 func (a *Absences) Unexplained() (seq uint64, found bool, err error) {
 	for {
 		e, ok, err := a.log.peek()
-		switch {
+		switch _, lost := a.losses.Explains(e); {
 		case err != nil:
 			return 0, false, fmt.Errorf("chain: read the list of absent payloads: %w", err)
 		case !ok:
 			return 0, false, nil
 		case !a.missing.has(e.Sequence): // redacted
+		case lost:
+			a.missing.remove(e.Sequence)
+			a.lost++
 		case !a.expiry.Covers(e):
 			return e.Sequence, true, nil
 		default:

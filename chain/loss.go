@@ -66,13 +66,14 @@ func (list Losses) Encode() []byte {
 	return []byte("[" + strings.Join(ranges, ",") + "]")
 }
 
-// ParseLosses reads the payload of the chain.loss entry with a sequence. It accepts only ranges that Encode writes.
+// ParseLosses reads the payload of the chain.loss entry with a sequence. The ranges must come first, as Encode
+// writes them.
 func ParseLosses(payload []byte, sequence uint64) (list Losses, err error) {
 	raw, err := member(payload, "ranges")
 	if err != nil {
 		return nil, err
 	}
-	if json.Unmarshal(raw, &list) != nil || !bytes.Equal(list.Encode(), raw) {
+	if json.Unmarshal(raw, &list) != nil || !bytes.HasPrefix(payload, fmt.Appendf(nil, `{"ranges":%s`, list.Encode())) {
 		return nil, errors.New("the loss's ranges are not in canonical form")
 	}
 	if len(list) == 0 || len(list) > MaxLossRanges {

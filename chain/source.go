@@ -44,7 +44,7 @@ const (
 	PartLink     Part = "link"     // the link to the previous entry
 	PartTime     Part = "time"     // not later than the previous entry's time
 	PartEpoch    Part = "epoch"    // changed without chain.recover, or to a wrong number
-	PartEnvelope Part = "envelope" // altered, or missing without a redaction or sweep (for the second envelope, too)
+	PartEnvelope Part = "envelope" // altered, or missing without a redaction, sweep or loss (for the second envelope, too)
 	PartBeside   Part = "beside"   // the second envelope of a governance.escalate entry, altered or out of place
 	PartTile     Part = "tile"     // a stored tile differs from the headers
 	PartHead     Part = "head"     // the chain doesn't end in the expected head
@@ -152,6 +152,9 @@ type VerifyReport struct {
 	Entries, Bytes, Redacted, Tiles, Checkpoints uint64
 	// Expired counts the other entries without an envelope, which a sweep covers.
 	Expired uint64
+	// Lost counts the entries without an envelope that were recorded as lost before any redaction or sweep covered
+	// them. They count neither as Redacted nor as Expired.
+	Lost uint64
 	// ReadOn counts the entries after the source's initial Size. Only a Growing source has them.
 	ReadOn uint64
 }

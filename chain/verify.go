@@ -9,7 +9,7 @@ import (
 )
 
 // Verify checks a chain from opts.Start to the end of the source, as docs/FORMAT.md describes step
-// by step: encodings, links, times, epochs, envelopes, redactions, sweeps, the tree, and finally the
+// by step: encodings, links, times, epochs, envelopes, redactions, sweeps, losses, the tree, and finally the
 // indexes of an Indexed source. It may read a Growing source beyond its initial size.
 //
 // Verify uses all cores and constant memory: a few megabytes per core, and one bit per entry near
@@ -65,7 +65,7 @@ func (v *verifier) run(ctx context.Context, src Source, to uint64) error {
 	return v.finish(to)
 }
 
-// errUnredacted may only mean that the redaction or the sweep comes after the chosen end.
+// errUnredacted may only mean that the redaction, sweep or loss comes after the chosen end.
 var errUnredacted = errors.New("it is missing, but no " + kindRedact + " entry names it, and no " + ExpireKind + " entry covers it")
 
 // maxReadOn limits how often readOn asks for a newer end. Each round has less to read, so fewer
@@ -157,7 +157,7 @@ func (v *verifier) report() VerifyReport {
 	r := VerifyReport{
 		Epoch: v.epoch, Head: v.head, Root: v.tree.Root(), Tree: v.tree,
 		Entries: v.head.Size - v.first, Bytes: v.bytes, Tiles: v.tiles, Checkpoints: v.checkpoints,
-		Redacted: v.absent.redacted, Expired: v.absent.expired,
+		Redacted: v.absent.redacted, Expired: v.absent.expired, Lost: v.absent.lost,
 	}
 	if v.chainID != nil {
 		r.ChainID = *v.chainID

@@ -373,6 +373,8 @@ func (k *chunk) add(record *chain.Record) error {
 	}
 	if isAct(&e.header, chain.ExpireKind) {
 		k.fold.swept(e.payload)
+	} else if isAct(&e.header, chain.LossKind) {
+		k.fold.dropLost()
 	}
 	for _, r := range folded.redact {
 		if i, found := slices.BinarySearch(k.fold.missing, r.Sequence); found {

@@ -166,3 +166,43 @@ func TestCatchUpOverSweeps(t *testing.T) {
 		}
 	}
 }
+
+// TestCatchUpOverLosses checks that catch-up and imports accept exactly the absent payloads that a loss covers.
+func TestCatchUpOverLosses(t *testing.T) {
+	for _, test := range []struct{ late, lies bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
+		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
+			leader := newSweeping(t)
+			last := leader.View().Head().Size - 5
+			leader.act(catalog.KindClusterRules, fsm.NodePrincipal("n1"), catalog.ClusterRules{Version: gates.LossRules})
+			leader.h.version = gates.LossRules
+			record := func() {
+				ranges := chain.Losses{{First: last - 3, Last: last}}.Encode()
+				leader.act(catalog.KindChainLoss, "local", json.RawMessage(fmt.Sprintf(`{"ranges":%s,"reason":"r"}`, ranges)))
+			}
+			if !test.late {
+				record()
+			}
+			manifest, index := leader.snapshot(), leader.h.index
+			if test.late {
+				record()
+			}
+			peer := erasing{peerFetcher: &peerFetcher{peer: leader.store, change: func(r *chain.Record) {
+				if r.Sequence == last || test.lies && r.Sequence == last+1 {
+					r.Envelope = nil
+				}
+			}}}
+			r := newReplica(t, ledgertest.NewMemory())
+			r.catchup, _ = fsm.NewCatchup(r.FSM, peer)
+			_, _ = install(r, manifest, index)
+			if err := r.catchup.Attempt(testContext); (err != nil) != test.lies {
+				t.Errorf("catch-up: %v", err)
+			}
+			if err := r.Restore(receive(manifest)); (err != nil) != test.lies {
+				t.Errorf("restore: %v", err)
+			}
+			if err := newReplica(t, ledgertest.NewMemory()).Import(testContext, peer, leader.View().Head(), func(uint64) {}); (err != nil) != test.lies {
+				t.Errorf("import: %v", err)
+			}
+		})
+	}
+}

@@ -19,7 +19,7 @@ var errMissingEnvelopes = errors.New("fsm: envelopes are missing")
 // failure is harmless: the peer may not have applied a redaction yet.
 const maxFailedSearches = 3
 
-// findRedactions looks beyond the manifest's head for redactions and sweeps of the entries that arrived
+// findRedactions looks beyond the manifest's head for redactions, sweeps and losses of the entries that arrived
 // without an envelope. If the peers have erased them since, no node can provide the envelopes any
 // more. The entries that it reads must link to the manifest's head. If none of them redacts the
 // missing envelopes, the peer withheld these, and findRedactions drops the entries that the peer
@@ -61,7 +61,7 @@ func (c *Catchup) findRedactions(ctx context.Context) error {
 	return err
 }
 
-// scanBeyondHead reads entries after the staged head until it has found a redaction or a sweep for each
+// scanBeyondHead reads entries after the staged head until it has found a redaction, sweep or loss for each
 // missing envelope. If it can't, p has those that still lack one, and the error says what ended the search.
 func (c *Catchup) scanBeyondHead(ctx context.Context, p *progress) error {
 	head, owner := c.at, new(gates.Owner)
@@ -111,15 +111,16 @@ func (c *Catchup) scanToSweep(ctx context.Context, p *progress, head *chain.Head
 				p.swept(e.payload)
 				return true, nil
 			}
-			if !gates.ActOf(h.Workspace, h.Kind).Redacts {
-				continue
+			if isAct(h, chain.LossKind) {
+				p.dropLost()
+			} else if gates.ActOf(h.Workspace, h.Kind).Redacts {
+				target, err := redactTarget(h, e.payload)
+				if err != nil {
+					return false, err
+				}
+				// checkRecord has ensured that missing envelopes may be redacted.
+				p.missing = slices.DeleteFunc(p.missing, func(seq uint64) bool { return seq == target })
 			}
-			target, err := redactTarget(h, e.payload)
-			if err != nil {
-				return false, err
-			}
-			// checkRecord has ensured that missing envelopes may be redacted.
-			p.missing = slices.DeleteFunc(p.missing, func(seq uint64) bool { return seq == target })
 			if p.unexplained() == nil {
 				return false, nil
 			}

@@ -57,7 +57,16 @@ func (p *progress) swept(payload []byte) {
 	p.promised = slices.DeleteFunc(p.promised, func(s *chain.Sweep) bool { return bytes.Equal(s.Encode(), payload) })
 }
 
-// unexplained returns an error if an envelope is missing for which no redaction or sweep was found.
+// dropLost removes the missing entries that a loss covers.
+func (p *progress) dropLost() {
+	losses := p.state.gates.Losses()
+	p.missing = slices.DeleteFunc(p.missing, func(seq uint64) bool {
+		_, lost := losses.Of(seq, false)
+		return lost
+	})
+}
+
+// unexplained returns an error if an envelope is missing for which no redaction, sweep or loss was found.
 func (p *progress) unexplained() error {
 	switch {
 	case len(p.missing) > 0:

@@ -3,6 +3,7 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
@@ -122,6 +123,21 @@ func (f *FSM) loadState(saved []byte, size uint64) (state, error) {
 			}
 		}
 	})
+}
+
+// LossesIn returns the losses in the folded state of a stopped node's store. It only reads.
+func LossesIn(store Store, staging Staging) (chain.Losses, error) {
+	saved, err := store.State()
+	if err != nil || saved == nil {
+		return nil, err
+	}
+	size := store.Meta().Head.Size
+	if _, _, err := decodeSaved(saved, size); errors.Is(err, errUpgrade) {
+		return nil, nil // that build knew no losses
+	}
+	f := &FSM{cfg: Config{Store: store, Staging: staging, Logger: slog.New(slog.DiscardHandler)}}
+	s, err := f.loadState(saved, size)
+	return s.gates.Losses(), err
 }
 
 // readToFold returns what foldOn needs of an entry, and counts the entry's bytes. Outside workspace system,

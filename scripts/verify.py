@@ -385,6 +385,8 @@ class Chain:
         self.redactable: list[bool] = []  # for each entry, whether it may be redacted
         self.missing: dict[int, Absent] = {}
         self.retention, self.redacted, self.expired = Retention(), 0, 0
+        self.losses: list[tuple[int, int, int]] = []  # first and last entry, and the entry that records the loss
+        self.lost = 0
         self.used: dict[tuple[Any, ...], int] = {}  # the entry with an event's workspace, source and id
         self.clients, self.signatures = Clients(), 0
         self.voters, self.checkpoints = Voters(), 0
@@ -399,7 +401,7 @@ def verify_chain(export: Export) -> Chain:
     for sequence, gone in chain.missing.items():  # 16
         if not any(covers(sweep, sequence, gone) for sweep in reversed(chain.retention.sweeps)):
             raise Bad("its envelope is missing, but no redaction names it, and no sweep covers it", sequence)
-    chain.expired = len(chain.missing)
+    chain.expired += len(chain.missing)
     size, chain.root = len(chain.leaves), tree_root(chain.leaves)
     with entry(size - 1 if size else None):
         need(export.trailer == export.write_trailer(size, chain.head, chain.time, chain.root),  # 17
@@ -460,6 +462,8 @@ def verify_entry(chain: Chain, export: Export, sequence: int, number: int, encod
         need(chain.redactable[target], "it redacts entry %d, but entries in workspace system can't be redacted", target)
         chain.redacted += target in chain.missing
         chain.missing.pop(target, None)
+    if kind == "chain.loss":  # 11, and section 9, losses
+        record_loss(chain, sequence, envelope)
     if kind == "chain.recover":  # 12
         recovery = [str(header["epoch"]), str(sequence - 1), '"%s"' % chain.head.hex()]
         need(written(envelope, "epoch", "last_seq", "head_hash") == recovery, "its payload does not match the chain")
@@ -475,6 +479,27 @@ def verify_entry(chain: Chain, export: Export, sequence: int, number: int, encod
     chain.headers.append(encoded_header)  # 15
     chain.leaves.append(leaf_hash(encoded_header))
     chain.head, chain.time, chain.epoch = digest, header["time"], header["epoch"]
+
+
+def record_loss(chain: Chain, sequence: int, envelope: Fields) -> None:
+    """Explains the absent envelopes in the ranges of a chain.loss, unless they have expired before."""
+    [listed] = written(envelope, "ranges")
+    try:
+        ranges = [(int(r["first"]), int(r["last"]), "true" if r["headers"] else "false") for r in listed]
+    except (KeyError, TypeError, ValueError):
+        ranges = []
+    start = '{"ranges":[%s]' % ",".join('{"first":%d,"last":%d,"headers":%s}' % r for r in ranges)
+    need(0 < len(ranges) <= 256 and envelope["payload"].startswith(start.encode()), "its ranges are not in canonical form")
+    end = 0
+    for first, last, _ in ranges:
+        need(end <= first <= last < sequence, "its ranges overlap, are out of order, or include a later entry")
+        end = last + 1
+        chain.losses.append((first, last, sequence))
+        for n in range(first, end):
+            if n in chain.missing:
+                gone = chain.missing.pop(n)
+                expired = any(covers(sweep, n, gone) for sweep in chain.retention.sweeps)
+                chain.expired, chain.lost = chain.expired + expired, chain.lost + (not expired)
 
 
 def use_ids(chain: Chain, header: Fields, kind: Optional[str], envelope: Fields) -> None:
@@ -607,6 +632,9 @@ def main() -> int:
                                         chain.checkpoints, chain.head.hex(), chain.root.hex()))
             if chain.expired:
                 print("expired: %d payloads, as the policy allowed" % chain.expired)
+            if chain.lost:
+                print("lost: %d payloads, among %s" % (chain.lost, "; ".join(
+                    "entries %d to %d, as entry %d records" % loss for loss in chain.losses)))
             if data.startswith(b"{"):
                 print("warning: this script ignores the readable text of each line (`entry`), which may be altered; "
                       "`exonode verify --file` checks it")

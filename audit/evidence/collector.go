@@ -126,10 +126,11 @@ func (c *collector) entry(e *chain.Entry, state verifier.State) error {
 			return err
 		}
 	}
-	if e.Lacks() && c.named[h.Sequence] {
+	if e.Lacks() && c.named[h.Sequence] && c.lostBy(e) == 0 {
 		c.deleted[h.Sequence] = deleted{h.Time, h.Kind, h.Principal}
 	}
 	c.expired(e)
+	c.lost(e)
 	if c.has(h.Sequence) {
 		c.checks[checkWhole].Number++
 		c.checks[checkRunning].Number++

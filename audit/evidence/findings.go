@@ -102,7 +102,7 @@ type briefRule struct {
 // expired counts a payload that expired in the period, and compares the periods of a sweep with what standards require.
 func (c *collector) expired(e *chain.Entry) {
 	h := &e.Header
-	if c.expiredLast.CoversRecord(&e.Record) && !c.expiredFirst.CoversRecord(&e.Record) {
+	if c.expiredLast.CoversRecord(&e.Record) && !c.expiredFirst.CoversRecord(&e.Record) && c.lostBy(e) == 0 {
 		c.checks[checkKept].Number++
 	}
 	sweep, _ := e.Sweep() // it is verified
@@ -113,6 +113,17 @@ func (c *collector) expired(e *chain.Entry) {
 		if rule := (briefRule{r.What, time.Duration(sweep.Clock - r.Before)}); r.Before != 0 && rule.period < year && !c.brief[rule] {
 			c.brief[rule] = true
 			c.except(checkKept, h.Sequence, h.Time, h.Principal, "by policy, the contents of %s expired after %s", r.What, plural.Long(uint64(rule.period/day), "day"))
+		}
+	}
+}
+
+// lost reports the losses that an entry records, if it or any of the lost entries is in the period.
+func (c *collector) lost(e *chain.Entry) {
+	h := &e.Header
+	recorded, _ := e.Losses() // it is verified
+	for _, l := range recorded {
+		if c.has(h.Sequence) || l.First < c.end && c.first <= l.Last {
+			c.except(checkWhole, h.Sequence, h.Time, h.Principal, "the contents of entries %d to %d are recorded as lost: %s", l.First, l.Last, factsOf(e).Reason)
 		}
 	}
 }

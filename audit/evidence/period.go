@@ -25,11 +25,15 @@ type period struct {
 	named map[uint64]bool
 	// expiredFirst and expiredLast are what had expired when the period began and ended.
 	expiredFirst, expiredLast *chain.Expiry
+	// expiry and losses are those of the whole chain. erased has the entries that were redacted before any loss.
+	expiry *chain.Expiry
+	losses chain.Losses
+	erased map[uint64]bool
 }
 
 // findPeriod reads the headers. It verifies nothing: the collector does.
 func findPeriod(ctx context.Context, in *Input) (period, error) {
-	p := period{from: nanos(in.From), to: nanos(in.To), named: make(map[uint64]bool)}
+	p := period{from: nanos(in.From), to: nanos(in.To), named: make(map[uint64]bool), erased: make(map[uint64]bool)}
 	if formats[in.Format].first {
 		p.from, p.to = in.From.UnixNano(), in.To.UnixNano()
 	}
@@ -73,23 +77,43 @@ func findPeriod(ctx context.Context, in *Input) (period, error) {
 	return p, nil
 }
 
-// noteErasure takes note of an act that erases payloads, or asks to.
+// noteErasure takes note of an act that erases payloads, asks to, or records their loss.
 func (p *period) noteErasure(r *chain.Record, h *chain.Header) {
 	if seq, err := strconv.ParseUint(h.Subject, 10, 64); err == nil {
 		p.named[seq] = true
 	}
-	if h.Kind != chain.RedactKind && h.Kind != chain.ExpireKind {
+	if h.Kind != chain.RedactKind && h.Kind != chain.ExpireKind && h.Kind != chain.LossKind {
 		return
 	}
 	e, _ := r.Decode()
 	if target, ok := e.Redacts(); ok {
-		p.named[target] = true
+		_, lost := p.losses.Of(target, false)
+		p.named[target], p.erased[target] = true, p.erased[target] || !lost
 	}
-	if sweep, _ := e.Sweep(); sweep != nil && r.Sequence < p.end {
-		if p.expiredLast = p.expiredLast.With(sweep); r.Sequence < p.first {
-			p.expiredFirst = p.expiredLast
+	if recorded, _ := e.Losses(); recorded != nil {
+		p.losses = p.losses.With(recorded, p.expiry)
+	}
+	if sweep, _ := e.Sweep(); sweep != nil {
+		if p.expiry = p.expiry.With(sweep); r.Sequence < p.end {
+			p.expiredLast = p.expiry
+		}
+		if r.Sequence < p.first {
+			p.expiredFirst = p.expiry
 		}
 	}
+}
+
+// lostBy returns the entry that records the loss of an entry's payload. It returns 0 if the payload is there, or was
+// erased before.
+func (p *period) lostBy(e *chain.Entry) uint64 {
+	if len(p.losses) == 0 || !e.Lacks() || p.erased[e.Header.Sequence] {
+		return 0
+	}
+	absent, _, _ := chain.ErasableOf(&e.Record) // it is verified
+	if l, lost := p.losses.Explains(absent); lost {
+		return l.Entry
+	}
+	return 0
 }
 
 // nanos returns a time in Unix nanoseconds, or the nearest one that they can hold: people write 9999-12-31

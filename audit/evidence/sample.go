@@ -28,8 +28,9 @@ type part struct {
 	Title string
 	// Receipt is a file name, or "" if no signed checkpoint covers the entry.
 	Receipt string
-	// Deleted: its content was redacted or has expired.
+	// Deleted: its content was redacted or has expired. Lost is the entry that records its loss, or 0.
 	Deleted  bool
+	Lost     uint64
 	By, Time string
 	JSON     string
 }
@@ -64,11 +65,14 @@ func (c *collector) writeSample(t *ticket, p *proofs, out Output) (Sample, error
 			title = "The change"
 			s.Kind, s.Subject, page.Time = h.Kind, h.Subject, stamp(h.Time)
 		}
-		text, err := c.format.json(view.New(&e))
+		shown, lost := view.New(&e), c.lostBy(&e)
+		shown.Payload.Explain(false, lost)
+		text, err := c.format.json(shown)
 		if err != nil {
 			return s, err
 		}
-		x := part{Entry: seq, Title: cmp.Or(title, h.Kind), By: c.names.who(h.Principal), Time: stamp(h.Time), Deleted: e.Lacks(), JSON: text}
+		x := part{Entry: seq, Title: cmp.Or(title, h.Kind), By: c.names.who(h.Principal), Time: stamp(h.Time), JSON: text}
+		x.Deleted, x.Lost = e.Lacks() && lost == 0, lost
 		if seq < c.Covered {
 			r, err := receipt.Make(p.tiles, rec.Header, rec.Envelope, c.Checkpoint)
 			if err != nil {

@@ -48,12 +48,22 @@ type Payload struct {
 	ContentType string `json:"content_type,omitempty"`
 	DataSchema  string `json:"data_schema,omitempty"`
 	Size        uint64 `json:"size"`
-	// Redacted is set if the payload is gone, for any reason.
+	// Redacted is set if the payload is gone, for any reason but a known loss.
 	Redacted bool `json:"redacted,omitempty"`
 	// Expired is set if it is gone because its retention period is over. An entry alone doesn't show that, so New
 	// never sets it.
-	Expired      bool       `json:"expired,omitempty"`
+	Expired bool `json:"expired,omitempty"`
+	// Lost is the entry that records the payload's loss, or 0. New never sets it either.
+	Lost         uint64     `json:"lost,omitempty"`
 	EnvelopeHash chain.Hash `json:"envelope_hash"`
+}
+
+// Explain says why the payload is gone: it has expired, or entry lost records its loss. It does nothing if the
+// payload is there.
+func (p *Payload) Explain(expired bool, lost uint64) {
+	if p.Redacted {
+		p.Redacted, p.Expired, p.Lost = lost == 0, expired && lost == 0, lost
+	}
 }
 
 // Extra holds the parts of an entry that most people don't need.

@@ -128,6 +128,12 @@ func (f *forger) forgeries() []forgedEntry {
 		{"an altered pending event", atRequest, nil, func(_ *chain.Header, r *chain.Record) {
 			r.Beside = bytes.Replace(r.Beside, []byte("echo"), []byte("halt"), 1)
 		}, "hash"},
+		{"a loss with the verdict of a hold", atHold, func(e *chain.Entry) {
+			e.Header.Kind, e.Envelope.Payload = chain.LossKind, []byte(`{"ranges":[{"first":60,"last":60,"headers":false}],"reason":""}`)
+		}, nil, "does not follow from the policy"},
+		{"a loss that covers a later entry", atHold, func(e *chain.Entry) {
+			e.Header.Kind, e.Envelope.Payload = chain.LossKind, []byte(`{"ranges":[{"first":60,"last":80,"headers":false}],"reason":""}`)
+		}, nil, "not an earlier entry"},
 		{"a broken link", atEvent, nil, func(h *chain.Header, _ *chain.Record) { h.Previous[0]++ }, "links to"},
 	}
 }

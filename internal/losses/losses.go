@@ -90,3 +90,14 @@ func Describe(list ...chain.Loss) string {
 	}
 	return strings.Join(texts, "; ")
 }
+
+// Consequences says what follows once ranges are recorded as lost.
+func Consequences(list chain.Losses) string {
+	const impossible = "the chain can never again be replayed from its start: no full backup, export or audit report can be made, " +
+		"no node can join or rebuild its indexes, and `exonode verify` always fails."
+	const always = "Nodes continue to evict, and verifiers report the data as lost. Nothing is erased. "
+	if slices.ContainsFunc(list, func(l chain.Loss) bool { return l.Headers }) {
+		return always + "Since headers are lost, " + impossible
+	}
+	return always + "If any of these entries is in workspace system, " + impossible
+}

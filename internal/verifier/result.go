@@ -16,10 +16,14 @@ type Result struct {
 	From uint64
 	// Replay counts the verdicts and signatures that were checked.
 	Replay fsm.ReplayReport
-	// Payloads fit the schemas of their kinds. UnknownPayloads are redacted, withheld or of an unknown kind.
+	// Payloads fit the schemas of their kinds. UnknownPayloads are absent, withheld or of an unknown kind.
 	Payloads, UnknownPayloads uint64
 	// Recoveries are the entries that begin epochs, in order.
 	Recoveries []Recovery
+	// Losses are those that the entries record.
+	Losses chain.Losses
+	// Rest is set if a lost entry has ended the replay, and the entries after the last such loss are valid.
+	Rest *Rest
 	// Covered is how many of the first entries a trusted checkpoint covers. It is nil until Cover sets it.
 	Covered *uint64
 	// Problems has the first MaxProblems problems, and one more that may have ended verification, in the
@@ -29,6 +33,15 @@ type Result struct {
 
 	source     chain.Source
 	unfinished error // what Verify returned
+}
+
+// Rest is the end of a chain that can't be replayed: the entries [From, To). Their encodings, links and payloads'
+// hashes were checked, and they lead to the expected head and root.
+type Rest struct {
+	From uint64     `json:"from"`
+	To   uint64     `json:"to"`
+	Hash chain.Hash `json:"hash"`
+	Root chain.Hash `json:"root"`
 }
 
 // Problem is a reason why a chain is invalid.
@@ -43,6 +56,7 @@ type Problem struct {
 const (
 	PartExport   chain.Part = "export"   // the file is damaged outside its entries
 	PartCoverage chain.Part = "coverage" // no trusted checkpoint covers the entry
+	PartLost     chain.Part = "lost"     // the entry can't be read because of a recorded loss
 )
 
 // MaxProblems limits the memory for a chain in which every entry is bad.

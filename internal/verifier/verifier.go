@@ -1,5 +1,5 @@
 // Package verifier decides whether a chain is valid. It combines all checks: those of package chain
-// (encodings, links, times, redactions, sweeps, the tree), the replay of governance, the schemas of payloads,
+// (encodings, links, times, redactions, sweeps, losses, the tree), the replay of governance, the schemas of payloads,
 // and the uniqueness of IDs.
 //
 // The commands verify, backup verify, restore, audit report and audit verify call this package, so they
@@ -28,6 +28,9 @@ type Chain struct {
 	Tiles chain.TileReader
 	// Lookup is the stored index of keys, with which each entry is compared.
 	Lookup func(chain.Key) (chain.Slot, bool, error)
+	// ReadTile returns at least the first width hashes of a tile, even a partial one. With it, the entries after a loss
+	// can be checked.
+	ReadTile func(ctx context.Context, level int, index uint64, width int) ([]byte, error)
 }
 
 // Observer follows a verification, and can't weaken it. Its functions may be nil. They run on the
@@ -68,7 +71,7 @@ func verify(ctx context.Context, c Chain, o Observer, mostIDs int) (*Result, err
 	r.From = c.From()
 	var err error
 	r.VerifyReport, err = c.read(ctx, p.entry, o.Progress)
-	return r, p.finish(err)
+	return r, p.finish(r.verifyRest(ctx, c, err))
 }
 
 // From returns the first entry. It is 0 unless the chain is a partial export.
@@ -103,6 +106,7 @@ type pass struct {
 func (p *pass) entry(e *chain.Entry) error {
 	r := p.result
 	r.noteRecovery(e)
+	r.noteLosses(e)
 	own, about, err := fsm.UsesOf(e)
 	if err != nil {
 		return err

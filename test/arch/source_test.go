@@ -85,6 +85,7 @@ func TestOneVerifier(t *testing.T) {
 		"cmd/exonode/internal/cli/audit/export.go",     // copies even a forged chain, as evidence
 		"cmd/exonode/internal/cli/cluster/backup.go",   // likewise
 		"cmd/exonode/internal/cli/govern/policytry.go", // evaluates another policy
+		"internal/verifier/lost.go",
 		"internal/verifier/verifier.go",
 		"node/checkpoints/follow.go", // follows the signers of a chain
 		"test/sim/verdicts.go",

@@ -313,6 +313,13 @@ func TestMadeUp(t *testing.T) {
 		}
 	}
 	header := func(edit func(h *chain.Header)) func(m *made) { return func(m *made) { m.add("x", edit) } }
+	// lost appends entry 3 without its envelope, and a loss.
+	lost := func(payload string) func(m *made) {
+		return func(m *made) {
+			m.add("x", nil).Envelope = nil
+			m.system("chain.loss", payload)
+		}
+	}
 	tests := map[string]struct {
 		make func(m *made)
 		bad  bool
@@ -340,6 +347,19 @@ func TestMadeUp(t *testing.T) {
 		"a genesis elsewhere":             {header(func(h *chain.Header) { h.Kind = "chain.genesis" }), false},
 		"envelope missing":                {func(m *made) { m.add("x", nil).Envelope = nil }, true},
 		"envelope of system missing":      {func(m *made) { m.system("test.event", "x").Envelope = nil }, true},
+		"envelope lost":                   {lost(`{"ranges":[{"first":1,"last":3,"headers":false}],"reason":""}`), false},
+		"envelope missing before a loss":  {lost(`{"ranges":[{"first":1,"last":2,"headers":true}]}`), true},
+		"a loss of later entries":         {lost(`{"ranges":[{"first":3,"last":4,"headers":false}]}`), true},
+		"a loss with a second meaning":    {lost(`{"ranges":[{"first":1,"last":1,"headers":false}],"ranges":[{"first":3,"last":3,"headers":false}]}`), true},
+		"a loss out of order":             {lost(`{"ranges":[{"first":3,"last":3,"headers":false},{"first":1,"last":1,"headers":false}]}`), true},
+		"a loss outside system": {func(m *made) {
+			m.add("x", nil).Envelope = nil
+			m.add(`{"ranges":[{"first":3,"last":3,"headers":false}]}`, func(h *chain.Header) { h.Kind = "chain.loss" })
+		}, true},
+		"envelope of system lost": {func(m *made) {
+			m.system("test.event", "x").Envelope = nil
+			m.system("chain.loss", `{"ranges":[{"first":3,"last":3,"headers":false}]}`)
+		}, true},
 		"envelope not canonical": {func(m *made) {
 			envelope := append([]byte("\xa2\x00\x58\x01x\x01\x58\x20"), make([]byte, 32)...)
 			m.add("x", func(h *chain.Header) { h.Envelope.Hash = chain.EnvelopeHash(envelope) }).Envelope = envelope
@@ -637,4 +657,24 @@ func TestCommand(t *testing.T) {
 	run(t, 2, "--receipt", "a")
 	run(t, 2, "a", "--policy", "b")
 	run(t, 0, "--help")
+}
+
+// TestLostOrRedacted checks that both verifiers count an absent payload by the earlier entry that explains it.
+func TestLostOrRedacted(t *testing.T) {
+	long(t)
+	m := short(t)
+	for range 3 {
+		m.add("x", nil).Envelope = nil
+	}
+	m.system("chain.redact", `{"target_seq":3}`)
+	m.system("chain.loss", `{"ranges":[{"first":2,"last":5,"headers":false}]}`)
+	m.system("chain.redact", `{"target_seq":4}`)
+	if r, err := chain.Verify(t.Context(), records(m.recs), chain.VerifyOptions{}); err != nil || r.Redacted != 1 || r.Lost != 2 {
+		t.Errorf("%d redacted, %d lost: %v", r.Redacted, r.Lost, err)
+	}
+	data, _ := m.binary()
+	out := run(t, 0, file(t, data))
+	if !strings.Contains(out, "1 of them redacted") || !strings.Contains(out, "lost: 2 payloads, among entries 2 to 5, as entry 7 records") {
+		t.Error(out)
+	}
 }

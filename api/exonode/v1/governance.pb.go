@@ -1061,7 +1061,10 @@ type CallArguments struct {
 	// The agent's session, if it named one.
 	Session string `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`
 	// Whether the payload has expired. Then redacted is set too.
-	Expired       bool `protobuf:"varint,5,opt,name=expired,proto3" json:"expired,omitempty"`
+	Expired bool `protobuf:"varint,5,opt,name=expired,proto3" json:"expired,omitempty"`
+	// If the payload is lost for good, the entry that records this; otherwise 0. Then redacted is set too, since
+	// approvers' programs refuse the request by it.
+	Lost          uint64 `protobuf:"varint,6,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1129,6 +1132,13 @@ func (x *CallArguments) GetExpired() bool {
 		return x.Expired
 	}
 	return false
+}
+
+func (x *CallArguments) GetLost() uint64 {
+	if x != nil {
+		return x.Lost
+	}
+	return 0
 }
 
 // RequestDecision is an approval or a rejection.
@@ -2653,13 +2663,14 @@ const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\tdecisions\x18\x10 \x03(\v2\x1b.exonode.v1.RequestDecisionR\tdecisions\x124\n" +
 	"\aoutcome\x18\x11 \x01(\v2\x1a.exonode.v1.RequestOutcomeR\aoutcome\x12%\n" +
 	"\x0eevent_sequence\x18\x12 \x01(\x04R\reventSequence\x12\x10\n" +
-	"\x03why\x18\x13 \x01(\tR\x03why\"\x99\x01\n" +
+	"\x03why\x18\x13 \x01(\tR\x03why\"\xad\x01\n" +
 	"\rCallArguments\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1c\n" +
 	"\targuments\x18\x02 \x01(\fR\targuments\x12\x1a\n" +
 	"\bredacted\x18\x03 \x01(\bR\bredacted\x12\x18\n" +
 	"\asession\x18\x04 \x01(\tR\asession\x12\x18\n" +
-	"\aexpired\x18\x05 \x01(\bR\aexpired\"\xa5\x01\n" +
+	"\aexpired\x18\x05 \x01(\bR\aexpired\x12\x12\n" +
+	"\x04lost\x18\x06 \x01(\x04R\x04lost\"\xa5\x01\n" +
 	"\x0fRequestDecision\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1a\n" +

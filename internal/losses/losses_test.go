@@ -1,0 +1,33 @@
+package losses_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/losses"
+)
+
+func report(faults ...api.ArchiveFault) *api.StorageStatus {
+	return &api.StorageStatus{Usage: &api.DiskUsage{Archive: &api.ArchiveStatus{Faults: faults}}}
+}
+
+func TestOnlyWhatNoNodeHasIsLost(t *testing.T) {
+	all := losses.Of([]*api.StorageStatus{
+		nil, {},
+		report(api.ArchiveFault{First: 0, Last: 9, Headers: true}, api.ArchiveFault{First: 10, Last: 19}, api.ArchiveFault{First: 20, Last: 39}),
+		report(api.ArchiveFault{First: 25, Last: 29, Local: true}, api.ArchiveFault{First: 50, Last: 50, Erased: true}),
+	})
+	if want := (chain.Losses{{Last: 9, Headers: true}, {First: 10, Last: 24}, {First: 30, Last: 39}, {First: 50, Last: 50}}); !slices.Equal(all, want) {
+		t.Fatalf("%+v, want %+v", all, want)
+	}
+	for r, ok := range map[chain.Loss]bool{
+		{First: 5, Last: 24}: true, {First: 5, Last: 9, Headers: true}: true, {First: 50, Last: 50}: true,
+		{First: 5, Last: 10, Headers: true}: false, {First: 20, Last: 30}: false, {First: 39, Last: 40}: false,
+	} {
+		if err := losses.Check(all, chain.Losses{r}); (err == nil) != ok {
+			t.Errorf("%+v: %v", r, err)
+		}
+	}
+}
