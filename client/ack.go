@@ -83,12 +83,14 @@ type Entry struct {
 	chain.Record
 	Hash   chain.Hash
 	Header chain.Header
-	// Envelope is nil if it was redacted or has expired. Only `exonode verify`, which sees the whole chain, can
+	// Envelope is nil if it was redacted, has expired or is lost. Only `exonode verify`, which sees the whole chain, can
 	// check that its deletion is legitimate.
 	Envelope *chain.Envelope
 	// Expired is set if the node says that the payload is gone because its retention period is over. For a request,
 	// that is the payload in Record.Beside.
 	Expired bool
+	// Lost is the entry that records the loss of that payload, according to the node, or 0. A lost payload wasn't erased.
+	Lost uint64
 }
 
 // Lookup is the outcome of an event.

@@ -35,6 +35,9 @@ func checkEntry(m *exonodev1.Entry, address string) (Entry, error) {
 		return bad(fmt.Sprintf("its header can't be decoded: %v", err))
 	}
 	e.Header, e.Expired = h, m.GetExpired() && (e.Record.Envelope == nil || e.Record.Beside == nil)
+	if e.Record.Envelope == nil || e.Record.Beside == nil {
+		e.Lost = m.GetLost()
+	}
 	if h.Sequence != seq {
 		return bad(fmt.Sprintf("its header is that of entry %d", h.Sequence))
 	}

@@ -48,6 +48,8 @@ type CallArguments struct {
 	// Arguments is a JSON object, unless Redacted is set.
 	Arguments []byte
 	Redacted  bool
+	// Lost is the entry that records the loss of the arguments, or 0. Then Redacted is set too.
+	Lost uint64
 }
 
 // RequestDecision is an approval or a rejection of a request that has ended.
@@ -82,7 +84,7 @@ func (r Reader) DescribeRequest(ctx context.Context, sequence uint64) (Descripti
 		err = api.FillEvent(d.Event, res.GetEvent())
 	}
 	if c := res.GetCall(); c != nil {
-		d.Call = &CallArguments{c.GetSequence(), c.GetSession(), c.GetArguments(), c.GetRedacted()}
+		d.Call = &CallArguments{c.GetSequence(), c.GetSession(), c.GetArguments(), c.GetRedacted(), c.GetLost()}
 	}
 	for _, x := range res.GetTarget() {
 		d.Target = append(d.Target, Detail{x.GetName(), x.GetValue()})

@@ -53,6 +53,8 @@ func entryEvent(members []member) (chain.Event, error) {
 					err = text(x, &own)
 				case "payload.redacted":
 					return refuse(x.name, "the entry's payload was redacted", asPayload)
+				case "payload.lost":
+					return refuse(x.name, "the entry's payload is lost", asPayload)
 				}
 				if err != nil {
 					return chain.Event{}, err

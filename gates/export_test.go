@@ -50,14 +50,3 @@ func (p people) Satisfies(a *Approval) error {
 	}
 	return p.satisfies(a, func(string) bool { return true })
 }
-
-// genesisSequence is the sequence of governance.genesis in every chain.
-const genesisSequence = 2
-
-// PolicySequence returns the sequence of the entry that put the current policy in force.
-func (book rulebook) PolicySequence() uint64 {
-	if book.amendments.count == 0 {
-		return genesisSequence
-	}
-	return book.amendments.last
-}

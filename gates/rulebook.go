@@ -48,6 +48,17 @@ func (book rulebook) PolicyRevision() uint64 {
 	return 1 + book.amendments.count
 }
 
+// genesisSequence is the sequence of governance.genesis in every chain.
+const genesisSequence = 2
+
+// PolicySequence returns the sequence of the entry that put the current policy in force.
+func (book rulebook) PolicySequence() uint64 {
+	if book.amendments.count == 0 {
+		return genesisSequence
+	}
+	return book.amendments.last
+}
+
 // Catalog returns the chain's kinds.
 func (book rulebook) Catalog() catalog.Set { return book.catalog }
 

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/shared"
 	"github.com/exonode/exonode/transport"
@@ -29,7 +31,7 @@ func (n *Node) openForwarder() {
 			}
 			return theirs, err
 		},
-	}, forwardChain{n.reader, n.store}, n.cfg.Forward)
+	}, forwardChain{n.reader, n.Acts, n.store}, n.cfg.Forward)
 	n.host.pause = n.forwarder.Pause
 }
 
@@ -69,6 +71,7 @@ func (c *Config) unusableFiles() (flags []string) {
 // forwardChain implements forward.Chain.
 type forwardChain struct {
 	*reader
+	acts    *acts.Acts
 	storage *storage
 }
 
@@ -78,6 +81,19 @@ func (c forwardChain) Extent() (epoch, size uint64) {
 }
 
 func (c forwardChain) Expiry() *chain.Expiry { return c.view().Expiry() }
+
+func (c forwardChain) LostBy(r *chain.Record) uint64 { return c.acts.LostBy(r) }
+
+// Scan leaves out lost entries, which would hold up all later ones for ever.
+func (c forwardChain) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
+	var warned chain.Loss
+	return scanAround(c.read(ctx), f, from, to, reverse, func(e *chain.LostError) {
+		if e.Loss != warned {
+			warned = e.Loss
+			c.storage.log.Warn("skipping entries that can't be forwarded", "sequence", e.Sequence, "error", e)
+		}
+	})
+}
 
 func (c forwardChain) Header(sequence uint64) (chain.Header, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), optionalRead)

@@ -75,7 +75,8 @@ func (d webhookDocket) Pending() (epoch, size uint64, requests []uint64) {
 }
 
 func (d webhookDocket) Opened(ctx context.Context, from, to uint64) (requests []uint64, _ error) {
-	for r, err := range d.Scan(ctx, chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindGovernanceEscalate}, from, to, false) {
+	filter := chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindGovernanceEscalate}
+	for r, err := range scanAround(d.read(ctx), filter, from, to, false, nil) {
 		if err != nil {
 			return nil, err
 		}

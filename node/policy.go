@@ -21,7 +21,10 @@ func (r *reader) PolicyAt(ctx context.Context, size uint64) (nodeapi.Policy, err
 	from := uint64(0)
 	for _, kind := range policyKinds {
 		for rec, err := range r.Scan(ctx, chain.Filter{Workspace: pipeline.SystemWorkspace, Kind: kind}, from, size, true) {
-			if err != nil {
+			// If the entry is lost, the folded state still has the policy in force. Without it, no one could amend it.
+			if s := r.view().Gates(); api.ReasonOf(err) == api.EntryLost && s.PolicySequence() < size {
+				return nodeapi.Policy{Document: s.Policy().Encode(), Hash: s.PolicyHash(), Revision: s.PolicyRevision(), Sequence: s.PolicySequence()}, nil
+			} else if err != nil {
 				return nodeapi.Policy{}, err
 			}
 			newest, from = &rec, rec.Sequence+1

@@ -143,7 +143,8 @@ func (p *purge) purgeNew(ctx context.Context) error {
 	var found bool
 	var failed error
 	for _, kind := range []string{chain.RedactKind, chain.ExpireKind} {
-		for r, err := range p.store.read(ctx).Scan(chain.Filter{Workspace: pipeline.SystemWorkspace, Kind: kind}, from, meta.Head.Size, true) {
+		filter := chain.Filter{Workspace: pipeline.SystemWorkspace, Kind: kind}
+		for r, err := range scanAround(p.store.read(ctx), filter, from, meta.Head.Size, true, nil) {
 			if err != nil {
 				failed = err
 			} else {

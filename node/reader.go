@@ -92,6 +92,9 @@ type reader struct {
 // readError is like nodeapi.StoreError, but lets the caller retry if an entry is not at hand. After a deadline, the
 // error thus says what the node was waiting for.
 func readError(err error) error {
+	if lost, ok := errors.AsType[*chain.LostError](err); ok {
+		return nodeapi.Lost(lost)
+	}
 	if !notAtHand(err) || errors.As(err, new(*nodeapi.Interrupted)) {
 		return nodeapi.StoreError(err)
 	}

@@ -205,7 +205,7 @@ func (s *storage) recoveredBy() (string, error) {
 // visit returns false.
 func newest[P any](ctx context.Context, s *storage, below uint64, visit func(seq uint64, payload P) bool) error {
 	filter := chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindOf(*new(P))}
-	for rec, err := range s.read(ctx).Scan(filter, 0, below, true) {
+	for rec, err := range scanAround(s.read(ctx), filter, 0, below, true, nil) {
 		if err != nil {
 			return fmt.Errorf("read %s entries: %w", filter.Kind, err)
 		}

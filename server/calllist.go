@@ -34,6 +34,7 @@ type callJSON struct {
 	Summary   string `json:"summary"`
 	Redacted  bool   `json:"redacted,omitempty"`
 	Expired   bool   `json:"expired,omitempty"`
+	Lost      uint64 `json:"lost,omitempty"`
 
 	Verdict   *callVerdictJSON `json:"verdict,omitempty"`
 	Decisions []decisionJSON   `json:"decisions,omitempty"`
@@ -269,9 +270,10 @@ func (s *service) describeCall(ctx context.Context, call *chain.Entry, known pol
 	g, h := s.node, &call.Header
 	out := callJSON{
 		Sequence: h.Sequence, Time: view.Time(h.Time), Principal: h.Principal, Session: describe.Session(h),
-		Workspace: h.Workspace, Source: h.Source, Summary: g.callSummary(call), Redacted: call.Envelope == nil,
-		Expired: call.Envelope == nil && g.expired(&call.Record),
+		Workspace: h.Workspace, Source: h.Source, Summary: g.callSummary(call),
+		Expired: call.Envelope == nil && g.expired(&call.Record), Lost: g.lostBy(&call.Record),
 	}
+	out.Redacted = call.Envelope == nil && out.Lost == 0
 	out.Kind, out.Subject, _ = describe.Called(h)
 	c, err := g.historyOfCall(ctx, h)
 	if err != nil || c.Last == nil {

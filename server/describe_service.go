@@ -127,6 +127,9 @@ func (s *service) describeEvent(ctx context.Context, out *exonodev1.DescribeRequ
 	case api.CodeOf(err) == api.Unauthorized:
 		out.Unseen = "the event " + describe.NotVisible
 		return nil
+	case errors.Is(err, fsm.ErrRedacted) && s.node.lostBy(record) != 0:
+		out.Unseen = "the event is lost"
+		return nil
 	case errors.Is(err, fsm.ErrRedacted) && s.node.expired(record):
 		out.Unseen = "the event has expired"
 		return nil
@@ -163,13 +166,16 @@ func (s *service) describeEvent(ctx context.Context, out *exonodev1.DescribeRequ
 		call, read = &e, e.Envelope
 		out.Call = &exonodev1.CallArguments{Sequence: e.Header.Sequence, Redacted: read == nil, Session: describe.Session(&e.Header)}
 		out.Call.Expired = read == nil && s.node.expired(linked)
+		out.Call.Lost = s.node.lostBy(linked)
 		if out.Request.Summary = s.node.callSummary(call); read != nil {
 			out.Call.Arguments = read.Payload
 		}
 	}
 	what := describe.Act(p.Workspace, p.Kind, p.Payload)
 	if call != nil {
-		what = describe.Call(call.Envelope)
+		if what = describe.Call(call.Envelope); out.Call.Lost != 0 {
+			what = describe.LostCall()
+		}
 	}
 	out.Details = details(append(what, describe.Validity(p.Workspace, p.Kind, p.Payload, h.Time)))
 	out.Findings, err = s.findings(ctx, make(policies), &entry, read)

@@ -26,14 +26,20 @@ func (s *service) ResumeExpiry(ctx context.Context, req *exonodev1.ResumeExpiryR
 	return &exonodev1.ResumeExpiryResponse{Sequence: seq}, err
 }
 
-// expired reports whether a record's payload has expired. For a request, that is the payload of the event beside it.
-func (g *guarded) expired(r *chain.Record) bool { return g.View().Expiry().CoversRecord(r) }
+// expired reports whether a record's payload has expired, and wasn't lost before. For a request, that is the payload
+// of the event beside it.
+func (g *guarded) expired(r *chain.Record) bool {
+	return g.View().Expiry().CoversRecord(r) && g.lostBy(r) == 0
+}
 
 // entryOf returns a record as a message in the requested form. Every entry that the server sends comes from here.
-func entryOf(node Reader, r chain.Record, form exonodev1.EntryForm) (*exonodev1.Entry, error) {
+func entryOf(node *guarded, r chain.Record, form exonodev1.EntryForm) (*exonodev1.Entry, error) {
 	p, err := api.RecordToProto(r, form)
 	if err == nil && (r.Envelope == nil || bytes.Contains(r.Header, []byte(catalog.KindGovernanceEscalate))) { // faster than decoding
-		p.Expired = node.View().Expiry().CoversRecord(&r)
+		p.Expired, p.Lost = node.expired(&r), node.lostBy(&r)
+		if p.Lost != 0 && p.Readable != nil {
+			p.Readable.Redacted = false
+		}
 	}
 	return p, err
 }

@@ -165,7 +165,7 @@ func (p *pager) window() (_ sequences, end uint64) {
 func (p *pager) late() bool { return !time.Now().Before(p.due) }
 
 // fill scans until the page is complete, its time is up, or nothing is left.
-func (p *pager) fill(ctx context.Context, node Reader) error {
+func (p *pager) fill(ctx context.Context, node *guarded) error {
 	limited, cancel := nodeapi.WithScanLimit(ctx, windowTime)
 	defer cancel()
 	for p.rest.size() > 0 {
@@ -183,7 +183,7 @@ func (p *pager) fill(ctx context.Context, node Reader) error {
 
 // scan scans the next window, unless the page is complete before its end. If limited ends, it finishes the entry
 // that it is at, so that the next page doesn't meet the same one. If ctx ends, it stops at once.
-func (p *pager) scan(ctx, limited context.Context, node Reader) (complete bool, _ error) {
+func (p *pager) scan(ctx, limited context.Context, node *guarded) (complete bool, _ error) {
 	window, end := p.window()
 	moved := false // every page must make progress
 	for record, err := range node.Scan(limited, p.search.filter, window.from, window.to, p.reverse) {
@@ -212,7 +212,7 @@ func (p *pager) scan(ctx, limited context.Context, node Reader) (complete bool, 
 }
 
 // take adds a match to the page.
-func (p *pager) take(node Reader, record *chain.Record) error {
+func (p *pager) take(node *guarded, record *chain.Record) error {
 	if p.count != nil {
 		return p.count(record)
 	}

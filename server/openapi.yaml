@@ -1698,6 +1698,7 @@ components:
         summary: {type: string, description: "The command, or the amount and other arguments. A long one is shortened, and says so."}
         redacted: {type: boolean}
         expired: {type: boolean}
+        lost: {$ref: '#/components/schemas/Count', description: The entry that records the loss of the arguments.}
         verdict: {$ref: '#/components/schemas/CallVerdict'}
         decisions: {type: array, items: {$ref: '#/components/schemas/CallDecision'}}
         outcome: {$ref: '#/components/schemas/CallState'}
@@ -1840,6 +1841,7 @@ components:
         size: {$ref: '#/components/schemas/Count', description: In bytes.}
         redacted: {type: boolean, description: The payload was deleted.}
         expired: {type: boolean, description: The payload was deleted because its retention period is over.}
+        lost: {$ref: '#/components/schemas/Count', description: "The payload is lost for good, as this entry records. It was not deleted."}
         envelope_hash: {$ref: '#/components/schemas/Hash'}
     Extra:
       type: object
@@ -1910,11 +1912,11 @@ components:
 
     Policy:
       type: object
-      required: [revision, sequence, time, hash, document, policy, built_in, gates]
+      required: [revision, sequence, hash, document, policy, built_in, gates]
       properties:
         revision: {$ref: '#/components/schemas/Count'}
         sequence: {$ref: '#/components/schemas/Count', description: The entry with which the policy took effect.}
-        time: {$ref: '#/components/schemas/Time'}
+        time: {$ref: '#/components/schemas/Time', description: Absent if that entry is lost.}
         hash: {$ref: '#/components/schemas/Hash'}
         document: {type: string, description: The policy as a file in YAML.}
         policy: {type: object, additionalProperties: true, description: "The canonical form, which docs/FORMAT.md describes."}

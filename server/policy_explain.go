@@ -33,7 +33,7 @@ func (s *service) policyAt(ctx context.Context, size uint64) (Policy, *gates.Pol
 type policyJSON struct {
 	Revision uint64          `json:"revision"`
 	Sequence uint64          `json:"sequence"`
-	Time     string          `json:"time"`
+	Time     string          `json:"time,omitempty"` // unless the entry is lost
 	Hash     chain.Hash      `json:"hash"`
 	Document string          `json:"document"`
 	Policy   json.RawMessage `json:"policy"`
@@ -67,12 +67,10 @@ func (s *service) getPolicy(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	record, err := s.node.Node.Record(ctx, p.Sequence) // every caller may know when the policy took effect
-	if err != nil {
-		return nil, err
-	}
-	header, err := chain.DecodeHeader(record.Header)
-	if err != nil {
+	var since string // every caller may know when the policy took effect
+	if header, err := headerAt(ctx, s.node.Node, p.Sequence); err == nil {
+		since = view.Time(header.Time)
+	} else if api.ReasonOf(err) != api.EntryLost {
 		return nil, err
 	}
 	builtIn, err := gates.BuiltIn(policy.Environment)
@@ -84,7 +82,7 @@ func (s *service) getPolicy(r *http.Request) (any, error) {
 	if s.node.visibility(ctx).governs() { // other callers may not list who has a role
 		state = now.Supposing(state)
 	}
-	return policyJSON{p.Revision, p.Sequence, view.Time(header.Time), p.Hash, string(document), p.Document, builtIn.Encode(), explain.Gates(state, api.DefaultWorkspace, s.node.Now().UnixNano())}, nil
+	return policyJSON{p.Revision, p.Sequence, since, p.Hash, string(document), p.Document, builtIn.Encode(), explain.Gates(state, api.DefaultWorkspace, s.node.Now().UnixNano())}, nil
 }
 
 // verdictJSON is the response of GET /v1/entries/{sequence}/verdict.

@@ -54,7 +54,7 @@ func searchFrom(p *exonodev1.Filter) (*search, error) {
 }
 
 // entry returns a record in the given form, or nil if it doesn't match.
-func (s *search) entry(ctx context.Context, node Reader, r chain.Record, form exonodev1.EntryForm) (*exonodev1.Entry, error) {
+func (s *search) entry(ctx context.Context, node *guarded, r chain.Record, form exonodev1.EntryForm) (*exonodev1.Entry, error) {
 	if ok, err := s.matches(ctx, &r); !ok {
 		return nil, err
 	}

@@ -104,7 +104,9 @@ func (g *guarded) summaryOf(ctx context.Context, request uint64) (string, error)
 
 // erased returns the summary of a payload that is gone.
 func (g *guarded) erased(r *chain.Record) string {
-	if g.expired(r) {
+	if g.lostBy(r) != 0 {
+		return describe.Lost
+	} else if g.expired(r) {
 		return describe.Expired
 	}
 	return describe.Redacted

@@ -146,7 +146,7 @@ func entryJSON(p *exonodev1.Entry) (view.Entry, error) {
 		return view.Entry{}, err
 	}
 	v := d.JSON()
-	v.Payload.Expired = d.Redacted && p.GetExpired()
+	v.Payload.Explain(p.GetExpired(), p.GetLost())
 	return v, nil
 }
 

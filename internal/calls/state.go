@@ -203,7 +203,9 @@ func reportOf(ctx context.Context, r Reader, permit *chain.Header) (Outcome, err
 // reported reads the outcome in the event that reports an operation.
 func reported(r Reader, e *chain.Entry) Outcome {
 	h := &e.Header
-	if e.Envelope == nil && r.View().Expiry().CoversRecord(&e.Record) {
+	if _, lost := r.View().Losses().Of(h.Sequence, false); e.Envelope == nil && lost {
+		return Outcome{"reported", "was reported, but the report's payload is gone", h}
+	} else if e.Envelope == nil && r.View().Expiry().CoversRecord(&e.Record) {
 		return Outcome{"reported", "was reported, but the report has expired", h}
 	} else if e.Envelope == nil {
 		return Outcome{"reported", "was reported, but the report was redacted", h}

@@ -69,6 +69,9 @@ type Losses interface {
 	// entries that no member reports as a fault of the archive, or that a member still has. Recording the same
 	// ranges again has no effect.
 	RecordLoss(ctx context.Context, caller Caller, ranges chain.Losses, reason string) (uint64, error)
+	// LostBy returns the entry that records the loss of a record's erasable envelope. It returns 0 if the envelope is
+	// there, or was erased before. It never waits for the archive.
+	LostBy(r *chain.Record) uint64
 }
 
 // Act is an event of workspace system.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
 )
 
 // Interrupted is the error of a Reader.Scan whose context ended.
@@ -31,6 +32,15 @@ func StoreError(err error) error {
 		return err
 	}
 	return &api.Error{Code: api.Internal, Message: err.Error(), Hint: "check the node's log; once it has stopped, `exonode verify --data-dir DIR` checks its disk"}
+}
+
+// Lost returns the error for a read that needs a lost entry.
+func Lost(e *chain.LostError) error {
+	next := e.Loss.Last + 1
+	return &api.Error{
+		Code: api.Precondition, Reason: api.EntryLost, Sequence: next, HasSequence: true,
+		Message: fmt.Sprintf("entry %d can't be read: %v", e.Sequence, e), Hint: fmt.Sprintf("read from entry %d on, the first after the loss", next),
+	}
 }
 
 // NoRequest returns the error for a request that doesn't exist, or that the caller may not see.

@@ -125,7 +125,11 @@ func (c *asking) findEarlier(ctx context.Context) (p api.CallPermit, err error) 
 	seen := 0
 	requests := chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindGovernanceEscalate, Principal: c.caller.Principal}
 	requests.TimeFrom = c.chain.Now().Add(-gates.MaxWait - c.TTL).UnixNano()
-	for record, err := range c.chain.Scan(ctx, requests, 0, view.Head().Size, true) {
+	from := uint64(0) // lost requests must not prevent new ones
+	for _, l := range view.Losses() {
+		from = max(from, l.Last+1)
+	}
+	for record, err := range c.chain.Scan(ctx, requests, from, view.Head().Size, true) {
 		if err != nil {
 			return p, err
 		}

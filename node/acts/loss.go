@@ -56,3 +56,21 @@ func (a *Acts) RecordLoss(ctx context.Context, caller nodeapi.Caller, ranges cha
 	}
 	return ack.Sequence, err
 }
+
+// LostBy implements nodeapi.Losses.
+func (a *Acts) LostBy(r *chain.Record) uint64 {
+	all := a.chain.View().Losses()
+	if _, covered := all.Of(r.Sequence, false); !covered {
+		return 0
+	}
+	e, ok, _ := chain.ErasableOf(r)
+	loss, lost := all.Explains(e)
+	if !ok || !lost || r.Beside != nil || !e.Beside && r.Envelope != nil {
+		return 0
+	}
+	// After an error, nothing shows that the payload was erased.
+	if _, slot, _ := a.attempt(sourceRedaction, redactionID(r.Sequence)); slot.State == chain.SlotSealed && slot.Sequence < loss.Entry {
+		return 0
+	}
+	return loss.Entry
+}

@@ -34,7 +34,7 @@ func (a *Acts) Redact(ctx context.Context, caller nodeapi.Caller, seqs []uint64,
 	}
 	for _, c := range copies {
 		h, target := c.header, c.header.Sequence
-		id, slot, err := a.attempt(sourceRedaction, fmt.Sprintf("redact/%d", target))
+		id, slot, err := a.attempt(sourceRedaction, redactionID(target))
 		if err != nil {
 			return nil, err
 		}
@@ -73,6 +73,9 @@ func (a *Acts) Redact(ctx context.Context, caller nodeapi.Caller, seqs []uint64,
 	// Check again: a request's event or a call's outcome may have been committed just before the redaction.
 	return a.Redact(ctx, caller, seqs, reason)
 }
+
+// redactionID returns the ID of the first attempt to redact an entry.
+func redactionID(target uint64) string { return fmt.Sprintf("redact/%d", target) }
 
 // redactionsWait returns the error for redactions that wait for approval. An approved event and a
 // call have several copies to redact, each with its own request.

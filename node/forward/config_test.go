@@ -81,7 +81,7 @@ func FuzzParse(f *testing.F) {
 		}
 		names := make(map[string]bool)
 		for _, d := range all {
-			m := d.format.message(entry(t, 0, 0, `"`+strings.Repeat("x", minSize)+`"`), false)
+			m := d.format.message(entry(t, 0, 0, `"`+strings.Repeat("x", minSize)+`"`), false, 0)
 			if names[d.Name] || !validName.MatchString(d.Name) || d.sink == nil || d.batch < 1 || d.format.limit > 0 && len(m.json) > d.format.limit {
 				t.Errorf("accepted %+v", d)
 			}

@@ -247,6 +247,14 @@ func (f *Forwarder) expired(r *chain.Record) bool {
 	return ok && c.Expiry().CoversRecord(r)
 }
 
+// lostBy returns the entry that records the loss of a record's payload, or 0. It is optional, like expired.
+func (f *Forwarder) lostBy(r *chain.Record) uint64 {
+	if c, ok := f.chain.(interface{ LostBy(*chain.Record) uint64 }); ok && r.Envelope == nil {
+		return c.LostBy(r)
+	}
+	return 0
+}
+
 // readObject waits until an entry has reached an age, and returns the batch for an object that starts with it. It
 // reads the entries only then, so they take no memory meanwhile.
 func (f *Forwarder) readObject(ctx context.Context, d *Destination, first *message, age time.Duration) (batch []message, next uint64, _ error) {
@@ -281,7 +289,7 @@ func (f *Forwarder) read(ctx context.Context, d *Destination, from, to uint64, l
 		if err != nil {
 			return nil, 0, err
 		}
-		m := d.format.message(&entry, entry.Envelope == nil && f.expired(&record))
+		m := d.format.message(&entry, entry.Envelope == nil && f.expired(&record), f.lostBy(&record))
 		if len(batch) > 0 && l.together != nil && !l.together(&batch[0], &m) {
 			return batch, record.Sequence, nil
 		}

@@ -53,14 +53,14 @@ type stub struct {
 
 // message returns the most complete form of an entry that fits. It never cuts the JSON, and never fails, so
 // no entry can hold up the following ones.
-func (f format) message(e *chain.Entry, expired bool) message {
+func (f format) message(e *chain.Entry, expired bool, lost uint64) message {
 	h := &e.Header
 	m := message{chain: h.ChainID, epoch: h.Epoch, sequence: h.Sequence, hash: e.Hash, time: h.Time}
 	if h.Verdict != nil {
 		m.decision = h.Verdict.Decision
 	}
 	v := view.New(e)
-	v.Payload.Expired = expired
+	v.Payload.Explain(expired, lost)
 	for _, d := range []*view.Data{&v.Payload.Data, v.Beside} {
 		if f.strict && d != nil && plaintext.HalfSurrogate(d.JSON) {
 			*d = view.Data{Base64: d.JSON}

@@ -22,7 +22,7 @@ func TestUserTextStaysOnItsLine(t *testing.T) {
 	e := entry(t, 0, 0, "")
 	e.Header.Subject, e.Header.Envelope.ContentType, e.Envelope.Payload = text, "text/plain", []byte(text)
 	e.Beside = &chain.Envelope{Payload: []byte("{\r\n\t\"a\": \"\u2029\"\n}")}
-	line := format{payloads: true}.message(e, false).json
+	line := format{payloads: true}.message(e, false, 0).json
 	if strings.ContainsFunc(string(line), func(r rune) bool { return !unicode.IsPrint(r) }) || !strings.Contains(string(line), "<ü>") {
 		t.Errorf("the line is %q", line)
 	}
@@ -55,7 +55,7 @@ func TestOmissions(t *testing.T) {
 		if c.omitted == "entry" {
 			e.Header.Workspace, e.Header.Kind = strings.Repeat("w", chain.MaxWorkspace), strings.Repeat("k", chain.MaxKind)
 		}
-		m := c.format.message(e, false)
+		m := c.format.message(e, false, 0)
 		var got stub
 		must(t, json.Unmarshal(m.json, &got))
 		if got.Omitted != c.omitted || got.Hash != e.Hash || m.shortened != c.shortened ||

@@ -23,7 +23,7 @@ import (
 
 func messages(t *testing.T, epoch, from, to uint64, payload string) (batch []message) {
 	for n := from; n < to; n++ {
-		batch = append(batch, format{payloads: true}.message(entry(t, epoch, n, payload), false))
+		batch = append(batch, format{payloads: true}.message(entry(t, epoch, n, payload), false, 0))
 	}
 	return batch
 }

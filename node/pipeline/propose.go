@@ -301,11 +301,14 @@ func ackOf(view *fsm.View, p *fsm.Proposal, r *fsm.Result) nodeapi.Ack {
 // earlierOutcome describes the outcome of an earlier event with the same ID, if it can't be compared
 // with the new event.
 func earlierOutcome(view *fsm.View, r *fsm.Result) (string, api.Reason) {
+	_, lost := view.Losses().Of(r.Sequence, false)
 	switch act := gates.ActOf(SystemWorkspace, r.Kind); {
 	case act.Redacts:
 		return act.Outcome, api.EventErased
 	case act.Outcome != "":
 		return act.Outcome, api.EventRefused
+	case lost:
+		return "no longer has its payload", api.EventErased
 	case view.Expiry() != nil:
 		return "is redacted or has expired", api.EventErased
 	}

@@ -121,6 +121,17 @@ func (p *Pipeline) answerRetry(r retry, record *chain.Record, err error) {
 	if err == nil {
 		result, err = fsm.Known(&r.proposal, r.slot, record)
 	}
+	if lost, ok := errors.AsType[*chain.LostError](err); ok { // repeating the event would never help
+		e := &api.Error{
+			Code: api.NotComparable, Reason: api.EventRefused, Sequence: r.slot.Sequence, HasSequence: true, Hint: "use a new id",
+			Message: fmt.Sprintf("id %q is already used by entry %d, which can't be read: %v", r.proposal.ID, r.slot.Sequence, lost),
+		}
+		if r.slot.State == chain.SlotSealed {
+			e.Reason = api.EventErased
+		}
+		r.fail(e)
+		return
+	}
 	if err != nil {
 		r.fail(r.uncompared(err.Error()))
 		return

@@ -38,7 +38,7 @@ class Entry:
     subject: str | None
     principal: str
     data: Any
-    """The payload: a JSON value, a text or bytes. It is None if it is empty or redacted."""
+    """The payload: a JSON value, a text or bytes. It is None if it is empty, redacted or lost."""
     redacted: bool
     causes: tuple[int, ...]
     raw: Mapping[str, Any] = dataclasses.field(repr=False, compare=False)
@@ -48,6 +48,12 @@ class Entry:
     def expired(self) -> bool:
         """Whether the payload is gone because its retention period is over. Then `redacted` is true too."""
         return bool(self.raw["payload"].get("expired", False))
+
+    @property
+    def lost(self) -> int | None:
+        """The entry that records the payload's loss, if it is lost for good. Then `redacted` is false."""
+        entry: int | None = self.raw["payload"].get("lost")
+        return entry
 
 
 def entry(said: Mapping[str, Any]) -> Entry:

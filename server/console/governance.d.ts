@@ -67,6 +67,7 @@ declare namespace v1 {
 		sequence: string;
 		arguments?: string;
 		redacted?: boolean;
+		lost?: string;
 		expired?: boolean;
 		session?: string;
 	}

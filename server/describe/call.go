@@ -45,6 +45,9 @@ const (
 	Context = "context"
 )
 
+// LostCall is Call for arguments that are recorded as lost.
+func LostCall() []Detail { return []Detail{{"runs", "unknown: the call's arguments are lost"}} }
+
 // Call is like Act for the permit of a guarded call. arguments is the envelope of the call's entry, or nil if that
 // is redacted.
 func Call(arguments *chain.Envelope) []Detail {

@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/explain"
 	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/internal/losses"
 	"github.com/exonode/exonode/internal/wording"
 )
 
@@ -52,6 +54,7 @@ var titles = map[string]string{
 	catalog.KindAuthTokenIssue:      "Issue a token to $2",
 	catalog.KindAuthTokenRevoke:     "Revoke token $2",
 	catalog.KindCatalogRegister:     "Register kind $1 $2",
+	catalog.KindChainLoss:           "Record lost data among entries $1",
 	catalog.KindClusterPeerAdd:      "Admit node $1 $2",
 	catalog.KindClusterPeerRemove:   "Remove node $1 $2",
 	catalog.KindGovernanceAmend:     "Amend the policy",
@@ -152,7 +155,7 @@ func Validity(workspace, kind string, payload []byte, opened int64) Detail {
 	return Detail{"start", "within " + policyfile.FormatDuration(lasts) + " of the approval"}
 }
 
-// Act says what a permit, grant, revocation or token would do. It returns nil for other events, whose
+// Act says what a permit, grant, revocation, token or loss would do. It returns nil for other events, whose
 // payloads speak for themselves.
 func Act(workspace, kind string, payload []byte) []Detail {
 	if workspace != catalog.SystemWorkspace {
@@ -170,6 +173,15 @@ func Act(workspace, kind string, payload []byte) []Detail {
 	if t, ok := Payload[catalog.AuthTokenIssue](kind, payload); ok {
 		issues := fmt.Sprintf("token %s, whose holder acts as %s, %s", t.TokenID, t.AgentID, lasting(t.TTLSecs))
 		return []Detail{{"issues", issues}, {"purpose", t.CredentialName}, {"hash", t.TokenHash}}
+	}
+	if l, ok := Payload[catalog.ChainLoss](kind, payload); ok {
+		var list []Detail
+		ranges, _ := chain.ParseLosses(payload, math.MaxUint64) // the leader has checked them
+		for _, r := range ranges {
+			r.Entry = 0
+			list = append(list, Detail{"lost", losses.Describe(r)})
+		}
+		return append(list, Detail{"reason", l.Reason}, Detail{"effect", losses.Consequences(ranges)})
 	}
 	return nil
 }

@@ -27,6 +27,9 @@ const Redacted = "(redacted)"
 // Expired is the summary of arguments or a payload that have expired.
 const Expired = "(expired)"
 
+// Lost is the summary of arguments or a payload that are recorded as lost.
+const Lost = "(lost)"
+
 // member is a member of a JSON object.
 type member struct {
 	name  string

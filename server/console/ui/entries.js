@@ -15,7 +15,7 @@ import { nodeName } from "./session.js";
  * @property {string} kind
  * @property {string} [subject]
  * @property {string} principal
- * @property {{data?: any, data_base64?: string, content_type?: string, data_schema?: string, size: number, redacted?: boolean, expired?: boolean}} payload
+ * @property {{data?: any, data_base64?: string, content_type?: string, data_schema?: string, size: number, redacted?: boolean, expired?: boolean, lost?: number}} payload
  * @property {{data?: any, data_base64?: string}} [beside]
  * @property {{decision: string, request?: number, permit?: number, emergency?: number}} [verdict]
  * @property {number[]} [causes]
@@ -97,6 +97,7 @@ const maxSummary = 240;
  */
 export function summary(e, entry) {
 	const act = e.workspace === "system" ? e.payload.data : undefined;
+	if (e.payload.lost) return "(lost)";
 	if (e.payload.redacted) return e.payload.expired ? "(expired)" : "(redacted)";
 	if (act && e.kind === "governance.escalate" && (!e.beside || act.workspace === "system")) return ""; // the node describes these
 	if (act && e.kind === "governance.deny") return act.reasons?.join("; ") ?? "";
@@ -141,7 +142,7 @@ export function csvLine(text) {
 	// If its cell changes the payload, the next one has the bytes.
 	const exact = harmless(data) === data ? e.payload.data_base64 : btoa(Array.from(new TextEncoder().encode(content(text).text), (b) => String.fromCharCode(b)).join(""));
 	const cells = [e.sequence, e.time, e.extra.client_time || e.time, e.workspace, e.kind, e.verdict?.decision, e.subject, e.source, e.principal, e.id,
-		e.causes?.join(" "), e.hash, Boolean(e.payload.redacted), data, exact, e.payload.content_type, members(parts.get("extra") ?? "{}").get("extensions"),
+		e.causes?.join(" "), e.hash, e.payload.lost ? "lost" : Boolean(e.payload.redacted), data, exact, e.payload.content_type, members(parts.get("extra") ?? "{}").get("extensions"),
 		Boolean(e.payload.expired)];
 	return cells.map((value) => cell(String(value ?? ""))).join(",") + "\r\n";
 }

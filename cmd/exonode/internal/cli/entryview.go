@@ -21,7 +21,7 @@ func EntryView(e *client.Entry) (view.Entry, error) {
 		return view.Entry{}, fmt.Errorf("entry %d: %w", e.Sequence, err)
 	}
 	v := view.New(&decoded)
-	v.Payload.Expired = v.Payload.Redacted && e.Expired
+	v.Payload.Explain(e.Expired, e.Lost)
 	return v, nil
 }
 
@@ -55,7 +55,9 @@ func PrintEntry(p *Page, v view.Entry) {
 	if v.Payload.ContentType != "" {
 		payload += ", " + v.Payload.ContentType
 	}
-	if v.Payload.Expired {
+	if v.Payload.Lost != 0 {
+		payload += fmt.Sprintf(", lost, as entry %d records", v.Payload.Lost)
+	} else if v.Payload.Expired {
 		payload += ", expired"
 	} else if v.Payload.Redacted {
 		payload += ", redacted"

@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
+	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/verifier"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
@@ -132,11 +133,18 @@ func openData(dir string) (*Target, error) {
 	case err != nil:
 		return nil, err
 	}
+	// The verifier reports damage, and accepts a loss only if an entry records it.
+	if losses, err := fsm.LossesIn(store, store); err == nil {
+		store.SetLosses(losses)
+	}
 	m := store.Meta()
 	t := &Target{
 		Name:  dir,
 		Chain: verifier.Chain{Source: store.Source(), Head: &m.Head, Root: &m.Root, Tiles: store.Source(), Lookup: store.Source().Slot},
 		Close: func() { _ = store.Close() }, // no error matters after reading
+	}
+	t.ReadTile = func(_ context.Context, level int, index uint64, width int) ([]byte, error) {
+		return store.ReadTile(level, index, width)
 	}
 	ahead, err := node.ReadLogAhead(dir, m.Applied)
 	if err == nil {

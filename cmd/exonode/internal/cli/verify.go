@@ -10,6 +10,7 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/losses"
 	"github.com/exonode/exonode/internal/plural"
 	"github.com/exonode/exonode/internal/verifier"
 	"github.com/exonode/exonode/node"
@@ -53,6 +54,10 @@ type Verification struct {
 	Time     string     `json:"time,omitempty"`
 	Redacted uint64     `json:"redacted"`
 	Expired  uint64     `json:"expired,omitempty"`
+	// Lost counts the payloads that are absent because of Losses. Rest is set if a loss has ended the replay.
+	Lost   uint64         `json:"lost,omitempty"`
+	Losses chain.Losses   `json:"losses,omitempty"`
+	Rest   *verifier.Rest `json:"verified_after_loss,omitempty"`
 	// ReadOn counts entries beyond the head at which verification should have ended.
 	ReadOn uint64 `json:"read_on"`
 	Tiles  uint64 `json:"tiles_compared"`
@@ -111,6 +116,7 @@ func (a *App) Verify(ctx context.Context, t *Target) (*Verification, error) {
 	v := &Verification{
 		Source: t.Name, Chain: r.ChainID, Epoch: r.Epoch, From: r.From, Bytes: r.Bytes, Seconds: time.Since(began).Seconds(),
 		Size: r.Head.Size, Hash: r.Head.Hash, Root: r.Root, Redacted: r.Redacted, Expired: r.Expired,
+		Lost: r.Lost, Losses: r.Losses, Rest: r.Rest,
 		ReadOn: r.ReadOn, Tiles: r.Tiles, Checkpoints: r.Checkpoints,
 		Replayed: r.Replayed(), Verdicts: r.Replay.Verdicts, Unknown: r.Replay.Unknown, Signed: r.Replay.Signatures,
 		Cosigned: r.Replay.Cosigned, Unrecorded: r.Replay.Unrecorded,
@@ -168,6 +174,11 @@ func (v *Verification) printBad(p *Page) {
 	if v.Replayed {
 		p.Printf("  verdicts   %s\n", v.verdicts())
 	}
+	if r := v.Rest; r != nil {
+		p.Printf("  lost       %s\n", losses.Describe(v.Losses...))
+		p.Printf("  checked    the hashes and links of entries %d to %d, but not their verdicts\n", r.From, r.To-1)
+		p.Printf("  head       %d entries, %s\n  root       %s\n", r.To, r.Hash, r.Root)
+	}
 	v.printAhead(p)
 }
 
@@ -192,6 +203,9 @@ func (v *Verification) Print(p *Page) {
 `, v.Source, v.Chain, v.Epoch, v.Entries, v.Bytes, v.Seconds, rate, v.Size, v.Hash, OrDash(v.Time), v.Root, v.Redacted)
 	if v.Expired > 0 {
 		p.Printf("  expired    %d\n", v.Expired)
+	}
+	if v.Lost > 0 {
+		p.Printf("  lost       %d, among %s\n", v.Lost, losses.Describe(v.Losses...))
 	}
 	if v.ReadOn > 0 {
 		p.Printf("  read on    by %d, to the redaction or expiry of a payload that was deleted meanwhile\n", v.ReadOn)
@@ -218,7 +232,7 @@ func (v *Verification) Print(p *Page) {
 	if v.Replayed {
 		p.Printf("  payloads   none breaks its kind's schema")
 		if v.UnknownPayloads > 0 {
-			p.Printf("; %d had nothing to check (no schema, or %s or withheld)", v.UnknownPayloads, strings.Replace(v.erased(), " or", ",", 1))
+			p.Printf("; %d had nothing to check (no schema, or %s or withheld)", v.UnknownPayloads, strings.ReplaceAll(v.erased(), " or", ","))
 		}
 		p.Printf("\n  verdicts   %s\n", v.verdicts())
 	} else {

@@ -1,8 +1,13 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
+	"strings"
 
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/losses"
 	"github.com/exonode/exonode/internal/plural"
 	"github.com/exonode/exonode/internal/verifier"
 )
@@ -41,6 +46,9 @@ func (v *Verification) summary() string {
 	if v.Expired > 0 {
 		text += fmt.Sprintf("The content of %s was erased at the end of its retention period (expired), so it could not be checked.\n", plural.Of(v.Expired, "entry"))
 	}
+	if v.Lost > 0 {
+		text += fmt.Sprintf("The content of %s is lost, as the ledger records, so it could not be checked.\n", plural.Of(v.Lost, "entry"))
+	}
 	return text
 }
 
@@ -50,6 +58,9 @@ func (v *Verification) failure() string {
 	case v.Bad.Part == string(verifier.PartCoverage):
 		return "The entries are consistent, but not all of them are signed by keys that you trust.\n" +
 			"This check doesn't show whether someone rewrote the unsigned ones.\n"
+	case v.Bad.Part == string(verifier.PartLost):
+		return "Part of this ledger is lost for good, as the ledger records, so it can't be verified as a whole.\n" +
+			"This check doesn't show what the lost entries said, or whether the later ones follow the rules.\n"
 	case at == nil:
 		return "Don't rely on this copy of the ledger: its files were changed, or are damaged or incomplete.\n" +
 			"This check doesn't show whether that was an accident.\n"
@@ -61,8 +72,36 @@ func (v *Verification) failure() string {
 
 // erased says why payloads of the chain are gone.
 func (v *Verification) erased() string {
-	if v.Expired > 0 {
-		return "redacted or expired"
+	var causes []string
+	if v.Redacted > 0 || v.Lost == 0 {
+		causes = append(causes, "redacted")
 	}
-	return "redacted"
+	if v.Expired > 0 {
+		causes = append(causes, "expired")
+	}
+	if v.Lost > 0 {
+		causes = append(causes, "lost")
+	}
+	return strings.Join(causes, " or ")
+}
+
+// NoteLost warns if a copy of the chain lacks payloads because of losses.
+func (a *App) NoteLost(count uint64, list chain.Losses) {
+	if count > 0 {
+		a.Note("warning: the content of %s is lost, among %s", plural.Of(count, "entry"), losses.Describe(list...))
+	}
+}
+
+// ExplainLoss adds to the error of a command that needs all entries what still works, if an entry is lost.
+func ExplainLoss(err error) error {
+	from, lost := verifier.ResumesAt(err)
+	if !lost {
+		return err
+	}
+	hint := fmt.Sprintf("only the later entries can be saved, and no cluster can be restored from them: run `exonode export --from %d`", from)
+	if e, ok := errors.AsType[*api.Error](err); ok {
+		e.Hint = hint
+		return e
+	}
+	return Failf("", hint, "%w", err)
 }

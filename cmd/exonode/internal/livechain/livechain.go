@@ -11,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/tlogtiles"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/verifier"
@@ -38,7 +39,10 @@ func upToHead(ctx context.Context, r client.Reader, level client.Consistency) (v
 	if err != nil {
 		return verifier.Chain{}, err
 	}
-	return verifier.Chain{Source: Source{r.At(client.Stale), h.Size}, Head: new(headOf(h)), Root: &h.Root}, nil
+	readTile := func(ctx context.Context, level int, index uint64, width int) ([]byte, error) {
+		return r.Tile(ctx, tlogtiles.Tile{Level: level, Index: index, Width: width})
+	}
+	return verifier.Chain{Source: Source{r.At(client.Stale), h.Size}, Head: new(headOf(h)), Root: &h.Root, ReadTile: readTile}, nil
 }
 
 func headOf(h client.Head) chain.Head { return chain.Head{Size: h.Size, Hash: h.Hash, Time: h.Time} }

@@ -34,6 +34,7 @@ export async function showEntry(panel, item, back, signal) {
 		e.verdict && verdict(e.sequence, signal),
 		history(e, signal),
 		h("section", null, h("h3", null, "Payload ", h("small", null, [plural(e.payload.size, "byte"), e.payload.content_type].filter(Boolean).join(", "))),
+			e.payload.lost ? state("The payload is lost", `Entry ${e.payload.lost} records the loss. Its hash is still in the chain.`) :
 			e.payload.redacted ? state(e.payload.expired ? "The payload has expired" : "The payload was deleted", "Its hash is still in the chain.") : e.payload.size ? code(content(text)) : h("p", null, "The entry has none.")),
 		e.beside && h("section", null, h("h3", null, "Payload of the event that waits ", h("small", null, "not covered by the receipt")), code(content(text, "beside"))),
 		details(e),

@@ -84,7 +84,7 @@ async function permitted(act, signal) {
 	if (!hasRole("reader", "auditor")) return notAllowed("see the arguments", ["reader", "auditor"]);
 	const { entry } = await rpc("LedgerService/Get", { sequence: call, form: "ENTRY_FORM_READABLE" }, signal);
 	const text = entry.readable.event?.text;
-	if (!text) return h("p", null, "The arguments in entry ", entryLink(call), " were redacted or have expired.");
+	if (!text) return h("p", null, "The arguments in entry ", entryLink(call), " were redacted, have expired or are lost.");
 	const { command } = JSON.parse(text);
 	return [typeof command === "string" && h("pre", { class: "code whole runs" }, exact(command, true)), block(text)];
 }

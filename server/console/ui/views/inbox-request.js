@@ -121,6 +121,7 @@ function requestHistory({ decisions = [] }, o) {
  * @param {v1.Arguments} call @param {HTMLElement} end
  */
 function callArguments(call, end) {
+	if (call.lost) return h("p", null, "The call's arguments are lost.", end);
 	if (call.redacted) return h("p", null, call.expired ? "The call's arguments have expired." : "The call's arguments were redacted.", end);
 	const parts = elements(textOf(call.arguments) ?? "");
 	const pairs = parts.flatMap((name, i) => (i % 2 ? [] : [[JSON.parse(name), parts[i + 1]]]));

@@ -101,7 +101,7 @@ function lead(p, own, revision, waiting) {
 	return h("header", { class: "lead" },
 		h("h1", null, `Policy ${p.revision} ${title}.`),
 		past ? h("a", { href: "#policy" }, `Show policy ${revision}`) : h("button", { type: "button", class: "main", onclick: () => (location.hash = "#policy/change") }, "Try a change"),
-		h("p", null, `This ${p.policy.environment} policy took effect at `, time(p.time), ", in entry ", entryLink(p.sequence),
+		h("p", null, `This ${p.policy.environment} policy took effect at `, p.time ? time(p.time) : "an unknown time", ", in entry ", entryLink(p.sequence),
 			p.revision > 1 && [", and replaced ", h("a", { href: `#policy?at=${p.sequence - 1}` }, `policy ${p.revision - 1}`)], ". ",
 			past ? h("b", null, "It is no longer in force.") : `It ${p.policy.unknown_kinds}s events of unknown kinds.`),
 		!past && waiting);

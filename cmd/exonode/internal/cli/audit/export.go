@@ -31,10 +31,10 @@ func exportCommand(a *cli.App) *cobra.Command {
 readable JSON lines, or a compact binary format. The command verifies the chain from entry
 0. The file appears only once it is complete.
 
-If an exported entry was redacted or has expired, the file must also contain the later entry
-that records this. Without --to, the file may therefore end with entries that were added
-during the export. If --to would cut off such an entry, the export fails, and suggests a
-value that works.
+If an exported entry was redacted, has expired or is lost, the file must also contain the
+later entry that records this. Without --to, the file may therefore end with entries that
+were added during the export. If --to would cut off such an entry, the export fails, and
+suggests a value that works. So it does for --from, if earlier entries are lost.
 
 To export new entries regularly, set --from to the sequence after the last exported entry,
 and omit --to.
@@ -101,7 +101,7 @@ command saves the evidence in DIR.fork. See docs/TRANSPARENCY.md.`,
 			})
 			x.bar.Done()
 			if err != nil {
-				return exportFailed(err)
+				return cli.ExplainLoss(exportFailed(err))
 			}
 			if !x.fixed {
 				warnOfAhead(a, s)
@@ -200,7 +200,15 @@ func (x *exporting) write(ctx context.Context) error {
 	if x.to == x.Growing.Size() {
 		options.Head, options.Root = x.target.Head, x.target.Root
 	}
-	if _, err := chain.Verify(ctx, x, options); err != nil {
+	_, ended := chain.Verify(ctx, x, options)
+	if err := x.target.Resume(ctx, ended, func(*chain.Entry) {}, func(_ uint64, start *chain.Start) error {
+		if start.Head.Size <= x.from { // the range begins after the loss
+			x.start, options.Start = *start, start
+			x.start.Tree = start.Tree.Clone()
+			_, ended = chain.Verify(ctx, x, options)
+		}
+		return ended
+	}); err != nil {
 		// A full disk says nothing about the entry.
 		if failed, ok := errors.AsType[writeError](err); ok {
 			return failed.error
@@ -260,6 +268,8 @@ func (x *exporting) entry(e *chain.Entry) error {
 	}
 	if target, ok := e.Redacts(); ok {
 		x.last, x.how = target, "is redacted by"
+	} else if recorded, _ := e.Losses(); recorded != nil {
+		x.how = "is lost, as recorded in"
 	}
 	x.whole = h.Sequence + 1
 	return nil

@@ -41,6 +41,10 @@ By default, the command reads the chain from a running node. With --file, it rea
 export. With --data-dir, it reads a stopped node's directory, and also checks the node's
 stored Merkle tree and its index of IDs.
 
+The output says which payloads the chain records as lost. If a header or a payload of the
+workspace system is lost, the command fails. It then checks only the hashes and links of
+the later entries.
+
 The exit status is 1 if anything is wrong. The output names up to 1,000 wrong verdicts,
 and counts the others. Verification stops at an unrecoverable error, such as a broken
 link.`,

@@ -91,7 +91,7 @@ status 4.`,
 				err = b.open(ctx, node, after, out)
 			}
 			if err != nil {
-				return fmt.Errorf("nothing was backed up: %w", err)
+				return cli.ExplainLoss(fmt.Errorf("nothing was backed up: %w", err))
 			}
 			defer b.close()
 			if err := b.run(ctx, out, series != ""); err != nil {
@@ -124,6 +124,9 @@ type backingUp struct {
 	note     *checkpoint.Note
 	unsigned error
 	out      *backup.Writer
+	// lost counts the payloads that the backup lacks because of losses.
+	lost   uint64
+	losses chain.Losses
 }
 
 // findStart sets the start to the end of a series or an earlier backup, if there is one.
@@ -292,9 +295,11 @@ func (b *backingUp) write(ctx context.Context, w io.Writer) (err error) {
 	defer bar.Done()
 	end, root := b.end, b.root
 	var failed error // a full disk says nothing about the entry
-	_, err = chain.Verify(ctx, b, chain.VerifyOptions{
+	report, err := chain.Verify(ctx, b, chain.VerifyOptions{
 		Start: &b.start, Head: &end, Root: &root, Progress: func(p chain.Progress) { bar.Set(p.Done) }, Scratch: verifier.Scratch,
 		Check: func(e *chain.Entry) error {
+			recorded, _ := e.Losses() // it is verified
+			b.losses = append(b.losses, recorded...)
 			failed = b.out.Write(e)
 			return failed
 		},
@@ -304,6 +309,7 @@ func (b *backingUp) write(ctx context.Context, w io.Writer) (err error) {
 	} else if err != nil {
 		return err
 	}
+	b.lost = report.Lost
 	return b.out.Close()
 }
 
@@ -315,7 +321,8 @@ type backupView struct {
 	Hash chain.Hash `json:"hash"`
 	Root chain.Hash `json:"root"`
 	// Final is set if a final checkpoint covers all entries.
-	Final bool `json:"final"`
+	Final bool   `json:"final"`
+	Lost  uint64 `json:"lost,omitempty"`
 }
 
 // run writes the backup, and reports it. A series gets no empty parts.
@@ -334,9 +341,10 @@ func (b *backingUp) run(ctx context.Context, out string, series bool) (err error
 	if cli.Is[*os.PathError](err) {
 		return cli.Failf(cli.CodeFile, "", "the backup failed: %w", err)
 	} else if err != nil {
-		return fmt.Errorf("the backup failed: %w", err)
+		return cli.ExplainLoss(fmt.Errorf("the backup failed: %w", err))
 	}
-	v := backupView{out, b.start.Head.Size, b.end.Size, b.end.Hash, b.root, b.note != nil}
+	v := backupView{out, b.start.Head.Size, b.end.Size, b.end.Hash, b.root, b.note != nil, b.lost}
+	b.app.NoteLost(b.lost, b.losses)
 	err = report.Show(v, func(p *cli.Page) {
 		if v.From == v.To {
 			p.Printf("no entries are new since the previous backup\n")

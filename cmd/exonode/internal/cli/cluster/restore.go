@@ -68,8 +68,10 @@ again: it continues where it stopped. Nodes refuse a half-restored directory.`,
 			if err != nil {
 				return err
 			}
+			a.NoteLost(verified.Lost, verified.Losses)
 			cfg.Source, cfg.Head = verified.Result.Source(), s.End.Head
 			v := restoreView{Chain: s.End.ChainID, Entries: cfg.Head.Size, Hash: cfg.Head.Hash, Time: view.Time(cfg.Head.Time), Newer: verified.Newer}
+			v.Lost = verified.Lost
 			v.age = max(time.Since(time.Unix(0, cfg.Head.Time)), 0).Round(time.Second)
 			if cfg.Heritage, err = node.ReadHeritage(cmd.Context(), cfg.Source, cfg.Head.Size); err != nil {
 				return err
@@ -146,8 +148,10 @@ type restoreView struct {
 	Nodes   []node.Restored `json:"nodes"`
 	File    *restoredFile   `json:"cluster_file"`
 	// Newer counts the entries after the backup's end that the trusted policy knows of.
-	Newer uint64        `json:"newer_entries,omitempty"`
-	age   time.Duration // of the newest entry
+	Newer uint64 `json:"newer_entries,omitempty"`
+	// Lost counts the payloads that the backup lacks because of a recorded loss.
+	Lost uint64        `json:"lost,omitempty"`
+	age  time.Duration // of the newest entry
 }
 
 func (v restoreView) print(p *cli.Page) {

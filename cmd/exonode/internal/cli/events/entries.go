@@ -121,6 +121,12 @@ func printConditions(ctx context.Context, p *cli.Page, c *client.Client, h *chai
 }
 
 func printPayload(a *cli.App, e *client.Entry) error {
+	if e.Envelope == nil && e.Lost != 0 {
+		return &api.Error{
+			Code: api.Precondition, Message: fmt.Sprintf("the payload of entry %d is lost, as entry %d records", e.Sequence, e.Lost),
+			Hint: "omit --payload to see the rest of the entry",
+		}
+	}
 	if e.Envelope == nil {
 		how := "was redacted"
 		if e.Expired {

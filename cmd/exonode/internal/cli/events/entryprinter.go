@@ -86,9 +86,13 @@ func csvRow(e *client.Entry, v *view.Entry) []string {
 	if csvCell(payload) != payload {
 		exact = e.Envelope.Payload
 	}
+	redacted := fmt.Sprint(v.Payload.Redacted)
+	if v.Payload.Lost != 0 {
+		redacted = "lost"
+	}
 	cells := []string{
 		fmt.Sprint(v.Sequence), v.Time, cmp.Or(v.Extra.ClientTime, v.Time), v.Workspace, v.Kind, decisionOf(v), v.Subject, v.Source, v.Principal, v.ID,
-		strings.Trim(fmt.Sprint(v.Causes), "[]"), v.Hash.String(), fmt.Sprint(v.Payload.Redacted),
+		strings.Trim(fmt.Sprint(v.Causes), "[]"), v.Hash.String(), redacted,
 		payload, base64.StdEncoding.EncodeToString(exact), v.Payload.ContentType, cli.ExtensionsText(v), fmt.Sprint(v.Payload.Expired),
 	}
 	for i := range cells {

@@ -46,7 +46,9 @@ func decisionOf(v *view.Entry) string {
 func subjectCell(v *view.Entry) string {
 	h := chain.Header{Workspace: v.Workspace, Kind: v.Kind, Subject: v.Subject}
 	subject := cmp.Or(h.OperationSubject(), v.Subject)
-	if v.Payload.Expired {
+	if v.Payload.Lost != 0 {
+		return "[lost] " + cli.OrDash(subject)
+	} else if v.Payload.Expired {
 		return "[expired] " + cli.OrDash(subject)
 	} else if v.Payload.Redacted {
 		return "[redacted] " + cli.OrDash(subject)

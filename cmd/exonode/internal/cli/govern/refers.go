@@ -180,7 +180,9 @@ func (v *refersView) print(p *cli.Page) {
 		line("id", e.ID)
 		line("subject", e.Subject)
 		line("by", e.Principal)
-		if e.Payload.Expired {
+		if e.Payload.Lost != 0 {
+			line("data", "is lost")
+		} else if e.Payload.Expired {
 			line("data", "has expired already")
 		} else if e.Payload.Redacted {
 			line("data", "is absent")

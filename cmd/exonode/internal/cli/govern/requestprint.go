@@ -125,6 +125,8 @@ func (v *requestView) details() []describe.Detail {
 	switch {
 	case v.Call == nil:
 		return describe.Act(v.Workspace, v.Kind, []byte(v.Event.Data))
+	case v.Call.Lost != 0:
+		return describe.LostCall()
 	case v.Call.Redacted:
 		return describe.Call(nil)
 	}

@@ -62,6 +62,7 @@ type callView struct {
 	Session   string `json:"session,omitempty"`
 	Arguments string `json:"arguments,omitempty"`
 	Redacted  bool   `json:"redacted,omitempty"`
+	Lost      uint64 `json:"lost,omitempty"`
 }
 
 // checkCall adds a call's entry to v, if the signed event names it. The signature also covers the hash of the request's
@@ -71,8 +72,10 @@ func (v *requestView) checkCall(call, request *client.Entry, p *fsm.Proposal) er
 	if !describe.Belongs(h, &p.Event, p.Principal) || h.ChainID != of.ChainID || h.Sequence+1 == of.Sequence && of.Previous != call.Hash {
 		return cli.Failf(cli.CodeNotVerified, "check that node with `exonode verify`", "entry %d is not the call that request %d names", h.Sequence, of.Sequence)
 	}
-	v.Hash, v.Call = request.Hash, &callView{Sequence: h.Sequence, Session: describe.Session(h), Redacted: call.Envelope == nil}
-	if v.Call.Redacted {
+	v.Hash, v.Call = request.Hash, &callView{Sequence: h.Sequence, Session: describe.Session(h), Lost: call.Lost}
+	if v.Call.Redacted = call.Envelope == nil && call.Lost == 0; call.Envelope == nil && call.Lost != 0 {
+		v.unseen = &api.Error{Code: api.Precondition, Message: fmt.Sprintf("request %d was not approved: the call's arguments are lost", v.Sequence)}
+	} else if v.Call.Redacted {
 		v.unseen = &api.Error{Code: api.Precondition, Message: fmt.Sprintf("request %d was not approved: the call's arguments were redacted", v.Sequence)}
 	} else {
 		v.Call.Arguments = string(call.Envelope.Payload)
@@ -133,7 +136,9 @@ func waitingRequest(ctx context.Context, c *client.Client, seq uint64) (*request
 		return nil, err
 	}
 	p, err := fsm.Requested(&e.Record)
-	if errors.Is(err, fsm.ErrRedacted) && e.Expired {
+	if errors.Is(err, fsm.ErrRedacted) && e.Lost != 0 {
+		return v.hide(api.Precondition, "is lost"), nil
+	} else if errors.Is(err, fsm.ErrRedacted) && e.Expired {
 		return v.hide(api.Precondition, "has expired"), nil
 	} else if errors.Is(err, fsm.ErrRedacted) {
 		return v.hide(api.Precondition, "was redacted"), nil
@@ -186,7 +191,7 @@ func endedRequest(ctx context.Context, c *client.Client, seq uint64) *requestVie
 		v.Event.Chain = ""
 	}
 	if d.Call != nil {
-		v.Call = &callView{d.Call.Sequence, d.Call.Session, string(d.Call.Arguments), d.Call.Redacted}
+		v.Call = &callView{d.Call.Sequence, d.Call.Session, string(d.Call.Arguments), d.Call.Redacted && d.Call.Lost == 0, d.Call.Lost}
 	}
 	return v
 }

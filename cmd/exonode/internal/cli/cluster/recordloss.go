@@ -1,0 +1,123 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/losses"
+)
+
+func recordLossCommand(a *cli.App) *cobra.Command {
+	var reason string
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "record-loss [FIRST-LAST...] --reason TEXT",
+		Short: "Record that archived data is lost for good",
+		Long: `Record in the chain that the data of some archived entries is lost for good. The nodes then
+stop reporting those entries as a fault of the archive, and continue to evict. Verifiers
+report them as lost. Try "exonode cluster refill-archive" first, since you can't take the
+record back.
+
+Without ranges, the command takes all entries that the archive fails to supply, and that
+no node has on its disk. The nodes refuse any other entries. You need the same role and
+approval as for a redaction. The command erases nothing, so legal holds don't prevent it.
+
+If the loss includes a header, or a payload of the workspace system, the chain can't be
+replayed from its start. Then you can't make a full backup or export, or add a node, and
+"exonode verify" always fails. See docs/guides/archive.md.`,
+		Example: `  exonode cluster record-loss --reason 'a lifecycle rule emptied the bucket'
+  exonode cluster record-loss 1200-1455 --reason 'damaged object, no backup'`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			asked, err := parseRanges(args)
+			if err != nil {
+				return err
+			}
+			var ranges chain.Losses
+			if err := a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
+				status, err := c.ClusterStatus(ctx)
+				if err == nil {
+					ranges, err = lostRanges(a, status.Members, asked)
+				}
+				return err
+			}); err != nil {
+				return err
+			}
+			for _, r := range ranges {
+				a.Note("lost: %s", losses.Describe(r))
+			}
+			a.Note("%s\nIf you have a backup with these entries, run `exonode cluster refill-archive --from BACKUP` instead.", losses.Consequences(ranges))
+			if err := a.Confirm(yes, "Permanently record this data as lost?"); err != nil {
+				return err
+			}
+			return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
+				seq, err := c.RecordLoss(ctx, reason, ranges...)
+				if err != nil {
+					return err
+				}
+				for i := range ranges {
+					ranges[i].Entry = seq
+				}
+				return a.Say(map[string]any{"done": "recorded", "sequence": seq, "losses": ranges}, "recorded the loss in entry %d\n", seq)
+			})
+		},
+	}
+	cli.RequireReason(cmd, &reason)
+	cli.YesFlag(cmd, &yes)
+	return cmd
+}
+
+// parseRanges returns the ranges that arguments name, in ascending order.
+func parseRanges(args []string) (list chain.Losses, _ error) {
+	for _, arg := range args {
+		from, to, isRange := strings.Cut(arg, "-")
+		if !isRange {
+			to = from
+		}
+		first, badFirst := strconv.ParseUint(from, 10, 63)
+		last, badLast := strconv.ParseUint(to, 10, 63)
+		if badFirst != nil || badLast != nil || first > last {
+			return nil, cli.Usagef("%q is not a range of entries: write the first and the last sequence, as in 1200-1455", arg)
+		}
+		list = append(list, chain.Loss{First: first, Last: last})
+	}
+	slices.SortFunc(list, func(a, b chain.Loss) int { return cmp.Compare(a.First, b.First) })
+	return list, nil
+}
+
+// lostRanges returns what the members report as lost, within the ranges that the user has asked for, if any.
+func lostRanges(a *cli.App, members []client.Member, asked chain.Losses) (ranges chain.Losses, _ error) {
+	const hint = "run `exonode status` to see the archive's faults; `exonode cluster refill-archive` uploads what the nodes still have"
+	var reports []*api.StorageStatus
+	for _, m := range members {
+		if reports = append(reports, m.Storage); m.Storage == nil && m.Suffrage != "none" {
+			a.Note("warning: %s does not answer, and may still have the data", cli.Visible(cmp.Or(m.Name, m.NodeID)))
+		}
+	}
+	all := losses.Of(reports)
+	for _, r := range asked {
+		parts, err := losses.Within(all, r.First, r.Last)
+		if err != nil {
+			return nil, cli.Failf(cli.Code(api.Precondition), hint, "%w", err)
+		}
+		ranges = append(ranges, parts...)
+	}
+	if asked == nil {
+		ranges = all
+	}
+	if len(ranges) == 0 {
+		return nil, cli.Failf(cli.Code(api.Precondition), hint, "nothing is lost: the archive lacks no entry that isn't on some node's disk")
+	}
+	if n := len(ranges); n > chain.MaxLossRanges {
+		a.Note("warning: one entry records at most %d ranges: run the command again for the other %d", chain.MaxLossRanges, n-chain.MaxLossRanges)
+	}
+	return ranges[:min(len(ranges), chain.MaxLossRanges)], nil
+}
