@@ -264,6 +264,12 @@ func TestLostHeaders(t *testing.T) {
 	if _, err := m.Header(300); !errors.As(err, new(*chain.LostError)) {
 		t.Errorf("the read of a lost header gave %v", err)
 	}
+	h, _ := chain.DecodeHeader(m.want[600].Header)
+	for r, err := range m.Scan(chain.Filter{TimeFrom: h.Time}, 0, 601, false) {
+		if err != nil || r.Sequence != 600 {
+			t.Errorf("a search by a later time gave entry %d, %v", r.Sequence, err)
+		}
+	}
 	delete(m.bucket.objects, m.bucket.names(".payloads")[0])
 	m.expect("object: ", 1500, true)
 	m.hasFaults("0-607")

@@ -14,6 +14,12 @@ func (r Reader) within(f *chain.Filter, from, to uint64) (first, last uint64, so
 	if f.TimeFrom == 0 && f.TimeTo == 0 || from >= to {
 		return from, to, true, nil
 	}
+	// A lost header has no time. Leave those out only if a later entry shows that they are too old.
+	if kept := r.afterLostHeaders(to); kept > from && f.TimeFrom != 0 {
+		if h, err := r.headerAt(kept); err == nil && h.Time <= f.TimeFrom {
+			from = kept
+		}
+	}
 	first, last, sorted = to, from, true
 	for end := to; end > from; {
 		begin, err := r.risesFrom(end)
@@ -59,10 +65,11 @@ func (r Reader) risesFrom(end uint64) (uint64, error) {
 
 // findRise is risesFrom without its memory. last is the header before end.
 func (r Reader) findRise(last chain.Header, end uint64) (_ uint64, err error) {
+	kept := r.afterLostHeaders(end)
 	for err == nil && last.Epoch > 0 {
 		var begin uint64
-		begin, err = r.search(0, end, func(h *chain.Header) bool { return h.Epoch >= last.Epoch })
-		if err != nil || begin == 0 {
+		begin, err = r.search(kept, end, func(h *chain.Header) bool { return h.Epoch >= last.Epoch })
+		if err != nil || begin == kept {
 			break
 		}
 		var before, recovery chain.Header
@@ -74,7 +81,17 @@ func (r Reader) findRise(last chain.Header, end uint64) (_ uint64, err error) {
 		}
 		last = before
 	}
-	return 0, err
+	return kept, err
+}
+
+// afterLostHeaders returns the entry after the last loss of headers that ends before entry end-1, or 0.
+func (r Reader) afterLostHeaders(end uint64) (kept uint64) {
+	for _, l := range r.store.erasures.Losses() {
+		if l.Headers && l.Last+1 < end {
+			kept = max(kept, l.Last+1)
+		}
+	}
+	return kept
 }
 
 // seekTime returns the first entry of [from, to) whose time is t or later, or to if there is none.

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
-	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/ledger/segments"
@@ -75,19 +73,8 @@ func (r *reader) current(ctx context.Context) bool {
 
 // othersOnArchive implements ledger.Archiving.Others. A member that doesn't answer has no say.
 func (o *operator) othersOnArchive(ctx context.Context) (disagree bool, faults []segments.Range) {
-	ctx, cancel := context.WithTimeout(ctx, askFor)
-	defer cancel()
-	servers := o.members.configuration().Servers
-	answers := make([]serverStats, len(servers))
-	var wg sync.WaitGroup
-	for i, s := range servers {
-		if id := fsm.NodeID(string(s.ID)); id != o.id {
-			wg.Go(func() { answers[i], _ = o.net.stats(ctx, id, struct{}{}) })
-		}
-	}
-	wg.Wait()
-	for _, answer := range answers {
-		if s := answer.Storage; s != nil && s.Usage != nil && s.Usage.Archive.Disagreement() != nil {
+	for _, m := range o.net.storageOfMembers(ctx) {
+		if s := m.Storage; m.ID != o.id && s != nil && s.Usage != nil && s.Usage.Archive.Disagreement() != nil {
 			disagree = true
 			for _, f := range s.Usage.Archive.Faults {
 				faults = append(faults, segments.Range{From: f.First, To: f.Last + 1})

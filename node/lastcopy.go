@@ -2,32 +2,15 @@ package node
 
 import (
 	"context"
-	"sync"
 	"time"
 
-	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/lastcopy"
 	"github.com/exonode/exonode/internal/wait"
 )
 
 // mayHaveLastCopy asks all members, and reports whether a node is lastcopy.AtRisk, and whether it has answered.
 func (n *network) mayHaveLastCopy(ctx context.Context, nodeID string) (atRisk, answers bool) {
-	ctx, cancel := context.WithTimeout(ctx, askFor)
-	defer cancel()
-	servers := n.members.configuration().Servers
-	members := make([]lastcopy.Member, len(servers))
-	var wg sync.WaitGroup
-	for i, server := range servers {
-		m := &members[i]
-		m.ID = fsm.NodeID(string(server.ID))
-		m.Leaving = n.members.removed(m.ID)
-		wg.Go(func() {
-			if s, err := n.stats(ctx, m.ID, struct{}{}); err == nil {
-				m.Storage = s.Storage
-			}
-		})
-	}
-	wg.Wait()
+	members := n.storageOfMembers(ctx)
 	for _, m := range members {
 		answers = answers || m.ID == nodeID && m.Storage != nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/lastcopy"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/transport"
 )
@@ -129,17 +130,19 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 	o.net.addMismatches(status)
 }
 
-// storageOfMembers implements acts.Config.Storage.
-func (n *network) storageOfMembers(ctx context.Context) []*api.StorageStatus {
+// storageOfMembers asks all members for the state of their files.
+func (n *network) storageOfMembers(ctx context.Context) []lastcopy.Member {
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
 	servers := n.members.configuration().Servers
-	all := make([]*api.StorageStatus, len(servers))
+	all := make([]lastcopy.Member, len(servers))
 	var wg sync.WaitGroup
 	for i, server := range servers {
+		id := fsm.NodeID(string(server.ID))
+		all[i] = lastcopy.Member{ID: id, Leaving: n.members.removed(id)}
 		wg.Go(func() {
-			if s, err := n.stats(ctx, fsm.NodeID(string(server.ID)), struct{}{}); err == nil {
-				all[i] = s.Storage
+			if s, err := n.stats(ctx, id, struct{}{}); err == nil {
+				all[i].Storage = s.Storage
 			}
 		})
 	}

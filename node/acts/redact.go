@@ -231,7 +231,9 @@ func (a *Acts) keptOf(ctx context.Context, h *chain.Header) (uint64, error) {
 	subject := gates.PermitSubject(h.Workspace, h.Kind, h.Source, h.Subject)
 	for _, seq := range h.Causes {
 		e, err := a.entry(ctx, seq)
-		if err != nil {
+		if api.ReasonOf(err) == api.EntryLost {
+			continue
+		} else if err != nil {
 			return 0, err
 		}
 		if p := &e.Header; !gates.IsPermit(p.Workspace, p.Kind) || p.Principal != h.Principal || p.Subject != subject {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
@@ -27,7 +28,9 @@ func (a *Acts) argumentsOf(ctx context.Context, e *chain.Entry) (uint64, error) 
 	}
 	for _, seq := range h.Causes {
 		cause, err := a.entry(ctx, seq)
-		if err != nil {
+		if api.ReasonOf(err) == api.EntryLost { // it must not prevent the redaction for ever
+			continue
+		} else if err != nil {
 			return 0, err
 		}
 		switch c := &cause.Header; {
