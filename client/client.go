@@ -57,6 +57,7 @@ type endpoint struct {
 	silent atomic.Pointer[time.Time]
 	exonodev1connect.LedgerServiceClient
 	exonodev1connect.ClusterServiceClient
+	exonodev1connect.ArchiveServiceClient
 	exonodev1connect.CatalogServiceClient
 	exonodev1connect.AccessServiceClient
 	exonodev1connect.GovernanceServiceClient
@@ -99,6 +100,7 @@ func New(cfg Config) (*Client, error) {
 			base:                    strings.TrimSuffix(base, "/"),
 			LedgerServiceClient:     exonodev1connect.NewLedgerServiceClient(hc, base, options...),
 			ClusterServiceClient:    exonodev1connect.NewClusterServiceClient(hc, base, options...),
+			ArchiveServiceClient:    exonodev1connect.NewArchiveServiceClient(hc, base, options...),
 			CatalogServiceClient:    exonodev1connect.NewCatalogServiceClient(hc, base, options...),
 			AccessServiceClient:     exonodev1connect.NewAccessServiceClient(hc, base, options...),
 			GovernanceServiceClient: exonodev1connect.NewGovernanceServiceClient(hc, base, options...),

@@ -472,7 +472,3 @@ func (r *recorder) install() {
 func (n *node) Scrub(context.Context, *exonodev1.ScrubRequest) (*exonodev1.ScrubResponse, error) {
 	return &exonodev1.ScrubResponse{Storage: new(exonodev1.StorageStatus)}, nil
 }
-
-func (n *node) RefillArchive(context.Context, *connect.ClientStream[exonodev1.RefillArchiveRequest]) (*exonodev1.RefillArchiveResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, nil)
-}

@@ -110,7 +110,7 @@ var readRoutes = map[string]struct {
 var otherRoutes = strings.Split(strings.Join(strings.Fields(`
 	LedgerService/Append, LedgerService/AppendBatch, LedgerService/AppendStream,
 	ClusterService/Remove, ClusterService/Leave, ClusterService/Transfer, ClusterService/RotateLogKey, ClusterService/Scrub,
-	ClusterService/RefillArchive,
+	ArchiveService/RefillArchive,
 	CatalogService/RegisterKind, CatalogService/RetireKind, PolicyService/Amend, SignInService/SignIn,
 	AccessService/Grant, AccessService/Revoke, AccessService/IssueToken, AccessService/RevokeToken,
 	AccessService/RegisterKey, AccessService/RevokeKey, AccessService/Suspend, AccessService/Restore,

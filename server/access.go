@@ -112,7 +112,7 @@ var needs = map[string]need{
 	"/exonode.v1.ClusterService/RotateLogKey":  operates,
 	"/exonode.v1.ClusterService/Transfer":      operates,
 	"/exonode.v1.ClusterService/Scrub":         operates,
-	"/exonode.v1.ClusterService/RefillArchive": operates,
+	"/exonode.v1.ArchiveService/RefillArchive": operates,
 
 	"/exonode.v1.CatalogService/ListKinds":    anybody,
 	"/exonode.v1.CatalogService/RegisterKind": operates,

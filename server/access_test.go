@@ -72,7 +72,7 @@ var matrix = map[string]string{
 	"/exonode.v1.ClusterService/RotateLogKey":        "operator",
 	"/exonode.v1.ClusterService/Transfer":            "operator",
 	"/exonode.v1.ClusterService/Scrub":               "operator",
-	"/exonode.v1.ClusterService/RefillArchive":       "operator",
+	"/exonode.v1.ArchiveService/RefillArchive":       "operator",
 	"/exonode.v1.CatalogService/ListKinds":           everyRole,
 	"/exonode.v1.CatalogService/RegisterKind":        "operator",
 	"/exonode.v1.CatalogService/RetireKind":          "operator",

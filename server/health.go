@@ -27,6 +27,7 @@ type healthChecker struct {
 func (h *healthChecker) Check(ctx context.Context, req *grpchealth.CheckRequest) (*grpchealth.CheckResponse, error) {
 	switch req.Service {
 	case "", exonodev1connect.LedgerServiceName, exonodev1connect.ClusterServiceName, exonodev1connect.CatalogServiceName,
+		exonodev1connect.ArchiveServiceName,
 		exonodev1connect.RedactionServiceName:
 	default:
 		return nil, connect.NewError(connect.CodeNotFound, nil)

@@ -21,7 +21,7 @@ type refiller interface {
 // refillSilence is how long a refill waits for its next message. The node's other work on the archive waits meanwhile.
 const refillSilence = time.Minute
 
-// RefillArchive implements exonodev1connect.ClusterServiceHandler.
+// RefillArchive implements exonodev1connect.ArchiveServiceHandler.
 func (s *service) RefillArchive(ctx context.Context, stream *connect.ClientStream[exonodev1.RefillArchiveRequest]) (*exonodev1.RefillArchiveResponse, error) {
 	node, ok := s.cfg.Node.(refiller)
 	if !ok {

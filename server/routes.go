@@ -50,6 +50,7 @@ func (s *Server) routes() http.Handler {
 	private := &muxer{ServeMux: http.NewServeMux()}
 	private.Handle(exonodev1connect.NewLedgerServiceHandler(rpc, options...))
 	private.Handle(exonodev1connect.NewClusterServiceHandler(rpc, options...))
+	private.Handle(exonodev1connect.NewArchiveServiceHandler(rpc, options...))
 	private.Handle(exonodev1connect.NewCatalogServiceHandler(rpc, options...))
 	private.Handle(exonodev1connect.NewGovernanceServiceHandler(rpc, options...))
 	private.Handle(exonodev1connect.NewRedactionServiceHandler(rpc, options...))

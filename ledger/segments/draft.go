@@ -29,7 +29,7 @@ type Draft struct {
 	files *Files
 	names [halves]string
 	// digests is as in a stub's table.
-	digests []byte
+	digests string
 	// cuts is Files.cuts when the draft began.
 	cuts uint64
 }
@@ -83,7 +83,7 @@ func (d *Draft) write(source Source) (err error) {
 	if err := b.run(source); err != nil {
 		return err
 	}
-	d.Last, d.Dropped, d.digests = b.last, b.dropped, b.table.Digests
+	d.Last, d.Dropped, d.digests = b.last, b.dropped, string(b.table.Digests)
 	tables[headers].Roots, tables[headers].Upper, tables[headers].Newest = b.table.Roots, b.table.Upper, b.table.Newest
 	tables[payloads].Present, tables[payloads].Oldest = b.table.Present, b.table.Oldest
 	for h := range halves {

@@ -235,7 +235,7 @@ func (f *Files) supplied(p *pack, r chain.Record) (e Entry, err error) {
 // Matches returns an error unless the draft has the headers that the stub of its range expects, if there is one.
 func (d *Draft) Matches() error {
 	stub, err := d.files.stubOf(d.Range)
-	if err == nil && stub != nil && !bytes.Equal(stub.Digests, d.digests) {
+	if err == nil && stub != nil && string(stub.Digests) != d.digests {
 		err = fmt.Errorf("the copies of entries %d to %d are not those of this chain", d.From, d.To-1)
 	}
 	return err

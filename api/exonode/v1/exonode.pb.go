@@ -6554,7 +6554,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x11GetInclusionProof\x12$.exonode.v1.GetInclusionProofRequest\x1a%.exonode.v1.GetInclusionProofResponse\"\x03\x90\x02\x01\x12k\n" +
 	"\x13GetConsistencyProof\x12&.exonode.v1.GetConsistencyProofRequest\x1a'.exonode.v1.GetConsistencyProofResponse\"\x03\x90\x02\x01\x12Y\n" +
 	"\rGetCheckpoint\x12 .exonode.v1.GetCheckpointRequest\x1a!.exonode.v1.GetCheckpointResponse\"\x03\x90\x02\x01\x12\\\n" +
-	"\x0eGetTrustPolicy\x12!.exonode.v1.GetTrustPolicyRequest\x1a\".exonode.v1.GetTrustPolicyResponse\"\x03\x90\x02\x012\xda\x04\n" +
+	"\x0eGetTrustPolicy\x12!.exonode.v1.GetTrustPolicyRequest\x1a\".exonode.v1.GetTrustPolicyResponse\"\x03\x90\x02\x012\x80\x04\n" +
 	"\x0eClusterService\x12D\n" +
 	"\x06Status\x12\x19.exonode.v1.StatusRequest\x1a\x1a.exonode.v1.StatusResponse\"\x03\x90\x02\x01\x12G\n" +
 	"\aMembers\x12\x1a.exonode.v1.MembersRequest\x1a\x1b.exonode.v1.MembersResponse\"\x03\x90\x02\x01\x12A\n" +
@@ -6562,7 +6562,8 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x05Leave\x12\x18.exonode.v1.LeaveRequest\x1a\x19.exonode.v1.LeaveResponse\"\x00\x12G\n" +
 	"\bTransfer\x12\x1b.exonode.v1.TransferRequest\x1a\x1c.exonode.v1.TransferResponse\"\x00\x12S\n" +
 	"\fRotateLogKey\x12\x1f.exonode.v1.RotateLogKeyRequest\x1a .exonode.v1.RotateLogKeyResponse\"\x00\x12>\n" +
-	"\x05Scrub\x12\x18.exonode.v1.ScrubRequest\x1a\x19.exonode.v1.ScrubResponse\"\x00\x12X\n" +
+	"\x05Scrub\x12\x18.exonode.v1.ScrubRequest\x1a\x19.exonode.v1.ScrubResponse\"\x002j\n" +
+	"\x0eArchiveService\x12X\n" +
 	"\rRefillArchive\x12 .exonode.v1.RefillArchiveRequest\x1a!.exonode.v1.RefillArchiveResponse\"\x00(\x012\x83\x02\n" +
 	"\x0eCatalogService\x12M\n" +
 	"\tListKinds\x12\x1c.exonode.v1.ListKindsRequest\x1a\x1d.exonode.v1.ListKindsResponse\"\x03\x90\x02\x01\x12S\n" +
@@ -6779,7 +6780,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	66,  // 104: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
 	68,  // 105: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
 	70,  // 106: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	51,  // 107: exonode.v1.ClusterService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
+	51,  // 107: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
 	73,  // 108: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
 	75,  // 109: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
 	77,  // 110: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
@@ -6802,7 +6803,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	67,  // 127: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
 	69,  // 128: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
 	71,  // 129: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	52,  // 130: exonode.v1.ClusterService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
+	52,  // 130: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
 	74,  // 131: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
 	76,  // 132: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
 	78,  // 133: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
@@ -6835,7 +6836,7 @@ func file_exonode_v1_exonode_proto_init() {
 			NumEnums:      5,
 			NumMessages:   78,
 			NumExtensions: 0,
-			NumServices:   3,
+			NumServices:   4,
 		},
 		GoTypes:           file_exonode_v1_exonode_proto_goTypes,
 		DependencyIndexes: file_exonode_v1_exonode_proto_depIdxs,

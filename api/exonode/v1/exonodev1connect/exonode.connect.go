@@ -33,6 +33,8 @@ const (
 	LedgerServiceName = "exonode.v1.LedgerService"
 	// ClusterServiceName is the fully-qualified name of the ClusterService service.
 	ClusterServiceName = "exonode.v1.ClusterService"
+	// ArchiveServiceName is the fully-qualified name of the ArchiveService service.
+	ArchiveServiceName = "exonode.v1.ArchiveService"
 	// CatalogServiceName is the fully-qualified name of the CatalogService service.
 	CatalogServiceName = "exonode.v1.CatalogService"
 )
@@ -90,9 +92,9 @@ const (
 	ClusterServiceRotateLogKeyProcedure = "/exonode.v1.ClusterService/RotateLogKey"
 	// ClusterServiceScrubProcedure is the fully-qualified name of the ClusterService's Scrub RPC.
 	ClusterServiceScrubProcedure = "/exonode.v1.ClusterService/Scrub"
-	// ClusterServiceRefillArchiveProcedure is the fully-qualified name of the ClusterService's
+	// ArchiveServiceRefillArchiveProcedure is the fully-qualified name of the ArchiveService's
 	// RefillArchive RPC.
-	ClusterServiceRefillArchiveProcedure = "/exonode.v1.ClusterService/RefillArchive"
+	ArchiveServiceRefillArchiveProcedure = "/exonode.v1.ArchiveService/RefillArchive"
 	// CatalogServiceListKindsProcedure is the fully-qualified name of the CatalogService's ListKinds
 	// RPC.
 	CatalogServiceListKindsProcedure = "/exonode.v1.CatalogService/ListKinds"
@@ -568,9 +570,6 @@ type ClusterServiceClient interface {
 	RotateLogKey(context.Context, *v1.RotateLogKeyRequest) (*v1.RotateLogKeyResponse, error)
 	// Scrub asks a member to check all its files. It doesn't wait: Status shows the progress.
 	Scrub(context.Context, *v1.ScrubRequest) (*v1.ScrubResponse, error)
-	// RefillArchive replaces the archive's missing and damaged objects, with the entries of the stream. If it has none,
-	// each member uses those on its own disk, for about ten seconds.
-	RefillArchive(context.Context) (*connect.ClientStreamForClientSimple[v1.RefillArchiveRequest, v1.RefillArchiveResponse], error)
 }
 
 // NewClusterServiceClient constructs a client for the exonode.v1.ClusterService service. By
@@ -628,25 +627,18 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("Scrub")),
 			connect.WithClientOptions(opts...),
 		),
-		refillArchive: connect.NewClient[v1.RefillArchiveRequest, v1.RefillArchiveResponse](
-			httpClient,
-			baseURL+ClusterServiceRefillArchiveProcedure,
-			connect.WithSchema(clusterServiceMethods.ByName("RefillArchive")),
-			connect.WithClientOptions(opts...),
-		),
 	}
 }
 
 // clusterServiceClient implements ClusterServiceClient.
 type clusterServiceClient struct {
-	status        *connect.Client[v1.StatusRequest, v1.StatusResponse]
-	members       *connect.Client[v1.MembersRequest, v1.MembersResponse]
-	remove        *connect.Client[v1.RemoveRequest, v1.RemoveResponse]
-	leave         *connect.Client[v1.LeaveRequest, v1.LeaveResponse]
-	transfer      *connect.Client[v1.TransferRequest, v1.TransferResponse]
-	rotateLogKey  *connect.Client[v1.RotateLogKeyRequest, v1.RotateLogKeyResponse]
-	scrub         *connect.Client[v1.ScrubRequest, v1.ScrubResponse]
-	refillArchive *connect.Client[v1.RefillArchiveRequest, v1.RefillArchiveResponse]
+	status       *connect.Client[v1.StatusRequest, v1.StatusResponse]
+	members      *connect.Client[v1.MembersRequest, v1.MembersResponse]
+	remove       *connect.Client[v1.RemoveRequest, v1.RemoveResponse]
+	leave        *connect.Client[v1.LeaveRequest, v1.LeaveResponse]
+	transfer     *connect.Client[v1.TransferRequest, v1.TransferResponse]
+	rotateLogKey *connect.Client[v1.RotateLogKeyRequest, v1.RotateLogKeyResponse]
+	scrub        *connect.Client[v1.ScrubRequest, v1.ScrubResponse]
 }
 
 // Status calls exonode.v1.ClusterService.Status.
@@ -712,11 +704,6 @@ func (c *clusterServiceClient) Scrub(ctx context.Context, req *v1.ScrubRequest) 
 	return nil, err
 }
 
-// RefillArchive calls exonode.v1.ClusterService.RefillArchive.
-func (c *clusterServiceClient) RefillArchive(ctx context.Context) (*connect.ClientStreamForClientSimple[v1.RefillArchiveRequest, v1.RefillArchiveResponse], error) {
-	return c.refillArchive.CallClientStreamSimple(ctx)
-}
-
 // ClusterServiceHandler is an implementation of the exonode.v1.ClusterService service.
 type ClusterServiceHandler interface {
 	// Status returns this node's view of itself and of the cluster.
@@ -733,9 +720,6 @@ type ClusterServiceHandler interface {
 	RotateLogKey(context.Context, *v1.RotateLogKeyRequest) (*v1.RotateLogKeyResponse, error)
 	// Scrub asks a member to check all its files. It doesn't wait: Status shows the progress.
 	Scrub(context.Context, *v1.ScrubRequest) (*v1.ScrubResponse, error)
-	// RefillArchive replaces the archive's missing and damaged objects, with the entries of the stream. If it has none,
-	// each member uses those on its own disk, for about ten seconds.
-	RefillArchive(context.Context, *connect.ClientStream[v1.RefillArchiveRequest]) (*v1.RefillArchiveResponse, error)
 }
 
 // NewClusterServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -789,12 +773,6 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("Scrub")),
 		connect.WithHandlerOptions(opts...),
 	)
-	clusterServiceRefillArchiveHandler := connect.NewClientStreamHandlerSimple(
-		ClusterServiceRefillArchiveProcedure,
-		svc.RefillArchive,
-		connect.WithSchema(clusterServiceMethods.ByName("RefillArchive")),
-		connect.WithHandlerOptions(opts...),
-	)
 	return "/exonode.v1.ClusterService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case ClusterServiceStatusProcedure:
@@ -811,8 +789,6 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceRotateLogKeyHandler.ServeHTTP(w, r)
 		case ClusterServiceScrubProcedure:
 			clusterServiceScrubHandler.ServeHTTP(w, r)
-		case ClusterServiceRefillArchiveProcedure:
-			clusterServiceRefillArchiveHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -850,8 +826,78 @@ func (UnimplementedClusterServiceHandler) Scrub(context.Context, *v1.ScrubReques
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("exonode.v1.ClusterService.Scrub is not implemented"))
 }
 
-func (UnimplementedClusterServiceHandler) RefillArchive(context.Context, *connect.ClientStream[v1.RefillArchiveRequest]) (*v1.RefillArchiveResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("exonode.v1.ClusterService.RefillArchive is not implemented"))
+// ArchiveServiceClient is a client for the exonode.v1.ArchiveService service.
+type ArchiveServiceClient interface {
+	// RefillArchive replaces the archive's missing and damaged objects, with the entries of the stream. If it has none,
+	// each member uses those on its own disk, for about ten seconds.
+	RefillArchive(context.Context) (*connect.ClientStreamForClientSimple[v1.RefillArchiveRequest, v1.RefillArchiveResponse], error)
+}
+
+// NewArchiveServiceClient constructs a client for the exonode.v1.ArchiveService service. By
+// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
+// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
+// connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewArchiveServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ArchiveServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	archiveServiceMethods := v1.File_exonode_v1_exonode_proto.Services().ByName("ArchiveService").Methods()
+	return &archiveServiceClient{
+		refillArchive: connect.NewClient[v1.RefillArchiveRequest, v1.RefillArchiveResponse](
+			httpClient,
+			baseURL+ArchiveServiceRefillArchiveProcedure,
+			connect.WithSchema(archiveServiceMethods.ByName("RefillArchive")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// archiveServiceClient implements ArchiveServiceClient.
+type archiveServiceClient struct {
+	refillArchive *connect.Client[v1.RefillArchiveRequest, v1.RefillArchiveResponse]
+}
+
+// RefillArchive calls exonode.v1.ArchiveService.RefillArchive.
+func (c *archiveServiceClient) RefillArchive(ctx context.Context) (*connect.ClientStreamForClientSimple[v1.RefillArchiveRequest, v1.RefillArchiveResponse], error) {
+	return c.refillArchive.CallClientStreamSimple(ctx)
+}
+
+// ArchiveServiceHandler is an implementation of the exonode.v1.ArchiveService service.
+type ArchiveServiceHandler interface {
+	// RefillArchive replaces the archive's missing and damaged objects, with the entries of the stream. If it has none,
+	// each member uses those on its own disk, for about ten seconds.
+	RefillArchive(context.Context, *connect.ClientStream[v1.RefillArchiveRequest]) (*v1.RefillArchiveResponse, error)
+}
+
+// NewArchiveServiceHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewArchiveServiceHandler(svc ArchiveServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	archiveServiceMethods := v1.File_exonode_v1_exonode_proto.Services().ByName("ArchiveService").Methods()
+	archiveServiceRefillArchiveHandler := connect.NewClientStreamHandlerSimple(
+		ArchiveServiceRefillArchiveProcedure,
+		svc.RefillArchive,
+		connect.WithSchema(archiveServiceMethods.ByName("RefillArchive")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/exonode.v1.ArchiveService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case ArchiveServiceRefillArchiveProcedure:
+			archiveServiceRefillArchiveHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedArchiveServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedArchiveServiceHandler struct{}
+
+func (UnimplementedArchiveServiceHandler) RefillArchive(context.Context, *connect.ClientStream[v1.RefillArchiveRequest]) (*v1.RefillArchiveResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("exonode.v1.ArchiveService.RefillArchive is not implemented"))
 }
 
 // CatalogServiceClient is a client for the exonode.v1.CatalogService service.
