@@ -100,13 +100,13 @@ func (a *archivedStore) WithDraft(entries segments.Range, source segments.Source
 
 func (a *archivedStore) Marked() uint64 { return a.store.marked.Load() }
 
-// HasTree says yes if the tree's entries are missing or lost. That is a problem of its own, whose remedy must not wait.
-func (a *archivedStore) HasTree(ctx context.Context, size uint64, root chain.Hash) (bool, error) {
-	have, err := a.store.Reader(ctx, ReachPeers).RootAt(size)
+// Root gives up if the tree's entries are missing or lost. That is a problem of its own, whose remedy must not wait.
+func (a *archivedStore) Root(ctx context.Context, size uint64) (chain.Hash, error) {
+	root, err := a.store.Reader(ctx, ReachPeers).RootAt(size)
 	if fault, ok := errors.AsType[*segments.ArchiveError](err); ok && (fault.Wrong() || errors.As(err, new(*chain.LostError))) {
-		return true, nil
+		return chain.Hash{}, nil
 	}
-	return have == root, err
+	return root, err
 }
 
 // mark tells the archiver if entries change what may be erased. Other histories must learn of those soon.

@@ -82,8 +82,9 @@ func TestFailedCheckStopsEviction(t *testing.T) {
 			// Neither an outage nor a restart ends the disagreement.
 			m.bucket.hook = func(string) error { return errors.New("connection refused") }
 			m.expect("object: "+object, 607, erasing)
-			m.bucket.hook = nil
 			m = m.join(m.bucket)
+			m.expect("object: ", 607, erasing)
+			m.bucket.hook = nil
 			m.expect("object: "+object, 607, erasing)
 
 			// Voters that replay the chain make no checkpoint final until the payloads are back.
@@ -211,6 +212,7 @@ func TestLostPayloads(t *testing.T) {
 		m.bucket.objects[object] = append([]string{"perhaps the right one"}, m.bucket.objects[object]...)
 		m.expect("may have what is recorded as lost", 607, false)
 		m.bucket.objects[object] = m.bucket.objects[object][1:]
+		<-time.After(time.Minute)
 		m.expect("", 1500, false)
 		m.redact(10)
 		m.expect("", 1500, false)

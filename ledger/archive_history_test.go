@@ -82,15 +82,19 @@ func TestOtherHistoryDuringRound(t *testing.T) {
 		m.closeSegment()
 		done, lists, planted := 0, 0, false
 		m.bucket.hook = func(op string) error {
-			switch changing := op == "put" || op == "drop"; {
-			case changing && planted:
-				t.Errorf("after %d changes, the leader has missed the checkpoint before %q", changes, op)
-			case changing:
+			switch {
+			case op == "put" || op == "drop":
 				done++
 			case op == "list" && done == changes:
 				if lists++; lists > 1 || changes > 0 { // the first listing is the survey
 					m.bucket.objects[name], planted = clone.bucket.objects[name], true
 				}
+			}
+			return nil
+		}
+		m.bucket.refuse = func(op, name string) error {
+			if planted && (op == "put" || op == "drop") && !strings.HasSuffix(name, ".txt") {
+				t.Errorf("after %d changes, the leader has missed the checkpoint before %s %s", changes, op, name)
 			}
 			return nil
 		}
@@ -124,6 +128,28 @@ func TestErasureIsPublishedFirst(t *testing.T) {
 	}
 }
 
+// TestCloneStartsFirst lets a clone publish before the original has published anything newer. The running original answers
+// with a checkpoint of its own, as soon as it has an entry that the clone lacks.
+func TestCloneStartsFirst(t *testing.T) {
+	for _, idle := range []bool{false, true} {
+		original := newMember(t, nil, nil)
+		original.expect("", 1500, false)
+		clone := newMember(t, original.bucket, nil)
+		clone.commit(clone.b.NextN(5, 41))
+		clone.expect("", 1500, false)
+		if idle {
+			original.expect("history: ", 1500, false)
+			original.hold()
+		} else {
+			original.commit(original.b.NextN(1, 40))
+		}
+		original.expect("history: ", 1500, false)
+		clone.redact(10)
+		clone.expect("history: ", 1500, true)
+		original.readsAll()
+	}
+}
+
 // TestTakeArchive lets a clone run far ahead of an original that had published nothing newer.
 func TestTakeArchive(t *testing.T) {
 	original := newMember(t, nil, nil)
@@ -133,18 +159,20 @@ func TestTakeArchive(t *testing.T) {
 		clone.hold()
 		clone.sync()
 	}
-	original.redact(10)
-	original.unchanged(func() { original.expect("history: ", 1500, true) })
+	original = original.join(original.bucket) // it was down meanwhile
+	original.unchanged(func() { original.expect("history: ", 1500, false) })
 	if err := original.ArchivedFuture(t.Context(), "chain", 0); err == nil {
 		t.Error("the archive isn't ahead")
 	}
 	ok(t, original.ArchivedFuture(t.Context(), "chain", 1))
 	original.take()
 	ok(t, original.ArchivedFuture(t.Context(), "chain", 0))
+	clone.redact(11) // its chain still begins with all of the original's
+	clone.unchanged(func() { clone.expect("was handed over", 1500, true) })
+	original.redact(10)
 	original.expect("", 1500, false)
 	original.hasRightObjects()
-	clone.redact(11)
-	clone.unchanged(func() { clone.expect("history: ", 1500, true) })
+	clone.unchanged(func() { clone.expect("was handed over", 1500, true) })
 
 	// The retired checkpoints don't hide a later one of a third history.
 	third := newMember(t, nil, nil)
@@ -153,6 +181,29 @@ func TestTakeArchive(t *testing.T) {
 	name := third.bucket.names(".txt")[0]
 	original.bucket.objects[name] = third.bucket.objects[name]
 	original.expect("history: ", 1500, false)
+}
+
+// TestRedactionInLeftover goes back to the middle of a segment, in which the lost history has redacted an entry.
+func TestRedactionInLeftover(t *testing.T) {
+	lost := newMember(t, nil, nil)
+	lost.redact(2000)
+	lost.closeSegment()
+	lost.sync()
+	m := newMember(t, lost.bucket, nil)
+	m.epoch = 1
+	m.take()
+	m.expect("repeat the redactions of these entries: 2000;", 1500, true)
+	m.commit(m.b.NextN(5, 41))
+	m.closeSegment()
+	packs := len(m.bucket.names(".payloads"))
+	if m.expect("entries: 2000;", 1500, true); len(m.bucket.names(".payloads")) != packs {
+		t.Fatal("the redacted payload is back in the archive")
+	}
+	m.redact(2000)
+	if m.expect("don't reach it; it may", 1500, true); len(m.bucket.names(".payloads")) == packs {
+		t.Error("the segment is not uploaded")
+	}
+	m.hasRightObjects()
 }
 
 // TestIdleRequests compares the requests of an hour for an archive of five years with those for a new one.
@@ -165,6 +216,10 @@ func TestIdleRequests(t *testing.T) {
 				name := fmt.Sprintf("chain/segments/%016d-%016d-00", 1_000_000+i, 1_000_000+i)
 				m.bucket.objects[name+".headers"], m.bucket.objects[name+".payloads"] = []string{""}, []string{""}
 			}
+			for i := range 2 * packs { // and these are retired
+				m.bucket.objects[fmt.Sprintf("chain/checkpoints/%016d-%016x.txt", 1, i)] = []string{""}
+			}
+			m.take()
 			m.leads = false
 			ctx, cancel := context.WithTimeout(t.Context(), 70*time.Minute)
 			defer cancel()

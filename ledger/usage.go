@@ -91,18 +91,19 @@ func (s *Store) Usage() (u Usage) {
 			u.IndexBytes += info.Size()
 		}
 	}
-	u.Problem, u.Archive = text(s.erasures.Segments.Obstacle()), s.ArchiveUsage()
+	if u.Problem, u.Archive = text(s.erasures.Segments.Obstacle()), s.ArchiveUsage(); u.Archive != nil {
+		u.Archive.Entries = covered(stubs)
+	}
 	return u
 }
 
-// ArchiveUsage returns Usage().Archive, without touching the disk.
+// ArchiveUsage returns Usage().Archive without its Entries, and costs almost nothing.
 func (s *Store) ArchiveUsage() *ArchiveUsage {
 	if s.archive == nil {
 		return nil
 	}
-	stubs, _ := s.files.Stubs() // the layout is loaded
 	status := s.archiver.Load().Status()
-	u := &ArchiveUsage{Location: s.archive.bucket.String(), Entries: covered(stubs), Faults: status.Faults}
+	u := &ArchiveUsage{Location: s.archive.bucket.String(), Faults: status.Faults}
 	if status.Listing != nil {
 		u.Bytes = status.Listing.Bytes
 	}

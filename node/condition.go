@@ -26,6 +26,7 @@ type condition struct {
 	free, size uint64         // size is 0 if the last sample failed
 	left       time.Duration  // until the disk is full, or 0
 	usage      *api.DiskUsage // never changed in place
+	evicted    uint64         // what the archiver had evicted by then
 }
 
 // run samples the disk until ctx ends. A ledger with many files is sampled less often.
@@ -48,6 +49,7 @@ func (c *condition) run(ctx context.Context) error {
 
 // sample measures the disk, and reports whether the forecast's history has changed.
 func (c *condition) sample(f *diskspace.Forecast) (news bool) {
+	evicted := c.store.ledger.Archiver().Evicted()
 	usage := c.store.usage()
 	now := sampleOf(usage, time.Now(), &f.History)
 	_, _, behind := c.catchup.Progress() // fetching the chain isn't growth
@@ -63,7 +65,7 @@ func (c *condition) sample(f *diskspace.Forecast) (news bool) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.free, c.size, c.left, c.usage = free, size, left, usage
+	c.free, c.size, c.left, c.usage, c.evicted = free, size, left, usage, evicted
 	return news
 }
 
@@ -84,9 +86,12 @@ func (c *condition) status() *api.StorageStatus {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.DiskFree, s.DiskSize, s.DiskFullSeconds, s.Usage = c.free, c.size, int64(c.left/time.Second), c.usage
-	if c.usage != nil && c.usage.Archive != nil { // other nodes must learn of a fault before they evict
-		usage := *c.usage
+	if c.usage != nil && c.usage.Archive != nil { // nodes give up copies by this report, so it can't wait for the next sample
+		usage, evicted := *c.usage, c.store.ledger.Archiver().Evicted()-c.evicted
+		usage.Archived.Entries += evicted
+		usage.Compressed.Entries -= min(evicted, usage.Compressed.Entries)
 		usage.Archive, s.Usage = archiveStatus(c.store.ledger.ArchiveUsage()), &usage
+		usage.Archive.Entries = c.usage.Archive.Entries
 	}
 	return s
 }

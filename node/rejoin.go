@@ -40,6 +40,8 @@ type rejoinAnswer struct {
 	// Final is set if asking again is useless. Queued is set if the node only waits for its turn.
 	Final  bool `json:"final,omitempty"`
 	Queued bool `json:"queued,omitempty"`
+	// Refill is set if the archive may need the node's entries.
+	Refill bool `json:"refill,omitempty"`
 	// Members has the peer addresses of the other members.
 	Members []string `json:"members,omitempty"`
 	// Tree is the cluster's tree, which has every entry that the node has acknowledged.
@@ -88,6 +90,9 @@ func (s *storage) askToRejoin(seen datadir.Rejoin) (members []string, tree signi
 			continue
 		case answer.Objection == "":
 			return answer.Members, answer.Tree, nil
+		case answer.Refill:
+			return nil, tree, fmt.Errorf("%s; keep the data directory, run `exonode cluster refill-archive --from %s`, "+
+				"and start this node again once `exonode status` has no problem with the archive", answer.Objection, s.cfg.DataDir)
 		case answer.Final:
 			return nil, tree, fmt.Errorf("%s; keep the data directory; %s", answer.Objection, datadir.ReplaceNode)
 		case answer.Queued:

@@ -90,6 +90,9 @@ func (r *replacements) decide(ctx context.Context, q rejoinRequest) (rejoinAnswe
 	case at >= 0 && r.contact(old.ID) <= 0:
 		return object(false, "a node with this one's ID still responds to the leader")
 	}
+	if atRisk, _ := r.net.mayHaveLastCopy(ctx, q.NodeID); atRisk {
+		return rejoinAnswer{Objection: lastcopy.Reason + ", so this node may hold the only copy of some", Final: true, Refill: true}, nil
+	}
 	if why, final := r.lacks(ctx, q); why != "" {
 		return object(final, "%s", why)
 	}
@@ -123,9 +126,6 @@ func (r *replacements) lacks(ctx context.Context, q rejoinRequest) (why string, 
 	}
 	if count, first := r.store.ledger.Unrepaired(); count > 0 {
 		return fmt.Sprintf("they have no intact copy of entry %d", first), false
-	}
-	if atRisk, _ := r.net.mayHaveLastCopy(ctx, q.NodeID); atRisk {
-		return lastcopy.Reason + ", so this node may hold the only copy of some: follow `exonode status`, and then start it again", true
 	}
 	if r.cfg.Checkpoints.Off {
 		return "", false

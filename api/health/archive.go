@@ -22,8 +22,9 @@ var archiveProblems = map[string]struct{ what, remedy string }{
 	api.ArchiveObject: {what: "an object in the archive is missing or changed, so eviction has stopped"}, // see faultRemedy
 	api.ArchiveHistory: {
 		"another history of this chain uses the archive, so nothing is archived or erased there, and eviction has stopped",
-		"A node was copied, or went back to an older snapshot. If this cluster is the copy, stop it, or give it its own copy of the " +
-			"archive (--archive). " + exportAdvice + " If this is the real cluster, stop the copy, and take the archive back (`exonode cluster take-archive LOCATION`).",
+		"If this cluster is a clone, stop it. If a clone of it has used the archive, stop that, and take the archive back " +
+			"(`exonode cluster take-archive LOCATION`). If this cluster went back to a snapshot, first begin a new epoch (`exonode cluster recover`). " +
+			`Keep the other history's objects, which may be the only copy of acknowledged events. See "Clones and snapshots" in docs/guides/archive.md.`,
 	},
 	api.ArchiveErasure: {
 		"redacted or expired payloads are still in the archive",

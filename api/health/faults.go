@@ -90,7 +90,7 @@ func faultRemedy(faults []fault) string {
 	}
 	if len(faults) == 0 || has(func(f fault) bool { return f.holders == "" }) {
 		steps = append(steps, "If no node has a copy, restore the objects' old versions, or use a backup "+
-			"(`"+refill+" --from BACKUP`). If no copy is left, record the loss with `exonode cluster record-loss`.")
+			"(`"+refill+" --from BACKUP`), or the data directory of a node that doesn't start. If no copy is left, record the loss with `exonode cluster record-loss`.")
 	}
 	return strings.Join(steps, " ")
 }

@@ -51,7 +51,7 @@ func TestDisagreement(t *testing.T) {
 		"a node is down": {[3]*api.StorageStatus{faulty(first), quiet, nil}, []string{risk, "Keep its old data directory"}, nil},
 		"another history": {
 			[3]*api.StorageStatus{node(50, api.ArchiveHistory, "why"), quiet, quiet},
-			[]string{risk, "another history of this chain uses the archive", "eviction has stopped", "its own copy", "take-archive", "export --archive"}, nil,
+			[]string{risk, "another history of this chain uses the archive", "eviction has stopped", "take-archive", "cluster recover", "Keep the other"}, nil,
 		},
 		"an outage": {[3]*api.StorageStatus{node(50, api.ArchiveUnavailable, "why"), quiet, quiet}, []string{spare}, []string{"eviction"}},
 		"foreign objects": {

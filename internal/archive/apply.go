@@ -28,6 +28,8 @@ func isInterruption(err error) bool {
 // apply carries out an action. counts is set if it has used up some of the round's share for such actions.
 func (r *round) apply(ctx context.Context, a action) (counts bool, err error) {
 	switch a.kind {
+	case inspect:
+		return false, r.inspect(ctx, a.pack)
 	case verify:
 		err = r.verify(ctx, a.pack)
 		return err == nil && a.pack.complete(), err // a wrong pack must not keep the others waiting
@@ -190,6 +192,9 @@ func (r *round) evict(ctx context.Context, segment segments.Segment) (done bool,
 	if err = r.Files.Evict(segment); errors.Is(err, segments.ErrOvertaken) {
 		return false, nil
 	}
+	if err == nil {
+		r.evicted.Add(segment.To - segment.From)
+	}
 	return err == nil, err
 }
 
@@ -211,6 +216,6 @@ func (r *round) stillAgrees(ctx context.Context, packs []*pack) (bool, error) {
 			}
 		}
 	}
-	err := r.confirm(ctx)
+	err := r.confirm(ctx, false)
 	return err == nil, err
 }

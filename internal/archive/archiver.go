@@ -29,8 +29,8 @@ type Store interface {
 	Sizes() (head, staged uint64)
 	// Marked returns the size of the chain up to the newest hold, redaction or sweep since the start.
 	Marked() uint64
-	// HasTree is as in Chain.
-	HasTree(ctx context.Context, size uint64, root chain.Hash) (bool, error)
+	// Root is as in Chain.
+	Root(ctx context.Context, size uint64) (chain.Hash, error)
 	// Cuts changes whenever entries are dropped, after which others may take their sequences.
 	Cuts() uint64
 	// Damaged returns the entries that wait for a repair. NoteDamage adds to them if an error of the files is
@@ -80,6 +80,8 @@ type Archiver struct {
 	// replaced counts the wrong packs that were put right. scrubbed is where the next routine scrub begins.
 	replaced atomic.Uint64
 	scrubbed int
+	// evicted counts entries.
+	evicted atomic.Uint64
 
 	// busy is full during a round or a refill. It guards the fields below.
 	busy chan struct{}
@@ -89,6 +91,8 @@ type Archiver struct {
 	// current period of publishEvery began.
 	published, periodSize uint64
 	periodBegan           time.Time
+	// incumbent is set if this process has seen its history alone in the archive, and no other has taken it since.
+	incumbent bool
 	// heard has the faults that the other nodes reported at the time asked.
 	heard []segments.Range
 	asked time.Time
@@ -103,6 +107,14 @@ type Archiver struct {
 
 // New returns an archiver that hasn't asked the bucket yet.
 func New(c Config) *Archiver { return &Archiver{Config: c, busy: make(chan struct{}, 1)} }
+
+// Evicted returns the number of entries that were evicted since the start. a may be nil.
+func (a *Archiver) Evicted() uint64 {
+	if a == nil {
+		return 0
+	}
+	return a.evicted.Load()
+}
 
 func (a *Archiver) lock(ctx context.Context) bool {
 	select {

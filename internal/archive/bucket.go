@@ -71,7 +71,12 @@ func (b Bucket) Read(ctx context.Context) (*Listing, error) { return b.read(ctx,
 
 // ReadPacks is like Read, but skips the checkpoints, which are most of an old archive's objects.
 func (b Bucket) ReadPacks(ctx context.Context) (*Listing, error) {
-	return b.read(ctx, b.checkpointName(Published{Size: 9_999_999_999_999_999}), true)
+	return b.read(ctx, b.afterCheckpoints(), true)
+}
+
+// afterCheckpoints returns a name that sorts after those of all checkpoints.
+func (b Bucket) afterCheckpoints() string {
+	return b.checkpointName(Published{Size: 9_999_999_999_999_999})
 }
 
 // read lists the objects after a name. Unless whole is set, it stops before the packs.

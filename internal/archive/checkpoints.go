@@ -19,8 +19,8 @@ import (
 // Two histories of a chain can have the same epoch: a cluster and a clone of its disks, or a cluster that went back to a
 // snapshot. So the owner's epoch doesn't prove that the archive is this cluster's. The published checkpoints do.
 //
-// A leader reads them before each change, and publishes only if all of its epoch are in its chain. So a checkpoint of
-// another history is always among the newest ones. Signatures aren't checked: a cluster that went back may not know the
+// A leader reads them before each change, and begins to publish only if all of its epoch are in its chain. So another
+// history's first checkpoint is among the newest ones. Signatures aren't checked: a cluster that went back may not know the
 // key, and anyone who could plant a checkpoint could also delete the archive.
 
 const (
@@ -46,8 +46,8 @@ func parsePublished(name string) (p Published, ok bool) {
 // Chain is one history of a chain.
 type Chain struct {
 	Epoch, Size uint64
-	// Has reports whether the tree of the first size entries has a root. size is at most Size.
-	Has func(ctx context.Context, size uint64, root chain.Hash) (bool, error)
+	// Root returns the root of the first size entries, which are at most Size. It is zero if it can never be told.
+	Root func(ctx context.Context, size uint64) (chain.Hash, error)
 }
 
 // ForeignError means that the archive has a checkpoint of a chain's own epoch that isn't in that chain.
@@ -55,11 +55,15 @@ type ForeignError struct {
 	Location, Object string
 	// Size is that of the checkpoint, and Have that of the chain.
 	Size, Have uint64
+	// Taken is set if the archive was handed over to the other history.
+	Taken bool
 }
 
 // Error implements error.
 func (e *ForeignError) Error() string {
-	if e.Size > e.Have {
+	if e.Taken {
+		return fmt.Sprintf("%s was handed over to another history of this epoch (%s)", e.Location, e.Object)
+	} else if e.Size > e.Have {
 		return fmt.Sprintf("%s has a checkpoint of this epoch with %d entries, more than this chain has (%s)", e.Location, e.Size, e.Object)
 	}
 	return fmt.Sprintf("%s has a checkpoint of this epoch whose %d entries are not those of this chain (%s)", e.Location, e.Size, e.Object)
@@ -79,65 +83,93 @@ type Judge struct {
 	// smaller checkpoints, and those in retired.
 	claim   string
 	taken   *tree
-	retired map[Published]bool
+	retired []Published
 	trees   map[Published]*tree
 	// after is where the next listing may begin.
 	after string
 }
 
-// Compare returns the size of the largest published tree of the chain's epoch. If the chain lacks one of these trees,
-// the error is a *ForeignError.
+// Compare returns the size of the largest published tree of the chain's epoch. If another history of that epoch uses the
+// archive, the error is a *ForeignError. An archive that belongs to another epoch isn't compared.
 func (j *Judge) Compare(ctx context.Context, b Bucket, l *Listing, c Chain) (published uint64, err error) {
+	if l.Owners > 0 && l.Owner != c.Epoch {
+		*j = Judge{after: b.afterCheckpoints()}
+		return 0, nil
+	}
 	if err := j.readClaim(ctx, b, l); err != nil {
 		return 0, err
 	}
-	compare := func(object string, t *tree, err error) error {
-		if err == nil && t.epoch == c.Epoch && t.size > 0 && !t.settled {
-			if t.size <= c.Size {
-				t.settled, err = c.Has(ctx, t.size, t.root)
-			}
-			if err == nil && !t.settled {
-				return &ForeignError{b.String(), object, t.size, c.Size}
-			}
+	var foreign *ForeignError
+	var failure error
+	// compare notes what a tree shows. The chain must have it, unless it is retired, and then it must not.
+	compare := func(object string, t *tree, retired bool, err error) {
+		if err == nil && (t.settled || t.epoch != c.Epoch || t.size == 0) {
+			return
 		}
-		if err != nil && published == 0 {
-			return fmt.Errorf("compare %s with the chain: %w", object, err)
+		has, lacks := false, true
+		if err == nil && t.size <= c.Size {
+			var root chain.Hash
+			root, err = c.Root(ctx, t.size)
+			has, lacks = root == t.root, root != t.root && !root.IsZero()
 		}
-		// An old checkpoint, or its entries, may be in cold storage. It is enough that a newer one is ours.
-		if t.settled = t.settled || err != nil && ctx.Err() == nil; t.epoch == c.Epoch {
-			published = max(published, t.size)
+		switch taken := retired || t == j.taken; {
+		case err != nil && published == 0:
+			failure = cmp.Or(failure, fmt.Errorf("compare %s with the chain: %w", object, err))
+		case err != nil: // an old checkpoint, or its entries, may be in cold storage; it is enough that a newer one is ours
+			t.settled = ctx.Err() == nil
+		case retired && !has || !retired && !lacks:
+			t.settled = true
+		case foreign == nil || taken:
+			foreign = &ForeignError{b.String(), object, t.size, c.Size, taken}
 		}
-		return ctx.Err()
 	}
-	trees, counted, after := map[Published]*tree{}, 0, j.after
+	trees := map[Published]*tree{}
+	check := func(p Published, retired bool) *tree {
+		t, err := j.trees[p], error(nil)
+		if t == nil && failure == nil {
+			t, err = b.readCheckpoint(ctx, p)
+		} else if t == nil {
+			return new(tree)
+		}
+		if compare(b.checkpointName(p), t, retired, err); err == nil || t.settled {
+			trees[p] = t
+		}
+		return t
+	}
+	counted, after := 0, Published{Size: j.taken.size}
 	for _, p := range slices.Backward(l.Checkpoints) {
 		if p.Size < j.taken.size || counted == judged {
 			break
-		} else if j.retired[p] {
+		} else if _, retired := slices.BinarySearchFunc(j.retired, p, byName); retired {
 			continue
 		}
-		t, err := j.trees[p], error(nil)
-		if t == nil {
-			t, err = b.readCheckpoint(ctx, p)
+		t := check(p, false)
+		if t.settled && t.epoch == c.Epoch {
+			published = max(published, t.size)
 		}
-		if err == nil || published > 0 {
-			trees[p], j.trees[p] = t, t
-		}
-		if err := compare(b.checkpointName(p), t, err); err != nil {
-			return 0, err
-		}
-		// What another epoch has published beyond this chain must not crowd out the checkpoints of this one.
+		// What an earlier epoch has published beyond this chain must not crowd out the checkpoints of this one.
 		if t.epoch == c.Epoch || p.Size <= c.Size {
 			if counted++; counted == judged {
-				after = strings.TrimSuffix(b.checkpointName(p), ".txt")
+				after = p
 			}
 		}
 	}
-	j.trees, j.after = trees, after
-	if err := compare(j.claim, j.taken, nil); err != nil {
-		return 0, err
+	compare(j.claim, j.taken, false, nil)
+	beyond, _ := slices.BinarySearchFunc(j.retired, Published{Size: j.taken.size + 1}, byName)
+	for _, p := range j.retired[beyond:min(beyond+judged, len(j.retired))] {
+		check(p, true)
 	}
-	return published, nil
+	if j.trees = trees; failure == nil {
+		j.after = max(j.after, strings.TrimSuffix(b.checkpointName(after), ".txt"))
+	}
+	if foreign != nil {
+		return 0, foreign
+	}
+	return max(published, j.taken.size), cmp.Or(failure, ctx.Err())
+}
+
+func byName(a, b Published) int {
+	return cmp.Or(cmp.Compare(a.Size, b.Size), cmp.Compare(a.Hash, b.Hash))
 }
 
 // readCheckpoint returns the zero tree for an object that has vanished or is damaged. The result isn't nil.
@@ -182,14 +214,14 @@ func (j *Judge) readClaim(ctx context.Context, b Bucket, l *Listing) error {
 			return err
 		}
 	}
-	*j = Judge{claim: name, taken: &tree{epoch: l.Owner}, retired: map[Published]bool{}, trees: map[Published]*tree{}}
+	*j = Judge{claim: name, taken: &tree{epoch: l.Owner}, trees: map[Published]*tree{}}
 	for line := range strings.Lines(string(content)) {
 		switch words := strings.Fields(line); {
 		case len(words) == 3 && words[0] == "tree" && j.taken.root.UnmarshalText([]byte(words[2])) == nil:
 			j.taken.size, _ = strconv.ParseUint(words[1], 10, 63)
 		case len(words) == 2 && words[0] == "retired":
 			p, _ := parsePublished(words[1])
-			j.retired[p] = true
+			j.retired = append(j.retired, p)
 		}
 	}
 	return nil
@@ -201,11 +233,12 @@ func (b Bucket) Claim(ctx context.Context, l *Listing, epoch uint64) error {
 }
 
 // Take hands the archive over to the history that has a tree, and retires the checkpoints of a listing. Every other
-// history of that epoch lacks the tree, and so stops changing the archive. Nothing is deleted, since checkpoints may be locked.
+// history of that epoch lacks the tree or has a retired checkpoint beyond it, and so stops changing the archive. The tree must
+// be newer than the listing. Nothing is deleted, since checkpoints may be locked.
 func (b Bucket) Take(ctx context.Context, l *Listing, epoch, size uint64, root chain.Hash) error {
 	var text strings.Builder
 	fmt.Fprintf(&text, "tree %d %s\n", size, root)
-	i, _ := slices.BinarySearchFunc(l.Checkpoints, size, func(p Published, size uint64) int { return cmp.Compare(p.Size, size) })
+	i, _ := slices.BinarySearchFunc(l.Checkpoints, Published{Size: size}, byName)
 	for _, p := range l.Checkpoints[i:] {
 		fmt.Fprintf(&text, "retired %v\n", p)
 	}
@@ -222,8 +255,8 @@ func (b Bucket) putClaim(ctx context.Context, l *Listing, epoch uint64, details 
 func (b Bucket) Future(ctx context.Context, epoch, size uint64) error {
 	l, err := b.read(ctx, b.checkpointName(Published{Size: size}), false)
 	if err == nil {
-		all := func(context.Context, uint64, chain.Hash) (bool, error) { return true, nil }
-		_, err = new(Judge).Compare(ctx, b, l, Chain{epoch, size, all})
+		unknown := func(context.Context, uint64) (chain.Hash, error) { return chain.Hash{}, nil }
+		_, err = new(Judge).Compare(ctx, b, l, Chain{epoch, size, unknown})
 	}
 	return err
 }

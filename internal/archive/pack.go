@@ -56,6 +56,8 @@ type pack struct {
 	// harmless is set if the pack was verified before, and none of its envelopes has gone since. lost is set if it lacks
 	// something that is recorded as lost.
 	harmless, lost bool
+	// erased has the payloads of this chain that a leftover lacks.
+	erased []chain.Erasable
 
 	// retries has the failures of each kind of correction.
 	retries [dropVersions + 1]retryState
@@ -77,6 +79,8 @@ func (p *pack) doubtful() bool {
 func (p *pack) erasedElsewhere() bool {
 	return p.state == wrong && slices.ContainsFunc(p.faults, func(f segments.Fault) bool { return f.Erased })
 }
+
+func isDamage(f segments.Fault) bool { return !f.Erased }
 
 // ours reports whether the pack stands for entries of this node's chain, so that they need no other pack.
 func (p *pack) ours() bool {

@@ -62,6 +62,7 @@ type actionKind int
 const (
 	noAction     actionKind = iota
 	verify                  // download a pack, and compare it with the chain
+	inspect                 // download a leftover, to see what its history has erased
 	replace                 // upload a pack's objects again
 	dropVersions            // make sure that its payloads have no old versions, which only the leader deletes
 	claim                   // become the owner of an archive that has none
@@ -94,7 +95,9 @@ func (s *snapshot) plan() (p plan) {
 	p.clean = true
 	switch l := s.listing; {
 	case s.foreign != nil && s.leads:
-		p.problems.add(OtherHistory, s.foreign)
+		if p.problems.add(OtherHistory, s.foreign); s.due > 0 && s.owns() {
+			p.transfers = append(p.transfers, action{kind: publish})
+		}
 	case l.Owners > 0 && !s.owns() && s.head > 0:
 		p.clean = len(l.Packs) == 0
 		p.problems.add(OtherOwner, s.otherOwner())
@@ -179,6 +182,8 @@ func (s *snapshot) erased(p *pack) bool {
 // correction returns the next step for a pack.
 func (s *snapshot) correction(p *pack) actionKind {
 	switch {
+	case s.uninspected(p) && s.mayWrite(segments.Range{}):
+		return inspect
 	case p.state == unchecked, p.state == wrong && p.stale:
 		return verify
 	// The listing shows when a missing object is back.
@@ -213,7 +218,7 @@ func (s *snapshot) hasLocally(entries segments.Range) bool {
 // erased elsewhere count only on the owner's leader: others may just be behind.
 func (s *snapshot) wrongObject(p *pack) error {
 	switch {
-	case p.state != wrong, !(s.leads && s.owns()) && p.erasedElsewhere() && !slices.ContainsFunc(p.faults, func(f segments.Fault) bool { return !f.Erased }):
+	case p.state != wrong, !(s.leads && s.owns()) && p.erasedElsewhere() && !slices.ContainsFunc(p.faults, isDamage):
 		return nil
 	case s.emptied():
 		return fmt.Errorf("%s: %w; %s has nothing of this chain any more, so if it is a share, mount it", p.fault.Object, p.fault.Err, s.location)
@@ -228,9 +233,8 @@ func (s *snapshot) problem(p *pack, next actionKind) (kind ProblemKind, err erro
 	case failure != nil && next != dropVersions:
 		return Unavailable, failure
 	case !s.owns() || s.foreign != nil:
-	case p.state == foreign, p.state == ahead && s.leads:
-		return Unerased, fmt.Errorf("%s belongs to a history that this cluster has left, so redactions and sweeps don't reach it; "+
-			"it may be the only copy of its entries, so export them, and then move it and its .headers somewhere safe", p.Object(segments.Envelope))
+	case s.leftover(p):
+		return Unerased, leftoverProblem(p)
 	case p.state == headersLost && !s.erased(p):
 		return Unerased, fmt.Errorf("%s can't be rewritten without its lost headers: move it out of the archive", p.Object(segments.Envelope))
 	case failure != nil && !errors.Is(failure, errVersionsRemain):
@@ -257,6 +261,7 @@ func (s *snapshot) uploads(ours []*pack, found *problems) (list []action) {
 			switch next = gap.To; {
 			case !s.mayWrite(gap) || len(list) == roundPacks:
 				return list
+			case slices.ContainsFunc(s.packs, func(p *pack) bool { return p.Overlaps(gap) && (s.uninspected(p) || len(p.erased) > 0) }):
 			case slices.ContainsFunc(s.damaged, gap.Overlaps):
 				found.add(Unavailable, fmt.Errorf("entries %d to %d can't be uploaded until the damage on this node's disk is repaired", gap.From, gap.To-1))
 			default:

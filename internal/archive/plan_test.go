@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/ledger/segments"
 )
 
-var kindNames = [actionKinds]string{"", "verify", "replace", "dropVersions", "claim", "upload", "publish", "evict"}
+var kindNames = [actionKinds]string{"", "verify", "inspect", "replace", "dropVersions", "claim", "upload", "publish", "evict"}
 
 // onePack returns a snapshot with a compressed segment beyond the window, whose pack has a state. The pack was checked just
 // now, and has had that state for an hour.
@@ -19,7 +19,7 @@ func onePack(state packState, leads bool) *snapshot {
 	now, entries := time.Unix(1e9, 0), segments.Range{To: 100}
 	p := &pack{Pack: Pack{Range: entries, Name: "p"}, state: state, checked: now, since: now.Add(-time.Hour)}
 	p.Headers.Name, p.Payloads.Name = "p.headers", "p.payloads"
-	p.lost = state == headersLost
+	p.tags, p.lost = p.Tags(), state == headersLost
 	p.fault, p.faults = &segments.ArchiveError{Object: "p.payloads", Err: segments.ErrChanged}, []segments.Fault{{Range: entries}}
 	return &snapshot{
 		keep: KeepEntries,
@@ -107,9 +107,11 @@ func TestPlan(t *testing.T) {
 		{"wrong for long", wrong, func(s *snapshot, _ *pack) { s.now = s.now.Add(time.Hour) }, "verify problem:object", "verify problem:object"},
 		{"missing for long", wrong, func(s *snapshot, p *pack) { evicted(s); s.now, p.Payloads.Name = s.now.Add(time.Hour), "" }, "problem:object", "problem:object"},
 		{"erased elsewhere", wrong, func(_ *snapshot, p *pack) { p.faults[0].Erased = true }, "problem:object", ""},
+		{"a new leftover", foreign, func(_ *snapshot, p *pack) { p.tags = "" }, "inspect problem:erasure", "problem:erasure"},
 		{"emptied", wrong, func(s *snapshot, _ *pack) { s.listing = &Listing{} }, "problem:object", "problem:object"},
 		{"lost, except on this disk", verified, func(_ *snapshot, p *pack) { p.lost = true }, "clean", "clean"},
-		{"another history", verified, func(s *snapshot, _ *pack) { s.foreign, s.due = &ForeignError{}, 100 }, "clean problem:history", "clean"},
+		{"another history", verified, func(s *snapshot, _ *pack) { s.foreign = &ForeignError{} }, "clean problem:history", "clean"},
+		{"another history, and a checkpoint is due", verified, func(s *snapshot, _ *pack) { s.foreign, s.due = &ForeignError{}, 100 }, "publish clean problem:history", "clean"},
 		{"another history, and a surplus", surplus, func(s *snapshot, _ *pack) { s.foreign = &ForeignError{} }, "problem:history", ""},
 		{"another history, and a wrong pack", wrong, func(s *snapshot, _ *pack) { s.foreign = &ForeignError{} }, "problem:history problem:object", "problem:object"},
 		{"another history's pack", foreign, func(s *snapshot, _ *pack) { s.foreign = &ForeignError{} }, "problem:history", ""},

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,8 +54,11 @@ func (a *Archiver) Refill(ctx context.Context, request Refill) (result Refilled,
 	began := time.Now()
 	for _, p := range r.packs {
 		if p.doubtful() {
-			if err := r.verify(ctx, p); err != nil {
-				return result, err
+			if err := r.verify(ctx, p); err != nil && time.Since(began) > requestTimeout && result.Entries == 0 {
+				return result, err // the archive is probably down
+			} else if err != nil {
+				result.Failure = cmp.Or(result.Failure, err)
+				continue
 			}
 		}
 		if p.state != wrong || p.To > r.head || p.erasedElsewhere() && !request.Erased {

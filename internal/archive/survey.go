@@ -3,6 +3,7 @@ package archive
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sort"
@@ -30,6 +31,9 @@ func (a *Archiver) survey(ctx context.Context) (s *snapshot, err error) {
 		a.ForgetListing()
 	}
 	a.led = s.leads
+	if a.known == nil { // the bucket may take long to answer
+		a.reportKnownFaults()
+	}
 	if s.listing, err = a.list(ctx, a.Bucket, a.checkpoints.after); err != nil {
 		return nil, err
 	}
@@ -52,15 +56,24 @@ func (a *Archiver) survey(ctx context.Context) (s *snapshot, err error) {
 			p.tags = suspectTags
 		}
 		a.classify(p, s.size, s.redacted)
+		a.forgetErased(p)
 	}
 	s.local, err = a.localSegments(s.size)
-	if due := a.toPublish(s); due > a.published {
+	if due := a.toPublish(s); due > a.published && (s.foreign == nil || a.incumbent) {
 		s.due = due
 	}
 	return s, err
 }
 
 func bySequence(a, b segments.Place) int { return cmp.Compare(a.Sequence, b.Sequence) }
+
+// reportKnownFaults reports the faults that the stubs remember.
+func (a *Archiver) reportKnownFaults() {
+	packs, _ := a.knownPacks(new(Listing)) // the survey meets the same error
+	if i := slices.IndexFunc(packs, func(p *pack) bool { return p.state == wrong }); i >= 0 {
+		a.report(&Status{Problems: []Problem{{WrongObject, fmt.Errorf("%s: %w", packs[i].Name, errWasWrong)}}})
+	}
+}
 
 // knownPacks returns the packs of the stubs and of a listing in order, and forgets all others.
 func (a *Archiver) knownPacks(listing *Listing) ([]*pack, error) {
@@ -78,7 +91,9 @@ func (a *Archiver) knownPacks(listing *Listing) ([]*pack, error) {
 				return nil, err
 			}
 			if name, p = stored.Name, a.known[stored.Name]; p == nil && stored.Tags != "" {
-				p = &pack{state: verified, tags: stored.Tags}
+				if p = (&pack{state: verified, tags: stored.Tags}); p.tags == wrongTags {
+					p.state, p.fault = wrong, &segments.ArchiveError{Object: name, Err: errWasWrong}
+				}
 			}
 		}
 		if names[stub] = name; name != "" { // otherwise damaged: it is made anew, or the repair of its entries removes it

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -13,8 +14,15 @@ import (
 // A failed check of an object counts wherever it happened: in a read, in the scrub, or on another node. It makes the
 // pack a suspect, which the next round verifies. No segment is evicted meanwhile.
 
-// suspectTags stands for the tags of objects that have failed a check. In a stub, it makes a start check them again.
-const suspectTags = "?"
+// These stand for the tags of objects that need another check. With wrongTags in a stub, a node knows of the fault as
+// soon as it starts.
+const (
+	suspectTags = "?"
+	wrongTags   = "!"
+)
+
+// errWasWrong stands for a fault from before the start.
+var errWasWrong = errors.New("a check before this node's start has found it missing or changed")
 
 // askEvery is the shortest time between two rounds that ask the other nodes about faults.
 const askEvery = 10 * time.Second

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/exonode/exonode/chain"
@@ -17,8 +18,8 @@ func (r *round) verify(ctx context.Context, p *pack) error {
 	began, known := time.Now(), r.excuses(p, r.redacted)
 	defer r.Files.Hold(p.Range)()
 	report, stub, err := r.examine(ctx, p)
-	if err == nil && report.Err == nil && report.Lost && report.Unreadable {
-		err = r.checkLost(ctx, p)
+	if err == nil && report.Unreadable && (report.Err != nil || report.Lost) {
+		err = r.noteVersions(ctx, p, &report)
 	}
 	if err != nil {
 		return r.Store.NoteDamage(err)
@@ -26,11 +27,11 @@ func (r *round) verify(ctx context.Context, p *pack) error {
 	state := oldVersions
 	switch {
 	case report.Err != nil:
-		state, err = wrong, r.markWrong(p)
+		state, err = wrong, r.mark(p, report)
 	case report.HeadersLost && p.Payloads.Name == "":
-		state, err = headersLost, r.Files.Unexpect(p.Range, r.redacted)
+		state, err = headersLost, errors.Join(r.mark(p, report), r.Files.Unexpect(p.Range, r.redacted))
 	case report.HeadersLost:
-		state = headersLost
+		state, err = headersLost, r.mark(p, report)
 	default:
 		// The stub has no tags yet. So a start checks the pack again, even if the redactions' rows are gone.
 		if p.stub, err = nil, stub.Save(""); report.Surplus || report.Unreadable {
@@ -76,27 +77,35 @@ func (a *Archiver) recall(entries segments.Range, step func() error) (segments.R
 	return stub.Examine(step)
 }
 
-// markWrong makes sure that a restart doesn't forget a fault, which may have left the objects' tags unchanged.
-func (r *round) markWrong(p *pack) error {
+// mark changes the tags in the stub of an incomplete pack, so that a start checks it again: a fault may have left the
+// objects' own tags unchanged. A stub without tags is checked anyway.
+func (r *round) mark(p *pack, report segments.Report) error {
+	tags := suspectTags
+	if slices.ContainsFunc(report.Faults, isDamage) {
+		tags = wrongTags
+	}
 	if p.stub == nil {
-		return r.Files.SetTags(p.Range, "")
-	}
-	stored, err := r.Files.CopyOf(*p.stub)
-	if err != nil || stored.Tags == "" || stored.Tags == suspectTags {
-		return err
-	}
-	return r.Files.SetTags(p.Range, suspectTags)
-}
-
-// checkLost returns an error if a pack's payloads are recorded as lost, but the bucket has old versions of them. The
-// leader would delete those next.
-func (r *round) checkLost(ctx context.Context, p *pack) error {
-	name := p.Object(segments.Envelope)
-	n, err := r.Bucket.OldVersions(ctx, name)
-	if n > 0 {
-		return fmt.Errorf("the old versions of %s may have what is recorded as lost: put one back, or else delete them", name)
-	} else if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return err
+	stored, err := r.Files.CopyOf(*p.stub)
+	if err != nil || stored.Tags == "" || stored.Tags == tags {
+		return err
+	}
+	return r.Files.SetTags(p.Range, tags)
+}
+
+// noteVersions adds to a report that the bucket has old versions of an unreadable pack's payloads. They may be all that
+// is left. So the pack stays wrong even if its loss is recorded: the leader would delete them next.
+func (r *round) noteVersions(ctx context.Context, p *pack, report *segments.Report) error {
+	name := p.Object(segments.Envelope)
+	switch n, err := r.Bucket.OldVersions(ctx, name); {
+	case n > 0 && report.Err != nil:
+		report.Err.Err = fmt.Errorf("%w; the bucket has old versions, so try to put those back first", report.Err.Err)
+	case n > 0:
+		report.Faults = []segments.Fault{{Range: p.Range, Headers: report.HeadersLost}}
+		report.Err = &segments.ArchiveError{Object: name, Err: errors.New("its old versions may have what is recorded as lost: put one back, or else delete them")}
+	case report.Err == nil && !errors.Is(err, fs.ErrNotExist):
+		return err
+	}
+	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/lastcopy"
 )
 
 // Of returns, in order, the ranges that the archive fails to supply and that no node has on its disk. reports has
@@ -33,6 +34,7 @@ func Of(reports []*api.StorageStatus) (list chain.Losses) {
 				faulty, local, l.Headers = true, local || f.Local, l.Headers || f.Headers
 			}
 		}
+		local = local || slices.ContainsFunc(reports, func(r *api.StorageStatus) bool { return lastcopy.HasFirst(r, l.Last+1) })
 		switch n := len(list); {
 		case !faulty || local:
 		case n > 0 && list[n-1].Last+1 == l.First && list[n-1].Headers == l.Headers:

@@ -85,7 +85,7 @@ var may = map[string][]string{
 	"node/tokenuse":     {"node/shared", "internal/nodeapi"},
 	"node/webhook":      {"node/shared", "chain", "internal/backoff", "internal/reread", "internal/wording"},
 	"server":            {"api/health", "internal/calls", "internal/intake", "internal/losses", "internal/nodeapi", "internal/conns", "internal/framed", "internal/httpgzip", "internal/latency", "internal/logdedup", "internal/wording"},
-	"internal/losses":   {"api"},
+	"internal/losses":   {"internal/lastcopy"},
 	"internal/calls":    {"api", "fsm"},
 	"internal/nodeapi":  {"api", "fsm"},
 	"internal/verifier": {"api", "fsm", "internal/outfile"},

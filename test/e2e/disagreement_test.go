@@ -57,6 +57,7 @@ func TestRefillArchive(t *testing.T) {
 	gone, kept, backup := c.submitSecret("gone"), c.submitSecret("kept"), t.TempDir()
 	c.evictAll(kept)
 	c.cli(0, "n1", "backup", "--series", backup)
+	c.says(0, "restore", backup, "--data-dir", c.DataDir("spare"), "--cluster", c.ClusterFile())
 	if report := c.redact("n1", gone.sequence); !report.Complete {
 		t.Fatalf("redact says %+v", report)
 	}
@@ -76,7 +77,7 @@ func TestRefillArchive(t *testing.T) {
 	c.contains(c.cli(1, follower, "cluster", "scrub"), "Damage remains", filepath.Base(file))
 	c.contains(c.cli(4, follower, "status"), "refill-archive")
 	c.contains(c.cli(1, follower, "cluster", "refill-archive"), "name a backup with --from")
-	c.cli(0, follower, "cluster", "refill-archive", "--from", backup)
+	c.cli(0, follower, "cluster", "refill-archive", "--from", c.DataDir("spare"))
 	c.cli(0, follower, "status")
 
 	// A lifecycle rule empties the archive.

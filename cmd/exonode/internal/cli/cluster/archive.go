@@ -68,11 +68,11 @@ func takeArchive(a *cli.App, cmd *cobra.Command, location bucket.Bucket, yes boo
 	var foreign error
 	if err := a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
 		err := readHead(ctx, c)
-		if err == nil && (listing.Owner == head.Epoch || listing.Owners == 0) {
+		if err == nil {
 			_, foreign = new(archive.Judge).Compare(ctx, b, listing, archive.Chain{Epoch: head.Epoch, Size: head.Size,
-				Has: func(ctx context.Context, size uint64, root chain.Hash) (bool, error) {
+				Root: func(ctx context.Context, size uint64) (chain.Hash, error) {
 					proof, err := c.At(client.Linearizable).ConsistencyProof(ctx, size, head.Size)
-					return proof.FromRoot == root, err
+					return proof.FromRoot, err
 				}})
 		}
 		return err

@@ -11,7 +11,6 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/backup"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/plural"
@@ -25,8 +24,9 @@ func refillArchiveCommand(a *cli.App) *cobra.Command {
 		Use:   "refill-archive",
 		Short: "Replace missing and damaged objects of the archive",
 		Long: `Replace the archive's missing and damaged objects. Nodes that still have the entries on
-their disks upload them again. The other entries come from the backup that --from names,
-as for "exonode backup verify". The backup must have all faulty entries of a segment.
+their disks upload them again. The other entries come from --from: a backup, as for
+"exonode backup verify", or the data directory of a node that can't take part, for example
+because it doesn't start. That source must have all faulty entries of a segment.
 
 A node checks each entry against its chain, and leaves out every payload that has been
 redacted or has expired since. It writes with its own credentials for the bucket.
@@ -43,12 +43,12 @@ faults remain. See docs/guides/archive.md.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r := refill{app: a, erased: erased}
 			if len(from) > 0 {
-				series, done, err := openBackup(cmd.Context(), a, from)
+				source, done, err := openCopies(cmd.Context(), a, from)
 				if err != nil {
 					return err
 				}
 				defer done()
-				r.backup = series
+				r.backup = source
 			}
 			return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
 				if _, err := c.At(client.Linearizable).Head(ctx); err != nil { // finds a node that works
@@ -62,7 +62,7 @@ faults remain. See docs/guides/archive.md.`,
 			})
 		},
 	}
-	cmd.Flags().StringArrayVar(&from, "from", nil, "a `BACKUP`: the directory of a series, or one of its files; repeat it for each file, in order")
+	cmd.Flags().StringArrayVar(&from, "from", nil, "the `SOURCE` of the entries: a series of backups, each of its files in order, or a data directory")
 	cmd.Flags().BoolVar(&erased, "restore-erased", false, "also put back payloads that another history of the chain has erased")
 	return cmd
 }
@@ -71,7 +71,7 @@ faults remain. See docs/guides/archive.md.`,
 type refill struct {
 	app    *cli.App
 	client *client.Client
-	backup *backup.Series // or nil
+	backup *copies // or nil
 	erased bool
 	// result has the sum of all entries, and the faults that were reported last.
 	result api.Refilled
@@ -108,9 +108,12 @@ func (r *refill) call(ctx context.Context, request api.Refill) error {
 // close together, so that the node doesn't wait while the backup is skipped.
 func (r *refill) fromBackup(ctx context.Context) error {
 	faults := slices.DeleteFunc(slices.Clone(r.result.Faults), func(f api.ArchiveFault) bool {
-		return f.Erased && !r.erased || f.Last < r.backup.From || f.First >= r.backup.Size()
+		return f.Erased && !r.erased || f.Last < r.backup.From || f.First >= r.backup.To
 	})
-	next, stop := iter.Pull2(r.backup.Records(ctx, 0, r.backup.Size()))
+	if len(faults) == 0 {
+		return nil
+	}
+	next, stop := iter.Pull2(r.backup.records(ctx, faults[0].First, min(faults[len(faults)-1].Last+1, r.backup.To)))
 	defer stop()
 	record, err, more := next()
 	for len(faults) > 0 && err == nil {
@@ -183,9 +186,9 @@ func (r *refill) advice(f api.ArchiveFault) string {
 	case f.Erased && !r.erased:
 		return "erased by another history; repeat its redaction, or pass --restore-erased"
 	case r.backup == nil:
-		return "name a backup with --from"
-	case f.Last >= r.backup.Size() || f.First < r.backup.From:
-		return fmt.Sprintf("the backup has only entries %d to %d", r.backup.From, r.backup.Size()-1)
+		return "name a backup with --from, or a node's data directory"
+	case f.Last >= r.backup.To || f.First < r.backup.From:
+		return fmt.Sprintf("the backup has only entries %d to %d", r.backup.From, r.backup.To-1)
 	}
-	return "the backup could not supply the segment"
+	return "--from could not supply the segment"
 }

@@ -1,0 +1,72 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+// A leftover is a pack of a history that the cluster has left. It may begin with entries that both histories have. If it
+// lacks one of their payloads, the other history has erased it, and an upload of those entries would bring it back.
+
+// leftover reports whether a pack is one. Only a leader can tell that from being behind.
+func (s *snapshot) leftover(p *pack) bool { return p.state == foreign || p.state == ahead && s.leads }
+
+// uninspected reports whether a leftover may have entries of this chain, and hasn't been read yet.
+func (s *snapshot) uninspected(p *pack) bool {
+	return s.leftover(p) && p.From < s.head && p.Headers.Name != "" && p.tags != p.Tags()
+}
+
+// inspect finds the payloads that a leftover lacks, among the entries that it shares with the chain.
+func (r *round) inspect(ctx context.Context, p *pack) (err error) {
+	p.erased = nil
+	shared := segments.Range{From: p.From, To: min(p.To, r.head)}
+	failed := r.Files.Waiting(ctx).Unchecked(segments.Copy{Name: p.Name, Tags: p.Tags()}, p.Range, shared, func(theirs chain.Record) bool {
+		var header []byte
+		if header, err = r.Files.Part(theirs.Sequence, segments.Header); !bytes.Equal(header, theirs.Header) {
+			return false
+		}
+		if e, ok, _ := chain.ErasableOf(&theirs); ok && (theirs.Envelope == nil || e.Beside && theirs.Beside == nil) {
+			p.erased = append(p.erased, e)
+		}
+		return true
+	})
+	if fault, ok := errors.AsType[*segments.ArchiveError](failed); !ok || !fault.Wrong() { // a damaged one says no more
+		err = errors.Join(err, failed)
+	}
+	if err == nil {
+		p.tags = p.Tags()
+		r.forgetErased(p)
+	}
+	return r.Store.NoteDamage(err)
+}
+
+// forgetErased removes the payloads from a leftover's list that this chain has erased too.
+func (a *Archiver) forgetErased(p *pack) {
+	p.erased = slices.DeleteFunc(p.erased, func(e chain.Erasable) bool {
+		return a.Erasures.Gone(&e) || a.Files.Erased(segments.ErasablePlace(&e))
+	})
+}
+
+// leftoverProblem says what to do about a leftover.
+func leftoverProblem(p *pack) error {
+	var first string
+	if n := len(p.erased); n > 0 {
+		var list []string
+		for _, e := range p.erased[:min(n, 20)] {
+			list = append(list, fmt.Sprint(e.Sequence))
+		}
+		if n > len(list) {
+			list = append(list, fmt.Sprintf("and %d more", n-len(list)))
+		}
+		first = "; that history has erased payloads that this one still has, so first repeat the redactions of these entries: " + strings.Join(list, ", ")
+	}
+	return fmt.Errorf("%s belongs to a history that this cluster has left, so redactions and sweeps don't reach it%s; "+
+		"it may be the only copy of its entries, so export them, and then move it and its .headers somewhere safe", p.Object(segments.Envelope), first)
+}
