@@ -45,7 +45,7 @@ type Action struct {
 	For time.Duration
 	// Fault is the ID of the only fault that heal undoes. With 0, it undoes all.
 	Fault int
-	// Archive is the fault of the archive: down, slow, full, changed or missing.
+	// Archive is the fault of the archive: down, slow, full, changed, damaged, missing or empty.
 	Archive string
 }
 
@@ -189,8 +189,11 @@ var verbs = map[string]verb{
 		}
 		return err
 	}},
-	verbArchive: {"archive down|slow DELAY|full|changed|missing", parseArchive},
-	verbCorrupt: {"corrupt NODE [FILE] [flip|zero|cut|remove] [seed SEED]", parseCorrupt},
+	verbArchive:  {"archive down|slow DELAY|full|changed|damaged|missing|empty", parseArchive},
+	verbSnapshot: {verbSnapshot, noWords},
+	verbRollback: {verbRollback, wholeCluster},
+	verbClone:    {verbClone, wholeCluster},
+	verbCorrupt:  {"corrupt NODE [FILE] [flip|zero|cut|remove] [seed SEED]", parseCorrupt},
 	"transfer": {"transfer [NODE]", func(a *Action, w []string) error {
 		if len(w) == 0 {
 			a.Groups = [][]string{{Follower}}
@@ -323,7 +326,7 @@ func (a *Action) takeFor(w []string) (_ []string, err error) {
 
 // Lasts reports whether a verb is a fault that lasts until it is healed.
 func Lasts(verb string) bool {
-	return !changesMembers(verb) && !slices.Contains([]string{"heal", "start", "transfer", verbCorrupt}, verb)
+	return !changesMembers(verb) && !slices.Contains([]string{"heal", "start", "transfer", verbCorrupt, verbSnapshot}, verb)
 }
 
 // ParseAction parses an action. A fault that lasts may end with `for DURATION`. The error wraps
@@ -464,6 +467,8 @@ func (a Action) String() string {
 		if a.Archive == archiveSlow {
 			words = append(words, a.Delay.String())
 		}
+	case verbRollback, verbClone:
+		words = words[:1]
 	case "clock":
 		words = append(words, a.Offset.String())
 	case "crash":

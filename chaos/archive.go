@@ -22,8 +22,15 @@ const (
 	archiveSlow    = "slow"
 	archiveFull    = "full"
 	archiveChanged = "changed"
+	archiveDamaged = "damaged"
 	archiveMissing = "missing"
+	archiveEmpty   = "empty"
 )
+
+// These patterns match objects in the archive's directory.
+const allObjects, segmentObjects = "[^.]*/*/*", "*/segments/*"
+
+var errNoArchive = fmt.Errorf("%w: this lab has no archive: start one with --with-archive", ErrAction)
 
 func parseArchive(a *Action, w []string) (err error) {
 	if len(w) == 0 {
@@ -31,7 +38,7 @@ func parseArchive(a *Action, w []string) (err error) {
 	}
 	a.Groups, a.Archive, w = [][]string{{All}}, w[0], w[1:]
 	switch a.Archive {
-	case archiveDown, archiveFull, archiveChanged, archiveMissing:
+	case archiveDown, archiveFull, archiveChanged, archiveDamaged, archiveMissing, archiveEmpty:
 		return noWords(a, w)
 	case archiveSlow:
 		if len(w) != 1 {
@@ -42,14 +49,14 @@ func parseArchive(a *Action, w []string) (err error) {
 		}
 		return err
 	}
-	return fmt.Errorf("%q is invalid: use down, slow, full, changed or missing", a.Archive)
+	return fmt.Errorf("%q is invalid: use down, slow, full, changed, damaged, missing or empty", a.Archive)
 }
 
-// Archives reports whether the scenario's cluster needs an archive, since a step breaks it.
+// Archives reports whether the scenario's cluster needs an archive, since a step breaks or shares it.
 func (s *Scenario) Archives() bool {
 	return slices.ContainsFunc(s.Steps, func(st Step) bool {
 		a, err := ParseAction(st.Do)
-		return err == nil && a.Verb == verbArchive
+		return err == nil && (a.Verb == verbArchive || a.Verb == verbSnapshot)
 	})
 }
 
@@ -71,49 +78,95 @@ type spoiled struct {
 	was, now []byte
 }
 
-// breakArchive checks an action on the archive, and spoils an object if it asks for that. The caller holds c.mu.
+// breakArchive checks an action on the archive, and spoils objects if it asks for that. The caller holds c.mu.
 func (c *Controller) breakArchive(act *Active) error {
-	dir := c.lab.Archive()
-	if dir == "" {
-		return fmt.Errorf("%w: this lab has no archive: start one with --with-archive", ErrAction)
-	}
-	if act.Archive != archiveChanged && act.Archive != archiveMissing {
+	dir, pattern := c.lab.Archive(), segmentObjects
+	switch {
+	case dir == "":
+		return errNoArchive
+	case act.Archive == archiveDown, act.Archive == archiveSlow, act.Archive == archiveFull:
 		return nil
+	case act.Archive == archiveEmpty:
+		pattern = allObjects
+		time.AfterFunc(evictionTime, func() { c.leaveToNodes(act) })
 	}
-	names, _ := fs.Glob(os.DirFS(dir), "*/segments/*") // the pattern is valid
-	names = slices.DeleteFunc(names, func(name string) bool {
-		return slices.ContainsFunc(c.spoiled, func(a *Active) bool { return a.object.path == filepath.Join(dir, name) })
-	})
+	names, _ := fs.Glob(os.DirFS(dir), pattern) // the pattern is valid
+	if act.Archive != archiveEmpty {
+		names = slices.DeleteFunc(names, func(name string) bool { return c.isSpoiled(filepath.Join(dir, name)) })
+	}
 	if len(names) == 0 {
 		return errors.New("the archive has no intact segment yet: wait a few seconds")
 	}
-	object := &spoiled{path: filepath.Join(dir, names[c.rand.IntN(len(names))])}
-	var err error
-	if object.was, err = os.ReadFile(object.path); err != nil || len(object.was) == 0 {
-		return cmp.Or(err, fmt.Errorf("%s is empty", object.path))
+	if act.Archive != archiveEmpty {
+		names = []string{names[c.rand.IntN(len(names))]}
 	}
-	if act.Archive == archiveMissing {
-		err = os.Remove(object.path)
-	} else {
-		object.now = bytes.Clone(object.was)
-		object.now[c.rand.IntN(len(object.now))] ^= 1
-		err = os.WriteFile(object.path, object.now, 0o600)
+	c.excuseCopies()
+	c.spoiled = append(c.spoiled, act)
+	for _, name := range names {
+		object, err := c.spoil(filepath.Join(dir, name), act.Archive)
+		if err != nil {
+			return err
+		}
+		act.objects = append(act.objects, object)
 	}
+	return nil
+}
+
+func (c *Controller) isSpoiled(path string) bool {
+	return slices.ContainsFunc(c.spoiled, func(a *Active) bool {
+		return slices.ContainsFunc(a.objects, func(o *spoiled) bool { return o.path == path })
+	})
+}
+
+// spoil changes or removes an object, as a value of Action.Archive says.
+func (c *Controller) spoil(path, how string) (*spoiled, error) {
+	object := &spoiled{path: path}
+	info, err := os.Stat(path)
 	if err == nil {
-		act.object, c.spoiled = object, append(c.spoiled, act)
+		object.was, err = os.ReadFile(path)
 	}
-	return err
+	switch {
+	case err != nil || len(object.was) == 0:
+		return nil, cmp.Or(err, fmt.Errorf("%s is empty", path))
+	case how == archiveMissing, how == archiveEmpty:
+		return object, os.Remove(path)
+	}
+	object.now = bytes.Clone(object.was)
+	object.now[c.rand.IntN(len(object.now))] ^= 1
+	if err = os.WriteFile(path, object.now, 0o600); err == nil && how == archiveDamaged {
+		err = os.Chtimes(path, time.Time{}, info.ModTime())
+	}
+	return object, err
+}
+
+// evictionTime is how long an eviction may take after the node's last look at the archive.
+const evictionTime = 2 * time.Second
+
+// leaveToNodes forgets the removed objects whose entries a node still has. So these entries are lost if that node evicts them.
+func (c *Controller) leaveToNodes(act *Active) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, name := range c.members() {
+		// The names of files and objects begin with their first sequence, in 16 digits. Nodes evict the oldest segments first.
+		local, _ := fs.Glob(os.DirFS(c.lab.DataDir(name)), "ledger/entries/*.payloads") // the pattern is valid
+		act.objects = slices.DeleteFunc(act.objects, func(o *spoiled) bool {
+			return len(local) > 0 && filepath.Base(filepath.Dir(o.path)) == "segments" && filepath.Base(o.path) >= filepath.Base(local[0])[:16]
+		})
+	}
 }
 
 // restoreObjects puts back the objects of healed faults, as an operator would. It leaves those that the leader has
 // replaced. The caller holds c.mu.
 func (c *Controller) restoreObjects() (failed error) {
 	c.spoiled = slices.DeleteFunc(c.spoiled, func(act *Active) bool {
-		if slices.ContainsFunc(c.active, func(a *Active) bool { return a.ID == act.ID }) {
+		if c.isActive(act.ID) {
 			return false
 		}
-		if now, _ := os.ReadFile(act.object.path); bytes.Equal(now, act.object.now) { // a missing object reads as nil
-			failed = errors.Join(failed, os.WriteFile(act.object.path, act.object.was, 0o600))
+		c.excuseCopies()
+		for _, o := range act.objects {
+			if now, _ := os.ReadFile(o.path); bytes.Equal(now, o.now) { // a missing object reads as nil
+				failed = errors.Join(failed, os.WriteFile(o.path, o.was, 0o600))
+			}
 		}
 		return true
 	})
@@ -123,8 +176,8 @@ func (c *Controller) restoreObjects() (failed error) {
 // sayArchive describes a fault of the archive.
 func (a *Active) sayArchive() string {
 	switch {
-	case a.object != nil:
-		return fmt.Sprintf("the archive's object %s is %s", filepath.Base(a.object.path), a.Archive)
+	case len(a.objects) > 0 && a.Archive != archiveEmpty:
+		return fmt.Sprintf("the archive's object %s is %s", filepath.Base(a.objects[0].path), a.Archive)
 	case a.Archive == archiveSlow:
 		return fmt.Sprintf("the archive is %v slower", a.Delay)
 	}

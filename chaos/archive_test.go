@@ -47,10 +47,17 @@ func TestArchiveFaults(t *testing.T) {
 		}
 	}
 	read := func() string { b, _ := os.ReadFile(object); return string(b) }
-	for _, fault := range []string{"archive changed", "archive missing"} {
+	for _, fault := range []string{"archive changed", "archive damaged", "archive missing", "archive empty"} {
 		write("original")
+		if err := os.Chtimes(object, time.Time{}, time.Unix(1e9, 0)); err != nil {
+			t.Fatal(err)
+		}
+		before := describeObjects(l.Archive())["chain/segments/a.headers"]
 		if do(fault); read() == "original" {
 			t.Errorf("%s has left the object as it was", fault)
+		}
+		if silent := describeObjects(l.Archive())["chain/segments/a.headers"] == before; silent != (fault == "archive damaged") {
+			t.Errorf("%s has kept the object's size and time: %v", fault, silent)
 		}
 		if do("heal"); read() != "original" {
 			t.Errorf("after %s and heal, the object has %q", fault, read())

@@ -55,6 +55,9 @@ type Controller struct {
 	patients map[string]*patient
 	// spoiled has the faults whose objects in the archive haven't been restored.
 	spoiled []*Active
+	// snapshots are those that run, or haven't run yet. overwritten has the objects that they shouldn't have written.
+	snapshots   []*snapshot
+	overwritten []string
 
 	// careful prevents damage that the cluster can't repair, for runs with random faults. It is set
 	// before the first action.
@@ -76,9 +79,10 @@ type Active struct {
 	// Until is when Expire heals the fault. It is zero if the action has no duration.
 	Until time.Time
 
-	groups [][]string // the resolved groups of the action
-	since  time.Time
-	object *spoiled // of a fault that changes or removes an object of the archive
+	groups  [][]string // the resolved groups of the action
+	since   time.Time
+	objects []*spoiled // of a fault that changes or removes objects of the archive
+	copy    *snapshot  // of a fault that runs one
 }
 
 // NewController returns a controller for a lab whose nodes were started for chaos. The caller must
@@ -118,7 +122,7 @@ func (c *Controller) client() *client.Client {
 	return c.admin
 }
 
-// Close closes the controller. It leaves the lab as it is.
+// Close closes the controller and its snapshots. It leaves the lab as it is.
 func (c *Controller) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -126,7 +130,10 @@ func (c *Controller) Close() error {
 	for _, old := range c.replaced {
 		err = errors.Join(err, old.Close())
 	}
-	c.replaced = nil
+	for _, s := range c.snapshots {
+		err = errors.Join(err, s.Close())
+	}
+	c.replaced, c.snapshots = nil, nil
 	return err
 }
 
@@ -215,6 +222,10 @@ func (c *Controller) do(ctx context.Context, a Action, begun func()) (*Active, s
 		_, text, err := c.corrupt(ctx, a, begun)
 		return nil, text, err
 	}
+	if a.Verb == verbSnapshot {
+		text, err := c.takeSnapshot(ctx)
+		return nil, text, err
+	}
 	if err := c.identify(ctx); err != nil {
 		return nil, "", err
 	}
@@ -230,6 +241,8 @@ func (c *Controller) do(ctx context.Context, a Action, begun func()) (*Active, s
 	switch a.Verb {
 	case "transfer":
 		return nil, act.Text, c.transfer(ctx, leader, act.Nodes[0])
+	case verbClone:
+		return act, act.Text, errors.Join(err, act.copy.redactInCopy(ctx))
 	case "heal", "start":
 		return act, act.Text, errors.Join(err, c.tell(ctx, started))
 	}
@@ -258,9 +271,12 @@ func (c *Controller) begin(a *Action, leader string) (act *Active, started []str
 	}
 	act = &Active{Action: *a, groups: groups, Nodes: nodesOf(groups), since: time.Now()}
 	if a.Verb == verbArchive {
-		if err := c.breakArchive(act); err != nil {
-			return nil, nil, err
-		}
+		err = c.breakArchive(act)
+	} else if runsCopy(a.Verb) {
+		act.copy, err = c.unusedSnapshot()
+	}
+	if err != nil {
+		return nil, nil, err
 	}
 	act.Text = act.say(c.members())
 	switch a.Verb {
@@ -285,13 +301,21 @@ func (c *Controller) begin(a *Action, leader string) (act *Active, started []str
 	c.timeless = c.timeless || a.Verb == "clock" && 2*len(c.wrongClocks()) > len(c.members())
 	for _, name := range act.Nodes {
 		switch a.Verb {
-		case "kill":
+		case "kill", verbRollback, verbClone:
 			err = errors.Join(err, ignoreDown(c.lab, name, c.lab.Kill(name)))
 		case "pause":
 			err = errors.Join(err, ignoreDown(c.lab, name, c.lab.Pause(name)))
 		}
 	}
+	if act.copy != nil {
+		err = errors.Join(err, act.copy.start(act.ID))
+	}
 	return act, nil, errors.Join(err, c.write())
+}
+
+// isActive reports whether a fault hasn't been healed. The caller holds c.mu.
+func (c *Controller) isActive(id int) bool {
+	return slices.ContainsFunc(c.active, func(a *Active) bool { return a.ID == id })
 }
 
 // heal removes the faults that a heal action names. The caller holds c.mu.
@@ -493,7 +517,7 @@ func (c *Controller) Revive(ctx context.Context) ([]string, error) {
 // held reports whether an action keeps a node from running, or would end it again immediately.
 func (c *Controller) held(name string) bool {
 	return slices.ContainsFunc(c.active, func(a *Active) bool {
-		stops := a.Verb == "kill" || a.Verb == "disk" && a.Disk != "slow"
+		stops := a.Verb == "kill" || runsCopy(a.Verb) || a.Verb == "disk" && a.Disk != "slow"
 		// If the node is down for another reason, it starts with its crash point set.
 		stops = stops || a.Verb == "crash" && slices.Contains(c.crashed[a.ID], name)
 		return stops && slices.Contains(a.Nodes, name)
@@ -504,7 +528,7 @@ func (c *Controller) held(name string) bool {
 // nodes; the others still have to get their plans. The caller holds c.mu. Plans are written before
 // any node starts, since the old plan could make it crash.
 func (c *Controller) arrange() (started []string, err error) {
-	errs := []error{c.write(), c.restoreObjects()}
+	errs := []error{c.write(), c.stopCopies(), c.restoreObjects()}
 	for _, name := range c.Names() {
 		switch {
 		case !c.lab.Running(name):

@@ -63,6 +63,11 @@ func (r *run) final(ctx context.Context, admin *client.Client, size uint64) *his
 		r.leave(check.Replicas, "%s is a member of the cluster, but was not compared, since its address was not given", other)
 	}
 	f := &history.Final{Size: size, Members: r.names, Troubles: r.troubles, Unchecked: r.unchecked}
+	if r.control != nil {
+		r.control.mu.Lock()
+		f.Overwritten = r.control.overwritten
+		r.control.mu.Unlock()
+	}
 	var roots map[uint64]chain.Hash
 	wanted := r.wantedRoots()
 	wanted[size] = true

@@ -1,10 +1,12 @@
 package chaos
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -503,7 +505,26 @@ func (r *run) back(ctx context.Context) error {
 	if damaged := r.control.Damaged(); len(damaged) > 0 {
 		return fmt.Errorf("the repair of %s is not complete", strings.Join(damaged, ", "))
 	}
-	return r.lab.WaitReady(ctx, r.names...)
+	if err := r.lab.WaitReady(ctx, r.names...); err != nil {
+		return err
+	}
+	return r.refill(ctx)
+}
+
+// refill fails while a node says that the archive disagrees with the chain. It then refills the archive from the nodes' disks.
+func (r *run) refill(ctx context.Context) error {
+	for _, s := range statuses(ctx, r.control.client(), r.addrs) {
+		if s.Storage == nil || s.Storage.Usage == nil {
+			continue
+		}
+		if problem := s.Storage.Usage.Archive.Disagreement(); problem != nil {
+			cmd := exec.CommandContext(ctx, r.cfg.Binary, "cluster", "refill-archive", "--addr", strings.Join(r.addrs, ","))
+			cmd.Env = lab.Environment()
+			out, _ := cmd.CombinedOutput() // the next status shows whether it has worked
+			return fmt.Errorf("the archive disagrees with the chain: %s; cluster refill-archive says: %s", problem.Text, bytes.TrimSpace(out))
+		}
+	}
+	return nil
 }
 
 // finish ends the workload and reads the data of all nodes. It records anything unreadable as a

@@ -66,6 +66,10 @@ func (a *Active) say(all []string) string {
 		return fmt.Sprintf("the %s of %s %s", cmp.Or(string(a.Store), "disk"), nodes, what)
 	case verbArchive:
 		return a.sayArchive()
+	case verbRollback:
+		return "the cluster is rolled back to a snapshot"
+	case verbClone:
+		return "the cluster is down, and a clone from a snapshot redacts old events"
 	case "clock":
 		return fmt.Sprintf("the clock of %s is off by %v", nodes, a.Offset)
 	case "crash":

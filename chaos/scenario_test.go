@@ -50,7 +50,7 @@ func TestScenariosRefused(t *testing.T) {
 		"nodes: 3\n---\n{":                                          `more than one document`,
 		`limits: {least: {append: -1}}`:                             `limits.least`,
 		`{random: {faults: [kill]}, limits: {least: {member: 1}}}`:  `no step or random fault changes the members`,
-		`limits: {by_kind: {foo: {silence: 1s}}}`:                   `limits.by_kind: "foo" is invalid; use one of archive, calm, clock, corrupt, crash`,
+		`limits: {by_kind: {foo: {silence: 1s}}}`:                   `limits.by_kind: "foo" is invalid; use one of archive, calm, clock, clone-cluster, corrupt, crash`,
 		`limits: {by_kind: {replace: {silence: 1s}}}`:               `limits.by_kind: "replace" is invalid`,
 		`limits: {overall: {rate: -1}}`:                             `limits: rate`,
 		`limits: {overall: {rate: .nan}}`:                           `limits: rate is NaN`,

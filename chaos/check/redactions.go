@@ -12,7 +12,7 @@ import (
 
 // redactions checks that payloads are missing exactly where a redaction in the chain says so, that
 // no legal hold covered them, and that later reads don't return them. The checker replicas checks
-// that all nodes lack the same payloads.
+// that all nodes lack the same payloads. An old copy of the cluster must not have written to the archive.
 func (r *run) redactions() history.Verdict {
 	f := find(Redactions, "Payloads are missing exactly for the entries that a redaction in the chain names. No legal hold covered them, and later reads don't return them.")
 	holds := make(map[string]*catalog.ChainHold)
@@ -35,6 +35,9 @@ func (r *run) redactions() history.Verdict {
 		case !e.Redacted && named:
 			f.wrong("kept: entry %d, %s, still has its payload, but entry %d redacts it", e.Sequence, name(e.Key), by)
 		}
+	}
+	for _, name := range r.f.Overwritten {
+		f.wrong("overwritten: an old copy of the cluster wrote %s, although the archive had a newer checkpoint", name)
 	}
 	f.Checked = len(redacted)
 	again := r.readAgain(&f)

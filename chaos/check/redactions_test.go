@@ -124,3 +124,10 @@ func TestOperatorsAcknowledged(t *testing.T) {
 		}
 	}
 }
+
+func TestOverwritten(t *testing.T) {
+	f := &history.Final{Overwritten: []string{"a.payloads"}}
+	if v := verdictOf(t, &history.History{}, f, check.Redactions); v.OK || !strings.Contains(strings.Join(v.Evidence, "\n"), "wrote a.payloads") {
+		t.Errorf("it says %q", v.Evidence)
+	}
+}

@@ -298,6 +298,9 @@ type Final struct {
 	// Troubles are problems after everything was healed, such as nodes that don't serve again or a
 	// last event that isn't accepted. The other fields then contain what could still be read.
 	Troubles []string `json:"troubles,omitempty"`
+	// Overwritten lists the objects in the archive that a clone or a rolled-back cluster wrote, although the archive had a
+	// checkpoint that it lacked.
+	Overwritten []string `json:"overwritten,omitempty"`
 	// Unchecked lists what could not be checked, by the name of the checker. Its verdict contains
 	// these notes.
 	Unchecked map[string][]string `json:"unchecked,omitempty"`

@@ -89,6 +89,8 @@ type Lab struct {
 	temp   *outfile.TempDir
 	ports  Ports
 	access access
+	// folder is where a copy has its nodes' data and logs, within the lab's directory.
+	folder string
 
 	mu    sync.Mutex // guards nodes and procs
 	nodes []Node     // only replaced, never changed
@@ -263,7 +265,7 @@ func (l *Lab) ClusterFile() string { return filepath.Join(l.cfg.Dir, "cluster.js
 func (l *Lab) Credentials() string { return filepath.Join(l.cfg.Dir, "credentials") }
 
 // DataDir returns a node's data directory.
-func (l *Lab) DataDir(name string) string { return filepath.Join(l.cfg.Dir, name) }
+func (l *Lab) DataDir(name string) string { return filepath.Join(l.cfg.Dir, l.folder, name) }
 
 // Archive returns the directory of the nodes' archive, or "" if Config.Archive isn't set.
 func (l *Lab) Archive() string {
@@ -274,7 +276,7 @@ func (l *Lab) Archive() string {
 }
 
 // LogFile returns the path of a node's log.
-func (l *Lab) LogFile(name string) string { return filepath.Join(l.cfg.Dir, name+".log") }
+func (l *Lab) LogFile(name string) string { return filepath.Join(l.cfg.Dir, l.folder, name+".log") }
 
 func (l *Lab) planFile(name string) string { return filepath.Join(l.cfg.Dir, name+".faults.json") }
 
