@@ -217,10 +217,13 @@ fuzz: ## run every fuzz target for a moment (FUZZTIME=3s FUZZ="chain gates")
 	scripts/fuzz.sh $(FUZZTIME) $(FUZZ)
 
 ##@ Faults
-.PHONY: sim traps chaos crash damage netns bridges-kill
+.PHONY: sim sim-archive traps chaos crash damage netns bridges-kill
 
 sim: ## simulate clusters with seeded faults (SEEDS=1-100 LENGTH=2m PACE=2s THINK=500ms FAULTS=pause,crash ARGS=-trace)
 	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 0 -run 'TestSim$$' -args -seeds=$(SEEDS) -length=$(LENGTH) -pace=$(PACE) -think=$(THINK) -faults=$(FAULTS) $(ARGS)
+
+sim-archive: ## simulate clones, rollbacks, and an emptied or damaged archive (SEEDS=1-100 ARGS='-trace -nodelog')
+	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 0 -run 'TestMistakes$$' -args -seeds=$(SEEDS) $(ARGS)
 
 traps: ## reproduce known problems of our dependencies, with and without our fixes
 	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 20m -run TestTrap -v . -args -before

@@ -136,10 +136,12 @@ func OpenStopped(path string) (*Dir, error) {
 // forgetVote, it accepts a lost vote.
 func (d *Dir) openRaft(forgetVote bool) (*raftstore.Stores, error) {
 	backend, err := d.RaftBackend()
-	if backend == "" {
+	if backend == "" && d.Raft.Model == nil {
 		return nil, err
 	}
-	return raftstore.Open(raftstore.Config{Dir: d.Path(RaftDir), Backend: backend, WriteTimeout: time.Minute, ForgetVote: forgetVote, Fatal: func(error) {}})
+	return raftstore.Open(raftstore.Config{
+		Dir: d.Path(RaftDir), Backend: backend, Model: d.Raft.Model, WriteTimeout: time.Minute, ForgetVote: forgetVote, Fatal: func(error) {},
+	})
 }
 
 // HasRaftState reports whether the raft stores of a stopped node contain anything.

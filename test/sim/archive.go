@@ -25,7 +25,7 @@ import (
 const outage = "archive"
 
 // tiers returns how the nodes store their entries. With seeded faults, three of four seeds close a segment every few
-// seconds, and two of those have an archive. A simulation has too few entries for evictions.
+// seconds, and two of those have an archive. These nodes evict nothing: TestMistakes covers that.
 func (c *cluster) tiers() (t node.Tiers) {
 	if c.cfg.Steps != nil || c.cfg.Seed%4 == 0 {
 		return t

@@ -63,6 +63,11 @@ type Config struct {
 	Dir string
 	// Log receives the nodes' logs. nil discards them.
 	Log io.Writer
+
+	// adapt, if not nil, changes the configuration of each node that starts.
+	adapt func(*life, *node.Config)
+	// mayEnd, if not nil, reports whether a node is allowed to end with an error.
+	mayEnd func(error) bool
 }
 
 // Bug is a planted bug that a simulation must find.
@@ -227,6 +232,11 @@ func newCluster(cfg Config) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	return clusterOf(cfg, file), nil
+}
+
+// clusterOf returns the machines for a cluster file, on a network of their own.
+func clusterOf(cfg Config, file *node.ClusterFile) *cluster {
 	c := &cluster{
 		cfg: cfg, file: file, dir: cfg.Dir, timing: timing(),
 		net: newNetwork(newSource(cfg.Seed, 1)), began: time.Now(), still: make(chan struct{}, 1), seen: newSeen(), shapes: shapes{kinds: make(map[string]string)},
@@ -238,7 +248,7 @@ func newCluster(cfg Config) (*cluster, error) {
 		m := c.addMachine()
 		c.seeds = append(c.seeds, m.host+":"+peerPort)
 	}
-	return c, nil
+	return c
 }
 
 // timing returns a LAN's timing, except that an idle leader announces the commit index less often.

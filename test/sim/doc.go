@@ -11,7 +11,8 @@
 // what stands in for what, and what that hides.
 //
 // The tests of gates and requests run smaller clusters in the same way, without faults
-// but their own.
+// but their own. TestMistakes runs clusters that evict, and makes an operator's mistakes
+// with them and their archive.
 //
 // A crash is the copy of a disk at one moment, at which the node's network ends: what
 // goes on running is of the old disk, and nobody hears of it.

@@ -30,6 +30,8 @@ type machine struct {
 	// cluster. If alone is set, it forms a cluster of its own.
 	foreign *node.ClusterFile
 	alone   bool
+	// joins is set if its node forms no cluster, although the machine is one of the first.
+	joins bool
 
 	// booting is full while a node starts, since several faults may try to start it.
 	booting chan struct{}
@@ -163,7 +165,7 @@ func (m *machine) expect() int {
 	switch {
 	case m.alone:
 		return 1
-	case m.at < m.c.cfg.Nodes:
+	case m.at < m.c.cfg.Nodes && !m.joins:
 		return m.c.cfg.Nodes
 	}
 	return 0
@@ -200,6 +202,9 @@ func (l *life) config(gossip *gossip) node.Config {
 		},
 		Outbox: queueFiles{l.disk.files}, Promises: flat{l.disk.files, promiseDir}, Signing: flat{l.disk.files, signingDir},
 		Die: l.die, SetAside: l.setAside, Without: m.c.cfg.Without,
+	}
+	if adapt := m.c.cfg.adapt; adapt != nil {
+		adapt(l, &cfg)
 	}
 	return cfg
 }
@@ -281,7 +286,8 @@ func (m *machine) ended(l *life) {
 	m.mu.Unlock()
 	l.card.end()
 	l.once.Do(func() { close(l.over) })
-	if l.err != nil && !removed && m.foreign == nil && l.fatal.Load() == nil {
+	allowed := removed || l.err != nil && m.c.cfg.mayEnd != nil && m.c.cfg.mayEnd(l.err)
+	if l.err != nil && !allowed && m.foreign == nil && l.fatal.Load() == nil {
 		m.c.problem("%s ended: %v", m.name, l.err)
 	}
 }

@@ -71,12 +71,9 @@ func TestBugs(t *testing.T) {
 
 // TestSim simulates the seeds that -seeds names.
 func TestSim(t *testing.T) {
-	var first, last uint64
-	switch n, _ := fmt.Sscanf(*seeds, "%d-%d", &first, &last); n {
-	case 0:
+	first, last, given := seedRange()
+	if !given {
 		t.Skip("no -seeds")
-	case 1:
-		last = first
 	}
 	cfg := Config{Length: *length, Pace: *pace, Think: *think}
 	if *kindsOf != "" {
@@ -93,6 +90,26 @@ func TestSim(t *testing.T) {
 	simulate(t, first, last, cfg)
 }
 
+// seedRange returns the seeds that -seeds names.
+func seedRange() (first, last uint64, given bool) {
+	n, _ := fmt.Sscanf(*seeds, "%d-%d", &first, &last)
+	if n == 1 {
+		last = first
+	}
+	return first, last, n > 0
+}
+
+// watchSeed ends the program if a seed doesn't end. Call it outside the bubble.
+func watchSeed(seed uint64, limit time.Duration) *time.Timer {
+	return time.AfterFunc(limit, func() {
+		fmt.Fprintf(os.Stderr, "seed %d does not end; its goroutines:\n", seed)
+		for _, s := range stacks(true) {
+			fmt.Fprintf(os.Stderr, "%s\n\n", s)
+		}
+		os.Exit(2)
+	})
+}
+
 // simulate runs seeds, two at a time.
 func simulate(t *testing.T, first, last uint64, cfg Config) {
 	p := newProgress(last - first + 1)
@@ -102,13 +119,7 @@ func simulate(t *testing.T, first, last uint64, cfg Config) {
 				t.Parallel()
 				cfg := cfg
 				cfg.Seed, cfg.Dir = seed, t.TempDir()
-				watch := time.AfterFunc(10*time.Minute, func() {
-					fmt.Fprintf(os.Stderr, "seed %d does not end; its goroutines:\n", seed)
-					for _, s := range stacks(true) {
-						fmt.Fprintf(os.Stderr, "%s\n\n", s)
-					}
-					os.Exit(2)
-				})
+				watch := watchSeed(seed, 10*time.Minute)
 				o := Run(t, cfg)
 				watch.Stop()
 				if *trace {
