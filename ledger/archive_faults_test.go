@@ -181,6 +181,9 @@ func TestErasedElsewhere(t *testing.T) {
 		evicted, local := m.Usage().Archived.Entries, map[bool]string{true: " local"}[window.Bytes == 0]
 		m.expect("object: ", evicted, false)
 		m.hasFaults("20-21 erased" + local + ", 400-401 erased" + local)
+		if r, err := m.Reader(segments.AllowErased(t.Context()), ReachArchive).Record(20); err != nil || (r.Envelope == nil) != (evicted > 0) {
+			t.Errorf("a replay reads %v, %v", r, err)
+		}
 		m.unchanged(func() { m.refill(m.unredacted, false) })
 		m.redact(20)
 		m.expect("object: ", evicted, true)

@@ -200,7 +200,7 @@ func TestRedactionInLeftover(t *testing.T) {
 		t.Fatal("the redacted payload is back in the archive")
 	}
 	m.redact(2000)
-	if m.expect("don't reach it; it may", 1500, true); len(m.bucket.names(".payloads")) == packs {
+	if m.expect("don't reach it; each may", 1500, true); len(m.bucket.names(".payloads")) == packs {
 		t.Error("the segment is not uploaded")
 	}
 	m.hasRightObjects()

@@ -22,6 +22,7 @@ import (
 	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/ledger/segments"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/signing"
@@ -60,7 +61,9 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 		Ledger: checkpoints.Ledger{
 			View: n.store.view, Tree: tree, Grown: n.store.growth.beyond, Consistency: tree.ConsistencyProof,
 			Records: func(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
-				return recordsOrHeaders(ctx, n.store.read(ctx).Stored(), chain.Filter{}, from, to, false) // the replay may be behind the sweeps
+				// The replay may be behind the sweeps. It must pass what a lost history has erased, since the sweep that
+				// settles those payloads needs a final checkpoint.
+				return recordsOrHeaders(ctx, n.store.read(segments.AllowErased(ctx)).Stored(), chain.Filter{}, from, to, false)
 			},
 			Recent:       n.store.recent.since,
 			RecordedFrom: n.recorded, Damaged: ledger.IsEntryDamage,

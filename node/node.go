@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/conns"
@@ -189,12 +188,7 @@ func (n *Node) connect() (err error) {
 	n.Acts = acts.New(acts.Config{
 		NodeID: n.id, Chain: actChain{n.reader}, Pipeline: n.pipeline, Transport: trans, Leader: members.Leader,
 		Clock: n.faults.Now, Check: n.access.again, Refused: n.access.refusedAct, KubernetesAccount: n.cfg.API.KubernetesAccount,
-		Storage: func(ctx context.Context) (all []*api.StorageStatus) {
-			for _, m := range n.net.storageOfMembers(ctx) {
-				all = append(all, m.Storage)
-			}
-			return all
-		},
+		Storage: n.net.storageWithLeader,
 	})
 	plans := (&planner{
 		process: p, store: store, host: host, members: members, net: n.net, pipeline: n.pipeline, acts: n.Acts, access: n.access, clocks: n.clocks,

@@ -37,15 +37,22 @@ func (n *Node) RefillArchive(ctx context.Context, caller nodeapi.Caller, request
 		q.Suspects = append(q.Suspects, f.Range)
 	}
 	var others api.Refilled
-	for _, s := range o.members.configuration().Servers {
-		if id := fsm.NodeID(string(s.ID)); id != n.id && request.Entries == nil {
-			call, cancel := context.WithTimeout(ctx, refillCall)
-			result, err := o.refill(call, id, q)
-			if cancel(); err != nil {
-				result.Problem = err.Error()
-			}
-			if others.Entries += result.Entries; others.Problem == "" && result.Problem != "" {
-				others.Problem = n.net.nameOf(id) + ": " + result.Problem
+	ask := func(id string) {
+		call, cancel := context.WithTimeout(ctx, refillCall)
+		defer cancel()
+		result, err := o.refill(call, id, q)
+		if err != nil {
+			result.Problem = err.Error()
+		}
+		if others.Entries += result.Entries; others.Problem == "" && result.Problem != "" {
+			others.Problem = n.net.nameOf(id) + ": " + result.Problem
+		}
+	}
+	if leader := o.members.Leader(); request.Entries == nil {
+		ask(cmp.Or(leader, n.id))
+		for _, s := range o.members.configuration().Servers {
+			if id := fsm.NodeID(string(s.ID)); id != n.id && id != leader {
+				ask(id)
 			}
 		}
 	}
@@ -55,6 +62,8 @@ func (n *Node) RefillArchive(ctx context.Context, caller nodeapi.Caller, request
 	}
 	if result.Entries += others.Entries; len(result.Faults) > 0 {
 		result.Problem = cmp.Or(result.Problem, others.Problem)
+	} else if disagree, _ := o.othersOnArchive(ctx); disagree && result.Entries == 0 {
+		result.Problem = cmp.Or(others.Problem, "another node still reports a fault, which this one does not find")
 	}
 	if result.Entries > 0 {
 		n.access.did(caller, methodRefill, fmt.Sprintf("%d entries, restore erased: %t", result.Entries, request.RestoreErased))

@@ -150,6 +150,16 @@ func (n *network) storageOfMembers(ctx context.Context) []lastcopy.Member {
 	return all
 }
 
+// storageWithLeader implements acts.Config.Storage.
+func (n *network) storageWithLeader(ctx context.Context) (leader *api.StorageStatus, all []*api.StorageStatus) {
+	for _, m := range n.storageOfMembers(ctx) {
+		if all = append(all, m.Storage); m.ID == n.members.Leader() {
+			leader = m.Storage
+		}
+	}
+	return leader, all
+}
+
 // serverStats is a node's replication progress and clock. Members send it to each other as JSON, so its
 // field names are part of the peer protocol.
 type serverStats struct {

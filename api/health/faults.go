@@ -86,7 +86,7 @@ func faultRemedy(faults []fault) string {
 	if has(func(f fault) bool { return f.erased }) {
 		refill += " --restore-erased"
 		steps = append(steps, "If the erased payloads were redacted before a recovery or on a copy of this cluster, and should stay erased, "+
-			"repeat the redaction (`exonode redact`). Otherwise, put them back (`"+refill+"`).")
+			"repeat the redaction (`exonode redact`). If they had expired, resume expiry (`exonode expiry resume`), and wait for a sweep. Otherwise, put them back (`"+refill+"`).")
 	}
 	if len(faults) == 0 || has(func(f fault) bool { return f.holders == "" }) {
 		steps = append(steps, "If no node has a copy, restore the objects' old versions, or use a backup "+

@@ -54,19 +54,32 @@ func (a *Archiver) forgetErased(p *pack) {
 	})
 }
 
-// leftoverProblem says what to do about a leftover.
-func leftoverProblem(p *pack) error {
-	var first string
-	if n := len(p.erased); n > 0 {
-		var list []string
-		for _, e := range p.erased[:min(n, 20)] {
-			list = append(list, fmt.Sprint(e.Sequence))
-		}
-		if n > len(list) {
-			list = append(list, fmt.Sprintf("and %d more", n-len(list)))
-		}
-		first = "; that history has erased payloads that this one still has, so first repeat the redactions of these entries: " + strings.Join(list, ", ")
+// leftoverProblem says what to do about leftovers. It returns nil if there are none.
+func leftoverProblem(packs []*pack) error {
+	if len(packs) == 0 {
+		return nil
 	}
-	return fmt.Errorf("%s belongs to a history that this cluster has left, so redactions and sweeps don't reach it%s; "+
-		"it may be the only copy of its entries, so export them, and then move it and its .headers somewhere safe", p.Object(segments.Envelope), first)
+	var objects, entries []string
+	for _, p := range packs {
+		objects = append(objects, p.Object(segments.Envelope))
+		for _, e := range p.erased {
+			entries = append(entries, fmt.Sprint(e.Sequence))
+		}
+	}
+	text := objects[0] + " belongs to a history that this cluster has left, so redactions and sweeps don't reach it"
+	if len(objects) > 1 {
+		text += "; the same goes for " + firstOf(objects[1:])
+	}
+	if len(entries) > 0 {
+		text += "; that history has erased payloads that this one still has, so first repeat the redactions of these entries: " + firstOf(entries)
+	}
+	return errors.New(text + "; each may be the only copy of its entries, so export them, and then move it and its .headers somewhere safe")
+}
+
+func firstOf(list []string) string {
+	const most = 20
+	if len(list) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(list[:most], ", "), len(list)-most)
+	}
+	return strings.Join(list, ", ")
 }

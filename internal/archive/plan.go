@@ -108,6 +108,9 @@ func (s *snapshot) plan() (p plan) {
 	case s.due > 0 && s.mayWrite(segments.Range{}):
 		p.transfers = append(p.transfers, action{kind: publish})
 	}
+	if s.owns() && s.foreign == nil {
+		p.problems.add(Unerased, leftoverProblem(slices.DeleteFunc(slices.Clone(s.packs), func(p *pack) bool { return !s.leftover(p) })))
+	}
 	var ours []*pack
 	for _, k := range s.packs {
 		kind := s.correction(k)
@@ -233,10 +236,8 @@ func (s *snapshot) problem(p *pack, next actionKind) (kind ProblemKind, err erro
 	case failure != nil && next != dropVersions:
 		return Unavailable, failure
 	case !s.owns() || s.foreign != nil:
-	case s.leftover(p):
-		return Unerased, leftoverProblem(p)
 	case p.state == headersLost && !s.erased(p):
-		return Unerased, fmt.Errorf("%s can't be rewritten without its lost headers: move it out of the archive", p.Object(segments.Envelope))
+		return Unerased, fmt.Errorf("%s can't be rewritten without its lost headers: move it out of the archive, and record that loss too", p.Object(segments.Envelope))
 	case failure != nil && !errors.Is(failure, errVersionsRemain):
 		return Unerased, failure
 	case (p.state == surplus || p.state == oldVersions) && !recent:

@@ -86,7 +86,7 @@ func (a *Archiver) Refill(ctx context.Context, request Refill) (result Refilled,
 	return result, nil
 }
 
-// beginRefill surveys an archive that this history may change. It claims one that has lost its owner.
+// beginRefill surveys an archive that this history may change. The leader claims one that has lost its owner.
 func (a *Archiver) beginRefill(ctx context.Context, request Refill) (r *round, err error) {
 	r = &round{Archiver: a, entitled: request.Current}
 	a.suspects.add(request.Suspects...)
@@ -104,6 +104,8 @@ func (a *Archiver) beginRefill(ctx context.Context, request Refill) (r *round, e
 			return r, nil
 		case r.listing.Owners > 0 || claimed:
 			return nil, r.otherOwner()
+		case !r.leads: // the leader, which goes first, would have claimed it
+			return nil, fmt.Errorf("%s has no owner as this node sees it: if it is a share, mount it", r.location)
 		}
 		if _, err := r.apply(ctx, action{kind: claim}); err != nil {
 			return nil, err

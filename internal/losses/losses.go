@@ -13,13 +13,18 @@ import (
 )
 
 // Of returns, in order, the ranges that the archive fails to supply and that no node has on its disk. reports has
-// the members' storage, which is nil for those that didn't answer.
-func Of(reports []*api.StorageStatus) (list chain.Losses) {
+// the members' storage, which is nil for those that didn't answer. Only the leader's faults count: another node may
+// merely lack its share.
+func Of(leader *api.StorageStatus, reports []*api.StorageStatus) (list chain.Losses) {
 	var faults []api.ArchiveFault
 	var cuts []uint64
 	for _, r := range reports {
 		if r != nil && r.Usage != nil && r.Usage.Archive != nil {
-			faults = append(faults, r.Usage.Archive.Faults...)
+			for _, f := range r.Usage.Archive.Faults {
+				if r == leader || f.Local {
+					faults = append(faults, f)
+				}
+			}
 		}
 	}
 	for _, f := range faults {
@@ -52,7 +57,7 @@ func Within(list chain.Losses, first, last uint64) (parts chain.Losses, err erro
 	for next := first; next <= last; next = parts[len(parts)-1].Last + 1 {
 		l, ok := list.Of(next, false)
 		if !ok {
-			return nil, fmt.Errorf("entry %d is not lost: no node reports that the archive lacks it, or a node still has it", next)
+			return nil, fmt.Errorf("entry %d is not lost: the leader does not report that the archive lacks it, or a node still has it", next)
 		}
 		parts = append(parts, chain.Loss{First: next, Last: min(l.Last, last), Headers: l.Headers})
 	}
@@ -67,7 +72,7 @@ func Check(list, ranges chain.Losses) error {
 			return err
 		}
 		if i := slices.IndexFunc(parts, func(l chain.Loss) bool { return r.Headers && !l.Headers }); i >= 0 {
-			return fmt.Errorf("the header of entry %d is not lost: the nodes report only its payload", parts[i].First)
+			return fmt.Errorf("the header of entry %d is not lost: the leader reports only its payload", parts[i].First)
 		}
 	}
 	return nil

@@ -14,11 +14,15 @@ func report(faults ...api.ArchiveFault) *api.StorageStatus {
 }
 
 func TestOnlyWhatNoNodeHasIsLost(t *testing.T) {
-	all := losses.Of([]*api.StorageStatus{
-		nil, {},
-		report(api.ArchiveFault{First: 0, Last: 9, Headers: true}, api.ArchiveFault{First: 10, Last: 19}, api.ArchiveFault{First: 20, Last: 39}),
-		report(api.ArchiveFault{First: 25, Last: 29, Local: true}, api.ArchiveFault{First: 50, Last: 50, Erased: true}),
+	leader := report(api.ArchiveFault{First: 0, Last: 9, Headers: true}, api.ArchiveFault{First: 10, Last: 19}, api.ArchiveFault{First: 20, Last: 39},
+		api.ArchiveFault{First: 50, Last: 50, Erased: true})
+	all := losses.Of(leader, []*api.StorageStatus{
+		nil, {}, leader, report(api.ArchiveFault{First: 25, Last: 29, Local: true}, api.ArchiveFault{First: 60, Last: 70}),
 	})
+	whole := &api.StorageStatus{Usage: &api.DiskUsage{Plain: api.Tier{Entries: 99}}} // it has no archive
+	if lost := losses.Of(leader, []*api.StorageStatus{leader, whole}); lost != nil {
+		t.Errorf("%+v is lost, although a node has all entries", lost)
+	}
 	if want := (chain.Losses{{Last: 9, Headers: true}, {First: 10, Last: 24}, {First: 30, Last: 39}, {First: 50, Last: 50}}); !slices.Equal(all, want) {
 		t.Fatalf("%+v, want %+v", all, want)
 	}

@@ -3,6 +3,7 @@ package segments
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,6 +18,14 @@ import (
 // functions must be safe for concurrent use, and must not block. Call Watch before the first read.
 func (f *Files) Watch(losses func() chain.Losses, failed func(seq uint64)) {
 	f.losses, f.failed = losses, failed
+}
+
+type erasedKey struct{}
+
+// AllowErased returns a context with which a Reader returns an entry without its erasable envelope, instead of an error,
+// if the archive has an intact object that lacks it. Another history of the chain may have erased it.
+func AllowErased(ctx context.Context) context.Context {
+	return context.WithValue(ctx, erasedKey{}, true)
 }
 
 // wrongObject returns the error if it says that an object is missing or wrong, and otherwise nil.
@@ -34,6 +43,8 @@ func (r *packReader) excuse(place Place, fault *ArchiveError) error {
 	switch loss, lost := f.losses().Of(place.Sequence, place.Part == Header); {
 	case err != nil || !needed:
 		return err
+	case erasable && errors.Is(fault, ErrLacks) && r.from.ctx != nil && r.from.ctx.Value(erasedKey{}) != nil:
+		return nil
 	case lost && (erasable || r.from.remains && place.Part != Header):
 		return nil
 	case lost:

@@ -57,6 +57,29 @@ func (a *Acts) RecordLoss(ctx context.Context, caller nodeapi.Caller, ranges cha
 	return ack.Sequence, err
 }
 
+// stillLost refuses the approval of a request to record a loss if the data has turned up since it was opened.
+func (a *Acts) stillLost(ctx context.Context, r *gates.Request) error {
+	if r.Workspace != catalog.SystemWorkspace || r.Kind != catalog.KindChainLoss {
+		return nil
+	}
+	record, err := a.chain.Record(ctx, r.Sequence)
+	if err != nil {
+		return err
+	}
+	event, err := chain.DecodeEnvelope(record.Beside)
+	if err != nil {
+		return fmt.Errorf("request %d: %w", r.Sequence, err)
+	}
+	ranges, err := chain.ParseLosses(event.Payload, r.Sequence)
+	if err == nil {
+		err = losses.Check(losses.Of(a.cfg.Storage(ctx)), ranges)
+	}
+	if err != nil {
+		return &api.Error{Code: api.Precondition, Message: err.Error(), Hint: "reject the request if the archive has been refilled; `exonode status` shows its faults"}
+	}
+	return nil
+}
+
 // LostBy implements nodeapi.Losses.
 func (a *Acts) LostBy(r *chain.Record) uint64 {
 	all := a.chain.View().Losses()

@@ -48,6 +48,11 @@ func (a *Acts) Decide(ctx context.Context, caller nodeapi.Caller, d nodeapi.Deci
 			return 0, false, a.refuse(caller, kind, id, err)
 		}
 	}
+	if d.Approve {
+		if err := a.stillLost(ctx, &r); err != nil {
+			return 0, false, a.refuse(caller, kind, id, err)
+		}
+	}
 	// An approval has the payload of a rejection, since approvers can give a reason too.
 	ack, err := a.Seal(ctx, caller, nodeapi.Act{ID: word + "/" + id + "/" + CallID(), Kind: catalog.KindOf(kind), Payload: catalog.GovernanceReject{
 		RequestID: id, Approver: caller.Principal, Branch: d.Branch, Reason: d.Reason,

@@ -61,7 +61,7 @@ type Config struct {
 	// Refused records a refused act, unless err is nil or has an entry of its own.
 	Refused func(caller nodeapi.Caller, kind, subject string, err error)
 	// Storage asks all members for the state of their storage. It is nil for those that don't answer.
-	Storage func(context.Context) []*api.StorageStatus
+	Storage func(context.Context) (leader *api.StorageStatus, all []*api.StorageStatus)
 	// KubernetesAccount is the directory of a service account, with which the leader reads the keys of its issuer.
 	KubernetesAccount string
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -32,7 +33,10 @@ func (c *cluster) evictAll(s secret) {
 
 func (c *cluster) hasPayload(dir string, s secret) bool {
 	file, err := residue.Find(dir, s.payload)
-	return file != "" || err != nil // a file may vanish meanwhile
+	if err != nil { // a file has vanished meanwhile
+		return c.ctx.Err() == nil && c.hasPayload(dir, s)
+	}
+	return file != ""
 }
 
 // archiveProblems waits until a node reports exactly these kinds of problem.
@@ -105,6 +109,8 @@ func TestSoleVoterGoesBack(t *testing.T) {
 	c.copyData("n1", "snapshot")
 	c.start("n1")
 	c.redact("n1", gone.sequence)
+	later := c.submitSecret("later")
+	c.await("the upload", func(context.Context) (bool, error) { return c.hasPayload(c.Archive(), later), nil })
 	c.kill("n1")
 	must(t, os.RemoveAll(c.DataDir("n1")))
 	c.copyData("snapshot", "n1")
@@ -116,9 +122,22 @@ func TestSoleVoterGoesBack(t *testing.T) {
 	c.recovers(0, "--data-dir", c.DataDir("n1"), "--reason", "went back", "--yes")
 	c.start("n1")
 	c.archiveProblems("n1", api.ArchiveOwner)
+	saved := t.TempDir()
+	c.says(0, "export", "--archive", c.Archive(), "--out", filepath.Join(saved, "export"))
+	c.says(0, "verify", "--file", filepath.Join(saved, "export"))
 	c.cli(0, "n1", "cluster", "take-archive", c.Archive(), "--yes")
 	c.contains(c.cli(1, "n1", "cluster", "refill-archive"), fmt.Sprintf("the payload of entry %d: erased by another history", gone.sequence))
-	c.redact("n1", gone.sequence)
+	c.cli(4, "n1", "redact", fmt.Sprint(gone.sequence), "--reason", "again", "--yes", "--wait", "1s")
+	c.archiveProblems("n1", api.ArchiveErasure)
+	for _, name := range regexp.MustCompile(`\w+/segments/[\w-]+`).FindAllString(c.status("n1").Storage.Usage.Archive.Problems[0].Text, -1) {
+		for _, suffix := range []string{".payloads", ".headers"} {
+			must(t, os.Rename(filepath.Join(c.Archive(), name+suffix), filepath.Join(saved, filepath.Base(name)+suffix)))
+		}
+	}
+	if report := c.redact("n1", gone.sequence); !report.Complete {
+		t.Errorf("redact says %+v", report)
+	}
+	c.archiveProblems("n1")
 	c.cli(0, "n1", "backup", "--out", filepath.Join(t.TempDir(), "full.backup"))
 	if c.hasPayload(c.Archive(), gone) {
 		t.Error("the redacted payload is back")

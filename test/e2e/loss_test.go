@@ -150,13 +150,17 @@ func (c *cluster) recordLoss() chain.Losses {
 	c.t.Helper()
 	faults := func(ctx context.Context) (reporting int, lost chain.Losses, err error) {
 		status, err := c.client.ClusterStatus(ctx)
+		var leader *api.StorageStatus
 		var reports []*api.StorageStatus
 		for _, m := range status.Members {
+			if m.Leader {
+				leader = m.Storage
+			}
 			if reports = append(reports, m.Storage); m.Storage == nil || m.Storage.Usage.Archive.Disagreement() != nil {
 				reporting++
 			}
 		}
-		return reporting, losses.Of(reports), err
+		return reporting, losses.Of(leader, reports), err
 	}
 	c.await("the fault", func(ctx context.Context) (bool, error) {
 		reporting, lost, err := faults(ctx)

@@ -96,13 +96,17 @@ func parseRanges(args []string) (list chain.Losses, _ error) {
 // lostRanges returns what the members report as lost, within the ranges that the user has asked for, if any.
 func lostRanges(a *cli.App, members []client.Member, asked chain.Losses) (ranges chain.Losses, _ error) {
 	const hint = "run `exonode status` to see the archive's faults; `exonode cluster refill-archive` uploads what the nodes still have"
+	var leader *api.StorageStatus
 	var reports []*api.StorageStatus
 	for _, m := range members {
+		if m.Leader {
+			leader = m.Storage
+		}
 		if reports = append(reports, m.Storage); m.Storage == nil && m.Suffrage != "none" {
 			a.Note("warning: %s does not answer, and may still have the data", cli.Visible(cmp.Or(m.Name, m.NodeID)))
 		}
 	}
-	all := losses.Of(reports)
+	all := losses.Of(leader, reports)
 	for _, r := range asked {
 		parts, err := losses.Within(all, r.First, r.Last)
 		if err != nil {

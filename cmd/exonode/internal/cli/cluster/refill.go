@@ -149,7 +149,10 @@ func (r *refill) show() error {
 	faults := r.result.Faults
 	err := r.app.Show(r.result, func(p *cli.Page) {
 		p.Printf("Refilled %s.\n", plural.Of(r.result.Entries, "entry"))
-		if len(faults) == 0 {
+		if len(faults) == 0 && r.result.Problem != "" {
+			p.Printf("\n%s\nRun `exonode status`.\n", cli.Visible(r.result.Problem))
+			return
+		} else if len(faults) == 0 {
 			p.Printf("The nodes know of no missing or damaged object. `exonode cluster scrub` checks all of them.\n")
 			return
 		}
@@ -165,7 +168,7 @@ func (r *refill) show() error {
 		}
 		p.Printf("\nIf no copy is left anywhere, record the loss with `exonode cluster record-loss`.\n")
 	})
-	if len(faults) > 0 {
+	if len(faults) > 0 || r.result.Problem != "" {
 		return cmp.Or(err, cli.ErrSilent)
 	}
 	return err
@@ -187,6 +190,8 @@ func (r *refill) advice(f api.ArchiveFault) string {
 		return "erased by another history; repeat its redaction, or pass --restore-erased"
 	case r.backup == nil:
 		return "name a backup with --from, or a node's data directory"
+	case !f.Headers && f.First < r.backup.To && r.backup.To <= f.Last:
+		return fmt.Sprintf("the backup ends before entry %d; if no later one exists, run `exonode cluster record-loss %[1]d-%d`, and then refill again", r.backup.To, f.Last)
 	case f.Last >= r.backup.To || f.First < r.backup.From:
 		return fmt.Sprintf("the backup has only entries %d to %d", r.backup.From, r.backup.To-1)
 	}
