@@ -38,6 +38,15 @@ func TestLoss(t *testing.T) {
 		t.Errorf("a loss without a fault: %v", err)
 	}
 
+	// A request can't be approved once the data is back.
+	c.damageLargest("*.payloads")
+	c.cli(1, "n1", "cluster", "scrub")
+	stale := c.request(c.cli(1, "n1", "cluster", "record-loss", "--reason", "too early", "--yes"))
+	c.damageLargest("*.payloads") // flips the same bit
+	c.cli(0, "n1", "cluster", "refill-archive")
+	c.contains(c.cli(1, "n1", "request", "approve", stale, "--yes"), "is not lost")
+	c.cli(0, "n1", "request", "reject", stale, "--reason", "it is back", "--yes")
+
 	c.damageLargest("*.payloads")
 	lost := c.recordLoss()[0]
 	recorded := fmt.Sprintf("as entry %d records", lost.Entry)

@@ -371,7 +371,8 @@ func (w *world) mendObjects(faults []api.ArchiveFault) {
 // recordLoss runs `exonode cluster record-loss`.
 func (w *world) recordLoss(faults []api.ArchiveFault) {
 	b := w.real
-	ranges := losses.Of([]*api.StorageStatus{{Usage: &api.DiskUsage{Archive: &api.ArchiveStatus{Faults: faults}}}})
+	report := &api.StorageStatus{Usage: &api.DiskUsage{Archive: &api.ArchiveStatus{Faults: faults}}}
+	ranges := losses.Of(report, []*api.StorageStatus{report})
 	if len(ranges) == 0 {
 		return
 	}
