@@ -126,11 +126,7 @@ func (s *Store) ArchivedFuture(ctx context.Context, chainID string, epoch uint64
 	if s.archive == nil {
 		return nil
 	}
-	err := archive.Bucket{Bucket: s.archive.bucket, ChainID: chainID}.Future(ctx, epoch, s.Meta().Head.Size)
-	if errors.As(err, new(*archive.ForeignError)) {
-		return err
-	}
-	return nil
+	return archive.Bucket{Bucket: s.archive.bucket, ChainID: chainID}.Future(ctx, epoch, s.Meta().Head.Size)
 }
 
 // Archiver returns the archiver once Archive runs, and otherwise nil. It is for use within this module.

@@ -140,13 +140,14 @@ func TestRefillEmptiedArchive(t *testing.T) {
 	widen()
 	m.unchanged(func() { m.expect("if it is a share, mount it", 607, true) })
 	m.hasFaults("0-607 headers, 607-1500 headers local")
-	m.leads = false // only its own share may be missing
-	m.unchanged(func() {
-		if _, err := m.archiver.Refill(t.Context(), archive.Refill{Current: func(context.Context) bool { return true }}); err == nil {
-			t.Error("a follower has refilled an archive without an owner")
-		}
-	})
-	m.leads = true
+	for _, m.leads = range []bool{false, true} { // only its own share may be missing
+		request := archive.Refill{Current: func(context.Context) bool { return true }, Elsewhere: func(context.Context) bool { return m.leads }}
+		m.unchanged(func() {
+			if _, err := m.archiver.Refill(t.Context(), request); err == nil {
+				t.Errorf("leads: %t; the node has claimed its bare mount point", m.leads)
+			}
+		})
+	}
 	if result := m.refill(nil, false); result.Entries != 893 || len(result.Faults) != 1 {
 		t.Errorf("the refill from the disk gave %+v", result)
 	}

@@ -93,7 +93,7 @@ func TestOtherHistoryDuringRound(t *testing.T) {
 			return nil
 		}
 		m.bucket.refuse = func(op, name string) error {
-			if planted && (op == "put" || op == "drop") && !strings.HasSuffix(name, ".txt") {
+			if planted && (op == "put" || op == "drop") && !strings.HasSuffix(name, ".contested") {
 				t.Errorf("after %d changes, the leader has missed the checkpoint before %s %s", changes, op, name)
 			}
 			return nil
@@ -128,26 +128,26 @@ func TestErasureIsPublishedFirst(t *testing.T) {
 	}
 }
 
-// TestCloneStartsFirst lets a clone publish before the original has published anything newer. The running original answers
-// with a checkpoint of its own, as soon as it has an entry that the clone lacks.
+// TestCloneStartsFirst lets a clone publish before the original has published anything newer. The running original
+// contests the archive, although the clone has its whole chain.
 func TestCloneStartsFirst(t *testing.T) {
-	for _, idle := range []bool{false, true} {
-		original := newMember(t, nil, nil)
-		original.expect("", 1500, false)
-		clone := newMember(t, original.bucket, nil)
-		clone.commit(clone.b.NextN(5, 41))
-		clone.expect("", 1500, false)
-		if idle {
-			original.expect("history: ", 1500, false)
-			original.hold()
-		} else {
-			original.commit(original.b.NextN(1, 40))
+	original := newMember(t, nil, nil)
+	original.expect("", 1500, false)
+	clone := newMember(t, original.bucket, nil)
+	clone.commit(clone.b.NextN(5, 41))
+	clone.expect("", 1500, false)
+	original.expect("history: ", 1500, false)
+	clone.unchanged(func() {
+		for seq := range uint64(20) {
+			clone.redact(10 + seq)
+			clone.expect("two histories of this epoch have used", 1500, true)
 		}
-		original.expect("history: ", 1500, false)
-		clone.redact(10)
-		clone.expect("history: ", 1500, true)
-		original.readsAll()
-	}
+	})
+	ok(t, clone.ArchivedFuture(t.Context(), "chain", 0))
+	original.readsAll()
+	original.take()
+	original.expect("", 1500, false)
+	clone.unchanged(func() { clone.expect("was handed over", 1500, true) })
 }
 
 // TestTakeArchive lets a clone run far ahead of an original that had published nothing newer.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/exonode/exonode/internal/lastcopy"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/ledger/segments"
@@ -74,9 +75,9 @@ func (r *reader) current(ctx context.Context) bool {
 // othersOnArchive implements ledger.Archiving.Others. A member that doesn't answer has no say.
 func (o *operator) othersOnArchive(ctx context.Context) (disagree bool, faults []segments.Range) {
 	for _, m := range o.net.storageOfMembers(ctx) {
-		if s := m.Storage; m.ID != o.id && s != nil && s.Usage != nil && s.Usage.Archive.Disagreement() != nil {
+		if a := lastcopy.ArchiveOf(m.Storage); m.ID != o.id && a.Disagreement() != nil {
 			disagree = true
-			for _, f := range s.Usage.Archive.Faults {
+			for _, f := range a.Faults {
 				faults = append(faults, segments.Range{From: f.First, To: f.Last + 1})
 			}
 		}

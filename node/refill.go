@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/archive"
+	"github.com/exonode/exonode/internal/lastcopy"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/ledger/segments"
 )
@@ -48,13 +50,19 @@ func (n *Node) RefillArchive(ctx context.Context, caller nodeapi.Caller, request
 			others.Problem = n.net.nameOf(id) + ": " + result.Problem
 		}
 	}
-	if leader := o.members.Leader(); request.Entries == nil {
-		ask(cmp.Or(leader, n.id))
-		for _, s := range o.members.configuration().Servers {
-			if id := fsm.NodeID(string(s.ID)); id != n.id && id != leader {
-				ask(id)
+	if leader := cmp.Or(o.members.Leader(), n.id); request.Entries == nil {
+		followers := func() {
+			for _, s := range o.members.configuration().Servers {
+				if id := fsm.NodeID(string(s.ID)); id != leader {
+					ask(id)
+				}
 			}
 		}
+		// The leader claims an empty archive only if the followers have just found it empty too. They need that claim.
+		followers()
+		others.Problem = ""
+		ask(leader)
+		followers()
 	}
 	result, err := o.refillWith(ctx, q, request)
 	if err != nil {
@@ -83,6 +91,9 @@ func (o *operator) refillWith(ctx context.Context, q refillRequest, copies api.R
 		return api.Refilled{}, errors.New("this node uses no archive")
 	}
 	request := archive.Refill{Current: o.reader.current, Suspects: q.Suspects, Erased: q.RestoreErased}
+	request.Elsewhere = func(ctx context.Context) bool {
+		return slices.ContainsFunc(o.net.storageOfMembers(ctx), func(m lastcopy.Member) bool { return m.ID != o.id && lastcopy.ArchiveOf(m.Storage).Bytes > 0 })
+	}
 	if copies.Entries != nil {
 		var stop func()
 		request.Supplied = segments.Range{From: copies.First, To: copies.Last + 1}

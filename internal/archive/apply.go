@@ -41,6 +41,9 @@ func (r *round) apply(ctx context.Context, a action) (counts bool, err error) {
 		r.behind = true
 		r.ForgetListing()
 		return false, r.write(ctx, func() error { return r.Bucket.Claim(ctx, r.listing, r.epoch) })
+	case contest:
+		r.ForgetListing()
+		return false, r.Bucket.contest(ctx, r.listing)
 	case upload:
 		r.behind = true
 		return false, r.upload(ctx, a.segment.Range)
@@ -216,6 +219,6 @@ func (r *round) stillAgrees(ctx context.Context, packs []*pack) (bool, error) {
 			}
 		}
 	}
-	err := r.confirm(ctx, false)
+	err := r.confirm(ctx)
 	return err == nil, err
 }

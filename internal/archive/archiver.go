@@ -91,8 +91,8 @@ type Archiver struct {
 	// current period of publishEvery began.
 	published, periodSize uint64
 	periodBegan           time.Time
-	// incumbent is set if this process has seen its history alone in the archive, and no other has taken it since.
-	incumbent bool
+	// agreed is the number of the last claim under which this process has seen its history alone in the archive.
+	agreed uint64
 	// heard has the faults that the other nodes reported at the time asked.
 	heard []segments.Range
 	asked time.Time

@@ -24,6 +24,7 @@ import (
 //	CHAIN/segments/FIRST-LAST-HASH.payloads   beginning of the hash of entry LAST
 //	CHAIN/checkpoints/SIZE-HASH.txt           a final checkpoint; HASH is that of the object
 //	CHAIN/owners/NUMBER-EPOCH                 the epoch with the highest number may write; see checkpoints.go
+//	CHAIN/owners/NUMBER-EPOCH.contested       two histories of that epoch have used the archive, so neither may write
 //
 // Because of the hashes, two histories of one chain never use the same name for different entries.
 type Bucket struct {
@@ -54,6 +55,8 @@ type Listing struct {
 	Checkpoints []Published
 	// Owner is the epoch that may write. Owners is the number of its claim, or 0 if there is none.
 	Owner, Owners uint64
+	// Contested is set if that claim is.
+	Contested bool
 	// Bytes is the size of the packs.
 	Bytes int64
 }
@@ -114,7 +117,7 @@ func (b Bucket) read(ctx context.Context, after string, whole bool) (*Listing, e
 			}
 		case folder == "owners" && number > 0 && number >= l.Owners:
 			if epoch, err := strconv.ParseUint(base[dash+1:], 10, 64); err == nil {
-				l.Owner, l.Owners = epoch, number
+				l.Owner, l.Owners, l.Contested = epoch, number, "."+suffix == contestedSuffix // it sorts after its claim
 			}
 		}
 	}

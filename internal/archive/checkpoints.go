@@ -19,8 +19,8 @@ import (
 // Two histories of a chain can have the same epoch: a cluster and a clone of its disks, or a cluster that went back to a
 // snapshot. So the owner's epoch doesn't prove that the archive is this cluster's. The published checkpoints do.
 //
-// A leader reads them before each change, and begins to publish only if all of its epoch are in its chain. So another
-// history's first checkpoint is among the newest ones. Signatures aren't checked: a cluster that went back may not know the
+// A leader reads them before each change, and publishes only if all of its epoch are in its chain. So a checkpoint of
+// another history is always among the newest ones. Signatures aren't checked: a cluster that went back may not know the
 // key, and anyone who could plant a checkpoint could also delete the archive.
 
 const (
@@ -28,6 +28,8 @@ const (
 	judged = 16
 	// maxClaim limits the size of an owner's object. It has room for a million retired checkpoints.
 	maxClaim = 64 << 20
+	// Older builds take an object with this suffix for the claim itself.
+	contestedSuffix = ".contested"
 )
 
 // Published identifies a checkpoint in the archive.
@@ -53,17 +55,20 @@ type Chain struct {
 // ForeignError means that the archive has a checkpoint of a chain's own epoch that isn't in that chain.
 type ForeignError struct {
 	Location, Object string
-	// Size is that of the checkpoint, and Have that of the chain.
+	// Size is that of the checkpoint, and Have that of the chain. Size is 0 if only the other history has seen both.
 	Size, Have uint64
-	// Taken is set if the archive was handed over to the other history.
-	Taken bool
+	// taken is set if the archive was handed over to the other history.
+	taken bool
 }
 
 // Error implements error.
 func (e *ForeignError) Error() string {
-	if e.Taken {
+	switch {
+	case e.taken:
 		return fmt.Sprintf("%s was handed over to another history of this epoch (%s)", e.Location, e.Object)
-	} else if e.Size > e.Have {
+	case e.Size == 0:
+		return fmt.Sprintf("two histories of this epoch have used %s (%s)", e.Location, e.Object)
+	case e.Size > e.Have:
 		return fmt.Sprintf("%s has a checkpoint of this epoch with %d entries, more than this chain has (%s)", e.Location, e.Size, e.Object)
 	}
 	return fmt.Sprintf("%s has a checkpoint of this epoch whose %d entries are not those of this chain (%s)", e.Location, e.Size, e.Object)
@@ -164,6 +169,8 @@ func (j *Judge) Compare(ctx context.Context, b Bucket, l *Listing, c Chain) (pub
 	}
 	if foreign != nil {
 		return 0, foreign
+	} else if l.Contested {
+		return 0, &ForeignError{Location: b.String(), Object: j.claim + contestedSuffix}
 	}
 	return max(published, j.taken.size), cmp.Or(failure, ctx.Err())
 }
@@ -245,18 +252,27 @@ func (b Bucket) Take(ctx context.Context, l *Listing, epoch, size uint64, root c
 	return b.putClaim(ctx, l, epoch, text.String())
 }
 
+// contest stops all histories from changing the archive, until one of them takes it.
+func (b Bucket) contest(ctx context.Context, l *Listing) error {
+	const text = "Two histories of this epoch have used this archive. Neither may change it before `exonode cluster take-archive`.\n"
+	return b.Put(ctx, b.claimName(l.Owners, l.Owner)+contestedSuffix, strings.NewReader(text), int64(len(text)), time.Time{})
+}
+
 func (b Bucket) putClaim(ctx context.Context, l *Listing, epoch uint64, details string) error {
 	text := fmt.Sprintf("Epoch %d of chain %s may change this archive.\n%s", epoch, b.ChainID, details)
 	return b.Put(ctx, b.claimName(l.Owners+1, epoch), strings.NewReader(text), int64(len(text)), time.Time{})
 }
 
-// Future returns a *ForeignError if the archive has a tree of an epoch with more than size entries. Unlike
-// Judge.Compare, it lists little and needs no entries.
+// Future returns a *ForeignError if the archive has a tree of an epoch with more than size entries, and otherwise nil, even
+// if the archive can't be read. Unlike Judge.Compare, it lists little and needs no entries.
 func (b Bucket) Future(ctx context.Context, epoch, size uint64) error {
 	l, err := b.read(ctx, b.checkpointName(Published{Size: size}), false)
 	if err == nil {
 		unknown := func(context.Context, uint64) (chain.Hash, error) { return chain.Hash{}, nil }
 		_, err = new(Judge).Compare(ctx, b, l, Chain{epoch, size, unknown})
 	}
-	return err
+	if foreign, ok := errors.AsType[*ForeignError](err); ok && foreign.Size > size {
+		return foreign
+	}
+	return nil
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Every change to the bucket first checks that this history still owns the archive.
+// Every change to the bucket, except a contest, first checks that this history still owns the archive.
 
 // publishEvery is the longest time for which a leader publishes no checkpoint although its chain has grown. A clone
 // that starts sooner after it was made may find nothing that it lacks.
@@ -30,25 +30,23 @@ func (a *Archiver) judge(ctx context.Context, l *Listing) (foreign *ForeignError
 	}
 	published, err := a.checkpoints.Compare(ctx, a.Bucket, l, Chain{a.Epoch(), head, a.Store.Root})
 	if foreign, ok := errors.AsType[*ForeignError](err); ok {
-		a.incumbent = a.incumbent && !foreign.Taken
 		return foreign, nil
 	} else if err == nil {
-		a.published, a.incumbent = published, published > 0
+		if a.published = published; published > 0 {
+			a.agreed = l.Owners
+		}
 	}
 	return nil, err
 }
 
 // confirm returns errOvertaken unless the archive's owner is still the same, and no other history uses it.
-//
-// An incumbent may publish beside another history. A clone that starts before the original has published anything newer
-// would otherwise silence the original, and never learn of it.
-func (r *round) confirm(ctx context.Context, publishing bool) error {
+func (r *round) confirm(ctx context.Context) error {
 	l, err := r.Bucket.read(ctx, r.checkpoints.after, false)
 	if err != nil {
 		return err
 	}
 	foreign, err := r.judge(ctx, l)
-	if err == nil && (foreign != nil && !(publishing && r.incumbent) || l.Owners != r.listing.Owners || l.Owner != r.listing.Owner) {
+	if err == nil && (foreign != nil || l.Owners != r.listing.Owners || l.Owner != r.listing.Owner) {
 		return errOvertaken
 	}
 	return err
@@ -59,7 +57,7 @@ func (r *round) write(ctx context.Context, change func() error) error {
 	if !r.entitled(ctx) {
 		return errNotLeading
 	}
-	if err := r.confirm(ctx, false); err != nil {
+	if err := r.confirm(ctx); err != nil {
 		return err
 	}
 	return change()
@@ -76,7 +74,7 @@ func (r *round) erase(ctx context.Context, change func() error) error {
 
 // toPublish returns how many entries the published checkpoints should cover.
 func (a *Archiver) toPublish(s *snapshot) uint64 {
-	if time.Since(a.periodBegan) >= publishEvery || s.foreign != nil && !problems(a.Status().Problems).has(OtherHistory) {
+	if time.Since(a.periodBegan) >= publishEvery {
 		a.periodBegan, a.periodSize = time.Now(), s.head
 	}
 	return max(a.Store.Marked(), a.ledFrom, a.periodSize, s.compressed())
@@ -97,15 +95,11 @@ func (r *round) publish(ctx context.Context, entries uint64) error {
 		return nil
 	}
 	r.relist = time.Time{} // a listing that is used again would lack it
-	if !r.entitled(ctx) {
-		return errNotLeading
-	}
-	err := r.confirm(ctx, true)
-	if err == nil {
-		err = r.Bucket.PutCheckpoint(ctx, size, note, r.lockUntil())
-	}
-	if err == nil {
-		r.published = size
-	}
-	return err
+	return r.write(ctx, func() error {
+		err := r.Bucket.PutCheckpoint(ctx, size, note, r.lockUntil())
+		if err == nil {
+			r.published = size
+		}
+		return err
+	})
 }

@@ -28,6 +28,8 @@ type snapshot struct {
 	// foreign is set if the archive has a checkpoint that the chain lacks. unjudged says why that isn't known.
 	foreign  *ForeignError
 	unjudged error
+	// incumbent is set if this process was there before that checkpoint.
+	incumbent bool
 	// disputed is set if another node has reported that the archive disagrees with the chain.
 	disputed bool
 	// due is the number of entries that the next published checkpoint must cover, or 0 if none is needed.
@@ -66,6 +68,7 @@ const (
 	replace                 // upload a pack's objects again
 	dropVersions            // make sure that its payloads have no old versions, which only the leader deletes
 	claim                   // become the owner of an archive that has none
+	contest                 // tell all histories that more than one uses the archive
 	upload                  // add a pack for some entries
 	publish                 // upload the final checkpoint
 	evict                   // remove a local segment
@@ -95,8 +98,10 @@ func (s *snapshot) plan() (p plan) {
 	p.clean = true
 	switch l := s.listing; {
 	case s.foreign != nil && s.leads:
-		if p.problems.add(OtherHistory, s.foreign); s.due > 0 && s.owns() {
-			p.transfers = append(p.transfers, action{kind: publish})
+		// A clone that starts before the original has published anything newer would never learn of the original. But a
+		// stale clone, which finds the other history at its start, must not disturb that one.
+		if p.problems.add(OtherHistory, s.foreign); s.incumbent && s.owns() && !l.Contested {
+			p.transfers = append(p.transfers, action{kind: contest})
 		}
 	case l.Owners > 0 && !s.owns() && s.head > 0:
 		p.clean = len(l.Packs) == 0

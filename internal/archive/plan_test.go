@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/ledger/segments"
 )
 
-var kindNames = [actionKinds]string{"", "verify", "inspect", "replace", "dropVersions", "claim", "upload", "publish", "evict"}
+var kindNames = [actionKinds]string{"", "verify", "inspect", "replace", "dropVersions", "claim", "contest", "upload", "publish", "evict"}
 
 // onePack returns a snapshot with a compressed segment beyond the window, whose pack has a state. The pack was checked just
 // now, and has had that state for an hour.
@@ -110,8 +110,8 @@ func TestPlan(t *testing.T) {
 		{"a new leftover", foreign, func(_ *snapshot, p *pack) { p.tags = "" }, "inspect problem:erasure", "problem:erasure"},
 		{"emptied", wrong, func(s *snapshot, _ *pack) { s.listing = &Listing{} }, "problem:object", "problem:object"},
 		{"lost, except on this disk", verified, func(_ *snapshot, p *pack) { p.lost = true }, "clean", "clean"},
-		{"another history", verified, func(s *snapshot, _ *pack) { s.foreign = &ForeignError{} }, "clean problem:history", "clean"},
-		{"another history, and a checkpoint is due", verified, func(s *snapshot, _ *pack) { s.foreign, s.due = &ForeignError{}, 100 }, "publish clean problem:history", "clean"},
+		{"another history", verified, func(s *snapshot, _ *pack) { s.foreign, s.due = &ForeignError{}, 100 }, "clean problem:history", "clean"},
+		{"another history that came later", verified, func(s *snapshot, _ *pack) { s.foreign, s.incumbent = &ForeignError{}, true }, "contest clean problem:history", "clean"},
 		{"another history, and a surplus", surplus, func(s *snapshot, _ *pack) { s.foreign = &ForeignError{} }, "problem:history", ""},
 		{"another history, and a wrong pack", wrong, func(s *snapshot, _ *pack) { s.foreign = &ForeignError{} }, "problem:history problem:object", "problem:object"},
 		{"another history's pack", foreign, func(s *snapshot, _ *pack) { s.foreign = &ForeignError{} }, "problem:history", ""},

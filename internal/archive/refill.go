@@ -18,6 +18,8 @@ const refillFor = 10 * time.Second
 type Refill struct {
 	// Current reports whether this node has applied everything that was committed before the call.
 	Current func(context.Context) bool
+	// Elsewhere reports whether another node finds packs in the archive. It may be nil.
+	Elsewhere func(context.Context) bool
 	// Suspects has the entries in which other nodes have found faults.
 	Suspects []segments.Range
 	// Erased allows putting back payloads that an intact object lacks, and that another history may have erased.
@@ -104,7 +106,7 @@ func (a *Archiver) beginRefill(ctx context.Context, request Refill) (r *round, e
 			return r, nil
 		case r.listing.Owners > 0 || claimed:
 			return nil, r.otherOwner()
-		case !r.leads: // the leader, which goes first, would have claimed it
+		case !r.leads || r.emptied() && request.Elsewhere != nil && request.Elsewhere(ctx):
 			return nil, fmt.Errorf("%s has no owner as this node sees it: if it is a share, mount it", r.location)
 		}
 		if _, err := r.apply(ctx, action{kind: claim}); err != nil {

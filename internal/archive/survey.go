@@ -42,7 +42,7 @@ func (a *Archiver) survey(ctx context.Context) (s *snapshot, err error) {
 		s.leads = a.Leads(ctx)
 		s.foreign, s.unjudged = a.judge(ctx, s.listing)
 	}
-	s.now, s.epoch, s.damaged = time.Now(), a.Epoch(), a.Store.Damaged()
+	s.now, s.epoch, s.damaged, s.incumbent = time.Now(), a.Epoch(), a.Store.Damaged(), a.agreed == s.listing.Owners
 	if s.packs, err = a.knownPacks(s.listing); err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (a *Archiver) survey(ctx context.Context) (s *snapshot, err error) {
 		a.forgetErased(p)
 	}
 	s.local, err = a.localSegments(s.size)
-	if due := a.toPublish(s); due > a.published && (s.foreign == nil || a.incumbent) {
+	if due := a.toPublish(s); due > a.published {
 		s.due = due
 	}
 	return s, err

@@ -38,6 +38,14 @@ func AtRisk(members []Member, id string) bool {
 	})
 }
 
+// ArchiveOf returns what a node reports about its archive, which is empty if there is none. s may be nil.
+func ArchiveOf(s *api.StorageStatus) *api.ArchiveStatus {
+	if s == nil || s.Usage == nil || s.Usage.Archive == nil {
+		return new(api.ArchiveStatus)
+	}
+	return s.Usage.Archive
+}
+
 // HasFirst reports whether a node is known to have the chain's first count entries on its own disk. s may be nil.
 func HasFirst(s *api.StorageStatus, count uint64) bool {
 	if s == nil || s.Usage == nil || s.Unrepaired > 0 || s.Forked != "" {

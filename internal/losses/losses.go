@@ -14,16 +14,18 @@ import (
 
 // Of returns, in order, the ranges that the archive fails to supply and that no node has on its disk. reports has
 // the members' storage, which is nil for those that didn't answer. Only the leader's faults count: another node may
-// merely lack its share.
+// merely lack its share. So may the leader, and nothing is lost while a node without problems finds more in the archive.
 func Of(leader *api.StorageStatus, reports []*api.StorageStatus) (list chain.Losses) {
 	var faults []api.ArchiveFault
 	var cuts []uint64
 	for _, r := range reports {
-		if r != nil && r.Usage != nil && r.Usage.Archive != nil {
-			for _, f := range r.Usage.Archive.Faults {
-				if r == leader || f.Local {
-					faults = append(faults, f)
-				}
+		a := lastcopy.ArchiveOf(r)
+		if a.Bytes > lastcopy.ArchiveOf(leader).Bytes && len(a.Problems) == 0 {
+			return nil
+		}
+		for _, f := range a.Faults {
+			if r == leader || f.Local {
+				faults = append(faults, f)
 			}
 		}
 	}
@@ -57,7 +59,7 @@ func Within(list chain.Losses, first, last uint64) (parts chain.Losses, err erro
 	for next := first; next <= last; next = parts[len(parts)-1].Last + 1 {
 		l, ok := list.Of(next, false)
 		if !ok {
-			return nil, fmt.Errorf("entry %d is not lost: the leader does not report that the archive lacks it, or a node still has it", next)
+			return nil, fmt.Errorf("entry %d is not lost: the leader does not report that the archive lacks it, or another node still finds it", next)
 		}
 		parts = append(parts, chain.Loss{First: next, Last: min(l.Last, last), Headers: l.Headers})
 	}

@@ -23,6 +23,11 @@ func TestOnlyWhatNoNodeHasIsLost(t *testing.T) {
 	if lost := losses.Of(leader, []*api.StorageStatus{leader, whole}); lost != nil {
 		t.Errorf("%+v is lost, although a node has all entries", lost)
 	}
+	mounted := report()
+	mounted.Usage.Archive.Bytes = 5000
+	if lost := losses.Of(leader, []*api.StorageStatus{leader, mounted}); lost != nil {
+		t.Errorf("%+v is lost, although only the leader lacks the objects", lost)
+	}
 	if want := (chain.Losses{{Last: 9, Headers: true}, {First: 10, Last: 24}, {First: 30, Last: 39}, {First: 50, Last: 50}}); !slices.Equal(all, want) {
 		t.Fatalf("%+v, want %+v", all, want)
 	}
