@@ -192,7 +192,7 @@ func TestRedactionInLeftover(t *testing.T) {
 	m := newMember(t, lost.bucket, nil)
 	m.epoch = 1
 	m.take()
-	m.expect("repeat the redactions of these entries: 2000;", 1500, true)
+	m.expect("should stand, of these entries: 2000;", 1500, true)
 	m.commit(m.b.NextN(5, 41))
 	m.closeSegment()
 	packs := len(m.bucket.names(".payloads"))

@@ -71,7 +71,7 @@ func leftoverProblem(packs []*pack) error {
 		text += "; the same goes for " + firstOf(objects[1:])
 	}
 	if len(entries) > 0 {
-		text += "; that history has erased payloads that this one still has, so first repeat the redactions of these entries: " + firstOf(entries)
+		text += "; that history has erased payloads that this one still has, so first repeat those redactions that should stand, of these entries: " + firstOf(entries)
 	}
 	return errors.New(text + "; each may be the only copy of its entries, so export them, and then move it and its .headers somewhere safe")
 }
