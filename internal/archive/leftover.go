@@ -73,7 +73,8 @@ func leftoverProblem(packs []*pack) error {
 	if len(entries) > 0 {
 		text += "; that history has erased payloads that this one still has, so first repeat those redactions that should stand, of these entries: " + firstOf(entries)
 	}
-	return errors.New(text + "; each may be the only copy of its entries, so export them, and then move it and its .headers somewhere safe")
+	return errors.New(text + "; each may be the only copy of its entries, so export them " +
+		"(`exonode export --archive LOCATION --object NAME --out FILE`), and then move it and its .headers somewhere safe")
 }
 
 func firstOf(list []string) string {

@@ -320,6 +320,7 @@ func TestMadeUp(t *testing.T) {
 			m.system("chain.loss", payload)
 		}
 	}
+	loss := func(payload string) func(m *made) { return func(m *made) { m.system("chain.loss", payload) } }
 	tests := map[string]struct {
 		make func(m *made)
 		bad  bool
@@ -349,9 +350,9 @@ func TestMadeUp(t *testing.T) {
 		"envelope of system missing":      {func(m *made) { m.system("test.event", "x").Envelope = nil }, true},
 		"envelope lost":                   {lost(`{"ranges":[{"first":1,"last":3,"headers":false}],"reason":""}`), false},
 		"envelope missing before a loss":  {lost(`{"ranges":[{"first":1,"last":2,"headers":true}]}`), true},
-		"a loss of later entries":         {lost(`{"ranges":[{"first":3,"last":4,"headers":false}]}`), true},
-		"a loss with a second meaning":    {lost(`{"ranges":[{"first":1,"last":1,"headers":false}],"ranges":[{"first":3,"last":3,"headers":false}]}`), true},
-		"a loss out of order":             {lost(`{"ranges":[{"first":3,"last":3,"headers":false},{"first":1,"last":1,"headers":false}]}`), true},
+		"a loss of later entries":         {loss(`{"ranges":[{"first":2,"last":3,"headers":false}]}`), true},
+		"a loss with a second meaning":    {loss(`{"ranges":[{"first":1,"last":1,"headers":false}],"ranges":[{"first":2,"last":2,"headers":false}]}`), true},
+		"a loss out of order":             {loss(`{"ranges":[{"first":2,"last":2,"headers":false},{"first":1,"last":1,"headers":false}]}`), true},
 		"a loss outside system": {func(m *made) {
 			m.add("x", nil).Envelope = nil
 			m.add(`{"ranges":[{"first":3,"last":3,"headers":false}]}`, func(h *chain.Header) { h.Kind = "chain.loss" })

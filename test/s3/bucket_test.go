@@ -222,8 +222,8 @@ func TestVersionsAndLocks(t *testing.T) {
 	name := s.NewBucket(s3.Locked)
 	page, err := os.ReadFile("../../docs/BUCKETS.md")
 	must(t, err)
-	documented := strings.Join(regexp.MustCompile(`s3:[A-Z]\w+`).FindAllString(string(page), -1), `","`)
-	s.Restrict(t, `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["`+documented+`"],"Resource":"arn:aws:s3:::*"}]}`)
+	documented := strings.Join(regexp.MustCompile(`"s3:[A-Z]\w+"`).FindAllString(string(page), -1), ",") // in its policies
+	s.Restrict(t, `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":[`+documented+`],"Resource":"arn:aws:s3:::*"}]}`)
 	b, until := open(t, "s3://"+name), time.Now().Add(time.Hour)
 	must(t, put(b, "x", "first"))
 	must(t, b.Put(ctx, "x", strings.NewReader("locked"), -1, until))
