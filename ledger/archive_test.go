@@ -396,6 +396,12 @@ func TestCatchUpFromArchive(t *testing.T) {
 		}
 	}
 	m.expect("", 1000, false)
+	ok(t, m.files.Reopen())
+	m.bucket.hook = func(string) error { m.Staged(); return nil } // it needs the writer's lock
+	if header, err := m.StagedHeader(30); err != nil || string(header) != string(m.want[30].Header) {
+		t.Errorf("an evicted staged header is %x, %v", header, err)
+	}
+	m.bucket.hook = nil
 	// A start needs no archive, although staged entries are only there.
 	down := m.bucket.clone()
 	down.hook = func(string) error { return errors.New("connection refused") }

@@ -39,8 +39,17 @@ func (s *Store) StagedHeader(seq uint64) ([]byte, error) {
 	}
 	defer s.leave()
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	header, err := s.at(s.stagedView()).header(seq)
+	reader := s.at(s.stagedView())
+	local := reader
+	local.reach = ReachDisk
+	header, err := local.header(seq)
+	if IsEntryDamage(err) && !IsArchiveFailure(err) {
+		header, err = reader.header(seq)
+	}
+	s.mu.Unlock()
+	if IsArchiveFailure(err) { // writes must not wait for the download, and no write changes an archived header
+		header, err = reader.header(seq)
+	}
 	return header, s.failRead(err)
 }
 
