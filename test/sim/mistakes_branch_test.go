@@ -127,7 +127,7 @@ func (w *world) configure(b *branch, l *life, cfg *node.Config) {
 	cfg.Platform.Ledger = func(o *ledger.Options) {
 		usual(o)
 		o.FS = watchedDisk{o.FS, w, b, l}
-		o.OpenBucket = func(string) (bucket.Bucket, error) { return memoryBucket{w, b, l}, nil }
+		o.OpenBucket = func(string) (bucket.Bucket, error) { return memoryBucket{w: w, b: b, l: l}, nil }
 	}
 }
 

@@ -49,14 +49,19 @@ type memoryBucket struct {
 	// b and l are nil for the operator.
 	b *branch
 	l *life
+	// instant is set in the copy that serves a read.
+	instant bool
 }
 
-// answerTime is how long an answer of the archive travels.
+// answerTime is how long an answer of the archive travels, except to a read. A node may read an entry while it holds a
+// mutex, and the bubble's time stands still while another goroutine waits for that.
 const answerTime = 2 * time.Millisecond
 
 // request runs do, unless the client has crashed or the archive is down for it.
 func (m memoryBucket) request(ctx context.Context, do func() error) error {
-	defer time.Sleep(answerTime)
+	if !m.instant {
+		defer time.Sleep(answerTime)
+	}
 	m.w.mu.Lock()
 	defer m.w.mu.Unlock()
 	if m.l != nil && (!m.l.alive() || time.Now().Before(m.b.outageEnds)) {
@@ -106,6 +111,7 @@ func (m memoryBucket) Put(ctx context.Context, name string, r io.Reader, _ int64
 }
 
 func (m memoryBucket) Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+	m.instant = true
 	var content []byte
 	err := m.requestOf(ctx, name, func(o *object) {
 		if content = o.content[min(offset, int64(len(o.content))):]; length >= 0 {
@@ -121,6 +127,7 @@ func (m memoryBucket) Get(ctx context.Context, name string, offset, length int64
 }
 
 func (m memoryBucket) Stat(ctx context.Context, name string) (found bucket.Object, err error) {
+	m.instant = true
 	err = m.requestOf(ctx, name, func(o *object) { found = o.describe() })
 	return found, err
 }
