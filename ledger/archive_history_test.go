@@ -128,6 +128,20 @@ func TestErasureIsPublishedFirst(t *testing.T) {
 	}
 }
 
+// TestErasureWithoutCheckpoints stands for a voter that can never verify its chain again.
+func TestErasureWithoutCheckpoints(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMember(t, nil, nil)
+		m.expect("", 1500, false)
+		m.archiver.Finalize = func(context.Context, uint64) error { return errors.New("entries are lost") }
+		m.redact(10)
+		m.expect("wait for a final checkpoint", 1500, true)
+		<-time.After(time.Minute)
+		m.expect("", 1500, false)
+		m.hasRightObjects()
+	})
+}
+
 // TestCloneStartsFirst lets a clone publish before the original has published anything newer. The running original
 // contests the archive, although the clone has its whole chain.
 func TestCloneStartsFirst(t *testing.T) {

@@ -91,6 +91,8 @@ type Archiver struct {
 	// current period of publishEvery began.
 	published, periodSize uint64
 	periodBegan           time.Time
+	// stalled is since when Finalize has failed, or zero.
+	stalled time.Time
 	// agreed is the number of the last claim under which this process has seen its history alone in the archive.
 	agreed uint64
 	// heard has the faults that the other nodes reported at the time asked.

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,9 +65,11 @@ func (r *round) write(ctx context.Context, change func() error) error {
 }
 
 // erase is like write, for a change that may remove payloads. It first publishes a checkpoint with the entries that
-// caused it. So if two histories erase at the same time, at least one of them sees the other.
+// caused it. So if two histories erase at the same time, at least one of them sees the other. But a cluster that makes
+// nothing final for a minute may never do so again, and must still be able to erase.
 func (r *round) erase(ctx context.Context, change func() error) error {
-	if err := r.publish(ctx, max(r.Store.Marked(), r.ledFrom)); err != nil {
+	err := r.publish(ctx, max(r.Store.Marked(), r.ledFrom))
+	if err != nil && (!errors.Is(err, errNotFinal) || time.Since(r.stalled) < leaderDelay) {
 		return err
 	}
 	return r.write(ctx, change)
@@ -87,8 +90,10 @@ func (r *round) publish(ctx context.Context, entries uint64) error {
 	}
 	if r.Finalize != nil {
 		if err := r.Finalize(ctx, entries); err != nil {
+			r.stalled = cmp.Or(r.stalled, time.Now())
 			return fmt.Errorf("%w: %v", errNotFinal, err)
 		}
+		r.stalled = time.Time{}
 	}
 	size, note := r.Checkpoint()
 	if size < entries {
