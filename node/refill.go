@@ -68,6 +68,9 @@ func (n *Node) RefillArchive(ctx context.Context, caller nodeapi.Caller, request
 	if err != nil {
 		return result, &api.Error{Code: api.Precondition, Message: "refill the archive: " + err.Error(), Hint: "run `exonode status`"}
 	}
+	if leader := o.members.Leader(); request.Entries != nil && leader != "" && leader != n.id {
+		ask(leader) // a loss is recorded by the leader's report, which must not have the faults that are mended now
+	}
 	if result.Entries += others.Entries; len(result.Faults) > 0 {
 		result.Problem = cmp.Or(result.Problem, others.Problem)
 	} else if disagree, _ := o.othersOnArchive(ctx); disagree && result.Entries == 0 {
