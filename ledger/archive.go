@@ -28,8 +28,8 @@ type Archiving struct {
 	Leads func(context.Context) bool
 	// Checkpoint returns the newest final checkpoint, or nil.
 	Checkpoint func() (size uint64, note []byte)
-	// Finalize waits a short while for a final checkpoint that covers some entries. If it is set, the archive loses no
-	// payload before a checkpoint with the cause is published there.
+	// Finalize waits a short while for a final checkpoint that covers some entries. If it is set, the leader publishes
+	// a redaction or sweep before it erases payloads from the archive, unless Finalize has failed for a minute.
 	Finalize func(ctx context.Context, size uint64) error
 	// Others asks the other nodes whether the archive disagrees with the chain, and about which entries.
 	Others func(context.Context) (disagree bool, faults []segments.Range)

@@ -152,7 +152,7 @@ func (j *Judge) Compare(ctx context.Context, b Bucket, l *Listing, c Chain) (pub
 		if t.settled && t.epoch == c.Epoch {
 			published = max(published, t.size)
 		}
-		// What an earlier epoch has published beyond this chain must not crowd out the checkpoints of this one.
+		// An earlier epoch's larger checkpoints don't count, or they could hide those of this epoch.
 		if t.epoch == c.Epoch || p.Size <= c.Size {
 			if counted++; counted == judged {
 				after = p
