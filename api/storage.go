@@ -41,6 +41,8 @@ type StorageStatus struct {
 	Rejoining bool `json:"rejoining,omitempty"`
 	// Forked says how the node's chain differs from a final checkpoint, or is "".
 	Forked string `json:"forked,omitempty"`
+	// Copies are the hosts that the node has recently found to use another's identity.
+	Copies []Copy `json:"copies,omitempty"`
 
 	// DiskFree and DiskSize describe the file system of the data directory. DiskSize is 0 if it is unknown.
 	DiskFree uint64 `json:"disk_free_bytes"`
@@ -50,6 +52,16 @@ type StorageStatus struct {
 	DiskFullSeconds int64 `json:"disk_full_seconds,omitempty"`
 	// Usage says what takes the space. It is nil from older builds.
 	Usage *DiskUsage `json:"usage,omitempty"`
+}
+
+// Copy describes two processes that have answered with one node's identity.
+type Copy struct {
+	NodeID string `json:"node_id"`
+	// SeatAddress is the peer address of the process that counts as the node, and Address that of the other.
+	SeatAddress string `json:"seat_address"`
+	Address     string `json:"address"`
+	// Stopped is set if the other was told to stop. It isn't if no peer could decide between them.
+	Stopped bool `json:"stopped"`
 }
 
 // ScrubbedSince reports whether the node has completed a scrub that began no earlier than t.
@@ -75,6 +87,9 @@ func StorageToProto(s *StorageStatus) *exonodev1.StorageStatus {
 		Rejoining: s.Rejoining, Forked: strings.ToValidUTF8(s.Forked, "\uFFFD"), DiskFree: s.DiskFree, DiskSize: s.DiskSize,
 		Usage: usageToProto(s.Usage), ScrubArchived: s.ScrubArchived, ScrubSkipped: s.ScrubSkipped,
 	}
+	for _, c := range s.Copies {
+		p.Copies = append(p.Copies, &exonodev1.NodeCopy{NodeId: c.NodeID, SeatAddress: c.SeatAddress, Address: c.Address, Stopped: c.Stopped})
+	}
 	if s.Scrubbing {
 		p.Scrub = &exonodev1.Progress{Have: s.ScrubDone, Want: s.ScrubTotal}
 	}
@@ -95,12 +110,16 @@ func StorageFromProto(p *exonodev1.StorageStatus) *StorageStatus {
 		}
 		return t.AsTime()
 	}
+	var copies []Copy
+	for _, c := range p.GetCopies() {
+		copies = append(copies, Copy{NodeID: c.GetNodeId(), SeatAddress: c.GetSeatAddress(), Address: c.GetAddress(), Stopped: c.GetStopped()})
+	}
 	return &StorageStatus{
 		At: at(p.GetAt()), Started: at(p.GetStarted()), ScrubBegan: at(p.GetScrubBegan()), ScrubEnded: at(p.GetScrubEnded()),
 		Scrubbing: p.GetScrub() != nil, ScrubDone: p.GetScrub().GetHave(), ScrubTotal: p.GetScrub().GetWant(),
 		Unrepaired: p.GetUnrepaired(), FirstUnrepaired: p.GetFirstUnrepaired(),
 		Repairs: p.GetRepairs(), LastRepair: p.GetLastRepair(), LastRepairAt: at(p.GetLastRepairAt()),
-		Rejoining: p.GetRejoining(), Forked: p.GetForked(),
+		Rejoining: p.GetRejoining(), Forked: p.GetForked(), Copies: copies,
 		DiskFree: p.GetDiskFree(), DiskSize: p.GetDiskSize(), DiskFullSeconds: p.GetDiskFullIn().GetSeconds(),
 		Usage: usageFromProto(p.GetUsage()), ScrubArchived: p.GetScrubArchived(), ScrubSkipped: p.GetScrubSkipped(),
 	}

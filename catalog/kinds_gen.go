@@ -65,6 +65,7 @@ const (
 	KindChainVerify               = "chain.verify"
 	KindClusterBootstrap          = "cluster.bootstrap"
 	KindClusterConfig             = "cluster.config"
+	KindClusterCopy               = "cluster.copy"
 	KindClusterDemote             = "cluster.demote"
 	KindClusterLeader             = "cluster.leader"
 	KindClusterPeerAdd            = "cluster.peer.add"
@@ -532,6 +533,12 @@ var kinds = [...]Kind{
 		{Name: "nonvoters", Type: TypeArray, Elem: TypeObject},
 		{Name: "cause_seq", Type: TypeInteger, Optional: true},
 		{Name: "flagged", Type: TypeBoolean, Optional: true},
+	}},
+	{Name: KindClusterCopy, Subsystem: "cluster", Item: "H-9", SchemaVersion: 1, Fields: []Field{
+		{Name: "node_id", Type: TypeString},
+		{Name: "seat_addr", Type: TypeString},
+		{Name: "copy_addr", Type: TypeString},
+		{Name: "stopped", Type: TypeBoolean},
 	}},
 	{Name: KindClusterDemote, Subsystem: "cluster", Item: "H-9", Gate: GateMeshDisconnect, SchemaVersion: 1, Fields: []Field{
 		{Name: "node_id", Type: TypeString},

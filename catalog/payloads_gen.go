@@ -466,6 +466,14 @@ type ClusterConfig struct {
 	Flagged   bool         `json:"flagged,omitempty"`
 }
 
+// ClusterCopy is the payload of kind cluster.copy.
+type ClusterCopy struct {
+	NodeID   string `json:"node_id"`
+	SeatAddr string `json:"seat_addr"`
+	CopyAddr string `json:"copy_addr"`
+	Stopped  bool   `json:"stopped"`
+}
+
 // ClusterDemote is the payload of kind cluster.demote.
 type ClusterDemote struct {
 	NodeID   string `json:"node_id"`
@@ -1524,6 +1532,8 @@ func KindOf(payload any) string {
 		return KindClusterBootstrap
 	case ClusterConfig, *ClusterConfig:
 		return KindClusterConfig
+	case ClusterCopy, *ClusterCopy:
+		return KindClusterCopy
 	case ClusterDemote, *ClusterDemote:
 		return KindClusterDemote
 	case ClusterLeader, *ClusterLeader:

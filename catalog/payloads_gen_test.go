@@ -69,6 +69,7 @@ var payloads = []struct {
 	{KindChainVerify, &ChainVerify{}},
 	{KindClusterBootstrap, &ClusterBootstrap{}},
 	{KindClusterConfig, &ClusterConfig{}},
+	{KindClusterCopy, &ClusterCopy{}},
 	{KindClusterDemote, &ClusterDemote{}},
 	{KindClusterLeader, &ClusterLeader{}},
 	{KindClusterPeerAdd, &ClusterPeerAdd{}},

@@ -33,6 +33,8 @@ type MDNS struct {
 	// Wanted reports whether this node looks for others. Otherwise it sends no queries, and ignores
 	// announcements, which any host can forge. It must be safe for concurrent use; nil means always.
 	Wanted func() bool
+	// Own, if not nil, gets the addresses that are announced under NodeID, by this host or by another.
+	Own func(addr string)
 }
 
 const (

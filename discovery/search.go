@@ -29,6 +29,7 @@ var question = []byte("\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00" + "\x08
 type search struct {
 	cluster, self string // a clusterField, and the node ID to ignore
 	wanted        func() bool
+	own           func(addr string) // may be nil
 	sink          func(Event)
 
 	known    map[string]*heard // by address
@@ -44,7 +45,7 @@ type heard struct {
 }
 
 func newSearch(cfg MDNS, sink func(Event)) *search {
-	return &search{cluster: clusterField(cfg.Genesis), self: cfg.NodeID, wanted: cfg.Wanted, sink: sink, known: make(map[string]*heard)}
+	return &search{cluster: clusterField(cfg.Genesis), self: cfg.NodeID, wanted: cfg.Wanted, own: cfg.Own, sink: sink, known: make(map[string]*heard)}
 }
 
 // outcome is what a query shows about this host.
@@ -141,6 +142,11 @@ func (s *search) hear(p packet) {
 		case a.cluster != s.cluster:
 			s.foreign = true
 		case a.nodeID == s.self:
+			for _, addr := range a.addrs {
+				if s.own != nil {
+					s.own(addr)
+				}
+			}
 		case a.direct:
 			s.add(a)
 		case len(s.indirect) < maxKnown:

@@ -19,6 +19,7 @@ func init() {
 	// Any node may record a checkpoint, since a quorum has signed it.
 	define(Act{Kind: catalog.KindChainCheckpoint, By: AnyNode, fold: foldCheckpoint})
 	define(Act{Kind: catalog.KindClusterRepair, By: AnyNode, subject: field("node_id")})
+	define(Act{Kind: catalog.KindClusterCopy, By: AnyNode, subject: field("node_id")})
 
 	// Nodes report on themselves and on what they observe. A leader's report of its election may
 	// arrive after the next election.

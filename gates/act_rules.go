@@ -30,6 +30,8 @@ const (
 	ArchiveRules = 5
 	// LossRules adds the act chain.loss.
 	LossRules = 6
+	// RunRules adds the act cluster.copy. Members tell apart the processes that use one identity.
+	RunRules = 6
 )
 
 // laterActs has the rules version of each act that came after FirstRules. State.Admit refuses the act until
@@ -37,6 +39,7 @@ const (
 var laterActs = map[string]uint64{
 	catalog.KindClusterRepair: RepairRules, catalog.KindGovernanceStart: CallRules, catalog.KindGovernanceForgo: CallRules,
 	catalog.KindChainExpire: ExpiryRules, catalog.KindChainExpireResume: ExpiryRules, catalog.KindChainLoss: LossRules,
+	catalog.KindClusterCopy: RunRules,
 }
 
 // addedIn returns the rules version that added an act, or 0 for all other entries.

@@ -21,6 +21,7 @@ type condition struct {
 	*process
 	store   *storage
 	catchup *fsm.Catchup
+	copies  func() []api.Copy
 
 	mu         sync.Mutex     // guards the fields below
 	free, size uint64         // size is 0 if the last sample failed
@@ -78,7 +79,7 @@ func (c *condition) status() *api.StorageStatus {
 		ScrubArchived: b.Scrub.Archived, ScrubSkipped: b.Scrub.Skipped,
 		Unrepaired: b.Unrepaired, FirstUnrepaired: b.FirstUnrepaired,
 		Repairs: b.Repairs, LastRepair: b.LastRepair, LastRepairAt: b.LastRepairAt.UTC(),
-		Rejoining: b.Rejoining, Forked: b.Forked,
+		Rejoining: b.Rejoining, Forked: b.Forked, Copies: c.copies(),
 	}
 	if s.Scrubbing {
 		s.ScrubDone, s.ScrubTotal = min(b.Scrub.Done, b.Scrub.Total), b.Scrub.Total

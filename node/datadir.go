@@ -36,6 +36,11 @@ var (
 	// ErrForked means that the node's chain contradicts a final checkpoint. Keep its data directory as evidence,
 	// and let the machine join as a new node.
 	ErrForked = datadir.ErrForked
+	// ErrCopy means that another process has the node's identity, and that the cluster counts that one. Let the machine
+	// join as a new node.
+	ErrCopy = datadir.ErrCopy
+	// ErrOlderDisk means that peers have seen more of the node than its data directory has. The node treats that as damage.
+	ErrOlderDisk = datadir.ErrOlderDisk
 	// ErrRestoring means that a restore of the data directory was started but not completed. Run it
 	// again, with the same backup.
 	ErrRestoring = datadir.ErrRestoring

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/internal/conns"
 	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/runs"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
 )
@@ -50,6 +51,10 @@ type network struct {
 	// sightings are the addresses that discovery has found.
 	sightings sightings
 
+	// runs decides which process is which member, and copies has the others that were found.
+	runs   *runs.Book
+	copies copies
+
 	joined  atomic.Bool // this process joined a running cluster
 	lineage lineage
 	// refresh requests newer pins.
@@ -77,12 +82,18 @@ func (n *network) listen(share conns.Shares) (err error) {
 	if n.secret, err = openSecret(n); err != nil {
 		return err
 	}
+	if err := n.openRuns(); err != nil {
+		return err
+	}
 	trans := transport.Config{
 		Identity: n.store.dir.Identity, Incarnation: n.store.incarn, Listener: n.peerListener,
 		Members: n.members, Key: n.members.key, Resolve: n.members.resolve, Missed: n.members.missed,
 		Secret: n.secret.inForce, Genesis: n.cfg.Cluster.Hash,
 		InstallGuard: n.host.guardInstall, Refused: n.refusedPeer, Dial: n.cfg.Platform.Dial, Logger: n.log,
 		Rules: n.store.rules, Outdated: n.store.outdated, Awaited: n.store.growth.awaited, Limits: transport.Limits{Pending: share.Peers},
+	}
+	if !n.cfg.Platform.Without.Runs {
+		trans.Runs = n.runs
 	}
 	n.faultyTransport(&trans)
 	if n.trans, err = transport.New(trans); err != nil {
@@ -91,6 +102,8 @@ func (n *network) listen(share conns.Shares) (err error) {
 	n.host.attach = func() (raftSession, error) { return n.trans.AttachRaft() }
 	n.trans.Handle(transport.ClassJoin, methodAbout, n.about)
 	n.trans.Handle(transport.ClassJoin, methodAdmission, n.unlessForked(n.secret.guard(n.pendingAdmission)))
+	n.trans.Handle(transport.ClassJoin, methodChallenge, n.answerChallenge)
+	n.trans.Handle(transport.ClassCall, methodCard, n.answerCard)
 	n.secret.exchange = serve(n.trans, n.id, methodSecret, n.secret.answer)
 	n.trans.Handle(transport.ClassFetch, methodRange, n.unlessForked(n.secret.guard(ranges(n.store.ledger))))
 	n.trans.Handle(transport.ClassFetch, methodSweeps, n.unlessForked(n.secret.guard(sweeps(n.store.view))))
@@ -139,7 +152,7 @@ func (n *network) openMembership() error {
 		bound := n.peerListener.Addr().(*net.TCPAddr).AddrPort()
 		config.MDNS = &discovery.MDNS{
 			Genesis: n.cfg.Cluster.Hash, NodeID: n.id, Protocol: 1,
-			Port: bound.Port(), Wanted: func() bool { return n.members.Leader() == "" },
+			Port: bound.Port(), Wanted: func() bool { return n.members.Leader() == "" }, Own: n.copies.announcedAsSelf,
 		}
 		if ip, err := netip.ParseAddr(n.cfg.Listen.Advertise); err == nil && !ip.IsLoopback() {
 			config.MDNS.Advertise = []netip.Addr{ip}

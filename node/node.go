@@ -213,7 +213,7 @@ func (n *Node) connect() (err error) {
 	n.operator = &operator{
 		process: p, store: store, host: host, members: members, net: n.net, planner: plans, reader: n.reader,
 		pipeline: n.pipeline, access: n.access, tokens: n.tokens, forwarder: n.forwarder, clocks: n.clocks, checkpoints: checkpoints,
-		webhook: n.webhook, condition: &condition{process: p, store: store, catchup: n.net.catchup},
+		webhook: n.webhook, condition: &condition{process: p, store: store, catchup: n.net.catchup, copies: n.net.currentCopies},
 		remove: acts.AtLeader(n.Acts, methodRemove, plans.remove), purged: serve(trans, n.id, methodPurged, n.purge.state),
 	}
 	n.net.stats = serve(trans, n.id, methodStats, n.operator.localStats)
@@ -266,6 +266,7 @@ func (n *Node) Run(ctx context.Context) error {
 	run("disk space", n.condition.run)
 	work("catch-up", n.net.catchup.Run)
 	run("address", n.net.runAddress)
+	work("twins", n.net.runTwins)
 	work("destinations", n.followDestinations)
 	run("discovery", func(ctx context.Context) error { return n.net.discovery.Run(ctx, n.net.discovered) })
 	pipelineCtx, stopPipeline := context.WithCancel(groupCtx)
@@ -309,6 +310,7 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 		return err
 	}
 	run("membership", n.net.runMembership)
+	run("cards", n.net.runCards)
 	run("unheard", n.net.runUnheard)
 	run("name", n.net.runName)
 	run("builds", n.net.runMismatches)

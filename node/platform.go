@@ -62,6 +62,8 @@ type Without struct {
 	Expulsion bool
 	// Clocks makes a leader stamp entries whatever the other clocks show.
 	Clocks bool
+	// Runs lets any process with a member's key count as that member, however old its disk is.
+	Runs bool
 }
 
 // replacesFiles reports whether small files are kept outside the data directory. It has no inventory then.

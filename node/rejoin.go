@@ -32,6 +32,8 @@ type rejoinRequest struct {
 	Joining bool `json:"joining,omitempty"`
 	// Trees are the trees that the node still knows its chain to contain.
 	Trees []signing.Head `json:"trees,omitempty"`
+	// Host is where the request came from. The member that passes it on sets it.
+	Host string `json:"host,omitempty"`
 }
 
 // rejoinAnswer is the leader's decision. The node may rejoin if Objection is "".
@@ -42,6 +44,8 @@ type rejoinAnswer struct {
 	Queued bool `json:"queued,omitempty"`
 	// Refill is set if the archive may need the node's entries.
 	Refill bool `json:"refill,omitempty"`
+	// Rival is the address of another process with the node's identity, which keeps its seat.
+	Rival string `json:"rival,omitempty"`
 	// Members has the peer addresses of the other members.
 	Members []string `json:"members,omitempty"`
 	// Tree is the cluster's tree, which has every entry that the node has acknowledged.
@@ -90,6 +94,8 @@ func (s *storage) askToRejoin(seen datadir.Rejoin) (members []string, tree signi
 			continue
 		case answer.Objection == "":
 			return answer.Members, answer.Tree, nil
+		case answer.Rival != "":
+			return nil, tree, s.dir.MarkCopy(answer.Rival)
 		case answer.Refill:
 			return nil, tree, fmt.Errorf("%s; keep the data directory, run `exonode cluster refill-archive --from %s`, "+
 				"and start this node again once `exonode status` has no problem with the archive", answer.Objection, s.cfg.DataDir)

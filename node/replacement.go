@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/lastcopy"
+	"github.com/exonode/exonode/internal/runs"
 	"github.com/exonode/exonode/node/signing"
 	"github.com/exonode/exonode/transport"
 )
@@ -43,11 +45,12 @@ const turnFor = 10 * time.Minute
 func serveReplacements(p *planner) {
 	r := &replacements{planner: p}
 	atLeader := serve(p.net.trans, p.id, methodRejoin, r.decide)
-	p.net.trans.Handle(transport.ClassJoin, methodRejoin, p.net.secret.guard(func(ctx context.Context, _ transport.Peer, b []byte) ([]byte, error) {
+	p.net.trans.Handle(transport.ClassJoin, methodRejoin, p.net.secret.guard(func(ctx context.Context, from transport.Peer, b []byte) ([]byte, error) {
 		var request rejoinRequest
 		if err := json.Unmarshal(b, &request); err != nil {
 			return nil, err
 		}
+		request.Host, _, _ = net.SplitHostPort(from.Addr)
 		leader := p.members.Leader()
 		if leader == "" {
 			return json.Marshal(rejoinAnswer{Objection: "they have no leader"})
@@ -88,6 +91,13 @@ func (r *replacements) decide(ctx context.Context, q rejoinRequest) (rejoinAnswe
 	case at < 0 && !q.Joining:
 		return object(true, "this node is not a member of the cluster that the other nodes form, so it may hold the only copy of its chain")
 	case at >= 0 && r.contact(old.ID) <= 0:
+		// The node that asks doesn't listen, so any process that answers is another one.
+		if seen := r.net.runs.Mark(old.ID); seen.Addr != "" {
+			if rival, err := challengeAt(ctx, r.net.trans, q.NodeID, seen.Addr, challenge{Seen: seen}); err == nil && rival.Covers {
+				r.net.foundCopy(runs.Copy{NodeID: q.NodeID, Seat: seen.Addr, Addr: q.Host})
+				return rejoinAnswer{Objection: "another process has this node's identity", Final: true, Rival: seen.Addr}, nil
+			}
+		}
 		return object(false, "a node with this one's ID still responds to the leader")
 	}
 	if atRisk, _ := r.net.mayHaveLastCopy(ctx, q.NodeID); atRisk {

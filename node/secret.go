@@ -107,6 +107,13 @@ func (k *secretKeeper) awaitRecord(ctx context.Context) {
 	}
 }
 
+// current returns the secret in force.
+func (k *secretKeeper) current() transport.Secret {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.inForce
+}
+
 const replaceClusterFile = "replace the cluster file with the one that `exonode cluster rotate-secret` or `exonode restore` wrote"
 
 // update changes the state, and returns the result. It stores the state before the node uses or reports it.

@@ -115,7 +115,7 @@ func (s *callServer) read(wg *sync.WaitGroup) error {
 
 // begin starts the handler of a request, or replies with the reason why it can't.
 func (s *callServer) begin(f callFrame, size int, wg *sync.WaitGroup) error {
-	if err := s.t.checkPeer(s.c.peer); err != nil {
+	if err := s.t.checkConn(s.c); err != nil {
 		s.t.reportRefusal(s.c.peer, err)
 		return err
 	}

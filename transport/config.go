@@ -99,6 +99,8 @@ type Config struct {
 	Rules func() Rules
 	// Outdated, if not nil, is called if a member has rules in force that this build doesn't support.
 	Outdated func(inForce uint64)
+	// Runs, if not nil, decides which of the processes with a member's identity is that member.
+	Runs Runs
 	// Awaited, if not nil, reports whether a reader waits for this node to apply more entries. While none does, a
 	// follower applies commands in groups, a few milliseconds later. Awaited must not block.
 	Awaited func() bool

@@ -31,6 +31,8 @@ type conn struct {
 	br *bufio.Reader
 	// lastRead is when bytes last arrived, in Unix nanoseconds.
 	lastRead atomic.Int64
+	// run identifies the peer's process. It is nil during the handshake, and unless Config.Runs applies.
+	run atomic.Pointer[string]
 
 	done chan struct{} // closed by the first fail
 	once sync.Once

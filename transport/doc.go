@@ -19,7 +19,7 @@
 //	         target server ID, tag, proof}  →
 //	                                        ←  welcome {version, status, proof, rules}
 //
-// Tag and proof are empty on raft and call connections. Every frame is a big-endian uint32 length
+// Tag and proof are empty on raft and call connections, on which a meeting may follow (see Runs). Every frame is a big-endian uint32 length
 // followed by that many bytes. The length excludes its own four bytes.
 //
 // The package makes no decisions about membership, and holds no state except its connections. It

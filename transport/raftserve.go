@@ -113,7 +113,7 @@ func limitCommitIndex(req *raft.AppendEntriesRequest) {
 // connection.
 func (s *raftServer) authorize(req raft.WithRPCHeader) error {
 	peer := s.c.peer
-	if err := s.t.checkPeer(peer); err != nil {
+	if err := s.t.checkConn(s.c); err != nil {
 		return err
 	}
 	h := req.GetRPCHeader()

@@ -235,7 +235,7 @@ func (t *Transport) register(c *conn) error {
 	t.conns[c] = struct{}{}
 	t.mu.Unlock()
 	// Members may have changed, and Recheck may have run, since the peer was last checked.
-	return t.checkPeer(c.peer)
+	return t.checkConn(c)
 }
 
 func (t *Transport) unregister(c *conn) {
@@ -261,7 +261,7 @@ func (t *Transport) closeWhere(reason error, match func(*conn) bool) {
 // longer allowed. Call it after the configuration has changed.
 func (t *Transport) Recheck() {
 	t.closeWhere(errRotated, func(c *conn) bool { return t.retired(c.peer) })
-	t.closeWhere(ErrNotMember, func(c *conn) bool { return t.checkPeer(c.peer) != nil })
+	t.closeWhere(ErrNotMember, func(c *conn) bool { return t.checkConn(c) != nil })
 }
 
 // attached returns the raft session, or nil if there is none.

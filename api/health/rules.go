@@ -12,7 +12,7 @@ import (
 
 // rules find the problems, most urgent first. They only use the nodes' answers, without a clock.
 var rules = []func(*cluster) []Problem{
-	forks, unformed, leaderless, rivals, builds, missing, cutOff, unrepaired, warnings, clocks, expiry, snapshots, disks, archives, withoutArchive, compression, strangers, unreachable,
+	forks, copies, unformed, leaderless, rivals, builds, missing, cutOff, unrepaired, warnings, clocks, expiry, snapshots, disks, archives, withoutArchive, compression, strangers, unreachable,
 	rejoining, catchingUp, repairs, checkpoints, webhook, forwarding, framings, destinations, unusableFiles, small, open, forgotten,
 }
 

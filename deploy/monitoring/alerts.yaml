@@ -145,6 +145,13 @@ groups:
           summary: The chain of {{ $labels.instance }} differs from a final checkpoint, so the node has stopped serving.
           description: Keep its data directory, which is evidence and may hold the only copy of events. Let the machine join as a new node.
 
+      - alert: ExonodeNodeCopied
+        expr: exonode_node_copies{job="exonode"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has found two hosts with the same identity.'
+          description: One runs on a copy of a data directory. `exonode status` names both hosts. Let the second one join as a new node.
+
       # These three rules compare the whole job with its past, so they also work if all nodes get new addresses.
       - alert: ExonodeLedgerReplaced
         expr: max by (job) (exonode_chain_start_time_seconds{job="exonode"}) > min by (job) (min_over_time(exonode_chain_start_time_seconds{job="exonode"}[7d]))

@@ -64,7 +64,7 @@ tests:
           - {labels: '{alertname="ExonodeForwardingOmitsPayloads"}', value: 1}
       - {expr: ALERTS, eval_time: 80m, exp_samples: []}
 
-  - name: one node repairs an entry at once, another can't, and a third forks
+  - name: one node repairs an entry at once, another can't, a third forks, and one meets a copy
     interval: 1m
     input_series:
       - {series: 'up{job="exonode", instance="a"}', values: 1x20}
@@ -73,6 +73,7 @@ tests:
       - {series: 'exonode_repair_time_seconds{job="exonode", instance="yesterday"}', values: -86400x20}
       - {series: 'exonode_unrepaired_entries{job="exonode", instance="b"}', values: 0x9 2x20}
       - {series: 'exonode_forked{job="exonode", instance="c"}', values: 0x19 1x10}
+      - {series: 'exonode_node_copies{job="exonode", instance="a"}', values: 0x14 1x9 0x10}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}
       - expr: *firing
@@ -85,6 +86,7 @@ tests:
           - {labels: '{alertname="ExonodeRepaired"}', value: 1}
           - {labels: '{alertname="ExonodeUnrepairedDamage"}', value: 1}
           - {labels: '{alertname="ExonodeForked"}', value: 1}
+          - {labels: '{alertname="ExonodeNodeCopied"}', value: 1}
 
   - name: scrubs are overdue on a node that stopped them and on one that never finished, but not on a new or older node
     interval: 1m

@@ -16,6 +16,8 @@ var (
 	ErrDamaged      = errors.New("cannot repair the data directory")
 	ErrRestart      = errors.New("restarting to repair damage")
 	ErrForked       = errors.New("this node's chain contradicts a final checkpoint")
+	ErrCopy         = errors.New("this node runs on a copy of another node's data directory")
+	ErrOlderDisk    = errors.New("this node's disk is older than its peers know it to be")
 	ErrRestoring    = errors.New("a restore from a backup was interrupted")
 	ErrRecovering   = errors.New("a recovery after quorum loss was interrupted")
 	ErrEpoch        = errors.New("cannot start the new epoch")

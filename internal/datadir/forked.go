@@ -35,5 +35,5 @@ func (d *Dir) CheckUsable() error {
 	if d.Has(forkedFile) {
 		return fmt.Errorf("%w, which is in %s; %s", ErrForked, d.Path(forkedFile), keepForked)
 	}
-	return errors.Join(d.checkRestored(), d.checkRecovered())
+	return errors.Join(d.checkCopy(), d.checkRestored(), d.checkRecovered())
 }

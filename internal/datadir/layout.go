@@ -21,6 +21,7 @@ const (
 	OutboxDir    = "outbox"
 
 	AppliedFile        = RaftDir + "/applied"
+	RunsFile           = RaftDir + "/runs.json"
 	WitnessKeyFile     = KeysDir + "/witness.key"
 	WitnessHistoryFile = SignedDir + "/witness.json"
 	SecretFile         = "secret.json"
@@ -45,6 +46,8 @@ const (
 	peersFile       = "peers.json"
 	repairsFile     = "repairs.json"
 	forkedFile      = "forked.txt"
+	copyFile        = "copy.txt"
+	olderFile       = RaftDir + "/older.txt"
 	recoveryFile    = "recovery.json"
 	// restoringFile contains the hash of the backup's head. No node starts while it exists. At the end of
 	// the restore, it becomes restoredFile, which keeps the node from forming a new, empty ledger.
@@ -127,6 +130,9 @@ func init() { // the rows' functions use layout
 			remedy: damage.Reset, note: " if Raft's log or a newer manifest can replace the damaged manifest; otherwise rejoin"},
 		{paths: AppliedFile, checked: "a checksum; the file must exist", remedy: damage.Reset,
 			purpose: "two Raft indexes: the last one applied, and the last one synced. Recoveries use these indexes, which also reveal if Raft's log has been truncated"},
+		{paths: RunsFile, purpose: "the node's last [runs](decisions/0020-runs.md), and what it has seen of its peers' runs", summed: true, remedy: damage.Reset},
+		{paths: olderFile, purpose: "a mark that a peer has seen more of this node than its disk has", check: (*Dir).checkOlder,
+			checked: "not checked; the node doesn't vote while it exists", remedy: damage.Rejoin},
 
 		{paths: ledgerDir + "/", purpose: "the chain and its indexes", check: (*Dir).checkLedger, repair: (*Dir).repairLedger},
 		{paths: "ledger/entries/*.data ledger/entries/*.index", purpose: "the chain's plain segments",
@@ -180,6 +186,8 @@ func init() { // the rows' functions use layout
 			checked: "not checked, since the node never reads it", note: "none needed"},
 		{paths: forkedFile, purpose: "if this node's chain has forked, the checkpoint that the chain contradicts", stays: true,
 			checked: "not checked; no node starts while it exists", note: "none; keep the directory as evidence, and let the machine join as a new node"},
+		{paths: copyFile, purpose: "a mark that another process has this node's identity, and its seat", stays: true,
+			checked: "not checked; no node starts while it exists", note: "none; let the machine join as a new node"},
 		{paths: recoveryFile, purpose: "the decisions of a recovery that is in progress", stays: true,
 			checked: "must parse", note: "none; the recovery stops", missed: "changes that leave it valid"},
 		{paths: restoringFile, purpose: "a mark that a restore from a backup is in progress", stays: true,

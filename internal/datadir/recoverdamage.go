@@ -27,8 +27,11 @@ func (s *survivor) checkFiles() error {
 		}
 	}
 	s.damaged = seen.found
-	if s.Has(forkedFile) { // recovering is how an operator chooses the chain of a forked node
-		s.damaged = append(s.damaged, &damage.Error{Path: s.Path(forkedFile), Err: ErrForked})
+	// Recovering is how an operator chooses the chain of such a node.
+	for _, mark := range []damage.Error{{Path: forkedFile, Err: ErrForked}, {Path: copyFile, Err: ErrCopy}, {Path: olderFile, Err: ErrOlderDisk}} {
+		if s.Has(mark.Path) {
+			s.damaged = append(s.damaged, &damage.Error{Path: s.Path(mark.Path), Err: mark.Err})
+		}
 	}
 	if s.Has(recoveryFile) {
 		return nil // raft's stores are being changed

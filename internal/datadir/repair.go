@@ -93,7 +93,9 @@ func (d *Dir) repair(known []*damage.Error) (err error) {
 			seen.Damage, seen.Addrs = seen.found[0], seen.peers.Addrs
 			members, tree, err = d.AskToRejoin(seen.Rejoin)
 		}
-		if err != nil {
+		if errors.Is(err, ErrCopy) {
+			return err
+		} else if err != nil {
 			return refusal(seen.found, err.Error())
 		}
 	}

@@ -70,9 +70,10 @@ var may = map[string][]string{
 	"node/single": {"node"},
 	"node": {
 		"node/acts", "node/clocks", "node/forward", "node/rotation", "node/tokenuse",
-		"internal/datadir", "discovery", "membership", "internal/handover", "internal/logtail",
+		"internal/datadir", "internal/runs", "discovery", "membership", "internal/handover", "internal/logtail",
 	},
 	"internal/datadir":  {"node/checkpoints", "node/raftstore", "ledger", "outbox"}, // see also TestDataDirIsOffline
+	"internal/runs":     {"gates", "transport", "internal/wait"},
 	"node/acts":         {"node/pipeline", "internal/calls", "internal/losses", "transport", "internal/idtoken", "internal/wait"},
 	"node/checkpoints":  {"node/signing", "internal/nodeapi", "internal/verifier", "transport", "faults", "internal/wait"},
 	"node/clocks":       {"internal/wait"},

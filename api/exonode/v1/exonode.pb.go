@@ -3876,7 +3876,9 @@ type StorageStatus struct {
 	// The number of entries in the archive that the last complete scrub has read.
 	ScrubArchived uint64 `protobuf:"varint,17,opt,name=scrub_archived,json=scrubArchived,proto3" json:"scrub_archived,omitempty"`
 	// The number of entries in the archive that it has skipped.
-	ScrubSkipped  uint64 `protobuf:"varint,18,opt,name=scrub_skipped,json=scrubSkipped,proto3" json:"scrub_skipped,omitempty"`
+	ScrubSkipped uint64 `protobuf:"varint,18,opt,name=scrub_skipped,json=scrubSkipped,proto3" json:"scrub_skipped,omitempty"`
+	// The hosts that the node has recently found to use another's identity.
+	Copies        []*NodeCopy `protobuf:"bytes,19,rep,name=copies,proto3" json:"copies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4037,6 +4039,86 @@ func (x *StorageStatus) GetScrubSkipped() uint64 {
 	return 0
 }
 
+func (x *StorageStatus) GetCopies() []*NodeCopy {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
+// NodeCopy describes two processes that have answered with one node's identity.
+type NodeCopy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The identity.
+	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// The peer address of the process that counts as the node.
+	SeatAddress string `protobuf:"bytes,2,opt,name=seat_address,json=seatAddress,proto3" json:"seat_address,omitempty"`
+	// The address of the other process.
+	Address string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
+	// The other process was told to stop. It isn't if no peer could decide between them.
+	Stopped       bool `protobuf:"varint,4,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeCopy) Reset() {
+	*x = NodeCopy{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeCopy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeCopy) ProtoMessage() {}
+
+func (x *NodeCopy) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeCopy.ProtoReflect.Descriptor instead.
+func (*NodeCopy) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *NodeCopy) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *NodeCopy) GetSeatAddress() string {
+	if x != nil {
+		return x.SeatAddress
+	}
+	return ""
+}
+
+func (x *NodeCopy) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *NodeCopy) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
+}
+
 // DiskUsage says what takes the space in a node's data directory, and how fast that grows.
 type DiskUsage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4062,7 +4144,7 @@ type DiskUsage struct {
 
 func (x *DiskUsage) Reset() {
 	*x = DiskUsage{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4074,7 +4156,7 @@ func (x *DiskUsage) String() string {
 func (*DiskUsage) ProtoMessage() {}
 
 func (x *DiskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4087,7 +4169,7 @@ func (x *DiskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUsage.ProtoReflect.Descriptor instead.
 func (*DiskUsage) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DiskUsage) GetPlain() *Tier {
@@ -4159,7 +4241,7 @@ type Tier struct {
 
 func (x *Tier) Reset() {
 	*x = Tier{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4171,7 +4253,7 @@ func (x *Tier) String() string {
 func (*Tier) ProtoMessage() {}
 
 func (x *Tier) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4184,7 +4266,7 @@ func (x *Tier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tier.ProtoReflect.Descriptor instead.
 func (*Tier) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Tier) GetEntries() uint64 {
@@ -4215,7 +4297,7 @@ type Growth struct {
 
 func (x *Growth) Reset() {
 	*x = Growth{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4227,7 +4309,7 @@ func (x *Growth) String() string {
 func (*Growth) ProtoMessage() {}
 
 func (x *Growth) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4240,7 +4322,7 @@ func (x *Growth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Growth.ProtoReflect.Descriptor instead.
 func (*Growth) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Growth) GetBytesPerDay() int64 {
@@ -4276,7 +4358,7 @@ type ArchiveStatus struct {
 
 func (x *ArchiveStatus) Reset() {
 	*x = ArchiveStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4288,7 +4370,7 @@ func (x *ArchiveStatus) String() string {
 func (*ArchiveStatus) ProtoMessage() {}
 
 func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4301,7 +4383,7 @@ func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveStatus.ProtoReflect.Descriptor instead.
 func (*ArchiveStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ArchiveStatus) GetLocation() string {
@@ -4356,7 +4438,7 @@ type RefillArchiveRequest struct {
 
 func (x *RefillArchiveRequest) Reset() {
 	*x = RefillArchiveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4368,7 +4450,7 @@ func (x *RefillArchiveRequest) String() string {
 func (*RefillArchiveRequest) ProtoMessage() {}
 
 func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4381,7 +4463,7 @@ func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveRequest.ProtoReflect.Descriptor instead.
 func (*RefillArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RefillArchiveRequest) GetRestoreErased() bool {
@@ -4427,7 +4509,7 @@ type RefillArchiveResponse struct {
 
 func (x *RefillArchiveResponse) Reset() {
 	*x = RefillArchiveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4439,7 +4521,7 @@ func (x *RefillArchiveResponse) String() string {
 func (*RefillArchiveResponse) ProtoMessage() {}
 
 func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4452,7 +4534,7 @@ func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveResponse.ProtoReflect.Descriptor instead.
 func (*RefillArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RefillArchiveResponse) GetEntries() uint64 {
@@ -4495,7 +4577,7 @@ type ArchiveFault struct {
 
 func (x *ArchiveFault) Reset() {
 	*x = ArchiveFault{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4507,7 +4589,7 @@ func (x *ArchiveFault) String() string {
 func (*ArchiveFault) ProtoMessage() {}
 
 func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4520,7 +4602,7 @@ func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveFault.ProtoReflect.Descriptor instead.
 func (*ArchiveFault) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ArchiveFault) GetFirst() uint64 {
@@ -4573,7 +4655,7 @@ type ArchiveProblem struct {
 
 func (x *ArchiveProblem) Reset() {
 	*x = ArchiveProblem{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4585,7 +4667,7 @@ func (x *ArchiveProblem) String() string {
 func (*ArchiveProblem) ProtoMessage() {}
 
 func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4598,7 +4680,7 @@ func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveProblem.ProtoReflect.Descriptor instead.
 func (*ArchiveProblem) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ArchiveProblem) GetKind() string {
@@ -4647,7 +4729,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4659,7 +4741,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4672,7 +4754,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Destination) GetName() string {
@@ -4765,7 +4847,7 @@ type ForgottenToken struct {
 
 func (x *ForgottenToken) Reset() {
 	*x = ForgottenToken{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4777,7 +4859,7 @@ func (x *ForgottenToken) String() string {
 func (*ForgottenToken) ProtoMessage() {}
 
 func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4790,7 +4872,7 @@ func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenToken.ProtoReflect.Descriptor instead.
 func (*ForgottenToken) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ForgottenToken) GetId() string {
@@ -4831,7 +4913,7 @@ type CheckpointStatus struct {
 
 func (x *CheckpointStatus) Reset() {
 	*x = CheckpointStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4843,7 +4925,7 @@ func (x *CheckpointStatus) String() string {
 func (*CheckpointStatus) ProtoMessage() {}
 
 func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4856,7 +4938,7 @@ func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointStatus.ProtoReflect.Descriptor instead.
 func (*CheckpointStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CheckpointStatus) GetFinalSize() uint64 {
@@ -4921,7 +5003,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4933,7 +5015,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4946,7 +5028,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Progress) GetHave() uint64 {
@@ -5008,7 +5090,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5020,7 +5102,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5033,7 +5115,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Member) GetNodeId() string {
@@ -5171,7 +5253,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5183,7 +5265,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5196,7 +5278,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -5210,7 +5292,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5222,7 +5304,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5235,7 +5317,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -5256,7 +5338,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5268,7 +5350,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5281,7 +5363,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -5300,7 +5382,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5312,7 +5394,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5325,7 +5407,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -5339,7 +5421,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5351,7 +5433,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5364,7 +5446,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -5383,7 +5465,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5395,7 +5477,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5408,7 +5490,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -5422,7 +5504,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5434,7 +5516,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5447,7 +5529,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -5466,7 +5548,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5478,7 +5560,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5491,7 +5573,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -5503,7 +5585,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5515,7 +5597,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5528,7 +5610,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -5542,7 +5624,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5554,7 +5636,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5567,7 +5649,7 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
@@ -5588,7 +5670,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5600,7 +5682,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5613,7 +5695,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ScrubRequest) GetNodeId() string {
@@ -5635,7 +5717,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5647,7 +5729,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5660,7 +5742,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ScrubResponse) GetStorage() *StorageStatus {
@@ -5693,7 +5775,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5705,7 +5787,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5718,7 +5800,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Kind) GetName() string {
@@ -5781,7 +5863,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5793,7 +5875,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5806,7 +5888,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -5827,7 +5909,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5839,7 +5921,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5852,7 +5934,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -5874,7 +5956,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5886,7 +5968,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5899,7 +5981,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -5920,7 +6002,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5932,7 +6014,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5945,7 +6027,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -5968,7 +6050,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5980,7 +6062,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5993,7 +6075,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -6021,7 +6103,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6033,7 +6115,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6046,7 +6128,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -6348,7 +6430,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x16\n" +
 	"\x06remedy\x18\x03 \x01(\tR\x06remedy\x125\n" +
-	"\bduration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\x85\x06\n" +
+	"\bduration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\xb3\x06\n" +
 	"\rStorageStatus\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x124\n" +
 	"\astarted\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x12*\n" +
@@ -6374,7 +6456,13 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"diskFullIn\x12+\n" +
 	"\x05usage\x18\x10 \x01(\v2\x15.exonode.v1.DiskUsageR\x05usage\x12%\n" +
 	"\x0escrub_archived\x18\x11 \x01(\x04R\rscrubArchived\x12#\n" +
-	"\rscrub_skipped\x18\x12 \x01(\x04R\fscrubSkipped\"\xce\x02\n" +
+	"\rscrub_skipped\x18\x12 \x01(\x04R\fscrubSkipped\x12,\n" +
+	"\x06copies\x18\x13 \x03(\v2\x14.exonode.v1.NodeCopyR\x06copies\"z\n" +
+	"\bNodeCopy\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
+	"\fseat_address\x18\x02 \x01(\tR\vseatAddress\x12\x18\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x18\n" +
+	"\astopped\x18\x04 \x01(\bR\astopped\"\xce\x02\n" +
 	"\tDiskUsage\x12&\n" +
 	"\x05plain\x18\x01 \x01(\v2\x10.exonode.v1.TierR\x05plain\x120\n" +
 	"\n" +
@@ -6584,7 +6672,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 78)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -6633,48 +6721,49 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*TimeJump)(nil),                    // 44: exonode.v1.TimeJump
 	(*WebhookFailure)(nil),              // 45: exonode.v1.WebhookFailure
 	(*StorageStatus)(nil),               // 46: exonode.v1.StorageStatus
-	(*DiskUsage)(nil),                   // 47: exonode.v1.DiskUsage
-	(*Tier)(nil),                        // 48: exonode.v1.Tier
-	(*Growth)(nil),                      // 49: exonode.v1.Growth
-	(*ArchiveStatus)(nil),               // 50: exonode.v1.ArchiveStatus
-	(*RefillArchiveRequest)(nil),        // 51: exonode.v1.RefillArchiveRequest
-	(*RefillArchiveResponse)(nil),       // 52: exonode.v1.RefillArchiveResponse
-	(*ArchiveFault)(nil),                // 53: exonode.v1.ArchiveFault
-	(*ArchiveProblem)(nil),              // 54: exonode.v1.ArchiveProblem
-	(*Destination)(nil),                 // 55: exonode.v1.Destination
-	(*ForgottenToken)(nil),              // 56: exonode.v1.ForgottenToken
-	(*CheckpointStatus)(nil),            // 57: exonode.v1.CheckpointStatus
-	(*Progress)(nil),                    // 58: exonode.v1.Progress
-	(*Member)(nil),                      // 59: exonode.v1.Member
-	(*MembersRequest)(nil),              // 60: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 61: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 62: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 63: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 64: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 65: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 66: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 67: exonode.v1.TransferResponse
-	(*RotateLogKeyRequest)(nil),         // 68: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 69: exonode.v1.RotateLogKeyResponse
-	(*ScrubRequest)(nil),                // 70: exonode.v1.ScrubRequest
-	(*ScrubResponse)(nil),               // 71: exonode.v1.ScrubResponse
-	(*Kind)(nil),                        // 72: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 73: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 74: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 75: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 76: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 77: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 78: exonode.v1.RetireKindResponse
-	nil,                                 // 79: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 80: exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	nil,                                 // 81: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 82: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 83: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 84: google.protobuf.Duration
+	(*NodeCopy)(nil),                    // 47: exonode.v1.NodeCopy
+	(*DiskUsage)(nil),                   // 48: exonode.v1.DiskUsage
+	(*Tier)(nil),                        // 49: exonode.v1.Tier
+	(*Growth)(nil),                      // 50: exonode.v1.Growth
+	(*ArchiveStatus)(nil),               // 51: exonode.v1.ArchiveStatus
+	(*RefillArchiveRequest)(nil),        // 52: exonode.v1.RefillArchiveRequest
+	(*RefillArchiveResponse)(nil),       // 53: exonode.v1.RefillArchiveResponse
+	(*ArchiveFault)(nil),                // 54: exonode.v1.ArchiveFault
+	(*ArchiveProblem)(nil),              // 55: exonode.v1.ArchiveProblem
+	(*Destination)(nil),                 // 56: exonode.v1.Destination
+	(*ForgottenToken)(nil),              // 57: exonode.v1.ForgottenToken
+	(*CheckpointStatus)(nil),            // 58: exonode.v1.CheckpointStatus
+	(*Progress)(nil),                    // 59: exonode.v1.Progress
+	(*Member)(nil),                      // 60: exonode.v1.Member
+	(*MembersRequest)(nil),              // 61: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 62: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 63: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 64: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 65: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 66: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 67: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 68: exonode.v1.TransferResponse
+	(*RotateLogKeyRequest)(nil),         // 69: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 70: exonode.v1.RotateLogKeyResponse
+	(*ScrubRequest)(nil),                // 71: exonode.v1.ScrubRequest
+	(*ScrubResponse)(nil),               // 72: exonode.v1.ScrubResponse
+	(*Kind)(nil),                        // 73: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 74: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 75: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 76: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 77: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 78: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 79: exonode.v1.RetireKindResponse
+	nil,                                 // 80: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 81: exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	nil,                                 // 82: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 83: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 84: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 85: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,   // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	79,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	80,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
 	19,  // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
 	9,   // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
 	5,   // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
@@ -6686,7 +6775,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,   // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18,  // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,   // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	83,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	84,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19,  // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,   // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,   // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -6700,17 +6789,17 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,   // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,   // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17,  // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	83,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	83,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	83,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
-	83,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	84,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	84,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	84,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	84,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
 	26,  // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
 	16,  // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
 	1,   // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
 	17,  // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
 	26,  // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
 	1,   // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	84,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	85,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
 	17,  // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
 	33,  // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
 	16,  // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
@@ -6718,100 +6807,101 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	16,  // 42: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
 	16,  // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
 	33,  // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
-	58,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	83,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
-	59,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
-	57,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	84,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
-	56,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
-	55,  // 51: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
+	59,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
+	84,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	60,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
+	58,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
+	85,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	57,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
+	56,  // 51: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
 	46,  // 52: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
 	45,  // 53: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
 	44,  // 54: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
-	80,  // 55: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	83,  // 56: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
-	83,  // 57: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
-	84,  // 58: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
-	83,  // 59: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
-	83,  // 60: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
-	58,  // 61: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
-	83,  // 62: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
-	83,  // 63: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
-	83,  // 64: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
-	84,  // 65: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
-	47,  // 66: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
-	48,  // 67: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
-	48,  // 68: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
-	48,  // 69: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
-	49,  // 70: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
-	50,  // 71: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
-	54,  // 72: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
-	53,  // 73: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
-	17,  // 74: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
-	53,  // 75: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
-	84,  // 76: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	83,  // 77: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	81,  // 78: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	82,  // 79: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,   // 80: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	84,  // 81: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	46,  // 82: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	59,  // 83: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	46,  // 84: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	72,  // 85: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	72,  // 86: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,   // 87: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10,  // 88: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12,  // 89: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14,  // 90: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22,  // 91: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24,  // 92: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27,  // 93: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29,  // 94: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31,  // 95: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34,  // 96: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36,  // 97: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38,  // 98: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40,  // 99: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42,  // 100: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	60,  // 101: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	62,  // 102: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	64,  // 103: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	66,  // 104: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	68,  // 105: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	70,  // 106: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	51,  // 107: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
-	73,  // 108: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	75,  // 109: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	77,  // 110: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11,  // 111: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13,  // 112: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15,  // 113: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23,  // 114: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25,  // 115: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28,  // 116: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30,  // 117: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32,  // 118: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35,  // 119: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37,  // 120: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39,  // 121: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41,  // 122: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43,  // 123: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	61,  // 124: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	63,  // 125: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	65,  // 126: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	67,  // 127: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	69,  // 128: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	71,  // 129: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	52,  // 130: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
-	74,  // 131: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	76,  // 132: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	78,  // 133: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	111, // [111:134] is the sub-list for method output_type
-	88,  // [88:111] is the sub-list for method input_type
-	88,  // [88:88] is the sub-list for extension type_name
-	88,  // [88:88] is the sub-list for extension extendee
-	0,   // [0:88] is the sub-list for field type_name
+	81,  // 55: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	84,  // 56: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
+	84,  // 57: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
+	85,  // 58: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
+	84,  // 59: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	84,  // 60: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	59,  // 61: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
+	84,  // 62: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	84,  // 63: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	84,  // 64: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	85,  // 65: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	48,  // 66: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
+	47,  // 67: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
+	49,  // 68: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
+	49,  // 69: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
+	49,  // 70: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
+	50,  // 71: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
+	51,  // 72: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
+	55,  // 73: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
+	54,  // 74: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
+	17,  // 75: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
+	54,  // 76: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
+	85,  // 77: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	84,  // 78: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	82,  // 79: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	83,  // 80: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,   // 81: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	85,  // 82: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	46,  // 83: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
+	60,  // 84: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	46,  // 85: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	73,  // 86: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	73,  // 87: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 88: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 89: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 90: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 91: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 92: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 93: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 94: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 95: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 96: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 97: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 98: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 99: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 100: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 101: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	61,  // 102: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	63,  // 103: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	65,  // 104: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	67,  // 105: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	69,  // 106: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	71,  // 107: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	52,  // 108: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
+	74,  // 109: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	76,  // 110: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	78,  // 111: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 112: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 113: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 114: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 115: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 116: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 117: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 118: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 119: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 120: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 121: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 122: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 123: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 124: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	62,  // 125: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	64,  // 126: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	66,  // 127: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	68,  // 128: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	70,  // 129: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	72,  // 130: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	53,  // 131: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
+	75,  // 132: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	77,  // 133: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	79,  // 134: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	112, // [112:135] is the sub-list for method output_type
+	89,  // [89:112] is the sub-list for method input_type
+	89,  // [89:89] is the sub-list for extension type_name
+	89,  // [89:89] is the sub-list for extension extendee
+	0,   // [0:89] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -6834,7 +6924,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   78,
+			NumMessages:   79,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

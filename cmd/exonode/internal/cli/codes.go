@@ -41,6 +41,7 @@ var (
 	CodeBadReceipt     = NewCode("receipt_false", "The receipt is forged or was altered.")
 	CodeClusterFile    = NewCode("cluster_file", "The cluster file is missing or invalid.")
 	CodeConfiguration  = NewCode("configuration", "The node's configuration is invalid.")
+	CodeCopiedNode     = NewCode("copied_node", "The data directory is a copy of another node's, and the cluster counts that node.")
 	CodeCorrupt        = NewCode("corrupt", "Data on disk is corrupt.")
 	CodeDataAccess     = NewCode("data_access", "The data directory cannot be read or written.")
 	CodeDataInUse      = NewCode("data_in_use", "Another process is using the directory.")
@@ -107,6 +108,7 @@ var known = []struct {
 	{syscall.EDQUOT, CodeDiskFull, "raise the quota or free disk space (a node needs about 100 MB to start), and run the command again: no acknowledged event is lost"},
 	{syscall.EMFILE, CodeFailed, "raise the limit on open files (ulimit -n, or LimitNOFILE in a systemd unit), and start again"},
 	{node.ErrForked, CodeCorrupt, ""},
+	{node.ErrCopy, CodeCopiedNode, `see "copied_node" in docs/TROUBLESHOOTING.md`},
 	{node.ErrForeignData, CodeForeignData, ""},
 	{node.ErrNewerData, CodeNewerData, "use the exonode version that wrote the data, or a newer one; data cannot be downgraded"},
 	{gates.ErrNewerRules, CodeNewerData, "upgrade exonode; `exonode status` shows the builds that the members run"},

@@ -270,7 +270,7 @@ func execSelf() error {
 
 // stored adds the exit status of a failed store to an error that comes from one.
 func stored(err error) error {
-	if hasAny(err, syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.EROFS, node.ErrDamaged, node.ErrForked) {
+	if hasAny(err, syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.EROFS, node.ErrDamaged, node.ErrForked, node.ErrCopy) {
 		return cli.WithStatus(cli.ExitFatal, err)
 	}
 	return err

@@ -1,0 +1,153 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/datadir"
+	"github.com/exonode/exonode/internal/runs"
+	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/transport"
+)
+
+// This file connects package runs to the node. copies.go reports what it finds.
+
+const (
+	// methodChallenge takes a challenge, and returns a runs.Answer. It uses connections of the join class.
+	methodChallenge = "challenge"
+	// methodCard takes a runs.Card, and returns one.
+	methodCard = "card"
+	// cardEvery is the shortest time between two cards to a member. A disk can go back by that much unnoticed.
+	cardEvery = 250 * time.Millisecond
+)
+
+// challenge asks which process answers for a node.
+type challenge struct {
+	// Seen is the caller's mark of that node.
+	Seen runs.Mark `json:"seen"`
+	// NodeID and Self describe a caller that looks for other processes with its own identity.
+	NodeID string    `json:"node_id,omitempty"`
+	Self   runs.Mark `json:"self,omitzero"`
+	// Stops is set if that caller has found that it is a copy.
+	Stops bool `json:"stops,omitempty"`
+}
+
+// openRuns reads what this node knows of its own runs and of its peers'. Raft must not have started.
+func (n *network) openRuns() error {
+	state, err := n.store.stores.State()
+	if err != nil {
+		return err
+	}
+	n.runs, err = runs.Open(runs.Config{
+		FS: n.store.dir.SigningFiles(), Path: n.store.dir.Path(datadir.RunsFile), LogEnd: max(state.LastLog, state.SnapshotIndex),
+		Rules: func() uint64 { return n.store.view().Rules() },
+		Self: func() (index uint64, addr string) {
+			if r := n.host.get(); r != nil {
+				index = n.host.log.Synced(r.CommitIndex())
+			}
+			return index, n.handler.Self().PeerAddr
+		},
+		Member: func(s raft.ServerID) bool {
+			member, _ := n.members.Member(fsm.NodeID(string(s)))
+			return member == s
+		},
+		Ask: func(ctx context.Context, nodeID, addr string, seen runs.Mark) (runs.Answer, error) {
+			return challengeAt(ctx, n.trans, nodeID, addr, challenge{Seen: seen})
+		},
+		Recheck: func() { n.trans.Recheck() }, Unseat: n.unseat, Found: n.foundCopy,
+	})
+	return err
+}
+
+// unseat implements runs.Config.Unseat. The node ends without a farewell, which would speak for the other process.
+func (n *network) unseat(peerID, rival string) (end func()) {
+	var err error
+	if rival != "" {
+		err = n.store.dir.MarkCopy(rival)
+	} else {
+		err = n.store.dir.MarkOlder(n.nameOf(peerID))
+	}
+	return func() { n.cfg.Fatal(err) }
+}
+
+// challengeAt challenges the process at an address, which must prove that it is a certain node.
+func challengeAt(ctx context.Context, t *transport.Transport, nodeID, addr string, c challenge) (answer runs.Answer, err error) {
+	request, _ := json.Marshal(c) // strings and numbers always encode
+	reply, peer, err := callAt(ctx, t, addr, methodChallenge, request)
+	if err != nil {
+		return answer, err
+	}
+	if peer.NodeID != nodeID {
+		return answer, fmt.Errorf("%w: %s", transport.ErrWrongIdentity, addr)
+	}
+	err = json.Unmarshal(reply, &answer)
+	return answer, err
+}
+
+// answerChallenge handles methodChallenge.
+func (n *network) answerChallenge(_ context.Context, _ transport.Peer, request []byte) ([]byte, error) {
+	var c challenge
+	if err := json.Unmarshal(request, &c); err != nil {
+		return nil, err
+	}
+	if c.NodeID == n.id {
+		n.foundTwin(c.Self, c.Self.Addr, c.Stops)
+	}
+	return json.Marshal(n.runs.Answer(c.Seen))
+}
+
+// answerCard handles methodCard.
+func (n *network) answerCard(_ context.Context, from transport.Peer, request []byte) ([]byte, error) {
+	var card runs.Card
+	if err := json.Unmarshal(request, &card); err != nil {
+		return nil, err
+	}
+	n.runs.Hear(from, card)
+	return json.Marshal(runs.Card{Self: n.runs.Self(), Seen: n.runs.Mark(from.ServerID)})
+}
+
+// runCards exchanges cards with all members when the node starts, and whenever its chain has grown.
+func (n *network) runCards(ctx context.Context) error {
+	defer spawn(ctx, func(ctx context.Context) {
+		n.runs.Keep(ctx, func(err error) { n.log.Warn("failed to save what this node has seen of its peers", "error", err) })
+	})()
+	for {
+		size := n.store.head().Size
+		if n.store.view().Rules() >= gates.RunRules {
+			if err := n.runs.Begin(); err != nil {
+				return err
+			}
+			n.sendCards(ctx)
+		}
+		if !wait.On(ctx, n.store.growth.beyond(size)) {
+			return nil
+		}
+	}
+}
+
+// sendCards takes cardEvery. A member that it misses gets a card with its next connection.
+func (n *network) sendCards(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, cardEvery)
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, id := range n.members.others() {
+		wg.Go(func() {
+			server, _ := n.members.Member(id)
+			card := runs.Card{Self: n.runs.Self(), Seen: n.runs.Mark(server)}
+			request, _ := json.Marshal(card) // strings and numbers always encode
+			reply, peer, err := n.trans.Call(ctx, transport.ClassCall, transport.PeerRef{NodeID: id}, methodCard, request)
+			if err == nil && json.Unmarshal(reply, &card) == nil {
+				n.runs.Hear(peer, card)
+			}
+		})
+	}
+	wg.Wait()
+	<-ctx.Done()
+}

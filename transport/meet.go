@@ -1,0 +1,56 @@
+package transport
+
+import "context"
+
+// Runs tells apart the processes that use one node's identity, which TLS can't. Its methods must be safe for
+// concurrent use.
+type Runs interface {
+	// From returns the rules version from which every connection between members begins with a meeting.
+	From() uint64
+	// Meet holds a meeting, at both ends at once. swap sends a message, and returns the one that the other end has
+	// passed to its swap. Meet returns the ID of the peer's process. An error closes the connection.
+	Meet(ctx context.Context, peer Peer, dialed bool, swap func([]byte) ([]byte, error)) (run string, err error)
+	// Check returns an error if a process may no longer use its connections. run is "" if there was no meeting.
+	// Check has the contract of Members.
+	Check(peer Peer, run string) error
+}
+
+// meetLimit is the maximum size of a message in a meeting, in bytes.
+const meetLimit = 4096
+
+// meet ends the handshake. own and theirs are the rules in the hello and the welcome, so both ends agree on
+// whether there is a meeting.
+func (t *Transport) meet(ctx context.Context, c *conn, own, theirs Rules) (err error) {
+	if runs := t.cfg.Runs; runs != nil && !c.peer.Class.provesSecret() {
+		run := ""
+		if max(own.InForce, theirs.InForce) >= runs.From() {
+			if run, err = runs.Meet(ctx, c.peer, !c.inbound, c.swap); err != nil {
+				return err
+			}
+		}
+		c.run.Store(&run)
+	}
+	return c.clearDeadlines()
+}
+
+// swap exchanges one frame. The dialer writes first.
+func (c *conn) swap(out []byte) (in []byte, err error) {
+	if c.inbound {
+		if in, err = readFrame(c.br, meetLimit); err != nil {
+			return nil, err
+		}
+	}
+	if _, err = c.Conn.Write(endFrame(append(beginFrame(nil), out...), 0)); err != nil || c.inbound {
+		return in, err
+	}
+	return readFrame(c.br, meetLimit)
+}
+
+// checkConn is like checkPeer, and also checks the peer's process.
+func (t *Transport) checkConn(c *conn) error {
+	err := t.checkPeer(c.peer)
+	if run := c.run.Load(); err == nil && run != nil {
+		return t.cfg.Runs.Check(c.peer, *run)
+	}
+	return err
+}
