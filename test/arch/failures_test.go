@@ -15,6 +15,7 @@ var failureTests = map[string]struct{ file, name string }{
 	"newer_data":         {"test/e2e/upgrade_test.go", "TestRollingUpgrade"},
 	"retired_key":        {"test/e2e/nodekey_test.go", "TestNodeKeyRotation"},
 	"archive_ahead":      {"test/e2e/disagreement_test.go", "TestSoleVoterGoesBack"},
+	"copied_node":        {"test/e2e/copies_test.go", "TestClonedNode"},
 	"older_epoch":        {"test/e2e/recover_test.go", "TestRecover"},
 	"corrupt":            {"test/e2e/failures_test.go", "TestDamagedLedger"},
 	"fork":               {"test/e2e/equivocate_test.go", "TestEquivocation"},
@@ -28,6 +29,7 @@ var failureTests = map[string]struct{ file, name string }{
 
 	"an object in the archive is missing or changed":                       {"api/health/faults_test.go", "TestDisagreement"},
 	"another history of this chain uses the archive":                       {"api/health/faults_test.go", "TestDisagreement"},
+	"this node's disk is older than its peers know it to be":               {"test/e2e/copies_test.go", "TestRevertedNode"},
 	"a member runs, but gossip does not reach it":                          {"test/e2e/rotation_test.go", "TestUnusedSecret"},
 	"is damaged, so this node's signing history is lost":                   {"test/e2e/failures_test.go", "TestDamagedHistory"},
 	"the chain has other cosigning keys for this node than its own":        {"node/checkpoints/voters_test.go", "TestNamed"},

@@ -17,25 +17,25 @@ import (
 	"github.com/exonode/exonode/ledger/segments"
 )
 
-// The last release with an older rules version, and that version.
+// The first release that can upgrade node by node, and its rules version.
 const releasedCommit, releasedRules = "79cdd75", 4
 
-// buildReleased returns a build of the last release: the one that EXONODE_RELEASED names, or a new one
+// buildReleased returns a build of a release: the one that EXONODE_RELEASED_ and the commit names, or a new one
 // from the repository's history.
-func buildReleased(t *testing.T) string {
-	if program := os.Getenv("EXONODE_RELEASED"); program != "" {
+func buildReleased(t *testing.T, commit string) string {
+	if program := os.Getenv("EXONODE_RELEASED_" + commit); program != "" {
 		return program
 	}
 	dir := t.TempDir()
 	for _, args := range [][]string{
-		{"git", "-C", "../..", "archive", "--output", filepath.Join(dir, "source.tar"), releasedCommit},
+		{"git", "-C", "../..", "archive", "--output", filepath.Join(dir, "source.tar"), commit},
 		{"tar", "-C", dir, "-xf", filepath.Join(dir, "source.tar")},
 		{"go", "-C", dir, "build", "-ldflags=-s -w", "-o", "exonode", "./cmd/exonode"},
 	} {
 		cmd := exec.Command(args[0], args[1:]...)
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("build commit %s: %v: %v\n%s", releasedCommit, args, err, out)
+			t.Fatalf("build commit %s: %v: %v\n%s", commit, args, err, out)
 		}
 	}
 	return filepath.Join(dir, "exonode")
@@ -66,7 +66,7 @@ func (c *cluster) firstSegmentBytes(name string) (total int64) {
 // the rules are held, and then completes the upgrade. Only then may the nodes compress their entries.
 func TestUpgradeFromRelease(t *testing.T) {
 	long(t)
-	m := startBuilds(t, buildReleased(t), exonode, map[string]setup{})
+	m := startBuilds(t, buildReleased(t, releasedCommit), exonode, map[string]setup{})
 	m.pump("history", segments.Length, 100) // a full segment, which needs no flag to be compressed
 	l := m.startLoad("released", 4)
 	names := []string{"n1", "n2", "n3"}
@@ -130,4 +130,30 @@ func TestUpgradeFromRelease(t *testing.T) {
 		})
 	}
 	m.checkDisks()
+}
+
+// TestUpgradeFromReleaseWithoutAlarm upgrades a cluster of the last release under load, with a crash and a way back.
+// No node may be taken for a copy, or for an older disk.
+func TestUpgradeFromReleaseWithoutAlarm(t *testing.T) {
+	long(t)
+	m := startBuilds(t, buildReleased(t, "a88cfd9c"), exonode, map[string]setup{})
+	l := m.startLoad("released", 4)
+	names := []string{"n1", "n2", "n3"}
+	m.restart(l, "n1", setup{next: true})
+	m.kill("n1")
+	m.restart(l, "n1", setup{})
+	for range 2 { // the second round runs under the new rules
+		for _, name := range names {
+			m.restart(l, name, setup{next: true})
+			m.statusSays(name, 0, "is healthy")
+		}
+		m.expectRules(gates.NewestRules, "")
+	}
+	l.stop()
+	t.Logf("longest time without an acknowledgement: %v", l.longestPause())
+	l.check()
+	m.checkIdentical()
+	if copies, repairs := m.count(catalog.KindClusterCopy), m.count(catalog.KindClusterRepair); copies+repairs > 0 {
+		t.Errorf("the chain records %d copies and %d repairs", copies, repairs)
+	}
 }

@@ -125,9 +125,9 @@ func (m *mixed) expectRefusal(name string, status int, texts ...string) {
 }
 
 // count returns the number of acts of a kind.
-func (m *mixed) count(kind string) (n int) {
-	for _, err := range m.client.List(m.ctx, client.ListQuery{Filter: chain.Filter{Workspace: catalog.SystemWorkspace, Kind: kind}}) {
-		must(m.t, err)
+func (c *cluster) count(kind string) (n int) {
+	for _, err := range c.client.List(c.ctx, client.ListQuery{Filter: chain.Filter{Workspace: catalog.SystemWorkspace, Kind: kind}}) {
+		must(c.t, err)
 		n++
 	}
 	return n

@@ -1,0 +1,135 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chaos/lab"
+)
+
+// statusSays waits until status exits with a status, and prints all texts.
+func (c *cluster) statusSays(name string, status int, texts ...string) {
+	c.t.Helper()
+	c.await(fmt.Sprintf("status to say %q", texts), func(ctx context.Context) (bool, error) {
+		cmd := exec.CommandContext(ctx, exonode, "status", "--addr", c.addr(name))
+		cmd.Env = lab.Environment()
+		out, err := cmd.CombinedOutput()
+		lacks := func(text string) bool { return !strings.Contains(string(out), text) }
+		return cmd.ProcessState.ExitCode() == status && !slices.ContainsFunc(texts, lacks), fmt.Errorf("%w: %s", err, out)
+	})
+}
+
+// peerAddr returns the address at which the node listens for peers.
+func (o *outsider) peerAddr() string { return o.args[slices.Index(o.args, "--peer-listen")+1] }
+
+// copyRunning copies a node's disk, as a snapshot of its machine would.
+func (c *cluster) copyRunning(from, to string) {
+	c.t.Helper()
+	must(c.t, c.Pause(from))
+	c.copyData(from, to)
+	must(c.t, c.Resume(from))
+}
+
+// TestClonedNode starts a copy of a voter's disk on a fourth host, and then follows the remedy.
+func TestClonedNode(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, lab.Config{})
+	c.appendOne("before")
+	c.copyRunning("n3", "n4")
+	seat := c.Nodes()[2].Peer
+	clone := c.join("n4")
+	clone.ended("copied_node")
+	c.statusSays("n3", 4, "n3 at "+seat+" keeps its seat, and a copy at 127.0.0.1")
+	if c.metric("n1", "exonode_node_copies")+c.metric("n2", "exonode_node_copies") == 0 {
+		t.Error("no metric shows the copy")
+	}
+	c.await("the record", func(context.Context) (bool, error) { return c.count(catalog.KindClusterCopy) > 0, nil })
+
+	// It remembers, even if the original is down.
+	c.stop("n3")
+	before := fingerprint(t, clone.data)
+	clone.start()
+	clone.ended(seat)
+	if !maps.Equal(before, fingerprint(t, clone.data)) {
+		t.Error("the copy's second start changed its directory")
+	}
+	c.start("n3")
+	if id := c.status("n3").NodeID; id != c.ids["n3"] {
+		t.Errorf("the original has become %s", id)
+	}
+
+	must(t, os.Rename(clone.data, c.DataDir("kept")))
+	clone.start()
+	clone.memberID("n4")
+	c.statusSays("n3", 0, "is healthy")
+	c.recovers(0, "--data-dir", c.DataDir("kept"), "--yes") // it may be all that is left one day
+	c.says(0, "verify", "--data-dir", c.DataDir("kept"))
+}
+
+// TestRevertedNode reverts a voter to a snapshot: first with a quorum of the others, and then without.
+func TestRevertedNode(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, lab.Config{})
+	revert := func(snapshot string) {
+		c.stop("n3")
+		c.copyData("n3", snapshot)
+		c.start("n3")
+		c.appendOne(snapshot)
+		c.kill("n3")
+		must(t, os.RemoveAll(c.DataDir("n3")))
+		c.copyData(snapshot, "n3")
+	}
+	revert("monday")
+	c.rejoins("n3", "raft")
+	c.checkIdentical()
+
+	revert("tuesday")
+	c.stop("n1")
+	c.stop("n2")
+	must(t, c.Start("n2")) // it knows only what it has saved
+	must(t, c.Start("n3"))
+	c.ends("n3", 3, "older than its peers know it to be", "went back to a snapshot", "quorum of the other voters")
+	c.start("n1")
+	c.rejoins("n3", "raft")
+	if copies := c.count(catalog.KindClusterCopy); copies > 0 {
+		t.Errorf("the chain records %d copies", copies)
+	}
+}
+
+// TestClonedSoleVoter clones a cluster's only node, as if to add a second.
+func TestClonedSoleVoter(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, lab.Config{Nodes: 1})
+	c.appendOne("before")
+	c.copyRunning("n1", "n2")
+	clone := c.join("n2")
+	clone.ended("copied_node")
+	c.statusSays("n1", 4, "a copy at "+clone.peerAddr()+" has stopped")
+}
+
+// TestClonedImage starts two hosts from an image whose node had already made its key. Neither stops.
+func TestClonedImage(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, lab.Config{})
+	must(t, c.Start("n1"))
+	c.statusSays("n1", 1, "not formed")
+	c.stop("n1")
+	c.copyData("n1", "n2")
+	must(t, c.Start("n1"))
+	must(t, c.Start("n2"))
+	for _, name := range []string{"n1", "n2"} {
+		c.statusSays(name, 1, "two hosts have the same identity", c.Nodes()[0].Peer, c.Nodes()[1].Peer)
+	}
+	c.stop("n2")
+	must(t, os.RemoveAll(c.DataDir("n2")))
+	must(t, c.Start("n2"))
+	c.start("n3")
+	c.statusSays("n1", 0, "is healthy")
+}
