@@ -63,7 +63,6 @@ func (n *network) currentCopies() []api.Copy {
 
 // foundCopy implements runs.Config.Found.
 func (n *network) foundCopy(c runs.Copy) {
-	n.members.reached(c.NodeID, c.Seat) // the copy has announced its own address
 	n.reportCopy(api.Copy{NodeID: c.NodeID, SeatAddress: c.Seat, Address: c.Addr, Stopped: true})
 }
 

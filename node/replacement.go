@@ -91,12 +91,9 @@ func (r *replacements) decide(ctx context.Context, q rejoinRequest) (rejoinAnswe
 	case at < 0 && !q.Joining:
 		return object(true, "this node is not a member of the cluster that the other nodes form, so it may hold the only copy of its chain")
 	case at >= 0 && r.contact(old.ID) <= 0:
-		// The node that asks doesn't listen, so any process that answers is another one.
-		if seen := r.net.runs.Mark(old.ID); seen.Addr != "" {
-			if rival, err := challengeAt(ctx, r.net.trans, q.NodeID, seen.Addr, challenge{Seen: seen}); err == nil && rival.Covers {
-				r.net.foundCopy(runs.Copy{NodeID: q.NodeID, Seat: seen.Addr, Addr: q.Host})
-				return rejoinAnswer{Objection: "another process has this node's identity", Final: true, Rival: seen.Addr}, nil
-			}
+		if seat := r.net.seatOf(ctx, old.ID); seat != "" { // the node that asks doesn't listen
+			r.net.foundCopy(runs.Copy{NodeID: q.NodeID, Seat: seat, Addr: q.Host})
+			return rejoinAnswer{Objection: "another process has this node's identity", Final: true, Rival: seat}, nil
 		}
 		return object(false, "a node with this one's ID still responds to the leader")
 	}

@@ -91,6 +91,19 @@ func challengeAt(ctx context.Context, t *transport.Transport, nodeID, addr strin
 	return answer, err
 }
 
+// seatOf returns the address at which a member's process answers a challenge, or "".
+func (n *network) seatOf(ctx context.Context, server raft.ServerID) string {
+	if server == n.host.id && n.store.view().Rules() >= gates.RunRules {
+		return n.runs.Self().Addr
+	}
+	if seen := n.runs.Mark(server); seen.Addr != "" {
+		if answer, err := challengeAt(ctx, n.trans, fsm.NodeID(string(server)), seen.Addr, challenge{Seen: seen}); err == nil && answer.Covers {
+			return seen.Addr
+		}
+	}
+	return ""
+}
+
 // answerChallenge handles methodChallenge.
 func (n *network) answerChallenge(_ context.Context, _ transport.Peer, request []byte) ([]byte, error) {
 	var c challenge
@@ -143,8 +156,12 @@ func (n *network) sendCards(ctx context.Context) {
 			card := runs.Card{Self: n.runs.Self(), Seen: n.runs.Mark(server)}
 			request, _ := json.Marshal(card) // strings and numbers always encode
 			reply, peer, err := n.trans.Call(ctx, transport.ClassCall, transport.PeerRef{NodeID: id}, methodCard, request)
-			if err == nil && json.Unmarshal(reply, &card) == nil {
-				n.runs.Hear(peer, card)
+			if err != nil || json.Unmarshal(reply, &card) != nil {
+				return
+			}
+			n.runs.Hear(peer, card)
+			if addr, _ := n.members.resolve(id); addr != card.Self.Addr && addr != peer.Addr { // a copy may have announced it
+				n.members.missed(id, addr)
 			}
 		})
 	}

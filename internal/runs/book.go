@@ -15,6 +15,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -52,7 +53,7 @@ type Config struct {
 	Ask func(ctx context.Context, nodeID, addr string, seen Mark) (Answer, error)
 	// Recheck closes the connections that Check refuses.
 	Recheck func()
-	// Unseat is called once, if this run must end. A peer has seen more of this node than its disk has. Or, if rival
+	// Unseat is called if this run must end. A peer has seen more of this node than its disk has. Or, if rival
 	// isn't "", the peer counts the process at that address. Unseat stores that, and returns a function that ends the run.
 	Unseat func(peerID, rival string) (end func())
 	// Found is called if a peer has accepted that it is a copy.
@@ -78,13 +79,14 @@ type Book struct {
 	id      string
 	changed chan struct{}
 	writing chan struct{} // full while the file is written
-	ending  sync.Once
+	// begun is set once this run is on disk, as the last of Own. barred is set once it has lost its seat.
+	begun, barred atomic.Bool
+	// endsOlder and endsCopied pass each reason to Unseat once.
+	endsOlder, endsCopied sync.Once
 
 	mu sync.RWMutex // guards the fields below
 	file
-	begun     bool   // this run is on disk, as the last of Own
 	announced uint64 // the highest index that this run has announced
-	barred    bool   // this run has no seat
 }
 
 // Open reads the file, if there is one.
@@ -109,18 +111,19 @@ func Open(cfg Config) (*Book, error) {
 
 // Begin puts this run on disk, unless it is there. No peer counts a run before that.
 func (b *Book) Begin() error {
-	b.mu.RLock()
-	begun := b.begun
-	b.mu.RUnlock()
-	if begun {
+	if b.begun.Load() {
 		return nil
 	}
-	return b.save()
+	return b.save(false)
 }
 
-func (b *Book) save() error {
+// save writes the file. Unless again is set, it does so only once.
+func (b *Book) save(again bool) error {
 	b.writing <- struct{}{}
 	defer func() { <-b.writing }()
+	if b.begun.Load() && !again {
+		return nil
+	}
 	b.mu.RLock()
 	data, err := json.Marshal(b.file)
 	b.mu.RUnlock()
@@ -130,9 +133,7 @@ func (b *Book) save() error {
 	if err != nil {
 		return fmt.Errorf("write %s: %w", b.cfg.Path, err)
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.begun = true
+	b.begun.Store(true)
 	return nil
 }
 
@@ -140,7 +141,7 @@ func (b *Book) save() error {
 func (b *Book) Keep(ctx context.Context, failed func(error)) {
 	for wait.On(ctx, b.changed) || len(b.changed) > 0 {
 		ended := ctx.Err() != nil
-		if err := b.save(); err != nil {
+		if err := b.save(true); err != nil {
 			failed(err)
 		}
 		if ended {
@@ -226,7 +227,7 @@ func (b *Book) Check(peer transport.Peer, run string) error {
 	early := run == "" && b.cfg.Rules() < gates.RunRules
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	if b.barred || !early && (run == "" || b.Seen[peer.ServerID].ID != run) {
+	if b.barred.Load() || !early && (run == "" || b.Seen[peer.ServerID].ID != run) {
 		return errNoSeat
 	}
 	return nil

@@ -82,7 +82,7 @@ func (b *Book) Meet(ctx context.Context, peer transport.Peer, dialed bool, swap 
 			return "", err
 		} else if told != "" {
 			mine, end = copied, b.unseat(peer.NodeID, told)
-		} else if b.isBarred() {
+		} else if b.barred.Load() {
 			mine = older
 		}
 		result, err := exchange(swap, mine)
@@ -96,7 +96,7 @@ func (b *Book) Meet(ctx context.Context, peer transport.Peer, dialed bool, swap 
 			return "", errNoSeat
 		}
 	}
-	if b.isBarred() {
+	if b.barred.Load() {
 		return "", errNoSeat
 	}
 	if dialed {
@@ -137,7 +137,7 @@ func (b *Book) challenge(ctx context.Context, nodeID string, seen Mark, run stri
 // Answer answers a challenge.
 func (b *Book) Answer(seen Mark) Answer {
 	self := b.Self()
-	return Answer{Self: self, Covers: b.covers(seen) && !b.isBarred(), Has: max(self.Index, b.cfg.LogEnd)}
+	return Answer{Self: self, Covers: b.covers(seen) && !b.barred.Load(), Has: max(self.Index, b.cfg.LogEnd)}
 }
 
 // noteCopy reports a peer that has accepted that it is a copy.
@@ -165,22 +165,17 @@ func (b *Book) Hear(peer transport.Peer, theirs Card) {
 
 // bar keeps this run from voting.
 func (b *Book) bar() {
-	b.mu.Lock()
-	b.barred = true
-	b.mu.Unlock()
+	b.barred.Store(true)
 	b.cfg.Recheck()
-}
-
-func (b *Book) isBarred() bool {
-	b.mu.RLock()
-	defer b.mu.RUnlock()
-	return b.barred
 }
 
 // unseat bars this run for good. The returned function ends it, unless another call's function does.
 func (b *Book) unseat(peerID, rival string) (end func()) {
 	b.bar()
-	end = func() {}
-	b.ending.Do(func() { end = b.cfg.Unseat(peerID, rival) })
+	once, end := &b.endsOlder, func() {}
+	if rival != "" {
+		once = &b.endsCopied
+	}
+	once.Do(func() { end = b.cfg.Unseat(peerID, rival) })
 	return end
 }

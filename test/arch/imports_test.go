@@ -156,7 +156,7 @@ var foreign = map[string][]string{
 	"github.com/coreos/go-oidc":           {"internal/idtoken"},
 	"github.com/google/pprof":             {"bench"},
 	"github.com/hashicorp/memberlist":     {"membership"},
-	"github.com/hashicorp/raft":           {"fsm", "node/...", "internal/datadir", "transport", "membership", "bench", "internal/raftlog"},
+	"github.com/hashicorp/raft":           {"fsm", "node/...", "internal/datadir", "transport", "membership", "bench", "internal/raftlog", "internal/runs"},
 	"github.com/hashicorp/raft-boltdb":    {"node/...", "internal/datadir"},
 	"github.com/hashicorp/raft-wal":       {"node/...", "internal/datadir", "bench"},
 	"github.com/minio/minio-go":           {"internal/bucket"},

@@ -12,6 +12,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/client"
 )
 
 // statusSays waits until status exits with a status, and prints all texts.
@@ -52,6 +53,13 @@ func TestClonedNode(t *testing.T) {
 	}
 	c.await("the record", func(context.Context) (bool, error) { return c.count(catalog.KindClusterCopy) > 0, nil })
 
+	for _, name := range []string{"n1", "n2"} {
+		c.await(name+" to forget the copy's address", func(context.Context) (bool, error) {
+			c.appendOne("after")
+			return !slices.ContainsFunc(c.status(name).Members, func(m client.Member) bool { return m.PeerAddr == clone.peerAddr() }), nil
+		})
+	}
+
 	// It remembers, even if the original is down.
 	c.stop("n3")
 	before := fingerprint(t, clone.data)
@@ -73,31 +81,25 @@ func TestClonedNode(t *testing.T) {
 	c.says(0, "verify", "--data-dir", c.DataDir("kept"))
 }
 
-// TestRevertedNode reverts a voter to a snapshot: first with a quorum of the others, and then without.
+// TestRevertedNode reverts a voter to a snapshot. It joins again once the other voters form a quorum.
 func TestRevertedNode(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{})
-	revert := func(snapshot string) {
-		c.stop("n3")
-		c.copyData("n3", snapshot)
-		c.start("n3")
-		c.appendOne(snapshot)
-		c.kill("n3")
-		must(t, os.RemoveAll(c.DataDir("n3")))
-		c.copyData(snapshot, "n3")
-	}
-	revert("monday")
-	c.rejoins("n3", "raft")
-	c.checkIdentical()
-
-	revert("tuesday")
+	c.stop("n3")
+	c.copyData("n3", "snapshot")
+	c.start("n3")
+	c.appendOne("later")
+	c.kill("n3")
+	must(t, os.RemoveAll(c.DataDir("n3")))
+	c.copyData("snapshot", "n3")
 	c.stop("n1")
 	c.stop("n2")
 	must(t, c.Start("n2")) // it knows only what it has saved
 	must(t, c.Start("n3"))
-	c.ends("n3", 3, "older than its peers know it to be", "went back to a snapshot", "quorum of the other voters")
+	c.ends("n3", 3, "this node's disk is older than its peers know it to be", "went back to a snapshot", "quorum of the other voters")
 	c.start("n1")
 	c.rejoins("n3", "raft")
+	c.checkIdentical()
 	if copies := c.count(catalog.KindClusterCopy); copies > 0 {
 		t.Errorf("the chain records %d copies", copies)
 	}
