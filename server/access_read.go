@@ -25,6 +25,8 @@ type guarded struct {
 	Node
 	access Access
 	tracer trace.Tracer // may be nil
+	// presence ends waits if the node is stale. It may be nil.
+	presence *presence
 }
 
 // itemOf returns the item of an entry.

@@ -29,6 +29,7 @@ func (s *Server) withConsole(api http.Handler) http.Handler {
 		default:
 			h := w.Header()
 			h.Set("Access-Control-Allow-Origin", origin)
+			h.Set("Access-Control-Expose-Headers", "Exonode-Stale")
 			h.Add("Vary", "Origin")
 			if r.Method == http.MethodOptions && r.Header.Get("Access-Control-Request-Method") != "" {
 				h.Set("Access-Control-Allow-Headers", "Authorization, Content-Type, Last-Event-ID, X-Exonode-Console")

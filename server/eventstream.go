@@ -23,6 +23,10 @@ func (s *service) getWatch(w http.ResponseWriter, r *http.Request) error {
 	q := newQuery(r)
 	req := &exonodev1.WatchRequest{Filter: q.filter(), Form: exonodev1.EntryForm_ENTRY_FORM_RAW, NewOnly: true}
 	own := q.bool("user_events")
+	level := q.text("consistency")
+	if req.Stale = level == "stale"; !req.Stale && level != "" && level != "linearizable" {
+		q.fail("consistency", fmt.Sprintf("is %q", level), "use linearizable or stale")
+	}
 	if from := q.sequence("from"); from != nil {
 		req.SequenceFrom, req.NewOnly = *from, false
 	}

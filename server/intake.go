@@ -192,7 +192,7 @@ func (r *round) add(item int, events ...chain.Event) {
 // payload returns the payload of an entry, or of the event that its request holds. It is for a comparison, and
 // not for the caller. It returns nil if there is none.
 func (s *service) payload(ctx context.Context, sequence uint64) []byte {
-	if _, err := s.cfg.Node.Await(ctx, Consistency{Level: Session, Sequence: sequence}); err != nil {
+	if _, err := s.node.Await(ctx, Consistency{Level: Session, Sequence: sequence}); err != nil {
 		return nil
 	}
 	record, err := s.cfg.Node.Record(ctx, sequence)

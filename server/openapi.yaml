@@ -625,7 +625,8 @@ paths:
       summary: Follow the chain as server-sent events
       description: |
         Requires a role that reads entries. The response doesn't end, except after an `error` event.
-        An idle node sends a comment and an `id` every ten seconds.
+        An idle node sends a comment and an `id` every ten seconds. A stale node sends the entries that it has, and
+        then an error with the reason `node_stale`.
       parameters:
         - {$ref: '#/components/parameters/FilterWorkspace'}
         - {$ref: '#/components/parameters/FilterKind'}
@@ -643,6 +644,11 @@ paths:
         - {$ref: '#/components/parameters/FilterWhere'}
         - {$ref: '#/components/parameters/UserEvents'}
         - {name: from, in: query, allowEmptyValue: true, description: "The first sequence. Without it, the node sends only new entries.", schema: {$ref: '#/components/schemas/Position'}, example: 0}
+        - name: consistency
+          in: query
+          allowEmptyValue: true
+          description: With `stale`, the stream stays open even if the node is stale.
+          schema: {type: string, enum: [linearizable, stale], default: linearizable}
         - name: Last-Event-ID
           in: header
           description: The last `id` that arrived, to resume on any node. It replaces `from`.
@@ -652,6 +658,7 @@ paths:
           description: The stream. The schema is that of one event.
           headers:
             Exonode-Partial: {description: Set if the caller's rights may have narrowed the stream., schema: {type: boolean}}
+            Exonode-Stale: {description: Set if the node may be missing new entries., schema: {type: boolean}}
           content:
             text/event-stream:
               schema: {$ref: '#/components/schemas/WatchEvent'}
@@ -769,6 +776,7 @@ paths:
         "200":
           description: A signed note.
           headers:
+            Exonode-Stale: {description: Set if the node may be missing newer checkpoints., schema: {type: boolean}}
             ETag: {$ref: '#/components/headers/ETag'}
           content:
             text/plain:
@@ -1455,7 +1463,8 @@ components:
           type: string
           description: |
             Tells errors with the same code apart: credential_missing, credential_unknown, credential_expired, not_approver,
-            not_requester, event_erased, event_refused or not_utf8. docs/API.md explains them. Later versions may add more.
+            not_requester, event_erased, event_refused, node_stale or not_utf8.
+            docs/API.md explains them. Later versions may add more.
         message: {type: string}
         hint: {type: string, description: What to do about it.}
         field: {type: string, description: The part of the request that is wrong.}

@@ -135,7 +135,16 @@ func (s *service) postPermit(w http.ResponseWriter, r *http.Request) error {
 			writeJSON(w, http.StatusOK, permit)
 			return nil
 		}
-		if e := api.AsError(err); e.Code != api.Escalated || !s.awaitDecision(waiting, e.Sequence) {
+		e := api.AsError(err)
+		if e.Code != api.Escalated {
+			return err
+		}
+		if _, err := whilePresent(waiting, s.node.presence, "", func(ctx context.Context) (any, error) {
+			if s.awaitDecision(ctx, e.Sequence) {
+				return nil, nil
+			}
+			return nil, err
+		}); err != nil {
 			return err
 		}
 		if err := s.node.recheck(callerOf(ctx)); err != nil {

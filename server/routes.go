@@ -45,6 +45,7 @@ func (s *Server) routes() http.Handler {
 	options := upTo(s.cfg.MaxRequest)
 	rpc := &service{Server: s, node: &guarded{Node: s.cfg.Node, access: s.cfg.Access, tracer: s.cfg.Tracer}, watchers: newWatchers(s.cfg.Node, &s.readers)}
 	rpc.bodies = received
+	rpc.node.presence = &presence{node: s.cfg.Node, running: &s.readers, stopping: s.stopping}
 	rpc.checking, rpc.trying, rpc.counting, rpc.batches = make(turn, 1), make(turn, 1), make(turn, 1), make(turn, 2)
 
 	private := &muxer{ServeMux: http.NewServeMux()}
@@ -88,7 +89,7 @@ func (s *Server) routes() http.Handler {
 	}))
 	public.Handle("/", origins.Handler(knownMethods(s.authorize(private.ServeMux))))
 	s.guarded, s.public = private.patterns, public.patterns
-	return s.recovered(s.fence(received.limited(public)))
+	return s.recovered(s.fence(received.limited(rpc.node.presence.mark(public))))
 }
 
 // service implements the API's services and plain routes over a node. Its methods return *api.Error and

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -75,7 +76,11 @@ func runWatch(ctx context.Context, node *guarded, all *watchers, req *exonodev1.
 		}
 		// Entries acknowledged before the call must not be delivered. This node may not have all of them
 		// yet.
-		if w.next, err = node.Await(ctx, Consistency{Level: Linearizable}); err != nil {
+		now := Consistency{Level: Linearizable}
+		if req.GetStale() {
+			now.Level = Stale
+		}
+		if w.next, err = node.Await(ctx, now); err != nil {
 			return err
 		}
 	}
@@ -101,11 +106,17 @@ func runWatch(ctx context.Context, node *guarded, all *watchers, req *exonodev1.
 	if err := w.heartbeat(ctx); err != nil {
 		return err
 	}
-	return w.run(ctx)
+	return w.run(ctx, req.GetStale())
 }
 
-// run delivers entries and heartbeats until an error occurs.
-func (w *watch) run(ctx context.Context) error {
+// run delivers entries and heartbeats until an error occurs. Unless stale is set, it ends once a stale node has
+// delivered all its entries. Exports depend on getting those without a quorum.
+func (w *watch) run(ctx context.Context, stale bool) error {
+	present, stop := ctx, func() {}
+	if !stale {
+		present, stop = w.node.presence.while(ctx)
+	}
+	defer stop()
 	err := w.catchUp(ctx)
 	for err == nil {
 		select {
@@ -115,8 +126,12 @@ func (w *watch) run(ctx context.Context) error {
 		case <-w.timer.C:
 			w.next = max(w.next, w.news.passed())
 			err = w.heartbeat(ctx)
-		case <-ctx.Done():
-			err = ctx.Err()
+		case <-present.Done():
+			if err = ctx.Err(); err == nil {
+				// The heartbeat has the position from which the caller resumes.
+				w.next = max(w.next, w.news.taken())
+				err = cmp.Or(w.catchUp(ctx), w.heartbeat(ctx), context.Cause(present))
+			}
 		}
 	}
 	return err

@@ -2453,7 +2453,8 @@ func (x *ListResponse) GetPartial() bool {
 	return false
 }
 
-// WatchRequest asks for entries as they are sealed. It needs no leader.
+// WatchRequest asks for entries as they are sealed. A stale node sends what it has, and
+// then ends the stream with the reason "node_stale".
 type WatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Which entries.
@@ -2475,7 +2476,9 @@ type WatchRequest struct {
 	Epoch *uint64 `protobuf:"varint,6,opt,name=epoch,proto3,oneof" json:"epoch,omitempty"`
 	// To resume: the rights of the last heartbeat that arrived. If the caller may
 	// now read less, the error is "unauthorized".
-	Rights        []string `protobuf:"bytes,7,rep,name=rights,proto3" json:"rights,omitempty"`
+	Rights []string `protobuf:"bytes,7,rep,name=rights,proto3" json:"rights,omitempty"`
+	// Keep the stream open even if the node is stale.
+	Stale         bool `protobuf:"varint,8,opt,name=stale,proto3" json:"stale,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2557,6 +2560,13 @@ func (x *WatchRequest) GetRights() []string {
 		return x.Rights
 	}
 	return nil
+}
+
+func (x *WatchRequest) GetStale() bool {
+	if x != nil {
+		return x.Stale
+	}
+	return false
 }
 
 // WatchResponse is a message of a watch: entries, or a heartbeat.
@@ -6320,7 +6330,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"chain_size\x18\x03 \x01(\x04R\tchainSize\x12\x18\n" +
 	"\ascanned\x18\x04 \x01(\x04R\ascanned\x12\x14\n" +
 	"\x05total\x18\x05 \x01(\x04R\x05total\x12\x18\n" +
-	"\apartial\x18\x06 \x01(\bR\apartial\"\x9b\x02\n" +
+	"\apartial\x18\x06 \x01(\bR\apartial\"\xb1\x02\n" +
 	"\fWatchRequest\x12*\n" +
 	"\x06filter\x18\x01 \x01(\v2\x12.exonode.v1.FilterR\x06filter\x12#\n" +
 	"\rsequence_from\x18\x02 \x01(\x04R\fsequenceFrom\x12\x19\n" +
@@ -6328,7 +6338,8 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x04form\x18\x04 \x01(\x0e2\x15.exonode.v1.EntryFormR\x04form\x127\n" +
 	"\theartbeat\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\theartbeat\x12\x19\n" +
 	"\x05epoch\x18\x06 \x01(\x04H\x00R\x05epoch\x88\x01\x01\x12\x16\n" +
-	"\x06rights\x18\a \x03(\tR\x06rightsB\b\n" +
+	"\x06rights\x18\a \x03(\tR\x06rights\x12\x14\n" +
+	"\x05stale\x18\b \x01(\bR\x05staleB\b\n" +
 	"\x06_epoch\"\xda\x01\n" +
 	"\rWatchResponse\x12+\n" +
 	"\aentries\x18\x01 \x03(\v2\x11.exonode.v1.EntryR\aentries\x12#\n" +

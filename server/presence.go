@@ -1,0 +1,148 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
+)
+
+// A node is stale if it can't complete a linearizable read within staleAfter. That read needs a leader, its quorum,
+// links in both directions, and this node's state machine. A stale node must not keep a caller waiting, since its
+// silence would look as if nothing had happened. It still serves what it has.
+const (
+	// staleAfter is longer than an election.
+	staleAfter = 5 * time.Second
+	// probeEvery is the time between such reads. On an idle cluster, each one costs a write to Raft's log.
+	probeEvery = 2 * time.Second
+	// checkEvery is how often a waiting call checks the node. No call ends sooner, which paces clients that reconnect at once.
+	checkEvery = time.Second
+)
+
+// presence finds out whether the node is stale. All callers share its probes, and there are none without callers.
+type presence struct {
+	node     Node
+	running  *tracker
+	stopping context.Context
+
+	mu      sync.Mutex // guards the fields below
+	probing bool
+	passed  time.Time
+	failure *api.Error // of the last probe
+}
+
+// check returns an error if the node is known to be stale. It doesn't block, but starts a probe if one is due.
+func (p *presence) check() *api.Error {
+	ready := api.AsError(p.node.Ready())
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.probing && time.Since(p.passed) >= probeEvery {
+		p.probing = p.running.start(p.probe) == nil
+	}
+	cause := p.failure
+	if ready != nil && ready.Code == api.NoLeader {
+		cause = ready
+	}
+	if cause == nil {
+		return nil
+	}
+	return &api.Error{
+		Code: cause.Code, Reason: api.NodeStale, Message: "the node may be missing new entries: " + cause.Message, RetryAfterMillis: 500,
+		Hint: "use another node, or run `exonode status`; to read what this node has, add --stale or consistency=stale",
+	}
+}
+
+// probe reads until it succeeds, so that a failure is never out of date.
+func (p *presence) probe() {
+	for p.stopping.Err() == nil {
+		ctx, cancel := context.WithTimeout(p.stopping, staleAfter)
+		_, err := p.node.Await(ctx, Consistency{Level: Linearizable})
+		if err != nil {
+			<-ctx.Done()
+		}
+		cancel()
+		p.mu.Lock()
+		if err == nil {
+			p.probing, p.passed, p.failure = false, time.Now(), nil
+		} else if p.stopping.Err() == nil {
+			p.failure = api.AsError(err)
+		}
+		p.mu.Unlock()
+		if err == nil {
+			return
+		}
+	}
+}
+
+// staleKey is the context key of the error with which mark has marked a response.
+type staleKey struct{}
+
+// mark tells callers that follow the chain if the node is stale: watches, monitors and the console.
+func (p *presence) mark(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		path := r.URL.Path
+		if path == "/v1/watch" || path == exonodev1connect.LedgerServiceWatchProcedure || path == "/checkpoint" || r.Header.Get("X-Exonode-Console") != "" {
+			if stale := p.check(); stale != nil {
+				w.Header().Set(api.StaleHeader, "true")
+				r = r.WithContext(context.WithValue(r.Context(), staleKey{}, stale))
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// while returns a context that also ends when the node is stale. A marked response ends even if the node has
+// recovered, so that its caller gets one without the mark. If p is nil, the node is never stale.
+func (p *presence) while(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var check func()
+	check = func() {
+		if p == nil || ctx.Err() != nil {
+			return
+		}
+		marked, _ := ctx.Value(staleKey{}).(*api.Error)
+		if stale := cmp.Or(marked, p.check()); stale != nil {
+			cancel(stale)
+		} else {
+			time.AfterFunc(checkEvery, check)
+		}
+	}
+	first := time.AfterFunc(checkEvery, check)
+	return ctx, func() { first.Stop(); cancel(nil) }
+}
+
+// whilePresent calls wait, and ends it if the node is stale. The error then has the given code, unless that is "".
+func whilePresent[T any](ctx context.Context, p *presence, code api.Code, wait func(context.Context) (T, error)) (T, error) {
+	ctx, stop := p.while(ctx)
+	defer stop()
+	v, err := wait(ctx)
+	if cause := context.Cause(ctx); err != nil && api.ReasonOf(cause) == api.NodeStale {
+		stale := *api.AsError(cause)
+		stale.Code = cmp.Or(code, stale.Code)
+		return v, &stale
+	}
+	return v, err
+}
+
+// Await implements Reader.
+func (g *guarded) Await(ctx context.Context, c Consistency) (uint64, error) {
+	var code api.Code
+	switch c.Level {
+	case Stale:
+		return g.Node.Await(ctx, c)
+	case Session:
+		code = api.BehindSession
+	}
+	return whilePresent(ctx, g.presence, code, func(ctx context.Context) (uint64, error) { return g.Node.Await(ctx, c) })
+}
+
+// FinalCheckpoint implements Checkpoints.
+func (g *guarded) FinalCheckpoint(ctx context.Context, size uint64, witnessed bool) (Checkpoint, error) {
+	return whilePresent(ctx, g.presence, api.NotFinal, func(ctx context.Context) (Checkpoint, error) {
+		return g.Node.FinalCheckpoint(ctx, size, witnessed)
+	})
+}
