@@ -169,7 +169,7 @@ func (c *Client) awaitPermit(ctx context.Context, a Action, call string) (Permit
 			return p, err
 		}
 		request = waits
-		if err := c.AwaitDecision(ctx, request, a.Waits); err != nil {
+		if err := c.At(Linearizable).AwaitDecision(ctx, request, a.Waits); err != nil {
 			// If the request no longer exists, it was just decided, and there may be a permit.
 			if err = c.giveUp(ctx, request, err); api.CodeOf(err) != api.NotFound {
 				return p, err
@@ -212,8 +212,11 @@ func (c *Client) giveUp(ctx context.Context, request uint64, cause error) error 
 
 // AwaitDecision returns once a request is no longer pending: its event is in the chain, or never
 // will be. Until then it calls told with the request, and again after each change; told may be nil.
-// If no node answers, it keeps asking until ctx ends.
+// If no node answers, it keeps asking until ctx ends; OnOutage reports that.
 func (r Reader) AwaitDecision(ctx context.Context, request uint64, told func(Request)) error {
+	if r.level == Session {
+		r.level = Linearizable // a stale node would answer "pending" for ever
+	}
 	pace := pacer{rand: r.c.cfg.Rand}
 	var last Request
 	for {
@@ -256,7 +259,7 @@ func (c *Client) AppendDecided(ctx context.Context, ev chain.Event, told func(Re
 			return ack, err
 		}
 		request = waits
-		if err := c.AwaitDecision(ctx, request, told); err != nil {
+		if err := c.At(Linearizable).AwaitDecision(ctx, request, told); err != nil {
 			return ack, fmt.Errorf("request %d is still waiting for approval: %w", request, err)
 		}
 	}

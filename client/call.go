@@ -34,7 +34,8 @@ func (c *Client) Ask(ctx context.Context, call api.Call, wait time.Duration) (ap
 			}
 			return call
 		})
-		if err != nil && waiting != nil && ctx.Err() != nil {
+		// If the wait has ended without a node's answer, the request may have been decided.
+		if err != nil && waiting != nil && ctx.Err() != nil && time.Since(until) < time.Second {
 			return permit, waiting
 		}
 		if api.CodeOf(err) != api.Escalated || !time.Now().Before(until) {

@@ -127,8 +127,11 @@ type WatchQuery struct {
 const watchHeartbeat = 3 * time.Second
 
 // Watch yields matching entries: first those in the chain, then new ones as they are committed. It
-// yields each entry once and in order, also if a node fails or the leader changes. An entry is
-// delivered once the node has applied it, which needs no leader.
+// yields each entry once and in order, also if a node fails or the leader changes.
+//
+// Unless the reader's level is Stale, Watch leaves a node that can't get new entries, as in a partition. If no
+// other node serves it for Config.RetryFor, it ends with the reason api.NodeStale. With OnOutage, it reports
+// stale nodes and keeps trying instead.
 //
 // Watch ends when the caller breaks out of the loop, or after an error. The error is that of ctx,
 // an [*UnreachableError] if no node answered for Config.RetryFor, or a [*VerifyError] if a node
@@ -142,6 +145,7 @@ const watchHeartbeat = 3 * time.Second
 func (r Reader) Watch(ctx context.Context, q WatchQuery) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		w := watch{r: r, q: q, Position: cmp.Or(q.Position, new(Position)), whole: q.Filter == chain.Filter{}}
+		w.outage = cmp.Or(r.outage, &outage{tell: func(error) {}})
 		if resumed := w.Chain != (chain.ID{}); !resumed && !q.NewOnly {
 			*w.Position = Position{Next: q.From, Delivered: q.From}
 		} else if !resumed {
@@ -171,6 +175,7 @@ type watch struct {
 	// previous is the hash of entry Next-1 in a watch without a filter, or zero if it is unknown.
 	previous chain.Hash
 	stopped  bool // the caller broke out of the loop
+	outage   *outage
 }
 
 // run watches at one address after another. It returns nil if the caller broke out of the loop.
@@ -221,6 +226,9 @@ func (w *watch) run(ctx context.Context, yield func(Entry, error) bool) error {
 		if classifyCall(err) == determinate {
 			return err
 		}
+		if w.outage.note(ep, n, err) > c.cfg.RetryFor && w.r.outage == nil && api.ReasonOf(err) == api.NodeStale {
+			return err
+		}
 		c.log.Info("watch ended; will continue at the next address", "address", ep.address, "error", err, "next", w.Next)
 		if misdirected(tried, n) {
 			return &UnreachableError{Tried: tried}
@@ -255,7 +263,7 @@ func (w *watch) session(ctx context.Context, ep *endpoint, yield func(Entry, err
 	silence := time.AfterFunc(limit, func() { cancel(errStalled) })
 	defer silence.Stop()
 	req := &exonodev1.WatchRequest{
-		Filter: api.FilterToProto(w.q.Filter), SequenceFrom: w.Next, Rights: w.Rights,
+		Filter: api.FilterToProto(w.q.Filter), SequenceFrom: w.Next, Rights: w.Rights, Stale: w.r.level == Stale,
 		Form: exonodev1.EntryForm_ENTRY_FORM_RAW, Heartbeat: durationpb.New(watchHeartbeat),
 	}
 	if w.Chain != (chain.ID{}) {
@@ -269,7 +277,9 @@ func (w *watch) session(ctx context.Context, ep *endpoint, yield func(Entry, err
 	for stream.Receive() {
 		// Only time the node, not the consumer.
 		silence.Stop()
-		messages++
+		if messages++; messages == 1 && (req.Stale || stream.ResponseHeader().Get(api.StaleHeader) == "") {
+			w.outage.note(ep, 0, nil)
+		}
 		if err := w.deliver(stream.Msg(), ep, yield); err != nil || w.stopped {
 			return messages, err
 		}

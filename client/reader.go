@@ -24,6 +24,7 @@ type Reader struct {
 	// witnessed makes checkpoints wait for outside witnesses.
 	witnessed bool
 	partial   *func() // see OnPartial
+	outage    *outage // see OnOutage
 }
 
 // Witnessed returns a reader whose checkpoints and receipts wait until a quorum of outside

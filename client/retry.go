@@ -86,6 +86,9 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 		ep := endpoints[at%n]
 		used := c.credential()
 		out, err := attempt(ctx, n > 1 && m != once, ep, call)
+		if ctx.Err() == nil {
+			r.outage.note(ep, n, err)
+		}
 		if err == nil {
 			if r.only == nil && failures > 0 {
 				c.current.Store(uint32(at % n))

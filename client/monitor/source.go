@@ -12,8 +12,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/exonode/exonode/chain/tlogtiles"
 	"github.com/exonode/exonode/internal/backoff"
 )
 
@@ -42,7 +44,12 @@ type HTTP struct {
 	url    string
 	client *http.Client
 	wait   time.Duration
+	stale  atomic.Bool
 }
+
+// Stale reports whether the last checkpoint came from an Exonode node that may be missing newer ones, as in a
+// partition. The checkpoint is still worth verifying.
+func (h *HTTP) Stale() bool { return h.stale.Load() }
 
 // attempts is the maximum number of attempts for a request that fails with a temporary error.
 const attempts = 4
@@ -77,6 +84,9 @@ func (h *HTTP) get(ctx context.Context, url string, limit int64) (b []byte, agai
 		return nil, true, err
 	}
 	defer resp.Body.Close()
+	if url == h.url+"/"+tlogtiles.CheckpointPath {
+		h.stale.Store(resp.Header.Get("Exonode-Stale") != "")
+	}
 	switch {
 	case resp.StatusCode == http.StatusNotFound, resp.StatusCode == http.StatusGone:
 		return nil, false, fmt.Errorf("GET %s: %s: %w", url, resp.Status, fs.ErrNotExist)

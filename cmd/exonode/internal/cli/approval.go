@@ -29,6 +29,18 @@ func RequestState(r *client.Request) string {
 	return "lacks " + needs.String()
 }
 
+// WarnOfOutages returns a reader for a command that waits. It says when no node can tell what happens, and when one
+// can again.
+func (a *App) WarnOfOutages(r client.Reader) client.Reader {
+	return r.OnOutage(func(err error) {
+		if err != nil {
+			a.Note("warning: no up-to-date node answers; will retry: %s", WhyNoAnswer(err))
+		} else {
+			a.Note("connected again")
+		}
+	})
+}
+
 // TellWaiting prints the request that a command waits for, and who can approve it.
 func (a *App) TellWaiting(r client.Request) {
 	a.Note("request %d waits until %s: it %s", r.Sequence, r.Expires.Format(time.RFC3339), RequestState(&r))

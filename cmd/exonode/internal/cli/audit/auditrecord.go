@@ -29,6 +29,7 @@ func (r *assessment) record(ctx context.Context, a *cli.App, findings []source.F
 		return err
 	}
 	defer c.Close()
+	c.Reader = a.WarnOfOutages(c.Reader)
 	id := rand.Text()
 	report, err := json.Marshal(findings)
 	if err != nil {

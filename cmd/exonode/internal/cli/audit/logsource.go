@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/exonode/exonode/chain"
@@ -38,7 +39,7 @@ func openLog(a *cli.App, where string, token *reread.File[string]) (*outsideLog,
 			return nil, err
 		}
 		shown := &http.Client{Transport: &bearing{credentials: keeper}, Timeout: a.Timeout}
-		return &outsideLog{monitor.NewHTTP(url, shown, firstRetry), url, keeper}, nil
+		return &outsideLog{&warning{HTTP: monitor.NewHTTP(url, shown, firstRetry), app: a, url: url}, url, keeper}, nil
 	}
 	info, err := os.Stat(where)
 	if err == nil && !info.IsDir() {
@@ -48,6 +49,37 @@ func openLog(a *cli.App, where string, token *reread.File[string]) (*outsideLog,
 		return nil, cli.Misuse(cli.CodeFile, "use a URL that starts with http:// or https://, or a directory with the log's files", fmt.Errorf("read the log: %w", err))
 	}
 	return &outsideLog{Source: monitor.Dir(where)}, nil
+}
+
+// silentAfter is how long a log may take to serve its checkpoint, before the command warns.
+const silentAfter = 10 * time.Second
+
+// warning is a source that says when it may be missing the log's newest checkpoints, and when that ends.
+type warning struct {
+	*monitor.HTTP
+	app    *cli.App
+	url    string
+	warned atomic.Bool
+}
+
+// Fetch implements monitor.Source.
+func (w *warning) Fetch(ctx context.Context, path string, limit int64) ([]byte, error) {
+	if path != tlogtiles.CheckpointPath {
+		return w.HTTP.Fetch(ctx, path, limit)
+	}
+	warn := func(why string) {
+		if !w.warned.Swap(true) {
+			w.app.Note("warning: %s %s, so the log may have newer checkpoints; use another node", w.url, why)
+		}
+	}
+	defer time.AfterFunc(silentAfter, func() { warn("doesn't answer") }).Stop()
+	b, err := w.HTTP.Fetch(ctx, path, limit)
+	if err == nil && w.Stale() {
+		warn("is cut off from its cluster, or behind it")
+	} else if err == nil && w.warned.Swap(false) {
+		w.app.Note("%s is up to date again", w.url)
+	}
+	return b, err
 }
 
 // bearing sends requests without a body, with the current credential.

@@ -40,7 +40,7 @@ The formats are C2SP tlog-checkpoint and tlog-cosignature.`,
 		Example: "  exonode checkpoint --size 1000 > checkpoint.txt",
 		Args:    cli.NoArgs,
 		RunE: a.Online(func(ctx context.Context, c *client.Client, _ []string) error {
-			n, err := c.Checkpoint(ctx, size)
+			n, err := a.WarnOfOutages(c.Reader).Checkpoint(ctx, size)
 			if err != nil {
 				return err
 			}
@@ -78,7 +78,7 @@ file requires outside witnesses, use --wait witnessed.`,
 				return cli.Usagef("--wait is %q: want %s or %s", wait, cli.WaitFinal, cli.WaitWitnessed)
 			}
 			return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
-				r, err := cli.CheckpointReader(c, wait).Receipt(ctx, seq, envelope)
+				r, err := a.WarnOfOutages(cli.CheckpointReader(c, wait)).Receipt(ctx, seq, envelope)
 				if err != nil {
 					return err
 				}

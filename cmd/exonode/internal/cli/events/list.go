@@ -142,6 +142,10 @@ With --resume, the next run continues where this one stopped. The first such run
 entry 0, unless you set --after. If the command is killed, the next run may print the last
 few entries again. To avoid that on Linux, append the output to a file with >>.
 
+If its node is cut off from the cluster, the command continues at another address. If there
+is none, it warns and keeps trying. With --stale, it stays. It fails if no node answers at
+all for --timeout.
+
 The command never skips entries in silence. It fails if you lose the right to read some of
 them. It also fails if a restore has dropped entries that it has already printed.`,
 		Example: `  exonode tail --kind 'auth.*'
@@ -199,7 +203,7 @@ func tail(ctx context.Context, a *cli.App, r client.Reader, q client.WatchQuery,
 			emptySearch{r, client.ListQuery{Filter: q.Filter}, partial, time.Since(began)}.explain(ctx, a)
 		}
 	}
-	for e, err := range a.Narrowed(r, "entries").Watch(ctx, q) {
+	for e, err := range a.WarnOfOutages(a.Narrowed(r, "entries")).Watch(ctx, q) {
 		if err != nil {
 			return err
 		}

@@ -156,6 +156,7 @@ func runExec(ctx context.Context, a *cli.App, f *execFlags, args []string) error
 		waiting, cancel = context.WithTimeout(ctx, a.Timeout)
 	}
 	defer cancel()
+	c.Reader = a.WarnOfOutages(c.Reader)
 	permit, err := c.AwaitPermit(waiting, action)
 	if errors.Is(err, context.Canceled) {
 		err = &cli.Failure{Code: cli.CodeInterrupted, Hint: "nothing was run", Err: err}

@@ -66,7 +66,13 @@ fails or takes over a minute, it runs again a minute later.`,
 				notify = func(ctx context.Context, n *notice) error { return runFor(ctx, a, command, n) }
 			}
 			name := func(ctx context.Context, r client.Request) *client.Request { return named(ctx, c, r) }
-			return watchRequests(cmd.Context(), a, a.Narrowed(c.Reader, "requests").Requests, name, notify)
+			r := a.Narrowed(c.Reader, "requests")
+			list := func(ctx context.Context) ([]client.Request, error) {
+				ctx, giveUp := context.WithCancel(ctx) // so that an outage is reported before --timeout
+				defer giveUp()
+				return r.OnOutage(func(error) { giveUp() }).Requests(ctx)
+			}
+			return watchRequests(cmd.Context(), a, list, name, notify)
 		},
 	}
 	cmd.Flags().StringVar(&command, "exec", "", "shell `command` to run per request; its output goes to standard error")

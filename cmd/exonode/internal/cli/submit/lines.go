@@ -142,7 +142,7 @@ func awaitAll(ctx context.Context, a *cli.App, c *client.Client, wait string) (c
 	if err != nil {
 		return covered{}, err
 	}
-	return awaitCheckpoint(ctx, c, wait, head.Size)
+	return awaitCheckpoint(ctx, a, c, wait, head.Size)
 }
 
 func submitLines(ctx context.Context, a *cli.App, f *submitFlags) error {

@@ -333,8 +333,8 @@ type covered struct {
 }
 
 // awaitCheckpoint waits for a checkpoint of at least size entries.
-func awaitCheckpoint(ctx context.Context, c *client.Client, wait string, size uint64) (covered, error) {
-	n, err := cli.CheckpointReader(c, wait).Checkpoint(ctx, size)
+func awaitCheckpoint(ctx context.Context, a *cli.App, c *client.Client, wait string, size uint64) (covered, error) {
+	n, err := a.WarnOfOutages(cli.CheckpointReader(c, wait)).Checkpoint(ctx, size)
 	if err != nil {
 		return covered{}, err
 	}
@@ -419,6 +419,7 @@ func warnOfKinds(ctx context.Context, a *cli.App, c *client.Client, submitted ..
 // appendDecided submits an event and waits for its approval, until ctx ends.
 func appendDecided(ctx context.Context, a *cli.App, c *client.Client, ev chain.Event) (client.Ack, error) {
 	var waits client.Request
+	c.Reader = a.WarnOfOutages(c.Reader)
 	ack, err := c.AppendDecided(ctx, ev, func(r client.Request) {
 		waits = r
 		a.TellWaiting(r)
@@ -472,7 +473,7 @@ func submitOne(a *cli.App, outer context.Context, f *submitFlags, ev chain.Event
 	warnOfKinds(ctx, a, c, ev.Kind)
 	v := newAckView(ack)
 	if f.wait == cli.WaitFinal || f.wait == cli.WaitWitnessed {
-		if v.covered, err = awaitCheckpoint(ctx, c, f.wait, ack.Sequence+1); err != nil {
+		if v.covered, err = awaitCheckpoint(ctx, a, c, f.wait, ack.Sequence+1); err != nil {
 			a.Note("sealed as entry %d, but not %s yet", ack.Sequence, f.wait)
 			return err
 		}
