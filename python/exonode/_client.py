@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Callable, Literal, Protocol, TypeVar, ove
 
 from . import _calls, _entries, _events, _settings
 from ._entries import Entry, Filter, Listing, Watch
-from ._errors import BatchError, Error, Pending
+from ._errors import BatchError, Error, Pending, Unavailable
 from ._events import Ack, Event
 from ._guard import Guard, Label
 from ._settings import File, variable
@@ -154,14 +154,18 @@ class Client:
         parameters: dict[str, Filter] = {"from": start, "to": stop, "reverse": "true" if reverse else None, **filters}
         return Listing(self._transport, self._parse_float, parameters, 0 if stop == 0 else limit)  # to=0 has no end
 
-    def watch(self, *, start: int | None = None, after: str | None = None, **filters: Filter) -> Watch:
+    def watch(self, *, start: int | None = None, after: str | None = None,
+              on_outage: Callable[[Unavailable | None], object] | None = None, **filters: Filter) -> Watch:
         """Iterates over entries as they are added. It takes the filters of list.
 
         start: the first sequence. Default: the entries after this call.
         after: the position of an earlier watch. It overrides start.
+        on_outage: is called with an error when no up-to-date node serves the watch, and with None when one does again.
+
+        With consistency="stale", the watch stays on a node that is cut off from its cluster.
         """
         return Watch(self._transport, self._parse_float, {"from": start, **filters},
-                     None if after is None else str(after).strip())
+                     None if after is None else str(after).strip(), on_outage)
 
     def receipt(self, sequence: int) -> bytes:
         """Returns an entry's receipt, for verify_receipt. It waits until a final checkpoint covers the entry."""

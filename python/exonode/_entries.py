@@ -21,7 +21,7 @@ from ._transport import FAILURES, Node, Transport, failure, read
 Filter = Union[str, int, datetime, None]
 
 _PAGE = 1000
-_SILENCE = 25.0  # seconds. A node sends a heartbeat every ten.
+_SILENCE = 15.0  # seconds. A node sends a heartbeat every ten.
 
 
 @dataclasses.dataclass(frozen=True)
@@ -111,7 +111,10 @@ class Watch(Iterator[Entry]):
     """Your rights may hide some entries."""
 
     def __init__(self, transport: Transport, parse_float: Callable[[str], Any], parameters: Mapping[str, Filter],
-                 after: str | None) -> None:
+                 after: str | None, on_outage: Callable[[Unavailable | None], object] | None) -> None:
+        self._on_outage, self._warned = on_outage, False
+        self._any_node = parameters.get("consistency") == "stale"
+        self._failed: set[Node] = set()  # since a node last served the watch
         self._transport, self._parse_float, self.position = transport, parse_float, after
         self._path = "/v1/watch?" + _query(parameters)
         self._closed = threading.Event()
@@ -143,6 +146,7 @@ class Watch(Iterator[Entry]):
             if partial and not self.partial:
                 raise Unauthorized("you have lost the right to read some entries of this watch")
             self.partial = partial
+            current = self._any_node or not response.getheader("Exonode-Stale")
             for count, fields in enumerate(_messages(response)):
                 said = _json.decode(fields[b"data"], self._parse_float) if b"data" in fields else None
                 if b"id" in fields:
@@ -151,12 +155,27 @@ class Watch(Iterator[Entry]):
                     raise from_json(said)
                 if count == 0:
                     sock.settimeout(_SILENCE)
+                    if current:
+                        self._failed.clear()
+                        self._tell(None)
                     yield None
                 if said is not None:
                     yield entry(said)
-                elif count > 0 and len(self._transport.nodes) > 1 and node.request("/readyz", limit)[0].status == 503:
-                    raise Unavailable("it isn't ready")  # a node that is cut off still sends heartbeats
+                elif count > 0 and not self._any_node and self._cut_off(node, limit):
+                    raise Unavailable("it isn't ready")
         raise http.client.HTTPException("the stream has ended")
+
+    def _cut_off(self, node: Node, limit: float) -> bool:
+        """Nodes of earlier releases send heartbeats even without a leader."""
+        return len(self._transport.nodes) > 1 and node.request("/readyz", limit)[0].status == 503
+
+    def _tell(self, outage: Unavailable | None) -> None:
+        """Reports the start of an outage, or its end."""
+        if self._warned != bool(outage):
+            self._warned = bool(outage)
+            log.warning("the watch %s", f"keeps trying: {outage}" if outage else "is connected again")
+            if self._on_outage:
+                self._on_outage(outage)
 
     def __next__(self) -> Entry:
         refusals = 0
@@ -167,7 +186,11 @@ class Watch(Iterator[Entry]):
             except FAILURES as error:
                 log.debug("watch at %s failed: %s", self._node.address, error)
                 self._transport.leave(self._node)
-                refusals += isinstance(error, Unavailable)
+                self._failed.add(self._node)
+                stale = isinstance(error, Unavailable) and error.reason == "node_stale"
+                if (stale or isinstance(error, socket.timeout)) and len(self._failed) == len(self._transport.nodes):
+                    self._tell(error if isinstance(error, Unavailable) else Unavailable(f"{self._node.address} is silent"))
+                refusals += isinstance(error, Unavailable) and not stale
                 if refusals > len(self._transport.nodes):  # no node can read the next entry, as when the archive is down
                     log.warning("the watch keeps trying: %s", error)
                     refusals = 0
@@ -176,7 +199,7 @@ class Watch(Iterator[Entry]):
             try:
                 self._stream = self._transport.retry(self._open)
             except Unavailable as error:
-                log.warning("the watch keeps trying: %s", error)
+                self._tell(error)
                 self._closed.wait(1)
         self._stream.close()
         raise StopIteration

@@ -132,6 +132,16 @@ class Reading(Case):
             self.assertRaisesRegex(exonode.Unauthorized, "lost the right", next, watch)
         self.assertEqual([r.headers.get("Last-Event-ID") for r in seen], [None, "3-2", "4-2", "5-2"])
 
+    def test_watch_reports_a_stale_node_once(self) -> None:
+        end = b':\n\nevent: error\ndata: {"code": "no_leader", "reason": "node_stale", "message": "cut off"}\n\n'
+        marked = (200, end, {**STREAM, "Exonode-Stale": "true"})
+        address, _ = self.serve(in_turn((200, end, STREAM), marked, marked, (200, b":\n\n" + message(4), STREAM)))
+        told: list[exonode.Unavailable | None] = []
+        with exonode.Client(address).watch(on_outage=told.append) as watch, self.assertLogs("exonode", "WARNING") as logged:
+            self.assertEqual(next(watch).sequence, 4)
+        self.assertEqual([e and e.reason for e in told], ["node_stale", None])
+        self.assertEqual(len(logged.output), 2)
+
     def test_watch_warns_of_an_unreadable_entry(self) -> None:
         down = (200, b':\n\nevent: error\ndata: {"code": "not_ready", "message": "the archive is down"}\n\n', STREAM)
         address, _ = self.serve(in_turn(down, down, (200, b":\n\n" + message(4), STREAM)))
