@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp/kb"
 
@@ -130,4 +131,26 @@ func must(t testing.TB, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// TestStaleNode slows a follower's disk. The node still has a leader, but falls behind it.
+func TestStaleNode(t *testing.T) {
+	t.Parallel()
+	c := dev(t, lab.Config{Nodes: 3})
+	_ = c.command("", "chaos", "--dir", c.Dir(), "transfer", "n2").Run() // fails if n2 leads already
+	c.run("", "chaos", "--dir", c.Dir(), "leads", "n2")
+	p := c.open("operator", "events")
+	p.sees("Connected to n1")
+	p.eval(nil, `window.anywhere = fetch; window.fetch = (url, o) => String(url).startsWith(location.origin) ? anywhere(url, o) : Promise.reject(); 0`)
+	c.run("", "chaos", "--dir", c.Dir(), "disk", "n1", "slow", "9s", "raft-log")
+	for began := time.Now(); !strings.Contains(p.text(".banner"), "n1 is behind the cluster"); {
+		if time.Since(began) > patience {
+			t.Fatal("the page has no banner")
+		}
+		c.run("submitter", "--addr", c.Addrs()[1], "submit", "--kind", "app.note", "--data", "{}")
+	}
+	p.looks("stale")
+	p.eval(nil, `window.fetch = anywhere; 0`)
+	p.until(`/Connected to n[23]/.test(document.querySelector(".foot").textContent) && !document.querySelector(".banner").textContent`)
+	c.run("", "chaos", "--dir", c.Dir(), "heal")
 }

@@ -29,16 +29,16 @@ export function drawFrame() {
 		h("button", { class: "plain", type: "button", onclick: token ? leave : askForToken }, token ? "Sign out" : "Sign in"),
 	]);
 	const final = status?.checkpoint;
-	const connected = session.late ? `${node} doesn't answer` : session.leaderless ? `${node} has no leader` : `Connected to ${node}`;
+	const connected = session.late ? `${node} doesn't answer` : session.leaderless ? `${node} has no leader` : session.stale ? `${node} is behind` : `Connected to ${node}`;
 	const words = { connecting: "Connecting", connected, lost: "Disconnected", "signed-out": "Signed out" };
-	patch(part(".foot"), h("span", { class: state === "connected" && (session.late || session.leaderless) ? "live alarm" : "live", role: "status" }, words[state]), state !== "signed-out" && status && [
+	patch(part(".foot"), h("span", { class: state === "connected" && (session.late || session.leaderless || session.stale) ? "live alarm" : "live", role: "status" }, words[state]), state !== "signed-out" && status && [
 		h("span", { class: "far" }, plural(status.head?.size, "entry")),
 		h("span", null, final?.finalAt ? `final up to ${number(Number(final.finalSize) - 1)}, ${ago(final.finalAt)}` : "nothing is final yet"),
 		h("span", { class: "far chain", title: status.head?.chainId }, `chain ${short(status.head?.chainId ?? "")}`),
 	]);
-	patch(part(".banner"), state === "lost" ? banner(node) : session.leaderless > 0 && Date.now() - session.leaderless > election && [
-		h("b", null, "The cluster has no leader"),
-		h("span", null, `It records nothing until enough nodes are back. This page shows what ${node} has.`),
+	patch(part(".banner"), state === "lost" ? banner(node) : state === "connected" && (session.stale || (session.leaderless > 0 && Date.now() - session.leaderless > election)) && [
+		h("b", null, session.leaderless ? "The cluster has no leader" : `${node} is behind the cluster`),
+		h("span", null, session.leaderless > 0 && `Either too few nodes run, or ${node} is cut off from them. `, `This page shows what ${node} has, and may be missing new entries.`),
 		h("a", { href: "#overview" }, "See what to do"),
 	]);
 }

@@ -1,5 +1,5 @@
 // Knows who is signed in, and keeps a connection: it asks a node for its status every second, and fails over to
-// another member if that node stops answering or has no leader.
+// another member if that node stops answering, has no leader or is stale.
 
 import { keepToken, keptToken } from "./device.js";
 import { ApiError, request } from "./request.js";
@@ -49,6 +49,8 @@ export const session = {
 	late: false,
 	/** Since when no node that answers has had a leader, in Unix milliseconds, or 0. */
 	leaderless: 0,
+	/** Whether the node says that it may be missing new entries. */
+	stale: false,
 	/**
 	 * Why the token was refused, or why the node doesn't serve.
 	 * @type {ApiError | null}
@@ -94,17 +96,18 @@ export function ask(base, name, body = {}, signal = undefined, timeout = patienc
 	return request(base, `/exonode.v1.${name}`, { body, signal, token: session.token, timeout, read: (r) => r.json() });
 }
 
-/** @param {string} base @returns {Promise<{base: string, me: Me, status: Status | null}>} */
+/** @param {string} base @returns {Promise<{base: string, me: Me, status: Status | null, stale: boolean}>} */
 async function probe(base, timeout = patience) {
-	const me = await ask(base, "AccessService/WhoAmI", {}, undefined, timeout);
+	const read = async (/** @type {Response} */ r) => ({ me: await r.json(), stale: r.headers.has("Exonode-Stale") });
+	const { me, stale } = await request(base, "/exonode.v1.AccessService/WhoAmI", { body: {}, token: session.token, timeout, read });
 	if (session.me && me.chainId !== session.me.chainId) throw new ApiError("other_cluster", `${new URL(base).host} now belongs to another cluster`);
 	const { grants, teams, suspensions } = me.principal;
 	// The node would refuse the status, and record each refusal.
 	const barred = !me.open && ((!grants && !teams) || suspensions?.some((/** @type {{scope?: string}} */ s) => !s.scope));
-	return { base, me, status: barred ? null : await ask(base, "ClusterService/Status", {}, undefined, timeout) };
+	return { base, me, stale, status: barred ? null : await ask(base, "ClusterService/Status", {}, undefined, timeout) };
 }
 
-/** Finds a node that answers, preferably one that has a leader. */
+/** Finds a node that answers, preferably one that has a leader and isn't stale. */
 async function choose() {
 	const [current, ...others] = origins();
 	const first = probe(current, lastPatience);
@@ -113,9 +116,9 @@ async function choose() {
 	const found = await Promise.race([first, overdue]).catch((error) => {
 		if (error.status === 401) throw error;
 	});
-	if (found && (found.status?.leader || !found.status)) return found;
+	if (found && !found.stale && (found.status?.leader || !found.status)) return found;
 	const probes = others.map((base) => probe(base));
-	const led = probes.map(async (p) => ((await p).status?.leader ? p : Promise.reject()));
+	const led = probes.map(async (p) => ((await p).status?.leader && !(await p).stale ? p : Promise.reject()));
 	return Promise.any(led).catch(() => found ?? Promise.any(probes)).catch(() => first);
 }
 
