@@ -2120,6 +2120,16 @@ components:
         disk_size_bytes: {$ref: '#/components/schemas/Count', description: 0 if it is unknown.}
         disk_full_seconds: {type: integer, format: int64, description: The time until the disk is full at the current rate.}
         usage: {$ref: '#/components/schemas/DiskUsage'}
+        copies: {type: array, description: The hosts that the node has recently found to use another's identity., items: {$ref: '#/components/schemas/Copy'}}
+    Copy:
+      type: object
+      description: Two processes that have answered with one node's identity.
+      required: [node_id, seat_address, address, stopped]
+      properties:
+        node_id: {type: string}
+        seat_address: {type: string, description: The peer address of the process that counts as the node.}
+        address: {type: string, description: The peer address of the other process.}
+        stopped: {type: boolean, description: The other process was told to stop.}
     DiskUsage:
       type: object
       description: What takes the space in a node's data directory, and how fast that grows.
