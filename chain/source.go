@@ -9,7 +9,7 @@ import (
 // Source provides a chain to Verify: from a store, an export or another node.
 type Source interface {
 	// Size returns the number of entries up to the end of the source. Earlier entries may only be
-	// missing if Verify starts after them.
+	// missing if Verify starts after them. A stream may return math.MaxUint64 until Records has reached its end.
 	Size() uint64
 	// Records yields the entries in [from, to) in order. Each Record is valid until the next one is
 	// requested. An error ends the sequence. If it wraps ErrNotFound or is a [*BadEntryError], the

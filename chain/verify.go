@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"sync"
 )
@@ -61,6 +62,9 @@ func (v *verifier) run(ctx context.Context, src Source, to uint64) error {
 	joined.Wait()
 	if err != nil {
 		return err
+	}
+	if to == math.MaxUint64 { // a stream knows its size now
+		to = src.Size()
 	}
 	return v.finish(to)
 }

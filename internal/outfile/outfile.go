@@ -47,7 +47,7 @@ func Write(ctx context.Context, path string, perm fs.FileMode, write func(*os.Fi
 	}
 	if !replaces || err != nil && old != nil { // the file may be writable, but not its directory
 		replaces = false
-		f, name, err = createFile(os.TempDir(), path, 0o600)
+		f, name, err = createFile(DiskDir(), path, 0o600)
 	}
 	if err != nil {
 		return err

@@ -125,10 +125,10 @@ type ScratchFile struct {
 	path string
 }
 
-// Scratch creates a ScratchFile in a directory, or in the temporary directory if dir is "".
+// Scratch creates a ScratchFile in a directory, or in DiskDir if dir is "".
 func Scratch(dir string) (*ScratchFile, error) {
 	if dir == "" {
-		dir = os.TempDir()
+		dir = DiskDir()
 	}
 	f, path, err := createFile(dir, filepath.Join(dir, "(temporary file)"), 0o600)
 	if err != nil {

@@ -31,6 +31,7 @@ func (r release) image(arch string, program file) ([]byte, error) {
 		{name: "var", mode: dir},
 		{name: "var/lib", mode: dir},
 		{name: "var/lib/exonode", mode: fs.ModeDir | 0o700, owner: imageUser},
+		{name: "var/tmp", mode: fs.ModeDir | fs.ModeSticky | 0o777}, // the same, if /tmp is in memory
 	})
 	if err != nil {
 		return nil, err

@@ -142,11 +142,10 @@ func (b *backingUp) findStart(ctx context.Context, series, after string) error {
 		}
 		return err
 	case after != "":
-		previous, done, err := openBackup(ctx, b.app, []string{after})
+		previous, err := (&backupInput{once: true}).open(ctx, b.app, []string{after})
 		if err != nil {
 			return err
 		}
-		done()
 		b.start = previous.End
 	}
 	return nil

@@ -72,70 +72,104 @@ func lockSeries(dir string) (unlock func() error, err error) {
 	return unlock, nil
 }
 
-// openBackup opens the files, directories and s3:// locations that a user names. A backup is read several
-// times, so a stream is copied to a temporary file, which done frees.
-func openBackup(ctx context.Context, a *cli.App, args []string) (s *backup.Series, done func(), err error) {
+// backupInput is the files, directories and s3:// locations that a user names as a backup.
+type backupInput struct {
+	// once is set if the caller reads the backup only once. Otherwise, a pipe is copied to a temporary file.
+	once bool
+	// spare lists directories for that copy, in case the temporary directory is in memory.
+	spare []string
+
+	files []backup.File
+	// piped is set if one of the files is a pipe that wasn't copied.
+	piped  bool
+	copies []*outfile.ScratchFile
+}
+
+// open finds the files and reads them. The caller closes the input.
+func (in *backupInput) open(ctx context.Context, a *cli.App, args []string) (*backup.Series, error) {
+	if err := in.find(ctx, a, args); err != nil {
+		return nil, err
+	}
+	return backup.Open(patiently(ctx, a), in.files)
+}
+
+func (in *backupInput) close() {
+	for _, f := range in.copies {
+		_ = f.Close()
+	}
+}
+
+func (in *backupInput) find(ctx context.Context, a *cli.App, args []string) error {
 	if err := checkLocations(args...); err != nil {
-		return nil, nil, err
+		return err
 	}
 	ctx = patiently(ctx, a)
-	var files []backup.File
-	var temporary []*outfile.ScratchFile
-	free := func() {
-		for _, f := range temporary {
-			_ = f.Close()
-		}
-	}
-	defer func() {
-		if err != nil {
-			free()
-		}
-	}()
 	for _, arg := range args {
 		info, err := os.Stat(arg)
 		switch {
 		case bucket.IsS3(arg):
 			objects, err := objectsAt(ctx, arg)
 			if err != nil {
-				return nil, nil, err
+				return err
 			}
-			files = append(files, objects...)
+			in.files = append(in.files, objects...)
 			continue
 		case arg == "-" && cli.IsTerminal(a.Stdin):
-			return nil, nil, cli.Usagef("the backup is -, but standard input is a terminal: redirect it")
+			return cli.Usagef("the backup is -, but standard input is a terminal: redirect it")
 		case arg == "-" || err == nil && !info.IsDir() && !info.Mode().IsRegular():
-			var f *outfile.ScratchFile
-			if f, err = outfile.Scratch(""); err != nil {
-				break
+			open, err := in.stream(ctx, a, arg)
+			if err != nil {
+				return cli.Failf(cli.CodeFile, "the copy needs room in $TMPDIR; a regular file needs no copy", "copy %s: %w", cli.FileName(arg), err)
 			}
-			temporary = append(temporary, f)
-			files = append(files, backup.File{Name: cli.FileName(arg), Open: func() (io.ReadCloser, error) {
-				return io.NopCloser(io.NewSectionReader(f, 0, math.MaxInt64)), nil
-			}})
-			if err := spool(ctx, a, f, arg); err != nil {
-				return nil, nil, cli.Failf(cli.CodeFile, "the copy needs room in $TMPDIR; a regular file needs no copy", "copy %s: %w", cli.FileName(arg), err)
-			}
+			in.files = append(in.files, backup.File{Name: cli.FileName(arg), Open: open})
+			continue
 		case err == nil && info.IsDir():
 			var parts []backup.File
 			if parts, err = partsIn(ctx, arg); err == nil && len(parts) == 0 {
 				err = errors.New(arg + " contains no file whose name ends with " + partSuffix)
 			}
 			if err := backup.Sort(ctx, parts); err != nil {
-				return nil, nil, err
+				return err
 			}
-			files = append(files, parts...)
+			in.files = append(in.files, parts...)
 		default:
-			files = append(files, backupFile(arg))
+			in.files = append(in.files, backupFile(arg))
 		}
 		if err != nil {
-			return nil, nil, cli.Failf(cli.CodeFile, "", "read the backup: %w", err)
+			return cli.Failf(cli.CodeFile, "", "read the backup: %w", err)
 		}
 	}
-	s, err = backup.Open(ctx, files)
-	return s, free, err
+	return nil
 }
 
-// spool copies standard input or a pipe to a file.
+// stream returns the function that opens standard input or a pipe. It makes a copy only if it must.
+func (in *backupInput) stream(ctx context.Context, a *cli.App, name string) (func() (io.ReadCloser, error), error) {
+	from := func(f *os.File, at int64) func() (io.ReadCloser, error) {
+		return func() (io.ReadCloser, error) { return io.NopCloser(io.NewSectionReader(f, at, math.MaxInt64-at)), nil }
+	}
+	if f, ok := a.Stdin.(*os.File); ok && name == "-" {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			at, err := f.Seek(0, io.SeekCurrent)
+			return from(f, at), err
+		}
+	}
+	if in.once {
+		in.piped = true
+		return func() (io.ReadCloser, error) {
+			r, w := io.Pipe()
+			go func() { w.CloseWithError(spool(ctx, a, w, name)) }() // ends with the stream, or once r is closed
+			return r, nil
+		}, nil
+	}
+	f, err := outfile.Scratch(outfile.DiskDir(in.spare...))
+	if err != nil {
+		return nil, err
+	}
+	in.copies = append(in.copies, f)
+	return from(f.File, 0), spool(ctx, a, f, name)
+}
+
+// spool copies standard input or a pipe. It returns as soon as ctx ends.
 func spool(ctx context.Context, a *cli.App, to io.Writer, name string) error {
 	copied := make(chan error, 1)
 	go func() { // a stream may block for ever

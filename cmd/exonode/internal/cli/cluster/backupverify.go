@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"iter"
+	"math"
 
 	"github.com/spf13/cobra"
 
@@ -26,17 +28,18 @@ With --trust, the backup's checkpoint must cover every entry. It must also be si
 the keys in the trust file, or by keys that the chain records as their successors.
 
 The trust file may be newer than the backup, as long as the cluster's voters and keys
-haven't changed. The output then says how many entries the chain had gained in between.`,
+haven't changed. The output then says how many entries the chain had gained in between.
+
+The command verifies a pipe as it arrives. A payload then counts as redacted or expired
+only if its own file lacks it. With --trust, the command reads the backup several times,
+so it first copies a pipe to a temporary file.`,
 		Example: `  exonode backup verify /backup/exonode
   exonode backup verify full.backup monday.backup --trust trust.txt`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, done, err := openBackup(cmd.Context(), a, args)
-			if err != nil {
-				return err
-			}
-			defer done()
-			v, err := verifyBackup(cmd.Context(), a, s, args, policy)
+			in := &backupInput{once: policy == ""}
+			defer in.close()
+			_, v, err := verifyBackup(cmd.Context(), a, in, args, policy)
 			if err != nil {
 				return err
 			}
@@ -47,20 +50,36 @@ haven't changed. The output then says how many entries the chain had gained in b
 	return cmd
 }
 
-// verifyBackup verifies the chain in a backup. It prints the report only if the chain is bad.
-func verifyBackup(ctx context.Context, a *cli.App, s *backup.Series, args []string, policyFile string) (*cli.Verification, error) {
-	if s.From > 0 {
-		return nil, cli.Failf(cli.CodeSeries, "pass all parts of the series, in order", "entries 0 to %d are missing before %s", s.From-1, cli.FileName(args[0]))
-	}
-	policy, _, err := (&cli.TrustFlags{Policy: policyFile}).Read(a)
-	if err != nil {
-		return nil, err
+// verifyBackup opens a backup, and verifies its chain. It prints the report only if the chain is bad.
+func verifyBackup(ctx context.Context, a *cli.App, in *backupInput, args []string, policyFile string) (*backup.Series, *cli.Verification, error) {
+	if err := in.find(ctx, a, args); err != nil {
+		return nil, nil, err
 	}
 	name := cli.FileName(args[len(args)-1])
 	if len(args) > 1 {
 		name = cli.FileName(args[0]) + " to " + name
 	}
-	v, unfinished := a.Verify(ctx, &cli.Target{Name: name, Chain: verifier.Chain{Source: s, Head: &s.End.Head}})
+	var v *cli.Verification
+	var unfinished error
+	read := &backupScan{ctx: patiently(ctx, a), files: in.files}
+	if in.piped {
+		v, unfinished = a.Verify(ctx, &cli.Target{Name: name, Chain: verifier.Chain{Source: read, Head: &read.head}})
+	} else {
+		read.series, read.err = backup.Open(read.ctx, in.files)
+	}
+	s := read.series
+	if read.err != nil {
+		return nil, nil, read.err
+	} else if s.From > 0 {
+		return nil, nil, cli.Failf(cli.CodeSeries, "pass all parts of the series, in order", "entries 0 to %d are missing before %s", s.From-1, cli.FileName(args[0]))
+	}
+	policy, _, err := (&cli.TrustFlags{Policy: policyFile}).Read(a)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !in.piped {
+		v, unfinished = a.Verify(ctx, &cli.Target{Name: name, Chain: verifier.Chain{Source: s, Head: &s.End.Head}})
+	}
 	if v.OK && policy != nil {
 		var notes []*checkpoint.Note
 		if s.Checkpoint != nil {
@@ -68,17 +87,48 @@ func verifyBackup(ctx context.Context, a *cli.App, s *backup.Series, args []stri
 		}
 		f, newer, err := a.FollowCopy(ctx, func() (chain.Source, func(), error) { return s, func() {}, nil }, policy, notes)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		v.Newer = newer
 		v.Result.Cover(f.Signed, true)
 		v.SetResult(v.Result)
 	}
 	if !v.IsBad() {
-		return v, unfinished
+		return s, v, unfinished
 	}
 	if err := a.Show(v, v.Print); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return nil, cli.ErrSilent
+	return nil, nil, cli.ErrSilent
+}
+
+// backupScan is a chain.Source for a backup that can be read only once. Records sets series and head, or err.
+type backupScan struct {
+	ctx    context.Context // outlasts the verification
+	files  []backup.File
+	series *backup.Series
+	head   chain.Head
+	err    error
+}
+
+// Size implements chain.Source.
+func (b *backupScan) Size() uint64 {
+	if b.series == nil {
+		return math.MaxUint64
+	}
+	return b.head.Size
+}
+
+// Records implements chain.Source, for the whole backup. It reads to the end even after a bad entry, since a damaged
+// or missing file is the better explanation.
+func (b *backupScan) Records(context.Context, uint64, uint64) iter.Seq2[chain.Record, error] {
+	return func(yield func(chain.Record, error) bool) {
+		wanted := true
+		b.series, b.err = backup.Scan(b.ctx, b.files, func(r *chain.Record) { wanted = wanted && yield(*r, nil) })
+		if b.err == nil {
+			b.head = b.series.End.Head
+		} else if wanted {
+			yield(chain.Record{}, b.err)
+		}
+	}
 }

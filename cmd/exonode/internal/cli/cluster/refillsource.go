@@ -24,11 +24,13 @@ type copies struct {
 func openCopies(ctx context.Context, a *cli.App, args []string) (_ *copies, done func(), err error) {
 	dir := filepath.Join(args[0], "ledger")
 	if _, err := os.Stat(dir); err != nil || len(args) > 1 {
-		series, done, err := openBackup(ctx, a, args)
+		var in backupInput
+		series, err := in.open(ctx, a, args)
 		if err != nil {
+			in.close()
 			return nil, nil, err
 		}
-		return &copies{segments.Range{From: series.From, To: series.Size()}, series.Records}, done, nil
+		return &copies{segments.Range{From: series.From, To: series.Size()}, series.Records}, in.close, nil
 	}
 	records := func(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
 		return ledger.Salvage(ctx, dir, from, to)

@@ -29,7 +29,8 @@ func restoreBackupCommand(a *cli.App) *cobra.Command {
 every node has lost its disk. Otherwise, "exonode cluster recover" loses fewer entries.
 
 BACKUP is the directory of a series, its files in order, or - for standard input. The
-command copies standard input to a temporary file. Directories and files can also be at
+command copies a pipe to a temporary file. That file goes to the data directory's disk if
+the temporary directory is in memory. Directories and files can also be at
 s3://BUCKET/PATH, and then need no local copy.
 
 The first --data-dir becomes the founder: the only member of the new cluster. The founder
@@ -59,12 +60,9 @@ again: it continues where it stopped. Nodes refuse a half-restored directory.`,
 			if err := checkRestoreFlags(&cfg, dirs); err != nil {
 				return err
 			}
-			s, done, err := openBackup(cmd.Context(), a, args)
-			if err != nil {
-				return err
-			}
-			defer done()
-			verified, err := verifyBackup(cmd.Context(), a, s, args, policy)
+			in := &backupInput{spare: []string{dirs[0], filepath.Dir(filepath.Clean(dirs[0]))}}
+			defer in.close()
+			s, verified, err := verifyBackup(cmd.Context(), a, in, args, policy)
 			if err != nil {
 				return err
 			}
