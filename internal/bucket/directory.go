@@ -200,6 +200,9 @@ func (d *directory) names(ctx context.Context, prefix, after string) (names []st
 		return nil, err
 	}
 	err = fs.WalkDir(os.DirFS(d.root), ".", func(name string, e fs.DirEntry, err error) error {
+		if failed, ok := errors.AsType[*fs.PathError](err); ok {
+			failed.Path = filepath.Join(d.root, failed.Path)
+		}
 		if err != nil || name == "." {
 			return err
 		}

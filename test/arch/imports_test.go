@@ -37,7 +37,7 @@ var may = map[string][]string{
 	exonode + "cli/events":  {exonode + "cli/submit", "audit"},
 	exonode + "cli/govern":  {exonode + "cli/hookfile", exonode + "enrol"},
 	exonode + "cli/nodes":   {exonode + "cli/hookfile", "bridge", exonode + "preflight"},
-	exonode + "cli":         {"node", "chaos", exonode + "founders", exonode + "livechain", "internal/outfile", "internal/renew"},
+	exonode + "cli":         {"node", "chaos", exonode + "founders", exonode + "livechain", exonode + "permission", "internal/outfile", "internal/renew"},
 
 	// Parts of groups
 	exonode + "cli/submit":   {exonode + "cli", exonode + "logfollow"},
@@ -49,6 +49,7 @@ var may = map[string][]string{
 	exonode + "enrol":      {"client", "fsm", exonode + "credential"},
 	exonode + "founders":   {"fsm", exonode + "credential"},
 	exonode + "logfollow":  {"client"},
+	exonode + "permission": nil,
 	"internal/outfile":     {"internal/durable"},
 	exonode + "preflight":  {"node"},
 	"internal/renew":       {"client", "internal/certfile"},

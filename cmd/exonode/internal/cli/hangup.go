@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/exonode/exonode/internal/wait"
+
+	"github.com/exonode/exonode/cmd/exonode/internal/permission"
 )
 
 // longRunning lists the commands that run until they are stopped, or for as long as their input lasts.
@@ -37,6 +39,9 @@ func (a *App) accompany(cmd *cobra.Command) {
 	a.Files.OnChange(func(what string, err error) {
 		if err != nil {
 			a.Note("warning: can't use the new %s, so the old one stays in use: %s", what, Visible(PlainText(err)))
+			if hint := permission.Hint(err); hint != "" {
+				a.Note("  %s", Visible(hint))
+			}
 		} else {
 			a.Note("now using the new %s", what)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -77,7 +78,12 @@ type reportVerification struct {
 }
 
 // verifyReport computes a report again from the chain that it contains.
-func verifyReport(ctx context.Context, a *cli.App, dir string, policy *checkpoint.Policy) (*reportVerification, error) {
+func verifyReport(ctx context.Context, a *cli.App, dir string, policy *checkpoint.Policy) (_ *reportVerification, err error) {
+	defer func() { // folder's paths lack the directory, which the hint for a permission error needs
+		if e, ok := errors.AsType[*os.PathError](err); ok && !filepath.IsAbs(e.Path) {
+			e.Path = filepath.Join(dir, e.Path)
+		}
+	}()
 	v := &reportVerification{Directory: dir, Differences: []evidence.Difference{}}
 	folder := os.DirFS(dir)
 	in, err := evidence.Load(folder)
