@@ -140,7 +140,7 @@ type API struct {
 	// Open accepts the same risk for an API with TLS in a cluster without principals.
 	Open bool
 	// Anonymous is the principal of requests without a token; "" refuses them. It requires that
-	// Listen is on loopback, so that only this machine can send such requests.
+	// Listen is on loopback, so that only this machine can send such requests. Only a lab may waive that, with Open.
 	Anonymous string
 	// PublicLog serves checkpoints and tiles without a token.
 	PublicLog bool
@@ -255,7 +255,8 @@ func (c *Config) validate() error {
 	if host := c.Listen.Advertise; host != "" && !isHost(host) {
 		return fmt.Errorf("%w: --advertise %q: want the host name or IP address that other nodes reach, without a port", ErrConfig, host)
 	}
-	if c.API.Anonymous != "" && server.CheckListen(c.API.Listen, false, false) != nil {
+	exposedLab := c.Chaos && c.API.Open // exonode dev --api-listen
+	if c.API.Anonymous != "" && !exposedLab && server.CheckListen(c.API.Listen, false, false) != nil {
 		return fmt.Errorf("%w: --without-token %s: the API would listen on %s, beyond loopback, where anyone could call it as %s", ErrConfig, c.API.Anonymous, c.API.Listen, c.API.Anonymous)
 	}
 	if err := server.CheckListen(c.API.Listen, c.API.TLS != nil, c.API.Insecure); err != nil {

@@ -30,7 +30,7 @@ const devAPI = "127.0.0.1:7482"
 
 func devCommand(a *cli.App) *cobra.Command {
 	var nodes int
-	var dir, environment, hooks string
+	var dir, environment, hooks, listen string
 	var shared labFlags
 	var hook webhookFlags
 	var forward forwardFlag
@@ -52,10 +52,15 @@ add" adds webhooks to that file.
 
 By default, the other commands connect to the first node, on its usual port. If another
 program is using that port, dev chooses a different one, and prints the address. Set
-EXONODE_ADDR to that address, or your commands will reach the other program.`,
+EXONODE_ADDR to that address, or your commands will reach the other program.
+
+The nodes listen only on loopback. To serve other hosts, or a container's published ports,
+pass --api-listen 0.0.0.0:7482. Anyone who reaches the API can then act as the operator,
+unless you also pass --principals.`,
 		Example: `  exonode dev --policy policy.yaml
   exonode dev --nodes 5 --data-dir ./cluster
-  exonode dev --principals --tls --port 9000`,
+  exonode dev --principals --tls --port 9000
+  docker run -p 127.0.0.1:7482-7484:7482-7484 IMAGE dev --api-listen 0.0.0.0:7482`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("addr") {
@@ -63,6 +68,10 @@ EXONODE_ADDR to that address, or your commands will reach the other program.`,
 			}
 			if nodes < 1 {
 				return cli.Usagef("--nodes is %d: want at least 1", nodes)
+			}
+			host, err := listenHost(listen, nodes, &shared.port)
+			if err != nil {
+				return err
 			}
 			cfg := lab.Config{Nodes: nodes, Dir: dir, Environment: environment, BasePort: devBasePort, Principals: true}
 			wanted, err := configureLab(a, &cfg, &shared)
@@ -93,7 +102,7 @@ EXONODE_ADDR to that address, or your commands will reach the other program.`,
 						fmt.Errorf("%s already has a cluster, which keeps its nodes and its policy", dir))
 				}
 			}
-			return runDev(cmd.Context(), a, cfg, wanted, hooks)
+			return runDev(cmd.Context(), a, cfg, wanted, hooks, host)
 		},
 	}
 	flags := cmd.Flags()
@@ -105,6 +114,8 @@ EXONODE_ADDR to that address, or your commands will reach the other program.`,
 	hooksFlag(flags, &hooks)
 	cli.MarkSettings(flags)
 	shared.register(flags)
+	// This is no setting: a value that is meant for serve must not expose a cluster that needs no token.
+	flags.StringVar(&listen, "api-listen", "", "`address` on which the first node listens for clients; the other nodes take the next ports")
 	cli.Exclusive(cmd, "environment", "policy")
 	// This replaces the shared flag, which the environment may set for other commands.
 	flags.StringSlice("addr", nil, "")
@@ -125,9 +136,9 @@ func contradictsLab(cmd *cobra.Command, cfg lab.Config) bool {
 }
 
 // runDev runs a cluster until ctx ends. wanted is the policy that it must have, or nil for any. Without a hooks
-// file, the cluster gets its own.
-func runDev(ctx context.Context, a *cli.App, cfg lab.Config, wanted *gates.Policy, hooks string) error {
-	cfg.NodeArgs = func(lab.Node) []string { return []string{"--hooks", hooks} }
+// file, the cluster gets its own. host is from listenHost.
+func runDev(ctx context.Context, a *cli.App, cfg lab.Config, wanted *gates.Policy, hooks, host string) error {
+	cfg.NodeArgs = func(n lab.Node) []string { return append(listenArgs(host, n), "--hooks", hooks) }
 	l, err := newLab(ctx, cfg)
 	if err != nil {
 		return err
@@ -158,6 +169,7 @@ func runDev(ctx context.Context, a *cli.App, cfg lab.Config, wanted *gates.Polic
 			if api := l.Nodes()[0].API; api != devAPI && cfg.Port == 0 {
 				a.Note("\nThis cluster does not use the usual ports. Set EXONODE_ADDR as shown above: otherwise, commands go to %s.", devAPI)
 			}
+			noteReach(a, cfg, host)
 			return err
 		},
 	})

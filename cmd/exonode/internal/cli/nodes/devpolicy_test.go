@@ -52,7 +52,7 @@ func TestDevPolicy(t *testing.T) {
 		cfg := lab.Config{Binary: "exonode", Nodes: 1, Dir: dir, Principals: true}
 		wanted, err := devPolicy(a, &cfg, "-")
 		if err == nil {
-			err = runDev(ctx, a, cfg, wanted, "")
+			err = runDev(ctx, a, cfg, wanted, "", "")
 		}
 		return out.String(), err
 	}
