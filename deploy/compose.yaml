@@ -3,7 +3,10 @@
 #
 #   docker compose run --rm init         # once: create the cluster file
 #   docker compose up -d                 # `docker compose --profile five up -d` adds two nodes
-#   docker compose exec node1 exonode status
+#
+# To run a command, use the service cli. With `docker compose exec`, the command would share a node's memory.
+#
+#   docker compose run --rm cli status
 #
 # To upgrade, set EXONODE_IMAGE, and take one node at a time. Without a name, Compose stops them all at once.
 #
@@ -11,8 +14,8 @@
 #
 # To back up, write a new file each time, since the shell empties an existing one first:
 #
-#   docker compose exec -T node1 exonode backup --out - > monday.backup
-#   docker compose exec -T node1 exonode backup verify - < monday.backup
+#   docker compose run --rm -T cli backup --out - > monday.backup
+#   docker compose run --rm -T cli backup verify - < monday.backup
 #
 # To restore, delete all data and the cluster file. The backup gives node1 its entries, and the others join it:
 #
@@ -23,12 +26,17 @@
 x-container: &container
   image: ${EXONODE_IMAGE:-exonode:0.2.0-dev}
   read_only: true
-  tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
 
+# A command's temporary files can grow with the chain, so its /tmp is a volume, which --rm deletes.
+x-command: &command
+  <<: *container
+  logging: {driver: none} # or Docker would keep a copy of each backup
+
 x-node: &node
   <<: *container
+  tmpfs: ["/tmp:size=16m"] # counts as the node's memory
   command: [serve, --data-dir=/var/lib/exonode, --seeds=peers, --bootstrap-expect=3, "--api-listen=0.0.0.0:7482", --api-insecure]
   environment:
     EXONODE_HOLD_RULES: ${EXONODE_HOLD_RULES:-false} # true keeps an upgrade reversible
@@ -55,12 +63,18 @@ services:
     profiles: [init]
     network_mode: none
     volumes: ["config:/etc/exonode"]
+  cli:
+    <<: *command
+    profiles: [cli]
+    environment:
+      EXONODE_ADDR: node1:7482,node2:7482,node3:7482
+    volumes: [/tmp]
   restore:
-    <<: *container
+    <<: *command
     command: [restore, "-", --data-dir=/var/lib/exonode, --cluster=cluster.json]
     profiles: [restore]
     network_mode: none
-    volumes: ["config:/etc/exonode", "data1:/var/lib/exonode"]
+    volumes: ["config:/etc/exonode", "data1:/var/lib/exonode", /tmp]
   node1:
     <<: *node
     hostname: node1

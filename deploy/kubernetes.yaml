@@ -14,6 +14,7 @@
 # - After `exonode cluster rotate-secret`, put the new file in Secret exonode-cluster, under the key cluster.json.
 # - To reach one node, run `kubectl port-forward exonode-0 7482`. You need this without a quorum, when the Service has no
 #   ready pod, and for commands that address one node, such as `exonode cluster leave`.
+# - Run backups and `exonode verify` in a Job or on your own machine. With `kubectl exec`, they share a node's memory.
 # - Before you lower `replicas`, remove the last pod's node (`exonode cluster remove`). Then delete its volume claim.
 
 # Nodes find each other through this name. It includes pods that aren't ready, since none is ready
@@ -134,7 +135,7 @@ spec:
         - name: tls
           secret: {secretName: exonode-tls, defaultMode: 0440}
         - name: tmp
-          emptyDir: {}
+          emptyDir: {} # on disk: with `medium: Memory`, it would count as the node's memory
   volumeClaimTemplates:
     - metadata:
         name: data

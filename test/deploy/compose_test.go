@@ -19,6 +19,8 @@ const composeFile = "../../deploy/compose.yaml"
 type service struct {
 	Command     []string
 	Volumes     []string
+	Tmpfs       []string
+	Environment map[string]string
 	Healthcheck struct{ Test []string }
 }
 
@@ -44,7 +46,7 @@ func (c *cluster) awaitHealthy(node int) {
 }
 
 // follow runs the commands under a paragraph of the compose file's comments. files holds what they redirect.
-func (c *cluster) follow(paragraph string, files map[string][]byte) {
+func (c *cluster) follow(paragraph string, files map[string][]byte) error {
 	c.t.Helper()
 	block := regexp.MustCompile(`(?m)^# ` + paragraph + `.*\n#\n((?:#   docker compose .*\n)+)`).FindSubmatch(readFile(c.t, composeFile))
 	if block == nil {
@@ -59,11 +61,14 @@ func (c *cluster) follow(paragraph string, files map[string][]byte) {
 			args, to = args[:last-1], args[last]
 		}
 		out, err := c.typed(bytes.NewReader(files[from]), args...)
-		must(c.t, err)
+		if err != nil {
+			return err
+		}
 		if to != "" {
 			files[to] = out
 		}
 	}
+	return nil
 }
 
 func readFile(t *testing.T, path string) []byte {

@@ -42,7 +42,7 @@ func newContainers(t *testing.T, compose []string) *containers {
 	c := &containers{t: t, project: "exonode" + strings.ToLower(rand.Text()[:8]), addresses: map[int]string{}}
 	c.buildImages()
 	// While no node runs, the engine would ask the machine's name servers for the nodes' names.
-	override := "services:\n"
+	override := "services:\n  cli: {dns: [127.0.0.1]}\n"
 	var listeners []net.Listener
 	for node := 1; node <= 5; node++ {
 		override += fmt.Sprintf("  %s: {dns: [127.0.0.1]}\n", name(node))

@@ -134,11 +134,12 @@ func (n *namespaces) typed(stdin io.Reader, args ...string) ([]byte, error) {
 	line := strings.Join(args, " ")
 	if _, err := fmt.Sscanf(line, "exec -T node%d exonode", &node); err == nil {
 		cmd = n.command(node, args[4:]...)
+	} else if words, ok := strings.CutPrefix(strings.Replace(line, " -T ", " ", 1), "run --rm cli "); ok {
+		cmd = n.command(5, strings.Fields(words)...)
+		addrs := n.commandService("cli", "/tmp").Environment["EXONODE_ADDR"]
+		cmd.Env = append(os.Environ(), "EXONODE_ADDR="+strings.ReplaceAll(addrs, "node", "10.77.0."))
 	} else if line == "run --rm -T restore" {
-		s := composeService(n.t, "restore")
-		if want := []string{"config:/etc/exonode", "data1:/var/lib/exonode"}; !slices.Equal(s.Volumes, want) {
-			return nil, fmt.Errorf("service restore has the volumes %q, want %q", s.Volumes, want)
-		}
+		s := n.commandService("restore", "config:/etc/exonode", "data1:/var/lib/exonode", "/tmp")
 		for i, arg := range s.Command {
 			s.Command[i] = strings.ReplaceAll(arg, "/var/lib/exonode", n.disk(1))
 		}
@@ -154,6 +155,15 @@ func (n *namespaces) typed(stdin io.Reader, args ...string) ([]byte, error) {
 	}
 	cmd.Stdin = stdin
 	return try(cmd)
+}
+
+// commandService returns a service for commands. It must have the given volumes, and no files in memory.
+func (n *namespaces) commandService(name string, volumes ...string) service {
+	s := composeService(n.t, name)
+	if !slices.Equal(s.Volumes, volumes) || len(s.Tmpfs) > 0 {
+		n.t.Fatalf("service %s has the volumes %q and the tmpfs %q, want only %q", name, s.Volumes, s.Tmpfs, volumes)
+	}
+	return s
 }
 
 func (n *namespaces) internal(node int) string { return n.address(node) }

@@ -4,6 +4,7 @@ package deploy
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -62,8 +63,9 @@ func TestScenario(t *testing.T) {
 	passed("lost all nodes, and restored a backup into five")
 
 	files := map[string][]byte{}
-	c.follow("To back up", files)
-	c.follow("To restore", files)
+	eventually(t, "wait for a healthy status", func(context.Context) error { return c.follow("To run a command", files) })
+	must(t, c.follow("To back up", files))
+	must(t, c.follow("To restore", files))
 	passed("backed up and restored as the compose file says")
 }
 
