@@ -246,6 +246,7 @@ func verifyingCommands(dir string) [][]string {
 	return [][]string{
 		{"verify", "--file", in("chain.bin"), "--checkpoint", in("checkpoint.txt"), "--policy", in("policy.txt"), "--full-coverage"},
 		{"backup", "verify", in("chain.backup"), "--policy", in("policy.txt")},
+		{"backup", "verify", "-", "<", in("chain.backup")},
 		{"restore", "--join", in("chain.backup"), "--policy", in("policy.txt"), "--data", in("data")}, // a founder depends on the clock
 		{"audit", "report", "--file", in("chain.bin"), "--checkpoint", in("checkpoint.txt"), "--from", "2020-01-01", "--to", "2100-01-01", "--out", in("report")},
 		{"audit", "verify", in("report"), "--policy", in("policy.txt")},
@@ -255,7 +256,11 @@ func verifyingCommands(dir string) [][]string {
 // runForged returns a command's exit status and all its output.
 func runForged(t *testing.T, args []string) (int, string) {
 	var out bytes.Buffer
-	status := run(t.Context(), args, strings.NewReader(""), &out, &out)
+	var stdin []byte
+	if n := len(args) - 2; args[n] == "<" {
+		args, stdin = args[:n], sure(os.ReadFile(args[n+1]))
+	}
+	status := run(t.Context(), args, bytes.NewReader(stdin), &out, &out)
 	return status, out.String()
 }
 
