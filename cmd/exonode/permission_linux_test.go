@@ -23,6 +23,7 @@ import (
 var denied = []string{
 	"SERVE --cluster file", "SERVE --data-dir readonly", "status --token-file dir/token", "backup --out readonly/new",
 
+	"CHECK --cluster file", "CHECK --data-dir readonly",
 	"SERVE --data-dir dir", "SERVE --data-dir readonly/new/data", "SERVE --cluster link", "SERVE --config file",
 	"SERVE --tls-cert file --tls-key open/c.json", "SERVE --tls-cert open/c.json --tls-key file", "SERVE --hooks file", "SERVE --forward file",
 	"SERVE --witnesses file", "SERVE --witness-logs file", "SERVE --webhook-url http://127.0.0.1:1 --webhook-secret-file file",
@@ -69,7 +70,8 @@ func TestPermissionDenied(t *testing.T) {
 		chown -R 65532 open; chown 65532 node`).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	const serve = "serve --cluster open/c.json --data-dir open/data --peer-listen 127.0.0.1:0 --gossip-listen 127.0.0.1:0 --api-listen 127.0.0.1:0"
+	const flags = " --cluster open/c.json --data-dir open/data --peer-listen 127.0.0.1:0 --gossip-listen 127.0.0.1:0 --api-listen 127.0.0.1:0"
+	expand := strings.NewReplacer("SERVE", "serve"+flags, "CHECK", "check"+flags)
 	wants := map[string]string{
 		"file":     "file belongs to user 0 .* 0600: .*chown 65532 DIR/file`",
 		"dir":      "dir belongs to user 0 .* 0700: .*(chown -R 65532 DIR/dir`|install -d -o 65532)",
@@ -81,7 +83,7 @@ func TestPermissionDenied(t *testing.T) {
 		if testing.Short() && i == 4 {
 			break
 		}
-		cmd := command(append([]string{filepath.Join(dir, "exonode")}, strings.Fields(strings.Replace(line, "SERVE", serve, 1))...)...)
+		cmd := command(append([]string{filepath.Join(dir, "exonode")}, strings.Fields(expand.Replace(line))...)...)
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65532, Gid: 65532}}
 		out, err := cmd.CombinedOutput()
 		name := regexp.MustCompile(`[ /@](file|dir|link|readonly|node)\b`).FindStringSubmatch(line)[1]

@@ -14,6 +14,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/permission"
 	"github.com/exonode/exonode/internal/wording"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
@@ -125,6 +126,9 @@ func (a *App) escapeQuoted(message string, err error) string {
 // since errors quote the command line.
 func Describe(err error) (text, hint string) {
 	text, hint = split(err)
+	if denied := permission.Hint(err); denied != "" {
+		hint = denied
+	}
 	return api.Blank(text), api.Blank(hint)
 }
 

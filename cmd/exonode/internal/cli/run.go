@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/cmd/exonode/internal/permission"
 )
 
 // Run executes one command line and returns the exit status.
@@ -33,9 +32,6 @@ func (a *App) Run(ctx context.Context, args []string) int {
 	if !a.started && !Is[*Failure](err) {
 		text, similar, _ := strings.Cut(err.Error(), "\n\nDid you mean this?\n") // added by cobra
 		err = Misuse(CodeUsage, instead(root, strings.Fields(similar)), errors.New(text))
-	}
-	if hint := permission.Hint(err); hint != "" {
-		err = WithStatus(ExitStatus(err), &Failure{Code: Code(CodeOf(err)), Hint: hint, Err: err})
 	}
 	err = ExplainSort(cmd, err)
 	if text := a.Explain(err); text != "" {

@@ -22,6 +22,7 @@ import (
 	"github.com/exonode/exonode/chaos"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
+	"github.com/exonode/exonode/cmd/exonode/internal/permission"
 	"github.com/exonode/exonode/internal/certfile"
 	"github.com/exonode/exonode/internal/logtail"
 	"github.com/exonode/exonode/internal/reread"
@@ -411,6 +412,11 @@ func NewLogger(w io.Writer, level, format string) (*slog.Logger, error) {
 		return nil, cli.Usagef("--log-level: %w", err)
 	}
 	options := &slog.HandlerOptions{Level: l, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if err, ok := a.Value.Any().(error); ok {
+			if hint := permission.Hint(err); hint != "" {
+				a.Value = slog.StringValue(err.Error() + "; " + hint)
+			}
+		}
 		if text := a.Value.String(); api.Blank(text) != text {
 			a.Value = slog.StringValue(api.Blank(text))
 		}
