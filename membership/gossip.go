@@ -108,6 +108,7 @@ type Gossip struct {
 	keys *memberlist.Keyring
 	// current is replaced by Move.
 	current atomic.Pointer[listening]
+	routes  sync.Map // see Route
 
 	// mu guards the fields below. Memberlist's callbacks take it while they hold memberlist's
 	// own lock, so never call memberlist while holding mu.
@@ -124,7 +125,8 @@ type Gossip struct {
 
 // listening is a memberlist that listens at one address.
 type listening struct {
-	list *memberlist.Memberlist
+	list     *memberlist.Memberlist
+	delegate *gossipDelegate
 	// addr is the advertised address. It is read once, before any other node is contacted:
 	// memberlist changes its local node under a lock that callers can't take.
 	addr netip.AddrPort
@@ -160,7 +162,8 @@ func NewGossip(cfg GossipConfig) (*Gossip, error) {
 
 // listen starts a memberlist that is configured by cfg, and makes it the current one.
 func (g *Gossip) listen() error {
-	conf, err := g.memberlistConfig()
+	d := &gossipDelegate{g: g, known: make(map[string]bool)}
+	conf, err := g.memberlistConfig(d)
 	if err != nil {
 		return err
 	}
@@ -170,14 +173,16 @@ func (g *Gossip) listen() error {
 	}
 	local := list.LocalNode()
 	ip, _ := netip.AddrFromSlice(local.Addr) // always valid: it comes from memberlist
-	g.current.Store(&listening{list: list, addr: netip.AddrPortFrom(ip.Unmap(), local.Port)})
+	g.current.Store(&listening{list: list, delegate: d, addr: netip.AddrPortFrom(ip.Unmap(), local.Port)})
 	return nil
 }
 
+// leaveFor is the timeout with which a node leaves gossip at its previous address.
+const leaveFor = time.Second
+
 // Move advertises this node at another address, with new metadata. Memberlist can't change
-// the address of a running node, so a new memberlist replaces the old one. All members count
-// as dead until Join reaches them. If Move fails, this node takes no part in gossip until
-// another Move succeeds.
+// the address of a running node, so the node leaves, and joins again with a new memberlist. If
+// Move fails, this node takes no part in gossip until another Move succeeds.
 func (g *Gossip) Move(to netip.Addr, meta Meta) error {
 	data, err := meta.Encode()
 	if err != nil {
@@ -189,6 +194,8 @@ func (g *Gossip) Move(to netip.Addr, meta Meta) error {
 		return errors.New("membership: move after close")
 	}
 	old := g.current.Load()
+	old.delegate.replaced.Store(true)
+	_ = g.leave(leaveFor) // a node that misses this accepts the new address once the old one is silent
 	if err := old.list.Shutdown(); err != nil {
 		return fmt.Errorf("membership: close gossip at %s: %w", old.addr, err)
 	}
@@ -198,18 +205,31 @@ func (g *Gossip) Move(to netip.Addr, meta Meta) error {
 	}
 	g.mu.Lock()
 	g.meta = data
-	for id, m := range g.members {
-		if id != g.cfg.NodeID && m.State == GossipAlive {
-			m.State, m.Since = GossipDead, time.Now()
-			g.members[id] = m
-			g.queue = append(g.queue, GossipEvent{GossipMember: m, Before: GossipAlive})
-		}
-	}
 	g.mu.Unlock()
-	wait.Wake(g.wake, struct{}{})
 	err = g.listen()
 	g.lost = err != nil
+	for _, m := range g.Members() {
+		if m.NodeID != g.cfg.NodeID && m.State == GossipAlive {
+			go g.rejoin(g.current.Load(), m) // ends within the profile's stream timeout
+		}
+	}
 	return err
+}
+
+// rejoin contacts a member after a Move. The member counts as dead if the new memberlist doesn't learn of it.
+func (g *Gossip) rejoin(l *listening, m GossipMember) {
+	listens := !l.delegate.replaced.Load()
+	if listens {
+		_, _ = l.list.Join([]string{m.NodeID + "/" + m.Addr})
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if (!listens || !l.delegate.known[m.NodeID]) && l == g.current.Load() {
+		m.State, m.Since = GossipDead, time.Now()
+		g.members[m.NodeID] = m
+		g.queue = append(g.queue, GossipEvent{GossipMember: m, Before: GossipAlive})
+		wait.Wake(g.wake, struct{}{})
+	}
 }
 
 // SetKey replaces the key with a different one. Nodes that still have the old key soon count as dead. Calls
@@ -222,7 +242,7 @@ func (g *Gossip) SetKey(key []byte) error {
 	return nil
 }
 
-func (g *Gossip) memberlistConfig() (*memberlist.Config, error) {
+func (g *Gossip) memberlistConfig(d *gossipDelegate) (*memberlist.Config, error) {
 	var c *memberlist.Config
 	switch g.cfg.Profile {
 	case LAN, "":
@@ -247,7 +267,6 @@ func (g *Gossip) memberlistConfig() (*memberlist.Config, error) {
 	c.UDPBufferSize = 1200
 	// Let a node that restarts at another address reclaim its name almost at once.
 	c.DeadNodeReclaimTime = time.Second
-	d := &gossipDelegate{g}
 	c.Delegate, c.Events, c.Alive, c.Merge = d, d, d, d
 	c.BindAddr, c.BindPort = g.cfg.Bind.Addr().String(), int(g.cfg.Bind.Port())
 	if g.cfg.Transport != nil {
@@ -266,9 +285,9 @@ func (g *Gossip) memberlistConfig() (*memberlist.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Transport = s
+	c.Transport = routedTransport{s, &g.routes}
 	if g.cfg.Links != nil {
-		c.Transport = newFaultyTransport(s, g.cfg.Links)
+		c.Transport = routedTransport{newFaultyTransport(s, g.cfg.Links), &g.routes}
 	}
 	return c, nil
 }
@@ -325,6 +344,10 @@ func (g *Gossip) Members() []GossipMember {
 func (g *Gossip) Leave(timeout time.Duration) error {
 	g.life.Lock()
 	defer g.life.Unlock()
+	return g.leave(timeout)
+}
+
+func (g *Gossip) leave(timeout time.Duration) error {
 	meta := g.cfg.Meta
 	meta.Leaving = true
 	data, err := meta.Encode()
@@ -388,10 +411,11 @@ func (g *Gossip) deliver() {
 }
 
 // seen records what memberlist reports about a node, and queues an event.
-func (g *Gossip) seen(n *memberlist.Node, dead bool) {
-	meta, err := DecodeMeta(n.Meta)
-	if err != nil {
-		return // can't happen: NotifyAlive has rejected such nodes
+func (d *gossipDelegate) seen(n *memberlist.Node, dead bool) {
+	g := d.g
+	meta, err := DecodeMeta(n.Meta) // never fails: NotifyAlive has rejected such nodes
+	if err != nil || d.replaced.Load() {
+		return
 	}
 	m := GossipMember{NodeID: n.Name, Meta: meta, Addr: n.Address(), State: GossipAlive, Since: time.Now()}
 	switch {
@@ -405,18 +429,23 @@ func (g *Gossip) seen(n *memberlist.Node, dead bool) {
 	if before.State == m.State {
 		m.Since = before.Since
 	}
-	g.members[n.Name] = m
+	g.members[n.Name], d.known[n.Name] = m, true
 	g.queue = append(g.queue, GossipEvent{GossipMember: m, Before: before.State})
 	g.mu.Unlock()
 	wait.Wake(g.wake, struct{}{})
 }
 
 // gossipDelegate implements the callbacks of memberlist. It calls some of them under its node lock.
-type gossipDelegate struct{ g *Gossip }
+type gossipDelegate struct {
+	g *Gossip
+	// replaced is set by Move. A memberlist's timers go on giving up nodes after its shutdown.
+	replaced atomic.Bool
+	known    map[string]bool // the nodes that this memberlist has reported; guarded by g.mu
+}
 
-func (d *gossipDelegate) NotifyJoin(n *memberlist.Node)   { d.g.seen(n, false) }
-func (d *gossipDelegate) NotifyUpdate(n *memberlist.Node) { d.g.seen(n, false) }
-func (d *gossipDelegate) NotifyLeave(n *memberlist.Node)  { d.g.seen(n, true) }
+func (d *gossipDelegate) NotifyJoin(n *memberlist.Node)   { d.seen(n, false) }
+func (d *gossipDelegate) NotifyUpdate(n *memberlist.Node) { d.seen(n, false) }
+func (d *gossipDelegate) NotifyLeave(n *memberlist.Node)  { d.seen(n, true) }
 
 // NodeMeta returns this node's metadata. Encode keeps it within the limit: memberlist
 // panics otherwise.

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestMove checks that a node whose address changes keeps its port, and finds the others again.
+// TestMove checks that a node whose address changes keeps its port, and that no node takes another for dead.
 func TestMove(t *testing.T) {
 	open := func(id string, events chan GossipEvent) *Gossip {
 		g, err := NewGossip(GossipConfig{
@@ -25,40 +25,44 @@ func TestMove(t *testing.T) {
 		t.Cleanup(func() { _ = g.Close() })
 		return g
 	}
-	events := make(chan GossipEvent, 16)
-	a, b := open("a", make(chan GossipEvent, 16)), open("b", events)
-	saw := func(state GossipState) {
-		t.Helper()
-		if e := <-events; e.NodeID != "a" || e.State != state {
-			t.Errorf("b saw %+v, want a %s", e, state)
-		}
+	ofB, ofA := make(chan GossipEvent, 16), make(chan GossipEvent, 16)
+	a, b := open("a", ofB), open("b", ofA)
+	if _, err := b.Join(t.Context(), []string{a.Addr().String()}); err != nil {
+		t.Fatal(err)
 	}
-	join := func() {
-		t.Helper()
-		if _, err := b.Join(t.Context(), []string{a.Addr().String()}); err != nil {
-			t.Fatal(err)
-		}
-		saw(GossipAlive)
-	}
-	join()
+	<-ofA
+	<-ofB
 	port := b.Addr().Port()
+	a.Route("b", netip.AddrPortFrom(netip.MustParseAddr("127.0.0.2"), port).String(), b.Addr().String()) // b listens only there
 	if err := b.Move(netip.MustParseAddr("127.0.0.2"), Meta{ServerID: "b.1", PeerAddr: "127.0.0.2:1"}); err != nil {
 		t.Fatal(err)
 	}
 	if got := b.Addr(); got != netip.AddrPortFrom(netip.MustParseAddr("127.0.0.2"), port) {
 		t.Errorf("b is at %s", got)
 	}
-	saw(GossipDead)
-	for _, m := range b.Members() {
-		if m.NodeID == "a" && m.State != GossipDead || m.NodeID == "b" && m.Meta.PeerAddr != "127.0.0.2:1" {
-			t.Errorf("after the move: %+v", m)
+	for e := range ofB {
+		if e.State == GossipDead {
+			t.Errorf("a saw %+v", e)
+		}
+		if e.State == GossipAlive && e.Addr == b.Addr().String() && e.Meta.PeerAddr == "127.0.0.2:1" {
+			break
 		}
 	}
-	join()
+	if e := <-ofA; e.State != GossipAlive {
+		t.Errorf("b saw %+v", e)
+	}
+	if err := a.current.Load().list.SendReliable(b.current.Load().list.LocalNode(), nil); err != nil {
+		t.Errorf("a doesn't follow its route to b: %v", err)
+	}
 
 	// A node that can't listen at its new address may still be stopped.
 	if err := b.Move(netip.IPv4Unspecified(), Meta{ServerID: "b.1", PeerAddr: "0.0.0.0:1"}); err == nil {
 		t.Error("b moved to an unspecified address")
+	}
+	for e := range ofA {
+		if e.State == GossipDead {
+			break
+		}
 	}
 	if err := b.Leave(time.Second); err == nil {
 		t.Error("b left gossip without listening")
