@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,8 +15,10 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/backoff"
 	"github.com/exonode/exonode/internal/handover"
+	"github.com/exonode/exonode/internal/logdedup"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/transport"
@@ -50,12 +53,28 @@ type slowDisk struct {
 	announce memberCall[succession, struct{}]
 	// announced is the last handover to this node that a leader has announced, or nil.
 	announced atomic.Pointer[succession]
+	// trial belongs to the last handover to this node, or is nil. Only watch writes it.
+	trial atomic.Pointer[timedTrial]
+}
+
+type timedTrial struct {
+	handover.Trial
+	ends time.Time
+}
+
+// runningTrial returns the trial unless it has ended, or else the zero value.
+func (d *slowDisk) runningTrial() timedTrial {
+	if t := d.trial.Load(); t != nil && time.Now().Before(t.ends) {
+		return *t
+	}
+	return timedTrial{}
 }
 
 // succession names a leader that hands over, and its term.
 type succession struct {
-	From string `json:"from"`
-	Term uint64 `json:"term"`
+	From  string         `json:"from"`
+	Term  uint64         `json:"term"`
+	Trial handover.Trial `json:"trial,omitzero"`
 }
 
 type syncsRequest struct {
@@ -70,7 +89,8 @@ type syncsAnswer struct {
 	Applied uint64         `json:"applied"`
 	Ready   bool           `json:"ready"`
 	// Clock is the time on the node's clock, in Unix nanoseconds.
-	Clock int64 `json:"clock"`
+	Clock int64          `json:"clock"`
+	Trial handover.Trial `json:"trial,omitzero"`
 }
 
 func newSlowDisk(p *planner, t *transport.Transport) *slowDisk {
@@ -89,7 +109,7 @@ func (d *slowDisk) answer(ctx context.Context, q syncsRequest) (a syncsAnswer, e
 		a.Syncs.Ledger, err = d.probe(ctx)
 	}
 	a.Applied, a.Ready = d.store.view().Meta().Applied, d.phase.Load() == Ready
-	a.Clock = d.faults.Now().UnixNano()
+	a.Clock, a.Trial = d.faults.Now().UnixNano(), d.runningTrial().Trial
 	return a, errors.Join(err, d.store.ledger.Err())
 }
 
@@ -112,7 +132,12 @@ func (d *slowDisk) probe(ctx context.Context) (time.Duration, error) {
 
 // watch checks the disk during one term as the leader. It ends with ctx.
 func (d *slowDisk) watch(ctx context.Context, r *instance) {
-	defer spawn(ctx, func(ctx context.Context) { d.recordSuccession(ctx, r.CurrentTerm()) })()
+	if s := d.announced.Swap(nil); s != nil && s.Term+1 == r.CurrentTerm() {
+		d.trial.Store(&timedTrial{s.Trial, time.Now().Add(handover.TrialFor)})
+		defer spawn(ctx, func(ctx context.Context) { d.recordSuccession(ctx, s) })()
+	}
+	var log logdedup.Filter
+	var term handover.Trial
 	tick := time.NewTicker(checkDiskEvery)
 	defer tick.Stop()
 	var suspicion handover.Suspicion
@@ -134,16 +159,26 @@ func (d *slowDisk) watch(ctx context.Context, r *instance) {
 			// The peers have synced the same entries, but may have finished before this node began.
 			c.Peers = d.askPeers(ctx, syncsRequest{Within: time.Since(checked) + 2*c.Own.Log + askSyncsFor, Ledger: slow.Ledger > 0})
 		}
+		if t := d.runningTrial(); t.Count > 0 {
+			c.Trial = t.Observe(c.Own)
+			d.trial.Store(&timedTrial{c.Trial, t.ends})
+		}
+		term = term.Observe(c.Own)
+		c.Best = term.Best
 		checked, own = c.Now, c.Own
 		var to *handover.Peer
 		if suspicion, to = handover.Decide(suspicion, c); to == nil {
+			if suspicion.Checks > 0 && c.Futile() {
+				log.Log(d.log, "", slog.LevelWarn, "this node's disk is much slower than a quorum's, but the last handover didn't help",
+					slog.String("hint", "reduce the load, or give each node a disk of its own"))
+			}
 			continue
 		}
 		if !d.permitted(to.ID) {
 			d.log.Warn("this node's disk is much slower than a quorum's, but the policy prevents a handover", "hint", "run `exonode cluster transfer`")
 			return
 		}
-		err := d.handOver(ctx, r, own, to)
+		err := d.handOver(ctx, r, c, to)
 		if err == nil || ctx.Err() != nil || !r.leads() {
 			return
 		}
@@ -165,7 +200,7 @@ func (d *slowDisk) askPeers(ctx context.Context, q syncsRequest) []handover.Peer
 			asked := time.Now()
 			if a, err := d.ask(ctx, id, q); err == nil {
 				d.clocks.Heard(id, time.Unix(0, a.Clock), asked)
-				peers[i] = handover.Peer{ID: id, Syncs: a.Syncs, Applied: a.Applied, Fit: a.Ready && !d.members.removed(id)}
+				peers[i] = handover.Peer{ID: id, Syncs: a.Syncs, Applied: a.Applied, Fit: a.Ready && !d.members.removed(id), Trial: a.Trial}
 			}
 		})
 	}
@@ -186,28 +221,28 @@ func (d *slowDisk) permitted(to string) bool {
 }
 
 // handOver transfers leadership. The successor records that: a commit on this node may take many seconds.
-func (d *slowDisk) handOver(ctx context.Context, r *instance, own handover.Syncs, to *handover.Peer) error {
+func (d *slowDisk) handOver(ctx context.Context, r *instance, c handover.Check, to *handover.Peer) error {
 	successor, member := d.members.server(to.ID)
 	if !member {
 		return errors.New("the successor has left the cluster")
 	}
 	d.log.Warn("this node's disk is much slower than a quorum's; transferring leadership", "member", d.net.nameOf(to.ID),
-		"log_sync", own.Log, "ledger_sync", own.Ledger, "their_log_sync", to.Syncs.Log, "their_ledger_sync", to.Syncs.Ledger)
+		"log_sync", c.Own.Log, "ledger_sync", c.Own.Ledger, "their_log_sync", to.Syncs.Log, "their_ledger_sync", to.Syncs.Ledger)
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
-	if _, err := d.announce(ctx, to.ID, succession{From: d.id, Term: r.CurrentTerm()}); err != nil {
+	s := succession{From: d.id, Term: r.CurrentTerm()}
+	if d.store.view().Rules() >= gates.LossRules {
+		s.Trial = handover.Trial{From: d.id, Before: c.Own, Count: c.LatestTrial().Count + 1}
+	}
+	if _, err := d.announce(ctx, to.ID, s); err != nil {
 		return err
 	}
 	return r.transfer(successor)
 }
 
-// recordSuccession records the handover by which this node leads a term, if there was one.
-func (d *slowDisk) recordSuccession(ctx context.Context, term uint64) {
-	s := d.announced.Swap(nil)
-	if s == nil || s.Term+1 != term {
-		return
-	}
-	act := nodeapi.Act{ID: d.journal.id(fmt.Sprintf("transfer/%d", term)), Payload: catalog.ClusterTransfer{FromNode: s.From, ToNode: d.id}}
+// recordSuccession records the handover by which this node leads.
+func (d *slowDisk) recordSuccession(ctx context.Context, s *succession) {
+	act := nodeapi.Act{ID: d.journal.id(fmt.Sprintf("transfer/%d", s.Term+1)), Payload: catalog.ClusterTransfer{FromNode: s.From, ToNode: d.id}}
 	if err := d.journal.commit(ctx, d.pipeline, d.store.view().Gates(), act); err != nil && ctx.Err() == nil {
 		d.log.Warn("failed to record a transfer of leadership", "error", err)
 	}

@@ -52,7 +52,8 @@ type Peer struct {
 	// Applied is the last raft index that it has applied.
 	Applied uint64
 	// Fit reports whether the peer is able to lead, regardless of its disk's speed.
-	Fit bool
+	Fit   bool
+	Trial Trial
 }
 
 // Check is what a leader has measured since its previous check.
@@ -65,6 +66,9 @@ type Check struct {
 	// Voters counts all voters, including the leader and those that haven't answered.
 	Voters int
 	Peers  []Peer
+	// Trial is the leader's own. Best is its longest run of checks in this term that weren't slow.
+	Trial Trial
+	Best  int
 }
 
 // Suspicion is the evidence against a leader's disk. The zero value has none.
@@ -93,7 +97,7 @@ func Decide(s Suspicion, c Check) (_ Suspicion, successor *Peer) {
 		s.Since = c.Now
 	}
 	fit := slices.DeleteFunc(faster, func(p Peer) bool { return !p.Fit })
-	if s.Checks < minChecks || c.Now.Sub(s.Since) < patience || len(fit) == 0 {
+	if s.Checks < minChecks || c.Now.Sub(s.Since) < patience || len(fit) == 0 || c.Futile() {
 		return s, nil
 	}
 	best := slices.MinFunc(fit, func(a, b Peer) int {

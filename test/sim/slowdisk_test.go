@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -69,6 +70,40 @@ func stays(fault func(c *cluster, leader *machine)) func(*cluster) {
 	}
 }
 
+// overload makes the disk slow for whichever node leads, for a while.
+func (c *cluster) overload(by, lasts time.Duration) {
+	c.within(lasts, func() bool {
+		if leader := c.leading(); leader != nil {
+			slowDown(0, c.without(leader)...)
+			slowDown(by, leader)
+		}
+		return false
+	})
+}
+
+// handsOverOnce checks that no node repeats a handover that didn't help, but that a slow disk still causes one.
+func handsOverOnce(c *cluster) {
+	const slow = 100 * time.Millisecond
+	first := c.leading()
+	c.overload(slow, 25*time.Second)
+	if n := c.transfers(); n != 1 {
+		c.problem("%d transfers under overload, want 1", n)
+		return
+	}
+	third := slices.DeleteFunc(c.without(first), func(m *machine) bool { return m == c.leading() })[0]
+	must(c.leading().running().node.Transfer(context.Background(), caller, third.running().node.NodeID()))
+	c.overload(slow, 15*time.Second)
+	if c.leading() != third || c.transfers() != 2 {
+		c.problem("a node that had no part in the handover has repeated it")
+	}
+	slowDown(0, third)
+	<-time.After(6 * time.Second)
+	slowDown(slow, third)
+	if !c.within(10*time.Second, func() bool { m := c.leading(); return m != nil && m != third }) {
+		c.problem("after the overload, a slow node still leads")
+	}
+}
+
 func TestSlowLeader(t *testing.T) {
 	if *seeds != "" {
 		t.Skip("TestSim runs")
@@ -79,6 +114,7 @@ func TestSlowLeader(t *testing.T) {
 		"one writer":  {Nodes: 3, Clients: 1, Think: 100 * time.Millisecond, Steps: handsOver(slow)},
 		"five nodes":  {Nodes: 5, Steps: handsOver(slow)},
 		"very slow":   {Nodes: 3, Steps: handsOver(time.Second)},
+		"overload":    {Nodes: 3, Clients: 1, Think: 100 * time.Millisecond, Steps: handsOverOnce},
 		"all slow":    {Nodes: 3, Steps: allSlow},
 		"single node": {Nodes: 1, Steps: allSlow},
 		"one slow sync": {Nodes: 3, Steps: stays(func(_ *cluster, leader *machine) {
