@@ -1,11 +1,13 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/exonode/exonode/catalog"
@@ -15,13 +17,48 @@ import (
 	"github.com/exonode/exonode/node/acts"
 )
 
-// addressEvery is the interval at which a node checks its host's address.
-const addressEvery = 2 * time.Second
+const (
+	// addressEvery is the interval at which a node checks its host's address. It resolves the name in
+	// --advertise at every resolveEvery-th check.
+	addressEvery = 2 * time.Second
+	resolveEvery = 5
+	// keepReached is how long the address at which peers reach a node prevails over other reports.
+	keepReached = 3 * regossip
+)
+
+// ownAddress chooses the IP address that a node announces. The zero value is usable, and safe for concurrent use.
+type ownAddress struct {
+	mu sync.Mutex
+	// local is the host's address on the route to its peers. reached is where they reach it, such as a NAT's address.
+	local, reached netip.Addr
+	confirmed      time.Time
+}
+
+// report notes that peers reach the node at ip. They may disagree, so an address stays while one of them confirms it.
+func (a *ownAddress) report(ip netip.Addr, now time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if ip.IsGlobalUnicast() && (ip == a.reached || a.reached == a.local || now.Sub(a.confirmed) > keepReached) {
+		a.reached, a.confirmed = ip, now
+	}
+}
+
+// choose returns the address to announce. hostAddr returns the local address, given the previous one. If that
+// changes, earlier reports no longer count.
+func (a *ownAddress) choose(hostAddr func(netip.Addr) (netip.Addr, error)) (netip.Addr, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	local, err := hostAddr(a.local)
+	if err == nil && local != a.local && (!local.IsLoopback() || !a.local.IsValid()) { // a host without a network keeps its address
+		a.local, a.reached = local, local
+	}
+	return a.reached, err
+}
 
 // advertisedHost returns the host by which other nodes reach this one, and its IP address for gossip,
 // which doesn't resolve names. A configured IP address never changes, so advertisedHost then ignores
 // the interfaces.
-func (n *network) advertisedHost(current netip.Addr) (host string, ip netip.Addr, err error) {
+func (n *network) advertisedHost(ctx context.Context, resolve bool) (host string, ip netip.Addr, err error) {
 	host = n.cfg.Listen.Advertise
 	if peer := n.peerListener.Addr().(*net.TCPAddr); host == "" && !peer.IP.IsUnspecified() {
 		host = peer.IP.String()
@@ -29,13 +66,26 @@ func (n *network) advertisedHost(current netip.Addr) (host string, ip netip.Addr
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return host, ip, nil
 	}
-	if ip, err = membership.HostAddr(current, n.elsewhere()); err == nil && host == "" {
-		host = ip.String()
+	ip, err = n.own.choose(func(before netip.Addr) (netip.Addr, error) { return membership.HostAddr(before, n.elsewhere()) })
+	if host != "" && resolve {
+		ctx, cancel := context.WithTimeout(ctx, askFor)
+		defer cancel()
+		named, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // the name may be known only to other hosts
+		// Keep the current address if the name has it, or else take the lowest.
+		var best netip.Addr
+		for _, a := range named {
+			if a = a.Unmap(); a.IsGlobalUnicast() && best != ip && (a == ip || !best.IsValid() || a.Less(best)) {
+				best = a
+			}
+		}
+		n.own.report(best, time.Now())
+		return n.advertisedHost(ctx, false)
 	}
-	return host, ip, err
+	return cmp.Or(host, ip.String()), ip, err
 }
 
-// elsewhere returns addresses where other nodes may be, configured ones first.
+// elsewhere returns addresses where other nodes may be, configured ones first. Without any, it returns the
+// members' addresses in the chain.
 func (n *network) elsewhere() (addrs []netip.Addr) {
 	for _, text := range n.cfg.Discovery.Seeds {
 		if s, err := discovery.ParseSeed(text, DefaultPeerPort); err == nil && s.Addr.IsValid() {
@@ -47,6 +97,14 @@ func (n *network) elsewhere() (addrs []netip.Addr) {
 			if a, err := netip.ParseAddrPort(c.Addr); err == nil {
 				addrs = append(addrs, a.Addr())
 			}
+		}
+	}
+	if len(addrs) > 0 {
+		return addrs
+	}
+	for _, rec := range n.store.view().Nodes() {
+		if a, err := netip.ParseAddrPort(rec.GossipAddr); err == nil && rec.ID != n.id && !n.members.removed(rec.ID) {
+			addrs = append(addrs, a.Addr())
 		}
 	}
 	return addrs
@@ -65,14 +123,13 @@ func (n *network) metaAt(host string) membership.Meta {
 // come up after the node. Other nodes learn the new address when runMembership contacts them.
 func (n *network) runAddress(ctx context.Context) error {
 	var seen netip.Addr
-	for wait.For(ctx, addressEvery) {
+	for check := 1; wait.For(ctx, addressEvery); check++ {
 		current := n.gossip.Addr().Addr()
-		host, ip, err := n.advertisedHost(current)
-		// A single check may fall between two addresses, so wait until two checks agree. A host
-		// that has lost its network keeps its previous address.
+		host, ip, err := n.advertisedHost(ctx, check%resolveEvery == 0)
+		// A single check may fall between two addresses, so wait until two checks agree.
 		stable := ip == seen
 		seen = ip
-		if err != nil || ip == current || ip.IsLoopback() || !stable {
+		if err != nil || ip == current || !stable {
 			continue
 		}
 		meta := n.metaAt(host)

@@ -32,6 +32,7 @@ func (n *network) openGossip() (self membership.Member, err error) {
 	if err != nil {
 		return self, fmt.Errorf("%w: --gossip-listen: %w", ErrConfig, err)
 	}
+	n.reroute = make(chan struct{}, 1)
 	config := membership.GossipConfig{
 		NodeID: n.id, Genesis: n.cfg.Cluster.Hash, Key: n.secret.inForce.GossipKey(), Bind: bind,
 		Allowed: n.members.allowed, OnEvent: n.gossiped, Links: n.gossipLinks(), Log: n.log,
@@ -40,7 +41,7 @@ func (n *network) openGossip() (self membership.Member, err error) {
 	if n.cfg.Timing == Loopback() {
 		config.Profile = membership.Loopback
 	}
-	host, ip, err := n.advertisedHost(netip.Addr{})
+	host, ip, err := n.advertisedHost(context.Background(), true)
 	if err != nil {
 		return self, err
 	}
@@ -118,7 +119,8 @@ func (n *network) runUnheard(ctx context.Context) error {
 		for _, id := range now {
 			if slices.Contains(before, id) {
 				log.Log(n.log, id, slog.LevelWarn, "a member runs, but gossip does not reach it", slog.String("member", n.nameOf(id)),
-					slog.String("hint", "open the port of --gossip-listen for TCP and UDP, and give both nodes the current cluster file"))
+					slog.String("hint", "open the port of --gossip-listen for TCP and UDP, and give both nodes the current cluster file; "+
+						"behind NAT, publish each port under its own number, and set --advertise"))
 			}
 		}
 		before = now
@@ -142,9 +144,7 @@ const (
 func (n *network) look(ctx context.Context, missing, told []string) []string {
 	addrs := append(n.candidates(), told...)
 	for _, id := range missing {
-		if addr, ok := n.members.resolve(id); ok {
-			addrs = append(addrs, addr)
-		}
+		addrs = append(addrs, n.members.addresses(id)...)
 	}
 	slices.Sort(addrs)
 	addrs = slices.Compact(addrs)
@@ -153,7 +153,7 @@ func (n *network) look(ctx context.Context, missing, told []string) []string {
 	group.SetLimit(greetAtOnce)
 	for i, addr := range addrs {
 		group.Go(func() error {
-			hellos[i], _ = n.handler.Greet(ctx, n.callJoin, addr)
+			hellos[i] = n.greet(ctx, addr)
 			return nil // other addresses may still answer
 		})
 	}
@@ -267,6 +267,7 @@ func (n *network) gossiped(e membership.GossipEvent) {
 	}
 	if e.State == membership.GossipAlive { // a node that is not alive may have moved
 		n.members.locate(e.NodeID, e.Meta.PeerAddr)
+		wait.Wake(n.reroute, struct{}{})
 	}
 	for _, sighted := range n.sightings.gossiped(e.GossipMember, n.store.view().Rules()) {
 		n.recordSighting(sighted, e.Meta.Name)

@@ -199,12 +199,18 @@ func (n *network) candidates() []string {
 
 // callJoin is the membership.Call. It uses connections of the join class.
 func (n *network) callJoin(ctx context.Context, addr, method string, payload []byte) ([]byte, string, error) {
+	reply, peer, err := n.callPeer(ctx, addr, method, payload)
+	return reply, peer.NodeID, err
+}
+
+// callPeer calls the node at an address, and remembers that it answered there.
+func (n *network) callPeer(ctx context.Context, addr, method string, payload []byte) ([]byte, transport.Peer, error) {
 	reply, peer, err := callAt(ctx, n.trans, addr, method, payload)
 	if err == nil {
 		n.members.reached(peer.NodeID, addr)
 	}
 	n.secret.noticed(err)
-	return reply, peer.NodeID, err
+	return reply, peer, err
 }
 
 // callAt calls the node at an address, over a connection of the join class.

@@ -50,6 +50,8 @@ type network struct {
 
 	// sightings are the addresses that discovery has found.
 	sightings sightings
+	own       ownAddress
+	reroute   chan struct{} // wakes runRoutes
 
 	// runs decides which process is which member, and copies has the others that were found.
 	runs   *runs.Book
@@ -101,6 +103,7 @@ func (n *network) listen(share conns.Shares) (err error) {
 	}
 	n.host.attach = func() (raftSession, error) { return n.trans.AttachRaft() }
 	n.trans.Handle(transport.ClassJoin, methodAbout, n.about)
+	n.trans.Handle(transport.ClassJoin, methodReached, n.reachedAt)
 	n.trans.Handle(transport.ClassJoin, methodAdmission, n.unlessForked(n.secret.guard(n.pendingAdmission)))
 	n.trans.Handle(transport.ClassJoin, methodChallenge, n.answerChallenge)
 	n.trans.Handle(transport.ClassCall, methodCard, n.answerCard)
@@ -137,6 +140,7 @@ func (n *network) openMembership() error {
 		membership.MethodJoinBegin, membership.MethodJoinCommit,
 	} {
 		handle := func(ctx context.Context, from transport.Peer, request []byte) ([]byte, error) {
+			defer n.members.calledFrom(from)
 			return n.handler.Handle(ctx, from.NodeID, m, request), nil
 		}
 		if m == membership.MethodJoinCommit {

@@ -1,0 +1,113 @@
+package node
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/transport"
+)
+
+// methodReached tells a node the IP address, as text, to which this very connection was made. It uses connections of
+// the join class.
+const methodReached = "reached"
+
+// runRoutes keeps track of where the members answer. That is the one source of their addresses: raft and gossip use it,
+// and each member announces it. runMembership looks for the members that gossip doesn't hear.
+func (n *network) runRoutes(ctx context.Context) error {
+	tick := time.NewTicker(regossip)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		case <-n.reroute:
+		}
+		var wg sync.WaitGroup
+		for _, id := range n.members.others() {
+			if n.heard(id).State == membership.GossipAlive {
+				wg.Go(func() {
+					_ = slices.ContainsFunc(n.members.addresses(id), func(addr string) bool { return n.greet(ctx, addr).Self.NodeID == id })
+				})
+			}
+		}
+		wg.Wait()
+	}
+}
+
+// greet says hello at an address, and returns the answer or the zero value. Self.GossipAddr is where this node reaches
+// the other's gossip. greet prefers the address that the other node announces, since addr may be a load balancer's.
+func (n *network) greet(ctx context.Context, addr string) membership.Hello {
+	h, ip := n.route(ctx, addr)
+	if own := h.Self.PeerAddr; own != "" && own != addr {
+		if there, at := n.route(ctx, own); there.Self.NodeID == h.Self.NodeID {
+			h, ip, addr = there, at, own
+		}
+	}
+	if ip.IsValid() && n.store.view().Rules() >= gates.LossRules {
+		ctx, cancel := context.WithTimeout(ctx, askFor)
+		defer cancel()
+		_, _, _ = callAt(ctx, n.trans, addr, methodReached, []byte(ip.String())) // the next round repeats it
+	}
+	return h
+}
+
+// route says hello at an address, and directs gossip to the IP address that answered, which it returns. It doesn't if
+// the node listens on another port, as behind a proxy: the port of its gossip there is unknown.
+func (n *network) route(ctx context.Context, addr string) (membership.Hello, netip.Addr) {
+	var remote netip.AddrPort
+	h, err := n.handler.Greet(ctx, func(ctx context.Context, addr, method string, payload []byte) ([]byte, string, error) {
+		reply, peer, err := n.callPeer(ctx, addr, method, payload)
+		remote, _ = netip.ParseAddrPort(peer.Addr)
+		return reply, peer.NodeID, err
+	}, addr)
+	if err != nil || onHost(remote.Addr(), h.Self.PeerAddr) != remote.String() {
+		return h, netip.Addr{}
+	}
+	announced := h.Self.GossipAddr
+	h.Self.GossipAddr = onHost(remote.Addr(), announced)
+	n.gossip.Route(h.Self.NodeID, announced, h.Self.GossipAddr)
+	return h, remote.Addr()
+}
+
+// reachedAt handles methodReached. A name in --advertise takes precedence.
+func (n *network) reachedAt(_ context.Context, from transport.Peer, text []byte) ([]byte, error) {
+	ip, err := netip.ParseAddr(string(text))
+	if err == nil && n.isMember(from.NodeID) && n.cfg.Listen.Advertise == "" {
+		n.own.report(ip, time.Now())
+	}
+	return nil, err
+}
+
+// addresses returns the addresses where a node may be, best first.
+func (m *members) addresses(nodeID string) []string {
+	best, _ := m.resolve(nodeID)
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return slices.Compact(slices.Concat(membership.AddAddr(nil, best, 1), m.addrs[nodeID]))
+}
+
+// calledFrom adds the host from which a node has called to its addresses, as the last. A node behind NAT may be
+// reachable nowhere else.
+func (m *members) calledFrom(p transport.Peer) {
+	source, err := netip.ParseAddrPort(p.Addr)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if all := m.addrs[p.NodeID]; err == nil && len(all) > 0 {
+		if addr := onHost(source.Addr(), all[0]); !slices.Contains(all, addr) {
+			m.addrs[p.NodeID] = append(slices.Clone(all[:min(len(all), maxAddrs-1)]), addr)
+		}
+	}
+}
+
+// onHost replaces the host in host:port.
+func onHost(ip netip.Addr, addr string) string {
+	_, port, _ := net.SplitHostPort(addr)
+	return net.JoinHostPort(ip.String(), port)
+}
