@@ -99,7 +99,7 @@ func TestFormByDNS(t *testing.T) {
 		}
 		hosts = append(hosts, h)
 	}
-	serveDNS(ctx, t, server, "nodes.example.", hosts...)
+	serveDNS(ctx, t, server, map[string][]*netns.Host{"nodes.example.": hosts})
 	var nodes []*nodeAt
 	for _, h := range hosts {
 		nodes = append(nodes, c.node(h, "--seeds", "nodes.example:7480", "--bootstrap-expect", "3"))
@@ -108,8 +108,8 @@ func TestFormByDNS(t *testing.T) {
 	foundBy(ctx, t, nodes[0], 6, "dns")
 }
 
-// serveDNS runs a name server on a host. It answers for a single name, with the addresses of hosts.
-func serveDNS(ctx context.Context, t *testing.T, on *netns.Host, name string, hosts ...*netns.Host) {
+// serveDNS runs a name server on a host. It answers for each name with the addresses of its hosts.
+func serveDNS(ctx context.Context, t *testing.T, on *netns.Host, names map[string][]*netns.Host) {
 	t.Helper()
 	conn, err := on.ListenPacket(ctx, "udp4", ":53")
 	if err != nil {
@@ -117,7 +117,8 @@ func serveDNS(ctx context.Context, t *testing.T, on *netns.Host, name string, ho
 	}
 	server := &dns.Server{PacketConn: conn, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
 		reply := new(dns.Msg).SetReply(q)
-		if q.Question[0].Name != name {
+		name := q.Question[0].Name
+		if hosts := names[name]; hosts == nil {
 			reply.Rcode = dns.RcodeNameError
 		} else if q.Question[0].Qtype == dns.TypeA {
 			for _, h := range hosts {

@@ -22,6 +22,7 @@ type Host struct {
 	net   *Net
 	name  string
 	ns    string
+	port  string // the other end of its cable
 	addr  netip.Addr
 	addr6 netip.Addr // link-local; invalid if the machine has no IPv6
 	// fd is the namespace's file. It stays open until the Net closes.
@@ -138,6 +139,24 @@ func (h *Host) Readdress(ctx context.Context, addr string) error {
 	return runAll(ctx,
 		ip("-n", h.ns, "addr", "flush", "dev", "eth0", "scope", "global"),
 		ip("-n", h.ns, "addr", "add", addr+"/"+strconv.Itoa(prefixBits), "dev", "eth0"),
+	)
+}
+
+// Container makes a host behind this one, as Docker does: its address is 172.17.0.2, and it reaches other hosts through
+// NAT. This host publishes all its ports under the same numbers. Call it once per host.
+func (h *Host) Container(ctx context.Context, name string) (*Host, error) {
+	c, err := h.net.Host(ctx, name, "172.17.0.2")
+	if err != nil {
+		return nil, err
+	}
+	return c, runAll(ctx,
+		ip("-n", h.net.switchNS(), "link", "set", c.port, "netns", h.ns),
+		ip("-n", h.ns, "addr", "add", "172.17.0.1/24", "dev", c.port),
+		ip("-n", h.ns, "link", "set", c.port, "up"),
+		ip("-n", c.ns, "route", "add", "default", "via", "172.17.0.1"),
+		ip("netns", "exec", h.ns, "sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward"),
+		h.tool("iptables", "-t", "nat", "-A", "PREROUTING", "-i", "eth0", "-j", "DNAT", "--to-destination", c.addr.String()),
+		h.tool("iptables", "-t", "nat", "-A", "POSTROUTING", "-o", "eth0", "-j", "MASQUERADE"),
 	)
 }
 

@@ -171,15 +171,15 @@ func TestPortNotShared(t *testing.T) {
 	awaitReady(ctx, t, second)
 }
 
-// buildReleased returns a build of the last release: the one that EXONODE_RELEASED names, or a new one.
-func buildReleased(t *testing.T) string {
-	if path := os.Getenv("EXONODE_RELEASED"); path != "" {
+// buildReleased returns a build of a released commit: the one that a variable such as EXONODE_79cdd75 names, or a new one.
+func buildReleased(t *testing.T, commit string) string {
+	if path := os.Getenv("EXONODE_" + commit); path != "" {
 		return path
 	}
 	dir := t.TempDir()
-	const script = `git -C ../.. archive 79cdd75 | tar -C "$0" -x && CGO_ENABLED=0 go -C "$0" build -ldflags='-s -w' -o exonode ./cmd/exonode`
-	if out, err := exec.Command("sh", "-c", script, dir).CombinedOutput(); err != nil {
-		t.Fatalf("build the last release: %v\n%s", err, out)
+	const script = `git -C ../.. archive "$1" | tar -C "$0" -x && CGO_ENABLED=0 go -C "$0" build -ldflags='-s -w' -o exonode ./cmd/exonode`
+	if out, err := exec.Command("sh", "-c", script, dir, commit).CombinedOutput(); err != nil {
+		t.Fatalf("build %s: %v\n%s", commit, err, out)
 	}
 	return filepath.Join(dir, "exonode")
 }
@@ -187,7 +187,7 @@ func buildReleased(t *testing.T) string {
 // TestReleased lets a node of one build join a cluster of the other. Only the joining node queries, so each
 // case shows one direction.
 func TestReleased(t *testing.T) {
-	released := buildReleased(t)
+	released := buildReleased(t, "79cdd75")
 	for name, builds := range map[string]struct {
 		first, second string
 		avahi         bool

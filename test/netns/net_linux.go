@@ -115,9 +115,11 @@ func (n *Net) Host(ctx context.Context, name, addr string) (*Host, error) {
 	h := &Host{net: n, name: name, ns: n.id + "-" + name, addr: parsed}
 	n.hosts[name] = h // from here on, Close removes it
 	port := "p" + strconv.Itoa(len(n.hosts))
+	h.port = port
 	commands := []command{
 		ip("netns", "add", h.ns),
-		ip("link", "add", "eth0", "netns", h.ns, "type", "veth", "peer", "name", port, "netns", n.switchNS()),
+		// The index leaves room for interfaces that come first.
+		ip("link", "add", "eth0", "index", "100", "netns", h.ns, "type", "veth", "peer", "name", port, "netns", n.switchNS()),
 		ip("-n", h.ns, "addr", "add", netip.PrefixFrom(parsed, prefixBits).String(), "dev", "eth0"),
 		ip("-n", h.ns, "link", "set", "eth0", "addrgenmode", "none"),
 		ip("-n", n.switchNS(), "link", "set", port, "addrgenmode", "none"),

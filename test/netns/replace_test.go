@@ -60,4 +60,5 @@ func TestSharedAddress(t *testing.T) {
 	nodes[2].kill()
 	nodes[2].restart()
 	formed(ctx, t, nodes...)
+	gossiping(ctx, t, nodes...)
 }
