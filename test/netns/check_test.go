@@ -86,7 +86,7 @@ func TestCheck(t *testing.T) {
 	plain, server := c.host(ctx, 6), c.host(ctx, 53)
 	must(t, plain.NoMulticast(ctx))
 	must(t, plain.UseDNS(server.Addr()))
-	serveDNS(ctx, t, server, "nodes.example.", first.host)
+	serveDNS(ctx, t, server, map[string][]*netns.Host{"nodes.example.": {first.host}})
 	c.checks(ctx, plain, "--mdns", "--seeds", "nodes.example,other.example,"+server.At(peerPort)).
 		has("discovery", "warning", "no network interface supports multicast").
 		has("peers", "ok", "10.77.0.1:7480 (n1)", "found by nodes.example").

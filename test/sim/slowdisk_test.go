@@ -93,7 +93,7 @@ func handsOverOnce(c *cluster) {
 	third := slices.DeleteFunc(c.without(first), func(m *machine) bool { return m == c.leading() })[0]
 	must(c.leading().running().node.Transfer(context.Background(), caller, third.running().node.NodeID()))
 	c.overload(slow, 15*time.Second)
-	if c.leading() != third || c.transfers() != 2 {
+	if c.leading() != third || c.transfers() != 1 {
 		c.problem("a node that had no part in the handover has repeated it")
 	}
 	slowDown(0, third)
