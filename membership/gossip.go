@@ -177,11 +177,11 @@ func (g *Gossip) listen() error {
 	return nil
 }
 
-// leaveFor is the timeout with which a node leaves gossip at its previous address.
+// leaveFor limits each wait of Move for its news to be sent.
 const leaveFor = time.Second
 
-// Move advertises this node at another address, with new metadata. Memberlist can't change
-// the address of a running node, so the node leaves, and joins again with a new memberlist. If
+// Move advertises this node at an address, with new metadata. Memberlist can't change the
+// address of a running node, so for another one the node leaves, and joins again with a new memberlist. If
 // Move fails, this node takes no part in gossip until another Move succeeds.
 func (g *Gossip) Move(to netip.Addr, meta Meta) error {
 	data, err := meta.Encode()
@@ -194,6 +194,13 @@ func (g *Gossip) Move(to netip.Addr, meta Meta) error {
 		return errors.New("membership: move after close")
 	}
 	old := g.current.Load()
+	if to == old.addr.Addr() && !g.lost {
+		g.mu.Lock()
+		g.cfg.Meta, g.meta = meta, data
+		g.mu.Unlock()
+		_ = old.list.UpdateNode(leaveFor) // after a timeout, the update is still sent
+		return nil
+	}
 	old.delegate.replaced.Store(true)
 	_ = g.leave(leaveFor) // a node that misses this accepts the new address once the old one is silent
 	if err := old.list.Shutdown(); err != nil {

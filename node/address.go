@@ -1,13 +1,13 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"net"
 	"net/netip"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/exonode/exonode/catalog"
@@ -32,6 +32,9 @@ type ownAddress struct {
 	// local is the host's address on the route to its peers. reached is where they reach it, such as a NAT's address.
 	local, reached netip.Addr
 	confirmed      time.Time
+
+	caller atomic.Pointer[netip.Addr] // the last node that said hello, or nil
+	moving sync.Mutex                 // serialises announce
 }
 
 // report notes that peers reach the node at ip. They may disagree, so an address stays while one of them confirms it.
@@ -43,21 +46,21 @@ func (a *ownAddress) report(ip netip.Addr, now time.Time) {
 	}
 }
 
-// choose returns the address to announce. hostAddr returns the local address, given the previous one. If that
+// choose returns both addresses. hostAddr returns the local one, given the previous one. If that
 // changes, earlier reports no longer count.
-func (a *ownAddress) choose(hostAddr func(netip.Addr) (netip.Addr, error)) (netip.Addr, error) {
+func (a *ownAddress) choose(hostAddr func(netip.Addr) (netip.Addr, error)) (local, reached netip.Addr, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	local, err := hostAddr(a.local)
+	local, err = hostAddr(a.local)
 	if err == nil && local != a.local && (!local.IsLoopback() || !a.local.IsValid()) { // a host without a network keeps its address
 		a.local, a.reached = local, local
 	}
-	return a.reached, err
+	return a.local, a.reached, err
 }
 
-// advertisedHost returns the host by which other nodes reach this one, and its IP address for gossip,
-// which doesn't resolve names. A configured IP address never changes, so advertisedHost then ignores
-// the interfaces.
+// advertisedHost returns the host by which other nodes reach this one, and the IP address under which gossip lists it.
+// Only nodes without a route to this one send gossip there, so a peer's report doesn't change it. A configured IP
+// address never changes, so advertisedHost then ignores the interfaces.
 func (n *network) advertisedHost(ctx context.Context, resolve bool) (host string, ip netip.Addr, err error) {
 	host = n.cfg.Listen.Advertise
 	if peer := n.peerListener.Addr().(*net.TCPAddr); host == "" && !peer.IP.IsUnspecified() {
@@ -66,8 +69,11 @@ func (n *network) advertisedHost(ctx context.Context, resolve bool) (host string
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return host, ip, nil
 	}
-	ip, err = n.own.choose(func(before netip.Addr) (netip.Addr, error) { return membership.HostAddr(before, n.elsewhere()) })
-	if host != "" && resolve {
+	local, ip, err := n.own.choose(func(before netip.Addr) (netip.Addr, error) { return membership.HostAddr(before, n.elsewhere()) })
+	if host == "" {
+		return ip.String(), local, err
+	}
+	if resolve {
 		ctx, cancel := context.WithTimeout(ctx, askFor)
 		defer cancel()
 		named, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // the name may be known only to other hosts
@@ -81,11 +87,11 @@ func (n *network) advertisedHost(ctx context.Context, resolve bool) (host string
 		n.own.report(best, time.Now())
 		return n.advertisedHost(ctx, false)
 	}
-	return cmp.Or(host, ip.String()), ip, err
+	return host, ip, err
 }
 
 // elsewhere returns addresses where other nodes may be, configured ones first. Without any, it returns the
-// members' addresses in the chain.
+// members' addresses in the chain, or else the last caller's.
 func (n *network) elsewhere() (addrs []netip.Addr) {
 	for _, text := range n.cfg.Discovery.Seeds {
 		if s, err := discovery.ParseSeed(text, DefaultPeerPort); err == nil && s.Addr.IsValid() {
@@ -107,6 +113,9 @@ func (n *network) elsewhere() (addrs []netip.Addr) {
 			addrs = append(addrs, a.Addr())
 		}
 	}
+	if caller := n.own.caller.Load(); caller != nil && len(addrs) == 0 {
+		addrs = append(addrs, *caller)
+	}
 	return addrs
 }
 
@@ -124,26 +133,49 @@ func (n *network) metaAt(host string) membership.Meta {
 func (n *network) runAddress(ctx context.Context) error {
 	var seen netip.Addr
 	for check := 1; wait.For(ctx, addressEvery); check++ {
-		current := n.gossip.Addr().Addr()
 		host, ip, err := n.advertisedHost(ctx, check%resolveEvery == 0)
 		// A single check may fall between two addresses, so wait until two checks agree.
-		stable := ip == seen
+		if err == nil && ip == seen {
+			if err := n.announce(host, ip); err != nil {
+				return err
+			}
+		}
 		seen = ip
-		if err != nil || ip == current || !stable {
-			continue
-		}
-		meta := n.metaAt(host)
-		if err := n.gossip.Move(ip, meta); err != nil {
-			n.log.Warn("failed to move gossip to the host's new address; will retry", "address", ip, "error", err)
-			continue
-		}
-		n.handler.Move(meta.PeerAddr, n.gossip.Addr().String())
-		n.log.Info("host address changed", "before", current, "now", ip)
-		if err := n.recordNetwork(); err != nil {
-			return err
-		}
 	}
 	return nil
+}
+
+// settleAddress checks the address at once, unless the node has begun to gossip. Until then, a change disturbs no peer.
+// caller is the address of a node that says hello, or "".
+func (n *network) settleAddress(ctx context.Context, caller string) {
+	if len(n.gossip.Members()) > 1 {
+		return
+	}
+	if from, _ := netip.ParseAddrPort(caller); from.Addr().IsGlobalUnicast() {
+		n.own.caller.Store(new(from.Addr()))
+	}
+	if host, ip, err := n.advertisedHost(ctx, false); err == nil {
+		if err := n.announce(host, ip); err != nil {
+			n.log.Error("failed to record the node's address", "error", err)
+		}
+	}
+}
+
+// announce makes the result of advertisedHost known, if it has changed.
+func (n *network) announce(host string, ip netip.Addr) error {
+	n.own.moving.Lock()
+	defer n.own.moving.Unlock()
+	before, meta := n.handler.Self(), n.metaAt(host)
+	if meta.PeerAddr == before.PeerAddr && ip == n.gossip.Addr().Addr() {
+		return nil
+	}
+	if err := n.gossip.Move(ip, meta); err != nil {
+		n.log.Warn("failed to move gossip to the host's new address; will retry", "address", ip, "error", err)
+		return nil
+	}
+	n.handler.Move(meta.PeerAddr, n.gossip.Addr().String())
+	n.log.Info("host address changed", "before", before.PeerAddr, "now", meta.PeerAddr)
+	return n.recordNetwork()
 }
 
 // apiAddrAt returns the address where clients reach the API, given the host that peers use.

@@ -26,7 +26,7 @@ func TestOwnAddress(t *testing.T) {
 	} {
 		reported, _ := netip.ParseAddr(step.report)
 		own.report(reported, time.Unix(step.second, 0))
-		got, err := own.choose(func(netip.Addr) (netip.Addr, error) { return netip.ParseAddr(step.local) })
+		_, got, err := own.choose(func(netip.Addr) (netip.Addr, error) { return netip.ParseAddr(step.local) })
 		if err != nil || got.String() != step.want {
 			t.Errorf("%s: %v (%v), want %s", step.about, got, err, step.want)
 		}

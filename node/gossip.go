@@ -142,6 +142,7 @@ const (
 // its address is then known. look makes gossip contact the missing members. It returns the
 // addresses learned from other nodes.
 func (n *network) look(ctx context.Context, missing, told []string) []string {
+	n.settleAddress(ctx, "")
 	addrs := append(n.candidates(), told...)
 	for _, id := range missing {
 		addrs = append(addrs, n.members.addresses(id)...)

@@ -140,6 +140,7 @@ func (n *network) openMembership() error {
 		membership.MethodJoinBegin, membership.MethodJoinCommit,
 	} {
 		handle := func(ctx context.Context, from transport.Peer, request []byte) ([]byte, error) {
+			n.settleAddress(ctx, from.Addr)
 			defer n.members.calledFrom(from)
 			return n.handler.Handle(ctx, from.NodeID, m, request), nil
 		}

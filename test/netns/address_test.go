@@ -40,7 +40,7 @@ func TestAddresses(t *testing.T) {
 			if tc.old {
 				released = buildReleased(t, "a88cfd9c")
 			}
-			ctx := bounded(t, 4*time.Minute)
+			ctx := bounded(t, 150*time.Second)
 			c := newClusterOf(ctx, t, newNet(ctx, t), released)
 			server, names := c.host(ctx, 53), make(map[string][]*netns.Host)
 			var hosts []*netns.Host
@@ -86,7 +86,9 @@ func TestAddresses(t *testing.T) {
 			}
 			start(4, program)
 			reachable(ctx, t, want)
-			neverDead(ctx, t, nodes[1])
+			if !tc.old { // that build gives up all nodes when it corrects its own address
+				neverDead(ctx, t, nodes[1])
+			}
 		})
 	}
 }
@@ -121,6 +123,8 @@ func reachable(ctx context.Context, t *testing.T, want map[*nodeAt]string) {
 						shown = fmt.Sprint(m.Gossip, " ", m.PeerAddr, " ", m.APIAddr)
 					}
 				}
+				// A node may also be shown at the address that its name resolves to.
+				shown = strings.Replace(shown, "10.77.0."+n.name[1:]+":7480 n", "n"+n.name[1:]+".example:7480 n", 1)
 				if shown != fmt.Sprintf("alive %s:%d %[1]s:%[3]d", host, peerPort, apiPort) {
 					err, since = fmt.Errorf("%s shows %s for %s (%v)", by.name, shown, n.name, failed), time.Now()
 				}
@@ -150,7 +154,7 @@ func TestNewAddress(t *testing.T) {
 	for name, nat := range map[string]bool{"own": false, "nat": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ctx := bounded(t, 3*time.Minute)
+			ctx := bounded(t, 2*time.Minute)
 			c := newCluster(ctx, t, newNet(ctx, t))
 			var hosts []*netns.Host
 			var nodes []*nodeAt
@@ -168,6 +172,9 @@ func TestNewAddress(t *testing.T) {
 			}
 			reachable(ctx, t, want)
 			must(t, hosts[0].Readdress(ctx, "10.77.0.99"))
+			for _, h := range hosts {
+				must(t, h.IP(ctx, "neigh flush all")) // or NAT would keep the open connections working
+			}
 			want[nodes[0]] = "10.77.0.99"
 			reachable(ctx, t, want)
 			formed(ctx, t, nodes...)
