@@ -167,7 +167,7 @@ audit: build ## list changes of state in Exonode that can succeed without a reco
 	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 20m -run TestAuditRun ./cmd/exonode
 
 ##@ More tests
-.PHONY: race race-build race-long e2e e2e-limits e2e-repeats e2e-kills e2e-long manual-test console-test signin chaostest example properties fuzz
+.PHONY: race race-build race-long e2e e2e-limits e2e-repeats e2e-kills e2e-long manual-test proxy-test console-test signin chaostest example properties fuzz
 
 race: ## run the race detector on the short tests of the node and the client; it does not cover the commands and their processes
 	$(INMEM) $(RACE) -short -p 4 -skip '^Test($(RACE_LONG))$$' $$(scripts/packages.sh race)
@@ -197,6 +197,9 @@ e2e-long: ## run the long process tests, with a million entries, with a slow dis
 
 manual-test: build ## run the commands of the README, the tutorial and the guides as written (needs root, iproute2, procps, curl, openssl and python3; ARGS="-run /START")
 	$(INMEM) $(GOTEST) -count=1 -timeout 20m $(ARGS) ./test/manual -args -binary="$(CURDIR)/$(BIN)"
+
+proxy-test: build ## run the commands through nginx and HAProxy, also as docs/guides/deploy.md configures them (needs nginx, haproxy and openssl)
+	$(INMEM) $(GOTEST) -tags proxy -count=1 $(ARGS) ./test/proxy -args -binary="$(CURDIR)/$(BIN)"
 
 console-test: build ## drive the web console in Chromium against real clusters (ARGS="-shots=DIR" saves screenshots)
 	cd test/console && $(INMEM) $(GOTEST) -count=1 -timeout 20m . -args -binary="$(CURDIR)/$(BIN)" $(ARGS)

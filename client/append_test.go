@@ -453,7 +453,7 @@ func TestTokenRunsOut(t *testing.T) {
 				t.Errorf("event %d: %v", i, err)
 			}
 		}
-		if tokens.Load() != 2 || cl.size() != 3 {
+		if tokens.Load() != 4 || cl.size() != 3 { // an empty stream precedes each stream
 			t.Errorf("%d tokens, %d entries", tokens.Load(), cl.size())
 		}
 	})

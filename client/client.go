@@ -30,6 +30,7 @@ type Client struct {
 	http      *http.Client
 	endpoints []*endpoint
 	lanes     []*lane
+	screen    *screen
 	ownHTTP   *transport // nil if the caller provided one
 	audited   bool       // `exonode audit run` started this process
 	away      bool       // and keeps the node from answering
@@ -53,6 +54,7 @@ type endpoint struct {
 	address string // host:port, or unix:PATH
 	base    string // its URL without a trailing slash
 	stream  *connect.Client[rawRequest, exonodev1.AppendStreamResponse]
+	batch   *connect.Client[rawRequest, exonodev1.AppendBatchResponse]
 	// silent is when the address last left an upgrade unanswered, or nil.
 	silent atomic.Pointer[time.Time]
 	exonodev1connect.LedgerServiceClient
@@ -80,13 +82,14 @@ func New(cfg Config) (*Client, error) {
 
 	rt := cfg.Transport
 	if rt == nil {
-		c.ownHTTP = newTransport(c.tlsConfig)
+		c.ownHTTP = newTransport(c.tlsConfig, cfg.Proxy)
 		rt = c.ownHTTP
 	}
-	c.http = &http.Client{Transport: rt}
-	hc, streams := authorized{c, c.http}, authorized{c, &http.Client{Transport: coalescer{rt}}}
+	c.screen = &screen{next: rt, wait: cfg.ProxyWait}
+	c.http = &http.Client{Transport: c.screen}
+	hc, streams := authorized{c, c.http}, authorized{c, &http.Client{Transport: coalescer{c.screen}}}
+	// Calls use the Connect protocol. gRPC needs trailers, which many proxies drop.
 	options := []connect.ClientOption{
-		connect.WithGRPC(),
 		connect.WithCodec(codec{}),
 		// Responses are small or don't compress well. Decompressing them would cost more than the
 		// network does.
@@ -108,7 +111,9 @@ func New(cfg Config) (*Client, error) {
 			PolicyServiceClient:     exonodev1connect.NewPolicyServiceClient(hc, base, options...),
 			SignInServiceClient:     exonodev1connect.NewSignInServiceClient(hc, base, options...),
 			stream: connect.NewClient[rawRequest, exonodev1.AppendStreamResponse](streams,
-				base+exonodev1connect.LedgerServiceAppendStreamProcedure, options...),
+				base+exonodev1connect.LedgerServiceAppendStreamProcedure, connect.WithGRPC(), connect.WithClientOptions(options...)),
+			batch: connect.NewClient[rawRequest, exonodev1.AppendBatchResponse](hc,
+				base+exonodev1connect.LedgerServiceAppendBatchProcedure, options...),
 		})
 	}
 	if mode, _, _ := auditrun.Running(); mode == auditrun.Away && auditrun.Counted(c.endpoints[0].address) {

@@ -25,8 +25,8 @@ import (
 type Config struct {
 	// Addresses are the API addresses of the cluster's nodes, as host:port or as http:// or
 	// https:// URLs without a path. For host:port, the client uses TLS if the field TLS is set, and
-	// HTTP/2 in clear text otherwise. Calls start at the first address and fail over to the next.
-	// If there are none, the client uses those in EXONODE_ADDR, as the commands do.
+	// clear text otherwise. An address may be that of a reverse proxy. Calls start at the first address
+	// and fail over to the next. If there are none, the client uses those in EXONODE_ADDR.
 	// unix:PATH is the socket of an agent on this host (`exonode agent`), which only accepts events.
 	Addresses []string
 	// TLS enables TLS for host:port addresses, and configures it. If there is no Token, its client
@@ -64,9 +64,14 @@ type Config struct {
 	// wait in memory.
 	MaxInFlight int
 
-	// Transport carries the HTTP/2 requests. If it is nil, the client creates one from TLS. It must
-	// support HTTP/2 in clear text if any address uses http://. With a Transport, appends use gRPC
-	// instead of the cheaper framed protocol.
+	// Proxy returns the forward proxy for a request, as in http.Transport. If it is nil, the client uses none.
+	// Set it to http.ProxyFromEnvironment to honour HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
+	Proxy func(*http.Request) (*url.URL, error)
+	// ProxyWait limits how long a proxy's failures, such as 502, are retried while no node has ever answered this
+	// client. It suits commands, whose users would rather know. If it is 0, they are retried like any failure.
+	ProxyWait time.Duration
+	// Transport carries the requests. If it is nil, the client creates one from TLS and Proxy. With a
+	// Transport, appends don't use the framed protocol, which is cheaper.
 	Transport http.RoundTripper
 	// Logger gets failovers (Info) and retries (Debug). If it is nil, they are discarded. Payloads
 	// are never logged.

@@ -28,7 +28,8 @@
 // # Errors
 //
 //   - [*IncompleteError]: the call ended before the outcome of the event was known. Retry with the same ID.
-//   - [*UnreachableError]: no address answered. Retry later, or correct the addresses.
+//   - [*UnreachableError]: no address answered. Retry later, or correct the addresses. It wraps a
+//     [*ProxyError] if a proxy answered instead.
 //   - [*api.Error]: the cluster refused the request, for example because the event is invalid, conflicts with
 //     another one or was denied. Retrying won't help.
 //   - [*VerifyError]: a response doesn't match its own hashes. The client doesn't retry.

@@ -35,8 +35,11 @@ var errStalled = errors.New("it stopped answering")
 // errSpeaksTLS is the reason why a connection in clear text failed.
 var errSpeaksTLS = errors.New("it speaks TLS: use an https:// address and the CA certificate")
 
-// errNoHTTP2 is the reason why a connection failed if the server doesn't support HTTP/2.
-var errNoHTTP2 = errors.New("it does not speak HTTP/2: it is not a node's API, or it is a proxy that has to forward HTTP/2 (gRPC)")
+// errNoHTTP is the reason why a connection failed if the server has another protocol.
+var errNoHTTP = errors.New("it does not speak HTTP: it is not a node's API")
+
+// errHTTP1 ends a connection whose server doesn't support HTTP/2. The next connection uses HTTP/1.1.
+var errHTTP1 = errors.New("it speaks only HTTP/1: retry")
 
 // IncompleteError reports that a call ended before the outcome of its event was known: the caller's
 // context ended, or Config.RetryFor was over. It is always safe to append the same event with the
@@ -106,6 +109,9 @@ type Attempt struct {
 
 // Error implements error.
 func (e *UnreachableError) Error() string {
+	if proxy := proxyError(e); proxy != nil {
+		return e.tried() + "; " + proxy.advice()
+	}
 	text := e.tried() + "; check the addresses, or start a cluster with `exonode dev`"
 	if slices.ContainsFunc(e.Tried, func(t Attempt) bool { return misunderstood(t.Err) }) {
 		text += "; if the nodes use TLS, use https:// and the CA certificate"
@@ -115,6 +121,9 @@ func (e *UnreachableError) Error() string {
 
 func (e *UnreachableError) tried() string {
 	attempts := convert(e.Tried, func(t Attempt) string { return fmt.Sprintf("%s (%s)", t.Address, t.Brief()) })
+	if proxyError(e) != nil {
+		return "no node answered: tried " + strings.Join(attempts, ", ")
+	}
 	return "no address answered: tried " + strings.Join(attempts, ", ")
 }
 
@@ -122,6 +131,12 @@ func (e *UnreachableError) tried() string {
 func wraps[E error](err error) bool {
 	_, ok := errors.AsType[E](err)
 	return ok
+}
+
+// proxyError returns the *ProxyError that err wraps, or nil.
+func proxyError(err error) *ProxyError {
+	e, _ := errors.AsType[*ProxyError](err)
+	return e
 }
 
 // netOp returns the network operation that failed, or "".
@@ -137,18 +152,21 @@ func netOp(err error) string {
 func misunderstood(err error) bool {
 	var timeout interface{ Timeout() bool }
 	explained := netOp(err) == "dial" || api.CodeOf(err) != "" || errors.As(err, &timeout) && timeout.Timeout()
-	return !explained && !errors.Is(err, errStalled) && !errors.Is(err, errSpeaksTLS) && !errors.Is(err, errNoHTTP2)
+	return !explained && !errors.Is(err, errStalled) && !errors.Is(err, errSpeaksTLS) && !errors.Is(err, errNoHTTP)
 }
 
-// misdirected reports that every address leads to a server with another protocol or without trust.
-// The caller must correct the configuration, so retrying won't help.
+// misdirected reports that every address leads to a server with another protocol or without trust, or to a proxy that
+// refuses. The caller must correct the configuration, so retrying won't help.
 func misdirected(tried []Attempt, addresses int) bool {
-	return len(tried) == addresses && !slices.ContainsFunc(tried, func(t Attempt) bool { return !misplaced(t.Err) })
+	return len(tried) == addresses && !slices.ContainsFunc(tried, func(t Attempt) bool {
+		proxy := proxyError(t.Err)
+		return !misplaced(t.Err) && (proxy == nil || !proxy.final())
+	})
 }
 
 // misplaced reports that the connection was refused before any request was read.
 func misplaced(err error) bool {
-	return errors.Is(err, errSpeaksTLS) || errors.Is(err, errNoHTTP2) || errors.Is(err, http.ErrSchemeMismatch) ||
+	return errors.Is(err, errSpeaksTLS) || errors.Is(err, errNoHTTP) || errors.Is(err, http.ErrSchemeMismatch) ||
 		wraps[*tls.CertificateVerificationError](err) || wraps[tls.RecordHeaderError](err) ||
 		netOp(err) == "remote error" // a TLS alert, such as for a missing client certificate
 }
@@ -254,6 +272,12 @@ func classifyCall(err error) class {
 // fromConnect returns the [*api.Error] in an error from Connect, if the node sent one. It returns
 // transport errors unchanged.
 func fromConnect(err error) error {
+	if e := proxyError(err); e != nil {
+		return e
+	}
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.TooLarge {
+		return e // a proxy's refusal, without the layers of HTTP
+	}
 	ce, ok := errors.AsType[*connect.Error](err)
 	if !ok {
 		return err
@@ -284,12 +308,14 @@ func (a Attempt) Brief() string {
 	switch {
 	case wraps[*api.Error](err):
 		return string(api.CodeOf(err))
+	case proxyError(err) != nil:
+		return proxyError(err).Error()
 	case errors.Is(err, errStalled):
 		return errStalled.Error()
 	case errors.Is(err, errSpeaksTLS):
 		return errSpeaksTLS.Error()
-	case errors.Is(err, errNoHTTP2), strings.HasSuffix(err.Error(), "tls: no application protocol"):
-		return errNoHTTP2.Error()
+	case errors.Is(err, errNoHTTP), strings.HasSuffix(err.Error(), "tls: no application protocol"):
+		return errNoHTTP.Error()
 	case errors.As(err, &errno):
 		return errno.Error()
 	case errors.As(err, &dns):

@@ -41,18 +41,25 @@ type appendStream interface {
 var errNoUpgrade = errors.New("the upgrade was declined")
 
 // openStream opens a stream that ends with ctx. It prefers the framed protocol, which costs less. Older nodes
-// and most proxies decline it, and a caller's Transport can't carry it: they get the RPC.
+// and most proxies decline it, and a caller's Transport can't carry it. They get the streaming RPC if that passes,
+// and batches otherwise.
 func (c *Client) openStream(ctx context.Context, ep *endpoint) (appendStream, error) {
 	if silent := ep.silent.Load(); c.ownHTTP != nil && (silent == nil || time.Since(*silent) > avoidUpgrade) {
 		conn, err := c.upgrade(ctx, ep)
 		if err == nil {
 			context.AfterFunc(ctx, conn.Close)
 			c.wg.Go(conn.KeepAlive)
+			c.screen.reached.Store(true)
 			return framedStream{conn}, nil
 		}
 		if !errors.Is(err, errNoUpgrade) {
 			return nil, err
 		}
+	}
+	if streams, err := c.carriesStreams(ctx, ep); err != nil {
+		return nil, err
+	} else if !streams {
+		return &batchStream{ctx: ctx, ep: ep, queue: make(chan []byte, 64), limit: maxMessageBytes}, nil
 	}
 	return rpcStream{ep.stream.CallBidiStream(ctx)}, nil
 }
@@ -60,7 +67,7 @@ func (c *Client) openStream(ctx context.Context, ep *endpoint) (appendStream, er
 // upgrade opens a connection with the framed protocol.
 func (c *Client) upgrade(ctx context.Context, ep *endpoint) (*framed.Conn, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, ep.base+framed.Path, nil)
-	if err != nil {
+	if err != nil || !c.ownHTTP.direct(req) {
 		return nil, errNoUpgrade
 	}
 	req.Header.Set("Connection", "Upgrade")
@@ -160,7 +167,12 @@ func (s rpcStream) Receive(acks []framed.Ack) ([]framed.Ack, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, m := range res.GetAcks() {
+	return appendAcks(acks, res.GetAcks())
+}
+
+// appendAcks converts the acknowledgements of an RPC.
+func appendAcks(acks []framed.Ack, messages []*exonodev1.Ack) ([]framed.Ack, error) {
+	for _, m := range messages {
 		a, err := fromAck(m)
 		if err != nil && a.Err == nil {
 			return nil, fmt.Errorf("malformed acknowledgement: %v", err) //nolint:errorlint // an *api.Error would pass for the node's refusal

@@ -151,7 +151,7 @@ func (l *lane) run() {
 	for l.awaitWork(ctx) {
 		ep := l.c.endpoints[at%n]
 		before, used := l.answered(), l.c.credential()
-		err := l.session(ctx, ep, used)
+		opened, err := l.session(ctx, ep, used)
 		if ctx.Err() != nil {
 			break
 		}
@@ -167,7 +167,7 @@ func (l *lane) run() {
 			tried = tried[:0]
 			continue
 		}
-		waiting := l.ended(ep, err, tried, served)
+		waiting := l.ended(ep, err, tried, opened, served)
 		at = (at + 1) % n
 		if waiting == 0 {
 			continue
@@ -341,15 +341,15 @@ func lastWord(k *call, e *api.Error, open bool) error {
 }
 
 // ended handles the end of a stream. It returns the calls in flight to the front of the queue,
-// settles those that must not be retried, and returns the number of queued calls. served reports
-// whether the stream had any answers.
-func (l *lane) ended(ep *endpoint, err error, tried []Attempt, served bool) int {
+// settles those that must not be retried, and returns the number of queued calls. opened reports
+// whether the stream was opened, and served whether it had any answers.
+func (l *lane) ended(ep *endpoint, err error, tried []Attempt, opened, served bool) int {
 	// Tell unauthorized callers at once. If the stream had answers before, only the token has
 	// expired, and the next stream gets a new one.
 	unauthorized := api.CodeOf(err) == api.Unauthorized
 	lost := misdirected(tried, len(l.c.endpoints))
 	refused := lost || classifyWrite(err) == determinate && !(unauthorized && served)
-	read := !isDial(err) && !unauthorized
+	read := opened && !isDial(err) && !unauthorized
 	l.mu.Lock()
 	unanswered := l.inflight.takeAll()
 	for _, k := range unanswered {
@@ -430,7 +430,10 @@ func retryAfter(err error) time.Duration {
 	return 0
 }
 
-// isDial reports that no connection was made, so nothing was sent.
+// isDial reports that nothing was sent to a node: no connection was made, or a proxy refused the request.
 func isDial(err error) bool {
+	if proxy := proxyError(err); proxy != nil {
+		return proxy.Status < 500
+	}
 	return netOp(err) == "dial" || misplaced(err)
 }

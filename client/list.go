@@ -240,6 +240,7 @@ func (w *watch) run(ctx context.Context, yield func(Entry, error) bool) error {
 			if sleep(ctx, max(pace.next(), retryAfter(err))) != nil {
 				return context.Cause(ctx)
 			}
+			c.redial()
 		}
 	}
 }

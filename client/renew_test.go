@@ -68,7 +68,7 @@ func TestStreamMovesOn(t *testing.T) {
 				shown = append(shown, h.Get("Authorization"))
 			}
 		})
-		if !slices.Equal(shown, []string{"Bearer old", "Bearer new"}) {
+		if !slices.Equal(slices.Compact(shown), []string{"Bearer old", "Bearer new"}) {
 			t.Errorf("the streams had %q", shown)
 		}
 	})

@@ -105,6 +105,8 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 		if cl == determinate {
 			if m == once && errors.Is(err, context.DeadlineExceeded) {
 				err = errOpen
+			} else if proxyError(err) != nil {
+				err = fmt.Errorf("%w; the operation may or may not have taken effect", err)
 			}
 			return zero, err
 		}
@@ -127,6 +129,7 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 			if sleep(ctx, pause) != nil {
 				return zero, gaveUp(ctx, tried)
 			}
+			c.redial()
 		}
 	}
 }

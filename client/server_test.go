@@ -305,19 +305,14 @@ func TestMisdirected(t *testing.T) {
 	secure.EnableHTTP2 = true
 	secure.StartTLS()
 	defer secure.Close()
-	webserver := httptest.NewUnstartedServer(http.NotFoundHandler())
-	webserver.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
-	webserver.StartTLS()
+	webserver := httptest.NewServer(http.NotFoundHandler())
 	defer webserver.Close()
-	old := httptest.NewServer(http.NotFoundHandler())
-	defer old.Close()
 	good := serve(t, servertest.NewLedger().Node("n1")).Addresses()[0]
 	for _, test := range []struct{ name, address, text string }{
 		{"clear text to TLS", secure.Listener.Addr().String(), "speaks TLS"},
 		{"unknown authority", secure.URL, "unknown authority"},
 		{"TLS to clear text", "https://" + good, "does not speak TLS"},
-		{"HTTP/1.1 over TLS", webserver.URL, "does not speak HTTP/2"},
-		{"HTTP/1.1", old.Listener.Addr().String(), "does not speak HTTP/2"},
+		{"a web server", webserver.Listener.Addr().String(), "404 Not Found"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c, err := client.New(client.Config{Addresses: []string{test.address}, Source: "urn:test", RetryFor: time.Hour, Rand: noPause})

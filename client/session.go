@@ -13,7 +13,7 @@ import (
 
 // session sends the queued calls to one node and handles the answers until the stream ends. It
 // returns the reason, after the receiver has ended. If the credential used is replaced, that is errRenewed.
-func (l *lane) session(ctx context.Context, ep *endpoint, used *Credential) error {
+func (l *lane) session(ctx context.Context, ep *endpoint, used *Credential) (opened bool, _ error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// The first message is in flight while the stream opens, so a silent node counts as stalled.
@@ -23,9 +23,9 @@ func (l *lane) session(ctx context.Context, ep *endpoint, used *Credential) erro
 	stream, err := l.c.openStream(ctx, ep)
 	if err != nil {
 		if errors.Is(context.Cause(ctx), errStalled) {
-			return errStalled
+			return false, errStalled
 		}
-		return fromConnect(err)
+		return false, fromConnect(err)
 	}
 	received := make(chan error, 1)
 	go func() {
@@ -44,11 +44,11 @@ func (l *lane) session(ctx context.Context, ep *endpoint, used *Credential) erro
 	_ = stream.CloseResponse()
 	switch cause := context.Cause(ctx); {
 	case errors.Is(cause, errReceiver):
-		return fromConnect(reason)
+		return true, fromConnect(reason)
 	case errors.Is(cause, errStalled):
-		return errStalled
+		return true, errStalled
 	}
-	return fromConnect(err)
+	return true, fromConnect(err)
 }
 
 // errReceiver reports that the receiver ended first, and has the reason.

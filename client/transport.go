@@ -6,6 +6,8 @@ import (
 	"crypto/tls"
 	"net"
 	"net/http"
+	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,11 +22,13 @@ const (
 	idleTimeout = 5 * time.Minute
 )
 
-// transport is an HTTP/2 transport that tracks its connections. It uses TLS for https, and prior
-// knowledge for http.
+// transport is an HTTP transport that tracks its connections. It prefers HTTP/2, even in clear text, and uses HTTP/1.1
+// with proxies that lack it.
 type transport struct {
 	dialer net.Dialer
-	config func() *tls.Config // for new connections
+	config func() *tls.Config                    // for new connections
+	proxy  func(*http.Request) (*url.URL, error) // Config.Proxy
+	http1  sync.Map                              // the addresses that answered HTTP/2 in clear text with HTTP/1
 
 	mu     sync.Mutex // guards the fields below
 	conns  map[*trackedConn]struct{}
@@ -32,23 +36,40 @@ type transport struct {
 	// pool has the connections that were made with the configuration pooled. It is nil before the first request.
 	pool   *http.Transport
 	pooled *tls.Config
+	// h2c has the connections for HTTP/2 in clear text.
+	h2c *http.Transport
 }
 
-func newTransport(config func() *tls.Config) *transport {
-	return &transport{
+func newTransport(config func() *tls.Config, proxy func(*http.Request) (*url.URL, error)) *transport {
+	t := &transport{
 		dialer: net.Dialer{Timeout: dialTimeout, KeepAlive: 15 * time.Second},
 		config: config,
+		proxy:  proxy,
 		conns:  make(map[*trackedConn]struct{}),
 	}
+	t.h2c = t.newPool(nil, true)
+	return t
 }
 
 // RoundTrip implements http.RoundTripper. A connection keeps its certificate, so another configuration needs
 // other connections. Running requests finish on the old ones.
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if _, http1 := t.http1.Load(r.URL.Host); r.URL.Scheme == "http" && !http1 && t.direct(r) {
+		res, err := t.h2c.RoundTrip(r)
+		if _, http1 = t.http1.Load(r.URL.Host); err == nil || !http1 || r.Body != nil && r.GetBody == nil {
+			return res, err
+		}
+		// The server didn't understand the request, so repeating it is safe.
+		if r = r.Clone(r.Context()); r.GetBody != nil {
+			if r.Body, err = r.GetBody(); err != nil {
+				return nil, err
+			}
+		}
+	}
 	t.mu.Lock()
 	old := t.pool
 	if cfg := t.config(); old == nil || cfg != t.pooled {
-		t.pool, t.pooled = t.newPool(cfg), cfg
+		t.pool, t.pooled = t.newPool(cfg, false), cfg
 	}
 	pool := t.pool
 	t.mu.Unlock()
@@ -58,15 +79,44 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return pool.RoundTrip(r)
 }
 
-func (t *transport) newPool(cfg *tls.Config) *http.Transport {
+// redial makes the next attempt use a new connection if the old one is idle. A proxy that balances connections
+// can then choose another node.
+func (c *Client) redial() {
+	if t := c.ownHTTP; t != nil && len(c.endpoints) == 1 {
+		t.closeIdle()
+	}
+}
+
+func (t *transport) closeIdle() {
+	t.mu.Lock()
+	pool := t.pool
+	t.mu.Unlock()
+	t.h2c.CloseIdleConnections()
+	if pool != nil {
+		pool.CloseIdleConnections()
+	}
+}
+
+// direct reports that a request doesn't go through Config.Proxy.
+func (t *transport) direct(r *http.Request) bool {
+	if t.proxy == nil || strings.HasSuffix(r.URL.Host, socketSuffix) {
+		return true
+	}
+	u, err := t.proxy(r)
+	return u == nil && err == nil
+}
+
+func (t *transport) newPool(cfg *tls.Config, h2c bool) *http.Transport {
 	var protocols http.Protocols
+	protocols.SetHTTP1(!h2c)
 	protocols.SetHTTP2(true)
-	protocols.SetUnencryptedHTTP2(true)
-	return &http.Transport{
+	protocols.SetUnencryptedHTTP2(h2c)
+	pool := &http.Transport{
 		DialContext:         t.dial,
-		TLSClientConfig:     needHTTP2(cfg),
+		TLSClientConfig:     cfg.Clone(),
 		TLSHandshakeTimeout: dialTimeout,
 		IdleConnTimeout:     idleTimeout,
+		MaxIdleConnsPerHost: 64,
 		Protocols:           &protocols,
 		HTTP2: &http.HTTP2Config{
 			SendPingTimeout: pingAfter,
@@ -74,37 +124,29 @@ func (t *transport) newPool(cfg *tls.Config) *http.Transport {
 			// Large frames: pages of entries come in few of them.
 			MaxReadFrameSize: 256 << 10,
 		},
+		OnProxyConnectResponse: func(_ context.Context, _ *url.URL, _ *http.Request, res *http.Response) error {
+			if res.StatusCode != http.StatusOK {
+				return &ProxyError{Status: res.StatusCode}
+			}
+			return nil
+		},
 	}
-}
-
-// needHTTP2 returns a configuration that refuses servers without ALPN. Such a server speaks HTTP/1,
-// and calls would get no answer.
-func needHTTP2(cfg *tls.Config) *tls.Config {
-	if cfg = cfg.Clone(); cfg == nil {
-		cfg = new(tls.Config)
+	if !h2c {
+		pool.Proxy = t.proxy
 	}
-	verify := cfg.VerifyConnection
-	cfg.VerifyConnection = func(s tls.ConnectionState) error {
-		if s.NegotiatedProtocol != "h2" {
-			return errNoHTTP2
-		}
-		if verify != nil {
-			return verify(s)
-		}
-		return nil
-	}
-	return cfg
+	return pool
 }
 
 func (t *transport) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	to := address
 	if path, ok := socketPath(address); ok {
-		network, address = "unix", path
+		network, to = "unix", path
 	}
-	conn, err := t.dialer.DialContext(ctx, network, address)
+	conn, err := t.dialer.DialContext(ctx, network, to)
 	if err != nil {
 		return nil, err
 	}
-	c := &trackedConn{Conn: conn, t: t}
+	c := &trackedConn{Conn: conn, t: t, address: address}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
@@ -120,24 +162,22 @@ func (t *transport) dial(ctx context.Context, network, address string) (net.Conn
 func (t *transport) close() {
 	t.mu.Lock()
 	t.closed = true
-	conns, pool := t.conns, t.pool
+	conns := t.conns
 	t.conns = nil
 	t.mu.Unlock()
 	for c := range conns {
 		c.Conn.Close()
 	}
-	if pool != nil {
-		pool.CloseIdleConnections()
-	}
+	t.closeIdle()
 }
 
 // trackedConn removes itself from its transport when it is closed.
 type trackedConn struct {
 	net.Conn
-	t *transport
-	// plain: HTTP/2 was written in clear text; begun: something was read.
-	plain atomic.Bool
-	begun bool
+	t       *transport
+	address string
+	// plain: HTTP/2 was written in clear text; begun: an answer to it was read.
+	plain, begun atomic.Bool
 }
 
 // Write implements net.Conn. An HTTP/2 client begins with "PRI".
@@ -145,7 +185,11 @@ func (c *trackedConn) Write(b []byte) (int, error) {
 	if len(b) > 0 && b[0] == 'P' && !c.plain.Load() {
 		c.plain.Store(bytes.HasPrefix(b, []byte("PRI * HTTP/2.0")))
 	}
-	return c.Conn.Write(b)
+	n, err := c.Conn.Write(b)
+	if err != nil && c.plain.Load() && !c.begun.Load() {
+		return len(b), nil // Read fails too, and finds out why
+	}
+	return n, err
 }
 
 // Read implements net.Conn. Only one goroutine reads. If HTTP/2 in clear text reaches a TLS server,
@@ -153,14 +197,20 @@ func (c *trackedConn) Write(b []byte) (int, error) {
 // handshake finds out which it is.
 func (c *trackedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	const settings = 4 // the type of the frame that a server of HTTP/2 begins with
-	if !c.begun && n > 3 && c.plain.Load() && b[3] != settings {
-		return 0, errNoHTTP2
+	if c.begun.Load() || !c.plain.Load() {
+		return n, err
 	}
-	if err != nil && !c.begun && c.plain.Load() && c.RemoteAddr().Network() == "tcp" && speaksTLS(c.RemoteAddr().String()) {
+	const settings = 4 // the type of the frame that a server of HTTP/2 begins with
+	switch {
+	case bytes.HasPrefix(b[:n], []byte("HTTP/1")):
+		c.t.http1.Store(c.address, true)
+		return 0, errHTTP1
+	case n > 3 && b[3] != settings:
+		return 0, errNoHTTP
+	case err != nil && c.RemoteAddr().Network() == "tcp" && speaksTLS(c.RemoteAddr().String()):
 		err = errSpeaksTLS
 	}
-	c.begun = c.begun || n > 0
+	c.begun.Store(n > 0)
 	return n, err
 }
 

@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 root=$PWD
-tags=deploy,netns
+tags=deploy,netns,proxy
 
 # lint runs vet and staticcheck in a directory: lint DIR PACKAGES
 lint() {

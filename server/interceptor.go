@@ -61,6 +61,7 @@ func (i *interceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) co
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) (err error) {
 		defer i.metrics.stream(conn.Spec().Procedure)()
 		defer i.finish(ctx, conn.Spec().Procedure, &err)
+		conn.ResponseHeader().Set("X-Accel-Buffering", "no") // or nginx would hold messages back
 		received, _ := ctx.Value(bodyKey{}).(*body)
 		return next(ctx, checked{conn, i.refused, received})
 	}

@@ -61,7 +61,7 @@ func (fixed) Renew(context.Context, *client.Credential, bool) bool { return fals
 
 // whoIs asks the cluster on a new connection, since an open one says nothing about certificates.
 func whoIs(ctx context.Context, cfg client.Config, credential *client.Credential) (client.Identity, error) {
-	c, err := client.New(client.Config{Addresses: cfg.Addresses, Transport: cfg.Transport, Credentials: fixed{credential}})
+	c, err := client.New(client.Config{Addresses: cfg.Addresses, Proxy: cfg.Proxy, Transport: cfg.Transport, Credentials: fixed{credential}})
 	if err != nil {
 		return client.Identity{}, err
 	}

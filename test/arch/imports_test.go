@@ -29,7 +29,7 @@ var may = map[string][]string{
 	"cmd/exoguard":     {exoguard + "hook", exoguard + "mcp"},
 	exoguard + "mcp":   {exoguard + "guard", "internal/durable"},
 	exoguard + "hook":  {exoguard + "guard", exoguard + "shell", "internal/outfile"},
-	exoguard + "guard": {"client/credentials"},
+	exoguard + "guard": {"client/credentials", "internal/proxyflag"},
 
 	// Commands. No group imports another.
 	exonode + "cli/audit":   {exonode + "cli", "audit", "bench", "node/single"},
@@ -37,7 +37,7 @@ var may = map[string][]string{
 	exonode + "cli/events":  {exonode + "cli/submit", "audit"},
 	exonode + "cli/govern":  {exonode + "cli/hookfile", exonode + "enrol"},
 	exonode + "cli/nodes":   {exonode + "cli/hookfile", "bridge", exonode + "preflight"},
-	exonode + "cli":         {"node", "chaos", exonode + "founders", exonode + "livechain", exonode + "permission", "internal/outfile", "internal/renew"},
+	exonode + "cli":         {"node", "chaos", exonode + "founders", exonode + "livechain", exonode + "permission", "internal/outfile", "internal/proxyflag", "internal/renew"},
 
 	// Parts of groups
 	exonode + "cli/submit":   {exonode + "cli", exonode + "logfollow"},
@@ -52,6 +52,7 @@ var may = map[string][]string{
 	exonode + "permission": nil,
 	"internal/outfile":     {"internal/durable"},
 	exonode + "preflight":  {"node"},
+	"internal/proxyflag":   {"client"},
 	"internal/renew":       {"client", "internal/certfile"},
 
 	// Clients and tools

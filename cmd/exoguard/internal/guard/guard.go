@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/internal/proxyflag"
 )
 
 // The kinds of events that exoguard asks for.
@@ -34,6 +35,8 @@ type Guard struct {
 	Console string
 	// Timeout is how long the cluster may take to answer. Wait is how long approvers may take.
 	Timeout, Wait time.Duration
+
+	proxy proxyflag.Value
 }
 
 // Ask returns a permit if the call may run now. It takes at most Timeout if the cluster is down, and
@@ -85,6 +88,9 @@ func (g *Guard) Reason(err error) string {
 		return Broken(fmt.Errorf("%w; `exonode policy new --template coding-agent` writes a policy for agents", err))
 	case api.QueueFull:
 		return fmt.Sprintf("Exonode can't take this call now, so it has not run (%v). Tell the user, and repeat the call later. %s", e, noDetour)
+	}
+	if hint := g.proxy.Hint(err); hint != "" {
+		err = fmt.Errorf("%w; %s", err, hint)
 	}
 	if !Refused(err) {
 		return fmt.Sprintf("Exonode: this call has not run, because the cluster that must permit it didn't answer (%v). "+

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/credentials"
+	"github.com/exonode/exonode/internal/proxyflag"
 )
 
 // Settings say which cluster to ask, and as whom. They have the names of exonode's. They never come from its
@@ -21,11 +22,12 @@ import (
 type Settings struct {
 	Addr, Workspace                         string
 	TokenFile, TLSCA, ClientCert, ClientKey string
+	Proxy                                   proxyflag.Value
 	Timeout, Wait                           time.Duration
 }
 
 // fromEnvironment lists the flags that EXONODE_NAME can set.
-var fromEnvironment = []string{"addr", "workspace", "token-file", "tls-ca", "client-cert", "client-key", "timeout"}
+var fromEnvironment = []string{"addr", "workspace", "token-file", "tls-ca", "client-cert", "client-key", "proxy", "timeout"}
 
 // Flags returns a flag set that prints nothing, with the flags of s. wait is the default of --wait.
 func (s *Settings) Flags(wait time.Duration) *flag.FlagSet {
@@ -37,6 +39,7 @@ func (s *Settings) Flags(wait time.Duration) *flag.FlagSet {
 	flags.StringVar(&s.TLSCA, "tls-ca", "", "`file` with the CA certificates (PEM) for the API; enables TLS")
 	flags.StringVar(&s.ClientCert, "client-cert", "", "client certificate `file` (PEM), used if there is no token; enables TLS")
 	flags.StringVar(&s.ClientKey, "client-key", "", "private key `file` (PEM) of --client-cert")
+	flags.Var(&s.Proxy, "proxy", proxyflag.Usage)
 	flags.DurationVar(&s.Timeout, "timeout", 10*time.Second, "`time` limit for the cluster's answer, including retries")
 	flags.DurationVar(&s.Wait, "wait", wait, "`time` to wait for approval, before the agent is told to repeat the call later")
 	return flags
@@ -89,7 +92,7 @@ func (s *Settings) addresses() []string {
 // Connect reads the credentials, and returns a client whose calls have the given source. It sends nothing. The
 // client follows replacements of the files until ctx ends. The caller must close it.
 func (s *Settings) Connect(ctx context.Context, source string) (*client.Client, error) {
-	cfg := client.Config{Addresses: s.addresses(), Workspace: s.Workspace, Source: source, RetryFor: s.Timeout}
+	cfg := client.Config{Addresses: s.addresses(), Workspace: s.Workspace, Source: source, RetryFor: s.Timeout, Proxy: s.Proxy.Func}
 	if files := (credentials.Files{Token: s.TokenFile, Cert: s.ClientCert, Key: s.ClientKey, CA: s.TLSCA}); files != (credentials.Files{}) {
 		if err := credentials.Follow(ctx, &cfg, files); err != nil {
 			return nil, err
@@ -114,5 +117,5 @@ func (s *Settings) Guard(c Cluster) *Guard {
 	default:
 		node = "http://" + node
 	}
-	return &Guard{Cluster: c, Console: node + "/ui/", Timeout: s.Timeout, Wait: s.Wait}
+	return &Guard{Cluster: c, Console: node + "/ui/", Timeout: s.Timeout, Wait: s.Wait, proxy: s.Proxy}
 }

@@ -199,6 +199,9 @@ func (in *installer) entry(flags *flag.FlagSet) (entry, error) {
 	for _, name := range []string{"addr", "workspace", "timeout", "wait"} {
 		e.flags = append(e.flags, "--"+name, flags.Lookup(name).Value.String())
 	}
+	if proxy := flags.Lookup("proxy").Value.String(); proxy != "" {
+		e.flags = append(e.flags, "--proxy", proxy)
+	}
 	for _, name := range []string{"token-file", "tls-ca", "client-cert", "client-key", "state"} {
 		if file := flags.Lookup(name).Value.String(); file != "" {
 			e.flags = append(e.flags, "--"+name, abs(file))

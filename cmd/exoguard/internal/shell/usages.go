@@ -50,7 +50,7 @@ const (
 	nodeFlags = "--prefix -w --workspace --filter -F -C --dir --cwd --registry"
 	uvFlags   = "--with --python -p --project --directory --extra --group --package --env-file --from"
 
-	exonodeFlags = "--addr --token-file --key-file --tls-ca --client-cert --client-key --config -o --output --timeout --reason --kind --data"
+	exonodeFlags = "--addr --token-file --key-file --tls-ca --client-cert --client-key --proxy --config -o --output --timeout --reason --kind --data"
 )
 
 var usages = func() map[string]usage {

@@ -20,6 +20,9 @@ import (
 // dialTimeout limits how long Connect waits for an address to accept a connection.
 const dialTimeout = 2 * time.Second
 
+// proxyWait is how long a command retries if a proxy reaches no node from the start. A balancer has tried them all by then.
+const proxyWait = 5 * time.Second
+
 // Connect returns a client of the cluster at --addr. If every address refuses the connection, it returns an error
 // at once instead of retrying until --timeout: the addresses are wrong, or the cluster isn't running.
 func (a *App) Connect(ctx context.Context) (*client.Client, error) {
@@ -31,10 +34,10 @@ func (a *App) ConnectTo(ctx context.Context, addrs []string, cfg client.Config) 
 	if len(addrs) == 0 {
 		return nil, Usagef("--addr is empty: give at least one node's API address, such as 127.0.0.1:7482")
 	}
-	cfg.Addresses, cfg.RetryFor = addrs, a.Timeout
+	cfg.Addresses, cfg.RetryFor, cfg.ProxyWait = addrs, a.Timeout, proxyWait
 	c, err := a.NewClient(cfg)
-	if err != nil {
-		return nil, err
+	if err != nil || a.Proxy.Func != nil { // with a proxy, this host needn't reach the addresses
+		return c, err
 	}
 	if err := refused(ctx, c.Addresses()); err != nil {
 		return nil, errors.Join(err, c.Close())
@@ -54,11 +57,11 @@ func (a *App) NewClient(cfg client.Config) (*client.Client, error) {
 	return c, nil
 }
 
-// Authenticate adds the caller's credentials to a configuration.
+// Authenticate adds the caller's credentials and proxy to a configuration.
 func (a *App) Authenticate(cfg *client.Config) error {
 	a.identify(a.Bearer)
 	if a.Caller.err == nil {
-		cfg.TLS, cfg.Credentials = a.Caller.TLS, a.Caller.keeper
+		cfg.TLS, cfg.Credentials, cfg.Proxy = a.Caller.TLS, a.Caller.keeper, a.Proxy.Func
 	}
 	return a.Caller.err
 }
@@ -82,7 +85,7 @@ func (a *App) identify(bearer func() (*reread.File[string], error)) {
 		if token, c.err = bearer(); c.err != nil {
 			return
 		}
-		if c.keeper, c.err = a.Keeper(token, renew.AtCluster(client.Config{Addresses: a.Addrs})); c.err != nil {
+		if c.keeper, c.err = a.Keeper(token, renew.AtCluster(client.Config{Addresses: a.Addrs, Proxy: a.Proxy.Func})); c.err != nil {
 			return
 		}
 		if c.TLS = c.keeper.Current().TLS; token.Value() != "" {

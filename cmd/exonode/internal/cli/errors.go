@@ -67,6 +67,10 @@ func (a *App) Explain(err error) string {
 	if errors.Is(err, ErrSilent) {
 		return ""
 	}
+	if hint := a.Proxy.Hint(err); hint != "" {
+		_, own := Describe(err)
+		err = &Failure{Hint: strings.TrimPrefix(own+"; "+hint, "; "), Err: err}
+	}
 	if a.Output == "json" {
 		b, _ := json.Marshal(map[string]ErrorView{"error": NewErrorView(err)}) // strings and numbers always encode
 		return string(b)
@@ -155,7 +159,7 @@ func split(err error) (text, hint string) {
 		return e.Message, e.Hint
 	}
 	if wrongPort(err) {
-		hint = "check the port in --addr: the API's port is 7482 by default"
+		hint = "check the port in --addr: the API's port is 7482 by default; if the address is a proxy's, check that the proxy reaches the nodes"
 	} else if !isIncomplete {
 		hint = HintOf(err)
 	}

@@ -33,7 +33,7 @@ func (a *App) ReachNode(ctx context.Context, c *client.Client, node string) (*cl
 		if err != nil {
 			continue
 		}
-		if s.NodeID == m.NodeID {
+		if s.NodeID == m.NodeID && alwaysAnswers(ctx, of, m.NodeID) {
 			return of, s, nil
 		}
 		if err := of.Close(); err != nil {
@@ -44,8 +44,18 @@ func (a *App) ReachNode(ctx context.Context, c *client.Client, node string) (*cl
 	if m.APIAddr != "" {
 		why = "it doesn't answer at " + m.APIAddr + ", the address that it announces"
 	}
-	return nil, client.Status{}, Failf(CodeUnreachable, "run the command on that node's host, or set --addr to an address of the node; only its own host can reach a node that listens on loopback",
+	return nil, client.Status{}, Failf(CodeUnreachable, "run the command on that node's host, or set --addr to an address of the node, not of a load balancer; only its own host can reach a node that listens on loopback",
 		"can't reach node %s: %s", NodeTitle(m), why)
+}
+
+// alwaysAnswers reports whether further calls reach the same node. Behind a load balancer, they usually don't.
+func alwaysAnswers(ctx context.Context, c *client.Client, nodeID string) bool {
+	for range 8 {
+		if s, err := c.Status(ctx); err != nil || s.NodeID != nodeID {
+			return false
+		}
+	}
+	return true
 }
 
 // AskTimeout limits how long one node may take to answer with its id.

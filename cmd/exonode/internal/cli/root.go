@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/exonode/exonode/internal/proxyflag"
 	"github.com/exonode/exonode/internal/reread"
 )
 
@@ -33,6 +34,7 @@ type App struct {
 	TokenFile  string
 	ClientCert string
 	ClientKey  string
+	Proxy      proxyflag.Value
 	Timeout    time.Duration
 	Caller     caller
 
@@ -110,6 +112,7 @@ only on the command line.
 	flags.StringVar(&a.TokenFile, "token-file", "", "`file` with the API token; you can also put the token itself in EXONODE_TOKEN")
 	flags.StringVar(&a.ClientCert, "client-cert", "", "client certificate `file` (PEM), used if there is no token; enables TLS")
 	flags.StringVar(&a.ClientKey, "client-key", "", "private key `file` (PEM) of --client-cert")
+	flags.Var(&a.Proxy, "proxy", proxyflag.Usage)
 	flags.DurationVar(&a.Timeout, "timeout", 30*time.Second, "time limit for a request, including retries")
 	MarkSettings(flags)
 	for _, g := range a.Groups {

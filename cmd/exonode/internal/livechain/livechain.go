@@ -98,7 +98,7 @@ func (s Source) Size() uint64 { return s.End }
 
 // Grow implements chain.Growing.
 func (s Source) Grow(ctx context.Context) (chain.Head, chain.Hash, error) {
-	h, err := s.Reader.Head(ctx)
+	h, err := s.Reader.At(client.Session).Head(ctx) // behind a load balancer, a node that lags may answer
 	return headOf(h), h.Root, err
 }
 

@@ -49,6 +49,7 @@ the node uses TLS, and accepts any certificate.`,
 			if len(a.Addrs) == 0 || p.toStop && len(a.Addrs) > 1 {
 				return cli.Usagef("--addr has %d addresses: give that of one node", len(a.Addrs))
 			}
+			p.proxy = a.Proxy.Func
 			if p.tls, err = a.ClientTLS(); err != nil {
 				return err
 			}
@@ -77,6 +78,7 @@ the node uses TLS, and accepts any certificate.`,
 type readiness struct {
 	toStop, wait bool
 	tls          *tls.Config // nil without the flags for TLS
+	proxy        func(*http.Request) (*url.URL, error)
 }
 
 // await checks one node, repeatedly with --wait.
@@ -127,11 +129,11 @@ func (p readiness) ask(ctx context.Context, addr string) (status int, body strin
 	if u.Path = "/readyz"; p.toStop {
 		u.RawQuery = "to=stop"
 	}
-	status, body, err = get(ctx, u, p.tls)
+	status, body, err = p.get(ctx, u, p.tls)
 	if status == http.StatusBadRequest && bare && p.tls == nil && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()) {
 		// The node speaks TLS, and its certificate rarely names loopback. The request has no secret, and stays on this machine.
 		u.Scheme = "https"
-		status, body, err = get(ctx, u, &tls.Config{InsecureSkipVerify: true})
+		status, body, err = p.get(ctx, u, &tls.Config{InsecureSkipVerify: true})
 	}
 	if failed, ok := errors.AsType[*url.Error](err); ok {
 		err = &client.UnreachableError{Tried: []client.Attempt{{Address: addr, Err: failed.Err}}}
@@ -142,12 +144,12 @@ func (p readiness) ask(ctx context.Context, addr string) (status int, body strin
 // answerTimeout limits one request, so that a node that hangs doesn't use up a long --timeout.
 const answerTimeout = 30 * time.Second
 
-func get(ctx context.Context, u *url.URL, cfg *tls.Config) (status int, body string, err error) {
+func (p readiness) get(ctx context.Context, u *url.URL, cfg *tls.Config) (status int, body string, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
 		return 0, "", err
 	}
-	c := http.Client{Transport: &http.Transport{TLSClientConfig: cfg, DisableKeepAlives: true}, Timeout: answerTimeout}
+	c := http.Client{Transport: &http.Transport{Proxy: p.proxy, TLSClientConfig: cfg, DisableKeepAlives: true}, Timeout: answerTimeout}
 	res, err := c.Do(req)
 	if err != nil {
 		return 0, "", err

@@ -1,0 +1,108 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
+	"github.com/exonode/exonode/internal/framed"
+)
+
+// carriesStreams reports whether AppendStream works at an address, by sending an empty stream. A node refuses it with
+// status 505 if a proxy uses HTTP/1. nginx, which names itself, applies its limit on bodies to a whole stream.
+func (c *Client) carriesStreams(ctx context.Context, ep *endpoint) (bool, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, ep.base+exonodev1connect.LedgerServiceAppendStreamProcedure, nil)
+	if err != nil {
+		return false, err
+	}
+	req.Header.Set("Content-Type", "application/grpc")
+	res, err := authorized{c, c.http}.Do(req)
+	if e := proxyError(err); e != nil && e.Status == http.StatusHTTPVersionNotSupported {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	defer res.Body.Close()
+	return res.ProtoMajor > 1 && res.Header.Get("Server") == "", nil
+}
+
+// batchStream is an appendStream of calls to AppendBatch, which pass any proxy. Receive makes one call at a time, so
+// the events stay in order even if each call reaches another node.
+type batchStream struct {
+	ctx   context.Context
+	ep    *endpoint
+	queue chan []byte // the messages of Send
+	// Receive owns these: the encoded events without an answer, and the size of a call, which a proxy may lower.
+	pending []byte
+	limit   int
+}
+
+// Send implements appendStream.
+func (s *batchStream) Send(req *rawRequest) error {
+	select {
+	case s.queue <- append([]byte(nil), req.bytes...):
+		return nil
+	case <-s.ctx.Done():
+		return io.EOF
+	}
+}
+
+// Receive implements appendStream.
+func (s *batchStream) Receive(acks []framed.Ack) ([]framed.Ack, error) {
+	for len(s.pending) == 0 || len(s.pending) < s.limit && len(s.queue) > 0 {
+		select {
+		case message := <-s.queue:
+			s.pending = append(s.pending, message...)
+		case <-s.ctx.Done():
+			return nil, s.ctx.Err()
+		}
+	}
+	for {
+		size, events := s.next()
+		res, err := s.ep.batch.CallUnary(s.ctx, connect.NewRequest(&rawRequest{bytes: s.pending[:size]}))
+		switch err = fromConnect(err); {
+		case api.CodeOf(err) == api.QueueFull: // wait, as a node's stream does
+			if err := sleep(s.ctx, max(retryAfter(err), time.Millisecond)); err != nil {
+				return nil, err
+			}
+		case api.CodeOf(err) == api.TooLarge && events > 1:
+			s.limit = size / 2
+		case api.CodeOf(err) == api.TooLarge:
+			s.pending = s.pending[size:]
+			return append(acks, framed.Ack{Err: api.AsError(err)}), nil
+		case err != nil:
+			return nil, err
+		case len(res.Msg.GetAcks()) != events:
+			return nil, fmt.Errorf("%s acknowledged %d of %d events", s.ep.address, len(res.Msg.GetAcks()), events)
+		default:
+			s.pending = s.pending[size:]
+			return appendAcks(acks, res.Msg.GetAcks())
+		}
+	}
+}
+
+// next returns the bytes and events of the next call. It has at least one event.
+func (s *batchStream) next() (size, events int) {
+	for ; size < len(s.pending) && events < maxMessageEvents; events++ {
+		_, _, n := protowire.ConsumeField(s.pending[size:])
+		if events > 0 && size+n > s.limit {
+			break
+		}
+		size += n
+	}
+	return size, events
+}
+
+// CloseRequest implements appendStream.
+func (s *batchStream) CloseRequest() error { return nil }
+
+// CloseResponse implements appendStream.
+func (s *batchStream) CloseResponse() error { return nil }

@@ -1,0 +1,115 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/exonode/exonode/api"
+)
+
+// ProxyError reports that a proxy answered instead of a node. The client retries if the status is 408, 429 or above
+// 499. A request that is too large for the proxy fails with the code api.TooLarge instead.
+type ProxyError struct {
+	// Status is the HTTP status, or 0 if the proxy of Config.Proxy can't be reached.
+	Status int
+	// Detail is the target of a redirect, the title of a page, or the reason for status 0. It may be "".
+	Detail string
+
+	overdue bool // Config.ProxyWait is over
+}
+
+// Error implements error.
+func (e *ProxyError) Error() string {
+	if e.Status == 0 {
+		return "the proxy can't be reached: " + e.Detail
+	}
+	status := fmt.Sprintf("%d %s", e.Status, http.StatusText(e.Status))
+	if !strings.Contains(status, e.Detail) {
+		status += fmt.Sprintf(" (%.120q)", e.Detail)
+	}
+	return "a proxy or another server answered " + status
+}
+
+// advice returns the remedy.
+func (e *ProxyError) advice() string {
+	switch {
+	case e.Status == 0, e.Status == http.StatusProxyAuthRequired:
+		return "check the proxy's URL, which can include a user and a password"
+	case e.Status == http.StatusNotFound:
+		return "check that the address leads to a node's API, and that the node's version is recent enough"
+	case e.Status >= 500:
+		return "check that the nodes run, and that the proxy reaches them"
+	}
+	return "check the address, and that the proxy passes all requests on, without a login of its own"
+}
+
+// final reports that the client doesn't retry at this address.
+func (e *ProxyError) final() bool {
+	return e.overdue || e.Status > 0 && e.Status < 500 && e.Status != http.StatusRequestTimeout && e.Status != http.StatusTooManyRequests
+}
+
+// screen turns every response that isn't a node's into an error. So the client follows no redirect either.
+type screen struct {
+	next http.RoundTripper
+	wait time.Duration // Config.ProxyWait
+	// reached is set once a node has answered. failing is the time of a proxy's first answer.
+	reached atomic.Bool
+	failing atomic.Pointer[time.Time]
+}
+
+// RoundTrip implements http.RoundTripper.
+func (s *screen) RoundTrip(r *http.Request) (*http.Response, error) {
+	res, err := s.next.RoundTrip(r)
+	if netOp(err) == "proxyconnect" {
+		err = &ProxyError{Detail: Attempt{Err: err}.Brief()}
+	} else if err == nil {
+		if err = foreignAnswer(r, res); err == nil {
+			s.reached.Store(true)
+			return res, nil
+		}
+		_ = res.Body.Close() // it was only read
+	}
+	if e := proxyError(err); e != nil && s.wait > 0 && !s.reached.Load() {
+		s.failing.CompareAndSwap(nil, new(time.Now()))
+		e.overdue = time.Since(*s.failing.Load()) > s.wait
+	}
+	return nil, err
+}
+
+// foreignAnswer returns an error unless a response is a node's. A node answers this client with no text, and its errors
+// are JSON with a code. A missing tile is the exception.
+func foreignAnswer(r *http.Request, res *http.Response) error {
+	if res.StatusCode == http.StatusOK && !strings.HasPrefix(res.Header.Get("Content-Type"), "text/") ||
+		res.StatusCode == http.StatusNotFound && strings.HasPrefix(r.URL.Path, "/tile/") {
+		return nil
+	}
+	body, err := io.ReadAll(io.LimitReader(res.Body, 1<<20))
+	var said struct{ Code string }
+	switch {
+	case json.Unmarshal(body, &said) == nil && said.Code != "":
+		_ = res.Body.Close() // it was only read
+		res.Body = io.NopCloser(bytes.NewReader(body))
+		return nil
+	case err != nil && strings.HasPrefix(res.Header.Get("Content-Type"), "application/json"):
+		return err // possibly a node's error that was cut off
+	case res.StatusCode == http.StatusBadRequest && r.URL.Scheme == "http" && bytes.Contains(body, []byte("HTTPS")):
+		return errSpeaksTLS // as nginx, Apache and Go say it
+	}
+	target, _, _ := strings.Cut(res.Header.Get("Location"), "?") // the query may have secrets
+	e := &ProxyError{Status: res.StatusCode, Detail: target}
+	if title := regexp.MustCompile(`(?i)<title>([^<]*)`).FindSubmatch(body); title != nil {
+		e.Detail = cmp.Or(target, strings.TrimSpace(string(title[1])))
+	}
+	if e.Status == http.StatusRequestEntityTooLarge {
+		return &api.Error{Code: api.TooLarge, Message: e.Error(), Hint: "raise the proxy's limit on request bodies, such as nginx's client_max_body_size"}
+	}
+	return e
+}

@@ -1,0 +1,59 @@
+// Package proxyflag is the flag --proxy of exonode and exoguard. Without the flag, they ignore the environment's proxy,
+// which is usually meant for the internet, and would see their tokens or their traffic.
+package proxyflag
+
+import (
+	"errors"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/exonode/exonode/client"
+)
+
+// Usage describes the flag.
+const Usage = "reach the nodes through the proxy at this `URL`; env uses HTTPS_PROXY, HTTP_PROXY and NO_PROXY"
+
+// Value is the flag's value.
+type Value struct {
+	// Func is for client.Config.Proxy. It is nil if the flag is empty.
+	Func func(*http.Request) (*url.URL, error)
+	text string
+}
+
+// Set implements flag.Value.
+func (v *Value) Set(text string) error {
+	switch u, err := url.Parse(text); {
+	case text == "":
+		v.Func = nil
+	case text == "env":
+		v.Func = http.ProxyFromEnvironment
+	case err == nil && u.Host != "" && slices.Contains([]string{"http", "https", "socks5", "socks5h"}, u.Scheme):
+		v.Func = http.ProxyURL(u)
+	default:
+		return errors.New("want env, or a URL such as http://proxy.example:3128")
+	}
+	v.text = text
+	return nil
+}
+
+// String implements flag.Value.
+func (v *Value) String() string { return v.text }
+
+// Type implements pflag.Value.
+func (v *Value) Type() string { return "string" }
+
+// Hint names the flag if nothing answered, while the environment has a proxy that wasn't used. Otherwise it returns "".
+func (v *Value) Hint(err error) string {
+	if _, unreachable := errors.AsType[*client.UnreachableError](err); !unreachable || v.Func != nil {
+		return ""
+	}
+	for _, name := range []string{"HTTPS_PROXY", "HTTP_PROXY"} {
+		if os.Getenv(name)+os.Getenv(strings.ToLower(name)) != "" {
+			return name + " is set, but not used: to reach the nodes through that proxy, pass --proxy env, or set EXONODE_PROXY=env"
+		}
+	}
+	return ""
+}
