@@ -31,7 +31,7 @@ func (c *Client) carriesStreams(ctx context.Context, ep *endpoint) (bool, error)
 		return false, err
 	}
 	defer res.Body.Close()
-	return res.ProtoMajor > 1 && res.Header.Get("Server") == "", nil
+	return !relayed(res), nil
 }
 
 // batchStream is an appendStream of calls to AppendBatch, which pass any proxy. Receive makes one call at a time, so

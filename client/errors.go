@@ -326,6 +326,8 @@ func (a Attempt) Brief() string {
 		return "it does not speak TLS"
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return "timed out"
+	case errors.Is(err, context.Canceled):
+		return "no answer in time"
 	case errors.As(err, &ce):
 		return ce.Message()
 	}

@@ -60,9 +60,10 @@ func (e *ProxyError) final() bool {
 type screen struct {
 	next http.RoundTripper
 	wait time.Duration // Config.ProxyWait
-	// reached is set once a node has answered. failing is the time of a proxy's first answer.
-	reached atomic.Bool
-	failing atomic.Pointer[time.Time]
+	// reached is set once a node has answered, and relayed if that was evidently through a proxy. failing is the time of
+	// a proxy's first own answer.
+	reached, relayed atomic.Bool
+	failing          atomic.Pointer[time.Time]
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -73,6 +74,7 @@ func (s *screen) RoundTrip(r *http.Request) (*http.Response, error) {
 	} else if err == nil {
 		if err = foreignAnswer(r, res); err == nil {
 			s.reached.Store(true)
+			s.relayed.Store(relayed(res))
 			return res, nil
 		}
 		_ = res.Body.Close() // it was only read
@@ -83,6 +85,9 @@ func (s *screen) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	return nil, err
 }
+
+// relayed reports signs of a proxy. A node speaks HTTP/2, and doesn't name itself.
+func relayed(res *http.Response) bool { return res.ProtoMajor < 2 || res.Header.Get("Server") != "" }
 
 // foreignAnswer returns an error unless a response is a node's. A node answers this client with no text, and its errors
 // are JSON with a code. A missing tile is the exception.

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -124,6 +125,33 @@ func TestProxyFailsLater(t *testing.T) {
 		}
 	}
 }
+
+// TestHangingNodeBehindProxy checks that a call gives the proxy a chance to choose another node.
+func TestHangingNodeBehindProxy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		calls := 0
+		c, err := client.New(client.Config{Addresses: []string{"proxy:80"}, Transport: roundTrip(func(r *http.Request) (*http.Response, error) {
+			if calls++; calls == 2 {
+				<-r.Context().Done()
+				return nil, r.Context().Err()
+			}
+			return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {"application/proto"}}, Body: http.NoBody}, nil
+		})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		for range 2 {
+			if _, err := c.Members(t.Context()); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}
+
+type roundTrip func(*http.Request) (*http.Response, error)
+
+func (f roundTrip) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 // TestRedial checks that a client leaves a node that isn't ready, if a proxy balances connections.
 func TestRedial(t *testing.T) {

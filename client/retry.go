@@ -85,7 +85,9 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 	for failures := 0; ; {
 		ep := endpoints[at%n]
 		used := c.credential()
-		out, err := attempt(ctx, n > 1 && m != once, ep, call)
+		// A proxy may have other nodes than one that hangs. If it hasn't, the third attempt gets all the time.
+		others := n > 1 || failures < 2 && c.screen.relayed.Load()
+		out, err := attempt(ctx, others && m != once, ep, call)
 		if ctx.Err() == nil {
 			r.outage.note(ep, n, err)
 		}

@@ -3,6 +3,7 @@
 package proxyflag
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"net/url"
@@ -47,7 +48,11 @@ func (v *Value) Type() string { return "string" }
 
 // Hint names the flag if nothing answered, while the environment has a proxy that wasn't used. Otherwise it returns "".
 func (v *Value) Hint(err error) string {
-	if _, unreachable := errors.AsType[*client.UnreachableError](err); !unreachable || v.Func != nil {
+	_, silent := errors.AsType[*client.UnreachableError](err)
+	if e, ok := errors.AsType[*client.IncompleteError](err); ok && e.Last == nil && errors.Is(e.Cause, context.DeadlineExceeded) {
+		silent = true // the time may have ended during the first attempt to connect
+	}
+	if !silent || v.Func != nil {
 		return ""
 	}
 	for _, name := range []string{"HTTPS_PROXY", "HTTP_PROXY"} {
