@@ -47,6 +47,9 @@ type Action struct {
 	Fault int
 	// Archive is the fault of the archive: down, slow, full, changed, damaged, missing or empty.
 	Archive string
+
+	// revertsNode is set for the rollback of one node, as opposed to that of the cluster.
+	revertsNode bool
 }
 
 // Selectors other than node names. They are resolved when the action runs.
@@ -189,11 +192,17 @@ var verbs = map[string]verb{
 		}
 		return err
 	}},
-	verbArchive:  {"archive down|slow DELAY|full|changed|damaged|missing|empty", parseArchive},
-	verbSnapshot: {verbSnapshot, noWords},
-	verbRollback: {verbRollback, wholeCluster},
-	verbClone:    {verbClone, wholeCluster},
-	verbCorrupt:  {"corrupt NODE [FILE] [flip|zero|cut|remove] [seed SEED]", parseCorrupt},
+	verbArchive: {"archive down|slow DELAY|full|changed|damaged|missing|empty", parseArchive},
+	verbSnapshot: {"snapshot [NODES]", func(a *Action, w []string) error {
+		if len(w) == 0 {
+			return nil
+		}
+		return oneGroup(a, w)
+	}},
+	verbRollback:     {"rollback [NODE]", parseRollback},
+	verbCloneCluster: {verbCloneCluster, wholeCluster},
+	verbClone:        {"clone NODE", oneNode},
+	verbCorrupt:      {"corrupt NODE [FILE] [flip|zero|cut|remove] [seed SEED]", parseCorrupt},
 	"transfer": {"transfer [NODE]", func(a *Action, w []string) error {
 		if len(w) == 0 {
 			a.Groups = [][]string{{Follower}}
@@ -258,6 +267,16 @@ func noWords(_ *Action, w []string) error {
 func oneGroup(a *Action, w []string) error {
 	w, err := a.take(w)
 	return cmp.Or(err, noWords(a, w))
+}
+
+func oneNode(a *Action, w []string) error {
+	if err := oneGroup(a, w); err != nil {
+		return err
+	}
+	if group := a.Groups[0]; len(group) > 1 || slices.Contains([]string{All, Minority, Majority}, group[0]) {
+		return errors.New("it takes one node at a time")
+	}
+	return nil
 }
 
 // links parses one or two groups for an action on links. The next parameter starts with a digit,
@@ -328,6 +347,9 @@ func (a *Action) takeFor(w []string) (_ []string, err error) {
 func Lasts(verb string) bool {
 	return !changesMembers(verb) && !slices.Contains([]string{"heal", "start", "transfer", verbCorrupt, verbSnapshot}, verb)
 }
+
+// lasts is Lasts for an action.
+func (a *Action) lasts() bool { return Lasts(a.Verb) && !a.revertsNode }
 
 // ParseAction parses an action. A fault that lasts may end with `for DURATION`. The error wraps
 // ErrAction and shows the syntax.
@@ -467,8 +489,10 @@ func (a Action) String() string {
 		if a.Archive == archiveSlow {
 			words = append(words, a.Delay.String())
 		}
-	case verbRollback, verbClone:
-		words = words[:1]
+	case verbRollback, verbCloneCluster:
+		if a.runsCopy() {
+			words = words[:1]
+		}
 	case "clock":
 		words = append(words, a.Offset.String())
 	case "crash":

@@ -19,6 +19,7 @@ func TestActionsReadAndWritten(t *testing.T) {
 		"corrupt n1", "corrupt leader raft", "corrupt n1 cut", "corrupt any seed 7", "corrupt n1 ledger/*/*.data zero seed 7",
 		"archive down", "archive slow 500ms for 5s", "archive full", "archive changed", "archive missing",
 		"archive damaged", "archive empty", "snapshot", "rollback for 5s", "clone-cluster",
+		"snapshot n1,n2", "snapshot all", "rollback n1", "rollback leader", "clone follower",
 		"heal 3", "partition n1 n2,n3 for 5s", "disk n1 slow 5ms for 1m0s",
 	} {
 		a, err := chaos.ParseAction(text)
@@ -42,7 +43,8 @@ func TestNoActions(t *testing.T) {
 		"reset n1", "reset n1 n2", "reset app", "reset app app", "kill app", "start app", "reorder app 5%", "partition app,n1 all", "slow app app 1s",
 		"corrupt", "corrupt n1,n2", "corrupt all", "corrupt app", "corrupt n1 ../n2", "corrupt n1 /raft", "corrupt n1 raft/../..", "corrupt n1 [",
 		"corrupt n1 raft melt", "corrupt n1 seed 0", "corrupt n1 seed x", "corrupt n1 for 5s",
-		"archive", "archive n1 down", "archive down now", "archive slow", "archive slow 0s", "snapshot for 5s", "rollback n1",
+		"archive", "archive n1 down", "archive down now", "archive slow", "archive slow 0s", "snapshot for 5s", "rollback n1 for 5s",
+		"rollback all", "rollback n1,n2", "snapshot app", "clone", "clone n1,n2", "clone minority", "clone app", "clone n1 for 5s", "clone-cluster n1",
 		"heal 0", "heal 1 2", "heal for 5s", "join for 5s", "kill n1 for", "kill n1 for 0s", "kill n1 for 5", "kill for 5s n1", "kill n1 for 5s for 5s",
 	} {
 		if a, err := chaos.ParseAction(text); !errors.Is(err, chaos.ErrAction) {

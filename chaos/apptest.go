@@ -130,7 +130,7 @@ func (t *AppTest) play(ctx context.Context, r *run, plan []Planned, result *AppR
 	// Faults that last for the whole scenario come first, since a program may be done in a millisecond.
 	var timed []Planned
 	for _, p := range plan {
-		if p.At == 0 && p.For == 0 && Lasts(p.Verb) {
+		if p.At == 0 && p.For == 0 && p.lasts() {
 			r.step(ctx, p, func() {})
 		} else {
 			timed = append(timed, p)

@@ -56,7 +56,7 @@ func parseArchive(a *Action, w []string) (err error) {
 func (s *Scenario) Archives() bool {
 	return slices.ContainsFunc(s.Steps, func(st Step) bool {
 		a, err := ParseAction(st.Do)
-		return err == nil && (a.Verb == verbArchive || a.Verb == verbSnapshot)
+		return err == nil && (a.Verb == verbArchive || a.runsCopy())
 	})
 }
 

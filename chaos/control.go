@@ -59,6 +59,8 @@ type LabStatus struct {
 	Damaged []string `json:"damaged,omitempty"`
 	// Gone lists the nodes that were permanently removed from the cluster.
 	Gone []string `json:"gone,omitempty"`
+	// Copies lists those of them that ended because another process has their identity.
+	Copies []string `json:"copies,omitempty"`
 	lab.Access
 }
 
@@ -239,6 +241,7 @@ func controlHandler(l *lab.Lab, c *Controller, session *session, stop func()) ht
 			s.Active = append(s.Active, a.Text)
 			s.Faults = append(s.Faults, LabFault{ID: a.ID, Action: a.String(), Text: a.Text, Nodes: a.Nodes, Until: a.Until})
 		}
+		s.Copies = slices.DeleteFunc(c.Gone(), func(name string) bool { return !l.Copied(name) })
 		s.Ailing = c.ailing(&s.Sample)
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(s) // the client is gone

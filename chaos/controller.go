@@ -177,6 +177,7 @@ func (c *Controller) settle(ctx context.Context) error {
 			c.gone[name] = true
 		}
 	}
+	c.noticeCopies()
 	return nil
 }
 
@@ -218,8 +219,12 @@ func (c *Controller) do(ctx context.Context, a Action, begun func()) (*Active, s
 		text, err := c.change(ctx, a)
 		return nil, text, err
 	}
-	if a.Verb == verbCorrupt {
+	if a.damages() {
 		_, text, err := c.corrupt(ctx, a, begun)
+		return nil, text, err
+	}
+	if a.Verb == verbSnapshot && len(a.Groups) > 0 {
+		text, err := c.snapshotNodes(ctx, a, begun)
 		return nil, text, err
 	}
 	if a.Verb == verbSnapshot {
@@ -241,7 +246,7 @@ func (c *Controller) do(ctx context.Context, a Action, begun func()) (*Active, s
 	switch a.Verb {
 	case "transfer":
 		return nil, act.Text, c.transfer(ctx, leader, act.Nodes[0])
-	case verbClone:
+	case verbCloneCluster:
 		return act, act.Text, errors.Join(err, act.copy.redactInCopy(ctx))
 	case "heal", "start":
 		return act, act.Text, errors.Join(err, c.tell(ctx, started))
@@ -251,7 +256,7 @@ func (c *Controller) do(ctx context.Context, a Action, begun func()) (*Active, s
 
 // changesMembers reports whether a verb changes the cluster's members.
 func changesMembers(verb string) bool {
-	return slices.Contains([]string{"join", "remove", "leave", "replace", loseDisk}, verb)
+	return slices.Contains([]string{"join", "remove", "leave", "replace", loseDisk, verbClone}, verb)
 }
 
 // begin resolves an action, and carries out everything that needs no request to a node. It returns
@@ -272,7 +277,7 @@ func (c *Controller) begin(a *Action, leader string) (act *Active, started []str
 	act = &Active{Action: *a, groups: groups, Nodes: nodesOf(groups), since: time.Now()}
 	if a.Verb == verbArchive {
 		err = c.breakArchive(act)
-	} else if runsCopy(a.Verb) {
+	} else if a.runsCopy() {
 		act.copy, err = c.unusedSnapshot()
 	}
 	if err != nil {
@@ -301,7 +306,7 @@ func (c *Controller) begin(a *Action, leader string) (act *Active, started []str
 	c.timeless = c.timeless || a.Verb == "clock" && 2*len(c.wrongClocks()) > len(c.members())
 	for _, name := range act.Nodes {
 		switch a.Verb {
-		case "kill", verbRollback, verbClone:
+		case "kill", verbRollback, verbCloneCluster:
 			err = errors.Join(err, ignoreDown(c.lab, name, c.lab.Kill(name)))
 		case "pause":
 			err = errors.Join(err, ignoreDown(c.lab, name, c.lab.Pause(name)))
@@ -455,8 +460,9 @@ func (c *Controller) Crashed(act *Active) []string {
 	return slices.Clone(c.crashed[act.ID])
 }
 
-// notice finds nodes that have crashed at the point of an action. The caller holds c.mu.
+// notice finds nodes that have ended as copies, or crashed at the point of an action. The caller holds c.mu.
 func (c *Controller) notice() {
+	c.noticeCopies()
 	for _, act := range c.active {
 		if act.Verb != "crash" {
 			continue
@@ -517,7 +523,7 @@ func (c *Controller) Revive(ctx context.Context) ([]string, error) {
 // held reports whether an action keeps a node from running, or would end it again immediately.
 func (c *Controller) held(name string) bool {
 	return slices.ContainsFunc(c.active, func(a *Active) bool {
-		stops := a.Verb == "kill" || runsCopy(a.Verb) || a.Verb == "disk" && a.Disk != "slow"
+		stops := a.Verb == "kill" || a.runsCopy() || a.Verb == "disk" && a.Disk != "slow"
 		// If the node is down for another reason, it starts with its crash point set.
 		stops = stops || a.Verb == "crash" && slices.Contains(c.crashed[a.ID], name)
 		return stops && slices.Contains(a.Nodes, name)
@@ -618,6 +624,11 @@ func (c *Controller) sample(ctx context.Context) history.Sample {
 	names := make(map[string]string)
 	for name, id := range c.IDs() {
 		names[id] = name
+	}
+	for i, answer := range answers {
+		if answer.State == "Leader" { // it may share its id with a clone
+			names[answer.NodeID] = nodes[i].Name
+		}
 	}
 	note(s.Nodes, answers, names)
 	return s

@@ -38,12 +38,10 @@ func Damages() (names []string) {
 }
 
 func parseCorrupt(a *Action, w []string) (err error) {
-	if w, err = a.take(w); err != nil {
+	if err := oneNode(a, w[:min(1, len(w))]); err != nil {
 		return err
 	}
-	if group := a.Groups[0]; len(group) > 1 || slices.Contains([]string{All, Minority, Majority}, group[0]) {
-		return errors.New("it takes one node at a time")
-	}
+	w = w[1:]
 	if i := len(w) - 2; i >= 0 && w[i] == "seed" {
 		if a.Seed, err = strconv.ParseUint(w[i+1], 10, 64); err != nil || a.Seed == 0 {
 			return fmt.Errorf("%q is not a seed: use a number from 1 on", w[i+1])
@@ -66,8 +64,11 @@ func parseCorrupt(a *Action, w []string) (err error) {
 	return noWords(a, w[1:])
 }
 
-// corrupt damages a file of a node, and returns the node's name and what it did. It calls begun if it
-// has to wait.
+// damages reports whether an action leaves a node with a disk that it has to repair.
+func (a *Action) damages() bool { return a.Verb == verbCorrupt || a.revertsNode }
+
+// corrupt damages a file of a node, or rolls the node back. It returns the node's name and what it did.
+// It calls begun if it has to wait.
 func (c *Controller) corrupt(ctx context.Context, a Action, begun func()) (name, text string, err error) {
 	leader, err := c.leaderFor(ctx, &a, begun)
 	if err != nil {
@@ -89,6 +90,9 @@ func (c *Controller) corrupt(ctx context.Context, a Action, begun func()) (name,
 			return "", "", err
 		}
 		defer c.changing.Unlock()
+	}
+	if a.revertsNode {
+		return name, name + " is rolled back to a snapshot", c.revert(name)
 	}
 	file, what, err := damageOne(c.lab.DataDir(name), &a)
 	if err != nil {
@@ -194,7 +198,7 @@ func (c *Controller) risk(name string, s history.Sample, members []client.Member
 	return nil
 }
 
-// corrupt carries out a corrupt action, and records it. The fault lasts until the node is whole.
+// corrupt carries out an action that damages a node, and records it. The fault lasts until the node is whole.
 func (r *run) corrupt(ctx context.Context, a Action, begun func()) {
 	name, text, err := r.control.corrupt(ctx, a, begun)
 	begun()
@@ -203,7 +207,7 @@ func (r *run) corrupt(ctx context.Context, a Action, begun func()) {
 		r.miss(a, err)
 		return
 	}
-	id := r.fault(history.Fault{Kind: verbCorrupt, Text: text, Nodes: []string{name}})
+	id := r.fault(history.Fault{Kind: a.Verb, Text: text, Nodes: []string{name}})
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.wounds == nil {

@@ -42,6 +42,9 @@ func (c *Controller) change(ctx context.Context, a Action) (string, error) {
 	if a.Verb == loseDisk {
 		return old + " lost its disk, and was back at once", c.loseDisk(ctx, old)
 	}
+	if a.Verb == verbClone {
+		return c.clone(old)
+	}
 	text := ""
 	if a.Verb == "join" || a.Verb == "replace" {
 		n, err := c.add()
@@ -91,7 +94,7 @@ func (c *Controller) loseDisk(ctx context.Context, name string) error {
 	})
 }
 
-// target returns the node that a change removes, or "".
+// target returns the node that a change removes or clones, or "".
 func (c *Controller) target(ctx context.Context, a Action) (string, error) {
 	if err := c.identify(ctx); err != nil {
 		return "", err

@@ -84,7 +84,7 @@ func (c *Controller) planOf(name string) faults.Plan {
 			id, l.Delay, l.Jitter = faults.App, 2*l.Delay, 2*l.Jitter
 		}
 		l.Deaf = c.linkOf(other, name).Cut
-		if id != "" && l != (faults.Link{}) {
+		if id != "" && l != (faults.Link{}) && c.alikeForTwins(name, other) {
 			p.Links[id] = l
 		}
 	}

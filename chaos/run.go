@@ -305,7 +305,7 @@ func (a *Action) breaks() bool { return a.Verb != "heal" && a.Verb != "start" }
 // step carries out one action, and undoes it at its time. It calls begun when the next action can
 // start.
 func (r *run) step(ctx context.Context, p Planned, begun func()) {
-	if p.Verb == verbCorrupt {
+	if p.damages() {
 		r.corrupt(ctx, p.Action, begun)
 		return
 	}
@@ -504,6 +504,9 @@ func (r *run) back(ctx context.Context) error {
 	r.repairs(ctx)
 	if damaged := r.control.Damaged(); len(damaged) > 0 {
 		return fmt.Errorf("the repair of %s is not complete", strings.Join(damaged, ", "))
+	}
+	if err := r.control.sharedIdentity(); err != nil {
+		return err
 	}
 	if err := r.lab.WaitReady(ctx, r.names...); err != nil {
 		return err

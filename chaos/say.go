@@ -68,7 +68,7 @@ func (a *Active) say(all []string) string {
 		return a.sayArchive()
 	case verbRollback:
 		return "the cluster is rolled back to a snapshot"
-	case verbClone:
+	case verbCloneCluster:
 		return "the cluster is down, and a clone from a snapshot redacts old events"
 	case "clock":
 		return fmt.Sprintf("the clock of %s is off by %v", nodes, a.Offset)

@@ -260,7 +260,7 @@ func (s *Scenario) nodesBy(at time.Duration) int {
 	n := s.Nodes
 	for _, st := range s.Steps {
 		a, err := ParseAction(st.Do)
-		if err != nil || a.Verb != "join" && a.Verb != "replace" || st.At >= at {
+		if err != nil || a.Verb != "join" && a.Verb != "replace" && a.Verb != verbClone || st.At >= at {
 			continue
 		}
 		n++

@@ -132,7 +132,7 @@ func (s *session) obey(ctx context.Context, request io.Reader) (string, error) {
 	a, invalid := ParseAction(words.String())
 	switch {
 	case err != nil || invalid != nil:
-	case a.breaks() && !Lasts(a.Verb): // the controller doesn't list them as active
+	case a.breaks() && !a.lasts(): // the controller doesn't list them as active
 		s.mu.Lock()
 		s.script.add(step{action: a, at: began, until: began})
 		s.timeline.add(Moment{At: began, Kind: momentFault, Text: text, Action: a.String()})

@@ -24,13 +24,15 @@ import (
 // would reach them. So the real nodes are down while the copy runs. Clients don't know the copy's addresses.
 
 const (
-	verbSnapshot = "snapshot"
-	verbRollback = "rollback"
-	verbClone    = "clone-cluster"
+	verbSnapshot     = "snapshot"
+	verbRollback     = "rollback"
+	verbCloneCluster = "clone-cluster"
 )
 
-// runsCopy reports whether a verb starts a snapshot.
-func runsCopy(verb string) bool { return verb == verbRollback || verb == verbClone }
+// runsCopy reports whether an action starts a snapshot of the cluster.
+func (a *Action) runsCopy() bool {
+	return a.Verb == verbRollback && !a.revertsNode || a.Verb == verbCloneCluster
+}
 
 // wholeCluster parses an action that takes no words, and affects all nodes.
 func wholeCluster(a *Action, w []string) error {
@@ -38,7 +40,7 @@ func wholeCluster(a *Action, w []string) error {
 	return noWords(a, w)
 }
 
-// snapshot is a copy of all nodes' disks. Controller.mu guards it.
+// snapshot is a copy of some nodes' disks. It can only run if it has all of them. Controller.mu guards it.
 type snapshot struct {
 	*lab.Lab
 	// size is at least the number of entries that it has.
@@ -65,32 +67,41 @@ func (c *Controller) takeSnapshot(ctx context.Context) (string, error) {
 	return "a snapshot of all disks is taken", nil
 }
 
-func (c *Controller) copyDisks() (*lab.Lab, error) {
+func (c *Controller) copyDisks() (s *lab.Lab, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.lab.Archive() == "" {
-		return nil, errNoArchive
-	}
-	for _, name := range c.Names() {
+	err = c.whilePaused(c.Names(), func() (err error) {
+		s, err = c.lab.Copy()
+		return err
+	})
+	return s, err
+}
+
+// whilePaused calls f while some nodes don't write to their disks. The caller holds c.mu.
+func (c *Controller) whilePaused(names []string, f func() error) error {
+	for _, name := range names {
 		if c.lab.Running(name) && !c.paused(name) {
 			if err := ignoreDown(c.lab, name, c.lab.Pause(name)); err != nil {
-				return nil, err
+				return err
 			}
 			defer c.lab.Resume(name) // it only fails if the node has ended
 		}
 	}
-	return c.lab.Copy()
+	return f()
 }
 
 // unusedSnapshot returns the oldest snapshot that hasn't run. The caller holds c.mu.
 func (c *Controller) unusedSnapshot() (*snapshot, error) {
-	if i := slices.IndexFunc(c.active, func(a *Active) bool { return runsCopy(a.Verb) }); i >= 0 {
+	if c.lab.Archive() == "" {
+		return nil, errNoArchive
+	}
+	if i := slices.IndexFunc(c.active, (*Active).runsCopy); i >= 0 {
 		return nil, fmt.Errorf("%w: %s", errOneEach, c.active[i].Text)
 	}
-	if i := slices.IndexFunc(c.snapshots, func(s *snapshot) bool { return s.fault == 0 }); i >= 0 {
+	if i := slices.IndexFunc(c.snapshots, func(s *snapshot) bool { return s.fault == 0 && len(s.Nodes()) > 0 }); i >= 0 {
 		return c.snapshots[i], nil
 	}
-	return nil, fmt.Errorf("%w: there is no unused snapshot: take one with the action snapshot", ErrAction)
+	return nil, fmt.Errorf("%w: there is no unused snapshot of the cluster: take one with the action snapshot", ErrAction)
 }
 
 // start starts the copy for a fault. The real nodes are down.

@@ -15,23 +15,55 @@ import (
 //
 // The copy's nodes use the same archive, and the same ports for their peers, so only one of the two labs can run at a time.
 // Their APIs have ports of their own, and they have no faults.
-func (l *Lab) Copy() (_ *Lab, err error) {
-	c := &Lab{cfg: l.cfg, access: l.access, nodes: slices.Clone(l.Nodes()), procs: make(map[string]*process)}
+func (l *Lab) Copy() (*Lab, error) {
+	nodes := slices.Clone(l.Nodes())
+	var names []string
+	for _, n := range nodes {
+		names = append(names, n.Name)
+	}
+	c, err := l.CopyDisks(names)
+	if err != nil {
+		return nil, err
+	}
+	for i := range nodes {
+		nodes[i].Chaos = ""
+		if nodes[i].API, err = c.ports.Addr(); err != nil {
+			return nil, errors.Join(err, c.ports.Close())
+		}
+	}
+	c.nodes = nodes
+	return c, nil
+}
+
+// CopyDisks is Copy for some nodes. The result has their data directories, but no nodes to run.
+func (l *Lab) CopyDisks(names []string) (_ *Lab, err error) {
+	c := &Lab{cfg: l.cfg, access: l.access, procs: make(map[string]*process)}
 	for n := 1; n == 1 || errors.Is(err, fs.ErrExist); n++ {
 		c.folder = fmt.Sprint("snapshot-", n)
 		err = os.Mkdir(filepath.Join(l.cfg.Dir, c.folder), 0o700)
 	}
-	for i := 0; i < len(c.nodes) && err == nil; i++ {
-		n := &c.nodes[i]
-		n.Chaos = ""
-		if n.API, err = c.ports.Addr(); err == nil && !l.Blank(n.Name) {
-			err = copyFiles(l.DataDir(n.Name), c.DataDir(n.Name))
+	for _, name := range names {
+		if err == nil && !l.Blank(name) {
+			err = copyFiles(l.DataDir(name), c.DataDir(name))
 		}
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("copy the nodes' data: %w", err), c.ports.Close())
+		return nil, fmt.Errorf("copy the nodes' data: %w", err)
 	}
 	return c, nil
+}
+
+// ReplaceDisk gives a node that is down a copy of another data directory, and deletes its own. A node that uses the other
+// directory must be paused meanwhile.
+func (l *Lab) ReplaceDisk(name, from string) error {
+	err := os.RemoveAll(l.DataDir(name))
+	if err == nil {
+		err = copyFiles(from, l.DataDir(name))
+	}
+	if err != nil {
+		return fmt.Errorf("replace the data of %s: %w", name, err)
+	}
+	return nil
 }
 
 // copyFiles copies a directory. Unlike os.CopyFS, it keeps the files private.

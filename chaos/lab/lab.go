@@ -299,11 +299,16 @@ func (l *Lab) Blank(name string) bool {
 	return errors.Is(err, os.ErrNotExist)
 }
 
-// Removed reports whether a node has ended by itself and its log says that the cluster removed it.
-// It would end again after a start with the same data. Only the cluster knows whether it really
-// removed the node.
+// Removed reports whether a node has ended by itself and its log says that the cluster removed it, or
+// took it for a copy. It would end again after a start with the same data. Only the cluster knows
+// whether it really removed the node.
 func (l *Lab) Removed(name string) bool {
-	return l.endedSaying(name, "this node was removed from the cluster")
+	return l.endedSaying(name, "this node was removed from the cluster") || l.Copied(name)
+}
+
+// Copied reports whether a node has ended by itself and its log says that another process has its identity.
+func (l *Lab) Copied(name string) bool {
+	return l.endedSaying(name, "(copied_node)", "code=copied_node ")
 }
 
 // Damaged reports whether a node has ended by itself and its log says that its data is damaged or

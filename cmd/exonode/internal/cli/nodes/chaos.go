@@ -78,8 +78,9 @@ var chaosHelp = map[string]struct{ short, example string }{
 	"pause":         {"Pause nodes (SIGSTOP)", "pause leader"},
 	"disk":          {"Make disks slow, hang or fail", "disk leader hang"},
 	"archive":       {"Make the archive fail or slow, or change or remove its objects", "archive down --for 10s\n  exonode chaos archive slow 500ms\n  exonode chaos archive missing"},
-	"snapshot":      {"Copy the disks of all nodes, for a later rollback or clone-cluster", "snapshot"},
-	"rollback":      {"Run the cluster from a snapshot, without clients, until healed", "rollback --for 10s"},
+	"snapshot":      {"Copy the disks of some or all nodes, for a later rollback or clone-cluster", "snapshot\n  exonode chaos snapshot n2"},
+	"rollback":      {"Revert one node to a snapshot, or run the cluster from one until healed", "rollback n2\n  exonode chaos rollback --for 10s"},
+	"clone":         {"Start a further node on a copy of a node's disk", "clone n2"},
 	"clone-cluster": {"Stop the cluster, and redact old events in a copy that uses the same archive", "clone-cluster --for 10s"},
 	"clock":         {"Shift the clocks of nodes", "clock n1 1h"},
 	"crash":         {"Crash nodes at a named point in the code, after they have passed it TIMES times", "crash leader after-append"},
@@ -424,6 +425,8 @@ func printLabStatus(a *cli.App, s chaos.LabStatus) error {
 		for i, n := range s.Sample.Nodes {
 			state, leader, term, size, applied := "down", "-", "-", "-", "-"
 			switch {
+			case slices.Contains(s.Copies, n.Name):
+				state = "refused copy"
 			case slices.Contains(s.Gone, n.Name):
 				state = "gone"
 			case n.Leads:
