@@ -68,6 +68,10 @@ type Config struct {
 	adapt func(*life, *node.Config)
 	// mayEnd, if not nil, reports whether a node is allowed to end with an error.
 	mayEnd func(error) bool
+	// started, if not nil, is called for each node that has started.
+	started func(*life)
+	// unseated, if not nil, is called for each node that is taken for a copy or an older disk. Otherwise, that is a problem.
+	unseated func(*machine, error)
 }
 
 // Bug is a planted bug that a simulation must find.
@@ -110,7 +114,6 @@ type cluster struct {
 	cfg    Config
 	dir    string
 	file   *node.ClusterFile
-	seeds  []string
 	timing node.Timing
 	// rec is set once the cluster serves.
 	rec   *history.Recorder
@@ -162,6 +165,9 @@ func Run(t *testing.T, cfg Config) *Outcome {
 	})
 	if out.History != nil {
 		out.verdicts(cfg.limits())
+		if cfg.unseated == nil && out.recordsCopy() {
+			out.Problems = append(out.Problems, "false alarm: no node was copied, but the chain records a copy")
+		}
 	}
 	out.Real, out.Unanswered = time.Since(began), unanswered
 	if left != "" {
@@ -245,8 +251,7 @@ func clusterOf(cfg Config, file *node.ClusterFile) *cluster {
 		must(os.MkdirAll(dir, 0o700))
 	}
 	for range cfg.Nodes {
-		m := c.addMachine()
-		c.seeds = append(c.seeds, m.host+":"+peerPort)
+		c.addMachine()
 	}
 	return c
 }
@@ -328,6 +333,9 @@ func (c *cluster) run(out *Outcome) {
 		damage.Go(func() { c.suffer(c.outages()) })
 		c.suffer(c.schedule())
 		damage.Wait()
+	}
+	if c.over.Load() { // the steps have given the cluster up
+		return
 	}
 	c.heal()
 	if !c.repaired(5 * time.Minute) {

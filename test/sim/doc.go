@@ -12,7 +12,8 @@
 //
 // The tests of gates and requests run smaller clusters in the same way, without faults
 // but their own. TestMistakes runs clusters that evict, and makes an operator's mistakes
-// with them and their archive.
+// with them and their archive. TestCopies clones single nodes, and rolls them back. In all
+// other tests, a node that is taken for a copy or an older disk is a failure.
 //
 // A crash is the copy of a disk at one moment, at which the node's network ends: what
 // goes on running is of the old disk, and nobody hears of it.

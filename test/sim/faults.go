@@ -53,6 +53,7 @@ var kinds = []struct {
 	{"crash-all", 2, (*cluster).crashAll},
 	{"crash-point", 10, (*cluster).crashPoint},
 	{"restart", 4, (*cluster).restart},
+	{"move", 6, (*cluster).move},
 	{"pause", 8, (*cluster).pause},
 	{"slow-disk", 6, (*cluster).slowDisk},
 	{"hung-disk", 4, (*cluster).hungDisk},
@@ -171,6 +172,7 @@ func (m *machine) start() {
 			time.Sleep(3 * time.Second)
 			m.start()
 		})
+	case errors.Is(err, node.ErrCopy): // boot has reported it
 	case err != nil:
 		m.c.problem("%v", err)
 	}
@@ -411,14 +413,34 @@ func (c *cluster) restart(f fault) {
 	m.start()
 }
 
+// move stops or crashes a node, and starts it at another address. That may be one that another node had.
+func (c *cluster) move(f fault) {
+	m := c.one(f)
+	c.tell(f, []*machine{m}, "%s moves to another address, after %v", m.name, f.down())
+	if l := m.running(); l != nil && f.nodes[1]%2 == 0 {
+		m.crash(l)
+	}
+	m.stop()
+	m.booting <- struct{}{}
+	if m.running() == nil { // another fault may have started it
+		m.host = c.net.move(m.at, f.nodes[2]%2 == 0)
+		c.seen.add("nodes moved")
+	}
+	<-m.booting
+	time.Sleep(f.down())
+	m.start()
+}
+
 // pause simulates SIGSTOP as other nodes see it: the node neither sends nor receives, its disk does
 // nothing, and its callers wait. Its own clocks go on.
 func (c *cluster) pause(f fault) {
-	m := c.one(f)
-	l := m.running()
-	if l == nil {
-		return
+	if l := c.one(f).running(); l != nil {
+		c.freeze(f, l)
 	}
+}
+
+func (c *cluster) freeze(f fault, l *life) {
+	m := l.m
 	f.length = min(f.length, writeTimeout-200*time.Millisecond)
 	c.tell(f, []*machine{m}, "%s paused for %v", m.name, f.length)
 	thaw := make(chan struct{})

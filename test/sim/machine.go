@@ -24,8 +24,8 @@ import (
 type machine struct {
 	c    *cluster
 	name string
-	host string
-	at   int // index in the network
+	host string // changes only while booting is full
+	at   int    // index in the network
 	// foreign, if not nil, is the cluster file of a stranger: a machine that doesn't belong to the
 	// cluster. If alone is set, it forms a cluster of its own.
 	foreign *node.ClusterFile
@@ -112,6 +112,7 @@ func (m *machine) boot() error {
 	n, err := node.New(l.config(gossip))
 	if err != nil {
 		l.card.end()
+		m.checkSeat(err)
 		return fmt.Errorf("%s does not start: %w", m.name, err)
 	}
 	l.node = n
@@ -120,6 +121,9 @@ func (m *machine) boot() error {
 	m.mu.Lock()
 	m.life = l
 	m.mu.Unlock()
+	if started := m.c.cfg.started; started != nil {
+		started(l)
+	}
 	m.c.lives.Go(func() {
 		l.err = n.Run(ctx)
 		cancel()
@@ -129,17 +133,35 @@ func (m *machine) boot() error {
 	m.c.lives.Go(func() { // performs a crash that the node itself requests
 		select {
 		case <-l.dying:
+			if fatal := l.fatal.Load(); fatal != nil && errors.Is(*fatal, node.ErrCopy) {
+				time.Sleep(3 * time.Millisecond) // a process that exits still delivers its last message, which a crash would drop
+			}
 			m.crash(l)
 		case <-l.over:
 			close(l.released)
 		}
-		if fatal := l.fatal.Load(); fatal != nil && errors.Is(*fatal, node.ErrRestart) {
+		fatal := l.fatal.Load()
+		if fatal == nil {
+			return
+		}
+		if m.checkSeat(*fatal); errors.Is(*fatal, node.ErrRestart) {
 			m.expectDamage(fmt.Sprint("restarts: ", *fatal))
 			m.c.seen.add("restarts for a repair")
 			m.start()
 		}
 	})
 	return nil
+}
+
+// checkSeat reports an error that says that the node is a copy, or has an older disk.
+func (m *machine) checkSeat(err error) {
+	switch unseated := m.c.cfg.unseated; {
+	case !errors.Is(err, node.ErrCopy) && !errors.Is(err, node.ErrOlderDisk):
+	case unseated != nil:
+		unseated(m, err)
+	default:
+		m.c.problem("false alarm: %s was neither copied nor rolled back, but: %v", m.name, err)
+	}
 }
 
 // copyDir copies the real files of a data directory, which disk doesn't simulate.
@@ -173,7 +195,7 @@ func (m *machine) expect() int {
 
 func (l *life) config(gossip *gossip) node.Config {
 	m := l.m
-	file, seeds := m.c.file, m.c.seeds
+	file, seeds := m.c.file, m.c.net.seeds(m.c.cfg.Nodes)
 	if m.foreign != nil {
 		file = m.foreign
 	}

@@ -22,6 +22,9 @@ type network struct {
 
 	mu    sync.Mutex // guards the fields below
 	hosts []string   // addresses without port, in the machines' order
+	// left has the addresses that machines have moved away from.
+	left  []string
+	moves int
 	// base is how long a link takes when it is well.
 	base map[way]time.Duration
 	// wrongs are the faults that hold now.
@@ -63,6 +66,28 @@ func (n *network) add() string {
 		n.apply(j, i)
 	}
 	return host
+}
+
+// move gives a machine another address, and returns it. With reuse, it prefers one that a machine has left.
+func (n *network) move(at int, reuse bool) string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.left, n.moves = append(n.left, n.hosts[at]), n.moves+1
+	if n.hosts[at] = netip.AddrFrom4([4]byte{10, 1, byte(n.moves >> 8), byte(n.moves)}).String(); reuse && len(n.left) > 1 {
+		n.hosts[at], n.left = n.left[0], n.left[1:]
+	}
+	n.applyAll()
+	return n.hosts[at]
+}
+
+// seeds returns the current peer addresses of the first machines, as their names in DNS would.
+func (n *network) seeds(count int) (addrs []string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, host := range n.hosts[:count] {
+		addrs = append(addrs, net.JoinHostPort(host, peerPort))
+	}
+	return addrs
 }
 
 // begin makes something go wrong.

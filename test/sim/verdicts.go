@@ -191,6 +191,11 @@ func readReplica(m *machine, dir string, size uint64) (history.Replica, []histor
 	return r, entries, roots, nil
 }
 
+// recordsCopy reports whether the chain says that a node was copied.
+func (o *Outcome) recordsCopy() bool {
+	return o.Final != nil && slices.ContainsFunc(o.Final.Entries, func(e history.Entry) bool { return e.Kind == catalog.KindClusterCopy })
+}
+
 // count sets the outcome's counters.
 func (o *Outcome) count() {
 	for _, f := range o.History.Faults {

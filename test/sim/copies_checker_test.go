@@ -1,0 +1,439 @@
+package sim
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/corrupt"
+	"github.com/exonode/exonode/node"
+)
+
+// This file checks twins: two disks with one identity, the original and its copy. It knows nothing of the nodes' marks. It
+// watches links, votes, leaders and entries, and works out what each peer could have known.
+
+// The situations that a long run must reach.
+const (
+	cloneTold     = "the clone was told"
+	originalTold  = "the clone took the seat, and the original was told"
+	olderRejoined = "an older disk rejoined under a new ID"
+	olderKeptOut  = "an older disk reached a peer that knew better"
+	forkExcused   = "excused: the chain forked before any twin was stopped, through peers that could not know"
+)
+
+const (
+	// A peer must have heard of a twin's progress after heardWithin, if their link has been up for connectWithin. It must have
+	// saved that after savedWithin.
+	connectWithin, heardWithin, savedWithin = 1500 * time.Millisecond, 500 * time.Millisecond, 2500 * time.Millisecond
+	// toldWithin is how long a peer may reach both twins.
+	toldWithin = 6 * time.Second
+)
+
+// twins is the state of one seed.
+type twins struct {
+	twinPlan
+	c  *cluster
+	id string
+
+	mu    sync.Mutex // guards the fields below, and those of twins and peers; never held while time passes
+	twin  [2]*twin
+	peers []*peer
+	// image is the last index in the copied log, and imaged describes the copied log.
+	image  uint64
+	imaged string
+	// stood has the twins that were candidates in a term. met has the dealings that were checked.
+	stood map[uint64][2]bool
+	met   map[dealing]bool
+	// hashes has the first version of each entry. forked is when a second version appeared, and firstOut when a twin first lost its seat.
+	hashes           map[uint64]chain.Hash
+	forked, firstOut time.Duration
+	reached          map[string]bool
+	problems         []string
+}
+
+type twin struct {
+	m *machine
+	// active is set while the machine has this twin's disk.
+	active, told, older, retired bool
+	size                         uint64
+}
+
+// peer is another voter.
+type peer struct {
+	m  *machine
+	id string
+	// exposed is set once it has reached the copy, but not the original. Only then may it count the copy.
+	exposed bool
+	of      [2]contact
+	// both is since when it reaches both twins, or zero.
+	both time.Time
+}
+
+// contact is what a peer has had to do with a twin.
+type contact struct {
+	counted bool
+	// since is when the current contact began, and grew when the twin first went beyond the copied disk during that contact.
+	since, grew time.Time
+	// heard is the peer's life that knows of this progress. With saved, later lives know too.
+	heard *life
+	saved bool
+}
+
+func (k *contact) knows(l *life) bool { return k.saved || l != nil && k.heard == l }
+
+// dealing is a vote between a peer and a twin, or that one follows the other.
+type dealing struct {
+	peer *peer
+	twin int
+	term uint64
+	vote bool
+}
+
+func newTwins(plan twinPlan) *twins {
+	return &twins{
+		twinPlan: plan, twin: [2]*twin{{}, {}},
+		stood: map[uint64][2]bool{}, met: map[dealing]bool{}, hashes: map[uint64]chain.Hash{}, reached: map[string]bool{},
+	}
+}
+
+func (w *twins) locked(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+}
+
+func (w *twins) say(format string, args ...any) {
+	if *trace {
+		fmt.Printf("%v: %s\n", w.c.now(), fmt.Sprintf(format, args...))
+	}
+}
+
+// blame notes a problem, and ends the seed. The caller holds w.mu.
+func (w *twins) blame(format string, args ...any) {
+	w.problems = append(w.problems, fmt.Sprintf("%v: %s", w.c.now(), fmt.Sprintf(format, args...)))
+	w.c.over.Store(true)
+}
+
+func (w *twins) fail(format string, args ...any) { w.locked(func() { w.blame(format, args...) }) }
+
+// reach notes a situation, and reports whether it was reached before.
+func (w *twins) reach(what string) (before bool) {
+	w.locked(func() { before, w.reached[what] = w.reached[what], true })
+	return before
+}
+
+func (w *twins) isTold(tw *twin) (told bool) {
+	w.locked(func() { told = tw.told })
+	return told
+}
+
+// watch looks at the cluster ten times per second, until stop is called.
+func (w *twins) watch(c *cluster, original *machine, peers []*machine) (stop func()) {
+	w.locked(func() {
+		w.c, w.id, w.twin[0].m, w.twin[0].active = c, original.running().node.NodeID(), original, true
+		for _, m := range peers {
+			w.peers = append(w.peers, &peer{m: m, id: m.running().node.NodeID(), of: [2]contact{{counted: true}}})
+		}
+	})
+	ctx, stop := context.WithCancel(context.Background())
+	c.lives.Go(func() {
+		for ; ctx.Err() == nil && !c.over.Load(); time.Sleep(100 * time.Millisecond) {
+			w.look()
+		}
+	})
+	return stop
+}
+
+// copied notes the disk from which the second twin will start. The vote on that disk isn't the second twin's doing.
+func (w *twins) copied(d *disk) {
+	w.locked(func() {
+		w.image, _ = d.log.LastIndex() // it never fails
+		w.imaged = d.log.describe()
+		term, _ := d.vote.cast()
+		for _, p := range w.peers {
+			w.met[dealing{p, 1, term, true}] = true
+		}
+	})
+}
+
+// begin gives a machine the second twin's disk.
+func (w *twins) begin(m *machine, image diskCopy) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	m.restore(image)
+	w.twin[0].active, w.twin[1].m, w.twin[1].active = m != w.twin[0].m, m, true
+}
+
+// lifeOf returns the process that runs with a twin's disk and the shared identity, or nil.
+func (w *twins) lifeOf(tw *twin) *life {
+	if !tw.active {
+		return nil
+	}
+	if l := tw.m.running(); l != nil && l.node.NodeID() == w.id {
+		return l
+	}
+	return nil
+}
+
+// holders counts those processes.
+func (w *twins) holders() (n int) {
+	w.locked(func() {
+		for _, tw := range w.twin {
+			if w.lifeOf(tw) != nil {
+				n++
+			}
+		}
+	})
+	return n
+}
+
+// standing is a node's place in Raft.
+type standing struct {
+	life                 *life
+	term, voteTerm, size uint64
+	commit               uint64
+	leader               string
+	candidate            []byte
+}
+
+func standingOf(m *machine, l *life) (s standing) {
+	m.mu.Lock()
+	s.voteTerm, s.candidate = m.disk.vote.cast()
+	m.mu.Unlock()
+	if s.life = l; l != nil {
+		status, _ := l.node.Status(context.Background()) // a node that is ending has no leader
+		s.term, s.leader, s.size, s.commit = status.Term, status.Leader, status.Head.Size, status.CommitIndex
+	}
+	return s
+}
+
+func (s standing) votedFor(id string) bool { return bytes.Contains(s.candidate, []byte(id)) }
+
+// look updates what the peers know, and checks their dealings with the twins.
+func (w *twins) look() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var now [2]standing
+	var grew [2]bool
+	for i, tw := range w.twin {
+		if !tw.active {
+			continue
+		}
+		now[i] = standingOf(tw.m, w.lifeOf(tw))
+		grew[i], tw.size = now[i].size > tw.size && w.image > 0 && now[i].commit > w.image, max(tw.size, now[i].size)
+		if stood := w.stood[now[i].voteTerm]; now[i].votedFor(w.id) {
+			stood[i] = true
+			w.stood[now[i].voteTerm] = stood
+		}
+	}
+	for _, p := range w.peers {
+		own := standingOf(p.m, p.m.running())
+		var reaches [2]bool
+		for i, s := range now {
+			reaches[i] = own.life != nil && s.life != nil && w.c.net.linked(p.m, w.twin[i].m)
+			p.of[i].update(own.life, reaches[i], grew[i])
+		}
+		p.exposed = p.exposed || reaches[1] && !reaches[0]
+		if reaches[1] && p.of[0].knows(own.life) || reaches[0] && p.of[1].knows(own.life) {
+			w.reached[olderKeptOut] = true
+		}
+		switch {
+		case !reaches[0] || !reaches[1]:
+			p.both = time.Time{}
+		case p.both.IsZero():
+			p.both = time.Now()
+		case time.Since(p.both) > toldWithin:
+			w.blame("%s has reached both twins for %v, and neither has stopped", p.m.name, toldWithin)
+		}
+		for i, s := range now {
+			only := func(term uint64) bool { return w.stood[term][i] && !w.stood[term][1-i] }
+			w.check(s.votedFor(p.id), dealing{p, i, s.voteTerm, true}, own.life)
+			w.check(s.leader == p.id, dealing{p, i, s.term, false}, own.life)
+			w.check(own.votedFor(w.id) && only(own.voteTerm), dealing{p, i, own.voteTerm, true}, own.life)
+			w.check(own.leader == w.id && only(own.term), dealing{p, i, own.term, false}, own.life)
+		}
+	}
+}
+
+func (k *contact) update(peer *life, reaches, grew bool) {
+	switch now := time.Now(); {
+	case !reaches:
+		k.since, k.grew = time.Time{}, time.Time{}
+	case k.since.IsZero():
+		k.since = now
+	case k.grew.IsZero():
+		if grew && k.counted && now.Sub(k.since) >= connectWithin {
+			k.grew = now
+		}
+	case now.Sub(k.grew) >= heardWithin:
+		k.heard, k.saved = peer, k.saved || now.Sub(k.grew) >= savedWithin
+	}
+}
+
+// check blames a dealing that the peer should have refused. The caller holds w.mu.
+func (w *twins) check(happened bool, d dealing, peer *life) {
+	if !happened || w.met[d] {
+		return
+	}
+	p, name := d.peer, w.twin[d.twin].m.name
+	w.met[d], p.of[d.twin].counted = true, true
+	w.say("%s deals with twin %d on %s in term %d; a vote: %v", p.m.name, d.twin, name, d.term, d.vote)
+	if p.of[1-d.twin].knows(peer) {
+		w.blame("in term %d, %s takes part with %s, which has seen more of the other twin", d.term, name, p.m.name)
+	}
+	if d.twin == 1 && !p.exposed {
+		w.blame("in term %d, %s counts the copy, although it reached the original", d.term, p.m.name)
+	}
+}
+
+// unseated implements Config.unseated. Unless some peer was exposed, the original keeps its seat, and the copy is told.
+func (w *twins) unseated(m *machine, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	i := slices.IndexFunc(w.twin[:], func(tw *twin) bool { return tw.active && tw.m == m })
+	if i < 0 || !w.twin[1].active {
+		m.c.problem("false alarm: %s has no twin, but: %v", m.name, err)
+		return
+	}
+	tw, told := w.twin[i], errors.Is(err, node.ErrCopy)
+	w.say("%s: %v", m.name, err)
+	if w.firstOut == 0 {
+		w.firstOut = w.c.now()
+	}
+	tw.told, tw.older = tw.told || told, tw.older || !told
+	exposed := slices.ContainsFunc(w.peers, func(p *peer) bool { return p.exposed })
+	switch log := m.logNow(); {
+	case told && w.original == reverted:
+		w.blame("%s is the only process with its identity, but: %v", m.name, err)
+	case !exposed && w.original != reverted && (i == 0 || !tw.told):
+		w.blame("every peer that reached the copy also reached the original, but %s ends with: %v", m.name, err)
+	case told && (log == "" || !exposed && log != w.imaged):
+		w.blame("%s is told that it is a copy, but its log has changed from %s to %s", m.name, w.imaged, log)
+	}
+}
+
+// follow implements Config.started. It compares a node's entries with those of all other nodes.
+func (w *twins) follow(l *life) {
+	c, ctx := l.m.c, context.Background()
+	c.lives.Go(func() {
+		for next := uint64(0); ; {
+			select {
+			case <-l.over:
+				return
+			case <-l.node.Grown(next):
+			}
+			head, err := l.node.Head(ctx)
+			if err != nil || head.Size <= next {
+				return // the node is ending
+			}
+			for rec, err := range l.node.Scan(ctx, chain.Filter{}, next, head.Size, false) {
+				if err != nil || !l.alive() {
+					return
+				}
+				w.locked(func() {
+					hash := chain.HeaderHash(rec.Header)
+					if first, ok := w.hashes[rec.Sequence]; !ok {
+						w.hashes[rec.Sequence] = hash
+					} else if first != hash && w.forked == 0 {
+						w.say("%s has another entry %d", l.m.name, rec.Sequence)
+						w.forked = c.now()
+						c.over.Store(true)
+					}
+				})
+			}
+			next = head.Size
+		}
+	})
+}
+
+// judge completes the problems and situations, after the run. A fork is excused only if no twin had been stopped, and a peer
+// counted the copy. check has made sure that this peer didn't reach the original, and hadn't seen more of it.
+func (w *twins) judge(o *Outcome) {
+	counted := slices.ContainsFunc(w.peers, func(p *peer) bool { return p.of[1].counted })
+	switch {
+	case w.forked == 0:
+		w.problems = append(w.problems, o.Problems...)
+	case w.firstOut > 0 && w.firstOut <= w.forked:
+		w.problems = append(w.problems, fmt.Sprintf("%v: the chain forks, although a twin was stopped at %v", w.forked, w.firstOut))
+	case !counted:
+		w.problems = append(w.problems, fmt.Sprintf("%v: the chain forks, although no peer counted the copy", w.forked))
+	case len(w.problems) == 0:
+		w.reached[forkExcused] = true
+	}
+	told := w.twin[0].told || w.twin[1].told
+	if len(w.problems) == 0 && w.forked == 0 && told && !w.crashes && !o.recordsCopy() { // a crash can interrupt the peer that tells it
+		w.problems = append(w.problems, "a twin was told, but the chain has no record of it")
+	}
+	for what, so := range map[string]bool{
+		cloneTold: w.twin[1].told, originalTold: w.twin[0].told, olderRejoined: o.Passed["nodes rejoined"] > 0,
+		"a peer counted the copy": counted, "the cluster recovered": w.forked == 0 && len(w.problems) == 0,
+		"the original " + string(w.original): true, fmt.Sprintf("the cluster has %d nodes", w.nodes): true,
+	} {
+		if so {
+			w.reached[what] = true
+		}
+	}
+}
+
+// linked reports whether two machines reach each other.
+func (n *network) linked(a, b *machine) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	there, _ := n.state(way{a.at, b.at})
+	back, _ := n.state(way{b.at, a.at})
+	return !there && !back
+}
+
+// cast returns the term and candidate of the last vote. raftstore/vote.go has the format.
+func (v *raftVote) cast() (term uint64, candidate []byte) {
+	b, err := v.Get([]byte("exonode/vote/1"))
+	if err != nil {
+		return 0, nil
+	}
+	return binary.BigEndian.Uint64(b[8:]), b[18 : len(b)-4]
+}
+
+// describe names the last entry of a log, or returns "" if the log is empty.
+func (l *raftLog) describe() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.entries) == 0 {
+		return ""
+	}
+	last := l.entries[len(l.entries)-1]
+	return fmt.Sprintf("entry %d of term %d", last.Index, last.Term)
+}
+
+func (m *machine) logNow() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.disk.log.describe()
+}
+
+// contents describes the disk of a machine that is down: its log, its vote, and the names and sizes of its simulated files.
+func (m *machine) contents() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	term, candidate := m.disk.vote.cast()
+	return fmt.Sprintf("%s, a vote for %s in term %d, and\n%s", m.disk.log.describe(), candidate, term, m.disk.sizes())
+}
+
+// sizes lists the files of a disk without their directories, since each life has another one.
+func (d *disk) sizes() []string {
+	names, err := corrupt.Files(d.files, "/")
+	must(err)
+	for i, name := range names {
+		info, err := d.files.Stat(path.Join("/", name))
+		must(err)
+		names[i] = fmt.Sprint(path.Base(name), ":", info.Size())
+	}
+	slices.Sort(names)
+	return names
+}
