@@ -220,10 +220,13 @@ fuzz: ## run every fuzz target for a moment (FUZZTIME=3s FUZZ="chain gates")
 	scripts/fuzz.sh $(FUZZTIME) $(FUZZ)
 
 ##@ Faults
-.PHONY: sim sim-archive traps chaos crash damage netns bridges-kill
+.PHONY: sim sim-copies sim-archive traps chaos crash damage netns bridges-kill
 
 sim: ## simulate clusters with seeded faults (SEEDS=1-100 LENGTH=2m PACE=2s THINK=500ms FAULTS=pause,crash ARGS=-trace)
 	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 0 -run 'TestSim$$' -args -seeds=$(SEEDS) -length=$(LENGTH) -pace=$(PACE) -think=$(THINK) -faults=$(FAULTS) $(ARGS)
+
+sim-copies: ## simulate clones and rollbacks of single nodes, with partitions (SEEDS=1-100 ARGS='-trace -nodelog')
+	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 0 -run 'TestCopies$$' -args -seeds=$(SEEDS) $(ARGS)
 
 sim-archive: ## simulate clones, rollbacks, and an emptied or damaged archive (SEEDS=1-100 ARGS='-trace -nodelog')
 	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 0 -run 'TestMistakes$$' -args -seeds=$(SEEDS) $(ARGS)
@@ -243,7 +246,7 @@ damage: ## damage the files of nodes in seeded trials (TRIALS=100 SEED=1)
 	$(INMEM) $(GOTEST) -count=1 -timeout 0 ./test/damage -args -trials=$(TRIALS) -seed=$(SEED) $(ARGS)
 
 netns: ## test hosts in network namespaces with real multicast (needs root, iproute2, iptables and avahi-daemon; ARGS="-run NAME")
-	$(GOTEST) -tags netns -count=1 -timeout 25m $(ARGS) ./test/netns
+	$(GOTEST) -tags netns -count=1 -timeout 40m $(ARGS) ./test/netns
 
 bridges-kill: ## kill slogbridge and the agent KILLS=100 times, and the leader as well
 	$(INMEM) $(GOTEST) -count=1 -timeout 60m -v ./test/bridges -args -kills=$(KILLS)

@@ -89,6 +89,9 @@ func (b *Book) Meet(ctx context.Context, peer transport.Peer, dialed bool, swap 
 		if err != nil {
 			return "", err
 		}
+		if mine == copied && !dialed {
+			_, _ = swap(nil) // returns once the peer has read the outcome, and closed the connection
+		}
 		if result == copied {
 			b.noteCopy(peer, seen, run, rival)
 		}

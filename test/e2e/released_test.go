@@ -20,10 +20,10 @@ import (
 // The first release that can upgrade node by node, and its rules version.
 const releasedCommit, releasedRules = "79cdd75", 4
 
-// buildReleased returns a build of a release: the one that EXONODE_RELEASED_ and the commit names, or a new one
+// buildReleased returns a build of a release: the one that a variable such as EXONODE_79cdd75 names, or a new one
 // from the repository's history.
 func buildReleased(t *testing.T, commit string) string {
-	if program := os.Getenv("EXONODE_RELEASED_" + commit); program != "" {
+	if program := os.Getenv("EXONODE_" + commit); program != "" {
 		return program
 	}
 	dir := t.TempDir()
