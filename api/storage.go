@@ -52,6 +52,11 @@ type StorageStatus struct {
 	DiskFullSeconds int64 `json:"disk_full_seconds,omitempty"`
 	// Usage says what takes the space. It is nil from older builds.
 	Usage *DiskUsage `json:"usage,omitempty"`
+
+	// Ephemeral says where the data directory is, such as "in memory (tmpfs)", if it won't outlast a restart or its container.
+	Ephemeral string `json:"ephemeral,omitempty"`
+	// MemoryLimit is the memory limit of the node's cgroup in bytes, or 0 if there is none.
+	MemoryLimit uint64 `json:"memory_limit_bytes,omitempty"`
 }
 
 // Copy describes two processes that have answered with one node's identity.
@@ -86,6 +91,7 @@ func StorageToProto(s *StorageStatus) *exonodev1.StorageStatus {
 		Repairs: s.Repairs, LastRepair: strings.ToValidUTF8(s.LastRepair, "\uFFFD"), LastRepairAt: stamp(s.LastRepairAt),
 		Rejoining: s.Rejoining, Forked: strings.ToValidUTF8(s.Forked, "\uFFFD"), DiskFree: s.DiskFree, DiskSize: s.DiskSize,
 		Usage: usageToProto(s.Usage), ScrubArchived: s.ScrubArchived, ScrubSkipped: s.ScrubSkipped,
+		Ephemeral: strings.ToValidUTF8(s.Ephemeral, "\uFFFD"), MemoryLimit: s.MemoryLimit,
 	}
 	for _, c := range s.Copies {
 		p.Copies = append(p.Copies, &exonodev1.NodeCopy{NodeId: c.NodeID, SeatAddress: c.SeatAddress, Address: c.Address, Stopped: c.Stopped})
@@ -122,5 +128,6 @@ func StorageFromProto(p *exonodev1.StorageStatus) *StorageStatus {
 		Rejoining: p.GetRejoining(), Forked: p.GetForked(), Copies: copies,
 		DiskFree: p.GetDiskFree(), DiskSize: p.GetDiskSize(), DiskFullSeconds: p.GetDiskFullIn().GetSeconds(),
 		Usage: usageFromProto(p.GetUsage()), ScrubArchived: p.GetScrubArchived(), ScrubSkipped: p.GetScrubSkipped(),
+		Ephemeral: p.GetEphemeral(), MemoryLimit: p.GetMemoryLimit(),
 	}
 }

@@ -34,6 +34,7 @@ func TestStatusReachesClient(t *testing.T) {
 		".Chain", ".Joined", ".Destinations.Sent", ".Destinations.Shortened", ".Destinations.Failures",
 		// Package api/health reads these from the message.
 		".SnapshotProblem", ".Open", ".UnusableFiles", ".Destinations.FramingUnset", ".IncompatibleBuilds", ".OtherWarning",
+		".Members.Behind", ".Members.Crashes",
 		".ExpiryPaused.Sequence", ".ExpiryPaused.From", ".ExpiryPaused.To",
 		".WebhookFailure.Origin", ".WebhookFailure.Cause", ".WebhookFailure.Remedy", ".WebhookFailure.Duration",
 	} {

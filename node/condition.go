@@ -80,6 +80,7 @@ func (c *condition) status() *api.StorageStatus {
 		Unrepaired: b.Unrepaired, FirstUnrepaired: b.FirstUnrepaired,
 		Repairs: b.Repairs, LastRepair: b.LastRepair, LastRepairAt: b.LastRepairAt.UTC(),
 		Rejoining: b.Rejoining, Forked: b.Forked, Copies: c.copies(),
+		Ephemeral: c.cfg.Ephemeral, MemoryLimit: c.cfg.MemoryLimit,
 	}
 	if s.Scrubbing {
 		s.ScrubDone, s.ScrubTotal = min(b.Scrub.Done, b.Scrub.Total), b.Scrub.Total

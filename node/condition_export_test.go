@@ -4,10 +4,14 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"time"
 
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/diskspace"
+	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
 )
@@ -34,4 +38,34 @@ func (cfg Config) SaveGrowth(h *diskspace.History) error {
 		return err
 	}
 	return errors.Join(writeGrowth(dir, h), dir.Close())
+}
+
+// RecordAsRun records an event as another run of this node would.
+func (n *Node) RecordAsRun(ctx context.Context, boot, cause string, payload any) error {
+	j := *n.journal
+	j.boot = boot
+	return j.commit(ctx, n.pipeline, n.store.view().Gates(), nodeapi.Act{ID: j.id(cause), Payload: payload})
+}
+
+// AddBehind sets Behind as AskMembers does.
+func (n *Node) AddBehind(ctx context.Context, members []nodeapi.Member) {
+	n.store.addBehind(ctx, members)
+}
+
+// AwaitOutbox waits until the node's start is in the chain.
+func (n *Node) AwaitOutbox(ctx context.Context) {
+	for found := false; !found && wait.For(ctx, 10*time.Millisecond); {
+		_ = newest(ctx, n.store, n.store.head().Size, func(seq uint64, _ catalog.BootReady) bool {
+			h, _ := n.store.header(ctx, seq)
+			found = h.ID == n.journal.id("ready")
+			return false
+		})
+	}
+}
+
+// AdvanceChainClock moves the chain's time until the next entry.
+func (n *Node) AdvanceChainClock(d time.Duration) {
+	n.store.clock.mu.Lock()
+	defer n.store.clock.mu.Unlock()
+	n.store.clock.entry = n.store.clock.entry.Add(d)
 }

@@ -84,6 +84,9 @@ type Diagnostics struct {
 	Settings map[string]string
 	// LogTail, if not nil, has wrapped Logger. Otherwise the node wraps Logger in a tail of its own.
 	LogTail *logtail.Tail
+	// Ephemeral and MemoryLimit are passed on to the fields of api.StorageStatus that have these names.
+	Ephemeral   string
+	MemoryLimit uint64
 }
 
 // Listen contains the addresses for connections from other nodes, as host:port. An empty host

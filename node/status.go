@@ -115,6 +115,8 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 	if !o.access.open {
 		wg.Go(func() { status.ForgottenTokens = o.tokens.Forgotten(ctx) })
 	}
+	var crashes map[string]uint64
+	wg.Go(func() { crashes, _ = o.store.crashes(ctx) }) // the status does without entries that it can't read
 	for i := range status.Members {
 		m := &status.Members[i]
 		wg.Go(func() {
@@ -127,7 +129,27 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 		})
 	}
 	wg.Wait()
+	for i := range status.Members {
+		status.Members[i].Crashes = crashes[status.Members[i].NodeID]
+	}
+	o.store.addBehind(ctx, status.Members)
 	o.net.addMismatches(status)
+}
+
+// addBehind sets Behind for the members that trail another one.
+func (s *storage) addBehind(ctx context.Context, members []nodeapi.Member) {
+	var newest uint64
+	for _, m := range members {
+		newest = max(newest, m.Applied)
+	}
+	for i, m := range members {
+		if m.State == "" || !nodeapi.Trails(m, newest) {
+			continue
+		}
+		// If this node lacks the entry too, its own newest entry is the best estimate.
+		since := s.localTime(ctx, min(m.Entries, s.head().Size-1))
+		members[i].Behind = s.faults.Now().Sub(time.Unix(0, since))
+	}
 }
 
 // storageOfMembers asks all members for the state of their files.
@@ -198,6 +220,9 @@ func (o *operator) localStats(context.Context, struct{}) (none serverStats, err 
 		Applied: o.store.ledger.Meta().Applied, Entries: o.store.head().Size, Clock: o.faults.Now().UnixNano(),
 		Build: o.cfg.Build, Rules: gates.NewestRules, HoldsRules: o.cfg.HoldRules, Storage: o.condition.status(),
 		Webhook: webhookFailure(o.webhook),
+	}
+	if o.store.view().Rules() < gates.LossRules {
+		s.Storage.Ephemeral, s.Storage.MemoryLimit = "", 0 // only the node's own status has them until then
 	}
 	if s.Storage.Forked != "" {
 		// Raft stops, or has never started. Without a term and an index, autopilot treats the node as unhealthy.

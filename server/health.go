@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/internal/lastcopy"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // healthChecker answers /readyz and grpc.health.v1.
@@ -106,9 +107,6 @@ func (h *healthChecker) readyz() http.HandlerFunc {
 	}
 }
 
-// maxTrailing is the number of Raft commands by which a voter may be behind, and still count as current.
-const maxTrailing = 250
-
 // mayStop returns an error if the cluster would lose its quorum without this node, and waiting can change that.
 // It can't if the quorum is already lost, or needs every voter. The members' own reports must be in status.
 func mayStop(status Status) *api.Error {
@@ -123,7 +121,7 @@ func mayStop(status Status) *api.Error {
 			votes = true
 		} else if m.State != "" && m.State != "Shutdown" {
 			running++
-			if m.State != "Candidate" && m.Applied+maxTrailing >= status.AppliedIndex {
+			if m.State != "Candidate" && !nodeapi.Trails(m, status.AppliedIndex) {
 				current++
 			}
 		}

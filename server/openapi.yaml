@@ -2119,6 +2119,8 @@ components:
         disk_free_bytes: {$ref: '#/components/schemas/Count'}
         disk_size_bytes: {$ref: '#/components/schemas/Count', description: 0 if it is unknown.}
         disk_full_seconds: {type: integer, format: int64, description: The time until the disk is full at the current rate.}
+        ephemeral: {type: string, description: "Where the data directory is, if it won't outlast a restart or its container."}
+        memory_limit_bytes: {$ref: '#/components/schemas/Count', description: "The memory limit of the node's cgroup, if there is one."}
         usage: {$ref: '#/components/schemas/DiskUsage'}
         copies: {type: array, description: The hosts that the node has recently found to use another's identity., items: {$ref: '#/components/schemas/Copy'}}
     Copy:

@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 )
@@ -23,7 +24,7 @@ type cluster struct {
 
 	voters  int // in the configuration of view
 	working int // voters in contact with the leader
-	current int // those of them that aren't catching up
+	current int // those of them that are neither catching up nor far behind
 	running int // voters that any node reaches
 	// together is the largest number of voters that a single node reaches, including itself.
 	together int
@@ -42,6 +43,12 @@ type node struct {
 func (n *node) title() string { return cmp.Or(n.GetName(), n.GetNodeId()) }
 
 func (n *node) votes() bool { return n.GetSuffrage() == exonodev1.Suffrage_SUFFRAGE_VOTER }
+
+// burst is how long a member may trail before that counts. A shorter lag comes and goes with the load.
+const burst = 5 * time.Second
+
+// staysBehind reports whether the node trails by the rule of `exonode ready --to-stop`, and by more than a burst.
+func (n *node) staysBehind() bool { return n.GetBehind().AsDuration() > burst }
 
 // find returns the node with an ID. If view lacks it, the node has nothing but the ID.
 func (c *cluster) find(id string) *node {
@@ -98,7 +105,7 @@ func assemble(answers []Answer) *cluster {
 		}
 		if n.working {
 			c.working++
-			if n.own.GetCatchUp() == nil {
+			if n.own.GetCatchUp() == nil && !n.staysBehind() {
 				c.current++
 			}
 		}

@@ -13,7 +13,7 @@ import (
 // rules find the problems, most urgent first. They only use the nodes' answers, without a clock.
 var rules = []func(*cluster) []Problem{
 	forks, copies, unformed, leaderless, rivals, builds, missing, cutOff, unrepaired, warnings, clocks, expiry, snapshots, disks, archives, withoutArchive, compression, strangers, unreachable,
-	rejoining, catchingUp, repairs, checkpoints, webhook, forwarding, framings, destinations, unusableFiles, small, open, forgotten,
+	rejoining, crashes, catchingUp, hosts, repairs, checkpoints, webhook, forwarding, framings, destinations, unusableFiles, small, open, forgotten,
 }
 
 // unformed reports a cluster that hasn't formed yet.
@@ -40,7 +40,7 @@ func leaderless(c *cluster) []Problem {
 	case c.forked(c.view.GetNodeId()):
 		return nil // a forked node knows no leader, even if there is one
 	case c.together < quorum(c.voters):
-		return []Problem{{Failure, "", "the voters don't reach each other", "Check the network between their peer addresses, firewalls included."}}
+		return []Problem{{Failure, "", "the voters don't reach each other", c.advertiseRemedy(c.nodes...) + "Check the network between their peer addresses, firewalls included."}}
 	}
 	return []Problem{{Failure, "", "the cluster has no leader", "An election takes a few seconds. If there is still no leader after that, check the nodes' logs and the network between their peer addresses."}}
 }
@@ -119,7 +119,7 @@ func cutOff(c *cluster) (out []Problem) {
 		if n.member() && n.running && !n.working && !c.forked(n.GetNodeId()) && !c.incompatible(n.GetNodeId()) {
 			out = append(out, Problem{
 				Warning, n.title(), fmt.Sprintf("%s runs, but is cut off from the leader %s", n.title(), c.leader.title()),
-				fmt.Sprintf("Check the network between %s and %s, in both directions.", cmp.Or(n.GetPeerAddr(), n.title()), cmp.Or(c.leader.GetPeerAddr(), c.leader.title())),
+				c.advertiseRemedy(n, c.leader) + fmt.Sprintf("Check the network between %s and %s, in both directions.", cmp.Or(n.GetPeerAddr(), n.title()), cmp.Or(c.leader.GetPeerAddr(), c.leader.title())),
 			})
 		}
 	}
@@ -217,27 +217,37 @@ func unreachable(c *cluster) (out []Problem) {
 			continue
 		}
 		p := Problem{Notice, "", fmt.Sprintf("no status from %s: %s", a.Address, a.Err), "If a node belongs there, start it. Otherwise, remove the address from --addr or EXONODE_ADDR."}
-		i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.GetApiAddr() == a.Address })
+		// Containers on different hosts may announce the same address.
+		i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.GetApiAddr() == a.Address && n.own == nil })
+		if i < 0 {
+			i = slices.IndexFunc(c.nodes, func(n *node) bool { return n.GetApiAddr() == a.Address })
+		}
 		if i >= 0 && !c.nodes[i].running {
 			continue // missing reports these
 		}
 		if i >= 0 {
 			p.Node = c.nodes[i].title()
 			p.Text = fmt.Sprintf("%s is running, but returns no status at %s: %s", p.Node, a.Address, a.Err)
-			p.Remedy = "Only this client can't reach it. If you need this address, check TLS, the token and firewalls."
+			p.Remedy = cmp.Or(strings.TrimSpace(c.advertiseRemedy(c.nodes[i])),
+				"Only this client can't reach it. If you need this address, check TLS, the token and firewalls.")
 		}
 		out = append(out, p)
 	}
 	return out
 }
 
-// catchingUp reports nodes that are still fetching entries.
+// catchingUp reports nodes that are still fetching entries, or stay far behind.
 func catchingUp(c *cluster) (out []Problem) {
 	for _, n := range c.nodes {
 		if p := n.own.GetCatchUp(); p != nil {
 			out = append(out, Problem{
 				Notice, n.title(), fmt.Sprintf("%s is catching up: it has %d of %d entries", n.title(), p.GetHave(), p.GetWant()),
 				"Wait until it has all of them before you stop another node.",
+			})
+		} else if n.working && n.staysBehind() {
+			out = append(out, Problem{
+				Notice, n.title(), fmt.Sprintf("%s is far behind: it has only %s", n.title(), plural.Of(n.GetEntries(), "entry")),
+				"Wait until it has caught up before you stop another node. If it stays behind, check its memory, disk and network.",
 			})
 		}
 	}

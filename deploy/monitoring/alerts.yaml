@@ -35,6 +35,13 @@ groups:
           summary: The leader does not reach {{ $value }} of the voters.
           description: Start or replace them before another one fails. `exonode status` names them, and says if their disks must be kept.
 
+      - alert: ExonodeNodeCrashing # every node counts for all members; the range covers moments when none runs
+        expr: max by (job, member) (max_over_time(exonode_member_crashes{job="exonode"}[10m])) >= 2
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.member }} has crashed or was killed at least {{ $value }} times within an hour.'
+          description: Check its log. If that names no cause, check its memory limit, and whether its supervisor kills it.
+
       - alert: ExonodeNodeCutOff
         expr: exonode_raft_heartbeat_age_seconds{job="exonode"} > 10
         for: 2m

@@ -22,6 +22,18 @@ tests:
           - {labels: '{alertname="ExonodeNodeDown"}', value: 1}
           - {labels: '{alertname="ExonodeNoLeader"}', value: 1}
 
+  - name: one node crashes once, and another keeps crashing; for a while, no node runs
+    interval: 1m
+    input_series:
+      - {series: 'exonode_member_crashes{job="exonode", instance="a", member="once"}', values: 0 1x60 0x20}
+      - {series: 'exonode_member_crashes{job="exonode", instance="a", member="often"}', values: 0 1 2 3x5 stale _x5 3x45 0x20}
+      - {series: 'exonode_member_crashes{job="exonode", instance="b", member="often"}', values: 0 stale 1 stale}
+    promql_expr_test:
+      - {expr: &crashing 'count by (member) (ALERTS{alertname="ExonodeNodeCrashing", alertstate="firing"})', eval_time: 1m, exp_samples: []}
+      - {expr: *crashing, eval_time: 2m, exp_samples: [{labels: '{member="often"}', value: 1}]}
+      - {expr: *crashing, eval_time: 13m, exp_samples: [{labels: '{member="often"}', value: 1}]}
+      - {expr: *crashing, eval_time: 75m, exp_samples: []}
+
   - name: checkpoints trail a growing chain, and later stall while the disk fills
     interval: 1m
     input_series:

@@ -120,7 +120,16 @@ type Member struct {
 	HoldsRules bool   `json:"-"`
 	// Storage is the state of its files and disk. It is nil if the member didn't report it.
 	Storage *api.StorageStatus `json:"-"`
+	// AskMembers sets Behind and Crashes. The message in exonode.proto explains them.
+	Behind  time.Duration `json:"-"`
+	Crashes uint64        `json:"-"`
 }
+
+// maxTrailing is the number of Raft commands by which a member may be behind, and still count as current.
+const maxTrailing = 250
+
+// Trails reports whether a member that has responded is far behind a node that has applied a Raft index.
+func Trails(m Member, applied uint64) bool { return m.Applied+maxTrailing < applied }
 
 // CheckpointStatus is the state of checkpoints.
 type CheckpointStatus struct {
@@ -207,6 +216,10 @@ func MembersToProto(list []Member) []*exonodev1.Member {
 			Rules:      m.Rules,
 			HoldsRules: m.HoldsRules,
 			Storage:    api.StorageToProto(m.Storage),
+			Crashes:    m.Crashes,
+		}
+		if m.Behind > 0 {
+			out[i].Behind = durationpb.New(m.Behind)
 		}
 		if m.LastContact >= 0 {
 			out[i].LastContact = durationpb.New(m.LastContact)

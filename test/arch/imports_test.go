@@ -104,7 +104,7 @@ var may = map[string][]string{
 	"outbox":            {"internal/durable"},
 
 	// Formats and rules
-	"api/health":        {"internal/lastcopy"},
+	"api/health":        {"internal/lastcopy", "internal/hostinfo"},
 	"internal/lastcopy": {"api"},
 	"api/mapping":       {"internal/logtime", "internal/yamldoc"},
 	"internal/intake":   {"api/mapping"},
@@ -130,6 +130,7 @@ var may = map[string][]string{
 	"internal/durable":   nil,
 	"internal/eddsa":     nil,
 	"internal/handover":  nil,
+	"internal/hostinfo":  {"internal/diskspace"},
 	"internal/httpgzip":  nil,
 	"internal/idtoken":   {"internal/smallfile"},
 	"internal/lanes":     nil,

@@ -66,6 +66,7 @@ func TestCheck(t *testing.T) {
 	first := c.node(c.walled(ctx, 1), "--mdns", "--bootstrap-expect", "1")
 	awaitReady(ctx, t, first)
 	c.checks(ctx, good, "--mdns").has("discovery", "ok", "finds 1 node").has("peers", "ok", "10.77.0.1:7480 (n1)", "mDNS").has("clock", "ok", "differs").fails(false)
+	c.checks(ctx, good, "--seeds", first.peer(), "--peer-listen", "127.0.0.1:7480").has("listen", "warning", "only on loopback").fails(false)
 	newCluster(ctx, t, c.net).checks(ctx, good, "--mdns").has("discovery", "warning", "other clusters", "same cluster file").fails(true)
 
 	no5353 := c.host(ctx, 3)

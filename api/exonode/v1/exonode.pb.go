@@ -3888,7 +3888,11 @@ type StorageStatus struct {
 	// The number of entries in the archive that it has skipped.
 	ScrubSkipped uint64 `protobuf:"varint,18,opt,name=scrub_skipped,json=scrubSkipped,proto3" json:"scrub_skipped,omitempty"`
 	// The hosts that the node has recently found to use another's identity.
-	Copies        []*NodeCopy `protobuf:"bytes,19,rep,name=copies,proto3" json:"copies,omitempty"`
+	Copies []*NodeCopy `protobuf:"bytes,19,rep,name=copies,proto3" json:"copies,omitempty"`
+	// Where the data directory is, such as "in memory (tmpfs)", if it won't outlast a restart or its container.
+	Ephemeral string `protobuf:"bytes,21,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
+	// The memory limit of the node's cgroup in bytes; 0 if there is none.
+	MemoryLimit   uint64 `protobuf:"varint,22,opt,name=memory_limit,json=memoryLimit,proto3" json:"memory_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4054,6 +4058,20 @@ func (x *StorageStatus) GetCopies() []*NodeCopy {
 		return x.Copies
 	}
 	return nil
+}
+
+func (x *StorageStatus) GetEphemeral() string {
+	if x != nil {
+		return x.Ephemeral
+	}
+	return ""
+}
+
+func (x *StorageStatus) GetMemoryLimit() uint64 {
+	if x != nil {
+		return x.MemoryLimit
+	}
+	return 0
 }
 
 // NodeCopy describes two processes that have answered with one node's identity.
@@ -5093,7 +5111,11 @@ type Member struct {
 	// It keeps the leader from raising the rules version; set if state is.
 	HoldsRules bool `protobuf:"varint,17,opt,name=holds_rules,json=holdsRules,proto3" json:"holds_rules,omitempty"`
 	// The state of its files and disk; set if state is, unless its build doesn't report it.
-	Storage       *StorageStatus `protobuf:"bytes,18,opt,name=storage,proto3" json:"storage,omitempty"`
+	Storage *StorageStatus `protobuf:"bytes,18,opt,name=storage,proto3" json:"storage,omitempty"`
+	// The age of the oldest entry that it lacks; set only with ask_members, and only if it trails by many Raft commands.
+	Behind *durationpb.Duration `protobuf:"bytes,19,opt,name=behind,proto3" json:"behind,omitempty"`
+	// How many of its runs began in the last hour, ended without a shutdown, and were followed by another; set only with ask_members.
+	Crashes       uint64 `protobuf:"varint,20,opt,name=crashes,proto3" json:"crashes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5252,6 +5274,20 @@ func (x *Member) GetStorage() *StorageStatus {
 		return x.Storage
 	}
 	return nil
+}
+
+func (x *Member) GetBehind() *durationpb.Duration {
+	if x != nil {
+		return x.Behind
+	}
+	return nil
+}
+
+func (x *Member) GetCrashes() uint64 {
+	if x != nil {
+		return x.Crashes
+	}
+	return 0
 }
 
 // MembersRequest asks for the members.
@@ -6441,7 +6477,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x16\n" +
 	"\x06remedy\x18\x03 \x01(\tR\x06remedy\x125\n" +
-	"\bduration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\xb3\x06\n" +
+	"\bduration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\xf4\x06\n" +
 	"\rStorageStatus\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x124\n" +
 	"\astarted\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x12*\n" +
@@ -6468,7 +6504,9 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x05usage\x18\x10 \x01(\v2\x15.exonode.v1.DiskUsageR\x05usage\x12%\n" +
 	"\x0escrub_archived\x18\x11 \x01(\x04R\rscrubArchived\x12#\n" +
 	"\rscrub_skipped\x18\x12 \x01(\x04R\fscrubSkipped\x12,\n" +
-	"\x06copies\x18\x13 \x03(\v2\x14.exonode.v1.NodeCopyR\x06copies\"z\n" +
+	"\x06copies\x18\x13 \x03(\v2\x14.exonode.v1.NodeCopyR\x06copies\x12\x1c\n" +
+	"\tephemeral\x18\x15 \x01(\tR\tephemeral\x12!\n" +
+	"\fmemory_limit\x18\x16 \x01(\x04R\vmemoryLimit\"z\n" +
 	"\bNodeCopy\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fseat_address\x18\x02 \x01(\tR\vseatAddress\x12\x18\n" +
@@ -6551,7 +6589,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"2\n" +
 	"\bProgress\x12\x12\n" +
 	"\x04have\x18\x01 \x01(\x04R\x04have\x12\x12\n" +
-	"\x04want\x18\x02 \x01(\x04R\x04want\"\xac\x04\n" +
+	"\x04want\x18\x02 \x01(\x04R\x04want\"\xf9\x04\n" +
 	"\x06Member\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1b\n" +
 	"\tserver_id\x18\x02 \x01(\tR\bserverId\x12\x12\n" +
@@ -6572,7 +6610,9 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x05rules\x18\x10 \x01(\x04R\x05rules\x12\x1f\n" +
 	"\vholds_rules\x18\x11 \x01(\bR\n" +
 	"holdsRules\x123\n" +
-	"\astorage\x18\x12 \x01(\v2\x19.exonode.v1.StorageStatusR\astorage\"\x10\n" +
+	"\astorage\x18\x12 \x01(\v2\x19.exonode.v1.StorageStatusR\astorage\x121\n" +
+	"\x06behind\x18\x13 \x01(\v2\x19.google.protobuf.DurationR\x06behind\x12\x18\n" +
+	"\acrashes\x18\x14 \x01(\x04R\acrashes\"\x10\n" +
 	"\x0eMembersRequest\"?\n" +
 	"\x0fMembersResponse\x12,\n" +
 	"\amembers\x18\x01 \x03(\v2\x12.exonode.v1.MemberR\amembers\"(\n" +
@@ -6857,62 +6897,63 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	4,   // 81: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
 	85,  // 82: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
 	46,  // 83: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	60,  // 84: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	46,  // 85: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	73,  // 86: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	73,  // 87: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,   // 88: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10,  // 89: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12,  // 90: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14,  // 91: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22,  // 92: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24,  // 93: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27,  // 94: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29,  // 95: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31,  // 96: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34,  // 97: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36,  // 98: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38,  // 99: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40,  // 100: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42,  // 101: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	61,  // 102: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	63,  // 103: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	65,  // 104: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	67,  // 105: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	69,  // 106: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	71,  // 107: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	52,  // 108: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
-	74,  // 109: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	76,  // 110: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	78,  // 111: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11,  // 112: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13,  // 113: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15,  // 114: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23,  // 115: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25,  // 116: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28,  // 117: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30,  // 118: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32,  // 119: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35,  // 120: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37,  // 121: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39,  // 122: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41,  // 123: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43,  // 124: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	62,  // 125: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	64,  // 126: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	66,  // 127: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	68,  // 128: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	70,  // 129: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	72,  // 130: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	53,  // 131: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
-	75,  // 132: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	77,  // 133: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	79,  // 134: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	112, // [112:135] is the sub-list for method output_type
-	89,  // [89:112] is the sub-list for method input_type
-	89,  // [89:89] is the sub-list for extension type_name
-	89,  // [89:89] is the sub-list for extension extendee
-	0,   // [0:89] is the sub-list for field type_name
+	85,  // 84: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
+	60,  // 85: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	46,  // 86: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	73,  // 87: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	73,  // 88: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 89: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 90: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 91: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 92: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 93: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 94: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 95: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 96: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 97: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 98: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 99: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 100: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 101: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 102: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	61,  // 103: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	63,  // 104: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	65,  // 105: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	67,  // 106: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	69,  // 107: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	71,  // 108: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	52,  // 109: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
+	74,  // 110: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	76,  // 111: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	78,  // 112: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 113: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 114: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 115: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 116: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 117: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 118: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 119: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 120: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 121: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 122: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 123: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 124: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 125: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	62,  // 126: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	64,  // 127: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	66,  // 128: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	68,  // 129: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	70,  // 130: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	72,  // 131: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	53,  // 132: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
+	75,  // 133: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	77,  // 134: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	79,  // 135: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	113, // [113:136] is the sub-list for method output_type
+	90,  // [90:113] is the sub-list for method input_type
+	90,  // [90:90] is the sub-list for extension type_name
+	90,  // [90:90] is the sub-list for extension extendee
+	0,   // [0:90] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }

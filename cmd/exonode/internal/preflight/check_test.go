@@ -44,6 +44,10 @@ func TestFindings(t *testing.T) {
 		{judgeSyncs([]time.Duration{50 * time.Millisecond}, time.Minute), ResultWarning, "takes 50ms"},
 		{judgeSyncs([]time.Duration{time.Minute}, time.Second), ResultFailed, "--write-timeout"},
 		{FileLimit(256), ResultWarning, "256"},
+		{Memory(0), ResultOK, "no cgroup"},
+		{Memory(256 << 20), ResultOK, "256 MiB"},
+		{Memory(128 << 20), ResultWarning, "128 MiB"},
+		{Disk(t.Context(), t.TempDir(), "in memory (tmpfs)", 0)[0], ResultWarning, "is in memory"},
 		{clock(2 * time.Second), ResultOK, "by 0s"},
 		{clock(0, time.Hour), ResultOK, "by 0s"},
 		{clock(5 * time.Second), ResultWarning, "by 2s"},
@@ -56,6 +60,27 @@ func TestFindings(t *testing.T) {
 	} {
 		if c.got.Result != c.result || !strings.Contains(c.got.Message, c.text) || (c.got.Remedy == "") != (c.result == ResultOK) {
 			t.Errorf("case %d: got %+v, want %s with %q", i, c.got, c.result, c.text)
+		}
+	}
+}
+
+func TestLoopback(t *testing.T) {
+	for _, c := range []struct {
+		listen     node.Listen
+		seed, want string
+	}{
+		{node.Listen{Peer: "127.0.0.1:7480", Gossip: "127.0.0.1:7481", Advertise: "127.0.0.1"}, "127.0.0.2:7480", ""},
+		{node.Listen{Peer: "0.0.0.0:7480", Gossip: ":7481"}, "192.0.2.1:7480", ""},
+		{node.Listen{Peer: "127.0.0.1:0", Gossip: ":7481"}, "192.0.2.1:7480", "--peer-listen"},
+		{node.Listen{Peer: "localhost:7480", Gossip: "[::1]:7481"}, "unresolved.example", "--peer-listen --gossip-listen"},
+		{node.Listen{Peer: ":7480", Gossip: ":7481", Advertise: "localhost"}, "192.0.2.1:7480", "--advertise"},
+	} {
+		var flags []string
+		for _, f := range judgeLoopback(t.Context(), c.listen, []seedAnswer{{addr: "[::1]:7480"}, {addr: c.seed}}) {
+			flags = append(flags, strings.Fields(f.Message)[0])
+		}
+		if got := strings.Join(flags, " "); got != c.want {
+			t.Errorf("%+v with seed %s: warnings about %q, want %q", c.listen, c.seed, got, c.want)
 		}
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/internal/conns"
+	"github.com/exonode/exonode/internal/diskspace"
+	"github.com/exonode/exonode/internal/hostinfo"
 	"github.com/exonode/exonode/internal/outfile"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
@@ -87,23 +89,43 @@ func Certificate(c *x509.Certificate, host string, now time.Time) Finding {
 	return Passed(check, "valid until %s", until)
 }
 
-// Disk checks the disk of a data directory, which may not exist yet.
-func Disk(ctx context.Context, dir string, writeTimeout time.Duration) []Finding {
+// Memory checks the memory limit. 0 means none.
+func Memory(limit uint64) Finding {
+	if problem := hostinfo.MemoryProblem(limit); problem != "" {
+		return Warning("memory", hostinfo.MemoryRemedy, "%s", problem)
+	}
+	if limit == 0 {
+		return Passed("memory", "no cgroup limits it")
+	}
+	return Passed("memory", "the limit is %s", diskspace.Size(limit))
+}
+
+// Existing returns a directory, or its nearest parent that exists.
+func Existing(dir string) string {
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 			break
 		}
 	}
+	return dir
+}
+
+// Disk checks the disk of a data directory, which may not exist yet. ephemeral is from hostinfo.Ephemeral.
+func Disk(ctx context.Context, dir, ephemeral string, writeTimeout time.Duration) (found []Finding) {
+	if ephemeral != "" {
+		found = append(found, Warning("disk", hostinfo.EphemeralRemedy, "%s", hostinfo.EphemeralProblem(ephemeral)))
+	}
+	dir = Existing(dir)
 	const remedy = "let this user write to the directory, or choose another one with --data-dir"
 	free, size, err := ledger.DiskSpace(dir)
 	if err != nil {
-		return []Finding{FailedWith("disk space", remedy, err)}
+		return append(found, FailedWith("disk space", remedy, err))
 	}
 	syncs, err := timeSyncs(ctx, dir)
 	if err != nil {
-		return []Finding{judgeSpace(free, size), FailedWith("disk speed", remedy, err)}
+		return append(found, judgeSpace(free, size), FailedWith("disk speed", remedy, err))
 	}
-	return []Finding{judgeSpace(free, size), judgeSyncs(syncs, writeTimeout)}
+	return append(found, judgeSpace(free, size), judgeSyncs(syncs, writeTimeout))
 }
 
 // A node needs leastSpace to start. Below littleSpace, or a twentieth of the disk, it may soon run out.

@@ -87,7 +87,9 @@ func join(ctx context.Context, a *cli.App, file, data string, seeds []string) er
 	if err := node.CheckFresh(data, cluster.Hash.String()); err != nil {
 		return err
 	}
+	hint := "check the addresses and firewalls, and that the members don't listen on loopback only (--peer-listen)"
 	if len(seeds) == 0 {
+		hint = "the members announce these addresses; if they run in containers or behind NAT, start each with --advertise; otherwise, " + hint
 		if seeds, err = seedsOf(ctx, a); err != nil {
 			return cli.Failf("", "set --seeds to addresses of members", "%w", err)
 		}
@@ -105,7 +107,7 @@ func join(ctx context.Context, a *cli.App, file, data string, seeds []string) er
 		Seeds   []seedCheck `json:"seeds"`
 		Command string      `json:"command"`
 	}{cluster.Genesis.ClusterName, cluster.Genesis.ChainID.String(), checks, command}
-	failed := noneProven(checks)
+	failed := noneProven(checks, hint)
 	return cmp.Or(a.Show(result, func(p *cli.Page) {
 		rows := [][]string{{"SEED", "IN THIS CLUSTER"}}
 		for _, c := range checks {
@@ -123,9 +125,9 @@ func join(ctx context.Context, a *cli.App, file, data string, seeds []string) er
 	}), failed)
 }
 
-// noneProven returns an error if no seed can be used.
-func noneProven(checks []seedCheck) error {
-	worst := error(cli.Failf(cli.CodeUnreachable, "check the addresses and firewalls, and that the members don't listen on loopback only (--peer-listen)", "no seed is reachable from this machine"))
+// noneProven returns an error if no seed can be used. hint is for seeds that don't respond.
+func noneProven(checks []seedCheck, hint string) error {
+	worst := error(cli.Failf(cli.CodeUnreachable, hint, "no seed is reachable from this machine"))
 	for _, c := range checks {
 		if c.Proven {
 			return nil

@@ -23,11 +23,14 @@ func checkCommand(a *cli.App) *cobra.Command {
 		Long: `Check that a node can run on this machine. Give this command the same flags and settings
 as "exonode serve", and run it as the same user. For each problem, it suggests a remedy.
 
-It checks the settings, the certificate, the ports, the data directory, the disk's space
-and speed, discovery, the other nodes' versions, the clock, and the archive that --archive
-names. It writes a temporary file to time the disk, and a scratch object to try the
-archive, and deletes both. It doesn't check the stored data: use "exonode verify --data-dir"
-for that.
+It checks the settings, the certificate, the ports, the memory limit, the data directory,
+the disk's space and speed, discovery, the other nodes' versions, the clock, and the archive
+that --archive names. It writes a temporary file to time the disk, and a scratch object to
+try the archive, and deletes both. It doesn't check the stored data: use "exonode verify
+--data-dir" for that.
+
+It warns if the data directory is in memory or in a container's own layer, and if the node
+would listen only on loopback while its seeds are elsewhere.
 
 It warns if no redaction could complete in the archive, if a lifecycle rule would delete
 the archive or make it unreadable, and if --local-window relies on an archive that keeps
@@ -84,9 +87,9 @@ func (f *serveFlags) preflight(ctx context.Context, a *cli.App, exposed []string
 		found = append(found, preflight.Certificate(f.pair.Certificate().Leaf, f.advertise, time.Now()))
 	}
 	found = append(found, preflight.Ports(f.peer, f.gossip, f.api, f.pprof)...)
-	found = append(found, preflight.FileLimit(conns.FileLimit()))
+	found = append(found, preflight.FileLimit(conns.FileLimit()), preflight.Memory(cfg.MemoryLimit))
 	if f.data != "" {
-		found = append(found, preflight.Disk(ctx, f.data, f.writeTimeout)...)
+		found = append(found, preflight.Disk(ctx, f.data, cfg.Ephemeral, f.writeTimeout)...)
 	}
 	if cfg.Cluster == nil || f.data == "" { // the finding about the settings says why
 		return found

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"syscall"
@@ -23,7 +24,9 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
 	"github.com/exonode/exonode/cmd/exonode/internal/permission"
+	"github.com/exonode/exonode/cmd/exonode/internal/preflight"
 	"github.com/exonode/exonode/internal/certfile"
+	"github.com/exonode/exonode/internal/hostinfo"
 	"github.com/exonode/exonode/internal/logtail"
 	"github.com/exonode/exonode/internal/reread"
 	"github.com/exonode/exonode/node"
@@ -105,6 +108,7 @@ docs/guides/deploy.md.`,
 				return err
 			}
 			logStart(cfg)
+			fitHost(cfg)
 			for _, w := range cli.OpenSecrets(cmd) {
 				logger.Warn(w)
 			}
@@ -240,6 +244,22 @@ func logStart(cfg node.Config) {
 		"peer_listen", cfg.Listen.Peer, "gossip_listen", cfg.Listen.Gossip, "api_listen", cfg.API.Listen)
 }
 
+// fitHost has the Go runtime keep within the memory limit, and warns about a host that doesn't suit a node.
+func fitHost(cfg node.Config) {
+	if cfg.MemoryLimit > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		// The cgroup also counts the program's code, the kernel's buffers, and pages that wait to be written.
+		goLimit := cfg.MemoryLimit / 4 * 3
+		debug.SetMemoryLimit(int64(goLimit))
+		cfg.Logger.Info("keeping within the memory limit", "cgroup_bytes", cfg.MemoryLimit, "go_bytes", goLimit)
+	}
+	if problem := hostinfo.MemoryProblem(cfg.MemoryLimit); problem != "" {
+		cfg.Logger.Warn(problem, "hint", hostinfo.MemoryRemedy)
+	}
+	if cfg.Ephemeral != "" {
+		cfg.Logger.Warn(hostinfo.EphemeralProblem(cfg.Ephemeral), "hint", hostinfo.EphemeralRemedy)
+	}
+}
+
 // fatal returns the function that ends the process after a store failed. Several goroutines may call
 // it: the first one logs the reason, and none of them continues. If the node asks for it, the program
 // starts again in the same process, so that no supervisor is needed.
@@ -317,6 +337,10 @@ func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error
 		HoldRules:   f.holdRules,
 		Logger:      logger,
 		Fatal:       fatal(logger, os.Exit),
+	}
+	cfg.MemoryLimit = hostinfo.MemoryLimit()
+	if !f.exitWithStdin { // the nodes of local clusters and the lab are meant to be temporary
+		cfg.Ephemeral = hostinfo.Ephemeral(preflight.Existing(f.data))
 	}
 	if err := f.witnessing(a, &cfg.Checkpoints); err != nil {
 		return cfg, err

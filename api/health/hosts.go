@@ -1,0 +1,80 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/internal/hostinfo"
+)
+
+// views returns what each answer says about a node.
+func (c *cluster) views(n *node) (all []*exonodev1.Member) {
+	for _, a := range c.answers {
+		members := a.Status.GetMembers()
+		if i := slices.IndexFunc(members, func(m *exonodev1.Member) bool { return m.GetNodeId() == n.GetNodeId() }); i >= 0 {
+			all = append(all, members[i])
+		}
+	}
+	return all
+}
+
+// crashes reports members that have crashed repeatedly, whether or not they run now.
+func crashes(c *cluster) (out []Problem) {
+	for _, n := range c.nodes {
+		var count uint64
+		for _, m := range c.views(n) {
+			count = max(count, m.GetCrashes())
+		}
+		if n.member() && count >= 2 {
+			out = append(out, Problem{
+				Notice, n.title(), fmt.Sprintf("%s has crashed or was killed at least %d times in the last hour", n.title(), count),
+				"Check its log. If that names no cause, check its memory limit, and whether its supervisor kills it.",
+			})
+		}
+	}
+	return out
+}
+
+// hosts reports data directories that won't last, and memory limits that are too low.
+func hosts(c *cluster) (out []Problem) {
+	for _, n := range c.nodes {
+		notice := func(problem, remedy string) {
+			out = append(out, Problem{Notice, n.title(), "on " + n.title() + ", " + problem, strings.ToUpper(remedy[:1]) + remedy[1:] + "."})
+		}
+		s := cmp.Or(n.own.GetStorage(), n.GetStorage()) // older builds drop these fields from the reports that they pass on
+		if place := s.GetEphemeral(); place != "" {
+			notice(hostinfo.EphemeralProblem(place), hostinfo.EphemeralRemedy)
+		}
+		if problem := hostinfo.MemoryProblem(s.GetMemoryLimit()); problem != "" {
+			notice(problem, hostinfo.MemoryRemedy)
+		}
+	}
+	return out
+}
+
+// advertiseRemedy returns sentences that name --advertise, with a space after them, if one of the nodes announces an IP
+// address at which its peers don't know it. Otherwise it returns "".
+func (c *cluster) advertiseRemedy(nodes ...*node) string {
+	for _, n := range nodes {
+		views := c.views(n)
+		for _, announced := range views {
+			for _, m := range views {
+				own, known := hostOf(announced.GetApiAddr()), hostOf(m.GetPeerAddr())
+				if ip := net.ParseIP(own); ip != nil && !ip.IsLoopback() && known != "" && known != own {
+					return fmt.Sprintf("%s announces the address %s, but its peers know it as %s. "+
+						"If it runs in a container or behind NAT, start it with `--advertise %[3]s`. ", n.title(), own, known)
+				}
+			}
+		}
+	}
+	return ""
+}
+
+func hostOf(addr string) string {
+	host, _, _ := net.SplitHostPort(addr)
+	return host
+}
