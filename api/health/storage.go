@@ -143,7 +143,7 @@ func repairs(c *cluster) (out []Problem) {
 		if s.GetLastRepairAt() != nil && age < repairShown {
 			out = append(out, Problem{
 				Notice, s.title, fmt.Sprintf("%s repaired damaged files %s ago: %s", s.title, diskspace.Roughly(max(age, 0)), s.GetLastRepair()),
-				"Check its disk, which may be failing. The chain records every repair (`exonode list --workspace system --kind cluster.repair`).",
+				"Unless you know the cause, check its disk, which may be failing. The chain records every repair (`exonode list --workspace system --kind cluster.repair`).",
 			})
 		}
 	}
