@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -12,14 +11,10 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/runs"
-	"github.com/exonode/exonode/internal/wait"
-	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
 )
 
 const (
-	// twinsEvery is the interval at which a node without peers looks for a twin: another process with its identity.
-	twinsEvery = 3 * time.Second
 	// copyShown is how long the status reports a copy that has stopped, and twinShown a twin that no longer answers.
 	copyShown = 10 * time.Minute
 	twinShown = 3 * twinsEvery
@@ -28,10 +23,8 @@ const (
 // copies has the processes that this node has recently found to share an identity. The zero value is usable, and safe
 // for concurrent use.
 type copies struct {
-	mu    sync.Mutex // guards the fields below
+	mu    sync.Mutex // guards until
 	until map[api.Copy]time.Time
-	// announced has the addresses that mDNS gives for this node's ID. Some are its own.
-	announced []string
 }
 
 // add reports whether a copy is news.
@@ -80,70 +73,4 @@ func (n *network) reportCopy(c api.Copy) {
 	if err := n.journal.record("copy/"+acts.CallID(), c.NodeID, record); err != nil {
 		n.log.Error("failed to record a copy of a node", "error", err)
 	}
-}
-
-// hasPeers reports whether other members decide who has this node's seat.
-func (n *network) hasPeers() bool { return n.host.get() != nil && len(n.members.others()) > 0 }
-
-// foundTwin reports a run with this node's identity, unless it is this run.
-func (n *network) foundTwin(run runs.Mark, addr string, stops bool) {
-	self := n.runs.Self()
-	if found := (api.Copy{NodeID: n.id, SeatAddress: self.Addr, Address: addr, Stopped: stops}); run.ID != self.ID && !n.hasPeers() {
-		n.reportCopy(found)
-	}
-}
-
-// announcedAsSelf implements discovery.MDNS.Own.
-func (c *copies) announcedAsSelf(addr string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.announced = membership.AddAddr(c.announced, addr, maxTold)
-}
-
-// runTwins looks for twins before the cluster has formed, and while this node is its only member.
-func (n *network) runTwins(ctx context.Context) error {
-	for wait.For(ctx, twinsEvery) {
-		if n.hasPeers() {
-			continue
-		}
-		n.copies.mu.Lock()
-		addrs := slices.Clone(n.copies.announced)
-		n.copies.mu.Unlock()
-		if addrs = append(addrs, n.candidates()...); len(addrs) > 0 {
-			if err := n.findTwins(ctx, addrs); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// findTwins uses a temporary key, since a transport refuses a peer with its own.
-func (n *network) findTwins(ctx context.Context, addrs []string) error {
-	trans, err := strangerTransport(n.secret.current(), n.cfg.Cluster.Hash, nil, n.cfg.Platform.Dial)
-	if err != nil {
-		return err
-	}
-	defer trans.Close()
-	ctx, cancel := context.WithTimeout(ctx, twinsEvery)
-	defer cancel()
-	var wg sync.WaitGroup
-	for _, addr := range addrs {
-		wg.Go(func() {
-			answer, err := challengeAt(ctx, trans, n.id, addr, challenge{})
-			if err != nil {
-				return
-			}
-			// No peer decides between twins. So a twin stops only if its disk shows that it was copied from the other.
-			stops := n.host.get() != nil && n.runs.Follows(answer.Self)
-			if stops {
-				defer n.unseat("", addr)()
-			} else {
-				n.foundTwin(answer.Self, addr, false)
-			}
-			_, _ = challengeAt(ctx, trans, n.id, addr, challenge{NodeID: n.id, Self: n.runs.Self(), Stops: stops}) // so that it reports this too
-		})
-	}
-	wg.Wait()
-	return nil
 }

@@ -29,6 +29,10 @@ func (n *network) enterCluster(ctx context.Context) error {
 		return err
 	}
 	if state.Configured() {
+		if !n.checkAlone(ctx) {
+			<-ctx.Done() // Config.Fatal ends the process
+			return ctx.Err()
+		}
 		return n.host.start()
 	}
 	outcome := membership.FormationDecision{Step: membership.StepJoin}

@@ -109,7 +109,11 @@ func (s *storage) askToRejoin(seen datadir.Rejoin) (members []string, tree signi
 		}
 		best = answer
 	}
-	return nil, tree, fmt.Errorf("this node can only join again with a quorum of the other voters, but %s: start them, and then this node; if they are lost, %s", best.Objection, datadir.WithoutPeers)
+	remedy := "if they are lost, " + datadir.WithoutPeers
+	if errors.Is(seen.Damage, ErrOlderDisk) {
+		remedy = "if too many are lost or older too, run `exonode cluster recover` on the node whose log ends last, which is probably not this one"
+	}
+	return nil, tree, fmt.Errorf("this node can only join again with a quorum of the other voters, but %s: start them, and then this node; %s", best.Objection, remedy)
 }
 
 // askMembers sends a request to all addresses at once, and returns the most decisive answer, if there is any.

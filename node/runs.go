@@ -20,7 +20,7 @@ import (
 // This file connects package runs to the node. copies.go reports what it finds.
 
 const (
-	// methodChallenge takes a challenge, and returns a runs.Answer. It uses connections of the join class.
+	// methodChallenge takes a challenge, and returns a challenged. It uses connections of the join class.
 	methodChallenge = "challenge"
 	// methodCard takes a runs.Card, and returns one.
 	methodCard = "card"
@@ -32,11 +32,20 @@ const (
 type challenge struct {
 	// Seen is the caller's mark of that node.
 	Seen runs.Mark `json:"seen"`
-	// NodeID and Self describe a caller that looks for other processes with its own identity.
-	NodeID string    `json:"node_id,omitempty"`
-	Self   runs.Mark `json:"self,omitzero"`
-	// Stops is set if that caller has found that it is a copy.
-	Stops bool `json:"stops,omitempty"`
+	// Server is set by a caller without other voters (see twins.go). If it has found that the callee is its twin, Twin
+	// is its run, and Stops says whether it stops.
+	Server raft.ServerID `json:"server,omitempty"`
+	Twin   runs.Mark     `json:"twin,omitzero"`
+	Stops  bool          `json:"stops,omitempty"`
+}
+
+// challenged is the answer.
+type challenged struct {
+	runs.Answer
+	// Server is the callee, and Voters is set if it has other voters. Seen is its mark of challenge.Server.
+	Server raft.ServerID `json:"server"`
+	Voters bool          `json:"voters"`
+	Seen   runs.Mark     `json:"seen,omitzero"`
 }
 
 // openRuns reads what this node knows of its own runs and of its peers'. Raft must not have started.
@@ -59,7 +68,8 @@ func (n *network) openRuns() error {
 			return member == s
 		},
 		Ask: func(ctx context.Context, nodeID, addr string, seen runs.Mark) (runs.Answer, error) {
-			return challengeAt(ctx, n.trans, nodeID, addr, challenge{Seen: seen})
+			answer, err := challengeAt(ctx, n.trans, nodeID, addr, challenge{Seen: seen})
+			return answer.Answer, err
 		},
 		Recheck: func() { n.trans.Recheck() }, Unseat: n.unseat, Found: n.foundCopy,
 	})
@@ -77,14 +87,14 @@ func (n *network) unseat(peerID, rival string) (end func()) {
 	return func() { n.cfg.Fatal(err) }
 }
 
-// challengeAt challenges the process at an address, which must prove that it is a certain node.
-func challengeAt(ctx context.Context, t *transport.Transport, nodeID, addr string, c challenge) (answer runs.Answer, err error) {
+// challengeAt challenges the process at an address. Unless nodeID is "", it must prove that it is that node.
+func challengeAt(ctx context.Context, t *transport.Transport, nodeID, addr string, c challenge) (answer challenged, err error) {
 	request, _ := json.Marshal(c) // strings and numbers always encode
 	reply, peer, err := callAt(ctx, t, addr, methodChallenge, request)
 	if err != nil {
 		return answer, err
 	}
-	if peer.NodeID != nodeID {
+	if nodeID != "" && peer.NodeID != nodeID {
 		return answer, fmt.Errorf("%w: %s", transport.ErrWrongIdentity, addr)
 	}
 	err = json.Unmarshal(reply, &answer)
@@ -110,10 +120,10 @@ func (n *network) answerChallenge(_ context.Context, _ transport.Peer, request [
 	if err := json.Unmarshal(request, &c); err != nil {
 		return nil, err
 	}
-	if c.NodeID == n.id {
-		n.foundTwin(c.Self, c.Self.Addr, c.Stops)
+	if c.Twin.ID != "" && (c.Stops || !n.hasVoters()) { // otherwise the voters decide when the twin joins
+		n.foundTwin(c.Twin.Addr, c.Stops)
 	}
-	return json.Marshal(n.runs.Answer(c.Seen))
+	return json.Marshal(challenged{n.runs.Answer(c.Seen), n.host.id, n.hasVoters(), n.runs.Mark(c.Server)})
 }
 
 // answerCard handles methodCard.

@@ -32,7 +32,11 @@ func (d *Dir) checkCopy() error {
 
 // MarkOlder notes that a peer has seen more of this node than the directory has. It returns the damage with which the node ends.
 func (d *Dir) MarkOlder(peer string) error {
-	return errors.Join(d.olderError(peer), d.Replace(olderFile, []byte(peer)))
+	err := errors.Join(d.olderError(peer), d.Replace(olderFile, []byte(peer)))
+	if p := d.readPeers(); p.alone() { // that is out of date too
+		return errors.Join(err, d.writePeers(lastPeers{NodeID: p.NodeID}))
+	}
+	return err
 }
 
 func (d *Dir) olderError(peer string) *damage.Error {

@@ -167,8 +167,8 @@ func (b *Book) Mark(server raft.ServerID) Mark {
 	return b.Seen[server]
 }
 
-// covers reports whether this node's disk has everything that a mark has seen of it.
-func (b *Book) covers(m Mark) bool {
+// Covers reports whether this node's disk has everything that a mark has seen of it.
+func (b *Book) Covers(m Mark) bool {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	// Even this run can go back, if a virtual machine's memory is reverted too.

@@ -68,7 +68,7 @@ func (b *Book) Meet(ctx context.Context, peer transport.Peer, dialed bool, swap 
 	run, known := theirs.Self, theirs.Self.ID == seen.ID
 	mine, end := seated, func() {}
 	defer func() { end() }()
-	if !b.covers(theirs.Seen) {
+	if !b.Covers(theirs.Seen) {
 		b.bar()
 		mine, end = older, func() { b.unseat(peer.NodeID, "")() }
 	}
@@ -140,7 +140,7 @@ func (b *Book) challenge(ctx context.Context, nodeID string, seen Mark, run stri
 // Answer answers a challenge.
 func (b *Book) Answer(seen Mark) Answer {
 	self := b.Self()
-	return Answer{Self: self, Covers: b.covers(seen) && !b.barred.Load(), Has: max(self.Index, b.cfg.LogEnd)}
+	return Answer{Self: self, Covers: b.Covers(seen) && !b.barred.Load(), Has: max(self.Index, b.cfg.LogEnd)}
 }
 
 // noteCopy reports a peer that has accepted that it is a copy.
@@ -161,7 +161,7 @@ func (b *Book) Hear(peer transport.Peer, theirs Card) {
 		theirs.Self.Addr = seen.Addr
 		_ = b.count(peer.ServerID, Mark{}, theirs.Self) // it fails if another run has just got the seat
 	}
-	if theirs.Seen.ID == b.id && !b.covers(theirs.Seen) {
+	if theirs.Seen.ID == b.id && !b.Covers(theirs.Seen) {
 		b.unseat(peer.NodeID, "")()
 	}
 }

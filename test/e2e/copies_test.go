@@ -116,6 +116,32 @@ func TestClonedSoleVoter(t *testing.T) {
 	c.statusSays("n1", 4, "a copy at "+clone.peerAddr()+" has stopped")
 }
 
+// TestSnapshotOfFounder starts a disk from the time when its node was the only voter: beside the original, and in its place.
+func TestSnapshotOfFounder(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, lab.Config{Nodes: 1})
+	c.stop("n1")
+	c.copyData("n1", "clone")
+	c.copyData("n1", "snapshot")
+	c.start("n1")
+	n2, n3 := c.join("n2"), c.join("n3")
+	c.promoted("n2", n2.memberID("n2"))
+	c.promoted("n3", n3.memberID("n3"))
+	before := c.verifyDisk("clone").Head
+	c.join("clone").ended("copied_node")
+	c.statusSays("n1", 4, "keeps its seat")
+	if after := c.verifyDisk("clone").Head; after != before {
+		t.Errorf("the clone's chain has grown from %v to %v", before, after)
+	}
+
+	c.kill("n1")
+	reverted := c.join("snapshot", "--seeds", n2.peerAddr())
+	c.await("the snapshot to join again", func(context.Context) (bool, error) {
+		return strings.Contains(string(contents(t, c.LogFile("snapshot"))), "caught up, and deleted the state"), nil
+	})
+	c.contains(reverted.log(), "older than its peers know it to be")
+}
+
 // TestClonedImage starts two hosts from an image whose node had already made its key. Neither stops.
 func TestClonedImage(t *testing.T) {
 	t.Parallel()

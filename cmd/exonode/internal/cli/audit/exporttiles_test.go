@@ -30,7 +30,7 @@ func TestTilesFailures(t *testing.T) {
 		{tilesFailed("d", tiledir.ErrBehind), cli.CodeOlderNote, true},
 		{tilesFailed("d", tiledir.ErrSource), cli.CodeNotVerified, true},
 		{tilesFailed("d", fmt.Errorf("%w: %w", tiledir.ErrBusy, file)), cli.CodeDataInUse, true},
-		{tilesFailed("d", file), cli.CodeFile, false},
+		{tilesFailed("d", file), cli.CodeFile, true},
 		{tilesFailed("d", &os.LinkError{Op: "rename", Err: syscall.EROFS}), cli.CodeFile, false},
 		{untrusted.Wrap(fmt.Errorf("x: %w", checkpoint.ErrQuorum), ""), cli.CodeNoQuorum, true},
 		{untrusted.Wrap(fmt.Errorf("x: %w", checkpoint.ErrSignature), ""), cli.CodeNotVerified, true},
