@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -169,7 +170,11 @@ func (j *journal) deliver(ctx context.Context, p *pipeline.Pipeline, items []out
 		if retriable(ack) {
 			return ack.Err
 		}
-		j.logger.Error("node event rejected; dropping it", "kind", proposals[i].Kind, "error", ack.Err)
+		level := slog.LevelError
+		if !strings.HasPrefix(proposals[i].ID, j.nodeID) && proposals[i].Kind != catalog.KindClusterRepair {
+			level = slog.LevelInfo // the node has joined again, and can't speak for its previous ID
+		}
+		j.logger.Log(ctx, level, "node event rejected; dropping it", "kind", proposals[i].Kind, "error", ack.Err)
 	}
 	return nil
 }

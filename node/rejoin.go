@@ -32,8 +32,8 @@ type rejoinRequest struct {
 	Joining bool `json:"joining,omitempty"`
 	// Trees are the trees that the node still knows its chain to contain.
 	Trees []signing.Head `json:"trees,omitempty"`
-	// Host is where the request came from. The member that passes it on sets it.
-	Host string `json:"host,omitempty"`
+	// Addr is the node's --peer-listen. If that names no host, the member that passes the request on adds the caller's.
+	Addr string `json:"address,omitempty"`
 }
 
 // rejoinAnswer is the leader's decision. The node may rejoin if Objection is "".
@@ -76,7 +76,7 @@ func (s *storage) askToRejoin(seen datadir.Rejoin) (members []string, tree signi
 		return nil, tree, err
 	}
 	defer spawn(context.Background(), func(ctx context.Context) { _ = search.Run(ctx, func(discovery.Event) {}) })() // it never fails
-	request, err := json.Marshal(rejoinRequest{NodeID: seen.NodeID, Incarnation: seen.Incarnation, Joining: seen.Joining, Trees: seen.Trees})
+	request, err := json.Marshal(rejoinRequest{NodeID: seen.NodeID, Incarnation: seen.Incarnation, Joining: seen.Joining, Trees: seen.Trees, Addr: s.cfg.Listen.Peer})
 	if err != nil {
 		return nil, tree, err
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -50,7 +50,11 @@ func serveReplacements(p *planner) {
 		if err := json.Unmarshal(b, &request); err != nil {
 			return nil, err
 		}
-		request.Host, _, _ = net.SplitHostPort(from.Addr)
+		if caller, err := netip.ParseAddrPort(from.Addr); err == nil {
+			if bind, err := netip.ParseAddrPort(request.Addr); err != nil || bind.Addr().IsUnspecified() {
+				request.Addr = onHost(caller.Addr(), request.Addr)
+			}
+		}
 		leader := p.members.Leader()
 		if leader == "" {
 			return json.Marshal(rejoinAnswer{Objection: "they have no leader"})
@@ -92,7 +96,7 @@ func (r *replacements) decide(ctx context.Context, q rejoinRequest) (rejoinAnswe
 		return object(true, "this node is not a member of the cluster that the other nodes form, so it may hold the only copy of its chain")
 	case at >= 0 && r.contact(old.ID) <= 0:
 		if seat := r.net.seatOf(ctx, old.ID); seat != "" { // the node that asks doesn't listen
-			r.net.foundCopy(runs.Copy{NodeID: q.NodeID, Seat: seat, Addr: q.Host})
+			r.net.foundCopy(runs.Copy{NodeID: q.NodeID, Seat: seat, Addr: q.Addr})
 			return rejoinAnswer{Objection: "another process has this node's identity", Final: true, Rival: seat}, nil
 		}
 		return object(false, "a node with this one's ID still responds to the leader")

@@ -85,7 +85,7 @@ func (t *Transport) dialOnce(ctx context.Context, class Class, to PeerRef, targe
 		_ = raw.Close()
 		return nil, err
 	}
-	if err = t.sendHello(ctx, c, s, target); err == nil {
+	if err = t.sendHello(c, s, target); err == nil {
 		err = asPeerError(t.register(c))
 	}
 	if errors.Is(err, ErrRetiredKey) && cert != t.cert.Load() {

@@ -95,7 +95,7 @@ func (t *Transport) handshakeTLS(ctx context.Context, raw net.Conn, inbound bool
 }
 
 // sendHello is the dialer's side of the exchange: it sends the hello, and checks the welcome.
-func (t *Transport) sendHello(ctx context.Context, c *conn, s *session, target raft.ServerID) error {
+func (t *Transport) sendHello(c *conn, s *session, target raft.ServerID) error {
 	h := hello{rules: t.rules(), server: t.ServerID(), target: target}
 	if s.class.provesSecret() {
 		h.target = "" // nodes use these classes before they know each other's server IDs
@@ -130,7 +130,7 @@ func (t *Transport) sendHello(ctx context.Context, c *conn, s *session, target r
 		return err
 	}
 	t.noteRules(w.rules)
-	return t.meet(ctx, c, h.rules, w.rules)
+	return t.meet(c, h.rules, w.rules)
 }
 
 // answerHello is the acceptor's side of the exchange: it reads the hello, registers the connection,
@@ -165,7 +165,7 @@ func (t *Transport) answerHello(c *conn, s *session) error {
 	if err := t.sendWelcome(c, w); err != nil {
 		return err
 	}
-	return t.meet(t.ctx, c, w.rules, h.rules)
+	return t.meet(c, w.rules, h.rules)
 }
 
 func (t *Transport) sendWelcome(c *conn, w welcome) error {

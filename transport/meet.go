@@ -1,7 +1,5 @@
 package transport
 
-import "context"
-
 // Runs tells apart the processes that use one node's identity, which TLS can't. Its methods must be safe for
 // concurrent use.
 type Runs interface {
@@ -9,7 +7,7 @@ type Runs interface {
 	From() uint64
 	// Meet holds a meeting, at both ends at once. swap sends a message, and returns the one that the other end has
 	// passed to its swap. Meet returns the ID of the peer's process. An error closes the connection.
-	Meet(ctx context.Context, peer Peer, dialed bool, swap func([]byte) ([]byte, error)) (run string, err error)
+	Meet(peer Peer, dialed bool, swap func([]byte) ([]byte, error)) (run string, err error)
 	// Check returns an error if a process may no longer use its connections. run is "" if there was no meeting.
 	// Check has the contract of Members.
 	Check(peer Peer, run string) error
@@ -20,11 +18,11 @@ const meetLimit = 4096
 
 // meet ends the handshake. own and theirs are the rules in the hello and the welcome, so both ends agree on
 // whether there is a meeting.
-func (t *Transport) meet(ctx context.Context, c *conn, own, theirs Rules) (err error) {
+func (t *Transport) meet(c *conn, own, theirs Rules) (err error) {
 	if runs := t.cfg.Runs; runs != nil && !c.peer.Class.provesSecret() {
 		run := ""
 		if max(own.InForce, theirs.InForce) >= runs.From() {
-			if run, err = runs.Meet(ctx, c.peer, !c.inbound, c.swap); err != nil {
+			if run, err = runs.Meet(c.peer, !c.inbound, c.swap); err != nil {
 				return err
 			}
 		}

@@ -87,12 +87,14 @@ type Book struct {
 	mu sync.RWMutex // guards the fields below
 	file
 	announced uint64 // the highest index that this run has announced
+	// challenges has the recent ones, by the IDs of the counted run and of the new one.
+	challenges map[[2]string]*challenge
 }
 
 // Open reads the file, if there is one.
 func Open(cfg Config) (*Book, error) {
 	b := &Book{cfg: cfg, id: rand.Text(), changed: make(chan struct{}, 1), writing: make(chan struct{}, 1)}
-	b.Seen = make(map[raft.ServerID]Mark)
+	b.Seen, b.challenges = make(map[raft.ServerID]Mark), make(map[[2]string]*challenge)
 	data, err := cfg.FS.ReadFile(cfg.Path)
 	if err == nil {
 		err = json.Unmarshal(data, &b.file)

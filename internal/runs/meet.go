@@ -3,6 +3,7 @@ package runs
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"net"
 	"time"
 
@@ -41,6 +42,14 @@ type Answer struct {
 	Has    uint64 `json:"has"`
 }
 
+// challenge has its result once done is closed.
+type challenge struct {
+	began time.Time
+	done  chan struct{}
+	rival Answer
+	addr  string
+}
+
 // Copy is a process that has stopped, because its node's seat was taken.
 type Copy struct {
 	NodeID string
@@ -56,7 +65,7 @@ const (
 )
 
 // Meet implements transport.Runs.
-func (b *Book) Meet(ctx context.Context, peer transport.Peer, dialed bool, swap func([]byte) ([]byte, error)) (string, error) {
+func (b *Book) Meet( peer transport.Peer, dialed bool, swap func([]byte) ([]byte, error)) (string, error) {
 	if err := b.Begin(); err != nil {
 		return "", err
 	}
@@ -76,7 +85,7 @@ func (b *Book) Meet(ctx context.Context, peer transport.Peer, dialed bool, swap 
 		var rival Answer
 		rivalAddr := ""
 		if !known {
-			rival, rivalAddr = b.challenge(ctx, peer.NodeID, seen, run.ID)
+			rival, rivalAddr = b.challengeOnce(peer.NodeID, seen, run.ID)
 		}
 		if told, err := exchange(swap, rivalAddr); err != nil {
 			return "", err
@@ -121,9 +130,29 @@ func exchange[T any](swap func([]byte) ([]byte, error), mine T) (theirs T, err e
 	return theirs, err
 }
 
+// challengeOnce lets all meetings with a new run share one challenge. Otherwise, one might count the run while
+// another tells it to stop, and neither process would keep the seat.
+func (b *Book) challengeOnce(nodeID string, seen Mark, run string) (rival Answer, addr string) {
+	key := [2]string{seen.ID, run}
+	b.mu.Lock()
+	maps.DeleteFunc(b.challenges, func(_ [2]string, c *challenge) bool { return time.Since(c.began) > 2*challengeFor })
+	c, begun := b.challenges[key]
+	if !begun {
+		c = &challenge{began: time.Now(), done: make(chan struct{})}
+		b.challenges[key] = c
+	}
+	b.mu.Unlock()
+	if !begun {
+		c.rival, c.addr = b.challenge(nodeID, seen, run)
+		close(c.done)
+	}
+	<-c.done
+	return c.rival, c.addr
+}
+
 // challenge looks for another process than the new run at a mark's address. addr is "" if there is none.
-func (b *Book) challenge(ctx context.Context, nodeID string, seen Mark, run string) (rival Answer, addr string) {
-	ctx, cancel := context.WithTimeout(ctx, challengeFor)
+func (b *Book) challenge(nodeID string, seen Mark, run string) (rival Answer, addr string) {
+	ctx, cancel := context.WithTimeout(context.Background(), challengeFor)
 	defer cancel()
 	for seen.Addr != "" {
 		rival, err := b.cfg.Ask(ctx, nodeID, seen.Addr, seen)

@@ -121,7 +121,7 @@ func meet(dialer, acceptor *process) bool {
 	for i, p := range ends {
 		wg.Go(func() {
 			defer close(pipes[i])
-			_, errs[i] = p.Meet(context.Background(), ends[1-i].peer(), i == 0, func(out []byte) ([]byte, error) {
+			_, errs[i] = p.Meet(ends[1-i].peer(), i == 0, func(out []byte) ([]byte, error) {
 				pipes[i] <- out
 				if in, ok := <-pipes[1-i]; ok {
 					return in, nil
@@ -265,6 +265,24 @@ func TestBothCounted(t *testing.T) {
 		clone := w.start(w.copyOf(original.disk), "clone:1")
 		clone.commit(1)
 		if meet(clone, peer) || peer.counts(original) || meet(original, peer) || clone.fate != copied || original.fate != older {
+			t.Errorf("the clone is %q, and the original %q", clone.fate, original.fate)
+		}
+	})
+}
+
+// TestPausedOriginal resumes an original between the ends of two meetings with its clone. One of them keeps the seat.
+func TestPausedOriginal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{t: t, at: make(map[string]*process)}
+		original, peer := w.start(w.newDisk("a"), "a:1"), w.start(w.newDisk("b"), "b:1")
+		meet(original, peer)
+		original.stop()
+		clone := w.start(w.copyOf(original.disk), "clone:1")
+		second := make(chan bool)
+		time.AfterFunc(challengeFor/2, func() { second <- meet(clone, peer) })
+		first := meet(clone, peer)
+		original.resume()
+		if !<-second || !first || meet(original, peer) || clone.fate != "" || original.fate != copied {
 			t.Errorf("the clone is %q, and the original %q", clone.fate, original.fate)
 		}
 	})

@@ -211,7 +211,7 @@ func TestMissedRaise(t *testing.T) {
 		m.expectRefusal("n3", 3, "newer_data", "too old")
 	}
 	m.setups["n3"] = setup{next: true}
-	m.start("n3")
+	m.rejoins("n3", "raft") // its peers have seen a later state
 	m.expectRules(nextRules, "")
 	l.check()
 	m.checkIdentical()
