@@ -108,7 +108,8 @@ type Gossip struct {
 	keys *memberlist.Keyring
 	// current is replaced by Move.
 	current atomic.Pointer[listening]
-	routes  sync.Map // see Route
+	routes  sync.Map   // see Route
+	bound   netip.Addr // that of cfg.Bind, for use without life
 
 	// mu guards the fields below. Memberlist's callbacks take it while they hold memberlist's
 	// own lock, so never call memberlist while holding mu.
@@ -147,6 +148,7 @@ func NewGossip(cfg GossipConfig) (*Gossip, error) {
 	}
 	g := &Gossip{
 		cfg:     cfg,
+		bound:   cfg.Bind.Addr(),
 		keys:    keys,
 		meta:    meta,
 		members: make(map[string]GossipMember),

@@ -1,7 +1,9 @@
 package membership
 
 import (
+	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"testing"
 	"time"
@@ -33,7 +35,16 @@ func TestMove(t *testing.T) {
 	<-ofA
 	<-ofB
 	port := b.Addr().Port()
-	a.Route("b", netip.AddrPortFrom(netip.MustParseAddr("127.0.0.2"), port).String(), b.Addr().String()) // b listens only there
+	if got := a.Route(t.Context(), "b", b.Addr().String(), fmt.Sprint("127.0.0.2:", port)); got != b.Addr().String() {
+		t.Errorf("a sends gossip to %s, where b doesn't listen", got)
+	}
+	if l, err := net.Listen("tcp", "[::1]:0"); err == nil {
+		defer l.Close()
+		if got := a.Route(t.Context(), "b", b.Addr().String(), l.Addr().String()); got != b.Addr().String() {
+			t.Errorf("a sends gossip from an IPv4 socket to %s", got)
+		}
+	}
+	a.Route(t.Context(), "b", netip.AddrPortFrom(netip.MustParseAddr("127.0.0.2"), port).String(), b.Addr().String()) // b listens only there
 	if err := b.Move(netip.MustParseAddr("127.0.0.2"), Meta{ServerID: "b.1", PeerAddr: "127.0.0.2:1"}); err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,9 @@
 package membership
 
 import (
+	"context"
 	"net"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -13,8 +15,34 @@ type route struct{ announced, reached string }
 
 // Route sends a node's gossip to the address reached, for as long as gossip knows the node at the address announced.
 // If the node announces another one, it must fall silent at the previous one: only then does memberlist accept the change.
-func (g *Gossip) Route(nodeID, announced, reached string) {
-	g.routes.Store(nodeID, route{announced, reached})
+//
+// Route returns the address to use. That is the announced one if the node's gossip doesn't listen at the other.
+func (g *Gossip) Route(ctx context.Context, nodeID, announced, reached string) string {
+	r := route{announced, reached}
+	known, _ := g.routes.Load(nodeID)
+	g.mu.Lock()
+	works := known == r && g.members[nodeID].State == GossipAlive
+	g.mu.Unlock()
+	if !works && reached != announced && g.cfg.Transport == nil && !g.reaches(ctx, reached) {
+		g.routes.CompareAndDelete(nodeID, r)
+		return announced
+	}
+	g.routes.Store(nodeID, r)
+	return reached
+}
+
+// reaches reports whether an address accepts a connection, and this node's socket can send packets there.
+func (g *Gossip) reaches(ctx context.Context, addr string) bool {
+	to, err := netip.ParseAddrPort(addr)
+	if err != nil || !g.bound.IsUnspecified() && g.bound.Is4() != to.Addr().Is4() {
+		return false
+	}
+	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	return memberlist.AddLabelHeaderToStream(conn, g.cfg.Genesis.String()) == nil // or the other node would log a stranger
 }
 
 // routedTransport follows the routes, which it holds by node ID.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -34,6 +35,7 @@ type ownAddress struct {
 	confirmed      time.Time
 
 	caller atomic.Pointer[netip.Addr] // the last node that said hello, or nil
+	gossip netip.Addr                 // from boundGossip; never changes
 	moving sync.Mutex                 // serialises announce
 }
 
@@ -67,11 +69,11 @@ func (n *network) advertisedHost(ctx context.Context, resolve bool) (host string
 		host = peer.IP.String()
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
-		return host, ip, nil
+		return host, cmp.Or(n.own.gossip, ip), nil
 	}
 	local, ip, err := n.own.choose(func(before netip.Addr) (netip.Addr, error) { return membership.HostAddr(before, n.elsewhere()) })
 	if host == "" {
-		return ip.String(), local, err
+		return ip.String(), cmp.Or(n.own.gossip, local), err
 	}
 	if resolve {
 		ctx, cancel := context.WithTimeout(ctx, askFor)
@@ -87,7 +89,7 @@ func (n *network) advertisedHost(ctx context.Context, resolve bool) (host string
 		n.own.report(best, time.Now())
 		return n.advertisedHost(ctx, false)
 	}
-	return host, ip, err
+	return host, cmp.Or(n.own.gossip, ip), err
 }
 
 // elsewhere returns addresses where other nodes may be, configured ones first. Without any, it returns the

@@ -32,3 +32,17 @@ func TestOwnAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestBoundGossip(t *testing.T) {
+	for _, c := range []struct {
+		bind, advertise string
+		announced       bool
+	}{
+		{"0.0.0.0", "", false}, {"192.0.2.1", "", true}, {"192.0.2.1", "n1.example", true},
+		{"192.0.2.1", "127.0.0.1", true}, {"192.0.2.1", "198.51.100.1", false},
+	} {
+		if got := boundGossip(netip.MustParseAddr(c.bind), c.advertise); got.IsValid() != c.announced {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}

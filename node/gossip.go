@@ -41,6 +41,7 @@ func (n *network) openGossip() (self membership.Member, err error) {
 	if n.cfg.Timing == Loopback() {
 		config.Profile = membership.Loopback
 	}
+	n.own.gossip = boundGossip(bind.Addr(), n.cfg.Listen.Advertise)
 	host, ip, err := n.advertisedHost(context.Background(), true)
 	if err != nil {
 		return self, err
@@ -59,6 +60,18 @@ func (n *network) openGossip() (self membership.Member, err error) {
 		NodeID: n.id, ServerID: string(n.host.id),
 		PeerAddr: config.Meta.PeerAddr, GossipAddr: n.gossip.Addr().String(),
 	}, nil
+}
+
+// boundGossip returns the one address on which gossip listens, or else the zero value. It also returns that if
+// --advertise is another machine's IP address, since a NAT there passes gossip on.
+func boundGossip(bind netip.Addr, advertise string) netip.Addr {
+	own, _ := net.InterfaceAddrs() // without them, --advertise prevails
+	ip := net.ParseIP(advertise)
+	local := slices.ContainsFunc(own, func(a net.Addr) bool { p, ok := a.(*net.IPNet); return ok && p.IP.Equal(ip) })
+	if !bind.IsGlobalUnicast() || ip != nil && !local {
+		return netip.Addr{}
+	}
+	return bind
 }
 
 // resolveBind parses host:port. The host may be empty or a name.

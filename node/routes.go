@@ -70,9 +70,7 @@ func (n *network) route(ctx context.Context, addr string) (membership.Hello, net
 	if err != nil || onHost(remote.Addr(), h.Self.PeerAddr) != remote.String() {
 		return h, netip.Addr{}
 	}
-	announced := h.Self.GossipAddr
-	h.Self.GossipAddr = onHost(remote.Addr(), announced)
-	n.gossip.Route(h.Self.NodeID, announced, h.Self.GossipAddr)
+	h.Self.GossipAddr = n.gossip.Route(ctx, h.Self.NodeID, h.Self.GossipAddr, onHost(remote.Addr(), h.Self.GossipAddr))
 	return h, remote.Addr()
 }
 

@@ -29,6 +29,7 @@ func TestAddresses(t *testing.T) {
 		"two interfaces, addresses": {flags: byAddress},
 		"two interfaces, names":     {flags: byName},
 		"two interfaces, mixed":     {flags: "--mdns", old: true},
+		"gossip on its own address": {flags: byAddress + " --gossip-listen 10.78.0.#:7481"},
 		"nat":                       {nat: true, flags: byAddress},
 		"nat, advertised address":   {nat: true, flags: byAddress + " --advertise 10.77.0.#"},
 		"nat, advertised name":      {nat: true, flags: byName + " --advertise n#.example"},
@@ -53,6 +54,9 @@ func TestAddresses(t *testing.T) {
 					must(t, err)
 				} else {
 					secondInterface(ctx, t, h)
+					if strings.Contains(tc.flags, "10.78.0.#") {
+						must(t, h.IP(ctx, fmt.Sprintf("addr add 10.78.0.%d/24 dev eth0", i)))
+					}
 				}
 				must(t, h.UseDNS(server.Addr()))
 				hosts = append(hosts, h)
