@@ -48,8 +48,8 @@ func (n *Node) RecordAsRun(ctx context.Context, boot, cause string, payload any)
 }
 
 // AddBehind sets Behind as AskMembers does.
-func (n *Node) AddBehind(ctx context.Context, members []nodeapi.Member) {
-	n.store.addBehind(ctx, members)
+func (n *Node) AddBehind(ctx context.Context, members []nodeapi.Member, now time.Time) {
+	n.store.addBehind(ctx, members, now)
 }
 
 // AwaitOutbox waits until the node's start is in the chain.

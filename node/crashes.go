@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"sort"
 	"strings"
 	"time"
@@ -14,16 +15,20 @@ import (
 	"github.com/exonode/exonode/ledger"
 )
 
+const failedStarts = 3
+
 // crashes counts, by node ID, the runs that began in the last hour, ended without a shutdown, and were followed by
 // another run. The chain has both ends of each run, so every node can count, even while the one that crashes is down.
 //
-// A run begins with boot.network. A start that fails earlier, as with a port that is taken, records no shutdown either.
+// A run begins with boot.network. A start that ends earlier may have crashed, or met a port that was taken. Such starts
+// count only in a series of at least failedStarts.
 func (s *storage) crashes(ctx context.Context) (map[string]uint64, error) {
 	size, since := s.head().Size, s.clock.Now().Add(-time.Hour).UnixNano()
 	from := sort.Search(int(size), func(seq int) bool { return s.localTime(ctx, uint64(seq)) >= since })
 	type run struct {
 		boot    string
 		stopped bool
+		starts  int // since this run began
 	}
 	last, counts := make(map[string]run), make(map[string]uint64)
 	filter := chain.Filter{Workspace: catalog.SystemWorkspace, Kind: "boot.*"}
@@ -37,17 +42,41 @@ func (s *storage) crashes(ctx context.Context) (map[string]uint64, error) {
 		}
 		nodeID, rest, _ := strings.Cut(h.ID, "/") // see journal.id
 		boot, _, _ := strings.Cut(rest, "/")
-		switch previous, ran := last[nodeID]; {
-		case h.Kind == catalog.KindBootShutdown:
-			last[nodeID] = run{boot, true}
-		case h.Kind == catalog.KindBootNetwork && boot != previous.boot: // a run repeats it when its address changes
-			if ran && !previous.stopped {
+		switch previous := last[nodeID]; {
+		case h.Kind == catalog.KindBootInit:
+			if previous.starts == failedStarts {
+				counts[nodeID] += failedStarts
+			} else if previous.starts > failedStarts {
 				counts[nodeID]++
 			}
-			last[nodeID] = run{boot, false}
+			last[nodeID] = run{previous.boot, previous.stopped, previous.starts + 1}
+		case h.Kind == catalog.KindBootShutdown:
+			last[nodeID] = run{boot, true, 0}
+		case h.Kind == catalog.KindBootNetwork && boot != previous.boot: // a run repeats it when its address changes
+			if previous.boot != "" && !previous.stopped {
+				counts[nodeID]++
+			}
+			last[nodeID] = run{boot, false, 0}
 		}
 	}
 	return counts, nil
+}
+
+// warnOfEarlyEnds logs the last starts that ended before they could deliver their events. No other node knows of them.
+func (j *journal) warnOfEarlyEnds() {
+	var starts int
+	for item := range j.outbox.Items(0) { // drain reports errors
+		var n note
+		if _ = json.Unmarshal(item.Data, &n); n.Kind == catalog.KindBootInit {
+			starts++
+		} else if n.Kind == catalog.KindBootShutdown {
+			starts = 0
+		}
+	}
+	if starts > 0 {
+		j.logger.Warn("the previous start failed, crashed or was killed before it reached a leader", "starts_in_a_row", starts,
+			"hint", "if the log names no cause, check the memory limit, and whether a supervisor kills the node")
+	}
 }
 
 // localTime returns the time of an entry, or 0 if the disk doesn't have it intact. The status never waits for the archive.

@@ -34,6 +34,12 @@ func TestCrashesAreCounted(t *testing.T) {
 		{"a new address during the shutdown", "b", began, 1},
 		{"a run after a shutdown", "c", began, 1},
 		{"another crash", "d", began, 2},
+		{"a start after a third", "e", catalog.BootInit{NodeID: id}, 2},
+		{"a start after one that failed", "f", catalog.BootInit{NodeID: id}, 2},
+		{"a start after two", "g", catalog.BootInit{NodeID: id}, 2},
+		{"a start after three", "h", catalog.BootInit{NodeID: id}, 5},
+		{"a start after four", "i", catalog.BootInit{NodeID: id}, 6},
+		{"a run at last", "i", began, 7},
 	} {
 		if err := n.RecordAsRun(ctx, step.boot, fmt.Sprint(i), step.payload); err != nil {
 			t.Fatal(err)
@@ -61,20 +67,37 @@ func TestBehindIsTheAgeOfTheFirstMissingEntry(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	before := time.Now()
-	n := leader(t, ctx, startCluster(t, gates.Development, 1, nil))
+	n := leader(t, ctx, startCluster(t, gates.Development, 1, func(c *node.Config) { c.Checkpoints.Off = true }))
 	n.AwaitOutbox(ctx)
-	members := []nodeapi.Member{
-		{State: "Leader", Applied: 1000}, {State: "Follower", Applied: 750}, {}, // the last one didn't respond
-		{State: "Follower", Applied: 749, Entries: 1 << 30}, {State: "Follower", Applied: 749, Entries: 1},
-	}
-	n.AddBehind(ctx, members)
-	for i, m := range members {
-		if trails := i >= 3; trails != (m.Behind > 0) || m.Behind > time.Since(before) {
-			t.Errorf("member %d is %v behind", i, m.Behind)
+	const many = 1 << 30 // more than this node has
+	for _, c := range []struct {
+		what             string
+		applied, entries uint64 // of a follower, whose leader has applied 1000 commands
+		leaders          uint64 // the leader's entries
+		clock, chain     time.Duration
+		behind           bool
+	}{
+		{"a burst", 1, 1, many, 0, 0, false},
+		{"many commands", 749, many, many, time.Minute, 0, true},
+		{"many entries in few commands", 999, many - 251, many, time.Minute, 0, true},
+		{"a new entry, and a clock that is ahead", 999, 1, 2, time.Minute, 0, false},
+		{"one old entry", 999, 1, 2, 0, time.Minute, true},
+		{"a new entry that this node lacks too", 999, many - 1, many, time.Minute, time.Minute, false},
+		{"no lag", 1000, 2, 2, time.Minute, time.Minute, false},
+	} {
+		members := []nodeapi.Member{
+			{State: "Follower", Applied: c.applied, Entries: c.entries}, {State: "Leader", Applied: 1000, Entries: c.leaders},
+			{}, // it didn't respond
 		}
-	}
-	if members[4].Behind <= members[3].Behind {
-		t.Errorf("an older entry is not further behind: %+v", members[3:])
+		status, err := n.Status(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.AdvanceChainClock(c.chain)
+		n.AddBehind(ctx, members, status.Started.Add(c.clock))
+		n.AdvanceChainClock(-c.chain)
+		if c.behind != (members[0].Behind > 0) || members[1].Behind+members[2].Behind > 0 {
+			t.Errorf("%s: %+v", c.what, members)
+		}
 	}
 }

@@ -118,6 +118,9 @@ func (n *Node) initialise(known []*damage.Error) (err error) {
 		return err
 	}
 	n.journal = &journal{nodeID: n.id, boot: acts.CallID(), outbox: n.store.dir.Outbox, dir: n.store.dir.Path(datadir.OutboxDir), clock: n.faults.Now, logger: n.log}
+	if len(known) == 0 { // or else the previous start was this process's own attempt
+		n.journal.warnOfEarlyEnds()
+	}
 	return n.journal.record("init", "", catalog.BootInit{NodeID: n.id, Version: n.cfg.Version, Build: n.cfg.Build, GoVersion: runtime.Version()})
 }
 

@@ -132,23 +132,33 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 	for i := range status.Members {
 		status.Members[i].Crashes = crashes[status.Members[i].NodeID]
 	}
-	o.store.addBehind(ctx, status.Members)
+	o.store.addBehind(ctx, status.Members, o.faults.Now())
 	o.net.addMismatches(status)
 }
 
-// addBehind sets Behind for the members that trail another one.
-func (s *storage) addBehind(ctx context.Context, members []nodeapi.Member) {
-	var newest uint64
+// burst is how long a member may lack an entry, and still count as current.
+const burst = 5 * time.Second
+
+// addBehind sets Behind for the members that have lacked another one's entry for longer than a burst.
+func (s *storage) addBehind(ctx context.Context, members []nodeapi.Member, now time.Time) {
+	var applied, entries uint64
 	for _, m := range members {
-		newest = max(newest, m.Applied)
+		applied, entries = max(applied, m.Applied), max(entries, m.Entries)
 	}
+	size := s.head().Size
 	for i, m := range members {
-		if m.State == "" || !nodeapi.Trails(m, newest) {
+		// The chain's time doesn't depend on this node's clock, but is late if this node trails too.
+		until, far := s.clock.Now(), nodeapi.Trails(m, applied) || m.Entries+nodeapi.MaxTrailing < entries
+		if far {
+			until = now
+		}
+		if m.State == "" || !far && m.Entries >= min(size, entries) {
 			continue
 		}
 		// If this node lacks the entry too, its own newest entry is the best estimate.
-		since := s.localTime(ctx, min(m.Entries, s.head().Size-1))
-		members[i].Behind = s.faults.Now().Sub(time.Unix(0, since))
+		if age := until.Sub(time.Unix(0, s.localTime(ctx, min(m.Entries, size-1)))); age > burst {
+			members[i].Behind = age
+		}
 	}
 }
 

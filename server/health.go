@@ -121,7 +121,7 @@ func mayStop(status Status) *api.Error {
 			votes = true
 		} else if m.State != "" && m.State != "Shutdown" {
 			running++
-			if m.State != "Candidate" && !nodeapi.Trails(m, status.AppliedIndex) {
+			if m.State != "Candidate" && m.Behind == 0 && !nodeapi.Trails(m, status.AppliedIndex) {
 				current++
 			}
 		}

@@ -3,7 +3,6 @@ package health
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 )
@@ -44,11 +43,8 @@ func (n *node) title() string { return cmp.Or(n.GetName(), n.GetNodeId()) }
 
 func (n *node) votes() bool { return n.GetSuffrage() == exonodev1.Suffrage_SUFFRAGE_VOTER }
 
-// burst is how long a member may trail before that counts. A shorter lag comes and goes with the load.
-const burst = 5 * time.Second
-
-// staysBehind reports whether the node trails by the rule of `exonode ready --to-stop`, and by more than a burst.
-func (n *node) staysBehind() bool { return n.GetBehind().AsDuration() > burst }
+// staysBehind reports whether the node has trailed for longer than a burst of load explains.
+func (n *node) staysBehind() bool { return n.GetBehind().AsDuration() > 0 }
 
 // find returns the node with an ID. If view lacks it, the node has nothing but the ID.
 func (c *cluster) find(id string) *node {

@@ -38,7 +38,6 @@ func TestHosts(t *testing.T) {
 		// want is a part of the problems and remedies, or "" if there must be none.
 		want string
 	}{
-		"a burst":                {[]Answer{leader(behind(2 * time.Second))}, 1, ""},
 		"a voter stays behind":   {[]Answer{leader(behind(time.Minute))}, 0, "notice: nC is far behind"},
 		"a non-voter does":       {[]Answer{said("A", "A", "ABcD", "ABcD", behind(time.Minute))}, 1, "nc is far behind"},
 		"one crash":              {[]Answer{leader(crashed(1))}, 1, ""},
@@ -48,8 +47,10 @@ func TestHosts(t *testing.T) {
 		"little memory":          {[]Answer{leader(memory(128 << 20))}, 1, "notice: on nC, the memory limit of 128 MiB is too low"},
 		"a ledger in memory":     {[]Answer{leader(memory(0)), said("C", "A", "ABC", "ABC", inMemory)}, 1, "notice: on nC, the data directory is in memory"},
 		"a firewall":             {[]Answer{leader(direct), refused("10.0.0.3")}, 1, "Only this client"},
-		"an API on loopback":     {[]Answer{leader(direct), refused("127.0.0.1")}, 1, "Only this client"},
-		"published ports":        {[]Answer{leader(published), refused("172.17.0.3")}, 1, "`--advertise 10.0.0.3`"},
+		"an API on loopback":     {[]Answer{leader(direct), refused("127.0.0.1")}, 1, "publish this port too"},
+		"alone":                  {[]Answer{said("A", "A", "A", "A")}, 0, "first start it with `--advertise`"},
+		"down":                   {[]Answer{said("A", "A", "AB", "ABC")}, 0, "If it keeps restarting"},
+		"published ports":        {[]Answer{leader(published), refused("172.17.0.3")}, 1, "`--advertise 10.0.0.3`, and publish each port"},
 		"a shared address":       {[]Answer{leader(published), refused("172.17.0.2")}, 1, "`--advertise 10.0.0.2`"},
 		"published, and cut off": {[]Answer{said("A", "A", "AB", "ABC", published), said("C", "", "C", "ABC", published)}, 0, "`--advertise 10.0.0.3`"},
 		"published, and apart":   {[]Answer{said("A", "", "A", "ABC", published), said("B", "", "B", "ABC", published)}, 0, "`--advertise 10.0.0.1`"},

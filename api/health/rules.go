@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -71,7 +72,7 @@ func missing(c *cluster) (out []Problem) {
 		if !n.member() || n.running || c.incompatible(n.GetNodeId()) {
 			continue
 		}
-		p := Problem{Warning, n.title(), fmt.Sprintf("%s does not answer", n.title()), "Start it, or restore its connection. "}
+		p := Problem{Warning, n.title(), fmt.Sprintf("%s does not answer", n.title()), "Start it, or restore its connection. If it keeps restarting, check its log and its memory limit. "}
 		if addr := n.GetPeerAddr(); addr != "" {
 			p.Text += " at " + addr
 		}
@@ -230,6 +231,9 @@ func unreachable(c *cluster) (out []Problem) {
 			p.Text = fmt.Sprintf("%s is running, but returns no status at %s: %s", p.Node, a.Address, a.Err)
 			p.Remedy = cmp.Or(strings.TrimSpace(c.advertiseRemedy(c.nodes[i])),
 				"Only this client can't reach it. If you need this address, check TLS, the token and firewalls.")
+			if net.ParseIP(hostOf(a.Address)).IsLoopback() {
+				p.Remedy = "It announces a loopback address, which works only on its own host. If it runs in a container, publish this port too."
+			}
 		}
 		out = append(out, p)
 	}
@@ -282,7 +286,8 @@ func small(c *cluster) []Problem {
 	}
 	return []Problem{{
 		severity, "", few,
-		fmt.Sprintf("To survive the failure of a node, add %s. On each new machine, copy the cluster file and run `exonode cluster join --seeds %s`, which prints the command that starts the node.",
+		fmt.Sprintf("To survive the failure of a node, add %s. On each new machine, copy the cluster file and run `exonode cluster join --seeds %s`, which prints the command that starts the node. "+
+			"If this node runs in a container or behind NAT, first start it with `--advertise`.",
 			plural.Of(3-c.voters, "node"), cmp.Or(c.leader.GetPeerAddr(), "HOST:7480")),
 	}}
 }

@@ -9,7 +9,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} does not answer scrapes.'
-          description: Start the node, or restore its connection.
+          description: Start the node, or restore its connection. If it keeps restarting, check its log and its memory limit.
 
       - alert: ExonodeNoLeader
         expr: max by (job) (exonode_has_leader{job="exonode"}) == 0

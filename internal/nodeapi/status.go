@@ -125,11 +125,11 @@ type Member struct {
 	Crashes uint64        `json:"-"`
 }
 
-// maxTrailing is the number of Raft commands by which a member may be behind, and still count as current.
-const maxTrailing = 250
+// MaxTrailing is the number of Raft commands by which a member may be behind, and still count as current.
+const MaxTrailing = 250
 
 // Trails reports whether a member that has responded is far behind a node that has applied a Raft index.
-func Trails(m Member, applied uint64) bool { return m.Applied+maxTrailing < applied }
+func Trails(m Member, applied uint64) bool { return m.Applied+MaxTrailing < applied }
 
 // CheckpointStatus is the state of checkpoints.
 type CheckpointStatus struct {

@@ -5112,7 +5112,7 @@ type Member struct {
 	HoldsRules bool `protobuf:"varint,17,opt,name=holds_rules,json=holdsRules,proto3" json:"holds_rules,omitempty"`
 	// The state of its files and disk; set if state is, unless its build doesn't report it.
 	Storage *StorageStatus `protobuf:"bytes,18,opt,name=storage,proto3" json:"storage,omitempty"`
-	// The age of the oldest entry that it lacks; set only with ask_members, and only if it trails by many Raft commands.
+	// The age of the oldest entry that it lacks; set only with ask_members, and only if that is over 5 seconds.
 	Behind *durationpb.Duration `protobuf:"bytes,19,opt,name=behind,proto3" json:"behind,omitempty"`
 	// How many of its runs began in the last hour, ended without a shutdown, and were followed by another; set only with ask_members.
 	Crashes       uint64 `protobuf:"varint,20,opt,name=crashes,proto3" json:"crashes,omitempty"`

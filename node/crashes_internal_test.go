@@ -1,0 +1,35 @@
+package node
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/outbox"
+)
+
+func TestWarnOfEarlyEnds(t *testing.T) {
+	queue, err := outbox.Open(t.TempDir(), outbox.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer queue.Close()
+	var log strings.Builder
+	j := &journal{outbox: queue, clock: time.Now, logger: slog.New(slog.NewTextHandler(&log, nil))}
+	for i, step := range []struct {
+		payload any
+		want    string
+	}{{catalog.BootInit{}, "1"}, {catalog.BootNetwork{}, "1"}, {catalog.BootInit{}, "2"}, {catalog.BootShutdown{}, ""}} {
+		if err := j.record("x", "", step.payload); err != nil {
+			t.Fatal(err)
+		}
+		log.Reset()
+		j.warnOfEarlyEnds()
+		_, rest, _ := strings.Cut(log.String(), "starts_in_a_row=")
+		if got, _, _ := strings.Cut(rest, " "); got != step.want {
+			t.Errorf("step %d: the log has %q", i, &log)
+		}
+	}
+}
