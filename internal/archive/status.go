@@ -34,7 +34,7 @@ func (a *Archiver) report(status *Status) {
 	before := problems(a.Status().Problems)
 	for _, p := range status.Problems {
 		if !before.has(p.Kind) {
-			a.Log.Warn("the archive has a problem; will retry", "archive", a.Bucket.String(), "kind", p.Kind, "error", p.Err.Error())
+			a.Log.Warn("the archive has a problem; will retry", "archive", a.Bucket.String(), "kind", p.Kind, "error", p.Err)
 		}
 	}
 	var obstacle error
