@@ -36,7 +36,7 @@ x-command: &command
 
 x-node: &node
   <<: *container
-  tmpfs: ["/tmp:size=16m"] # counts as the node's memory
+  tmpfs: ["/tmp:size=64m"] # counts as the node's memory
   command: [serve, --data-dir=/var/lib/exonode, --seeds=peers, --bootstrap-expect=3, "--api-listen=0.0.0.0:7482", --api-insecure]
   environment:
     EXONODE_HOLD_RULES: ${EXONODE_HOLD_RULES:-false} # true keeps an upgrade reversible

@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"slices"
 	"syscall"
+	"time"
 	_ "time/tzdata" // the image has no zone files, and neither has Windows
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
@@ -17,6 +18,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/events"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/govern"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/nodes"
+	"github.com/exonode/exonode/internal/hostinfo"
 )
 
 // init runs on the process's first thread, before any input is read, as RelaxTimers requires.
@@ -29,6 +31,7 @@ func init() {
 }
 
 func main() {
+	time.AfterFunc(20*time.Millisecond, func() { hostinfo.KeepWithin(hostinfo.MemoryLimit()) }) // a short command ends first
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	code := run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
 	stop()

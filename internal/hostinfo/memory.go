@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +29,16 @@ func MemoryProblem(limit uint64) string {
 
 // MemoryLimit returns the lowest memory limit of this process's cgroup and its parents in bytes, or 0 if there is none.
 func MemoryLimit() uint64 { return memoryLimit(os.DirFS("/")) }
+
+// KeepWithin has the Go runtime keep within a cgroup's limit, unless GOMEMLIMIT is set. It returns the runtime's share, or 0.
+func KeepWithin(limit uint64) uint64 {
+	if limit == 0 || os.Getenv("GOMEMLIMIT") != "" {
+		return 0
+	}
+	share := limit / 4 * 3 // the cgroup also counts the program's code, the kernel's buffers, and pages that wait to be written
+	debug.SetMemoryLimit(int64(share))
+	return share
+}
 
 func memoryLimit(root fs.FS) uint64 {
 	const none = 1 << 62 // version 1 shows no limit as a number just below 1<<63, and version 2 as "max"

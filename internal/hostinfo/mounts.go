@@ -1,7 +1,7 @@
 // Package hostinfo reads what a host or container gives a node: its memory limit, and the kind of file system
 // beneath its data directory. It also words the warnings, which the log, `exonode check` and the status share.
 //
-// It reads Linux's /proc and cgroup files, and changes nothing. Without those files, it finds no problem.
+// It reads Linux's /proc and cgroup files. Without those files, it finds no problem.
 package hostinfo
 
 import (

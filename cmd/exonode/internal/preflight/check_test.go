@@ -65,6 +65,9 @@ func TestFindings(t *testing.T) {
 }
 
 func TestLoopback(t *testing.T) {
+	if found := judgeLoopback(t.Context(), node.Listen{Peer: "127.0.0.1:7480", Gossip: "0.0.0.0:7481"}, nil, true); len(found) != 1 {
+		t.Errorf("with --mdns: %+v", found)
+	}
 	for _, c := range []struct {
 		listen     node.Listen
 		seed, want string
@@ -76,7 +79,7 @@ func TestLoopback(t *testing.T) {
 		{node.Listen{Peer: ":7480", Gossip: ":7481", Advertise: "localhost"}, "192.0.2.1:7480", "--advertise"},
 	} {
 		var flags []string
-		for _, f := range judgeLoopback(t.Context(), c.listen, []seedAnswer{{addr: "[::1]:7480"}, {addr: c.seed}}) {
+		for _, f := range judgeLoopback(t.Context(), c.listen, []seedAnswer{{addr: "[::1]:7480"}, {addr: c.seed}}, false) {
 			flags = append(flags, strings.Fields(f.Message)[0])
 		}
 		if got := strings.Join(flags, " "); got != c.want {

@@ -35,7 +35,7 @@ func Cluster(ctx context.Context, cfg node.Config, file string) (found []Finding
 		seeds = append(seeds, askAnnounced(ctx, cfg.Cluster, data.Identity, survey.Nodes)...)
 	}
 	found = append(found, judgeSeeds(seeds, cfg.Discovery, used)...)
-	found = append(found, judgeLoopback(ctx, cfg.Listen, seeds)...)
+	found = append(found, judgeLoopback(ctx, cfg.Listen, seeds, cfg.Discovery.MDNS)...)
 	found = append(found, judgeVersions(seeds, cfg.Version))
 	return append(found, judgeClock(seeds, time.Now(), cfg.Cluster.Genesis.Created, data.Applied))
 }
@@ -86,22 +86,24 @@ func judgeSeeds(seeds []seedAnswer, d node.Discovery, used bool) (found []Findin
 	return found
 }
 
-// judgeLoopback warns if only this host could reach the node, although its seeds are elsewhere.
-func judgeLoopback(ctx context.Context, listen node.Listen, seeds []seedAnswer) (found []Finding) {
-	i := slices.IndexFunc(seeds, func(s seedAnswer) bool { return !isLoopback(s.addr) })
-	if i < 0 {
+// judgeLoopback warns if only this host could reach the node, although it looks for nodes elsewhere.
+func judgeLoopback(ctx context.Context, listen node.Listen, seeds []seedAnswer, mdns bool) (found []Finding) {
+	but := "--mdns looks for nodes on other hosts"
+	if i := slices.IndexFunc(seeds, func(s seedAnswer) bool { return !isLoopback(s.addr) }); i >= 0 {
+		but = "the seed " + seeds[i].addr + " is elsewhere"
+	} else if !mdns {
 		return nil
 	}
 	for _, l := range []struct{ flag, addr string }{{"--peer-listen", listen.Peer}, {"--gossip-listen", listen.Gossip}} {
 		// A host's own name may stand for a loopback address, as in Debian's /etc/hosts.
 		if _, addrs, _ := resolveSeed(ctx, l.addr); isLoopback(l.addr) || len(addrs) > 0 && isLoopback(addrs[0]) {
 			found = append(found, Warning("listen", "set "+l.flag+" to an address that the other hosts reach, or leave its default",
-				"%s %s listens only on loopback, but the seed %s is elsewhere", l.flag, l.addr, seeds[i].addr))
+				"%s %s listens only on loopback, but %s", l.flag, l.addr, but))
 		}
 	}
 	if isLoopback(listen.Advertise) {
 		found = append(found, Warning("listen", "set --advertise to an address that the other hosts reach",
-			"--advertise %s is a loopback address, but the seed %s is elsewhere", listen.Advertise, seeds[i].addr))
+			"--advertise %s is a loopback address, but %s", listen.Advertise, but))
 	}
 	return found
 }

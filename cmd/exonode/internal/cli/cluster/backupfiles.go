@@ -161,7 +161,7 @@ func (in *backupInput) stream(ctx context.Context, a *cli.App, name string) (fun
 			return r, nil
 		}, nil
 	}
-	f, err := outfile.Scratch(outfile.DiskDir(in.spare...))
+	f, err := a.PipeCopy(in.spare...)
 	if err != nil {
 		return nil, err
 	}

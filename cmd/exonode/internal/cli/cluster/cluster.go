@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 
@@ -108,6 +109,9 @@ func join(ctx context.Context, a *cli.App, file, data string, seeds []string) er
 		Command string      `json:"command"`
 	}{cluster.Genesis.ClusterName, cluster.Genesis.ChainID.String(), checks, command}
 	failed := noneProven(checks, hint)
+	if failed == nil && slices.ContainsFunc(checks, func(c seedCheck) bool { return !c.Proven }) {
+		defer a.Note("some seeds can't be used from this machine, but a node must reach every member that runs: %s", hint)
+	}
 	return cmp.Or(a.Show(result, func(p *cli.Page) {
 		rows := [][]string{{"SEED", "IN THIS CLUSTER"}}
 		for _, c := range checks {

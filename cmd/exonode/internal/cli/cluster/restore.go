@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/preflight"
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/outfile"
 	"github.com/exonode/exonode/node"
@@ -60,7 +61,7 @@ again: it continues where it stopped. Nodes refuse a half-restored directory.`,
 			if err := checkRestoreFlags(&cfg, dirs); err != nil {
 				return err
 			}
-			in := &backupInput{spare: []string{dirs[0], filepath.Dir(filepath.Clean(dirs[0]))}}
+			in := &backupInput{spare: []string{preflight.Existing(dirs[0]), preflight.Existing(filepath.Dir(filepath.Clean(dirs[0])))}}
 			defer in.close()
 			s, verified, err := verifyBackup(cmd.Context(), a, in, args, policy)
 			if err != nil {

@@ -2,6 +2,8 @@ package nodes
 
 import (
 	"log/slog"
+	"os"
+	"path/filepath"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -24,5 +26,19 @@ func TestFitHost(t *testing.T) {
 		if got := debug.SetMemoryLimit(before); got != c.want || strings.Contains(log.String(), "too low") != c.warns {
 			t.Errorf("%+v: the runtime's limit is %d, and the log has %q", c, got, &log)
 		}
+	}
+}
+
+func TestEphemeralLedger(t *testing.T) {
+	dir := t.TempDir()
+	if ephemeral("/dev/shm") == "" || ephemeral(dir) == ephemeral("/dev/shm") {
+		t.Skip("the test needs one directory in memory, and one elsewhere")
+	}
+	before := ephemeral(dir)
+	if err := os.Symlink("/dev/shm", filepath.Join(dir, "ledger")); err != nil {
+		t.Fatal(err)
+	}
+	if got := ephemeral(dir); got == before {
+		t.Errorf("a ledger in memory makes no difference: %q", got)
 	}
 }

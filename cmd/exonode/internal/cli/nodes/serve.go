@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"syscall"
@@ -244,12 +243,15 @@ func logStart(cfg node.Config) {
 		"peer_listen", cfg.Listen.Peer, "gossip_listen", cfg.Listen.Gossip, "api_listen", cfg.API.Listen)
 }
 
+// ephemeral is hostinfo.Ephemeral for a data directory. Its large folders may be mounts of their own.
+func ephemeral(dir string) string {
+	at := func(folder string) string { return hostinfo.Ephemeral(preflight.Existing(filepath.Join(dir, folder))) }
+	return cmp.Or(at("ledger"), at("raft"), at("."))
+}
+
 // fitHost has the Go runtime keep within the memory limit, and warns about a host that doesn't suit a node.
 func fitHost(cfg node.Config) {
-	if cfg.MemoryLimit > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		// The cgroup also counts the program's code, the kernel's buffers, and pages that wait to be written.
-		goLimit := cfg.MemoryLimit / 4 * 3
-		debug.SetMemoryLimit(int64(goLimit))
+	if goLimit := hostinfo.KeepWithin(cfg.MemoryLimit); goLimit > 0 {
 		cfg.Logger.Info("keeping within the memory limit", "cgroup_bytes", cfg.MemoryLimit, "go_bytes", goLimit)
 	}
 	if problem := hostinfo.MemoryProblem(cfg.MemoryLimit); problem != "" {
@@ -340,7 +342,7 @@ func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error
 	}
 	cfg.MemoryLimit = hostinfo.MemoryLimit()
 	if !f.exitWithStdin { // the nodes of local clusters and the lab are meant to be temporary
-		cfg.Ephemeral = hostinfo.Ephemeral(preflight.Existing(f.data))
+		cfg.Ephemeral = ephemeral(f.data)
 	}
 	if err := f.witnessing(a, &cfg.Checkpoints); err != nil {
 		return cfg, err

@@ -12,14 +12,13 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/outfile"
 	"github.com/exonode/exonode/internal/plural"
 )
 
 // check reads the rest of the input, and reports the lines that no cluster would accept. It doesn't know
 // policy, registered kinds or the chain. Afterwards, in yields the bytes that were checked, and no others.
 func (r *linesRun) check(ctx context.Context, in *eventInput) error {
-	again, err := in.snapshot()
+	again, err := in.snapshot(r.a)
 	if err != nil {
 		return err
 	}
@@ -114,10 +113,10 @@ func (seen firstUses) check(h *handed) error {
 
 // snapshot fixes the input's end, and returns a function that rewinds it. It copies a pipe to a temporary
 // file.
-func (in *eventInput) snapshot() (rewind func(), err error) {
+func (in *eventInput) snapshot(a *cli.App) (rewind func(), err error) {
 	file := in.file
 	if file == nil {
-		scratch, err := outfile.Scratch("")
+		scratch, err := a.PipeCopy()
 		if err != nil {
 			return nil, fmt.Errorf("copy the input for --check: %w", err)
 		}
