@@ -28,11 +28,11 @@ const (
 // Error.Sequence is the first entry after that loss.
 const EntryLost Reason = "entry_lost"
 
-// NodeStale is a reason of NoLeader, NotReady, BehindSession and NotFinal: the node has been unable to get the cluster's
-// newest entries for some seconds, so it has ended a wait. Continue at another node.
+// NodeStale is a reason of NoLeader, NotReady, BehindSession, NotFinal and UnknownOutcome: the node has been unable to
+// get the cluster's newest entries for some seconds, so it has ended a wait. Continue at another node.
 const NodeStale Reason = "node_stale"
 
-// StaleHeader is "true" in the response to a watch or to GET /checkpoint if the node is in that state.
+// StaleHeader is "true" in the response to a watch, or with a checkpoint, a tile or the trust policy, if the node is in that state.
 const StaleHeader = "Exonode-Stale"
 
 // NotUTF8 is a reason of Malformed: convert the text to UTF-8.

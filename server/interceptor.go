@@ -2,18 +2,28 @@ package server
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"connectrpc.com/connect"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
+	"github.com/exonode/exonode/server/otlp"
 )
 
 // interceptor wraps every RPC. It sets the deadline, counts requests, recovers from panics, and converts all
 // errors to Connect's.
 type interceptor struct {
 	*Server
-	refused *refusals
+	refused  *refusals
+	presence *presence
+}
+
+// notActs lists the unary writes that don't use viaLeader. Events have their own limit, and the others need no leader.
+var notActs = []string{
+	exonodev1connect.LedgerServiceAppendProcedure, exonodev1connect.LedgerServiceAppendBatchProcedure, otlp.Procedure,
+	exonodev1connect.ClusterServiceScrubProcedure, exonodev1connect.ArchiveServiceRefillArchiveProcedure,
 }
 
 // WrapUnary implements connect.Interceptor.
@@ -26,7 +36,10 @@ func (i *interceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		}
 		ctx, cancel := context.WithTimeout(ctx, answerWithin(ctx, i.cfg.RequestTimeout))
 		defer cancel()
-		return next(ctx, req)
+		if spec := req.Spec(); spec.IdempotencyLevel == connect.IdempotencyNoSideEffects || slices.Contains(notActs, spec.Procedure) {
+			return next(ctx, req)
+		}
+		return viaLeader(ctx, i.presence, func(ctx context.Context) (connect.AnyResponse, error) { return next(ctx, req) })
 	}
 }
 

@@ -129,7 +129,9 @@ func (s *service) postPermit(w http.ResponseWriter, r *http.Request) error {
 	defer stop()
 	for {
 		ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
-		permit, err := calls.Ask(ctx, callerOf(ctx), call)
+		permit, err := viaLeader(ctx, s.node.presence, func(ctx context.Context) (api.CallPermit, error) {
+			return calls.Ask(ctx, callerOf(ctx), call)
+		})
 		cancel()
 		if err == nil {
 			writeJSON(w, http.StatusOK, permit)
@@ -195,7 +197,7 @@ func (s *service) postOutcome(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 	defer cancel()
-	ack, err := calls.Tell(ctx, callerOf(ctx), permit, report)
+	ack, err := viaLeader(ctx, s.node.presence, func(ctx context.Context) (Ack, error) { return calls.Tell(ctx, callerOf(ctx), permit, report) })
 	if err == nil {
 		writeJSON(w, http.StatusOK, api.CallReported{Sequence: ack.Sequence, Duplicate: ack.Duplicate})
 	}

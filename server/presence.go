@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -81,11 +83,16 @@ func (p *presence) probe() {
 // staleKey is the context key of the error with which mark has marked a response.
 type staleKey struct{}
 
+// markedPaths are the paths whose responses say if the node is stale, besides those of tiles.
+var markedPaths = []string{
+	"/v1/watch", "/checkpoint", exonodev1connect.LedgerServiceWatchProcedure,
+	exonodev1connect.LedgerServiceGetCheckpointProcedure, exonodev1connect.LedgerServiceGetTrustPolicyProcedure,
+}
+
 // mark tells callers that follow the chain if the node is stale: watches, monitors and the console.
 func (p *presence) mark(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		path := r.URL.Path
-		if path == "/v1/watch" || path == exonodev1connect.LedgerServiceWatchProcedure || path == "/checkpoint" || r.Header.Get("X-Exonode-Console") != "" {
+		if slices.Contains(markedPaths, r.URL.Path) || strings.HasPrefix(r.URL.Path, "/tile/") || r.Header.Get("X-Exonode-Console") != "" {
 			if stale := p.check(); stale != nil {
 				w.Header().Set(api.StaleHeader, "true")
 				r = r.WithContext(context.WithValue(r.Context(), staleKey{}, stale))
@@ -126,6 +133,41 @@ func whilePresent[T any](ctx context.Context, p *presence, code api.Code, wait f
 		return v, &stale
 	}
 	return v, err
+}
+
+// viaLeader performs a write that needs the leader. A stale node refuses it at once, so that the caller can safely use
+// another node. If the node turns stale meanwhile, the write ends, and its outcome is unknown unless write knows better.
+func viaLeader[T any](ctx context.Context, p *presence, write func(context.Context) (T, error)) (v T, err error) {
+	if stale := p.check(); stale != nil {
+		stale.Code, stale.Hint = api.NoLeader, "use another node, or run `exonode status`"
+		return v, stale
+	}
+	ctx, stop := p.while(ctx)
+	defer stop()
+	v, err = write(ctx)
+	if err == nil || api.ReasonOf(context.Cause(ctx)) != api.NodeStale {
+		return v, err
+	}
+	e := *api.AsError(err)
+	if e.Code == api.Canceled {
+		e.Code, e.Hint = api.UnknownOutcome, "check at another node before you retry"
+		e.Message = "the node lost touch with its cluster; the operation may or may not have taken effect"
+	}
+	if e.Code.Retryable() {
+		e.Reason = api.NodeStale
+	}
+	return v, &e
+}
+
+// unlessStale returns a route that a stale node refuses at once. Unlike viaLeader, it doesn't interrupt the route, and
+// doesn't send the caller to another node.
+func (s *service) unlessStale(failure string, route webRoute) webRoute {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		if stale := s.node.presence.check(); stale != nil {
+			return &api.Error{Code: api.Precondition, Message: failure + ": " + stale.Message, Hint: "retry once this node has a leader"}
+		}
+		return route(w, r)
+	}
 }
 
 // Await implements Reader.

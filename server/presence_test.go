@@ -13,6 +13,8 @@ import (
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/exonode/exonode/api"
@@ -49,12 +51,27 @@ func (n *waiting) FinalCheckpoint(ctx context.Context, _ uint64, _ bool) (server
 	return server.Checkpoint{}, ctx.Err()
 }
 
-func (n *waiting) Ask(context.Context, server.Caller, nodeapi.Call) (api.CallPermit, error) {
+func (n *waiting) Transfer(ctx context.Context, _ server.Caller, _ string) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func (n *waiting) Remove(ctx context.Context, _ server.Caller, _ string) error {
+	<-ctx.Done()
+	return &api.Error{Code: api.NoLeader}
+}
+
+func (n *waiting) Ask(ctx context.Context, _ server.Caller, c nodeapi.Call) (api.CallPermit, error) {
+	if c.Kind == "needs.leader" {
+		<-ctx.Done()
+		return api.CallPermit{}, ctx.Err()
+	}
 	return api.CallPermit{}, &api.Error{Code: api.Escalated, Sequence: 100, HasSequence: true}
 }
 
-func (n *waiting) Tell(context.Context, server.Caller, uint64, api.CallReport) (server.Ack, error) {
-	return server.Ack{}, nil
+func (n *waiting) Tell(ctx context.Context, _ server.Caller, _ uint64, _ api.CallReport) (server.Ack, error) {
+	<-ctx.Done()
+	return server.Ack{}, ctx.Err()
 }
 
 func onWaitingNode(t *testing.T, f func(t *testing.T, r *rig, n *waiting)) {
@@ -85,7 +102,8 @@ func TestStaleNodeKeepsNoCallerWaiting(t *testing.T) {
 		"GET /v1/watch?from=0", "GET /v1/head?consistency=session&at_least=100", "GET /v1/entries/0/receipt?consistency=stale", "POST /v1/permits",
 	}
 	routes := slices.Concat(guarded, public, mustWait)
-	mustWait = append(mustWait, "GET /v1/watch", "/exonode.v1.LedgerService/Watch", "/exonode.v1.LedgerService/GetCheckpoint")
+	mustWait = append(mustWait, "GET /v1/watch", "/exonode.v1.LedgerService/Watch", "/exonode.v1.LedgerService/GetCheckpoint",
+		"/exonode.v1.ClusterService/Transfer")
 	methods := methodsOf(t)
 	onWaitingNode(t, func(t *testing.T, r *rig, _ *waiting) {
 		var calls sync.WaitGroup
@@ -135,6 +153,55 @@ func TestStaleNodeKeepsNoCallerWaiting(t *testing.T) {
 	})
 }
 
+// TestStaleNodeRefusesActs checks that an act under way ends with what is known of its outcome. Later, every method that
+// writes is refused at once, unless it is listed here.
+func TestStaleNodeRefusesActs(t *testing.T) {
+	others := []string{"Append", "AppendBatch", "AppendStream", "Watch", "Scrub", "RefillArchive"}
+	acts := map[string]string{
+		"/v1/permits": `{"source":"s","kind":"needs.leader"}`, "/v1/permits/0/outcome": `{"outcome":"failed"}`,
+		"/exonode.v1.ClusterService/Transfer": "{}", "/exonode.v1.ClusterService/Remove": `{"nodeId":"n"}`,
+	}
+	onWaitingNode(t, func(t *testing.T, r *rig, _ *waiting) {
+		post := func(path, body string, want api.Code, within time.Duration) {
+			began := time.Now()
+			_, text := r.do(t, "POST", path, map[string]string{"Content-Type": "application/json"}, strings.NewReader(body))
+			if took := time.Since(began); took > within || !strings.Contains(text, `"`+string(want)+`"`) || !strings.Contains(text, "node_stale") {
+				t.Errorf("%s after %v, want %s: %s", path, took, want, text)
+			}
+		}
+		var calls sync.WaitGroup
+		for path, body := range acts {
+			want := api.UnknownOutcome
+			if strings.HasSuffix(path, "Remove") {
+				want = api.NoLeader
+			}
+			calls.Go(func() { post(path, body, want, 8*time.Second) })
+		}
+		calls.Wait()
+		protoregistry.GlobalFiles.RangeFilesByPackage("exonode.v1", func(f protoreflect.FileDescriptor) bool {
+			for i := range f.Services().Len() {
+				s := f.Services().Get(i)
+				for j := range s.Methods().Len() {
+					m := s.Methods().Get(j)
+					reads := m.Options().(*descriptorpb.MethodOptions).GetIdempotencyLevel() == descriptorpb.MethodOptions_NO_SIDE_EFFECTS
+					if !reads && !slices.Contains(others, string(m.Name())) {
+						acts["/"+string(s.FullName())+"/"+string(m.Name())] = "{}"
+					}
+				}
+			}
+			return true
+		})
+		for path, body := range acts {
+			post(path, body, api.NoLeader, 0)
+		}
+		for _, path := range []string{"/v1/secret", "/v1/node-key"} {
+			if _, text := r.do(t, "POST", path, nil, strings.NewReader("{}")); !strings.Contains(text, "not rotated") {
+				t.Errorf("%s: %s", path, text)
+			}
+		}
+	})
+}
+
 // TestStaleNodeServesWhatItHas covers exports by released clients, which are watches, and monitors.
 func TestStaleNodeServesWhatItHas(t *testing.T) {
 	onWaitingNode(t, func(t *testing.T, r *rig, n *waiting) {
@@ -147,6 +214,9 @@ func TestStaleNodeServesWhatItHas(t *testing.T) {
 		}
 		if res, text := r.do(t, "GET", "/checkpoint", nil, nil); text != "note" || res.Header.Get(api.StaleHeader) == "" {
 			t.Errorf("checkpoint: %v %s", res.Header, text)
+		}
+		if res, _ := r.do(t, "GET", "/tile/0/000", nil, nil); res.StatusCode != http.StatusNotFound || res.Header.Get(api.StaleHeader) == "" {
+			t.Errorf("a missing tile: %s %v", res.Status, res.Header)
 		}
 		close(n.back)
 		time.Sleep(time.Minute)

@@ -25,7 +25,8 @@ import (
 func (s *Server) routes() http.Handler {
 	refused := new(refusals)
 	received := newBodies()
-	interceptors := []connect.Interceptor{&interceptor{s, refused}}
+	present := &presence{node: s.cfg.Node, running: &s.readers, stopping: s.stopping}
+	interceptors := []connect.Interceptor{&interceptor{s, refused, present}}
 	if s.cfg.Tracer != nil {
 		interceptors = append(interceptors, tracedRPCs(s.cfg.Tracer))
 	}
@@ -44,8 +45,7 @@ func (s *Server) routes() http.Handler {
 	}
 	options := upTo(s.cfg.MaxRequest)
 	rpc := &service{Server: s, node: &guarded{Node: s.cfg.Node, access: s.cfg.Access, tracer: s.cfg.Tracer}, watchers: newWatchers(s.cfg.Node, &s.readers)}
-	rpc.bodies = received
-	rpc.node.presence = &presence{node: s.cfg.Node, running: &s.readers, stopping: s.stopping}
+	rpc.bodies, rpc.node.presence = received, present
 	rpc.checking, rpc.trying, rpc.counting, rpc.batches = make(turn, 1), make(turn, 1), make(turn, 1), make(turn, 2)
 
 	private := &muxer{ServeMux: http.NewServeMux()}
@@ -89,7 +89,7 @@ func (s *Server) routes() http.Handler {
 	}))
 	public.Handle("/", origins.Handler(knownMethods(s.authorize(private.ServeMux))))
 	s.guarded, s.public = private.patterns, public.patterns
-	return s.recovered(s.fence(received.limited(rpc.node.presence.mark(public))))
+	return s.recovered(s.fence(received.limited(present.mark(public))))
 }
 
 // service implements the API's services and plain routes over a node. Its methods return *api.Error and
@@ -157,8 +157,8 @@ func (s *service) webRoutes() map[string]webRoute {
 
 		"GET /v1/hooks":      asJSON(s.getHooks),
 		"POST /v1/debug":     maintain(s, postDebug),
-		"POST /v1/secret":    maintain(s, postSecret),
-		"POST /v1/node-key":  maintain(s, postNodeKey),
+		"POST /v1/secret":    s.unlessStale("the secret was not rotated", maintain(s, postSecret)),
+		"POST /v1/node-key":  s.unlessStale("the node's keys were not rotated", maintain(s, postNodeKey)),
 		"POST /v1/log-level": maintain(s, postLogLevel),
 		"POST /v1/backup":    asJSON(s.metrics.postBackup),
 

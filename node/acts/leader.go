@@ -91,8 +91,22 @@ func (a *Acts) ask(ctx context.Context, leader, method string, q asked, answer a
 	if errors.Is(err, transport.ErrTooLarge) { // a retry would not help
 		return &api.Error{Code: api.TooLarge, Message: err.Error(), Hint: "send several smaller requests"}
 	}
-	if err != nil {
-		return &api.Error{Code: api.NoLeader, Message: err.Error(), Hint: "retry", RetryAfterMillis: 200}
+	if err == nil {
+		return json.Unmarshal(reply, answer)
 	}
-	return json.Unmarshal(reply, answer)
+	e := &api.Error{Code: api.NoLeader, Message: err.Error(), Hint: "retry", RetryAfterMillis: 200}
+	if errors.Is(err, transport.ErrInterrupted) || ctx.Err() != nil && !errors.Is(err, transport.ErrUnreachable) {
+		return unanswered{e}
+	}
+	return e
+}
+
+// unanswered is api.NoLeader for a request that the leader may have received.
+type unanswered struct{ error }
+
+func (u unanswered) Unwrap() error { return u.error }
+
+var errUnanswered = &api.Error{
+	Code: api.UnknownOutcome, Message: "the leader didn't answer; the operation may or may not have taken effect",
+	Hint: "check at another node before you retry",
 }

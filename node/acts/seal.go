@@ -159,9 +159,12 @@ func sequenceOf(ack nodeapi.Ack) uint64 { return ack.Sequence }
 // leader changed before the outcome was known. It returns once this node has applied the entry that the answer or
 // error names.
 func throughLeader[Q, A any](ctx context.Context, a *Acts, do Operation[Q, A], caller nodeapi.Caller, q Q, sequence func(A) uint64) (A, error) {
-	var unknown error // of an attempt that may have committed
+	var unknown, lost error // of attempts that may have committed
 	for {
 		answer, err := do(ctx, caller, q)
+		if errors.As(err, new(unanswered)) {
+			lost = errUnanswered
+		}
 		e := api.AsError(err)
 		switch {
 		case e == nil:
@@ -175,7 +178,7 @@ func throughLeader[Q, A any](ctx context.Context, a *Acts, do Operation[Q, A], c
 			return answer, cmp.Or(unknown, err)
 		}
 		if !wait.For(ctx, 50*time.Millisecond) {
-			return answer, cmp.Or(unknown, err)
+			return answer, cmp.Or(unknown, lost, err)
 		}
 	}
 }
@@ -258,6 +261,9 @@ func (a *Acts) refuse(caller nodeapi.Caller, payload any, subject string, err er
 // current returns a view that covers every entry acknowledged so far.
 func (a *Acts) current(ctx context.Context) (*fsm.View, error) {
 	_, err := a.chain.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable})
+	if cause := context.Cause(ctx); err != nil && api.ReasonOf(cause) == api.NodeStale {
+		err = cause // a cancellation would leave open whether the act was committed
+	}
 	return a.chain.View(), err
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
 )
@@ -15,6 +16,21 @@ import (
 type currentChain struct{ Chain }
 
 func (currentChain) AwaitSize(context.Context, uint64) error { return nil }
+
+func (currentChain) View() *fsm.View { return new(fsm.View) }
+
+func (currentChain) Await(ctx context.Context, _ nodeapi.Consistency) (uint64, error) {
+	return 0, ctx.Err()
+}
+
+// TestActThatNeverBegan checks that its caller may use another node, if this one turned stale.
+func TestActThatNeverBegan(t *testing.T) {
+	ctx, cancel := context.WithCancelCause(t.Context())
+	cancel(&api.Error{Code: api.NoLeader, Reason: api.NodeStale})
+	if _, err := (&Acts{chain: currentChain{}}).Withdraw(ctx, nodeapi.Caller{}, 1, ""); api.CodeOf(err) != api.NoLeader {
+		t.Errorf("got %v", err)
+	}
+}
 
 // TestActsOutlastLeaders checks what a caller hears after several attempts. The last answer repeats.
 func TestActsOutlastLeaders(t *testing.T) {
@@ -35,6 +51,8 @@ func TestActsOutlastLeaders(t *testing.T) {
 		"a refusal":                      {[]error{noLeader, refused, nil}, refused},
 		"a refusal may be of the repeat": {[]error{deposed, refused}, deposed},
 		"no leader follows":              {[]error{deposed, noLeader}, deposed},
+		"the leader falls silent":        {[]error{unanswered{noLeader}, noLeader}, errUnanswered},
+		"the next leader refuses":        {[]error{unanswered{noLeader}, refused}, refused},
 		"a node fails":                   {[]error{failed, nil}, failed},
 	} {
 		synctest.Test(t, func(t *testing.T) {
