@@ -37,13 +37,14 @@ type appendStream interface {
 	CloseResponse() error
 }
 
-// errNoUpgrade means that the address answered, but not with the framed protocol. Use the RPC.
+// errNoUpgrade means that the address answered, but not with the framed protocol.
 var errNoUpgrade = errors.New("the upgrade was declined")
 
 // openStream opens a stream that ends with ctx. It prefers the framed protocol, which costs less. Older nodes
-// and most proxies decline it, and a caller's Transport can't carry it. They get the streaming RPC if that passes,
-// and batches otherwise.
+// and most proxies decline it. They get batches, since a proxy may hold a stream back. A caller's Transport can't carry
+// it, and gets the streaming RPC if that passes.
 func (c *Client) openStream(ctx context.Context, ep *endpoint) (appendStream, error) {
+	declined := false
 	if silent := ep.silent.Load(); c.ownHTTP != nil && (silent == nil || time.Since(*silent) > avoidUpgrade) {
 		conn, err := c.upgrade(ctx, ep)
 		if err == nil {
@@ -52,13 +53,13 @@ func (c *Client) openStream(ctx context.Context, ep *endpoint) (appendStream, er
 			c.screen.reached.Store(true)
 			return framedStream{conn}, nil
 		}
-		if !errors.Is(err, errNoUpgrade) {
+		if declined = errors.Is(err, errNoUpgrade); !declined {
 			return nil, err
 		}
 	}
-	if streams, err := c.carriesStreams(ctx, ep); err != nil {
+	if streams, err := c.carriesStreams(ctx, ep); err != nil { // it finds a wrong address before any event is sent
 		return nil, err
-	} else if !streams {
+	} else if !streams || declined {
 		return &batchStream{ctx: ctx, ep: ep, queue: make(chan []byte, 64), limit: maxMessageBytes}, nil
 	}
 	return rpcStream{ep.stream.CallBidiStream(ctx)}, nil

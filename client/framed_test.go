@@ -18,9 +18,10 @@ import (
 	"github.com/exonode/exonode/server/servertest"
 )
 
-// TestFramedOrRPC checks that the client uses the framed protocol if it can, and the RPC otherwise.
+// TestFramedOrRPC checks that the client uses the framed protocol if it can, and an RPC otherwise.
 func TestFramedOrRPC(t *testing.T) {
 	const upgrade, rpc = "/v1/append", "/exonode.v1.LedgerService/AppendStream"
+	const batch = "/exonode.v1.LedgerService/AppendBatch" // after an empty stream
 	h2c := &http.Transport{Protocols: new(http.Protocols)}
 	h2c.Protocols.SetUnencryptedHTTP2(true)
 	defer h2c.CloseIdleConnections()
@@ -34,10 +35,10 @@ func TestFramedOrRPC(t *testing.T) {
 		"a node":                     {want: []string{upgrade}},
 		"a node with TLS":            {tls: true, want: []string{upgrade}},
 		"the caller's transport":     {transport: h2c, want: []string{rpc}},
-		"a proxy for HTTP/2":         {onlyHTTP2: true, want: []string{rpc}},
-		"a TLS proxy for HTTP/2":     {tls: true, onlyHTTP2: true, want: []string{rpc}},
-		"an older node":              {intercept: func(w http.ResponseWriter, r *http.Request) bool { http.NotFound(w, r); return true }, want: []string{upgrade, rpc}},
-		"a proxy that drops Upgrade": {intercept: func(_ http.ResponseWriter, r *http.Request) bool { r.Header.Del("Upgrade"); return false }, want: []string{upgrade, rpc}},
+		"a proxy for HTTP/2":         {onlyHTTP2: true, want: []string{rpc, batch}},
+		"a TLS proxy for HTTP/2":     {tls: true, onlyHTTP2: true, want: []string{rpc, batch}},
+		"an older node":              {intercept: func(w http.ResponseWriter, r *http.Request) bool { http.NotFound(w, r); return true }, want: []string{upgrade, rpc, batch}},
+		"a proxy that drops Upgrade": {intercept: func(_ http.ResponseWriter, r *http.Request) bool { r.Header.Del("Upgrade"); return false }, want: []string{upgrade, rpc, batch}},
 		"a proxy that never answers": {intercept: func(_ http.ResponseWriter, r *http.Request) bool { <-r.Context().Done(); return true }, want: []string{upgrade, rpc}},
 	} {
 		t.Run(name, func(t *testing.T) {

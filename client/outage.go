@@ -49,14 +49,15 @@ func (o *outage) note(ep *endpoint, n int, err error) time.Duration {
 	if o.failed == nil {
 		o.failed, o.since = make(map[*endpoint]bool), time.Now()
 	}
+	again := o.failed[ep]
 	o.failed[ep] = true
 	if stale {
 		o.cause = fmt.Errorf("%s: %w", ep.address, err)
 	} else if api.ReasonOf(o.cause) != api.NodeStale {
 		o.cause = &UnreachableError{Tried: []Attempt{{ep.address, err}}}
 	}
-	// A stale node has already waited for an election.
-	if !o.told && len(o.failed) >= n && (stale || time.Since(o.since) >= outageAfter) {
+	// A stale node has already waited for an election. A single address gets a second chance, as it may be a load balancer's.
+	if !o.told && len(o.failed) >= n && (stale && (n > 1 || again) || time.Since(o.since) >= outageAfter) {
 		o.told = true
 		o.tell(o.cause)
 	}

@@ -132,6 +132,17 @@ func TestAwaitDecisionOnStaleNode(t *testing.T) {
 	})
 }
 
+// TestOneStaleAnswerIsNoOutage stands for a load balancer, whose next node is current.
+func TestOneStaleAnswerIsNoOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _, heal := cutOff(t, "a:1")
+		defer time.AfterFunc(5*time.Second+1, heal).Stop()
+		if _, err := c.At(client.Linearizable).OnOutage(func(err error) { t.Errorf("told %v", err) }).Head(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // fallingSilent answers that a call waits for approval, and then never again.
 type fallingSilent struct{ answered bool }
 
@@ -156,6 +167,19 @@ func TestAskWithoutAnswer(t *testing.T) {
 		defer cancel()
 		if _, err := c.Ask(ctx, api.Call{Kind: "a.b"}, 10*time.Second); err == nil || api.CodeOf(err) == api.Escalated {
 			t.Errorf("got %v", err)
+		}
+	})
+}
+
+// TestRefusalMovesTheClient checks that the client stays with the node that answered, even if that was a refusal.
+func TestRefusalMovesTheClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _, _ := cutOff(t, "a:1", "b:1")
+		if _, err := c.At(client.Linearizable).Get(t.Context(), 100); api.CodeOf(err) != api.NotFound {
+			t.Fatal(err)
+		}
+		if s, err := c.Status(t.Context()); err != nil || s.Address != "b:1" {
+			t.Errorf("%s answered: %v", s.Address, err)
 		}
 	})
 }

@@ -8,9 +8,12 @@ import (
 	"io"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"connectrpc.com/connect"
 
 	"github.com/exonode/exonode/api"
 )
@@ -90,16 +93,19 @@ func (s *screen) RoundTrip(r *http.Request) (*http.Response, error) {
 func relayed(res *http.Response) bool { return res.ProtoMajor < 2 || res.Header.Get("Server") != "" }
 
 // foreignAnswer returns an error unless a response is a node's. A node answers this client with no text, and its errors
-// are JSON with a code. A missing tile is the exception.
+// are JSON with a code of the API or of Connect. A missing tile is the exception.
 func foreignAnswer(r *http.Request, res *http.Response) error {
 	if res.StatusCode == http.StatusOK && !strings.HasPrefix(res.Header.Get("Content-Type"), "text/") ||
 		res.StatusCode == http.StatusNotFound && strings.HasPrefix(r.URL.Path, "/tile/") {
 		return nil
 	}
 	body, err := io.ReadAll(io.LimitReader(res.Body, 1<<20))
-	var said struct{ Code string }
+	var said struct{ Code api.Code }
+	known := func() bool {
+		return slices.Contains(api.Codes(), said.Code) || new(connect.Code).UnmarshalText([]byte(said.Code)) == nil
+	}
 	switch {
-	case json.Unmarshal(body, &said) == nil && said.Code != "":
+	case json.Unmarshal(body, &said) == nil && known():
 		_ = res.Body.Close() // it was only read
 		res.Body = io.NopCloser(bytes.NewReader(body))
 		return nil

@@ -87,7 +87,11 @@ func TestProxyAnswers(t *testing.T) {
 				w.Header().Set("Location", "/login?state=secret")
 			}
 			w.WriteHeader(status)
-			fmt.Fprint(w, "<html><title>Sign in</title>")
+			if status == http.StatusForbidden {
+				fmt.Fprint(w, `{"code":"Forbidden"}`)
+			} else {
+				fmt.Fprint(w, "<html><title>Sign in</title>")
+			}
 			return true
 		})
 		errs := map[string]error{"Transfer": c.Transfer(t.Context(), "")}

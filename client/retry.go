@@ -91,10 +91,10 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 		if ctx.Err() == nil {
 			r.outage.note(ep, n, err)
 		}
+		if r.only == nil && failures > 0 && (err == nil || wraps[*api.Error](err) && classifyCall(err) == determinate) {
+			c.current.Store(uint32(at % n)) // a refusal is an answer, too
+		}
 		if err == nil {
-			if r.only == nil && failures > 0 {
-				c.current.Store(uint32(at % n))
-			}
 			return out, nil
 		}
 		var zero T

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -247,4 +248,27 @@ func TestRunStops(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
+}
+
+// TestStaleNodeLacksFile checks that the log isn't blamed for that, and that a load balancer gets another chance.
+func TestStaleNodeLacksFile(t *testing.T) {
+	var calls atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if n := calls.Add(1); n < 6 || n == 7 {
+			if w.Header().Set("Exonode-Stale", "true"); r.URL.Path != "/checkpoint" {
+				http.NotFound(w, r)
+			}
+		}
+	}))
+	defer server.Close()
+	log := monitor.NewHTTP(server.URL, server.Client(), 0)
+	if _, err := log.Fetch(t.Context(), "tile/0/000", 1); err == nil || errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("only stale nodes: %v", err)
+	}
+	if _, err := log.Fetch(t.Context(), "tile/0/000", 1); err != nil {
+		t.Errorf("a current node follows: %v", err)
+	}
+	if _, err := log.Fetch(t.Context(), "checkpoint", 1); err != nil || log.Stale() {
+		t.Errorf("the checkpoint is a stale node's, or %v", err)
+	}
 }

@@ -65,6 +65,9 @@ func NewHTTP(url string, client *http.Client, wait time.Duration) *HTTP {
 func (h *HTTP) Fetch(ctx context.Context, path string, limit int64) ([]byte, error) {
 	for i := 0; ; i++ {
 		b, again, err := h.get(ctx, h.url+"/"+path, limit)
+		if err == nil && path == tlogtiles.CheckpointPath && h.Stale() && i+1 < attempts {
+			continue // a load balancer may have a current node
+		}
 		if err == nil || !again || i+1 == attempts || ctx.Err() != nil {
 			return b, err
 		}
@@ -84,10 +87,13 @@ func (h *HTTP) get(ctx context.Context, url string, limit int64) (b []byte, agai
 		return nil, true, err
 	}
 	defer resp.Body.Close()
+	stale := resp.Header.Get("Exonode-Stale") != ""
 	if url == h.url+"/"+tlogtiles.CheckpointPath {
-		h.stale.Store(resp.Header.Get("Exonode-Stale") != "")
+		h.stale.Store(stale)
 	}
 	switch {
+	case resp.StatusCode == http.StatusNotFound && stale: // behind a load balancer, another node may have the file
+		return nil, true, fmt.Errorf("GET %s: %s, from a node that is cut off from its cluster, or behind it", url, resp.Status)
 	case resp.StatusCode == http.StatusNotFound, resp.StatusCode == http.StatusGone:
 		return nil, false, fmt.Errorf("GET %s: %s: %w", url, resp.Status, fs.ErrNotExist)
 	case resp.StatusCode == http.StatusUnauthorized, resp.StatusCode == http.StatusForbidden:
