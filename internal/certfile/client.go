@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"net/http"
+	"net/url"
 	"sync"
 	"time"
 
@@ -96,6 +97,9 @@ func (c *Client) Waiting() time.Time {
 // Transports makes sure that requests use no connection that was made with another configuration. The
 // zero value is usable. Safe for concurrent use.
 type Transports struct {
+	// Proxy replaces the environment's proxy, unless it is nil.
+	Proxy func(*http.Request) (*url.URL, error)
+
 	mu   sync.Mutex // guards the fields below
 	cfg  *tls.Config
 	last *http.Transport
@@ -111,6 +115,9 @@ func (t *Transports) For(cfg *tls.Config) *http.Transport {
 		}
 		t.cfg, t.last = cfg, http.DefaultTransport.(*http.Transport).Clone()
 		t.last.TLSClientConfig = cfg.Clone()
+		if t.Proxy != nil {
+			t.last.Proxy = t.Proxy
+		}
 	}
 	return t.last
 }

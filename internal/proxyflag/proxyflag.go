@@ -40,6 +40,14 @@ func (v *Value) Set(text string) error {
 	return nil
 }
 
+// OrEnvironment returns the proxy for a log's URL. That may be on the internet, so the environment's proxy is the default.
+func (v *Value) OrEnvironment() func(*http.Request) (*url.URL, error) {
+	if v.Func == nil {
+		return http.ProxyFromEnvironment
+	}
+	return v.Func
+}
+
 // String implements flag.Value.
 func (v *Value) String() string { return v.text }
 

@@ -117,7 +117,8 @@ func (s Source) Records(ctx context.Context, from, to uint64) iter.Seq2[chain.Re
 				cancel(hidden(next))
 			}
 		}}
-		for e, err := range s.Reader.Watch(ctx, query) {
+		// Behind a load balancer, a stale node may answer. It sends what it has, and then ends a watch of this level.
+		for e, err := range s.Reader.At(client.Session).Watch(ctx, query) {
 			// The client verifies entries, too. If it refuses one, that is
 			// the chain's fault, not the connection's.
 			if bad, ok := errors.AsType[*client.VerifyError](err); ok {

@@ -34,11 +34,11 @@ type outsideLog struct {
 func openLog(a *cli.App, where string, token *reread.File[string]) (*outsideLog, error) {
 	if strings.HasPrefix(where, "http://") || strings.HasPrefix(where, "https://") {
 		url := strings.TrimRight(where, "/")
-		keeper, err := a.Keeper(token, atLog(url))
+		keeper, err := a.Keeper(token, atLog(a, url))
 		if err != nil {
 			return nil, err
 		}
-		shown := &http.Client{Transport: &bearing{credentials: keeper}, Timeout: a.Timeout}
+		shown := &http.Client{Transport: &bearing{credentials: keeper, transports: certfile.Transports{Proxy: a.Proxy.OrEnvironment()}}, Timeout: a.Timeout}
 		return &outsideLog{&warning{HTTP: monitor.NewHTTP(url, shown, firstRetry), app: a, url: url}, url, keeper}, nil
 	}
 	info, err := os.Stat(where)
@@ -116,9 +116,9 @@ func refuses(res *http.Response) bool {
 }
 
 // atLog returns the probe for a log's server. It asks for a tile too, which needs more rights than the checkpoint.
-func atLog(url string) renew.Probe {
+func atLog(a *cli.App, url string) renew.Probe {
 	return func(ctx context.Context, next, _ *client.Credential) error {
-		var fresh certfile.Transports
+		fresh := certfile.Transports{Proxy: a.Proxy.OrEnvironment()}
 		defer fresh.For(next.TLS).CloseIdleConnections()
 		get := func(path string) error {
 			r, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/"+path, nil)

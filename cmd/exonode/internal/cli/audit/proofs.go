@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/receipt"
@@ -29,6 +30,16 @@ type checkpointView struct {
 	Note   string     `json:"note"`
 }
 
+// findCurrentNode moves the client to a node that is up to date. If it finds none soon, it warns.
+func findCurrentNode(ctx context.Context, a *cli.App, c *client.Client, what string) {
+	ctx, cancel := context.WithTimeout(ctx, min(a.Timeout/2, 3*time.Second))
+	defer cancel()
+	_, err := c.At(client.Linearizable).Head(ctx)
+	if api.CodeOf(err).Retryable() {
+		a.Note("warning: the %s may be outdated, since no node could confirm that it is up to date: %v", what, err)
+	}
+}
+
 func checkpointCommand(a *cli.App) *cobra.Command {
 	var size uint64
 	cmd := &cobra.Command{
@@ -40,6 +51,9 @@ The formats are C2SP tlog-checkpoint and tlog-cosignature.`,
 		Example: "  exonode checkpoint --size 1000 > checkpoint.txt",
 		Args:    cli.NoArgs,
 		RunE: a.Online(func(ctx context.Context, c *client.Client, _ []string) error {
+			if size == 0 {
+				findCurrentNode(ctx, a, c, "checkpoint")
+			}
 			n, err := a.WarnOfOutages(c.Reader).Checkpoint(ctx, size)
 			if err != nil {
 				return err
@@ -268,6 +282,7 @@ and over a connection that you trust.`,
 		Example: "  exonode trust export > trust.txt",
 		Args:    cli.NoArgs,
 		RunE: a.Online(func(ctx context.Context, c *client.Client, _ []string) error {
+			findCurrentNode(ctx, a, c, "keys")
 			p, err := c.TrustPolicy(ctx)
 			if err != nil {
 				return err

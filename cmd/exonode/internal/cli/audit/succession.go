@@ -75,7 +75,7 @@ func (s *succession) policy(ctx context.Context, note *checkpoint.Note) *checkpo
 
 // follow updates the policy from the chain, until it accepts the note or the chain proves nothing more.
 func (s *succession) follow(ctx context.Context, note *checkpoint.Note) error {
-	c, err := client.New(client.Config{Addresses: []string{s.log.url}, Proxy: s.app.Proxy.Func, Credentials: s.log.credentials, RetryFor: s.app.Timeout, Consistency: client.Stale})
+	c, err := client.New(client.Config{Addresses: []string{s.log.url}, Proxy: s.app.Proxy.OrEnvironment(), Credentials: s.log.credentials, RetryFor: s.app.Timeout, Consistency: client.Stale})
 	if err != nil {
 		return nil // a URL with a path isn't a node's
 	}

@@ -277,11 +277,11 @@ func transferCommand(a *cli.App) *cobra.Command {
 				}
 				to = m.NodeID
 			}
-			id, err := leaderOf(ctx, c)
+			s, err := c.Status(ctx)
 			if err != nil {
 				return err
 			}
-			if id == to {
+			if to != "" && s.Leader == to {
 				return &api.Error{Code: api.Precondition, Message: "node " + to + " is already the leader"}
 			}
 			if err := c.Transfer(ctx, to); err != nil {
@@ -321,15 +321,6 @@ trust files with "exonode trust follow", or get new ones.`,
 			return a.Say(map[string]string{"log_key": hex.EncodeToString(key)}, "the log's new key is %x\n", []byte(key))
 		}),
 	}
-}
-
-// leaderOf returns the leader's node ID.
-func leaderOf(ctx context.Context, c *client.Client) (string, error) {
-	s, err := c.Status(ctx)
-	if err == nil && s.Leader == "" {
-		err = &api.Error{Code: api.NoLeader, Message: "no leader is known", Hint: "retry once a leader is elected"}
-	}
-	return s.Leader, err
 }
 
 // printChange prints a change of the cluster.

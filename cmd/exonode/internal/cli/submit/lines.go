@@ -239,8 +239,19 @@ func (r *linesRun) submit(ctx context.Context, in *eventInput, grows bool) error
 		r.bar = r.a.NewProgress("submitting", in.size, true)
 		defer r.bar.Done()
 	}
-	acked := func(_ uint64, ack client.Ack, err error) error { return r.acked(ctx, ack, err) }
-	_, err = r.c.Pump(ctx, r.events(text, grows), client.PumpOptions{Acked: acked, Checkpoint: r.checkpoint})
+	pumping, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stop := func(err error) error {
+		if err != nil && in.file == nil && !r.f.follow { // the pump would wait for the next line of an idle pipe
+			cancel(err)
+			in.Close()
+		}
+		return err
+	}
+	_, err = r.c.Pump(pumping, r.events(text, grows), client.PumpOptions{
+		Acked:      func(_ uint64, ack client.Ack, err error) error { return stop(r.acked(ctx, ack, err)) },
+		Checkpoint: func(done uint64) error { return stop(r.checkpoint(done)) },
+	})
 	return err
 }
 
