@@ -39,7 +39,7 @@ type Guard struct {
 	proxy proxyflag.Value
 }
 
-// Ask returns a permit if the call may run now. It takes at most Timeout if the cluster is down, and
+// Ask returns a permit if the call may run now. It takes at most Timeout if the cluster is down from the start, and
 // Wait + 2×Timeout in all. Reason explains its error to the agent.
 func (g *Guard) Ask(ctx context.Context, call api.Call) (api.CallPermit, error) {
 	if call.Attempt == "" {

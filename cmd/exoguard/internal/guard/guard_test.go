@@ -1,11 +1,14 @@
 package guard
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/exonode/exonode/api"
 )
@@ -61,4 +64,21 @@ func TestReasonsNameTheCause(t *testing.T) {
 			t.Errorf("got %s, want %q", got, want)
 		}
 	}
+}
+
+func TestOutageIsReported(t *testing.T) {
+	s := Settings{Addr: "unix:" + t.TempDir() + "/none", Timeout: time.Minute}
+	synctest.Test(t, func(t *testing.T) {
+		var stderr strings.Builder
+		c, err := s.Connect(t.Context(), "s", &stderr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		if _, err := s.Guard(c).Ask(ctx, api.Call{}); err == nil || strings.Count(stderr.String(), "no up-to-date node answers") != 1 {
+			t.Errorf("%v: %s", err, &stderr)
+		}
+	})
 }

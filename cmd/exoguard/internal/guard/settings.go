@@ -90,8 +90,8 @@ func (s *Settings) addresses() []string {
 }
 
 // Connect reads the credentials, and returns a client whose calls have the given source. It sends nothing. The
-// client follows replacements of the files until ctx ends. The caller must close it.
-func (s *Settings) Connect(ctx context.Context, source string) (*client.Client, error) {
+// client follows replacements of the files until ctx ends. It reports outages to stderr. The caller must close it.
+func (s *Settings) Connect(ctx context.Context, source string, stderr io.Writer) (*client.Client, error) {
 	cfg := client.Config{Addresses: s.addresses(), Workspace: s.Workspace, Source: source, RetryFor: s.Timeout, Proxy: s.Proxy.Func}
 	if files := (credentials.Files{Token: s.TokenFile, Cert: s.ClientCert, Key: s.ClientKey, CA: s.TLSCA}); files != (credentials.Files{}) {
 		if err := credentials.Follow(ctx, &cfg, files); err != nil {
@@ -104,7 +104,18 @@ func (s *Settings) Connect(ctx context.Context, source string) (*client.Client, 
 		}
 		cfg.Token = func(context.Context) (string, error) { return token, nil }
 	}
-	return client.New(cfg)
+	c, err := client.New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	c.Reader = c.OnOutage(func(err error) {
+		if err != nil {
+			fmt.Fprintln(stderr, "exoguard: warning: no up-to-date node answers; will retry:", err)
+		} else {
+			fmt.Fprintln(stderr, "exoguard: connected again")
+		}
+	})
+	return c, nil
 }
 
 // Guard returns a guard with the time limits of s. Its links lead to the first node.

@@ -73,7 +73,7 @@ func wantsHelp(args []string) bool {
 // Run is `exoguard hook`. It returns the exit status. It answers at once if ctx ends.
 func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	r := &run{stdout: stdout, stderr: stderr}
-	r.connect = func(ctx context.Context, source string) (guard.Cluster, error) { return r.Connect(ctx, source) }
+	r.connect = func(ctx context.Context, source string) (guard.Cluster, error) { return r.Connect(ctx, source, stderr) }
 	return r.main(ctx, args, stdin)
 }
 

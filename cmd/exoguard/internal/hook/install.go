@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -101,7 +102,7 @@ func (in *installer) run(ctx context.Context, flags *flag.FlagSet) (err error) {
 		}
 		return err
 	}
-	c, err := in.Connect(ctx, "exoguard:"+h.name) // with a bad credential file, the hook would block every call
+	c, err := in.Connect(ctx, "exoguard:"+h.name, io.Discard) // with a bad credential file, the hook would block every call
 	if err != nil {
 		return err
 	}
@@ -200,6 +201,10 @@ func (in *installer) entry(flags *flag.FlagSet) (entry, error) {
 		e.flags = append(e.flags, "--"+name, flags.Lookup(name).Value.String())
 	}
 	if proxy := flags.Lookup("proxy").Value.String(); proxy != "" {
+		if u, _ := url.Parse(proxy); u.User != nil && !in.undo { // the flag has checked it
+			return e, errors.New("the proxy's URL has a login, which would be visible in the settings file and on the hook's " +
+				"command line: pass --proxy env, and set HTTPS_PROXY or HTTP_PROXY where the agent runs")
+		}
 		e.flags = append(e.flags, "--proxy", proxy)
 	}
 	for _, name := range []string{"token-file", "tls-ca", "client-cert", "client-key", "state"} {

@@ -208,6 +208,7 @@ func TestInstallNamesProblems(t *testing.T) {
 		{"gemini --file managed.json", "`exoguard install gemini --undo` removes"},
 		{"gemini --file file.json", "file.json is a symbolic link to " + dir + "/gone/a.json"},
 		{"gemini --file folder/a.json", "folder is a symbolic link to " + dir + "/gone"},
+		{"gemini --proxy http://ann:secret@127.0.0.1:1", "pass --proxy env"},
 		{"--project gemini", "name the host before the flags"},
 	} {
 		var out strings.Builder

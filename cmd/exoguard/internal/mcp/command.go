@@ -58,7 +58,7 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	cluster, err := settings.Connect(ctx, "exoguard:mcp")
+	cluster, err := settings.Connect(ctx, "exoguard:mcp", stderr)
 	if err != nil {
 		c.log.Print(err)
 		return 2
