@@ -61,6 +61,7 @@ class Call:
         self._until, self._pauses = time.monotonic() + wait, pauses(0.2, 1)
         self._pending: Pending | None = None
         self._permit: int | None = None
+        self._stale = 0  # refusals by stale nodes in a row
 
     def ask(self) -> float | None:
         """Asks once. Returns None if the call may run, or else the seconds to pause before asking again."""
@@ -86,7 +87,13 @@ class Call:
 
     def _send(self, node: Node, limit: float) -> int:
         self._unanswered += 1
-        return int(node.json("/v1/permits", limit, "permit", self._body)["permit"])
+        try:
+            return int(node.json("/v1/permits", limit, "permit", self._body)["permit"])
+        except Error as error:
+            self._stale = self._stale + 1 if error.reason == "node_stale" else 0
+            if self._stale == len(self._transport.nodes) + 1:  # a load balancer had a second chance
+                log.warning("%s finds no up-to-date node, and keeps trying: %s", self.fields["kind"], error)
+            raise
 
     def abandon(self) -> None:
         """Ends a call that didn't run. No ask may be in progress."""

@@ -14,7 +14,7 @@ from typing import Any, Callable, Union
 from urllib.parse import urlencode
 
 from . import _json
-from ._errors import Unauthorized, Unavailable, from_json
+from ._errors import Refused, Unauthorized, Unavailable, from_json
 from ._settings import log
 from ._transport import FAILURES, Node, Transport, failure, read
 
@@ -117,17 +117,23 @@ class Watch(Iterator[Entry]):
         self._failed: set[Node] = set()  # since a node last served the watch
         self._transport, self._parse_float, self.position = transport, parse_float, after
         self._path = "/v1/watch?" + _query(parameters)
+        self._older_path = "/v1/watch?" + _query({**parameters, "consistency": None})
         self._closed = threading.Event()
         self._socket: socket.socket | None = None
         self.partial = True  # until a node says otherwise
         self._stream = transport.retry(self._open)
 
     def _open(self, node: Node, limit: float) -> Generator[Entry | None, None, None]:
-        stream = self._follow(node, limit)
-        next(stream, None)  # the first heartbeat has the position, from which a reconnection continues
+        try:
+            # The first heartbeat has the position, from which a reconnection continues.
+            next(stream := self._follow(node, self._path, limit), None)
+        except Refused as error:
+            if error.field != "consistency" or not self._any_node:
+                raise
+            next(stream := self._follow(node, self._older_path, limit), None)  # an earlier release, whose watches always stay
         return stream
 
-    def _follow(self, node: Node, limit: float) -> Generator[Entry | None, None, None]:
+    def _follow(self, node: Node, path: str, limit: float) -> Generator[Entry | None, None, None]:
         """Yields None once the stream has started, and then its entries."""
         with contextlib.ExitStack() as stack:
             connection = node.connection()
@@ -139,7 +145,7 @@ class Watch(Iterator[Entry]):
             if self._closed.is_set():
                 return
             resume = {"Last-Event-ID": self.position} if self.position else {}
-            response = stack.enter_context(node.send(connection, self._path, limit, headers=resume))
+            response = stack.enter_context(node.send(connection, path, limit, headers=resume))
             if response.status != 200 or response.headers.get_content_type() != "text/event-stream":
                 raise failure(response, read(response))
             partial = response.getheader("Exonode-Partial") == "true"

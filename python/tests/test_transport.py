@@ -142,6 +142,18 @@ class Reading(Case):
         self.assertEqual([e and e.reason for e in told], ["node_stale", None])
         self.assertEqual(len(logged.output), 2)
 
+    def test_guard_warns_of_a_stale_node(self) -> None:
+        address, _ = self.serve(in_turn(*[error(503, "no_leader", reason="node_stale")] * 3))
+        with self.assertLogs("exonode", "WARNING") as logged:
+            exonode.Client(address).guard("a.b")(lambda: None)()
+        self.assertEqual(["no up-to-date node" in line for line in logged.output], [True])
+
+    def test_stale_watch_on_an_earlier_release(self) -> None:
+        address, seen = self.serve(in_turn(error(400, "bad_field", field="consistency"), (200, b":\n\n" + message(4), STREAM)))
+        with exonode.Client(address).watch(kind="a.b", consistency="stale") as watch:
+            self.assertEqual(next(watch).sequence, 4)
+        self.assertEqual([r.path for r in seen], ["/v1/watch?kind=a.b&consistency=stale", "/v1/watch?kind=a.b"])
+
     def test_watch_warns_of_an_unreadable_entry(self) -> None:
         down = (200, b':\n\nevent: error\ndata: {"code": "not_ready", "message": "the archive is down"}\n\n', STREAM)
         address, _ = self.serve(in_turn(down, down, (200, b":\n\n" + message(4), STREAM)))
