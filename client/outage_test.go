@@ -136,7 +136,7 @@ func TestAwaitDecisionOnStaleNode(t *testing.T) {
 func TestOneStaleAnswerIsNoOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _, heal := cutOff(t, "a:1")
-		defer time.AfterFunc(5*time.Second+1, heal).Stop()
+		defer time.AfterFunc(6*time.Second+1, heal).Stop()
 		if _, err := c.At(client.Linearizable).OnOutage(func(err error) { t.Errorf("told %v", err) }).Head(t.Context()); err != nil {
 			t.Error(err)
 		}

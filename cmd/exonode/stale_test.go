@@ -20,18 +20,18 @@ import (
 	"github.com/exonode/exonode/server/servertest"
 )
 
-// cutOffNode has no leader.
+// cutOffNode has no leader, and only the first entry.
 type cutOffNode struct{ server.Node }
 
 var errCutOff = &api.Error{Code: api.NoLeader, Message: "no leader"}
 
 func (cutOffNode) Ready() error { return errCutOff }
 
-func (n cutOffNode) Await(ctx context.Context, c server.Consistency) (uint64, error) {
+func (cutOffNode) Await(_ context.Context, c server.Consistency) (uint64, error) {
 	if c.Level == server.Linearizable {
 		return 0, errCutOff
 	}
-	return n.Node.Await(ctx, c)
+	return 1, nil
 }
 
 func (n cutOffNode) Status(ctx context.Context) (server.Status, error) {
@@ -73,7 +73,7 @@ func TestCommandsWithCutOffNode(t *testing.T) {
 	if _, err := n.Submit(t.Context(), server.Caller{Principal: "ann"}, []chain.Event{{Workspace: "w", Source: "s", ID: "the-newest", Kind: "a.b"}}); err != nil {
 		t.Fatal(err)
 	}
-	stale, current := nodeAPI(t, servertest.New(), 1, true), nodeAPI(t, n, 2, false)
+	stale, current := nodeAPI(t, n, 1, true), nodeAPI(t, n, 2, false)
 	alone := listenOn(t, stale)
 	both := alone + "," + listenOn(t, current)
 	balancer := func(method string) string { // the first call of the method reaches the stale node
