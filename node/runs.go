@@ -42,10 +42,11 @@ type challenge struct {
 // challenged is the answer.
 type challenged struct {
 	runs.Answer
-	// Server is the callee, and Voters is set if it has other voters. Seen is its mark of challenge.Server.
+	// Server is the callee, and Seen its mark of challenge.Server.
 	Server raft.ServerID `json:"server"`
-	Voters bool          `json:"voters"`
 	Seen   runs.Mark     `json:"seen,omitzero"`
+	// VotersAt is the Raft index of its configuration if that has other voters, or else 0.
+	VotersAt uint64 `json:"voters_at,omitempty"`
 }
 
 // openRuns reads what this node knows of its own runs and of its peers'. Raft must not have started.
@@ -123,7 +124,11 @@ func (n *network) answerChallenge(_ context.Context, _ transport.Peer, request [
 	if c.Twin.ID != "" && (c.Stops || !n.hasVoters()) { // otherwise the voters decide when the twin joins
 		n.foundTwin(c.Twin.Addr, c.Stops)
 	}
-	return json.Marshal(challenged{n.runs.Answer(c.Seen), n.host.id, n.hasVoters(), n.runs.Mark(c.Server)})
+	answer := challenged{Answer: n.runs.Answer(c.Seen), Server: n.host.id, Seen: n.runs.Mark(c.Server)}
+	if n.hasVoters() {
+		answer.VotersAt = n.store.view().Configuration().RaftIndex
+	}
+	return json.Marshal(answer)
 }
 
 // answerCard handles methodCard.

@@ -87,13 +87,14 @@ func (n *network) askHosts(ctx context.Context, patience time.Duration) (seated 
 		wg.Go(func() { answers[i] = ask(addr, challenge{}) })
 	}
 	wg.Wait()
-	self, formed := n.runs.Self(), len(n.store.view().Configuration().Servers) > 0
+	self, config := n.runs.Self(), n.store.view().Configuration()
+	formed := len(config.Servers) > 0
 	for i, twin := range answers {
 		if twin.Server != n.host.id || twin.Self.ID == self.ID || n.hasVoters() {
 			continue
 		}
-		// A twin keeps the seat if other voters count it, or if this disk was copied from it.
-		if formed && (twin.Voters || n.runs.Follows(twin.Self)) {
+		// A twin keeps the seat if other voters have joined it since, or if this disk was copied from it.
+		if formed && (twin.VotersAt > config.RaftIndex || n.runs.Follows(twin.Self)) {
 			defer n.unseat("", addrs[i])()
 			ask(addrs[i], challenge{Twin: self, Stops: true})
 			return false

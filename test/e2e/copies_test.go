@@ -142,6 +142,18 @@ func TestSnapshotOfFounder(t *testing.T) {
 	c.contains(reverted.log(), "older than its peers know it to be")
 }
 
+// TestOldCloneOfSoleVoter starts a disk from before the cluster shrank to one node. That node keeps its seat.
+func TestOldCloneOfSoleVoter(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, lab.Config{Nodes: 2})
+	c.copyRunning("n1", "old")
+	c.cli(0, "n2", "cluster", "leave", "--yes")
+	<-c.Ended()
+	c.join("old", "--peer-listen", c.Nodes()[1].Peer) // one of n1's seeds
+	c.statusSays("n1", 1, "two hosts have the same identity")
+	c.cli(0, "n1", "submit", "--kind", "test.event", "--data", "{}")
+}
+
 // TestClonedImage starts two hosts from an image whose node had already made its key. Neither stops.
 func TestClonedImage(t *testing.T) {
 	t.Parallel()

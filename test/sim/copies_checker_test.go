@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/corrupt"
 	"github.com/exonode/exonode/node"
@@ -48,14 +50,20 @@ type twins struct {
 	// image is the last index in the copied log, and imaged describes the copied log.
 	image  uint64
 	imaged string
+	// barred is set once an exposed peer has reached the original, which may then have lost its seat.
+	barred bool
 	// stood has the twins that were candidates in a term. met has the dealings that were checked.
 	stood map[uint64][2]bool
 	met   map[dealing]bool
 	// hashes has the first version of each entry. forked is when a second version appeared, and firstOut when a twin first lost its seat.
 	hashes           map[uint64]chain.Hash
 	forked, firstOut time.Duration
-	reached          map[string]bool
-	problems         []string
+	// logged has the first version of each entry of Raft's log, by index and term, and with term 0 once it is committed. diverged
+	// is when a second one appeared. There were two quorums by then, although the chain may show that only later.
+	logged   map[[2]uint64]*raft.Log
+	diverged time.Duration
+	reached  map[string]bool
+	problems []string
 }
 
 type twin struct {
@@ -100,6 +108,7 @@ func newTwins(plan twinPlan) *twins {
 	return &twins{
 		twinPlan: plan, twin: [2]*twin{{}, {}},
 		stood: map[uint64][2]bool{}, met: map[dealing]bool{}, hashes: map[uint64]chain.Hash{}, reached: map[string]bool{},
+		logged: map[[2]uint64]*raft.Log{},
 	}
 }
 
@@ -227,6 +236,7 @@ func (w *twins) look() {
 			continue
 		}
 		now[i] = standingOf(tw.m, w.lifeOf(tw))
+		w.compareLog(now[i])
 		grew[i], tw.size = now[i].size > tw.size && w.image > 0 && now[i].commit > w.image, max(tw.size, now[i].size)
 		if stood := w.stood[now[i].voteTerm]; now[i].votedFor(w.id) {
 			stood[i] = true
@@ -235,12 +245,14 @@ func (w *twins) look() {
 	}
 	for _, p := range w.peers {
 		own := standingOf(p.m, p.m.running())
+		w.compareLog(own)
 		var reaches [2]bool
 		for i, s := range now {
 			reaches[i] = own.life != nil && s.life != nil && w.c.net.linked(p.m, w.twin[i].m)
 			p.of[i].update(own.life, reaches[i], grew[i])
 		}
 		p.exposed = p.exposed || reaches[1] && !reaches[0]
+		w.barred = w.barred || p.exposed && reaches[0]
 		if reaches[1] && p.of[0].knows(own.life) || reaches[0] && p.of[1].knows(own.life) {
 			w.reached[olderKeptOut] = true
 		}
@@ -258,6 +270,29 @@ func (w *twins) look() {
 			w.check(s.leader == p.id, dealing{p, i, s.term, false}, own.life)
 			w.check(own.votedFor(w.id) && only(own.voteTerm), dealing{p, i, own.voteTerm, true}, own.life)
 			w.check(own.leader == w.id && only(own.term), dealing{p, i, own.term, false}, own.life)
+		}
+	}
+}
+
+// compareLog notes if a node's log contradicts another's. The caller holds w.mu.
+func (w *twins) compareLog(s standing) {
+	if s.life == nil || w.image == 0 || w.diverged > 0 || w.firstOut > 0 {
+		return
+	}
+	last, _ := s.life.disk.log.LastIndex() // it never fails
+	for index := w.image + 1; index <= last; index++ {
+		entry := new(raft.Log)
+		if s.life.disk.log.GetLog(index, entry) != nil {
+			continue // a snapshot has replaced it
+		}
+		for _, key := range [][2]uint64{{index, entry.Term}, {index, 0}} {
+			switch first := w.logged[key]; {
+			case key[1] == 0 && index > s.commit:
+			case first == nil:
+				w.logged[key] = entry
+			case first.Term != entry.Term || first.Type != entry.Type || !bytes.Equal(first.Data, entry.Data):
+				w.diverged = w.c.now()
+			}
 		}
 	}
 }
@@ -288,7 +323,7 @@ func (w *twins) check(happened bool, d dealing, peer *life) {
 	if p.of[1-d.twin].knows(peer) {
 		w.blame("in term %d, %s takes part with %s, which has seen more of the other twin", d.term, name, p.m.name)
 	}
-	if d.twin == 1 && !p.exposed {
+	if d.twin == 1 && !p.exposed && !w.barred {
 		w.blame("in term %d, %s counts the copy, although it reached the original", d.term, p.m.name)
 	}
 }
@@ -305,6 +340,9 @@ func (w *twins) unseated(m *machine, err error) {
 	tw, told := w.twin[i], errors.Is(err, node.ErrCopy)
 	w.say("%s: %v", m.name, err)
 	if w.firstOut == 0 {
+		for _, p := range w.peers {
+			w.compareLog(standingOf(p.m, p.m.running()))
+		}
 		w.firstOut = w.c.now()
 	}
 	tw.told, tw.older = tw.told || told, tw.older || !told
@@ -312,7 +350,7 @@ func (w *twins) unseated(m *machine, err error) {
 	switch log := m.logNow(); {
 	case told && w.original == reverted:
 		w.blame("%s is the only process with its identity, but: %v", m.name, err)
-	case !exposed && w.original != reverted && (i == 0 || !tw.told):
+	case !exposed && w.original != reverted && (i == 0 || !tw.told && !w.crashes): // a crash can interrupt the challenge
 		w.blame("every peer that reached the copy also reached the original, but %s ends with: %v", m.name, err)
 	case told && (log == "" || !exposed && log != w.imaged):
 		w.blame("%s is told that it is a copy, but its log has changed from %s to %s", m.name, w.imaged, log)
@@ -353,14 +391,14 @@ func (w *twins) follow(l *life) {
 	})
 }
 
-// judge completes the problems and situations, after the run. A fork is excused only if no twin had been stopped, and a peer
-// counted the copy. check has made sure that this peer didn't reach the original, and hadn't seen more of it.
+// judge completes the problems and situations, after the run. A fork is excused only if the logs diverged before any twin was
+// stopped, and a peer counted the copy. check has made sure that this peer didn't reach the original, and hadn't seen more of it.
 func (w *twins) judge(o *Outcome) {
 	counted := slices.ContainsFunc(w.peers, func(p *peer) bool { return p.of[1].counted })
 	switch {
 	case w.forked == 0:
 		w.problems = append(w.problems, o.Problems...)
-	case w.firstOut > 0 && w.firstOut <= w.forked:
+	case w.firstOut > 0 && w.firstOut <= w.forked && w.diverged == 0:
 		w.problems = append(w.problems, fmt.Sprintf("%v: the chain forks, although a twin was stopped at %v", w.forked, w.firstOut))
 	case !counted:
 		w.problems = append(w.problems, fmt.Sprintf("%v: the chain forks, although no peer counted the copy", w.forked))

@@ -90,11 +90,12 @@ func TestCopiesUnguarded(t *testing.T) {
 // TestForkExcuse checks which forks are excused. Seeds rarely reach the others, even without the guard.
 func TestForkExcuse(t *testing.T) {
 	for _, c := range []struct {
-		firstOut         time.Duration
-		counted, excused bool
-	}{{0, true, true}, {3, true, true}, {2, true, false}, {1, true, false}, {0, false, false}} {
+		firstOut, diverged time.Duration
+		counted, excused   bool
+	}{{0, 0, true, true}, {3, 0, true, true}, {2, 1, true, true}, {2, 0, true, false}, {1, 0, true, false}, {0, 0, false, false}} {
 		w := newTwins(twinPlan{})
 		w.forked, w.firstOut, w.peers = 2, c.firstOut, []*peer{{of: [2]contact{1: {counted: c.counted}}}}
+		w.diverged = c.diverged
 		if w.judge(new(Outcome)); w.reached[forkExcused] != c.excused || (len(w.problems) == 0) != c.excused {
 			t.Errorf("%+v: reached %v, with the problems %q", c, w.reached, w.problems)
 		}
@@ -221,6 +222,7 @@ func (w *twins) play(c *cluster) {
 		if isolated {
 			maps.Copy(next.cut, both([]*machine{first}, c.all()))
 		}
+		w.look()
 		w.say("these links are cut: %v", next.cut)
 		c.net.begin(next)
 		c.net.end(cut)

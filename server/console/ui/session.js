@@ -98,13 +98,17 @@ export function ask(base, name, body = {}, signal = undefined, timeout = patienc
 
 /** @param {string} base @returns {Promise<{base: string, me: Me, status: Status | null, stale: boolean}>} */
 async function probe(base, timeout = patience) {
-	const read = async (/** @type {Response} */ r) => ({ me: await r.json(), stale: r.headers.has("Exonode-Stale") });
-	const { me, stale } = await request(base, "/exonode.v1.AccessService/WhoAmI", { body: {}, token: session.token, timeout, read });
+	const read = async (/** @type {Response} */ r) => ({ answer: await r.json(), stale: r.headers.has("Exonode-Stale") });
+	const get = (/** @type {string} */ name) => request(base, `/exonode.v1.${name}`, { body: {}, token: session.token, timeout, read });
+	const who = await get("AccessService/WhoAmI");
+	const me = who.answer;
 	if (session.me && me.chainId !== session.me.chainId) throw new ApiError("other_cluster", `${new URL(base).host} now belongs to another cluster`);
 	const { grants, teams, suspensions } = me.principal;
 	// The node would refuse the status, and record each refusal.
 	const barred = !me.open && ((!grants && !teams) || suspensions?.some((/** @type {{scope?: string}} */ s) => !s.scope));
-	return { base, me, stale, status: barred ? null : await ask(base, "ClusterService/Status", {}, undefined, timeout) };
+	// Behind a load balancer, another node may answer this call.
+	const { answer, stale } = barred ? { answer: null, stale: who.stale } : await get("ClusterService/Status");
+	return { base, me, stale, status: answer };
 }
 
 /** Finds a node that answers, preferably one that has a leader and isn't stale. */
@@ -117,7 +121,8 @@ async function choose() {
 		if (error.status === 401) throw error;
 	});
 	if (found && !found.stale && (found.status?.leader || !found.status)) return found;
-	const probes = others.map((base) => probe(base));
+	// The current address may be a load balancer's.
+	const probes = [...others, ...(found ? [current, current] : [])].map((base) => probe(base));
 	const led = probes.map(async (p) => ((await p).status?.leader && !(await p).stale ? p : Promise.reject()));
 	return Promise.any(led).catch(() => found ?? Promise.any(probes)).catch(() => first);
 }
