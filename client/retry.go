@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -82,6 +83,7 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 	defer cancel()
 	pace := pacer{rand: c.cfg.Rand}
 	tried := make([]Attempt, 0, n)
+	var open error // of an attempt that may have taken effect; no later refusal to try changes that
 	for failures := 0; ; {
 		ep := endpoints[at%n]
 		used := c.credential()
@@ -98,6 +100,9 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 			return out, nil
 		}
 		var zero T
+		if api.CodeOf(err) == api.UnknownOutcome {
+			open = err
+		}
 		tried = appendAttempt(tried, ep.address, err)
 		if c.renewed(ctx, used, err, misdirected(tried, n), false) {
 			tried = tried[:0]
@@ -116,7 +121,7 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 			return zero, &UnreachableError{Tried: tried}
 		}
 		if ctx.Err() != nil {
-			return zero, gaveUp(ctx, tried)
+			return zero, cmp.Or(open, gaveUp(ctx, tried))
 		}
 		c.log.Debug("call failed; will retry", "address", ep.address, "error", err)
 		failures++
@@ -129,7 +134,7 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 				pause *= 2 // leave time for a full attempt: without an answer, the caller couldn't know that nothing was done
 			}
 			if sleep(ctx, pause) != nil {
-				return zero, gaveUp(ctx, tried)
+				return zero, cmp.Or(open, gaveUp(ctx, tried))
 			}
 			c.redial()
 		}

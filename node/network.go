@@ -158,7 +158,7 @@ func (n *network) openMembership() error {
 		bound := n.peerListener.Addr().(*net.TCPAddr).AddrPort()
 		config.MDNS = &discovery.MDNS{
 			Genesis: n.cfg.Cluster.Hash, NodeID: n.id, Protocol: 1,
-			Port: bound.Port(), Wanted: func() bool { return n.members.Leader() == "" }, Own: n.twins.announced,
+			Port: bound.Port(), Wanted: func() bool { return n.members.Leader() == "" || n.seeksTwins() }, Own: n.twins.announced,
 		}
 		if ip, err := netip.ParseAddr(n.cfg.Listen.Advertise); err == nil && !ip.IsLoopback() {
 			config.MDNS.Advertise = []netip.Addr{ip}

@@ -45,6 +45,8 @@ type challenged struct {
 	// Server is the callee, and Seen its mark of challenge.Server.
 	Server raft.ServerID `json:"server"`
 	Seen   runs.Mark     `json:"seen,omitzero"`
+	// Started is set if it runs Raft.
+	Started bool `json:"started,omitempty"`
 	// VotersAt is the Raft index of its configuration if that has other voters, or else 0.
 	VotersAt uint64 `json:"voters_at,omitempty"`
 }
@@ -124,7 +126,7 @@ func (n *network) answerChallenge(_ context.Context, _ transport.Peer, request [
 	if c.Twin.ID != "" && (c.Stops || !n.hasVoters()) { // otherwise the voters decide when the twin joins
 		n.foundTwin(c.Twin.Addr, c.Stops)
 	}
-	answer := challenged{Answer: n.runs.Answer(c.Seen), Server: n.host.id, Seen: n.runs.Mark(c.Server)}
+	answer := challenged{Answer: n.runs.Answer(c.Seen), Server: n.host.id, Seen: n.runs.Mark(c.Server), Started: n.host.get() != nil}
 	if n.hasVoters() {
 		answer.VotersAt = n.store.view().Configuration().RaftIndex
 	}

@@ -21,6 +21,8 @@ const (
 	// Before Raft starts, it gives discovery firstSearch, and the hosts firstAnswers.
 	firstSearch  = 200 * time.Millisecond
 	firstAnswers = time.Second
+	// askMDNSFor is how long after its start a sole voter keeps using mDNS. Its network may come up late.
+	askMDNSFor = 2 * time.Minute
 )
 
 // twins has the addresses that mDNS gives for this node's ID. Some are its own. The zero value is usable.
@@ -40,6 +42,9 @@ func (t *twins) announced(addr string) {
 func (n *network) hasVoters() bool {
 	return slices.ContainsFunc(n.store.view().Configuration().Servers, func(s fsm.Server) bool { return s.Voter && fsm.NodeID(s.ID) != n.id })
 }
+
+// seeksTwins reports whether this node needs mDNS although it has a leader.
+func (n *network) seeksTwins() bool { return time.Since(n.started) < askMDNSFor && !n.hasVoters() }
 
 // checkAlone keeps a sole voter from adding entries before it has asked. It returns false if the node has lost its seat.
 func (n *network) checkAlone(ctx context.Context) bool {
@@ -84,7 +89,7 @@ func (n *network) askHosts(ctx context.Context, patience time.Duration) (seated 
 	answers := make([]challenged, len(addrs))
 	var wg sync.WaitGroup
 	for i, addr := range addrs {
-		wg.Go(func() { answers[i] = ask(addr, challenge{}) })
+		wg.Go(func() { answers[i] = ask(addr, challenge{Seen: n.runs.Previous()}) })
 	}
 	wg.Wait()
 	self, config := n.runs.Self(), n.store.view().Configuration()
@@ -93,8 +98,10 @@ func (n *network) askHosts(ctx context.Context, patience time.Duration) (seated 
 		if twin.Server != n.host.id || twin.Self.ID == self.ID || n.hasVoters() {
 			continue
 		}
-		// A twin keeps the seat if other voters have joined it since, or if this disk was copied from it.
-		if formed && (twin.VotersAt > config.RaftIndex || n.runs.Follows(twin.Self)) {
+		// A twin keeps the seat if other voters have joined it since, if this disk was copied from it, or if it has
+		// everything that this disk has, and started first.
+		first := twin.Started && twin.Covers && n.host.get() == nil
+		if formed && (twin.VotersAt > config.RaftIndex || n.runs.Follows(twin.Self) || first) {
 			defer n.unseat("", addrs[i])()
 			ask(addrs[i], challenge{Twin: self, Stops: true})
 			return false

@@ -19,7 +19,7 @@ func copies(c *cluster) (out []Problem) {
 			}
 			p := Problem{
 				Failure, title, fmt.Sprintf("two hosts have the same identity, %s: %s and %s run on copies of one data directory", title, seat, addr),
-				"Stop one of them, move its data directory away, and start it again. Make clones of a machine before its node first starts.",
+				"Stop the clone, move its data directory away, and start it again. If it has accepted events, keep that directory, which has their only copy.",
 			}
 			if found.GetStopped() {
 				p.Severity = Warning

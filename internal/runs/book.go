@@ -188,6 +188,17 @@ func (b *Book) Follows(m Mark) bool {
 	return m.ID != b.id && slices.ContainsFunc(b.Own, func(own Mark) bool { return own.ID == m.ID })
 }
 
+// Previous returns a mark of this node's disk as the previous run left it.
+func (b *Book) Previous() (m Mark) {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	if n := len(b.Own); n > 1 {
+		m = b.Own[n-2]
+	}
+	m.Index = b.cfg.LogEnd
+	return m
+}
+
 // errChanged ends a meeting whose outcome is out of date. The next connection has a new one.
 var errChanged = errors.New("another process of that node was heard meanwhile")
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"net"
+	"net/netip"
 	"time"
 
 	"github.com/exonode/exonode/internal/wait"
@@ -178,7 +179,11 @@ func (b *Book) noteCopy(peer transport.Peer, seen, run Mark, rival Answer) {
 	if run.Index > rival.Has {
 		_ = b.count(peer.ServerID, b.Mark(peer.ServerID), run) // if it fails, the peers that counted the copy still know
 	}
-	if run.Addr == rival.Self.Addr { // --advertise was copied too
+	// A copy behind NAT announces an inner address. Or its --advertise was copied too.
+	announced, notIP := netip.ParseAddrPort(run.Addr)
+	if source, err := netip.ParseAddrPort(peer.Addr); err == nil && notIP == nil && !source.Addr().IsLoopback() {
+		run.Addr = netip.AddrPortFrom(source.Addr(), announced.Port()).String()
+	} else if run.Addr == rival.Self.Addr {
 		run.Addr, _, _ = net.SplitHostPort(peer.Addr)
 	}
 	b.cfg.Found(Copy{NodeID: peer.NodeID, Seat: seen.Addr, Addr: run.Addr})

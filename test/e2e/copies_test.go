@@ -109,11 +109,16 @@ func TestRevertedNode(t *testing.T) {
 func TestClonedSoleVoter(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{Nodes: 1})
+	c.stop("n1")
+	c.copyData("n1", "cold")
+	c.start("n1")
 	c.appendOne("before")
-	c.copyRunning("n1", "n2")
-	clone := c.join("n2")
-	clone.ended("copied_node")
-	c.statusSays("n1", 4, "a copy at "+clone.peerAddr()+" has stopped")
+	c.copyRunning("n1", "hot")
+	for _, name := range []string{"cold", "hot"} {
+		clone := c.join(name)
+		clone.ended("copied_node")
+		c.statusSays("n1", 4, "a copy at "+clone.peerAddr()+" has stopped")
+	}
 }
 
 // TestSnapshotOfFounder starts a disk from the time when its node was the only voter: beside the original, and in its place.
