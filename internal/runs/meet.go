@@ -66,7 +66,7 @@ const (
 )
 
 // Meet implements transport.Runs.
-func (b *Book) Meet( peer transport.Peer, dialed bool, swap func([]byte) ([]byte, error)) (string, error) {
+func (b *Book) Meet(peer transport.Peer, dialed bool, swap func([]byte) ([]byte, error)) (string, error) {
 	if err := b.Begin(); err != nil {
 		return "", err
 	}
