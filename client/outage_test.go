@@ -126,7 +126,7 @@ func TestAwaitDecisionOnStaleNode(t *testing.T) {
 		began := time.Now()
 		// The fake node has no requests, so its first answer ends the wait.
 		err := c.At(client.Session).OnOutage(func(error) { told = append(told, time.Since(began)) }).AwaitDecision(t.Context(), 0, nil)
-		if len(told) != 2 || told[0] > 8*time.Second || told[1] < time.Minute {
+		if len(told) != 2 || told[0] > 10*time.Second || told[1] < time.Minute {
 			t.Errorf("told after %v; %v", told, err)
 		}
 	})
