@@ -264,6 +264,10 @@ func (w *twins) look() {
 		case time.Since(p.both) > toldWithin:
 			w.blame("%s has reached both twins for %v, and neither has stopped", p.m.name, toldWithin)
 		}
+		// If both twins stood in a term, a vote doesn't say for which. A peer that reaches only the copy has voted for that.
+		if w.forked > 0 && own.votedFor(w.id) && w.stood[own.voteTerm] == [2]bool{true, true} && reaches[1] && !reaches[0] {
+			w.check(true, dealing{p, 1, own.voteTerm, true}, own.life)
+		}
 		for i, s := range now {
 			only := func(term uint64) bool { return w.stood[term][i] && !w.stood[term][1-i] }
 			w.check(s.votedFor(p.id), dealing{p, i, s.voteTerm, true}, own.life)
@@ -375,16 +379,20 @@ func (w *twins) follow(l *life) {
 				if err != nil || !l.alive() {
 					return
 				}
+				forks := false
 				w.locked(func() {
 					hash := chain.HeaderHash(rec.Header)
 					if first, ok := w.hashes[rec.Sequence]; !ok {
 						w.hashes[rec.Sequence] = hash
 					} else if first != hash && w.forked == 0 {
 						w.say("%s has another entry %d", l.m.name, rec.Sequence)
-						w.forked = c.now()
+						w.forked, forks = c.now(), true
 						c.over.Store(true)
 					}
 				})
+				if forks { // the election may have been only milliseconds ago
+					w.look()
+				}
 			}
 			next = head.Size
 		}
