@@ -144,8 +144,13 @@ class Reading(Case):
 
     def test_guard_warns_of_a_stale_node(self) -> None:
         address, _ = self.serve(in_turn(*[error(503, "no_leader", reason="node_stale")] * 3))
+
+        @exonode.Client(address).guard("a.b")
+        def guarded() -> None:
+            pass
+
         with self.assertLogs("exonode", "WARNING") as logged:
-            exonode.Client(address).guard("a.b")(lambda: None)()
+            guarded()
         self.assertEqual(["no up-to-date node" in line for line in logged.output], [True])
 
     def test_stale_watch_on_an_earlier_release(self) -> None:
