@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -41,8 +42,9 @@ type StorageStatus struct {
 	Rejoining bool `json:"rejoining,omitempty"`
 	// Forked says how the node's chain differs from a final checkpoint, or is "".
 	Forked string `json:"forked,omitempty"`
-	// Copies are the hosts that the node has recently found to use another's identity.
-	Copies []Copy `json:"copies,omitempty"`
+	// Copies are the hosts that the node has recently found to use another's identity, or nil. The pointer keeps
+	// this type comparable.
+	Copies *[]Copy `json:"copies,omitempty"`
 
 	// DiskFree and DiskSize describe the file system of the data directory. DiskSize is 0 if it is unknown.
 	DiskFree uint64 `json:"disk_free_bytes"`
@@ -93,7 +95,7 @@ func StorageToProto(s *StorageStatus) *exonodev1.StorageStatus {
 		Usage: usageToProto(s.Usage), ScrubArchived: s.ScrubArchived, ScrubSkipped: s.ScrubSkipped,
 		Ephemeral: strings.ToValidUTF8(s.Ephemeral, "\uFFFD"), MemoryLimit: s.MemoryLimit,
 	}
-	for _, c := range s.Copies {
+	for _, c := range *cmp.Or(s.Copies, new([]Copy)) {
 		p.Copies = append(p.Copies, &exonodev1.NodeCopy{NodeId: c.NodeID, SeatAddress: c.SeatAddress, Address: c.Address, Stopped: c.Stopped})
 	}
 	if s.Scrubbing {
@@ -116,9 +118,10 @@ func StorageFromProto(p *exonodev1.StorageStatus) *StorageStatus {
 		}
 		return t.AsTime()
 	}
-	var copies []Copy
+	var copies *[]Copy
 	for _, c := range p.GetCopies() {
-		copies = append(copies, Copy{NodeID: c.GetNodeId(), SeatAddress: c.GetSeatAddress(), Address: c.GetAddress(), Stopped: c.GetStopped()})
+		copies = cmp.Or(copies, new([]Copy))
+		*copies = append(*copies, Copy{NodeID: c.GetNodeId(), SeatAddress: c.GetSeatAddress(), Address: c.GetAddress(), Stopped: c.GetStopped()})
 	}
 	return &StorageStatus{
 		At: at(p.GetAt()), Started: at(p.GetStarted()), ScrubBegan: at(p.GetScrubBegan()), ScrubEnded: at(p.GetScrubEnded()),

@@ -79,8 +79,11 @@ func (c *condition) status() *api.StorageStatus {
 		ScrubArchived: b.Scrub.Archived, ScrubSkipped: b.Scrub.Skipped,
 		Unrepaired: b.Unrepaired, FirstUnrepaired: b.FirstUnrepaired,
 		Repairs: b.Repairs, LastRepair: b.LastRepair, LastRepairAt: b.LastRepairAt.UTC(),
-		Rejoining: b.Rejoining, Forked: b.Forked, Copies: c.copies(),
+		Rejoining: b.Rejoining, Forked: b.Forked,
 		Ephemeral: c.cfg.Ephemeral, MemoryLimit: c.cfg.MemoryLimit,
+	}
+	if copies := c.copies(); len(copies) > 0 {
+		s.Copies = &copies
 	}
 	if s.Scrubbing {
 		s.ScrubDone, s.ScrubTotal = min(b.Scrub.Done, b.Scrub.Total), b.Scrub.Total
