@@ -42,7 +42,7 @@ func TestClone(t *testing.T) {
 // TestRefusedClone checks that the lab forgets a clone that has ended as a copy.
 func TestRefusedClone(t *testing.T) {
 	l, c := running(t, 2)
-	writeData(t, l, "n2", "copy.txt", "") // n2 runs already
+	writeData(t, l, "n2", "of-n2", "")
 	mustDo(t, c, "partition n1 n2")
 	mustDo(t, c, "clone n2")
 	<-l.Ended()

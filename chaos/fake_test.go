@@ -13,12 +13,12 @@ import (
 
 // idle stands in for the program: it makes an empty cluster file, or tells the plan that
 // it has at its start and lives until its standard input ends, without listening. It ends
-// at once if its data directory has a file copy.txt.
+// at once if its data directory has a file of-n2, and isn't n2's.
 const idle = `#!/bin/sh
 if [ "$1" = init ]; then : > "$3"; exit; fi
 while [ $# -gt 0 ]; do
 	if [ "$1" = --chaos-plan ]; then cat "$2"; echo; echo "that is all"; fi
-	if [ "$1" = --data ] && [ -e "$2/copy.txt" ]; then echo "exonode: it is a copy (copied_node)"; exit 3; fi
+	if [ "$1" = --data ] && [ -e "$2/of-n2" ] && [ "${2##*/}" != n2 ]; then echo "exonode: it is a copy (copied_node)"; exit 3; fi
 	shift
 done
 exec cat
