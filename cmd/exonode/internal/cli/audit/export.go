@@ -1,9 +1,6 @@
 package audit
 
 import (
-	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -15,7 +12,6 @@ import (
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/outfile"
-	"github.com/exonode/exonode/internal/verifier"
 )
 
 func exportCommand(a *cli.App) *cobra.Command {
@@ -140,151 +136,6 @@ type exportResult struct {
 	Root   chain.Hash `json:"root"`
 }
 
-// exporting is an export in progress. It is also the source that is verified, up to its end.
-type exporting struct {
-	chain.Growing
-	target   *cli.Target
-	from, to uint64
-	fixed    bool // to was requested
-	form     export.Format
-	bar      cli.Progress
-	file     *os.File
-
-	start chain.Start // the start of the range, once it is reached
-	out   *export.Writer
-	// lacking has the exported entries without a payload. The file can end only when it has the redaction or
-	// the sweep for each of them. whole is the first such end at or after to, or 0 before it is reached.
-	// last is the entry that was explained last, and how says by what.
-	lacking     chain.Absences
-	whole, last uint64
-	how         string
-}
-
-// bounds determines where the export ends.
-func (x *exporting) bounds() error {
-	size := x.Growing.Size()
-	if size == 0 {
-		return noGenesis(x.target.Ahead)
-	}
-	x.to = cmp.Or(x.to, size)
-	if x.to > size || x.from > x.to {
-		return cli.Usagef("the chain has %d entries: entries %d to %d are not all there", size, x.from, x.to)
-	}
-	if x.from == x.to {
-		x.whole = x.to
-	}
-	return nil
-}
-
-// Size implements chain.Source.
-func (x *exporting) Size() uint64 { return x.to }
-
-// Grow implements chain.Growing. It extends the file if an entry's redaction or sweep is still missing.
-func (x *exporting) Grow(ctx context.Context) (chain.Head, chain.Hash, error) {
-	head, root, err := x.Growing.Grow(ctx)
-	if err == nil && !x.fixed && x.whole == 0 {
-		x.to = max(x.to, head.Size)
-		x.out.Extend(x.file, x.to)
-	}
-	return head, root, err
-}
-
-// write verifies the chain and writes the requested range.
-func (x *exporting) write(ctx context.Context) error {
-	x.start.Tree, x.lacking.Scratch = new(chain.Tree), verifier.Scratch
-	defer x.lacking.Close()
-	options := chain.VerifyOptions{
-		Tiles: x.target.Tiles, Check: x.entry, Scratch: verifier.Scratch,
-		Progress: func(p chain.Progress) { x.bar.Set(p.Done) },
-	}
-	if x.to == x.Growing.Size() {
-		options.Head, options.Root = x.target.Head, x.target.Root
-	}
-	_, ended := chain.Verify(ctx, x, options)
-	if err := x.target.Resume(ctx, ended, func(*chain.Entry) {}, func(_ uint64, start *chain.Start) error {
-		if start.Head.Size <= x.from { // the range begins after the loss
-			x.start, options.Start = *start, start
-			x.start.Tree = start.Tree.Clone()
-			_, ended = chain.Verify(ctx, x, options)
-		}
-		return ended
-	}); err != nil {
-		// A full disk says nothing about the entry.
-		if failed, ok := errors.AsType[writeError](err); ok {
-			return failed.error
-		}
-		return err
-	}
-	if x.out == nil { // an empty range
-		if err := x.begin(); err != nil {
-			return err
-		}
-	}
-	if x.whole > x.to {
-		return cli.Usagef("entry %d %s entry %d, which the file must include: use --to %d, or omit --to", x.last, x.how, x.whole-1, x.whole)
-	}
-	return x.out.Close()
-}
-
-// entry processes the next verified entry.
-func (x *exporting) entry(e *chain.Entry) error {
-	h := &e.Header
-	if h.Sequence < x.from {
-		// The tree before the range is part of the export.
-		x.start.Tree.Append(e.Record.Header, nil)
-		x.start.ChainID, x.start.Epoch = h.ChainID, h.Epoch
-		x.start.Head = chain.Head{Size: h.Sequence + 1, Hash: e.Hash, Time: h.Time}
-		return nil
-	}
-	if x.whole > 0 {
-		return nil // it is past the end, and may redact exported entries
-	}
-	if h.Sequence < x.to {
-		x.start.ChainID = h.ChainID
-		var err error
-		if x.out == nil {
-			err = x.begin()
-		}
-		if err == nil {
-			err = x.out.Write(&e.Record)
-		}
-		if err != nil {
-			return writeError{err}
-		}
-	}
-	if err := x.lacking.Add(e); err != nil {
-		return writeError{err}
-	}
-	if h.Sequence+1 < x.to {
-		return nil
-	}
-	first, lacks, err := x.lacking.Unexplained()
-	if err != nil {
-		return writeError{err}
-	}
-	if lacks {
-		x.last, x.how = first, "has expired through the sweep in"
-		return nil
-	}
-	if target, ok := e.Redacts(); ok {
-		x.last, x.how = target, "is redacted by"
-	} else if recorded, _ := e.Losses(); recorded != nil {
-		x.how = "is lost, as recorded in"
-	}
-	x.whole = h.Sequence + 1
-	return nil
-}
-
-// begin writes the start of the file.
-func (x *exporting) begin() (err error) {
-	info := export.Info{ChainID: x.start.ChainID, From: x.from, To: x.to}
-	if x.from > 0 {
-		info.Start = &x.start
-	}
-	x.out, err = export.NewWriter(x.file, x.form, info)
-	return err
-}
-
 // exportFailed returns the error of an export that wrote no file.
 func exportFailed(err error) error {
 	if cli.Is[*fs.PathError](err) {
@@ -292,8 +143,3 @@ func exportFailed(err error) error {
 	}
 	return fmt.Errorf("nothing was exported: %w", err)
 }
-
-// writeError marks an error from writing the file, as opposed to verification.
-type writeError struct{ error }
-
-func (e writeError) Unwrap() error { return e.error }

@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -36,35 +34,15 @@ func (r *reading) of(c *client.Client) client.Reader {
 	return c.Reader
 }
 
-// parsePeriod reads two flags with parseTime.
+// parsePeriod reads two flags with cli.ParseTime.
 func parsePeriod(fromFlag, fromText, toFlag, toText string, now time.Time) (from, to time.Time, err error) {
-	if from, err = parseTime(fromText, now); err != nil {
+	if from, err = cli.ParseTime(fromText, now); err != nil {
 		return from, to, cli.Usagef("%s: %w", fromFlag, err)
 	}
-	if to, err = parseTime(toText, now); err != nil {
+	if to, err = cli.ParseTime(toText, now); err != nil {
 		return from, to, cli.Usagef("%s: %w", toFlag, err)
 	}
 	return from, to, nil
-}
-
-// parseTime reads an RFC 3339 time, or an age such as 2h. "" is the zero time.
-func parseTime(s string, now time.Time) (time.Time, error) {
-	if s == "" {
-		return time.Time{}, nil
-	}
-	if days, ok := strings.CutSuffix(s, "d"); ok {
-		if n, err := strconv.ParseUint(days, 10, 16); err == nil {
-			return now.AddDate(0, 0, -int(n)), nil
-		}
-	}
-	if d, err := time.ParseDuration(s); err == nil && d >= 0 {
-		return now.Add(-d), nil
-	}
-	t, err := api.ParseTime(s)
-	if err != nil {
-		return t, fmt.Errorf("%w; or write how long ago, such as 90s, 2h or 7d", err)
-	}
-	return t, nil
 }
 
 func getCommand(a *cli.App) *cobra.Command {

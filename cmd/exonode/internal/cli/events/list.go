@@ -15,7 +15,7 @@ import (
 
 func listCommand(a *cli.App) *cobra.Command {
 	var r reading
-	var f filterFlags
+	var f cli.FilterFlags
 	var from, to, limit uint64
 	var reverse bool
 	cmd := &cobra.Command{
@@ -47,7 +47,7 @@ You can pass the output of -o json to "exonode submit".`,
 		Annotations: map[string]string{cli.PrintsCSV: ""},
 		Args:        cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			filter, err := f.filter(time.Now())
+			filter, err := f.Filter(time.Now())
 			if err != nil {
 				return err
 			}
@@ -75,7 +75,7 @@ You can pass the output of -o json to "exonode submit".`,
 			partial, began := false, time.Now()
 			for e, err := range r.of(c).OnPartial(func() { partial = true }).List(ctx, q) {
 				if err != nil {
-					return f.refused(err)
+					return f.Refused(err)
 				}
 				if eventsOnly && clustersOwn(&e.Header) {
 					skipped++
@@ -116,7 +116,7 @@ You can pass the output of -o json to "exonode submit".`,
 		},
 	}
 	r.register(cmd)
-	f.register(cmd, true)
+	f.Register(cmd, true)
 	flags := cmd.Flags()
 	flags.Uint64Var(&from, "from", 0, "start at this `sequence`")
 	flags.Uint64Var(&to, "to", 0, "stop before this `sequence` (default: the end of the chain)")
@@ -127,7 +127,7 @@ You can pass the output of -o json to "exonode submit".`,
 
 func tailCommand(a *cli.App) *cobra.Command {
 	var r reading
-	var f filterFlags
+	var f cli.FilterFlags
 	var after int64
 	var last uint64
 	var resume string
@@ -154,7 +154,7 @@ them. It also fails if a restore has dropped entries that it has already printed
 		Annotations: map[string]string{cli.PrintsCSV: ""},
 		Args:        cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			filter, err := f.filter(time.Now())
+			filter, err := f.Filter(time.Now())
 			if err != nil {
 				return err
 			}
@@ -171,18 +171,18 @@ them. It also fails if a restore has dropped entries that it has already printed
 			defer c.Close()
 			q := client.WatchQuery{Filter: filter, From: uint64(after + 1)}
 			if resume != "" {
-				err = resumeTail(cmd.Context(), a, a.Narrowed(r.of(c), "entries"), q, resume, filterText(cmd.Flags()))
+				err = resumeTail(cmd.Context(), a, a.Narrowed(r.of(c), "entries"), q, resume, cli.FilterText(cmd.Flags()))
 			} else {
 				err = tail(cmd.Context(), a, r.of(c), q, after < 0, last)
 			}
 			if cmd.Context().Err() != nil && (err == nil || cli.CodeOf(err) != string(cli.CodeFile)) {
 				return nil // users end the command this way
 			}
-			return f.refused(err)
+			return f.Refused(err)
 		},
 	}
 	r.register(cmd)
-	f.register(cmd, false)
+	f.Register(cmd, false)
 	flags := cmd.Flags()
 	flags.Int64Var(&after, "after", -1, "start after this `sequence` (default: start with the newest entries, as --last says)")
 	flags.Uint64VarP(&last, "last", "n", 10, "`number` of existing entries to print first")

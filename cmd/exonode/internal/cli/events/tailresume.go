@@ -8,9 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"reflect"
-	"strings"
-
-	"github.com/spf13/pflag"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
@@ -41,17 +38,6 @@ type tailState struct {
 	Offset int64 `json:"offset"`
 	// Rights are those of client.Position.
 	Rights []string `json:"rights,omitempty"`
-}
-
-// filterText returns the flags of filterFlags that are set.
-func filterText(flags *pflag.FlagSet) string {
-	var words []string
-	flags.Visit(func(f *pflag.Flag) {
-		if _, ok := f.Value.(*onceFlag); ok {
-			words = append(words, "--"+f.Name, f.Value.String())
-		}
-	})
-	return strings.TrimSpace(cli.Quoted(words))
 }
 
 // resumeTail is tail with a state file. It starts at q.From if the file doesn't exist.
