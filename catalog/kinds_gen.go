@@ -52,6 +52,8 @@ const (
 	KindCausalNodeRemove          = "causal.node.remove"
 	KindChainCheckpoint           = "chain.checkpoint"
 	KindChainEmergency            = "chain.emergency"
+	KindChainErase                = "chain.erase"
+	KindChainEraseEnd             = "chain.erase.end"
 	KindChainExpire               = "chain.expire"
 	KindChainExpireResume         = "chain.expire.resume"
 	KindChainExport               = "chain.export"
@@ -449,6 +451,16 @@ var kinds = [...]Kind{
 		{Name: "kind", Type: TypeString, Optional: true},
 		{Name: "digest", Type: TypeString, Optional: true},
 	}},
+	{Name: KindChainErase, Subsystem: "chain", Gate: GateWorkspaceDelete, SchemaVersion: 1, Fields: []Field{
+		{Name: "reason", Type: TypeString},
+		{Name: "count", Type: TypeInteger},
+		{Name: "entries", Type: TypeString},
+		{Name: "kept", Type: TypeString},
+	}},
+	{Name: KindChainEraseEnd, Subsystem: "chain", SchemaVersion: 1, Fields: []Field{
+		{Name: "erasure", Type: TypeInteger},
+		{Name: "kept", Type: TypeInteger},
+	}},
 	{Name: KindChainExpire, Subsystem: "chain", SchemaVersion: 1, Fields: []Field{
 		{Name: "size", Type: TypeInteger},
 		{Name: "clock", Type: TypeInteger},
@@ -505,6 +517,7 @@ var kinds = [...]Kind{
 		{Name: "payload_hash", Type: TypeString},
 		{Name: "reason", Type: TypeString},
 		{Name: "method", Type: TypeString},
+		{Name: "erasure", Type: TypeInteger, Optional: true},
 	}},
 	{Name: KindChainRelease, Subsystem: "chain", Gate: GateConfigMutate, SchemaVersion: 1, Fields: []Field{
 		{Name: "hold_id", Type: TypeString},

@@ -355,6 +355,20 @@ type ChainEmergency struct {
 	Digest         string `json:"digest,omitempty"`
 }
 
+// ChainErase is the payload of kind chain.erase.
+type ChainErase struct {
+	Reason  string `json:"reason"`
+	Count   int64  `json:"count"`
+	Entries string `json:"entries"`
+	Kept    string `json:"kept"`
+}
+
+// ChainEraseEnd is the payload of kind chain.erase.end.
+type ChainEraseEnd struct {
+	Erasure int64 `json:"erasure"`
+	Kept    int64 `json:"kept"`
+}
+
 // ChainExpire is the payload of kind chain.expire.
 type ChainExpire struct {
 	Size  int64        `json:"size"`
@@ -426,6 +440,7 @@ type ChainRedact struct {
 	PayloadHash string `json:"payload_hash"`
 	Reason      string `json:"reason"`
 	Method      string `json:"method"`
+	Erasure     int64  `json:"erasure,omitempty"`
 }
 
 // ChainRelease is the payload of kind chain.release.
@@ -1506,6 +1521,10 @@ func KindOf(payload any) string {
 		return KindChainCheckpoint
 	case ChainEmergency, *ChainEmergency:
 		return KindChainEmergency
+	case ChainErase, *ChainErase:
+		return KindChainErase
+	case ChainEraseEnd, *ChainEraseEnd:
+		return KindChainEraseEnd
 	case ChainExpire, *ChainExpire:
 		return KindChainExpire
 	case ChainExpireResume, *ChainExpireResume:

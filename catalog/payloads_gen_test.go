@@ -56,6 +56,8 @@ var payloads = []struct {
 	{KindCausalNodeRemove, &CausalNodeRemove{}},
 	{KindChainCheckpoint, &ChainCheckpoint{}},
 	{KindChainEmergency, &ChainEmergency{}},
+	{KindChainErase, &ChainErase{}},
+	{KindChainEraseEnd, &ChainEraseEnd{}},
 	{KindChainExpire, &ChainExpire{}},
 	{KindChainExpireResume, &ChainExpireResume{}},
 	{KindChainExport, &ChainExport{}},

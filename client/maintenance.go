@@ -47,16 +47,20 @@ func post[A any](ctx context.Context, c *Client, path string, request any) (A, e
 	return postAs[A](ctx, c, once, path, func(context.Context) any { return request })
 }
 
-// postAs is post in any mode. It calls request for each attempt, with the attempt's context.
+// postAs is post in any mode. It calls request for each attempt, with the attempt's context. If request is nil, it
+// sends a GET instead.
 func postAs[A any](ctx context.Context, c *Client, m mode, path string, request func(context.Context) any) (A, error) {
 	return try(ctx, c.Reader, m, func(ctx context.Context, ep *endpoint) (answer A, err error) {
 		var body bytes.Buffer
 		encoder := json.NewEncoder(&body)
 		encoder.SetEscapeHTML(false) // the node records parts of the text as they are
-		if err := encoder.Encode(request(ctx)); err != nil {
+		method := http.MethodPost
+		if request == nil {
+			method = http.MethodGet
+		} else if err := encoder.Encode(request(ctx)); err != nil {
 			return answer, &api.Error{Code: api.Malformed, Message: err.Error()}
 		}
-		req, err := http.NewRequestWithContext(ctx, http.MethodPost, ep.base+path, &body)
+		req, err := http.NewRequestWithContext(ctx, method, ep.base+path, &body)
 		if err != nil {
 			return answer, err
 		}

@@ -18,6 +18,7 @@ const (
 	once       mode = iota // a write that must not be repeated
 	repeatable             // a read
 	idempotent             // a write that takes effect once, however often it is repeated
+	lengthy                // like idempotent, but an attempt gets all the time
 )
 
 // classify returns how to continue after a failed attempt. A call that may not be repeated is only
@@ -26,7 +27,7 @@ func (m mode) classify(err error) class {
 	switch m {
 	case repeatable:
 		return classifyCall(err)
-	case idempotent:
+	case idempotent, lengthy:
 		return classifyWrite(err)
 	}
 	if e, ok := errors.AsType[*api.Error](err); ok && didNothing(e) {
@@ -89,7 +90,7 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 		used := c.credential()
 		// A proxy may have other nodes than one that hangs. If it hasn't, the third attempt gets all the time.
 		others := n > 1 || failures < 2 && c.screen.relayed.Load()
-		out, err := attempt(ctx, others && m != once, ep, call)
+		out, err := attempt(ctx, others && m != once && m != lengthy, ep, call)
 		if ctx.Err() == nil {
 			r.outage.note(ep, n, err)
 		}

@@ -377,10 +377,7 @@ func (k *chunk) add(record *chain.Record) error {
 		k.fold.dropLost()
 	}
 	for _, r := range folded.redact {
-		if i, found := slices.BinarySearch(k.fold.missing, r.Sequence); found {
-			k.fold.missing = slices.Delete(k.fold.missing, i, i+1)
-			k.changed = true
-		}
+		k.changed = k.fold.redacted(r.Sequence) || k.changed
 	}
 	s := Sealing{
 		Record: chain.Record{

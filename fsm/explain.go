@@ -119,7 +119,7 @@ func (c *Catchup) scanToSweep(ctx context.Context, p *progress, head *chain.Head
 					return false, err
 				}
 				// checkRecord has ensured that missing envelopes may be redacted.
-				p.missing = slices.DeleteFunc(p.missing, func(seq uint64) bool { return seq == target })
+				p.redacted(target)
 			}
 			if p.unexplained() == nil {
 				return false, nil

@@ -1,10 +1,14 @@
 package gates
 
-import "github.com/exonode/exonode/catalog"
+import (
+	"cmp"
+
+	"github.com/exonode/exonode/catalog"
+)
 
 func init() {
 	define(Act{
-		Kind: catalog.KindChainRedact, Gate: catalog.GateWorkspaceDelete, By: Caller, Roles: []Role{Operator},
+		Kind: catalog.KindChainRedact, Gate: catalog.GateWorkspaceDelete, By: Caller | Leader, Roles: []Role{Operator},
 		Guarded: true, Outcome: "was redacted", Redacts: true, subject: field("target_seq"), target: "target_seq", fold: foldRedact,
 	})
 }
@@ -19,8 +23,11 @@ func (d docket) redactions() map[string]uint64 { return d.pendingOf(catalog.Kind
 // nor could it commit. Package fsm refuses to redact events of workspace system.
 func foldRedact(s *State, f *Fact) error {
 	target := f.Number("target_seq")
-	if i, ok := position(s.docket.requests, target, requestSequence); ok && f.Err == nil {
+	if err := cmp.Or(f.Err, checkErased(s, f, target)); err != nil {
+		return err
+	}
+	if i, ok := position(s.docket.requests, target, requestSequence); ok {
 		s.closeRequest(i, f.Time)
 	}
-	return f.Err
+	return nil
 }

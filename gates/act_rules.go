@@ -32,6 +32,8 @@ const (
 	LossRules = 6
 	// RunRules adds the act cluster.copy. Members tell apart the processes that use one identity.
 	RunRules = 6
+	// ErasureRules adds the acts chain.erase and chain.erase.end, and lets the leader redact for them.
+	ErasureRules = 6
 )
 
 // laterActs has the rules version of each act that came after FirstRules. State.Admit refuses the act until
@@ -39,7 +41,7 @@ const (
 var laterActs = map[string]uint64{
 	catalog.KindClusterRepair: RepairRules, catalog.KindGovernanceStart: CallRules, catalog.KindGovernanceForgo: CallRules,
 	catalog.KindChainExpire: ExpiryRules, catalog.KindChainExpireResume: ExpiryRules, catalog.KindChainLoss: LossRules,
-	catalog.KindClusterCopy: RunRules,
+	catalog.KindClusterCopy: RunRules, catalog.KindChainErase: ErasureRules, catalog.KindChainEraseEnd: ErasureRules,
 }
 
 // addedIn returns the rules version that added an act, or 0 for all other entries.

@@ -102,7 +102,7 @@ type weighed struct {
 
 func (s *State) weigh(e *Event) (weighed, error) {
 	name := s.GateIn(e.Workspace, e.Kind)
-	if name == "" {
+	if name == "" || e.carriesOut() {
 		return weighed{}, nil
 	}
 	if s.policy == nil {

@@ -106,6 +106,9 @@ func (book rulebook) GateIn(workspace, kind string) string {
 
 // GateOf returns the name of an event's gate, or "".
 func (book rulebook) GateOf(e Event) string {
+	if e.carriesOut() {
+		return ""
+	}
 	about := e.About()
 	return book.GateIn(about.Workspace, about.Kind)
 }

@@ -30,6 +30,7 @@ type State struct {
 	sessions   []session // oldest first; never modified in place
 	retention  retention
 	losses     chain.Losses
+	erasures   []Erasure // oldest first; never modified in place
 	revision   uint64
 	raised     uint64 // the rules version, or 0 while it is FirstRules
 }

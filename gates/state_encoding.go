@@ -60,6 +60,7 @@ func (s *State) code(c *codec.Coder) {
 	c.Section(12, s.retention != retention{}, s.retention.code)
 	c.Section(13, s.docket.hasCalls(), s.docket.codeCalls)
 	c.Section(14, len(s.losses) > 0, s.codeLosses)
+	c.Section(15, len(s.erasures) > 0, s.codeErasures)
 }
 
 // codePolicy codes the policy's canonical form, which is empty if there is no policy.

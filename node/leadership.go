@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/clocks"
 	"github.com/exonode/exonode/node/forward"
@@ -21,7 +22,7 @@ import (
 )
 
 // leadership follows who leads, and tells the pipeline. While this node leads, it runs the planner, the
-// docket, the sweeper, the webhook and the forwarder, and watches its disk.
+// docket, the sweeper, erasures, the webhook and the forwarder, and watches its disk.
 type leadership struct {
 	*process
 	store       *storage
@@ -31,6 +32,7 @@ type leadership struct {
 	clocks      *clocks.Clocks
 	checkpoints *checkpoints.Service
 	planner     *planner
+	acts        *acts.Acts
 	webhook     *webhook.Sender
 	forwarder   *forward.Forwarder
 	slowDisk    *slowDisk
@@ -177,6 +179,7 @@ func (l *leadership) lead(ctx context.Context, r *instance, term uint64) error {
 	defer spawn(ctx, l.runDocket)()
 	defer spawn(ctx, l.runRules)()
 	defer spawn(ctx, l.runSweeps)()
+	defer spawn(ctx, func(ctx context.Context) { l.acts.RunErasures(ctx, l.log) })()
 	defer spawn(ctx, func(ctx context.Context) { l.slowDisk.watch(ctx, r) })()
 	defer spawn(ctx, l.webhook.Lead)()
 	defer spawn(ctx, func(ctx context.Context) { l.forwarder.Lead(ctx, r.stillLeads) })()

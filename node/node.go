@@ -211,7 +211,7 @@ func (n *Node) connect() (err error) {
 	n.openForwarder()
 	n.leadership = &leadership{
 		process: p, store: store, host: host, members: members, pipeline: n.pipeline, clocks: n.clocks, checkpoints: checkpoints, planner: plans,
-		webhook: n.webhook, forwarder: n.forwarder, slowDisk: newSlowDisk(plans, trans), refused: make(chan error, 1),
+		acts: n.Acts, webhook: n.webhook, forwarder: n.forwarder, slowDisk: newSlowDisk(plans, trans), refused: make(chan error, 1),
 	}
 	n.operator = &operator{
 		process: p, store: store, host: host, members: members, net: n.net, planner: plans, reader: n.reader,

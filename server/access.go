@@ -174,6 +174,10 @@ var needs = map[string]need{
 	"POST /v1/policy/try":                reads,
 	"GET /v1/entries/{sequence}/verdict": anybody, // for readers of the entry, and approvers of a pending request
 
+	eraseRoute:   operates,
+	previewRoute: operates,
+	erasureRoute: anybody, // for readers of its entry, and approvers of its request
+
 	askRoute:           submits,
 	permitsRoute:       anybody,
 	outcomeRoute:       submits,

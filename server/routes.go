@@ -147,6 +147,10 @@ func (s *service) webRoutes() map[string]webRoute {
 		permitsRoute: asJSON(s.getPermits),
 		outcomeRoute: s.postOutcome,
 
+		eraseRoute:   s.postErasure,
+		previewRoute: s.postErasure,
+		erasureRoute: asJSON(s.getErasure),
+
 		"GET /v1/policy":                     asJSON(s.getPolicy),
 		"POST /v1/policy/check":              asJSON(s.postPolicyCheck),
 		"POST /v1/policy/try":                s.postPolicyTry,

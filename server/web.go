@@ -21,7 +21,7 @@ type webRoute func(w http.ResponseWriter, r *http.Request) error
 // plain returns the handler of a route.
 func (s *service) plain(route webRoute) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodPost && r.Pattern != watchRoute {
+		if r.Method != http.MethodPost && r.Pattern != watchRoute && r.Pattern != erasureRoute {
 			ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 			defer cancel()
 			r = r.WithContext(ctx)

@@ -63,6 +63,27 @@ type Calls interface {
 	Tell(ctx context.Context, caller Caller, permit uint64, r api.CallReport) (Ack, error)
 }
 
+// Erasures is a node that erases many entries as one act. Like Calls, it isn't part of Acts.
+type Erasures interface {
+	// PreviewErasure says what Erase would do.
+	PreviewErasure(ctx context.Context, of Targets) (api.Erasure, error)
+	// Erase begins an erasure of those targets that no other erasure or request covers. The error is api.Escalated if
+	// they wait for approval.
+	Erase(ctx context.Context, caller Caller, of Targets, reason string) (api.Erasure, error)
+	// Erasure reports on an erasure, given its sequence or that of its request.
+	Erasure(ctx context.Context, seq uint64) (api.Erasure, error)
+}
+
+// Targets are the entries of an erasure. The other copies of their payloads belong to it too.
+type Targets struct {
+	Sequences []uint64 // ascending
+	// Named is set if the caller named each entry. If one can't be erased, none is.
+	Named bool
+	// Searched is set if the entries were selected by their payloads. An entry of the cluster's own then has something that
+	// the caller wants gone.
+	Searched bool
+}
+
 // Losses is a node that records losses. Like Calls, it isn't part of Acts.
 type Losses interface {
 	// RecordLoss records that the data of some entries is lost for good. The ranges are in ascending order. It refuses

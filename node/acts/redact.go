@@ -3,82 +3,88 @@ package acts
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/gates/fields"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/plural"
 )
 
-// Redact implements nodeapi.Acts. It checks all redactions before it commits the first one. It needs only the headers of
-// the entries that it reads, and only the index says whether an entry is redacted.
+// Redact implements nodeapi.Acts. It checks all redactions before it commits the first one. From gates.ErasureRules on,
+// several entries are one erasure, and so need at most one request.
 func (a *Acts) Redact(ctx context.Context, caller nodeapi.Caller, seqs []uint64, reason string) ([]nodeapi.Redaction, error) {
 	view, err := a.current(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var done []nodeapi.Redaction
-	var todo []nodeapi.Act
-	var waiting []uint64 // requests for redactions
-	copies, err := a.copiesOf(nodeapi.WithHeaderFallback(ctx), seqs, view.Head().Size)
+	pending, err := a.pendingErasures(ctx, view)
 	if err != nil {
 		return nil, err
 	}
-	for _, c := range copies {
-		h, target := c.header, c.header.Sequence
-		id, slot, err := a.attempt(sourceRedaction, redactionID(target))
-		if err != nil {
-			return nil, err
-		}
-		switch slot.State {
-		case chain.SlotPending:
-			waiting = append(waiting, slot.Sequence)
-		case chain.SlotSealed:
+	var done []nodeapi.Redaction
+	var todo []nodeapi.Act
+	var free, waiting []uint64
+	var erasure uint64 // one to wait for
+	err = a.eachTarget(ctx, view, pending, seqs, func(t *target) error {
+		switch h := &t.entry.Header; {
+		case t.redaction != 0:
 			kept, err := a.keptOf(nodeapi.WithHeaderFallback(ctx), h)
-			if err = cmp.Or(err, a.chain.AwaitSize(ctx, slot.Sequence+1)); err != nil {
-				return nil, err
-			}
-			done = append(done, nodeapi.Redaction{Target: target, Sequence: slot.Sequence, Kept: kept, Stays: stays(h, c.decisions)})
+			done = append(done, nodeapi.Redaction{Target: h.Sequence, Sequence: t.redaction, Kept: kept, Stays: stays(h, t.decisions)})
+			return cmp.Or(err, a.chain.AwaitSize(ctx, t.redaction+1))
+		case t.request != 0:
+			waiting = including(waiting, t.request)
+		case t.erasure != 0:
+			erasure = t.erasure
+		case t.obstacle != nil:
+			return a.refuse(caller, catalog.ChainRedact{}, fmt.Sprint(h.Sequence), refusal(t.obstacle))
 		default:
-			act := nodeapi.Act{ID: id, Payload: catalog.ChainRedact{
-				TargetSeq: int64(target), PayloadHash: c.hash, Reason: reason, Method: "delete",
-			}}
-			if err := refusal(view.Redactable(h)); err != nil {
-				return nil, a.refuse(caller, act.Payload, fmt.Sprint(target), err)
-			}
-			todo = append(todo, act)
+			free, todo = including(free, h.Sequence), append(todo, nodeapi.Act{ID: t.id, Payload: t.payload(reason)})
 		}
-	}
+		return nil
+	})
 	switch {
-	case len(todo) == 0 && len(waiting) > 0:
-		return nil, redactionsWait(waiting)
-	case len(todo) == 0:
+	case err != nil:
+	case len(todo) > 1 && view.Rules() >= gates.ErasureRules:
+		erasure, err = a.begin(ctx, caller, free, nil, reason)
+	case len(todo) > 0:
+		err = a.redactEach(ctx, caller, todo, len(reason))
+	case len(waiting) > 0:
+		err = redactionsWait(waiting)
+	case erasure == 0:
+		slices.SortStableFunc(done, func(a, b nodeapi.Redaction) int { // other copies, at -1, come last
+			return cmp.Compare(uint(slices.Index(seqs, a.Target)), uint(slices.Index(seqs, b.Target)))
+		})
 		return done, nil
 	}
-	// Each act repeats the reason, so forward about a megabyte of them at a time.
-	for acts := range slices.Chunk(todo, 1+(1<<20)/(256+len(reason))) {
-		// A conflict means that another call has just redacted the entry.
-		if _, err := a.seal(ctx, caller, sourceRedaction, acts...); err != nil && api.CodeOf(err) != api.Escalated && api.CodeOf(err) != api.Conflict {
-			return nil, err
-		}
+	if err == nil {
+		_, err = a.awaitErasure(ctx, erasure)
+	}
+	if err != nil {
+		return nil, err
 	}
 	// Check again: a request's event or a call's outcome may have been committed just before the redaction.
 	return a.Redact(ctx, caller, seqs, reason)
 }
 
+// redactEach submits a caller's own redactions. Each passes the gate by itself.
+func (a *Acts) redactEach(ctx context.Context, caller nodeapi.Caller, todo []nodeapi.Act, reasonSize int) error {
+	// Each act repeats the reason, so forward about a megabyte of them at a time.
+	for acts := range slices.Chunk(todo, 1+(1<<20)/(256+reasonSize)) {
+		// A conflict means that another call has just redacted the entry.
+		if _, err := a.seal(ctx, caller, sourceRedaction, acts...); err != nil && api.CodeOf(err) != api.Escalated && api.CodeOf(err) != api.Conflict {
+			return err
+		}
+	}
+	return nil
+}
+
 // redactionID returns the ID of the first attempt to redact an entry.
 func redactionID(target uint64) string { return fmt.Sprintf("redact/%d", target) }
 
-// redactionsWait returns the error for redactions that wait for approval. An approved event and a
-// call have several copies to redact, each with its own request.
+// redactionsWait returns the error for redactions that wait for approval.
 func redactionsWait(requests []uint64) error {
 	texts := make([]string, len(requests))
 	for i, seq := range requests {
@@ -87,168 +93,7 @@ func redactionsWait(requests []uint64) error {
 	all, hint := "request "+texts[0], fmt.Sprintf("run `exonode request show %d` to see the missing approvals", requests[0])
 	if len(texts) > 1 {
 		all = "requests " + strings.Join(texts, ", ")
-		hint += "; each request deletes its own copy as soon as it is approved"
+		hint += "; each request deletes its own entries as soon as it is approved"
 	}
 	return errorAt(requests[0], api.Escalated, "the redaction requires approval: "+all, hint)
-}
-
-// payloadCopy is an envelope to delete.
-type payloadCopy struct {
-	header *chain.Header
-	// hash is "" for a request whose own payload can't be read.
-	hash string
-	// decisions are other entries whose verdicts have read the payload.
-	decisions []*chain.Header
-}
-
-// copiesOf returns the envelopes of some entries in their order, and then all other copies of their payloads. An
-// entry of a call that has no arguments, such as its permit, stands for those that have them.
-func (a *Acts) copiesOf(ctx context.Context, seqs []uint64, size uint64) (all []payloadCopy, _ error) {
-	targets, seen, calls := slices.Clone(seqs), make(map[uint64]bool), make(map[uint64]recordedCall)
-	for i := 0; i < len(targets); i++ {
-		seq := targets[i]
-		if seen[seq] {
-			continue
-		}
-		seen[seq] = true
-		rec, err := a.chain.Record(ctx, seq)
-		if api.CodeOf(err) == api.NotFound {
-			err = &api.Error{Code: api.NotFound, Field: "sequences", Message: fmt.Sprintf("entry %d does not exist", seq), Sequence: seq, HasSequence: true}
-		}
-		if err != nil {
-			return nil, err
-		}
-		e, err := rec.Decode()
-		if err != nil {
-			return nil, fmt.Errorf("entry %d: %w", seq, err)
-		}
-		arguments, err := a.argumentsOf(ctx, &e)
-		if err != nil {
-			return nil, err
-		}
-		if _, known := calls[arguments]; arguments != 0 && !known {
-			if calls[arguments], err = a.recordedCall(ctx, arguments, size); err != nil {
-				return nil, err
-			}
-			targets = append(targets, calls[arguments].copies...)
-		}
-		if arguments != 0 && eventOf(&e).Workspace == catalog.SystemWorkspace {
-			continue
-		}
-		c := payloadCopy{header: &e.Header, hash: e.Header.Envelope.Hash.String()}
-		if isRequest(&e.Header) && e.Envelope == nil {
-			c.hash = ""
-		} else if isRequest(&e.Header) { // the envelope beside it may have expired
-			c.hash = fields.Read(e.Envelope.Payload).Text("envelope_hash")
-		}
-		if seq == arguments {
-			c.decisions = calls[arguments].decisions
-		}
-		all = append(all, c)
-		if twin, err := a.twinOf(ctx, &rec, &e.Header, size); err != nil {
-			return nil, err
-		} else if twin != 0 {
-			targets = append(targets, twin)
-		}
-	}
-	return all, nil
-}
-
-// twinOf returns the request of an approved event, the event of a granted request, or 0. Both have the payload.
-func (a *Acts) twinOf(ctx context.Context, rec *chain.Record, h *chain.Header, size uint64) (uint64, error) {
-	if !isRequest(h) {
-		return gates.BasisOf(h.Verdict).Request, nil
-	}
-	if rec.Envelope == nil {
-		return a.grantedBy(ctx, h, size)
-	}
-	key, err := fsm.KeyOf(rec)
-	if err != nil {
-		return 0, fmt.Errorf("entry %d: %w", h.Sequence, err)
-	}
-	slot, _, err := a.chain.Slot(key)
-	if slot.State != chain.SlotSealed {
-		return 0, err
-	}
-	return slot.Sequence, err
-}
-
-// grantedBy searches the first size entries for the event of a request, whose payload would have named its key.
-func (a *Acts) grantedBy(ctx context.Context, request *chain.Header, size uint64) (uint64, error) {
-	alike := chain.Filter{Principal: request.Principal, Subject: request.Subject}
-	for record, err := range a.chain.Scan(ctx, alike, min(request.Sequence+1, size), size, false) {
-		if err != nil {
-			return 0, err
-		}
-		if h, err := chain.DecodeHeader(record.Header); err != nil || !isDenial(&h) && gates.BasisOf(h.Verdict).Request == request.Sequence {
-			return record.Sequence, err
-		}
-	}
-	return 0, nil
-}
-
-// stays names what headers keep of a redacted event, as in "the subject; the fact amount". It gives no values, since
-// the caller may have no right to read them.
-func stays(h *chain.Header, decisions []*chain.Header) string {
-	subject := h.OperationSubject()
-	if h.Kind == catalog.KindGovernanceCall {
-		_, subject, _ = strings.Cut(h.Subject, " ")
-	}
-	var parts, names []string
-	if subject != "" {
-		parts = append(parts, "the subject")
-	}
-	results := make(map[string]bool)
-	for _, h := range append([]*chain.Header{h}, decisions...) {
-		if h.Verdict == nil {
-			continue
-		}
-		for _, c := range h.Verdict.Counts {
-			if rest, ok := strings.CutPrefix(c.Name, "if:"); ok {
-				hash, _, _ := strings.Cut(rest, "=")
-				results[hash] = true
-			} else if name, value, ok := c.Fact(); ok && value != "" {
-				names = append(names, name)
-			}
-		}
-	}
-	slices.Sort(names)
-	if names = slices.Compact(names); len(names) == 1 {
-		parts = append(parts, "the fact "+names[0])
-	} else if len(names) > 1 {
-		parts = append(parts, "the facts "+strings.Join(names, ", "))
-	}
-	if len(results) > 0 {
-		parts = append(parts, "the result of "+plural.Of(len(results), "condition"))
-	}
-	return strings.Join(parts, "; ")
-}
-
-// keptOf returns the permit that permanently contains the command or data of an entry's event,
-// or 0. Approvers signed that permit. keptOf checks all causes of the event, since the permit
-// exists even if the verdict did not use it.
-func (a *Acts) keptOf(ctx context.Context, h *chain.Header) (uint64, error) {
-	subject := gates.PermitSubject(h.Workspace, h.Kind, h.Source, h.Subject)
-	for _, seq := range h.Causes {
-		e, err := a.entry(ctx, seq)
-		if api.ReasonOf(err) == api.EntryLost {
-			continue
-		} else if err != nil {
-			return 0, err
-		}
-		if p := &e.Header; !gates.IsPermit(p.Workspace, p.Kind) || p.Principal != h.Principal || p.Subject != subject {
-			continue
-		}
-		if e.Envelope == nil {
-			return seq, nil // its other copies may have them
-		}
-		var asked catalog.GovernancePermit
-		if err := json.Unmarshal(e.Envelope.Payload, &asked); err != nil {
-			return 0, fmt.Errorf("payload of entry %d: %w", seq, err)
-		}
-		if len(asked.Command) > 0 || asked.Data != "" {
-			return seq, nil
-		}
-	}
-	return 0, nil
 }

@@ -1,0 +1,75 @@
+package api
+
+import "time"
+
+// ErasuresPath is the route that erases a selection. With "/preview", it only says what that would do. With "/" and the
+// number of an erasure or of its request, it reports on that erasure.
+const ErasuresPath = "/v1/erasures"
+
+// ErasureRequest says which payloads to erase. Set either Selection or Sequences.
+type ErasureRequest struct {
+	// Selection has the filters of GET /v1/entries, and its parameters from and to, by name. They are in the body
+	// because proxies log URLs, and a search text may be personal data.
+	Selection map[string]string `json:"selection,omitempty"`
+	// Sequences names entries. If one of them can't be erased, none is.
+	Sequences []uint64 `json:"sequences,omitempty"`
+	// Reason is recorded in the chain. A preview needs none.
+	Reason string `json:"reason,omitempty"`
+}
+
+// ErasureState is how far an erasure has come.
+type ErasureState string
+
+// The states of an erasure.
+const (
+	ErasurePreview ErasureState = "preview" // it has not been requested
+	ErasureWaiting ErasureState = "waiting" // it waits for approval
+	ErasureRefused ErasureState = "refused" // its request has ended without it
+	ErasureRunning ErasureState = "running" // the leader is redacting its entries
+	ErasureDone    ErasureState = "done"    // the leader has redacted all that it could; nodes may still be deleting bytes
+)
+
+// Erasure describes the entries of an erasure or a selection, with the requests and calls that have copies of their payloads.
+// While an erasure runs, Kinds, Stays and Left are empty.
+type Erasure struct {
+	State ErasureState `json:"state"`
+	// Request is the request for approval, and Sequence the chain.erase entry. Each is 0 if there is none.
+	Request  uint64 `json:"request,omitempty"`
+	Sequence uint64 `json:"sequence,omitempty"`
+	Reason   string `json:"reason,omitempty"`
+	// Size is the number of entries that the chain had. To erase exactly what a preview showed, set the selection's "to" to it.
+	Size uint64 `json:"chain_size"`
+	// Entries is the number of entries. Erased of them are redacted, and ToErase are to be. Left has the others.
+	Entries int `json:"entries"`
+	Erased  int `json:"erased"`
+	ToErase int `json:"to_erase"`
+	// Kinds counts the entries by workspace and kind, most frequent first.
+	Kinds []ErasureKind `json:"kinds"`
+	// Stays says what headers keep of the events, such as "the subject; the fact amount".
+	Stays []ErasureNote `json:"stays"`
+	// Left says which payloads remain, and why.
+	Left []ErasureNote `json:"left"`
+	// Own counts the cluster's own entries that match the selection, such as denials. They stay, but have no event's payload.
+	Own int `json:"own,omitempty"`
+	// FirstErased is the first redacted entry, and LastRedaction the newest of their redactions. Both are 0 if Erased is.
+	FirstErased   uint64 `json:"first_erased,omitempty"`
+	LastRedaction uint64 `json:"last_redaction,omitempty"`
+}
+
+// ErasureKind counts the entries of one workspace and kind. If the caller may not read them, it has only Count.
+type ErasureKind struct {
+	Workspace string `json:"workspace,omitempty"`
+	Kind      string `json:"kind,omitempty"`
+	Count     int    `json:"count"`
+	// First and Last are the times of the oldest and the newest entry.
+	First time.Time `json:"first,omitzero"`
+	Last  time.Time `json:"last,omitzero"`
+}
+
+// ErasureNote says something about some entries. Its text is for people.
+type ErasureNote struct {
+	Text  string `json:"text"`
+	Count int    `json:"count"`
+	// Sequences has the first 100 of the entries.
+	Sequences []uint64 `json:"sequences"`
+}

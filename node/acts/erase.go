@@ -1,0 +1,208 @@
+package acts
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/zeebo/blake3"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/seqlist"
+)
+
+const (
+	// maxLists limits the two lists of an erasure, in bytes. With the reason, they fit into the smallest limit for acts.
+	maxLists = 1_000_000
+	// progressEvery is how long a report waits for an erasure to end, before it gives the progress instead.
+	progressEvery = 2 * time.Second
+)
+
+// PreviewErasure implements nodeapi.Erasures.
+func (a *Acts) PreviewErasure(ctx context.Context, of nodeapi.Targets) (api.Erasure, error) {
+	s, err := a.plan(ctx, of)
+	if err != nil {
+		return api.Erasure{}, err
+	}
+	s.State = api.ErasurePreview
+	return s.Erasure, nil
+}
+
+// plan surveys the entries of a new erasure.
+func (a *Acts) plan(ctx context.Context, of nodeapi.Targets) (*survey, error) {
+	view, err := a.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if view.Rules() < gates.ErasureRules {
+		return nil, refusal(fmt.Errorf("%w: erasing a selection, or over 1000 entries at once, needs rules version %d", gates.ErrOlderRules, gates.ErasureRules))
+	}
+	s, err := a.survey(ctx, view, of, (*target).free)
+	if err != nil {
+		return nil, err
+	}
+	_, _, err = lists(s.free, s.kept)
+	return s, err
+}
+
+// Erase implements nodeapi.Erasures.
+func (a *Acts) Erase(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targets, reason string) (api.Erasure, error) {
+	s, err := a.plan(ctx, of)
+	switch {
+	case err != nil:
+		return api.Erasure{}, err
+	case len(s.free) > 0:
+		seq, err := a.begin(ctx, caller, s.free, s.kept, reason)
+		if err != nil {
+			return api.Erasure{}, err
+		}
+		return a.Erasure(ctx, seq)
+	case len(s.requests) > 0:
+		return api.Erasure{}, redactionsWait(s.requests)
+	case len(s.erasures) > 0:
+		return a.Erasure(ctx, s.erasures[len(s.erasures)-1])
+	case s.Erased > 0:
+		s.State = api.ErasureDone
+		return s.Erasure, nil
+	case s.obstacle != nil:
+		return api.Erasure{}, a.refuse(caller, catalog.ChainErase{}, "", refusal(s.obstacle))
+	}
+	return api.Erasure{}, &api.Error{
+		Code: api.NotFound, Field: "selection", Message: "no event matches the selection, so nothing was erased",
+		Hint: "check the filters with `exonode list`; a search in payloads doesn't find those that are already erased",
+	}
+}
+
+// lists returns the two lists of an erasure as text.
+func lists(free, kept []uint64) (entries, others string, _ error) {
+	entries, others = seqlist.Format(free), seqlist.Format(kept)
+	size, count := len(entries)+len(others), len(free)+len(kept)
+	if size <= maxLists && count <= seqlist.MaxLen {
+		return entries, others, nil
+	}
+	all := slices.Concat(free, kept)
+	slices.Sort(all)
+	fits := min(count*maxLists/size, seqlist.MaxLen) * 3 / 4
+	return "", "", &api.Error{
+		Code: api.TooLarge, Field: "selection", Message: fmt.Sprintf("one erasure can't list these %d entries", count),
+		Hint: fmt.Sprintf("erase them in parts: first with --to %d, and then with --from %[1]d", all[fits]),
+	}
+}
+
+// begin commits an erasure, and returns its sequence. The error is api.Escalated if it needs approval.
+func (a *Acts) begin(ctx context.Context, caller nodeapi.Caller, free, kept []uint64, reason string) (uint64, error) {
+	entries, others, err := lists(free, kept)
+	if err != nil {
+		return 0, err
+	}
+	if len(reason) > gates.MaxErasureReason {
+		return 0, &api.Error{
+			Code: api.BadField, Field: "reason", Message: fmt.Sprintf("the reason has %d bytes, at most %d", len(reason), gates.MaxErasureReason),
+			Hint: "each redaction repeats it: name a ticket instead",
+		}
+	}
+	// Equal calls get the same ID, so that they open one request. An erasure that has ended had to leave these entries.
+	sum := blake3.Sum256([]byte(entries))
+	id, slot, err := a.attempt(sourceRedaction, fmt.Sprintf("erase/%x", sum[:16]))
+	for err == nil && slot.State == chain.SlotSealed {
+		if err := a.chain.AwaitSize(ctx, slot.Sequence+1); err != nil || a.chain.View().Gates().Erasure(slot.Sequence) != nil {
+			return slot.Sequence, err
+		}
+		id, slot, err = a.attempt(sourceRedaction, fmt.Sprintf("erase/%x/after/%d", sum[:16], slot.Sequence))
+	}
+	if err != nil {
+		return 0, err
+	}
+	ack, err := a.seal(ctx, caller, sourceRedaction, nodeapi.Act{
+		ID: id, Payload: catalog.ChainErase{Reason: reason, Count: int64(len(free)), Entries: entries, Kept: others},
+	})
+	switch api.CodeOf(err) {
+	case api.Escalated:
+		request := api.AsError(err).Sequence
+		return 0, errorAt(request, api.Escalated, fmt.Sprintf("the redaction requires approval: request %d", request), fmt.Sprintf(
+			"the cluster erases the entries once `exonode request approve %d` has been run; `exonode redact --erasure %[1]d` then shows the result", request))
+	case api.Conflict: // another call has just used the ID, with another reason
+		if _, slot, err = a.attempt(sourceRedaction, id); slot.State == chain.SlotPending {
+			return 0, redactionsWait([]uint64{slot.Sequence})
+		}
+		return slot.Sequence, err
+	}
+	return ack.Sequence, err
+}
+
+// awaitErasure returns a view in which an erasure is no longer in progress.
+func (a *Acts) awaitErasure(ctx context.Context, seq uint64) (*fsm.View, error) {
+	for {
+		view := a.chain.View()
+		if view.Gates().Erasure(seq) == nil {
+			return view, nil
+		}
+		if err := a.chain.AwaitSize(ctx, view.Head().Size+1); err != nil {
+			return view, err
+		}
+	}
+}
+
+// Erasure implements nodeapi.Erasures.
+func (a *Acts) Erasure(ctx context.Context, seq uint64) (api.Erasure, error) {
+	if _, err := a.current(ctx); err != nil {
+		return api.Erasure{}, err
+	}
+	r, err := a.recordedErasure(ctx, seq)
+	if err != nil {
+		return api.Erasure{}, err
+	}
+	slot, _, err := a.chain.Slot(r.key)
+	if err == nil {
+		err = a.chain.AwaitSize(ctx, slot.Sequence+1)
+	}
+	if err != nil {
+		return api.Erasure{}, err
+	}
+	e, view := api.Erasure{State: api.ErasureRefused}, a.chain.View()
+	switch slot.State {
+	case chain.SlotPending:
+		e.State = api.ErasureWaiting
+	case chain.SlotSealed:
+		e.State, e.Sequence = api.ErasureDone, slot.Sequence
+		soon, cancel := context.WithTimeout(ctx, progressEvery)
+		defer cancel()
+		if view, err = a.awaitErasure(soon, slot.Sequence); err != nil {
+			e.State, e.Request, e.Reason, e.Size = api.ErasureRunning, r.request, r.reason, view.Head().Size
+			return e, a.progress(ctx, &e, r.entries)
+		}
+	}
+	// Only a search in payloads leaves entries of the cluster's own in kept.
+	of := nodeapi.Targets{Sequences: slices.AppendSeq(slices.Collect(r.entries.All()), r.kept.All()), Searched: true}
+	slices.Sort(of.Sequences)
+	s, err := a.survey(ctx, view, of, func(t *target) bool {
+		return e.State == api.ErasureWaiting && t.obstacle == nil && r.entries.Has(t.sequence())
+	})
+	if err != nil {
+		return api.Erasure{}, err
+	}
+	s.State, s.Request, s.Sequence, s.Reason = e.State, r.request, e.Sequence, r.reason
+	return s.Erasure, nil
+}
+
+// progress estimates how many entries of an erasure are redacted. The leader goes through them in order.
+func (a *Acts) progress(ctx context.Context, e *api.Erasure, entries seqlist.List) error {
+	e.Entries, e.Kinds, e.Stays, e.Left = entries.Len(), []api.ErasureKind{}, []api.ErasureNote{}, []api.ErasureNote{}
+	for batch := range slices.Chunk(slices.Collect(entries.All()), eraseBatch) {
+		_, slot, err := a.attempt(sourceRedaction, redactionID(batch[len(batch)-1]))
+		if err != nil {
+			return err
+		}
+		if slot.State == chain.SlotSealed {
+			e.Erased += len(batch)
+		}
+	}
+	e.ToErase = e.Entries - e.Erased
+	return ctx.Err()
+}

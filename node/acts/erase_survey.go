@@ -1,0 +1,280 @@
+package acts
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/seqlist"
+)
+
+// target is a copy of a payload, with how far its redaction has come. At most one of the last four fields is set.
+type target struct {
+	payloadCopy
+	// id is the ID for its next redaction.
+	id string
+
+	redaction uint64 // the entry that has redacted it
+	request   uint64 // a pending request that would
+	erasure   uint64 // an erasure in progress that will
+	// obstacle says why it can't be redacted now. That of one copy applies to all copies of the payload.
+	obstacle error
+}
+
+// free reports whether it is up to the caller to ask for the redaction.
+func (t *target) free() bool { return t.redaction+t.request+t.erasure == 0 && t.obstacle == nil }
+
+func (t *target) sequence() uint64 { return t.entry.Header.Sequence }
+
+// payload returns the payload of the target's redaction.
+func (t *target) payload(reason string) catalog.ChainRedact {
+	return catalog.ChainRedact{TargetSeq: int64(t.sequence()), PayloadHash: t.hash, Reason: reason, Method: "delete"}
+}
+
+// eachTarget visits some entries, and all other copies of their payloads, once each. It keeps no entry in memory, and
+// only the index says whether an entry is redacted. pending has the lists of the erasures that wait, by their request.
+func (a *Acts) eachTarget(ctx context.Context, view *fsm.View, pending map[uint64]seqlist.List, seqs []uint64, visit func(*target) error) error {
+	seen := make(map[uint64]bool, len(seqs))
+	for _, seq := range seqs {
+		copies, err := a.copiesOf(nodeapi.WithHeaderFallback(ctx), seq, view.Head().Size, seen)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		var obstacle error
+		for i := range copies {
+			obstacle = cmp.Or(obstacle, view.Redactable(&copies[i].entry.Header))
+		}
+		for _, c := range copies {
+			t := target{payloadCopy: c}
+			if err := a.locate(view, pending, &t, obstacle); err != nil {
+				return err
+			}
+			if err := visit(&t); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// locate finds out how far the redaction of a target has come.
+func (a *Acts) locate(view *fsm.View, pending map[uint64]seqlist.List, t *target, obstacle error) error {
+	id, slot, err := a.attempt(sourceRedaction, redactionID(t.sequence()))
+	switch t.id = id; {
+	case err != nil:
+		return err
+	case slot.State == chain.SlotSealed:
+		t.redaction = slot.Sequence
+	case slot.State == chain.SlotPending:
+		t.request = slot.Sequence
+	case obstacle != nil:
+		t.obstacle = obstacle
+	default:
+		for _, e := range view.Gates().Erasures() {
+			if e.Covers(t.sequence()) {
+				t.erasure = e.Sequence
+				return nil
+			}
+		}
+		for request, list := range pending {
+			if list.Has(t.sequence()) {
+				t.request = max(t.request, request)
+			}
+		}
+	}
+	return nil
+}
+
+// pendingErasures returns the lists of the erasures that wait for approval, by their request.
+func (a *Acts) pendingErasures(ctx context.Context, view *fsm.View) (map[uint64]seqlist.List, error) {
+	lists := make(map[uint64]seqlist.List)
+	for _, r := range view.Gates().Requests() {
+		if r.Workspace != catalog.SystemWorkspace || r.Kind != catalog.KindChainErase {
+			continue
+		}
+		e, err := a.recordedErasure(ctx, r.Sequence)
+		if err != nil {
+			return nil, err
+		}
+		lists[r.Sequence] = e.entries
+	}
+	return lists, nil
+}
+
+// recordedErasure is the payload of a chain.erase, with its request if it had one.
+type recordedErasure struct {
+	reason        string
+	entries, kept seqlist.List
+	key           chain.Key
+	request       uint64
+}
+
+// recordedErasure reads an erasure from its entry, or from its request.
+func (a *Acts) recordedErasure(ctx context.Context, seq uint64) (r recordedErasure, _ error) {
+	e, err := a.entry(ctx, seq)
+	if err != nil {
+		return r, err
+	}
+	if of := eventOf(&e); isDenial(&e.Header) || of.Workspace != catalog.SystemWorkspace || of.Kind != catalog.KindChainErase {
+		return r, errorAt(seq, api.NotFound, fmt.Sprintf("entry %d is neither an erasure nor the request for one", seq),
+			"`exonode list --kind chain.erase` shows the erasures, and `exonode request list` those that wait")
+	}
+	payload := e.Envelope.Payload
+	if r.key = e.Header.Key(); isRequest(&e.Header) {
+		p, err := fsm.Requested(&e.Record)
+		if err != nil {
+			return r, errorAt(seq, api.Precondition, fmt.Sprintf("the erasure of request %d can't be read: %v", seq, err), "")
+		}
+		payload, r.key, r.request = p.Payload, p.Key(), seq
+	} else if e.Header.Verdict != nil {
+		r.request = e.Header.Verdict.Request
+	}
+	var asked catalog.ChainErase
+	var kept error
+	if err = json.Unmarshal(payload, &asked); err == nil {
+		r.reason = asked.Reason
+		r.entries, err = seqlist.Parse(asked.Entries, seq)
+		r.kept, kept = seqlist.Parse(asked.Kept, seq)
+	}
+	if err = cmp.Or(err, kept); err != nil {
+		return r, fmt.Errorf("payload of entry %d: %w", seq, err)
+	}
+	return r, nil
+}
+
+// survey sums up targets.
+type survey struct {
+	api.Erasure
+	// free are the targets that are to be erased, and kept those that remain.
+	free, kept []uint64
+	// requests and erasures are those that already cover some targets.
+	requests, erasures []uint64
+	obstacle           error // the first one
+
+	kinds       map[[2]string]*api.ErasureKind
+	stays, left notes
+}
+
+// survey finds out what is to become of some entries. own says which targets the erasure that is described covers.
+func (a *Acts) survey(ctx context.Context, view *fsm.View, of nodeapi.Targets, own func(*target) bool) (*survey, error) {
+	pending, err := a.pendingErasures(ctx, view)
+	if err != nil {
+		return nil, err
+	}
+	s := &survey{kinds: map[[2]string]*api.ErasureKind{}, stays: notes{}, left: notes{}}
+	err = a.eachTarget(ctx, view, pending, of.Sequences, func(t *target) error {
+		switch permanent := errors.Is(t.obstacle, fsm.ErrNotRedactable); {
+		case t.obstacle != nil && of.Named:
+			return refusal(t.obstacle)
+		case permanent && !of.Searched:
+			s.Own++
+			return nil
+		}
+		permit, err := a.keptOf(nodeapi.WithHeaderFallback(ctx), &t.entry.Header)
+		if permit != 0 {
+			s.left.add("a permit keeps the command and data that people approved", permit)
+		}
+		s.add(t, own(t))
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(s.free)
+	slices.Sort(s.kept)
+	s.Size, s.Stays, s.Left, s.Kinds = view.Head().Size, s.stays.sorted(), s.left.sorted(), []api.ErasureKind{}
+	for _, k := range s.kinds {
+		s.Kinds = append(s.Kinds, *k)
+	}
+	slices.SortFunc(s.Kinds, func(a, b api.ErasureKind) int {
+		return cmp.Or(b.Count-a.Count, strings.Compare(a.Workspace, b.Workspace), strings.Compare(a.Kind, b.Kind))
+	})
+	return s, nil
+}
+
+func (s *survey) add(t *target, own bool) {
+	h, seq := &t.entry.Header, t.sequence()
+	at, k := time.Unix(0, h.Time).UTC(), s.kinds[[2]string{h.Workspace, h.Kind}]
+	if k == nil {
+		k = &api.ErasureKind{Workspace: h.Workspace, Kind: h.Kind, First: at, Last: at}
+		s.kinds[[2]string{h.Workspace, h.Kind}] = k
+	}
+	if k.Count++; at.Before(k.First) {
+		k.First = at
+	} else if at.After(k.Last) {
+		k.Last = at
+	}
+	if text := stays(h, t.decisions); text != "" {
+		s.stays.add(text, seq)
+	}
+	s.Entries++
+	why := "the erasure doesn't cover it: run `exonode redact` again"
+	switch {
+	case t.redaction != 0:
+		s.Erased++
+		s.FirstErased, s.LastRedaction = min(cmp.Or(s.FirstErased, seq), seq), max(s.LastRedaction, t.redaction)
+		return
+	case own:
+		s.ToErase++
+		s.free = append(s.free, seq)
+		return
+	case t.request != 0:
+		s.requests, why = including(s.requests, t.request), fmt.Sprintf("its redaction waits for approval in request %d", t.request)
+	case t.erasure != 0:
+		s.erasures, why = including(s.erasures, t.erasure), fmt.Sprintf("erasure %d is about to redact it", t.erasure)
+	case t.obstacle != nil:
+		s.obstacle, why = cmp.Or(s.obstacle, t.obstacle), obstacleText(t.obstacle)
+	}
+	s.kept = append(s.kept, seq)
+	s.left.add(why, seq)
+}
+
+// obstacleText describes an obstacle without its entry, so that equal ones can be counted together.
+func obstacleText(err error) string {
+	if errors.Is(err, fsm.ErrNotRedactable) {
+		return "it is one of the cluster's own entries, which are permanent"
+	}
+	_, text, _ := strings.Cut(err.Error(), ": ")
+	return text
+}
+
+// including adds a sequence to a sorted set.
+func including(set []uint64, seq uint64) []uint64 {
+	if i, found := slices.BinarySearch(set, seq); !found {
+		return slices.Insert(set, i, seq)
+	}
+	return set
+}
+
+// notes counts entries by a text.
+type notes map[string]*api.ErasureNote
+
+func (all notes) add(text string, seq uint64) {
+	n := all[text]
+	if n == nil {
+		n = &api.ErasureNote{Text: text}
+		all[text] = n
+	}
+	if n.Count++; len(n.Sequences) < 100 {
+		n.Sequences = including(n.Sequences, seq)
+	}
+}
+
+func (all notes) sorted() []api.ErasureNote {
+	list := []api.ErasureNote{}
+	for _, text := range slices.Sorted(maps.Keys(all)) {
+		list = append(list, *all[text])
+	}
+	return list
+}
