@@ -46,8 +46,8 @@ type applier struct {
 	overlay map[chain.Key]Slot
 	// wrapped is the envelope of the current proposal, or nil.
 	wrapped *chain.Wrapped
-	// target is the Target of the current proposal.
-	target []byte
+	// target and request are the Target and Request of the current proposal.
+	target, request []byte
 }
 
 // newApplier returns an applier that starts from the current state. The caller holds f.mu, and
@@ -169,7 +169,7 @@ func (a *applier) wrappedBatch(b *Batch, wrapped []chain.Wrapped) (*BatchResult,
 		return nil, err
 	}
 	for i := range b.Events {
-		a.wrapped, a.target = &wrapped[i], b.Events[i].Target
+		a.wrapped, a.target, a.request = &wrapped[i], b.Events[i].Target, b.Events[i].Request
 		if err := a.event(b, &b.Events[i], stored[i], &r.Results[i]); err != nil {
 			return nil, err
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/backoff"
 	"github.com/exonode/exonode/internal/codec"
+	"github.com/exonode/exonode/internal/holds"
 )
 
 // Fetcher fetches entries from other nodes. Package node implements it.
@@ -397,8 +398,8 @@ func (k *chunk) add(record *chain.Record) error {
 	return nil
 }
 
-// earlier returns the header of an entry in the chunk, in staging or in the chain.
-func (k *chunk) earlier(seq uint64) (*chain.Header, error) {
+// earlier returns an entry in the chunk, in staging or in the chain.
+func (k *chunk) earlier(seq uint64) (redacted, error) {
 	var header []byte
 	if at := k.c.at.Size; seq >= at {
 		header = k.update.Entries[seq-at].Header
@@ -411,13 +412,40 @@ func (k *chunk) earlier(seq uint64) (*chain.Header, error) {
 		header, err = staging.StagedHeader(seq)
 		return err
 	}); err != nil {
-		return nil, err
+		return redacted{}, err
 	}
 	h, err := chain.DecodeHeader(header)
 	if err != nil {
-		return nil, &fatalError{fmt.Errorf("fsm: staged entry %d: %w", seq, err)}
+		return redacted{}, &fatalError{fmt.Errorf("fsm: staged entry %d: %w", seq, err)}
 	}
-	return &h, nil
+	t := redacted{header: &h, committed: true}
+	if holds.IsRequest(&h) && len(k.fold.state.gates.LegalHolds()) > 0 {
+		if own, err := checkEnvelope(k.envelope(seq), h.Envelope.Hash, h.Envelope.Size); err == nil {
+			t.payload = own.Payload
+		}
+	}
+	return t, nil
+}
+
+// stagedEnvelopes is a Staging that also reads envelopes. It isn't part of Staging, which other programs may implement.
+type stagedEnvelopes interface {
+	// StagedEnvelope is like StagedHeader, for an entry's own envelope.
+	StagedEnvelope(seq uint64) ([]byte, error)
+}
+
+// envelope returns an earlier entry's own envelope, or nil if it can't be read. It may be lost for good, which must not
+// stop a node from catching up.
+func (k *chunk) envelope(seq uint64) (envelope []byte) {
+	if at := k.c.at.Size; seq >= at {
+		return k.update.Entries[seq-at].Envelope
+	}
+	if staging, ok := k.c.fsm.cfg.Staging.(stagedEnvelopes); ok {
+		_ = k.c.locked(func() (err error) {
+			envelope, err = staging.StagedEnvelope(seq)
+			return err
+		})
+	}
+	return envelope
 }
 
 // errMoved means that staging no longer ends where the chunk starts: raft replayed log entries in

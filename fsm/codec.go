@@ -71,6 +71,7 @@ const (
 	keyDeclared      = 37
 	keyDigest        = 38
 	keyTarget        = 39 // from gates.ArchiveRules on
+	keyRequest       = 40 // from gates.HoldRules on
 )
 
 // ErrCommand is wrapped by every error of UnmarshalBinary. The command was written by another
@@ -124,6 +125,9 @@ func appendBatch(b []byte, batch *Batch) ([]byte, error) {
 		if len(batch.Events[i].Target) > 0 && batch.Rules < gates.ArchiveRules {
 			return nil, fmt.Errorf("fsm: event %d carries a header, which needs rules version %d", i, gates.ArchiveRules)
 		}
+		if len(batch.Events[i].Request) > 0 && batch.Rules < gates.HoldRules {
+			return nil, fmt.Errorf("fsm: event %d carries a request, which needs rules version %d", i, gates.HoldRules)
+		}
 		size += ProposalSize(&batch.Events[i])
 	}
 	if cap(b)-len(b) < size {
@@ -150,7 +154,7 @@ func ProposalSize(p *Proposal) int {
 	n := 160 + len(p.Workspace) + len(p.Source) + len(p.ID) + len(p.Kind) + len(p.Subject) +
 		len(p.Principal) + len(p.Credential) + len(p.OnBehalfOf) + len(p.Traceparent) +
 		len(p.ClientKeyID) + len(p.Attestation) + len(p.Payload) + len(p.ContentType) +
-		len(p.DataSchema) + len(p.ClientSignature) + len(p.Target) + 9*len(p.Causes)
+		len(p.DataSchema) + len(p.ClientSignature) + len(p.Target) + len(p.Request) + 9*len(p.Causes)
 	for i := range p.Extensions {
 		n += 10 + len(p.Extensions[i].Name)
 		if s, ok := p.Extensions[i].Value.(string); ok {
@@ -192,7 +196,7 @@ func appendProposal(b []byte, p *Proposal) ([]byte, error) {
 		p.Verdict != nil, len(p.Causes) != 0, p.Priority != 0, p.ClientTime != 0,
 		p.Traceparent != "", len(p.Extensions) != 0, p.ClientKeyID != "", len(p.Attestation) != 0,
 		len(p.Payload) != 0, p.ContentType != "", p.DataSchema != "", len(p.ClientSignature) != 0,
-		p.DeclaredEffect != nil, len(p.Target) != 0,
+		p.DeclaredEffect != nil, len(p.Target) != 0, len(p.Request) != 0,
 	} {
 		if there {
 			n++
@@ -245,6 +249,7 @@ func appendProposal(b []byte, p *Proposal) ([]byte, error) {
 		w.b = cbor.AppendBytes(cbor.AppendUint(w.b, keyDigest), p.Digest[:])
 	}
 	w.bytes(keyTarget, p.Target)
+	w.bytes(keyRequest, p.Request)
 	return w.b, nil
 }
 
@@ -312,6 +317,9 @@ func readCommand(r *cbor.Reader, spare []Proposal) Command {
 				readProposal(r, &batch.Events[i], &batch.Events[max(i-1, 0)], &salts[i], &verdicts)
 				if version < gates.ArchiveRules && batch.Events[i].Target != nil {
 					r.Fail(at, fmt.Sprintf("event %d carries a header, which needs version %d", i, gates.ArchiveRules))
+				}
+				if version < gates.HoldRules && batch.Events[i].Request != nil {
+					r.Fail(at, fmt.Sprintf("event %d carries a request, which needs version %d", i, gates.HoldRules))
 				}
 			}
 		}
@@ -448,6 +456,8 @@ func readProposal(cr *cbor.Reader, p, previous *Proposal, salt *[chain.SaltSize]
 			r.notEmpty(!p.withheld())
 		case keyTarget:
 			p.Target = r.bytes()
+		case keyRequest:
+			p.Request = r.bytes()
 		default:
 			r.m.Unknown()
 		}

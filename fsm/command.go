@@ -79,6 +79,9 @@ type Proposal struct {
 	Arguments []byte
 	// Target is set for a redaction, from gates.ArchiveRules on. It is the encoded header of the entry to redact.
 	Target []byte
+	// Request is set for the redaction of a request, from gates.HoldRules on. It is the request's own envelope, encoded.
+	// It is nil if the leader can't read that envelope.
+	Request []byte
 }
 
 func (p *Proposal) withheld() bool { return p.Digest != chain.Hash{} }

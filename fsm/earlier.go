@@ -8,6 +8,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/holds"
 )
 
 // Applying a command depends on an earlier entry in three cases. That entry may be in an archive that is down, and
@@ -17,6 +18,7 @@ import (
 //	a retry            the entry with its key     nothing: the result is Taken, and the leader compares
 //	an approved event  its request                the request's digest and actor in the folded state
 //	a redaction        the target's header        Proposal.Target, checked against the index of keys
+//	                                              Proposal.Request, checked against that header
 
 // ErrTarget means that a redaction doesn't carry the header of the entry that it names. The leader is at fault.
 var ErrTarget = errors.New("the redaction does not carry the header of its target")
@@ -76,25 +78,33 @@ func (s *state) asked(request uint64, p *Proposal) bool {
 	return pending && same && q.Actor == p.Principal
 }
 
-// earlier returns the header of the entry that the current proposal redacts.
-func (a *applier) earlier(seq uint64) (*chain.Header, error) {
+// earlier returns the entry that the current proposal redacts.
+func (a *applier) earlier(seq uint64) (redacted, error) {
 	if !a.readsEntries() {
-		return a.carried(seq)
+		h, err := a.carried(seq)
+		if err != nil || a.request == nil {
+			return redacted{header: h}, err
+		}
+		own, err := checkEnvelope(a.request, h.Envelope.Hash, h.Envelope.Size)
+		if err != nil {
+			return redacted{}, fmt.Errorf("target_seq %d: %w: %w", seq, ErrTarget, err)
+		}
+		return redacted{header: h, payload: own.Payload}, nil
 	}
 	record, err := a.record(seq)
 	if err != nil {
-		return nil, &fatalError{err}
+		return redacted{}, &fatalError{err}
 	}
 	h, err := chain.DecodeHeader(record.Header)
 	if err != nil {
-		return nil, &fatalError{fmt.Errorf("entry %d: %w", seq, err)}
+		return redacted{}, &fatalError{fmt.Errorf("entry %d: %w", seq, err)}
 	}
-	return &h, nil
+	return redacted{header: &h}, nil
 }
 
 // carried returns the header that the current proposal carries for an entry. The index of keys proves its sequence,
-// workspace, source and ID, and so whether the entry can ever be redacted. Its kind, subject, time and verdict, on
-// which holds and reviews depend, rest on the leader until Replay.checkRedaction has seen the entry.
+// workspace, source and ID, and so whether the entry can ever be redacted. Its kind, subject, time, verdict and envelope,
+// on which holds and reviews depend, rest on the leader until Replay.checkRedaction has seen the entry.
 func (a *applier) carried(seq uint64) (*chain.Header, error) {
 	h, err := chain.DecodeHeader(a.target)
 	if err != nil || h.Sequence != seq || h.ChainID != a.f.cfg.ChainID {
@@ -131,7 +141,13 @@ func (r *Replay) checkRedaction(h *chain.Header, payload []byte) error {
 	if err != nil || target == nil {
 		return err
 	}
-	if err := s.redactable(target); err != nil {
+	t := redacted{header: target, committed: true}
+	if r.Request != nil && holds.IsRequest(target) {
+		if t.payload, err = r.Request(seq); err != nil {
+			return err
+		}
+	}
+	if err := s.redactable(t); err != nil {
 		return replayError("entry %d is a redaction that was not allowed: %w", h.Sequence, err)
 	}
 	return nil

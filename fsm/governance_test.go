@@ -539,7 +539,7 @@ func TestForgedSignatures(t *testing.T) {
 // vote returns the error that would keep a voter from cosigning the chain, or nil.
 func (r *replica) vote() (err error) {
 	replay := fsm.NewReplay()
-	replay.Target = r.target
+	replay.Target, replay.Request = r.target, r.request
 	for seq := uint64(0); seq < r.store.Meta().Head.Size && err == nil; seq++ {
 		var rec chain.Record
 		if rec, err = r.store.Record(seq); err == nil {

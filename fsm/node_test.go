@@ -116,6 +116,13 @@ func (r *replica) header(seq uint64) chain.Header {
 	return h
 }
 
+// request implements fsm.Replay.Request.
+func (r *replica) request(seq uint64) ([]byte, error) {
+	record, err := r.store.Record(seq)
+	own, _ := chain.DecodeEnvelope(record.Envelope)
+	return own.Payload, err
+}
+
 // target implements fsm.Replay.Target.
 func (r *replica) target(seq uint64) (*chain.Header, error) { return new(r.header(seq)), nil }
 
@@ -458,7 +465,7 @@ func (r *replica) verify() fsm.ReplayReport {
 	r.t.Helper()
 	meta := r.store.Meta()
 	replay := fsm.NewReplay()
-	replay.Lookup, replay.Target = r.store.Find, r.target
+	replay.Lookup, replay.Target, replay.Request = r.store.Find, r.target, r.request
 	id, used := testID, make(map[fsm.Use]uint64)
 	check := func(e *chain.Entry) error {
 		own, about, err := fsm.UsesOf(e)

@@ -3,10 +3,12 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/holds"
 )
 
 // Errors that refuse a redaction before it is sealed.
@@ -17,8 +19,8 @@ var (
 	// ErrHeld means that a legal hold covers the entry that a redaction names. Release the hold
 	// first.
 	ErrHeld = errors.New("a legal hold covers the entry")
-	// ErrRequestHeld is ErrHeld for a request, which has a copy of the event. Replace the hold with
-	// one whose time range doesn't include the request.
+	// ErrRequestHeld is ErrHeld for a request whose event is unknown: its payload can't be read, or gates.HoldRules
+	// isn't in force. Every hold for the time of its commit then covers it.
 	ErrRequestHeld = fmt.Errorf("%w: it is a request, and a hold covers all requests of its time range", ErrHeld)
 	// ErrUndecided means that a redaction names a pending request about an event of workspace
 	// system. The redaction would end the request. Decide or withdraw it first.
@@ -28,30 +30,40 @@ var (
 	ErrUnderReview = errors.New("the event is needed for the review of its emergency")
 )
 
-// redaction returns which envelope to delete when an entry is redacted.
-//
-// The workspace, source and kind of an escalated event are in the escalation's payload, which isn't
-// available everywhere this is folded. Any hold for that time therefore covers the event.
-func (s *state) redaction(h *chain.Header) (Redaction, error) {
-	workspace, source, kind := h.Workspace, h.Source, h.Kind
-	beside := workspace == catalog.SystemWorkspace
-	if beside {
-		if kind != catalog.KindGovernanceEscalate {
-			return Redaction{}, fmt.Errorf("target_seq %d: %w", h.Sequence, ErrNotRedactable)
+// redacted is the entry that a redaction names.
+type redacted struct {
+	header *chain.Header
+	// payload is a request's own payload, which names its event. It is nil if it isn't at hand.
+	payload []byte
+	// committed is set if the redaction is already in the chain. The leader may have had a payload that is unreadable
+	// now, so its absence doesn't count against the redaction.
+	committed bool
+}
+
+// held returns an error if a hold covers an entry, or if the entry is permanent.
+func (s *state) held(t redacted) error {
+	h, rules := t.header, s.gates.Rules()
+	names := holds.Names(rules, h, t.payload)
+	if names == nil {
+		return fmt.Errorf("target_seq %d: %w", h.Sequence, ErrNotRedactable)
+	}
+	if holds.IsRequest(h) && t.payload == nil && t.committed && rules >= gates.HoldRules {
+		names = names[:1]
+	}
+	for _, n := range names {
+		hold, held := s.gates.Held(n.Workspace, n.Source, n.Kind, h.Time), ErrHeld
+		if hold == nil {
+			continue
 		}
-		workspace, source, kind = "", "", ""
-	}
-	if gates.IsCall(workspace, kind) && s.gates.Held(workspace, source, kind, h.Time) == nil {
-		kind, _ = gates.ParseCallSubject(h.Subject) // a hold for a kind covers the arguments of its calls
-	}
-	if hold := s.gates.Held(workspace, source, kind, h.Time); hold != nil {
-		held := ErrHeld
-		if beside {
+		if slices.Contains(names, holds.Any) {
 			held = ErrRequestHeld
 		}
-		return Redaction{}, fmt.Errorf("target_seq %d: %w: hold %q", h.Sequence, held, hold.ID)
+		if hold.From == 0 && hold.To == 0 {
+			return fmt.Errorf("target_seq %d: %w: hold %q", h.Sequence, held, hold.ID)
+		}
+		return fmt.Errorf("target_seq %d: %w: hold %q, in whose period the entry was committed", h.Sequence, held, hold.ID)
 	}
-	return Redaction{Sequence: h.Sequence, Beside: beside}, nil
+	return nil
 }
 
 // decided returns ErrUndecided if a redaction would end a pending request about workspace system:
@@ -69,15 +81,20 @@ func (s *state) decided(h *chain.Header) error {
 	return nil
 }
 
-// Redactable returns nil if an entry can be redacted now. Otherwise it returns ErrNotRedactable,
-// ErrHeld, ErrUndecided or ErrUnderReview.
-func (v *View) Redactable(h *chain.Header) error { return v.state.redactable(h) }
+// Erasable returns nil if an entry can be redacted now. Otherwise it returns ErrNotRedactable, ErrHeld, ErrUndecided or
+// ErrUnderReview. It reads only the header and, of a request, the entry's own envelope, which may be nil.
+func (v *View) Erasable(e *chain.Entry) error {
+	return v.state.redactable(redacted{header: &e.Header, payload: payloadIn(e)})
+}
 
-func (s *state) redactable(h *chain.Header) error {
-	if _, err := s.redaction(h); err != nil {
+// Redactable is Erasable for an entry of which only the header is known. Every hold for its time then covers a request.
+func (v *View) Redactable(h *chain.Header) error { return v.state.redactable(redacted{header: h}) }
+
+func (s *state) redactable(t redacted) error {
+	if err := s.held(t); err != nil {
 		return err
 	}
-	return s.decided(h)
+	return s.decided(t.header)
 }
 
 // redactTarget returns the sequence of the entry that a redaction deletes, which must be an earlier one.
@@ -94,13 +111,10 @@ func (s *state) foldRedact(f fact) (effects, error) {
 	if err != nil || f.earlier == nil {
 		return effects{}, err
 	}
-	h, err := f.earlier(target)
+	t, err := f.earlier(target)
 	if err != nil {
 		return effects{}, err
 	}
-	redaction, err := s.redaction(h)
-	if err == nil {
-		err = s.decided(h)
-	}
-	return effects{slots: s.close(target, f.header), redact: []Redaction{redaction}}, err
+	redaction := Redaction{Sequence: target, Beside: holds.IsRequest(t.header)}
+	return effects{slots: s.close(target, f.header), redact: []Redaction{redaction}}, s.redactable(t)
 }

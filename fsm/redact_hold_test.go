@@ -7,8 +7,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/ledger/ledgertest"
 )
 
 // TestHeldIsNotRedacted checks that a hold prevents redactions until it is released, even if raft
@@ -81,4 +84,98 @@ func TestUnderReviewIsNotRedacted(t *testing.T) {
 		t.Errorf("after its review: %+v", got)
 	}
 	r.verify()
+}
+
+// TestRequestIsHeldLikeItsEvent checks that the leader, Apply, voters, the verifier and catch-up agree about each hold,
+// and that a sweep spares what they refuse to redact.
+func TestRequestIsHeldLikeItsEvent(t *testing.T) {
+	for _, test := range []struct {
+		hold   string
+		rules  uint64
+		unread bool // the leader can't read the request's own payload
+		want   error
+	}{
+		{`"workspace":"other"`, gates.HoldRules, false, nil},
+		{`"workspace":"app","source":"other"`, gates.HoldRules, false, nil},
+		{`"workspace":"app","kind":"agent.*"`, gates.HoldRules, false, nil},
+		{`"workspace":"app","to":1`, gates.HoldRules, true, nil},
+		{`"workspace":"app","kind":"tool.*"`, gates.HoldRules, false, fsm.ErrHeld},
+		{`"workspace":"system"`, gates.HoldRules, false, fsm.ErrHeld},
+		{`"kind":"governance.escalate"`, gates.HoldRules, false, fsm.ErrHeld},
+		{`"workspace":"other"`, gates.HoldRules, true, fsm.ErrRequestHeld},
+		{`"workspace":"other"`, gates.HoldRules - 1, false, fsm.ErrRequestHeld},
+	} {
+		r, h, record := heldRequest(t, test.rules, test.hold)
+		if test.unread {
+			record.Envelope = nil
+		}
+		entry, _ := record.Decode()
+		p := h.carrying(r, record.Sequence, nil)
+		if test.rules >= gates.HoldRules {
+			p.Request = record.Envelope
+		}
+		if err, got := r.View().Erasable(&entry), h.one(r, p); !errors.Is(err, test.want) || !errors.Is(got.Err, test.want) {
+			t.Errorf("%+v: Erasable returns %v, and Apply %+v", test, err, got)
+		}
+		if errs := checkers(t, r); errors.Join(errs...) != nil {
+			t.Errorf("%+v: %v", test, errs)
+		}
+		state := r.View().Gates()
+		if e, _, _ := chain.ErasableOf(&record); test.want == fsm.ErrHeld && state.SweepAt(state.Policy(), 0, 0).HoldOf(e) == nil {
+			t.Errorf("%+v: a sweep doesn't spare it", test)
+		}
+	}
+}
+
+// TestForgedRequest has a leader lie about the event of a held request.
+func TestForgedRequest(t *testing.T) {
+	r, h, record := heldRequest(t, gates.HoldRules, `"workspace":"app"`)
+	forged := chain.Envelope{Payload: []byte(`{"workspace":"free","source":"s","kind":"a.b"}`)}
+	envelope, _ := forged.MarshalBinary()
+	p := h.carrying(r, record.Sequence, nil)
+	if p.Request = envelope; !errors.Is(h.one(r, p).Err, fsm.ErrTarget) {
+		t.Error("Apply takes a payload that the header contradicts")
+	}
+	if _, err := (&fsm.Command{Batch: &fsm.Batch{Rules: gates.HoldRules - 1, Events: []fsm.Proposal{p}}}).MarshalBinary(); err == nil {
+		t.Error("it was encoded under earlier rules")
+	}
+	p = h.carrying(r, record.Sequence, func(x *chain.Header) {
+		x.Envelope.Hash, x.Envelope.Size = chain.EnvelopeHash(envelope), uint64(len(forged.Payload))
+	})
+	p.Request = envelope
+	if got := h.one(r, p); got.Status != fsm.Appended {
+		t.Fatalf("with a forged header: %+v", got)
+	}
+	for i, err := range checkers(t, r) {
+		if !errors.Is(err, fsm.ErrHeld) {
+			t.Errorf("checker %d: %v", i, err)
+		}
+	}
+}
+
+// heldRequest returns a chain with a request and a hold.
+func heldRequest(t *testing.T, rules uint64, hold string) (*replica, *history, chain.Record) {
+	h := newHistory(t)
+	h.version = rules
+	r := h.begin(gates.Production)
+	record, err := r.store.Record(h.one(r, h.gated(r.View(), "a", 6_000)).Sequence)
+	got := h.one(r, h.system(r.View(), "hold", "chain.hold", `{"hold_id":"case","scope":"s","reason":"r",`+hold+`}`))
+	if err != nil || got.Status != fsm.Appended {
+		t.Fatalf("%+v, %v", got, err)
+	}
+	return r, h, record
+}
+
+// checkers returns what a voter, the verifier and a node that catches up say about a chain.
+func checkers(t *testing.T, r *replica) []error {
+	result, err := verifier.Verify(t.Context(), verifier.Chain{Source: source{r.store}}, verifier.Observer{})
+	for _, p := range result.Problems {
+		if errors.Is(p.Err, fsm.ErrHeld) { // the payloads of these tests lack required fields
+			err = p.Err
+		}
+	}
+	late := newReplica(t, ledgertest.NewMemory())
+	late.fetcher.peer = r.store
+	_ = late.Restore(receive(r.snapshot())) // starts catch-up
+	return []error{r.vote(), err, late.catchup.Attempt(testContext)}
 }

@@ -31,6 +31,9 @@ type Replay struct {
 	// Target, if not nil, returns the header of an earlier entry that a redaction names, or nil if it doesn't know it.
 	// Replay checks that no hold or review covered that entry. It only calls Target while one is in force.
 	Target func(seq uint64) (*chain.Header, error)
+	// Request, if not nil, returns the own payload of a request that Target has returned, or nil if it can't be read.
+	// Without it, Replay doesn't notice a hold that covered only the request's event.
+	Request func(seq uint64) ([]byte, error)
 	// Wrong, if not nil, is called for each entry whose verdict doesn't follow from the chain, or
 	// whose event should not have been let in, held back or denied. Check then continues with the
 	// recorded outcome. If Wrong is nil, Check returns the error instead.

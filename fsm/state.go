@@ -58,9 +58,9 @@ type fact struct {
 	hash   chain.Hash // of the header
 	// payload is nil if it is redacted, which never happens in workspace system.
 	payload []byte
-	// earlier returns the header of an earlier entry. It is nil in a replay, because package chain
+	// earlier returns the entry that a redaction names. It is nil in a replay, because package chain
 	// checks the redactions there.
-	earlier func(seq uint64) (*chain.Header, error)
+	earlier func(seq uint64) (redacted, error)
 	// owner owns the tally that counts the entry. It may be nil.
 	owner *gates.Owner
 	// asked is set if others still have to approve the entry; see gates.Fact.

@@ -28,7 +28,7 @@ type Hold struct {
 	// Kind may end with ".*" to select all kinds that begin like that.
 	ID                      string
 	Workspace, Source, Kind string
-	// From and To limit the entries' times, in Unix nanoseconds. From is inclusive, and To is
+	// From and To limit the times at which the entries were committed, in Unix nanoseconds. From is inclusive, and To is
 	// exclusive. If To is 0, there is no upper limit.
 	From, To int64
 	Reason   string // for people to read

@@ -28,6 +28,8 @@ const (
 	ExpiryRules = 5
 	// ArchiveRules applies commands without reading earlier entries, which may then be in an archive.
 	ArchiveRules = 5
+	// HoldRules lets a hold select a request by its event. Before, a hold covers all requests of its period.
+	HoldRules = 6
 	// LossRules adds the act chain.loss.
 	LossRules = 6
 	// RunRules adds the act cluster.copy. Members tell apart the processes that use one identity.

@@ -34,6 +34,19 @@ func (s *Store) Staged() chain.Head {
 // StagedHeader returns the encoded header of an entry below Staged().Size, staged
 // or the chain's.
 func (s *Store) StagedHeader(seq uint64) ([]byte, error) {
+	return s.readStaged(func(r viewReader) ([]byte, error) { return r.header(seq) })
+}
+
+// StagedEnvelope is like StagedHeader, for the entry's own envelope.
+func (s *Store) StagedEnvelope(seq uint64) ([]byte, error) {
+	return s.readStaged(func(r viewReader) ([]byte, error) {
+		record, err := r.record(seq)
+		return record.Envelope, err
+	})
+}
+
+// readStaged reads a part of an entry that never changes.
+func (s *Store) readStaged(read func(viewReader) ([]byte, error)) ([]byte, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
 	}
@@ -42,15 +55,15 @@ func (s *Store) StagedHeader(seq uint64) ([]byte, error) {
 	reader := s.at(s.stagedView())
 	local := reader
 	local.reach = ReachDisk
-	header, err := local.header(seq)
+	part, err := read(local)
 	if IsEntryDamage(err) && !IsArchiveFailure(err) {
-		header, err = reader.header(seq)
+		part, err = read(reader)
 	}
 	s.mu.Unlock()
-	if IsArchiveFailure(err) { // writes must not wait for the download, and no write changes an archived header
-		header, err = reader.header(seq)
+	if IsArchiveFailure(err) { // writes must not wait for the download, and no write changes that part
+		part, err = read(reader)
 	}
-	return header, s.failRead(err)
+	return part, s.failRead(err)
 }
 
 // stagedView returns a view that includes the staged entries, but not their redactions. Callers

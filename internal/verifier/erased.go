@@ -3,13 +3,14 @@ package verifier
 import (
 	"cmp"
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"sort"
 	"strings"
 
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/holds"
 	"github.com/exonode/exonode/internal/outfile"
 )
 
@@ -32,15 +33,12 @@ const (
 // note remembers an entry if it lacks its payload.
 func (x *erased) note(e *chain.Entry) error {
 	h := &e.Header
-	request := h.Workspace == catalog.SystemWorkspace && h.Kind == catalog.KindGovernanceEscalate
+	request := holds.IsRequest(h)
 	if e.Envelope != nil && (!request || e.Beside != nil) {
 		return nil
 	}
-	var call string
-	if gates.IsCall(h.Workspace, h.Kind) {
-		call, _ = gates.ParseCallSubject(h.Subject)
-	}
-	names := strings.Join([]string{h.Workspace, h.Source, h.Kind, call}, "\x00") // none contains a zero byte
+	subject, payload := heldBy(e)
+	names := strings.Join([]string{h.Workspace, h.Source, h.Kind, string(payload), subject}, "\x00") // none contains a zero byte
 	at, ok := x.known[names]
 	if !ok {
 		if x.known == nil || len(x.known) == maxKnownNames {
@@ -58,8 +56,25 @@ func (x *erased) note(e *chain.Entry) error {
 	return x.rows.append(row)
 }
 
+// heldBy returns an entry's subject and a request's payload, both cut down to what holds depend on.
+func heldBy(e *chain.Entry) (subject string, payload []byte) {
+	h := &e.Header
+	event := gates.Scope{Workspace: h.Workspace, Kind: h.Kind}
+	if holds.IsRequest(h) && e.Envelope != nil {
+		event = holds.Names(gates.HoldRules, h, e.Envelope.Payload)[1]
+		payload, _ = json.Marshal(map[string]string{"workspace": event.Workspace, "source": event.Source, "kind": event.Kind})
+	}
+	if gates.IsCall(event.Workspace, event.Kind) {
+		subject, _ = gates.ParseCallSubject(h.Subject)
+	} else if gates.IsPermit(event.Workspace, event.Kind) {
+		workspace, kind, source, _ := gates.ParsePermitSubject(h.Subject)
+		subject = gates.PermitSubject(workspace, kind, source, "")
+	}
+	return subject, payload
+}
+
 // header returns the fields of a noted entry that holds and reviews depend on, or nil if the entry has its payload.
-func (x *erased) header(seq uint64) (_ *chain.Header, err error) {
+func (x *erased) header(seq uint64) (_ *chain.Header, payload []byte, err error) {
 	var row erasedRow
 	i, found := sort.Find(int(x.rows.size()/uint64(erasedRowSize)), func(i int) int {
 		if err == nil {
@@ -71,17 +86,20 @@ func (x *erased) header(seq uint64) (_ *chain.Header, err error) {
 		row, err = x.row(i)
 	}
 	if err != nil || !found {
-		return nil, err
+		return nil, nil, err
 	}
 	b := make([]byte, row[4])
 	if err := x.names.read(b, row[3]); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	names := strings.SplitN(string(b), "\x00", 4)
+	names := strings.SplitN(string(b), "\x00", 5)
+	if names[3] != "" {
+		payload = []byte(names[3])
+	}
 	return &chain.Header{
 		Sequence: seq, Time: int64(row[1]), Verdict: &chain.Verdict{Emergency: row[2]},
-		Workspace: names[0], Source: names[1], Kind: names[2], Subject: names[3],
-	}, nil
+		Workspace: names[0], Source: names[1], Kind: names[2], Subject: names[4],
+	}, payload, nil
 }
 
 func (x *erased) row(i int) (row erasedRow, _ error) {

@@ -26,7 +26,7 @@ func TestErased(t *testing.T) {
 		t.Fatal("all rows are in memory")
 	}
 	for seq := uint64(0); seq < size; seq += 997 {
-		h, err := x.header(seq)
+		h, _, err := x.header(seq)
 		if err != nil || (h == nil) != (seq%3 == 0) {
 			t.Fatalf("entry %d: %+v, %v", seq, h, err)
 		}

@@ -65,7 +65,7 @@ func verify(ctx context.Context, c Chain, o Observer, mostIDs int) (*Result, err
 	p := &pass{Observer: o, result: r, audit: fsm.NewAudit(), ids: newUsedIDs(mostIDs)}
 	defer p.ids.close()
 	defer p.erased.close()
-	p.audit.Lookup, p.audit.Target = c.Lookup, p.target
+	p.audit.Lookup, p.audit.Target, p.audit.Request = c.Lookup, p.target, p.request
 	p.audit.Wrong = func(seq uint64, err error) { r.found(&seq, chain.PartCheck, err) }
 
 	r.From = c.From()
@@ -133,8 +133,14 @@ func (p *pass) entry(e *chain.Entry) error {
 
 // target implements fsm.Replay.Target. It keeps an error from the replay, which would blame the chain.
 func (p *pass) target(seq uint64) (h *chain.Header, _ error) {
-	h, p.failed = p.erased.header(seq)
+	h, _, p.failed = p.erased.header(seq)
 	return h, nil
+}
+
+// request implements fsm.Replay.Request, like target.
+func (p *pass) request(seq uint64) (payload []byte, _ error) {
+	_, payload, p.failed = p.erased.header(seq)
+	return payload, nil
 }
 
 // finish completes the result. ended is the error that ended the pass, or nil. finish returns it

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"sync"
 	"time"
 
@@ -65,16 +66,29 @@ func (p *replayer) begin(replay *fsm.Replay) {
 		return root, err
 	}
 	replay.Target = func(seq uint64) (*chain.Header, error) {
-		for r, err := range p.entries(nodeapi.WithHeaderFallback(context.Background()), seq, seq+1) {
-			if err != nil {
-				return nil, err
-			}
-			h, err := chain.DecodeHeader(r.Header)
-			return &h, err
+		e, err := p.target(seq)
+		return &e.Header, err
+	}
+	replay.Request = func(seq uint64) ([]byte, error) {
+		e, err := p.target(seq)
+		if e.Envelope == nil {
+			return nil, err
 		}
-		return nil, fmt.Errorf("entry %d: %w", seq, chain.ErrNotFound)
+		return e.Envelope.Payload, err
 	}
 	p.replay = replay
+}
+
+// target returns the entry that a redaction names. It has only its header if the archive has lost the rest.
+func (p *replayer) target(seq uint64) (chain.Entry, error) {
+	for r, err := range p.entries(nodeapi.WithHeaderFallback(context.Background()), seq, seq+1) {
+		if err != nil {
+			return chain.Entry{}, err
+		}
+		r = chain.Record{Sequence: seq, Header: r.Header, Envelope: slices.Clone(r.Envelope)}
+		return r.Decode()
+	}
+	return chain.Entry{}, fmt.Errorf("entry %d: %w", seq, chain.ErrNotFound)
 }
 
 // awaitRepair reports whether a read should be repeated, after a pause, because it met a damaged entry. That

@@ -38,9 +38,9 @@ type item struct {
 	token nodeapi.Secret
 	// request is the approved request that lets the event in, or 0.
 	request uint64
-	// target is the header of the entry that a redaction names. approves is the event of the request that an approval
+	// target is the entry that a redaction names. approves is the event of the request that an approval
 	// names, or nil if it could not be read. See readAhead.
-	target   []byte
+	target   redacted
 	approves *item
 	// admitted: the event was checked against the folded state of revision.
 	admitted bool

@@ -373,7 +373,7 @@ func (p *Pipeline) enqueue(ctx context.Context, items []item, from origin) (*Pen
 				continue
 			}
 		}
-		it.size = fsm.ProposalSize(&it.proposal) + len(it.target)
+		it.size = fsm.ProposalSize(&it.proposal) + it.target.size()
 		it.urgent = it.internal && it.proposal.Kind == catalog.KindChainEmergency || view.Urgent(&it.proposal)
 		accepted = append(accepted, it)
 	}

@@ -106,7 +106,10 @@ func (p *Pipeline) encode(view *fsm.View, items []*item, now int64) ([]byte, err
 	for i, it := range items {
 		batch.Events[i] = it.proposal
 		if batch.Events[i].Target = nil; batch.Rules >= gates.ArchiveRules && !postponed(it) {
-			batch.Events[i].Target = it.target
+			batch.Events[i].Target = it.target.header
+		}
+		if batch.Events[i].Request = nil; batch.Rules >= gates.HoldRules && !postponed(it) {
+			batch.Events[i].Request = it.target.request
 		}
 		if err := view.Permit(&batch.Events[i]); err != nil {
 			return nil, err

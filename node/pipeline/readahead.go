@@ -9,8 +9,14 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/fields"
+	"github.com/exonode/exonode/internal/holds"
 	"github.com/exonode/exonode/internal/nodeapi"
 )
+
+// redacted is what a command carries of the entry that a redaction names: see fsm.Proposal's Target and Request.
+type redacted struct{ header, request []byte }
+
+func (r redacted) size() int { return len(r.header) + len(r.request) }
 
 // readAhead reads the earlier entries that an act needs, before it is queued. They may be in a slow archive, so the
 // dispatcher must not read them: every other event would wait.
@@ -31,7 +37,10 @@ func (p *Pipeline) readAhead(ctx context.Context, it *item) *api.Error {
 				Hint: "retry; if it persists, run `exonode status`", RetryAfterMillis: longRetry.Milliseconds(),
 			}
 		}
-		it.target = record.Header
+		it.target = redacted{header: record.Header}
+		if h, err := chain.DecodeHeader(record.Header); err == nil && holds.IsRequest(&h) {
+			it.target.request = record.Envelope
+		}
 	case e.Workspace == SystemWorkspace && e.Kind == catalog.KindGovernanceApprove:
 		request := fields.Read(e.Payload).Number("request_seq")
 		if _, pending := p.cfg.View().Gates().Request(request); !pending {

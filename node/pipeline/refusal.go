@@ -16,7 +16,7 @@ var refusals = []struct {
 	field string
 }{
 	{fsm.ErrCause, api.BadField, "use only earlier entries as causes", "causes"},
-	{fsm.ErrRequestHeld, api.Held, "if the hold is meant for something else, ask a judge to add holds for the times before and after the request (`exonode hold add --from`, `--to`), then to release this one", ""},
+	{fsm.ErrRequestHeld, api.Held, "if the hold is meant for something else, check `exonode status`: nodes can tell that once all are upgraded, unless the archive has lost the request; or ask a judge to add holds for the times before and after the request was committed (`exonode hold add --from`, `--to`), then to release this one", ""},
 	{fsm.ErrHeld, api.Held, "ask a judge to release the hold first; `exonode hold list` shows all holds", ""},
 	{fsm.ErrNotRedactable, api.Precondition, "keep the entry: verification needs the entries of workspace system", ""},
 	{fsm.ErrUndecided, api.Precondition, "end the request first with `exonode request reject` or `exonode request withdraw`", ""},

@@ -46,13 +46,13 @@ func (p *Pipeline) requestItem(ctx context.Context, request uint64) (*item, erro
 }
 
 // itemFor returns a new item for the event of a request.
-func (p *Pipeline) itemFor(request uint64, proposal fsm.Proposal, target []byte) *item {
+func (p *Pipeline) itemFor(request uint64, proposal fsm.Proposal, target redacted) *item {
 	pending := &Pending{items: make([]item, 1), acks: make([]nodeapi.Ack, 1), done: make(chan struct{}), forget: p.queue.forget, unsentError: p.noLeader}
 	pending.left.Store(1)
 	it := &pending.items[0]
 	it.proposal, it.target, it.pending, it.request = proposal, target, pending, request
 	it.internal, it.bound = true, true
-	it.size = fsm.ProposalSize(&it.proposal) + len(target)
+	it.size = fsm.ProposalSize(&it.proposal) + target.size()
 	return it
 }
 
