@@ -1,10 +1,9 @@
 package events
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
+	"math"
 	"strings"
 	"time"
 
@@ -14,17 +13,10 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
-// askPurgeEvery is the interval for asking the members about their progress.
-const askPurgeEvery = 200 * time.Millisecond
-
 // redactView is the output of redact.
 type redactView struct {
 	Redactions []client.Redaction `json:"redactions"`
-	Members    []client.Purge     `json:"members"`
-	// Complete is set if no member's disk and no permit still has the payloads.
-	Complete bool `json:"complete"`
-	// OutOfReach lists where the payloads may still exist.
-	OutOfReach []string `json:"out_of_reach"`
+	copiesView
 }
 
 func redactCommand(a *cli.App) *cobra.Command {
@@ -85,96 +77,26 @@ func redact(ctx context.Context, a *cli.App, cmd *cobra.Command, c *client.Clien
 		return err
 	}
 	v := redactView{Redactions: done}
-	newest := uint64(0)
+	first, newest, kept := uint64(math.MaxUint64), uint64(0), []string(nil)
 	for _, r := range done {
 		a.Note("entry %d is redacted by entry %d", r.Target, r.Sequence)
-		newest = max(newest, r.Sequence)
+		first, newest = min(first, r.Target), max(newest, r.Sequence)
 		if r.Kept != 0 {
-			v.OutOfReach = append(v.OutOfReach, fmt.Sprintf("permit %d, which keeps the approved command and data of entry %d", r.Kept, r.Target))
+			kept = append(kept, fmt.Sprintf("permit %d, which keeps the approved command and data of entry %d", r.Kept, r.Target))
 		}
 	}
 	patience, cancelWait := context.WithTimeout(cmd.Context(), wait)
 	defer cancelWait()
-	if v.Members, err = awaitPurge(patience, a, c, newest); err != nil {
+	if v.copiesView, err = awaitCopies(patience, a, c, first, newest, kept); err != nil {
 		return err
 	}
-	v.Complete = len(v.OutOfReach) == 0 && !slices.ContainsFunc(v.Members, func(m client.Purge) bool { return m.Gone.IsZero() })
-	v.OutOfReach = append(v.OutOfReach, outOfReach(v.Members)...)
 	if err := a.Show(v, v.print); err != nil || v.Complete {
 		return err
 	}
 	return cli.WithStatus(cli.ExitPending, cli.ErrSilent)
 }
 
-// outOfReach lists where the payloads may still exist, given the progress of the members.
-func outOfReach(members []client.Purge) []string {
-	var places []string
-	for _, m := range members {
-		which := " made before it is done"
-		if !m.Gone.IsZero() {
-			which = " made before " + wholeSecond(m.Gone)
-		}
-		places = append(places, "backups, exports and copies of the disk of "+orNode(m)+which)
-	}
-	return append(places, "the disks of nodes that were removed from the cluster", "copies that clients keep")
-}
-
-// wholeSecond formats a time, rounded up to a whole second.
-func wholeSecond(t time.Time) string {
-	return t.Add(time.Second - 1).UTC().Truncate(time.Second).Format(time.RFC3339)
-}
-
-// awaitPurge returns the members' progress once all that respond are done, or ctx ends.
-func awaitPurge(ctx context.Context, a *cli.App, c *client.Client, sequence uint64) ([]client.Purge, error) {
-	told := make(map[string]bool)
-	for {
-		ask, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
-		members, err := c.Purged(ask, sequence)
-		cancel()
-		if err != nil {
-			return nil, err
-		}
-		busy := false
-		for _, m := range members {
-			busy = busy || m.Answers && m.Gone.IsZero()
-			if !m.Gone.IsZero() && !told[m.NodeID] {
-				told[m.NodeID] = true
-				a.Note("%d of %d: deleted from the disk of %s", len(told), len(members), orNode(m))
-			}
-		}
-		if !busy {
-			return members, nil
-		}
-		select {
-		case <-ctx.Done():
-			return members, nil
-		case <-time.After(askPurgeEvery):
-		}
-	}
-}
-
-func orNode(m client.Purge) string { return cmp.Or(m.Name, m.NodeID) }
-
-func (v *redactView) print(p *cli.Page) {
-	rows := [][]string{{"NODE", "NAME", "DELETED"}}
-	for _, m := range v.Members {
-		gone := "pending: the node is down, and will delete them when it returns"
-		switch {
-		case !m.Gone.IsZero():
-			gone = wholeSecond(m.Gone)
-		case m.Problem != "":
-			gone = "pending: " + m.Problem
-		case m.Answers:
-			gone = "pending: in progress"
-		}
-		rows = append(rows, []string{m.NodeID, cli.OrDash(m.Name), gone})
-	}
-	p.Table(rows)
-	if lines := staying(v.Redactions); len(lines) > 0 {
-		p.Printf("stays in the chain:\n  %s\n", strings.Join(lines, "\n  "))
-	}
-	p.Printf("out of reach:\n  %s\n", strings.Join(v.OutOfReach, "\n  "))
-}
+func (v *redactView) print(p *cli.Page) { v.printCopies(p, staying(v.Redactions)) }
 
 // staying says what the chain keeps of redacted events, with one line for all that keep the same.
 func staying(redactions []client.Redaction) (lines []string) {

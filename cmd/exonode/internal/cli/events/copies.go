@@ -1,0 +1,106 @@
+package events
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+)
+
+// askPurgeEvery is the interval for asking the members about their progress.
+const askPurgeEvery = 200 * time.Millisecond
+
+// copiesView says which copies of erased payloads are gone, and which remain.
+type copiesView struct {
+	Members []client.Purge `json:"members"`
+	// Complete is set if no member's disk and no permit still has the payloads.
+	Complete bool `json:"complete"`
+	// OutOfReach lists where the payloads may still exist.
+	OutOfReach []string `json:"out_of_reach"`
+}
+
+// awaitCopies waits until the members that respond have deleted the payloads, or ctx ends. first is the oldest erased
+// entry, and newest the last redaction. kept describes the copies that the chain keeps, which make the result incomplete.
+func awaitCopies(ctx context.Context, a *cli.App, c *client.Client, first, newest uint64, kept []string) (v copiesView, err error) {
+	if v.Members, err = awaitPurge(ctx, a, c, newest); err != nil {
+		return v, err
+	}
+	v.Complete = len(kept) == 0 && !slices.ContainsFunc(v.Members, func(m client.Purge) bool { return m.Gone.IsZero() })
+	v.OutOfReach = slices.Concat(kept, outOfReach(v.Members))
+	return v, nil
+}
+
+// outOfReach lists where the payloads may still exist, given the progress of the members.
+func outOfReach(members []client.Purge) []string {
+	var places []string
+	for _, m := range members {
+		which := " made before it is done"
+		if !m.Gone.IsZero() {
+			which = " made before " + wholeSecond(m.Gone)
+		}
+		places = append(places, "backups, exports and copies of the disk of "+orNode(m)+which)
+	}
+	return append(places, "the disks of nodes that were removed from the cluster", "copies that clients keep")
+}
+
+// wholeSecond formats a time, rounded up to a whole second.
+func wholeSecond(t time.Time) string {
+	return t.Add(time.Second - 1).UTC().Truncate(time.Second).Format(time.RFC3339)
+}
+
+// awaitPurge returns the members' progress once all that respond are done, or ctx ends.
+func awaitPurge(ctx context.Context, a *cli.App, c *client.Client, sequence uint64) ([]client.Purge, error) {
+	told := make(map[string]bool)
+	for {
+		ask, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
+		members, err := c.Purged(ask, sequence)
+		cancel()
+		if err != nil {
+			return nil, err
+		}
+		busy := false
+		for _, m := range members {
+			busy = busy || m.Answers && m.Gone.IsZero()
+			if !m.Gone.IsZero() && !told[m.NodeID] {
+				told[m.NodeID] = true
+				a.Note("%d of %d: deleted from the disk of %s", len(told), len(members), orNode(m))
+			}
+		}
+		if !busy {
+			return members, nil
+		}
+		select {
+		case <-ctx.Done():
+			return members, nil
+		case <-time.After(askPurgeEvery):
+		}
+	}
+}
+
+func orNode(m client.Purge) string { return cmp.Or(m.Name, m.NodeID) }
+
+// printCopies prints the result. stays says what the chain keeps.
+func (v *copiesView) printCopies(p *cli.Page, stays []string) {
+	rows := [][]string{{"NODE", "NAME", "DELETED"}}
+	for _, m := range v.Members {
+		gone := "pending: the node is down, and will delete them when it returns"
+		switch {
+		case !m.Gone.IsZero():
+			gone = wholeSecond(m.Gone)
+		case m.Problem != "":
+			gone = "pending: " + m.Problem
+		case m.Answers:
+			gone = "pending: in progress"
+		}
+		rows = append(rows, []string{m.NodeID, cli.OrDash(m.Name), gone})
+	}
+	p.Table(rows)
+	if len(stays) > 0 {
+		p.Printf("stays in the chain:\n  %s\n", strings.Join(stays, "\n  "))
+	}
+	p.Printf("out of reach:\n  %s\n", strings.Join(v.OutOfReach, "\n  "))
+}
