@@ -40,12 +40,17 @@ type redacted struct {
 	committed bool
 }
 
+// aboutTarget names the entry in a refusal. errors.Unwrap returns the part that is the same for many entries.
+func aboutTarget(h *chain.Header, err error) error {
+	return fmt.Errorf("target_seq %d: %w", h.Sequence, err)
+}
+
 // held returns an error if a hold covers an entry, or if the entry is permanent.
 func (s *state) held(t redacted) error {
 	h, rules := t.header, s.gates.Rules()
 	names := holds.Names(rules, h, t.payload)
 	if names == nil {
-		return fmt.Errorf("target_seq %d: %w", h.Sequence, ErrNotRedactable)
+		return aboutTarget(h, ErrNotRedactable)
 	}
 	if holds.IsRequest(h) && t.payload == nil && t.committed && rules >= gates.HoldRules {
 		names = names[:1]
@@ -59,9 +64,9 @@ func (s *state) held(t redacted) error {
 			held = ErrRequestHeld
 		}
 		if hold.From == 0 && hold.To == 0 {
-			return fmt.Errorf("target_seq %d: %w: hold %q", h.Sequence, held, hold.ID)
+			return aboutTarget(h, fmt.Errorf("%w: hold %q", held, hold.ID))
 		}
-		return fmt.Errorf("target_seq %d: %w: hold %q, in whose period the entry was committed", h.Sequence, held, hold.ID)
+		return aboutTarget(h, fmt.Errorf("%w: hold %q, in whose period the entry was committed", held, hold.ID))
 	}
 	return nil
 }
@@ -71,11 +76,11 @@ func (s *state) held(t redacted) error {
 // an event that a judge has to review.
 func (s *state) decided(h *chain.Header) error {
 	if r, waits := s.gates.Request(h.Sequence); waits && r.Workspace == catalog.SystemWorkspace {
-		return fmt.Errorf("target_seq %d: %w", h.Sequence, ErrUndecided)
+		return aboutTarget(h, ErrUndecided)
 	}
 	for _, r := range s.gates.Reviews() {
 		if gates.BasisOf(h.Verdict).Emergency == r.Sequence {
-			return fmt.Errorf("target_seq %d: %w: %s", h.Sequence, ErrUnderReview, r.ID)
+			return aboutTarget(h, fmt.Errorf("%w: %s", ErrUnderReview, r.ID))
 		}
 	}
 	return nil

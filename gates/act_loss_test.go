@@ -18,8 +18,8 @@ func lossOf(ranges ...chain.Loss) []byte {
 	return fmt.Appendf(nil, `{"ranges":%s,"reason":"r"}`, chain.Losses(ranges).Encode())
 }
 
-// TestLossNeedsWhatARedactionNeeds tries each way in which a policy can name redactions.
-func TestLossNeedsWhatARedactionNeeds(t *testing.T) {
+// TestLossAndErasureNeedWhatARedactionNeeds tries each way in which a policy can name redactions.
+func TestLossAndErasureNeedWhatARedactionNeeds(t *testing.T) {
 	for document, want := range map[string]chain.Decision{
 		"": chain.Permit, // as in version 0.1
 		"overrides: [{kind: chain.redact, at_least: escalate}]":                chain.Escalate,
@@ -32,9 +32,11 @@ func TestLossNeedsWhatARedactionNeeds(t *testing.T) {
 	} {
 		s := protected(t, "environment: production\nread_logging: [w]\n"+document)
 		redaction := s.Foresee(submitted(s, "olga", "system/"+catalog.KindChainRedact, `{"reason":"r"}`))
-		loss := s.Foresee(submitted(s, "olga", "system/"+catalog.KindChainLoss, `{"reason":"r"}`))
-		if diff := gocmp.Diff(redaction, loss); diff != "" || loss.Verdict.Decision != want {
-			t.Errorf("%s: %v, want %v (-redaction +loss):\n%s", document, loss.Verdict.Decision, want, diff)
+		for _, kind := range []string{catalog.KindChainLoss, catalog.KindChainErase} {
+			got := s.Foresee(submitted(s, "olga", "system/"+kind, `{"reason":"r"}`))
+			if diff := gocmp.Diff(redaction, got); diff != "" || got.Verdict.Decision != want {
+				t.Errorf("%s: %v, want %v (-redaction +%s):\n%s", document, got.Verdict.Decision, want, kind, diff)
+			}
 		}
 	}
 	_, err := policyfile.Parse([]byte("environment: production\noverrides: [{kind: chain.loss, at_least: deny}]"))

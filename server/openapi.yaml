@@ -25,6 +25,7 @@ tags:
   - {name: events, description: Submit events.}
   - {name: permits, description: "Ask before a call runs, and report its outcome."}
   - {name: entries, description: Read the chain.}
+  - {name: erasures, description: Erase the payloads of a selection.}
   - {name: policy, description: Explain and try policies.}
   - {name: transparency, description: Checkpoints and tiles for monitors and witnesses.}
   - {name: monitoring, description: "Health, status and metrics."}
@@ -378,6 +379,93 @@ paths:
         "413": {$ref: '#/components/responses/TooLarge'}
         "415": {$ref: '#/components/responses/UnsupportedType'}
         "422": {$ref: '#/components/responses/Unprocessable'}
+        "429": {$ref: '#/components/responses/Busy'}
+        5XX: {$ref: '#/components/responses/Unavailable'}
+
+  /v1/erasures:
+    post:
+      operationId: erase
+      tags: [erasures]
+      summary: Erase the payloads of a selection, or of a list of entries
+      description: |
+        Requires the role operator, and the right to read every entry that the selection could match. If the erasure needs
+        approval, the answer is 409 with the code `escalated`, and `sequence` is the one request. The cluster then finishes by
+        itself. Repeating the call opens no second request for the same entries. A selection without a match gets 404.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/ErasureRequest'}
+            example: {selection: {subject: customer/7}, reason: erasure request 7}
+      responses:
+        "200":
+          description: The erasure is running or done.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Erasure'}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthenticated'}
+        "403": {$ref: '#/components/responses/Forbidden'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "408": {$ref: '#/components/responses/BodyStalled'}
+        "409": {$ref: '#/components/responses/Conflict'}
+        "412": {$ref: '#/components/responses/PreconditionFailed'}
+        "413": {$ref: '#/components/responses/TooLarge'}
+        "415": {$ref: '#/components/responses/UnsupportedType'}
+        "422": {$ref: '#/components/responses/Unprocessable'}
+        "429": {$ref: '#/components/responses/Busy'}
+        5XX: {$ref: '#/components/responses/Unavailable'}
+
+  /v1/erasures/preview:
+    post:
+      operationId: previewErasure
+      tags: [erasures]
+      summary: Say what an erasure would do
+      description: Requires the same as an erasure, but changes nothing.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/ErasureRequest'}
+            example: {selection: {subject: customer/7}}
+      responses:
+        "200":
+          description: What matches, and what would remain.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Erasure'}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthenticated'}
+        "403": {$ref: '#/components/responses/Forbidden'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "408": {$ref: '#/components/responses/BodyStalled'}
+        "409": {$ref: '#/components/responses/Conflict'}
+        "412": {$ref: '#/components/responses/PreconditionFailed'}
+        "413": {$ref: '#/components/responses/TooLarge'}
+        "415": {$ref: '#/components/responses/UnsupportedType'}
+        "422": {$ref: '#/components/responses/Unprocessable'}
+        "429": {$ref: '#/components/responses/Busy'}
+        5XX: {$ref: '#/components/responses/Unavailable'}
+
+  /v1/erasures/{sequence}:
+    get:
+      operationId: getErasure
+      tags: [erasures]
+      summary: Report on an erasure
+      description: For callers who may read its entry, or decide its request. While it runs, the node waits two seconds for its end.
+      parameters:
+        - {name: sequence, in: path, required: true, description: "The erasure, or its request.", schema: {$ref: '#/components/schemas/Position'}}
+      responses:
+        "200":
+          description: How far the erasure has come.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Erasure'}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthenticated'}
+        "403": {$ref: '#/components/responses/Forbidden'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "412": {$ref: '#/components/responses/PreconditionFailed'}
         "429": {$ref: '#/components/responses/Busy'}
         5XX: {$ref: '#/components/responses/Unavailable'}
 
@@ -1641,6 +1729,52 @@ components:
         call: {$ref: '#/components/schemas/Count', description: The entry of the arguments.}
         request: {$ref: '#/components/schemas/Count', description: The request that people approved.}
         expires: {$ref: '#/components/schemas/Time'}
+    ErasureRequest:
+      type: object
+      description: Set either `selection` or `sequences`.
+      properties:
+        selection:
+          type: [object, "null"]
+          additionalProperties: {type: string}
+          description: The filters of `GET /v1/entries`, and its parameters `from` and `to`. No value may be empty.
+        sequences: {type: [array, "null"], items: {$ref: '#/components/schemas/Position'}, description: "If one can't be erased, none is."}
+        reason: {type: string, description: "Up to 1,024 bytes, which the chain keeps for ever. A preview needs none."}
+      additionalProperties: false
+    Erasure:
+      type: object
+      required: [state, chain_size, entries, erased, to_erase, kinds, stays, left]
+      properties:
+        state: {type: string, enum: [preview, waiting, refused, running, done], description: "After `done`, nodes may still be deleting bytes."}
+        request: {$ref: '#/components/schemas/Count', description: The request for approval.}
+        sequence: {$ref: '#/components/schemas/Count', description: The `chain.erase` entry.}
+        reason: {type: string}
+        chain_size: {$ref: '#/components/schemas/Count', description: "To erase exactly what a preview showed, pass it as the selection's `to`."}
+        entries: {$ref: '#/components/schemas/Count', description: "All entries, with their requests and calls."}
+        erased: {$ref: '#/components/schemas/Count'}
+        to_erase: {$ref: '#/components/schemas/Count'}
+        kinds: {type: array, items: {$ref: '#/components/schemas/ErasureKind'}}
+        stays: {type: array, items: {$ref: '#/components/schemas/ErasureNote'}, description: What headers keep of the events.}
+        left: {type: array, items: {$ref: '#/components/schemas/ErasureNote'}, description: "The payloads that remain, and why."}
+        own: {$ref: '#/components/schemas/Count', description: "The cluster's own entries that match, such as denials. They stay."}
+        first_erased: {$ref: '#/components/schemas/Count'}
+        last_redaction: {$ref: '#/components/schemas/Count', description: Ask the RPC GetPurge about this entry.}
+    ErasureKind:
+      type: object
+      description: The entries that the caller may not read have only a count.
+      required: [count]
+      properties:
+        workspace: {type: string}
+        kind: {type: string}
+        count: {$ref: '#/components/schemas/Count'}
+        first: {$ref: '#/components/schemas/Time'}
+        last: {$ref: '#/components/schemas/Time'}
+    ErasureNote:
+      type: object
+      required: [text, count, sequences]
+      properties:
+        text: {type: string}
+        count: {$ref: '#/components/schemas/Count'}
+        sequences: {type: array, items: {$ref: '#/components/schemas/Count'}, description: The first 100 of the entries.}
     CallReport:
       type: object
       required: [outcome]

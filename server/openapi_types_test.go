@@ -21,6 +21,8 @@ import (
 // bodies is server.Bodies for exported types. Types that are only members of others need no entry.
 var bodies = map[string]any{
 	"Call":            api.Call{},
+	"Erasure":         api.Erasure{},
+	"ErasureRequest":  api.ErasureRequest{},
 	"CallPermit":      api.CallPermit{},
 	"CallReport":      api.CallReport{},
 	"CallReported":    api.CallReported{},

@@ -53,7 +53,7 @@ func (a *Acts) eachTarget(ctx context.Context, view *fsm.View, pending map[uint6
 		}
 		var obstacle error
 		for i := range copies {
-			obstacle = cmp.Or(obstacle, view.Redactable(&copies[i].entry.Header))
+			obstacle = cmp.Or(obstacle, view.Erasable(copies[i].entry))
 		}
 		for _, c := range copies {
 			t := target{payloadCopy: c}
@@ -245,8 +245,7 @@ func obstacleText(err error) string {
 	if errors.Is(err, fsm.ErrNotRedactable) {
 		return "it is one of the cluster's own entries, which are permanent"
 	}
-	_, text, _ := strings.Cut(err.Error(), ": ")
-	return text
+	return errors.Unwrap(err).Error()
 }
 
 // including adds a sequence to a sorted set.

@@ -103,16 +103,16 @@ func TestCopiesOfCalls(t *testing.T) {
 			c.losePayloads()
 		}
 		for _, seq := range test.named {
-			copies, err := a.copiesOf(t.Context(), []uint64{seq}, c.head.Size)
+			copies, err := a.copiesOf(t.Context(), seq, c.head.Size, map[uint64]bool{})
 			var got []uint64
 			for _, c := range copies {
-				got = append(got, c.header.Sequence)
+				got = append(got, c.entry.Header.Sequence)
 			}
 			if slices.Sort(got); err != nil || !slices.Equal(got, test.want) {
 				t.Fatalf("entry %d stands for %v, want %v: %v", seq, got, test.want, err)
 			}
 			const want = "the subject; the fact amount; the result of 1 condition"
-			if got := stays(copies[0].header, copies[0].decisions); seq == denial && got != want {
+			if got := stays(&copies[0].entry.Header, copies[0].decisions); seq == denial && got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		}
@@ -139,10 +139,10 @@ func TestCopiesOfUnreadableRequests(t *testing.T) {
 	twin := c.add("bot", event)
 	c.losePayloads()
 	for seq, want := range map[uint64][]uint64{granted: {granted, twin}, twin: {twin, granted}, denied: {denied}} {
-		copies, err := (&Acts{chain: c}).copiesOf(t.Context(), []uint64{seq}, c.head.Size)
+		copies, err := (&Acts{chain: c}).copiesOf(t.Context(), seq, c.head.Size, map[uint64]bool{})
 		var got []uint64
 		for _, c := range copies {
-			got = append(got, c.header.Sequence)
+			got = append(got, c.entry.Header.Sequence)
 		}
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("entry %d stands for %v, want %v: %v", seq, got, want, err)
@@ -156,7 +156,7 @@ func TestCopyOfExpiredRequest(t *testing.T) {
 	c.add("cluster", chain.Event{Workspace: "system", Source: "api", Kind: "chain.genesis"})
 	payload, _ := json.Marshal(catalog.GovernanceEscalate{Workspace: "app", Source: "s", ID: "1", Kind: "app.x", EnvelopeHash: want.String()})
 	request := c.add("bot", chain.Event{Workspace: "system", Source: gates.SourceGovernance, Kind: catalog.KindGovernanceEscalate, Payload: payload})
-	copies, err := (&Acts{chain: c}).copiesOf(t.Context(), []uint64{request}, c.head.Size)
+	copies, err := (&Acts{chain: c}).copiesOf(t.Context(), request, c.head.Size, map[uint64]bool{})
 	if err != nil || len(copies) != 1 || copies[0].hash != want.String() {
 		t.Errorf("got %+v, %v; want the hash %v", copies, err, want)
 	}

@@ -85,8 +85,8 @@ func (p *replayer) target(seq uint64) (chain.Entry, error) {
 		if err != nil {
 			return chain.Entry{}, err
 		}
-		r = chain.Record{Sequence: seq, Header: r.Header, Envelope: slices.Clone(r.Envelope)}
-		return r.Decode()
+		own := chain.Record{Sequence: seq, Header: r.Header, Envelope: slices.Clone(r.Envelope)}
+		return own.Decode()
 	}
 	return chain.Entry{}, fmt.Errorf("entry %d: %w", seq, chain.ErrNotFound)
 }

@@ -112,7 +112,7 @@ var may = map[string][]string{
 	"internal/framed":   {"api"},
 	"internal/logtime":  {"api"},
 	"api":               {"internal/wording", "chain", "internal/diskspace", "internal/plaintext"},
-	"gates":             {"chain", "catalog", "internal/codec", "internal/yamldoc"},
+	"gates":             {"chain", "catalog", "internal/codec", "internal/seqlist", "internal/yamldoc"},
 	"chain":             {"internal/eddsa", "internal/lanes", "internal/plural"},
 	"catalog":           nil,
 
@@ -124,6 +124,7 @@ var may = map[string][]string{
 	"internal/bucket":    {"internal/backoff", "internal/outfile"},
 	"internal/certfile":  {"internal/reread"},
 	"internal/codec":     nil,
+	"internal/seqlist":   nil,
 	"internal/conns":     nil,
 	"internal/corrupt":   {"internal/durable"},
 	"internal/damage":    nil,
@@ -177,7 +178,7 @@ var foreign = map[string][]string{
 // pure packages are functions of their arguments: no clock, no randomness and no I/O. They compile
 // to WebAssembly, and import nothing in impure.
 var (
-	pure   = []string{"chain", "gates", "internal/codec", "internal/eddsa", "internal/lanes", "internal/plural"}
+	pure   = []string{"chain", "gates", "internal/codec", "internal/eddsa", "internal/lanes", "internal/plural", "internal/seqlist"}
 	impure = []string{"os", "net", "net/http", "math/rand", "math/rand/v2", "crypto/rand", "syscall", "os/exec", "io/ioutil"}
 )
 

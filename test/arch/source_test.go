@@ -81,10 +81,10 @@ func containsAny(source []byte, texts ...string) bool {
 // whose job is to say whether a chain is valid must not join this list.
 func TestOneVerifier(t *testing.T) {
 	want := []string{
-		"chain/export/export.go",                       // the part of the verifier that reads exports
-		"cmd/exonode/internal/cli/audit/export.go",     // copies even a forged chain, as evidence
-		"cmd/exonode/internal/cli/cluster/backup.go",   // likewise
-		"cmd/exonode/internal/cli/govern/policytry.go", // evaluates another policy
+		"chain/export/export.go",                        // the part of the verifier that reads exports
+		"cmd/exonode/internal/cli/audit/exportrange.go", // copies even a forged chain, as evidence
+		"cmd/exonode/internal/cli/cluster/backup.go",    // likewise
+		"cmd/exonode/internal/cli/govern/policytry.go",  // evaluates another policy
 		"internal/verifier/lost.go",
 		"internal/verifier/verifier.go",
 		"node/checkpoints/follow.go", // follows the signers of a chain

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
@@ -19,56 +20,127 @@ type redactView struct {
 	copiesView
 }
 
-func redactCommand(a *cli.App) *cobra.Command {
-	var reason string
-	var yes bool
-	var wait time.Duration
-	cmd := &cobra.Command{
-		Use:   "redact SEQUENCE... --reason TEXT",
-		Short: "Permanently delete payloads from every node",
-		Long: `Permanently delete the payloads of entries. Their headers stay, including kind, source, ID
-and subject, so the chain still verifies. Their verdicts stay too. A verdict can contain
-facts from the payload, and the results of the policy's conditions. The command lists any
-that remain.
+// maxNamed is the number of entries that one call of Client.Redact may name.
+const maxNamed = 1000
 
-A guarded call, such as an AI agent's tool call, has several entries: for example its
-permit or denial, and its outcome. Name any one of them to delete all copies of the call's
-arguments.
+// redacting has the flags of redact.
+type redacting struct {
+	filters           cli.FilterFlags
+	from, to, erasure uint64
+	reason            string
+	yes, dryRun       bool
+	wait              time.Duration
+}
+
+func redactCommand(a *cli.App) *cobra.Command {
+	var r redacting
+	cmd := &cobra.Command{
+		Use:   "redact [SEQUENCE...] --reason TEXT",
+		Short: "Permanently delete payloads from every node",
+		Long: `Permanently delete the payloads of entries. Name the entries, or select them with the filters
+of "exonode list". The command also deletes the copies of each payload in requests and
+guarded calls. Headers stay, including kind, source, ID and subject, so the chain still
+verifies. Verdicts stay too. The command lists any facts and results that they keep.
+
+With filters, the command first shows what matches, and what will remain. There is no
+limit, and you must be allowed to read everything that the filters could match. Entries
+that arrive later aren't covered. The chain records the entries' numbers and your reason,
+but not the filters. So keep personal data out of the reason.
+
+If redactions need approval, the command opens one request. Once that is approved, the
+cluster finishes by itself. --erasure then shows the result.
 
 The command waits until the nodes have deleted the bytes. A node that is down deletes them
 when it returns. Until then, the exit status is 4, and you can run the command again to
-check. If people approved the content in advance, as for "exonode exec", the permit may
-keep a copy. The command then names that permit, and the exit status stays 4.
+check. The status is also 4 if the chain keeps a payload, as under a legal hold. The
+result names the copies that the cluster can't reach, such as backups.
 
-The command can't reach backups, exports, other copies or the disks of removed nodes. If
-you redact an event that waits for approval, its request ends. You cannot redact:
+If you redact an event that waits for approval, its request ends. You cannot redact:
 - entries of the workspace system, except those of requests and guarded calls
 - entries under a legal hold
 - an event that skipped approval in an emergency, until a judge has closed its review
+If you name such an entry, nothing is redacted. If filters select it, it is left out.
 
 See docs/guides/redact.md.`,
-		Example: "  exonode redact 42 43 --reason 'erasure request 7'",
-		Args:    cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			seqs := make([]uint64, len(args))
-			for i, arg := range args {
-				var err error
-				if seqs[i], err = cli.ParseSequence(arg); err != nil {
-					return err
-				}
-			}
-			if err := a.Confirm(yes, "Permanently delete the payloads of these entries (%d)?", len(seqs)); err != nil {
-				return err
-			}
-			return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
-				return redact(ctx, a, cmd, c, reason, seqs, wait)
-			})
-		},
+		Example: `  exonode redact --subject customer/7 --dry-run
+  exonode redact --subject customer/7 --reason 'erasure request 7'
+  exonode redact 42 43 --reason 'a password was logged'
+  exonode redact --erasure 57`,
+		RunE: func(cmd *cobra.Command, args []string) error { return r.run(a, cmd, args) },
 	}
-	cli.RequireReason(cmd, &reason)
-	cmd.Flags().DurationVar(&wait, "wait", 5*time.Minute, "time to wait for the nodes to delete the bytes")
-	cli.YesFlag(cmd, &yes)
+	r.filters.Register(cmd, true)
+	cli.ReasonFlag(cmd, &r.reason)
+	flags := cmd.Flags()
+	flags.Uint64Var(&r.from, "from", 0, "entries from this `sequence` on")
+	flags.Uint64Var(&r.to, "to", 0, "entries before this `sequence`")
+	flags.BoolVar(&r.dryRun, "dry-run", false, "only show what would be erased")
+	flags.Uint64Var(&r.erasure, "erasure", 0, "only show the result of the erasure, or of the request, with this `number`")
+	flags.DurationVar(&r.wait, "wait", 5*time.Minute, "time to wait for the nodes to delete the bytes")
+	cli.YesFlag(cmd, &r.yes)
 	return cmd
+}
+
+// request returns what the command line asks to erase. It is empty for --erasure.
+func (r *redacting) request(cmd *cobra.Command, args []string) (req api.ErasureRequest, _ error) {
+	filter, err := r.filters.Selection(cmd, time.Now())
+	if err != nil {
+		return req, err
+	}
+	req = api.ErasureRequest{Selection: api.Selection(filter, r.from, r.to), Reason: r.reason}
+	for _, arg := range args {
+		seq, err := cli.ParseSequence(arg)
+		if err != nil {
+			return req, err
+		}
+		req.Sequences = append(req.Sequences, seq)
+	}
+	selects, names := req.Selection != nil, len(args) > 0
+	switch result := cmd.Flags().Changed("erasure"); {
+	case result && (selects || names || r.dryRun):
+		return req, cli.Usagef("--erasure only shows a result: omit the entries, filters and --dry-run")
+	case result:
+	case cmd.Flags().Changed("to") && r.to <= r.from:
+		return req, cli.Usagef("--to %d is not after --from %d", r.to, r.from)
+	case selects && names:
+		return req, cli.Usagef("name the entries or use filters, not both")
+	case !selects && !names:
+		return req, cli.Usagef("say what to redact: name entries, or use filters such as --subject")
+	case r.reason == "" && !r.dryRun:
+		return req, cli.Usagef("--reason is missing: the chain records it")
+	case len(filter.Text) > 4 && strings.Contains(strings.ToLower(r.reason), strings.ToLower(filter.Text)):
+		return req, cli.Usagef("--reason contains the text that you want to erase, and the chain keeps the reason for ever: name a ticket instead")
+	}
+	return req, nil
+}
+
+func (r *redacting) run(a *cli.App, cmd *cobra.Command, args []string) error {
+	req, err := r.request(cmd, args)
+	if err != nil {
+		return err
+	}
+	few := len(args) > 0 && len(args) <= maxNamed && !r.dryRun // nodes of every release can do this
+	if few {
+		if err := a.Confirm(r.yes, "Permanently delete the payloads of these entries (%d)?", len(args)); err != nil {
+			return err
+		}
+	}
+	return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
+		if few {
+			return redact(ctx, a, cmd, c, r.reason, req.Sequences, r.wait)
+		}
+		if _, err := c.Head(ctx); err != nil { // without a node, fail within --timeout
+			return err
+		}
+		x := erasing{a, c, r.wait}
+		if !cmd.Flags().Changed("erasure") {
+			return r.filters.Refused(x.erase(cmd.Context(), req, r.yes, r.dryRun))
+		}
+		e, err := x.get(cmd.Context(), r.erasure)
+		if err != nil {
+			return err
+		}
+		return x.finish(cmd.Context(), e)
+	})
 }
 
 func redact(ctx context.Context, a *cli.App, cmd *cobra.Command, c *client.Client, reason string, seqs []uint64, wait time.Duration) error {

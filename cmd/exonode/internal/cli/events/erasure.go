@@ -1,0 +1,186 @@
+package events
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/plural"
+)
+
+// erasing is the command redact, for a selection or a long list of entries.
+type erasing struct {
+	*cli.App
+	client *client.Client
+	wait   time.Duration
+}
+
+// erasureView is the result of an erasure.
+type erasureView struct {
+	Erasure api.Erasure `json:"erasure"`
+	copiesView
+}
+
+// call makes a call that reads every entry concerned, which may take longer than --timeout.
+func (x erasing) call(ctx context.Context, do func(context.Context) (api.Erasure, error)) (api.Erasure, error) {
+	ctx, cancel := context.WithTimeout(ctx, x.Timeout+x.wait)
+	defer cancel()
+	e, err := do(ctx)
+	switch {
+	case api.CodeOf(err) == api.Unimplemented:
+		err = &api.Error{Code: api.Unimplemented, Message: "this node is too old to erase a selection", Hint: "upgrade all nodes, or name up to 1000 entries"}
+	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
+		err = fmt.Errorf("no answer within --timeout and --wait; a large selection may need a longer --wait: %w", err)
+	}
+	return e, err
+}
+
+// erase shows what a request would erase, and then erases exactly that.
+func (x erasing) erase(ctx context.Context, r api.ErasureRequest, yes, dryRun bool) error {
+	e, err := x.call(ctx, func(ctx context.Context) (api.Erasure, error) { return x.client.PreviewErasure(ctx, r) })
+	if err != nil {
+		return err
+	}
+	if dryRun {
+		return x.Show(e, func(p *cli.Page) { printPreview(p, &e) })
+	}
+	if e.ToErase > 0 {
+		_, _ = io.WriteString(x.Stderr, cli.Render(func(p *cli.Page) { printPreview(p, &e) }))
+		if err := x.Confirm(yes, "Permanently delete the payloads of %s?", plural.Long(e.ToErase, "entry")); err != nil {
+			return err
+		}
+	}
+	if r.Selection != nil { // entries that arrive from now on aren't covered
+		r.Selection = maps.Clone(r.Selection)
+		var to uint64
+		if _, _ = fmt.Sscan(r.Selection["to"], &to); to == 0 || to > e.Size {
+			r.Selection["to"] = fmt.Sprint(e.Size)
+		}
+	}
+	if e, err = x.call(ctx, func(ctx context.Context) (api.Erasure, error) { return x.client.Erase(ctx, r) }); err != nil {
+		return err
+	}
+	return x.finish(ctx, e)
+}
+
+func (x erasing) get(ctx context.Context, seq uint64) (api.Erasure, error) {
+	return x.call(ctx, func(ctx context.Context) (api.Erasure, error) { return x.client.Erasure(ctx, seq) })
+}
+
+// finish waits for an erasure that is running, and for the nodes, and prints the result.
+func (x erasing) finish(ctx context.Context, e api.Erasure) (err error) {
+	patience, cancel := context.WithTimeout(ctx, x.wait)
+	defer cancel()
+	if e.State == api.ErasureRunning {
+		x.Note("erasure %d is running; the cluster finishes it even if you interrupt this command", e.Sequence)
+		bar := x.NewProgress("redacting", int64(e.Entries), false)
+		for err == nil && e.State == api.ErasureRunning && patience.Err() == nil {
+			bar.Set(uint64(e.Erased))
+			e, err = x.get(ctx, e.Sequence)
+		}
+		bar.Done()
+	}
+	v := erasureView{e, copiesView{Members: []client.Purge{}, OutOfReach: []string{}}}
+	if err == nil && e.State == api.ErasureDone && e.Erased > 0 {
+		v.copiesView, err = awaitCopies(patience, x.App, x.client, e.FirstErased, e.LastRedaction, nil)
+		v.Complete = v.Complete && len(e.Left) == 0
+	}
+	if err != nil {
+		return err
+	}
+	if err := x.Show(v, v.print); err != nil || v.Complete {
+		return err
+	}
+	if e.State == api.ErasureRefused {
+		return cli.ErrSilent
+	}
+	return cli.WithStatus(cli.ExitPending, cli.ErrSilent)
+}
+
+func (v *erasureView) print(p *cli.Page) {
+	e := &v.Erasure
+	switch e.State {
+	case api.ErasureWaiting:
+		p.Printf("request %d waits for approval; nothing is erased until then\n", e.Request)
+		printPreview(p, e)
+		return
+	case api.ErasureRefused:
+		p.Printf("request %d has ended without erasing anything; `exonode request show %[1]d` says why\n", e.Request)
+		return
+	case api.ErasureRunning:
+		p.Printf("erasure %d has redacted about %s of %s; `exonode redact --erasure %[1]d` shows the result\n",
+			e.Sequence, plural.Grouped(e.Erased), plural.Long(e.Entries, "entry"))
+		return
+	}
+	if e.Sequence != 0 {
+		p.Printf("erasure %d: %q\n", e.Sequence, e.Reason)
+	}
+	p.Printf("erased the payloads of %s of %s\n", plural.Grouped(e.Erased), plural.Long(e.Entries, "entry"))
+	printKinds(p, e.Kinds)
+	printList(p, "not erased", noteLines(e.Left))
+	if e.Erased > 0 {
+		v.printCopies(p, remains(e))
+	}
+}
+
+func printPreview(p *cli.Page, e *api.Erasure) {
+	p.Printf("%s, with their requests and calls: %s to erase", plural.Long(e.Entries, "entry"), plural.Grouped(e.ToErase))
+	if e.Erased > 0 {
+		p.Printf(", %s already erased", plural.Grouped(e.Erased))
+	}
+	p.Printf("\n")
+	printKinds(p, e.Kinds)
+	printList(p, "not to be erased now", noteLines(e.Left))
+	printList(p, "stays in the chain", remains(e))
+}
+
+// printKinds prints the most frequent kinds.
+func printKinds(p *cli.Page, kinds []api.ErasureKind) {
+	const most = 20
+	rows := [][]string{{"WORKSPACE", "KIND", "ENTRIES", "FIRST", "LAST"}}
+	for _, k := range kinds[:min(len(kinds), most)] {
+		if k.Kind == "" {
+			k.Kind = "(you may not read these)"
+		}
+		rows = append(rows, []string{cli.OrDash(k.Workspace), k.Kind, plural.Grouped(k.Count), cli.TimeText(k.First), cli.TimeText(k.Last)})
+	}
+	if len(kinds) > 0 {
+		p.Table(rows)
+	}
+	if len(kinds) > most {
+		p.Printf("and %d more rows, which -o json has\n", len(kinds)-most)
+	}
+}
+
+// remains says what the chain keeps of the entries.
+func remains(e *api.Erasure) []string {
+	lines := append([]string{"of every entry: its workspace, source, ID, kind, times, principal and extensions"}, noteLines(e.Stays)...)
+	if e.Own > 0 {
+		lines = append(lines, plural.Long(e.Own, "entry")+" of the cluster's own, such as denials, which match but have no event's payload")
+	}
+	return lines
+}
+
+func noteLines(notes []api.ErasureNote) (lines []string) {
+	for _, n := range notes {
+		which := plural.Long(n.Count, "entry")
+		if n.Count <= 5 {
+			which += " (" + strings.ReplaceAll(strings.Trim(fmt.Sprint(n.Sequences), "[]"), " ", ", ") + ")"
+		}
+		lines = append(lines, which+": "+n.Text)
+	}
+	return lines
+}
+
+func printList(p *cli.Page, title string, lines []string) {
+	if len(lines) > 0 {
+		p.Printf("%s:\n  %s\n", title, strings.Join(lines, "\n  "))
+	}
+}
