@@ -65,8 +65,8 @@ var may = map[string][]string{
 	"bridge":              {"client", "server"},
 	"client/clienttest":   {"client", "node/single"},
 	"client/credentials":  {"internal/renew"},
-	"client/web/wasm":     {"chain", "internal/plaintext"},
-	"client":              {"catalog", "outbox", "internal/auditrun", "internal/backoff", "internal/framed"},
+	"client/web/wasm":     {"internal/extract"},
+	"client":              {"catalog", "outbox", "internal/auditrun", "internal/backoff", "internal/extract", "internal/framed"},
 
 	// A node, and its parts
 	"node/single": {"node"},
@@ -87,7 +87,7 @@ var may = map[string][]string{
 	"node/signing":      {"chain", "internal/durable"},
 	"node/tokenuse":     {"node/shared", "internal/nodeapi"},
 	"node/webhook":      {"node/shared", "chain", "internal/backoff", "internal/reread", "internal/wording"},
-	"server":            {"api/health", "internal/calls", "internal/intake", "internal/losses", "internal/nodeapi", "internal/conns", "internal/framed", "internal/httpgzip", "internal/latency", "internal/logdedup", "internal/wording"},
+	"server":            {"api/health", "internal/calls", "internal/extract", "internal/intake", "internal/losses", "internal/nodeapi", "internal/conns", "internal/framed", "internal/httpgzip", "internal/latency", "internal/logdedup", "internal/wording"},
 	"internal/losses":   {"internal/lastcopy"},
 	"internal/calls":    {"api", "fsm"},
 	"internal/nodeapi":  {"api", "fsm"},
@@ -109,6 +109,7 @@ var may = map[string][]string{
 	"internal/lastcopy": {"api"},
 	"api/mapping":       {"internal/logtime", "internal/yamldoc"},
 	"internal/intake":   {"api/mapping"},
+	"internal/extract":  {"chain", "internal/plaintext"},
 	"internal/framed":   {"api"},
 	"internal/logtime":  {"api"},
 	"api":               {"internal/wording", "chain", "internal/diskspace", "internal/plaintext"},

@@ -1,0 +1,91 @@
+package extract
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/exonode/exonode/chain"
+)
+
+// Absent says why an extract lacks payloads.
+type Absent struct {
+	// Redacted, Expired and Lost count the payloads that an entry of the extract explains.
+	Redacted uint64 `json:"redacted"`
+	Expired  uint64 `json:"expired"`
+	Lost     uint64 `json:"lost"`
+	// Withheld counts those that the exporter says it left out.
+	Withheld uint64 `json:"withheld"`
+	// Unexplained lists the remaining entries, in ascending order. It isn't nil.
+	Unexplained []uint64 `json:"unexplained"`
+}
+
+// absences follows an extract's entries. Unlike [chain.Absences], it goes on after an unexplained payload. It keeps 24 bytes per
+// absent payload.
+type absences struct {
+	counts Absent
+	list   []absence
+	// events has the distinct events of list, without sequences and times.
+	events map[chain.Erasable]*chain.Erasable
+	expiry *chain.Expiry
+	losses chain.Losses
+}
+
+type absence struct {
+	sequence uint64
+	time     int64
+	event    *chain.Erasable // nil once the entry is redacted
+}
+
+func (a *absences) add(e *Entry) error {
+	if target, ok := e.Redacts(); ok {
+		i, found := slices.BinarySearchFunc(a.list, target, func(x absence, seq uint64) int { return cmp.Compare(x.sequence, seq) })
+		if _, lost := a.losses.Of(target, false); found && !lost {
+			a.list[i].event = nil
+		}
+	}
+	if recorded, err := e.Losses(); err != nil {
+		return err
+	} else if recorded != nil {
+		a.losses = a.losses.With(recorded, a.expiry)
+	}
+	if sweep, err := e.Sweep(); err != nil {
+		return err
+	} else if sweep != nil {
+		a.expiry = a.expiry.With(sweep)
+	}
+	if e.Withheld {
+		a.counts.Withheld++
+	} else if e.Lacks() {
+		event, _, err := chain.ErasableOf(&e.Record)
+		if err != nil {
+			return err
+		}
+		if event.Sequence, event.Time = 0, 0; a.events[event] == nil {
+			a.events[event] = &event
+		}
+		a.list = append(a.list, absence{e.Header.Sequence, e.Header.Time, a.events[event]})
+	}
+	return nil
+}
+
+func (a *absences) result() Absent {
+	out := a.counts
+	out.Unexplained = []uint64{}
+	for _, x := range a.list {
+		if x.event == nil {
+			out.Redacted++
+			continue
+		}
+		e := *x.event
+		e.Sequence, e.Time = x.sequence, x.time
+		switch _, lost := a.losses.Explains(e); {
+		case lost:
+			out.Lost++
+		case a.expiry.Covers(e):
+			out.Expired++
+		default:
+			out.Unexplained = append(out.Unexplained, x.sequence)
+		}
+	}
+	return out
+}

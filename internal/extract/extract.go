@@ -1,0 +1,120 @@
+// Package extract writes and verifies extracts: chosen entries of a chain, with a proof against one checkpoint.
+// docs/FORMAT.md specifies the file. Nodes and reports write extracts; commands and the verifier for browsers read them.
+//
+// Both directions are streamed. The checkpoint comes last, so that a writer can still add the redaction of a payload that
+// disappeared while it was writing. The package must not know who may see an entry, and does no I/O of its own.
+package extract
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"strconv"
+	"strings"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/view"
+)
+
+// Format is the member "format" of an extract's first line.
+const Format = "exonode-extract/1"
+
+// A verifier's error wraps one of these, chain.ErrProof, or an error of checkpoint.Policy.Verify, unless reading failed.
+var (
+	// ErrFormat means that the file is no extract, or was cut off or reformatted. Get it again.
+	ErrFormat = errors.New("not an intact extract")
+	// ErrEntry means that an entry was changed, or that a claim about the entries is false.
+	ErrEntry = errors.New("the extract was altered")
+	// ErrPrevious means that the extract doesn't continue the previous one.
+	ErrPrevious = errors.New("the extract does not continue the previous one")
+)
+
+// Selection is the exporter's claim about what it looked for.
+type Selection struct {
+	// From (inclusive) and To (exclusive) are the sequences that were searched.
+	From uint64 `json:"from"`
+	To   uint64 `json:"to"`
+	// Filter comes from Parameters. If it is empty and Partial isn't set, the extract must have the whole range.
+	Filter map[string]string `json:"filter,omitempty"`
+	// Partial is set if the exporter may not see every entry that could match.
+	Partial bool `json:"partial,omitempty"`
+}
+
+// Parameters returns a filter as the query parameters of GET /v1/entries.
+func Parameters(f chain.Filter) map[string]string {
+	all := make(map[string]string)
+	for name, text := range map[string]string{
+		"workspace": f.Workspace, "kind": f.Kind, "source": f.Source, "principal": f.Principal, "subject": f.Subject,
+		"id_prefix": f.IDPrefix, "text": f.Text, "where": f.Where,
+	} {
+		if text != "" {
+			all[name] = strings.ToValidUTF8(text, "\ufffd")
+		}
+	}
+	for name, ns := range map[string]int64{
+		"time_from": f.TimeFrom, "time_to": f.TimeTo, "event_time_from": f.EventTimeFrom, "event_time_to": f.EventTimeTo,
+	} {
+		if ns != 0 {
+			all[name] = view.Time(ns)
+		}
+	}
+	if f.Verdict != 0 {
+		all["verdict"] = f.Verdict.String()
+	}
+	if f.HasCause {
+		all["cause"] = strconv.FormatUint(f.Cause, 10)
+	}
+	return all
+}
+
+// Info is the first line of an extract.
+type Info struct {
+	Chain     chain.ID  `json:"chain"`
+	Selection Selection `json:"selection"`
+}
+
+// Marks are the exporter's claims about one entry.
+type Marks struct {
+	// Withheld says that the exporter left out the envelope that a redaction would delete.
+	Withheld bool `json:"withheld,omitempty"`
+	// Explains marks a redaction, sweep or loss that wasn't selected, but explains an absent payload.
+	Explains bool `json:"explains,omitempty"`
+}
+
+// Consistency proves that an extract's tree extends an earlier one.
+type Consistency struct {
+	Size  uint64     `json:"size"`
+	Root  chain.Hash `json:"root"`
+	Proof Hashes     `json:"proof,omitempty"`
+}
+
+type firstLine struct {
+	Format string `json:"format"`
+	Info
+}
+
+type entryLine struct {
+	Sequence uint64 `json:"sequence"`
+	Gap      Hashes `json:"gap,omitempty"`
+	Header   []byte `json:"header"`
+	Envelope []byte `json:"envelope,omitempty"`
+	Beside   []byte `json:"beside,omitempty"`
+	Marks
+	View json.RawMessage `json:"entry,omitempty"`
+}
+
+type lastLine struct {
+	Size       uint64       `json:"size"`
+	Gap        Hashes       `json:"gap,omitempty"`
+	Checkpoint string       `json:"checkpoint"`
+	Previous   *Consistency `json:"previous,omitempty"`
+}
+
+// encode returns the only allowed form of a value, without a newline.
+func encode(v any) ([]byte, error) {
+	var buf bytes.Buffer
+	enc := json.NewEncoder(&buf)
+	enc.SetEscapeHTML(false)
+	err := enc.Encode(v)
+	return bytes.TrimSuffix(buf.Bytes(), []byte("\n")), err
+}

@@ -1,0 +1,100 @@
+package extract
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"math"
+
+	"github.com/exonode/exonode/chain/view"
+)
+
+// Continued says how an extract continues the previous one.
+type Continued struct {
+	// Size is that of the previous checkpoint.
+	Size uint64 `json:"size"`
+	// Kept counts the previous entries that are in the new extract.
+	Kept uint64 `json:"kept"`
+	// Earlier counts those that aren't, because its selection starts after them.
+	Earlier uint64 `json:"earlier"`
+}
+
+// comparison reads the previous extract in step with the new one.
+type comparison struct {
+	old       *Reader
+	entry     *Entry     // the next entry of old; nil at its end
+	selection *Selection // of the new extract
+	result    Continued
+	// missing counts the entries that have disappeared, from first on.
+	missing, first uint64
+}
+
+func compare(previous io.Reader, s *Selection) (*comparison, error) {
+	old, err := NewReader(previous)
+	if err != nil {
+		return nil, fmt.Errorf("the previous extract: %w", err)
+	}
+	c := &comparison{old: old, selection: s}
+	return c, c.read()
+}
+
+func (c *comparison) read() (err error) {
+	if c.entry, err = c.old.next(); err != nil {
+		return fmt.Errorf("the previous extract: %w", err)
+	}
+	return nil
+}
+
+// reach takes the sequence of the new extract's next entry.
+func (c *comparison) reach(seq uint64) error {
+	for c.entry != nil && c.entry.Header.Sequence <= seq {
+		// Times in this form sort as texts.
+		switch h, filter := &c.entry.Header, c.selection.Filter; {
+		case c.entry.Explains:
+		case h.Sequence == seq:
+			c.result.Kept++
+		case h.Sequence < c.selection.From, view.Time(h.Time) < filter["time_from"], view.Time(h.EventTime()) < filter["event_time_from"]:
+			c.result.Earlier++
+		default:
+			if c.missing++; c.missing == 1 {
+				c.first = h.Sequence
+			}
+		}
+		if err := c.read(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// finish takes the new extract, once it is verified.
+func (c *comparison) finish(r *Reader) (*Continued, error) {
+	if err := c.reach(math.MaxUint64); err != nil {
+		return nil, err
+	}
+	was, is := &c.old.End.Note.Checkpoint, &r.End.Note.Checkpoint
+	proved := Consistency{Size: is.Size, Root: is.Root}
+	if r.End.Previous != nil && is.Size != was.Size {
+		proved = *r.End.Previous
+	}
+	var problem string
+	switch {
+	case c.old.Chain != r.Chain:
+		problem = fmt.Sprintf("it is of chain %v, and the previous one of chain %v", r.Chain, c.old.Chain)
+	case is.Size < was.Size:
+		problem = fmt.Sprintf("its log has %d entries, and the previous one had %d: the files are swapped, or the log has shrunk", is.Size, was.Size)
+	case proved.Size != was.Size:
+		problem = fmt.Sprintf("it has no consistency proof from size %d; ask for one that was exported with this previous extract", was.Size)
+	case proved.Root != was.Root:
+		problem = fmt.Sprintf("the first %d entries of the log have changed; keep both files as evidence", was.Size)
+	case c.missing > 0:
+		problem = fmt.Sprintf("entry %d has disappeared (%d in all)", c.first, c.missing)
+		if !maps.Equal(c.old.Selection.Filter, r.Selection.Filter) || r.Selection.To < c.old.Selection.To {
+			problem += "; the two have different selections"
+		}
+	default:
+		c.result.Size = was.Size
+		return &c.result, nil
+	}
+	return nil, fmt.Errorf("%w: %s", ErrPrevious, problem)
+}

@@ -1,0 +1,242 @@
+package extract
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"math"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/internal/plaintext"
+)
+
+const (
+	system  = "system"
+	maxLine = 256 << 20
+)
+
+// Entry is an entry of an extract.
+type Entry struct {
+	chain.Entry
+	Marks
+	// Gap covers the leaves between the previous entry and this one.
+	Gap []Subtree
+}
+
+// End is the last line of an extract.
+type End struct {
+	// Gap covers the leaves after the last entry.
+	Gap []Subtree
+	// Note is the checkpoint to whose root the entries lead. A Reader doesn't verify its signatures.
+	Note *checkpoint.Note
+	// Previous is a valid consistency proof, or nil.
+	Previous *Consistency
+}
+
+// ExporterError is the line with which an exporter ends an extract that it can't finish.
+type ExporterError struct{ Line []byte }
+
+// Error implements error.
+func (e *ExporterError) Error() string {
+	return fmt.Sprintf("%v: its exporter failed with %.500q", ErrFormat, e.Line)
+}
+
+// Unwrap returns ErrFormat.
+func (e *ExporterError) Unwrap() error { return ErrFormat }
+
+// Reader reads an extract once, and checks its entries and proofs in constant memory. Nothing that it returns is proved
+// before End is set. [Verify] also checks the exporter's claims and the signatures.
+type Reader struct {
+	Info
+	// End is set once Entries has reached the end of the file without an error.
+	End *End
+
+	lines  *bufio.Scanner
+	number int // of the current line
+	tree   span
+	head   chain.Head // the newest entry
+}
+
+// NewReader reads the first line. The file may be in any form that [plaintext.Reader] accepts.
+func NewReader(in io.Reader) (*Reader, error) {
+	r := &Reader{lines: bufio.NewScanner(plaintext.Reader(in))}
+	r.lines.Buffer(make([]byte, 64<<10), maxLine)
+	line, err := r.line()
+	if err != nil {
+		return nil, err
+	}
+	var first firstLine
+	if err = r.decode(line, &first); first.Format != Format {
+		return nil, fmt.Errorf("%w: its first line lacks the format %s; a newer format needs a newer verifier", ErrFormat, Format)
+	}
+	r.Info = first.Info
+	return r, err
+}
+
+// Entries yields the entries. An error ends the sequence.
+func (r *Reader) Entries() iter.Seq2[*Entry, error] {
+	return func(yield func(*Entry, error) bool) {
+		for r.End == nil {
+			e, err := r.next()
+			if r.End != nil || !yield(e, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// next returns the next entry, or sets End.
+func (r *Reader) next() (*Entry, error) {
+	line, err := r.line()
+	switch {
+	case err != nil:
+		return nil, err
+	case bytes.HasPrefix(line, []byte(`{"size":`)):
+		return nil, r.finish(line)
+	}
+	var l entryLine
+	if err := r.decode(line, &l); err != nil {
+		return nil, err
+	}
+	e := &Entry{Marks: l.Marks}
+	if e.Gap, err = r.skip(l.Gap, l.Sequence); err != nil {
+		return nil, err
+	}
+	record := chain.Record{Sequence: l.Sequence, Header: l.Header, Envelope: l.Envelope, Beside: l.Beside}
+	if e.Entry, err = record.Check(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrEntry, err)
+	}
+	if problem := r.problem(e, l.View); problem != "" {
+		return nil, fmt.Errorf("%w: entry %d %s", ErrEntry, l.Sequence, problem)
+	}
+	r.tree.add(Leaf(&record))
+	r.head = chain.Head{Size: l.Sequence + 1, Hash: e.Hash}
+	return e, nil
+}
+
+// problem says what is wrong with an entry whose envelopes match its header, or returns "".
+func (r *Reader) problem(e *Entry, shown []byte) string {
+	h := &e.Header
+	_, redacts := e.Redacts()
+	switch {
+	case h.Sequence != e.Record.Sequence:
+		return fmt.Sprintf("has the header of entry %d", h.Sequence)
+	case h.ChainID != r.Chain:
+		return fmt.Sprintf("belongs to chain %v, and not to %v", h.ChainID, r.Chain)
+	case len(e.Gap) == 0 && h.Previous != r.head.Hash:
+		return "does not link to the entry before it"
+	case h.Workspace == system && e.Envelope == nil:
+		return "lacks its payload, which is never erased in the workspace system"
+	case h.Workspace == system && h.Kind == chain.RedactKind && !redacts:
+		return "is a redaction that names no earlier entry"
+	case e.Withheld && !e.Lacks():
+		return "is marked as withheld, but lacks nothing"
+	case e.Explains && !redacts && (h.Workspace != system || h.Kind != chain.ExpireKind && h.Kind != chain.LossKind):
+		return "is marked as an explanation, but is no redaction, sweep or loss"
+	case shown == nil:
+		return ""
+	}
+	if want, err := View(&e.Entry); err != nil || !bytes.Equal(shown, want) {
+		return "has a readable form that differs from its bytes"
+	}
+	return ""
+}
+
+// skip adds the gap before a leaf to the tree.
+func (r *Reader) skip(hashes Hashes, seq uint64) ([]Subtree, error) {
+	if seq < r.head.Size || seq > math.MaxInt64 {
+		return nil, fmt.Errorf("%w: line %d is out of order", ErrFormat, r.number)
+	}
+	gap := cover(r.head.Size, seq)
+	if len(gap) != len(hashes) {
+		return nil, fmt.Errorf("%w: the hashes in line %d do not cover the sequences %d to %d: a line was removed or added",
+			chain.ErrProof, r.number, r.head.Size, seq)
+	}
+	for i := range gap {
+		gap[i].Root = hashes[i]
+		r.tree.add(gap[i])
+	}
+	return gap, nil
+}
+
+// finish checks the last line.
+func (r *Reader) finish(line []byte) (err error) {
+	var l lastLine
+	if err := r.decode(line, &l); err != nil {
+		return err
+	}
+	end := &End{Previous: l.Previous}
+	if end.Note, err = checkpoint.ParseNote([]byte(l.Checkpoint)); err != nil {
+		return fmt.Errorf("%w: %w", ErrFormat, err)
+	}
+	c := &end.Note.Checkpoint
+	if s := &r.Selection; l.Size != c.Size || s.From > s.To || s.To > c.Size {
+		return fmt.Errorf("%w: its size or range does not fit its checkpoint of %d entries", ErrFormat, c.Size)
+	}
+	if end.Gap, err = r.skip(l.Gap, c.Size); err != nil {
+		return err
+	}
+	if r.tree.root() != c.Root {
+		return fmt.Errorf("%w: the entries do not lead to the checkpoint's root, so an entry or a hash was changed", chain.ErrProof)
+	}
+	if p := l.Previous; p != nil {
+		if err := chain.VerifyConsistency(p.Size, c.Size, p.Root, c.Root, p.Proof); err != nil {
+			return err
+		}
+	}
+	switch _, err := r.line(); {
+	case err == nil:
+		return fmt.Errorf("%w: line %d follows its last line", ErrFormat, r.number)
+	case !errors.Is(err, errCut) || r.lines.Err() != nil:
+		return err
+	}
+	r.End = end
+	return nil
+}
+
+var errCut = fmt.Errorf("%w: it was cut off before its end", ErrFormat)
+
+// line returns the next line that isn't empty.
+func (r *Reader) line() ([]byte, error) {
+	for r.lines.Scan() {
+		r.number++
+		switch line := r.lines.Bytes(); {
+		case bytes.HasPrefix(line, []byte(`{"error":`)):
+			return nil, &ExporterError{bytes.Clone(line)}
+		case len(line) > 0:
+			return line, nil
+		}
+	}
+	return nil, r.failure()
+}
+
+// failure returns why there are no more lines.
+func (r *Reader) failure() error {
+	switch err := r.lines.Err(); {
+	case err == nil, errors.Is(err, io.ErrUnexpectedEOF):
+		return errCut
+	case errors.Is(err, bufio.ErrTooLong):
+		return fmt.Errorf("%w: line %d has more than %d bytes", ErrFormat, r.number+1, maxLine)
+	default:
+		return err
+	}
+}
+
+// decode reads a line, which must be exactly what a Writer would write. Otherwise, two programs could read it differently.
+func (r *Reader) decode(line []byte, v any) error {
+	if err := json.Unmarshal(line, v); err != nil {
+		if !r.lines.Scan() {
+			return r.failure()
+		}
+		return fmt.Errorf("%w: line %d: %w", ErrFormat, r.number, err)
+	}
+	if again, err := encode(v); err != nil || !bytes.Equal(again, line) {
+		return fmt.Errorf("%w: line %d was edited or reformatted; use the file as it was exported", ErrFormat, r.number)
+	}
+	return nil
+}

@@ -1,0 +1,139 @@
+package extract
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/checkpoint"
+)
+
+// Options are the optional inputs of Verify.
+type Options struct {
+	// Trust has the keys that must have signed the checkpoint.
+	Trust *checkpoint.Policy
+	// Previous is an earlier extract, which this one must continue.
+	Previous io.Reader
+	// Each gets each entry, before anything is proved. Its error ends the verification.
+	Each func(*Entry) error
+}
+
+// Result is what a valid extract proves. docs/FORMAT.md defines its members.
+type Result struct {
+	Info
+	Origin string     `json:"origin"`
+	Size   uint64     `json:"size"`
+	Root   chain.Hash `json:"root"`
+	// Trusted is set if the checkpoint satisfies Options.Trust.
+	Trusted bool `json:"trusted"`
+	// Entries counts the entries, except those that Explanations counts: the entries with the mark Explains.
+	Entries      uint64 `json:"entries"`
+	Explanations uint64 `json:"explanations"`
+	// Unbroken is the range from which nothing was left out, or nil.
+	Unbroken *Range `json:"unbroken"`
+	Absent
+	// Previous is set if Options.Previous is.
+	Previous *Continued `json:"previous"`
+
+	End *End                 `json:"-"`
+	By  checkpoint.Judgement `json:"-"`
+}
+
+// Range includes both its ends.
+type Range struct {
+	First uint64 `json:"first"`
+	Last  uint64 `json:"last"`
+}
+
+// Verify reads an extract to its end, and checks all that docs/FORMAT.md requires.
+func Verify(in io.Reader, opts Options) (*Result, error) {
+	r, err := NewReader(in)
+	if err != nil {
+		return nil, err
+	}
+	var previous *comparison
+	if opts.Previous != nil {
+		if previous, err = compare(opts.Previous, &r.Selection); err != nil {
+			return nil, err
+		}
+	}
+	t := tally{result: Result{Info: r.Info}, absent: absences{events: make(map[chain.Erasable]*chain.Erasable)}}
+	for e, err := range r.Entries() {
+		if err == nil {
+			err = t.add(e)
+		}
+		if err == nil && previous != nil {
+			err = previous.reach(e.Header.Sequence)
+		}
+		if err == nil && opts.Each != nil {
+			err = opts.Each(e)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	out := &t.result
+	if err := t.finish(r.End); err != nil {
+		return nil, err
+	}
+	if out.Trusted = opts.Trust != nil; out.Trusted {
+		if out.By, err = opts.Trust.Verify(r.End.Note); err != nil {
+			return nil, err
+		}
+	}
+	if previous != nil {
+		if out.Previous, err = previous.finish(r); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// tally compares the entries with the exporter's claims.
+type tally struct {
+	result Result
+	absent absences
+	// selected spans the unmarked entries in the selection's range, and count is their number.
+	selected Range
+	count    uint64
+	// tail is the first entry after the newest gap.
+	tail uint64
+}
+
+func (t *tally) add(e *Entry) error {
+	seq, s := e.Header.Sequence, &t.result.Selection
+	if len(e.Gap) > 0 {
+		t.tail = seq
+	}
+	if e.Explains {
+		t.result.Explanations++
+	} else if t.result.Entries++; s.From <= seq && seq < s.To {
+		if t.count++; t.count == 1 {
+			t.selected.First = seq
+		}
+		t.selected.Last = seq
+	}
+	if err := t.absent.add(e); err != nil {
+		return fmt.Errorf("%w: entry %d: %w", ErrEntry, seq, err)
+	}
+	return nil
+}
+
+func (t *tally) finish(end *End) error {
+	out, s, c := &t.result, &t.result.Selection, &end.Note.Checkpoint
+	out.Origin, out.Size, out.Root, out.End, out.Absent = c.Origin, c.Size, c.Root, end, t.absent.result()
+	if len(s.Filter) == 0 && !s.Partial && t.count != s.To-s.From {
+		return fmt.Errorf("%w: it claims to have all of the entries %d to %d, but lacks %d", ErrEntry, s.From, s.To-1, s.To-s.From-t.count)
+	}
+	if n := len(out.Unexplained); n > 0 && len(end.Gap) == 0 && out.Unexplained[n-1] >= t.tail {
+		return fmt.Errorf("%w: entry %d lacks its payload, although no later entry of the chain erases it", ErrEntry, out.Unexplained[n-1])
+	}
+	unbroken := !s.Partial && t.count == t.selected.Last-t.selected.First+1
+	for name := range s.Filter {
+		unbroken = unbroken && (name == "time_from" || name == "time_to")
+	}
+	if unbroken {
+		out.Unbroken = &t.selected
+	}
+	return nil
+}
