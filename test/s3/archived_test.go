@@ -50,7 +50,7 @@ type archived struct {
 	sent     int
 }
 
-func startArchived(t *testing.T, s *s3.Server, bucket string, nodes int) *archived {
+func startArchived(t *testing.T, s *s3.Server, bucket string, nodes int, changes ...func(*lab.Config)) *archived {
 	a := &archived{server: s, bucket: bucket, hosts: map[string]string{}, payloads: map[uint64]string{}}
 	target, err := url.Parse(s.URL)
 	must(t, err)
@@ -62,14 +62,18 @@ func startArchived(t *testing.T, s *s3.Server, bucket string, nodes int) *archiv
 		t.Cleanup(func() { front.CloseClientConnections(); front.Close() })
 		endpoints[name], a.hosts[front.Listener.Addr().String()] = front.URL, name
 	}
-	a.cluster = startCluster(t, lab.Config{
+	cfg := lab.Config{
 		Nodes: nodes, Chaos: true,
 		// A short log makes a new node catch up by entries.
 		Args: append([]string{"--snapshot-logs", "200", "--timing", "lan"}, tierArgs...),
 		NodeArgs: func(n lab.Node) []string {
 			return []string{"--archive", a.location() + "?endpoint=" + endpoints[n.Name]}
 		},
-	})
+	}
+	for _, change := range changes {
+		change(&cfg)
+	}
+	a.cluster = startCluster(t, cfg)
 	return a
 }
 
