@@ -154,7 +154,7 @@ func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 	if to == 0 || to > size {
 		to = size
 	}
-	t.Searched = search.text != nil || search.where != nil
+	t.Size, t.Searched = size, search.text != nil || search.where != nil
 	t.Sequences, err = s.selected(v.fix(ctx), search, sequences{min(from, to), to}, t.Searched)
 	return t, err
 }

@@ -77,6 +77,8 @@ type Erasures interface {
 // Targets are the entries of an erasure. The other copies of their payloads belong to it too.
 type Targets struct {
 	Sequences []uint64 // ascending
+	// Size is the number of entries among which they were selected, or 0.
+	Size uint64
 	// Named is set if the caller named each entry. If one can't be erased, none is.
 	Named bool
 	// Searched is set if the entries were selected by their payloads. An entry of the cluster's own then has something that

@@ -75,7 +75,7 @@ func (a *Acts) Erase(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targ
 	}
 	return api.Erasure{}, &api.Error{
 		Code: api.NotFound, Field: "selection", Message: "no event matches the selection, so nothing was erased",
-		Hint: "check the filters with `exonode list`; a search in payloads doesn't find those that are already erased",
+		Hint: "check the filters with `exonode list`; a search doesn't find erased payloads, but `exonode list --kind chain.erase` shows past erasures",
 	}
 }
 

@@ -193,7 +193,7 @@ func (a *Acts) survey(ctx context.Context, view *fsm.View, of nodeapi.Targets, o
 	}
 	slices.Sort(s.free)
 	slices.Sort(s.kept)
-	s.Size, s.Stays, s.Left, s.Kinds = view.Head().Size, s.stays.sorted(), s.left.sorted(), []api.ErasureKind{}
+	s.Size, s.Stays, s.Left, s.Kinds = cmp.Or(of.Size, view.Head().Size), s.stays.sorted(), s.left.sorted(), []api.ErasureKind{}
 	for _, k := range s.kinds {
 		s.Kinds = append(s.Kinds, *k)
 	}
