@@ -54,10 +54,41 @@ type Purge struct {
 // Purged asks every member whether the payloads that were redacted up to a redaction entry are
 // gone from its disk.
 func (r Reader) Purged(ctx context.Context, sequence uint64) ([]Purge, error) {
-	res, err := invoke(ctx, r, repeatable, (*endpoint).GetPurge, &exonodev1.GetPurgeRequest{Sequence: sequence})
-	return listOf(res.GetMembers(), err, func(p *exonodev1.MemberPurge) Purge {
+	copies, err := r.Copies(ctx, 0, sequence)
+	return copies.Members, err
+}
+
+// Copies says which copies of redacted payloads are gone, and which remain.
+type Copies struct {
+	Members []Purge `json:"members"`
+	// Searched is false if the node runs an older build, or the caller may not read workspace system. The other
+	// fields are then empty, although such copies may exist.
+	Searched bool           `json:"searched"`
+	Archives []ArchivePurge `json:"archives"`
+	// OutOfReach describes the copies that the cluster has made or sent, and can't delete. It is for people.
+	OutOfReach []string `json:"out_of_reach"`
+}
+
+// ArchivePurge is the progress in deleting redacted payloads from an archive.
+type ArchivePurge struct {
+	Location string `json:"location"`
+	Done     bool   `json:"done"`
+	// Problem says why it isn't done.
+	Problem string `json:"problem,omitempty"`
+}
+
+// Copies is like Purged, but also looks for other copies. first is the oldest of the redacted entries. It can take
+// seconds, so poll with Purged.
+func (r Reader) Copies(ctx context.Context, first, sequence uint64) (Copies, error) {
+	res, err := invoke(ctx, r, repeatable, (*endpoint).GetPurge, &exonodev1.GetPurgeRequest{Sequence: sequence, FirstErased: first})
+	c := Copies{Searched: res.GetSearched(), OutOfReach: res.GetOutOfReach()}
+	for _, a := range res.GetArchives() {
+		c.Archives = append(c.Archives, ArchivePurge{Location: a.GetLocation(), Done: a.GetDone(), Problem: a.GetProblem()})
+	}
+	c.Members, err = listOf(res.GetMembers(), err, func(p *exonodev1.MemberPurge) Purge {
 		return Purge{NodeID: p.GetNodeId(), Name: p.GetName(), Answers: p.GetAnswers(), Gone: timeOf(p.GetGone()), Problem: p.GetProblem()}
 	})
+	return c, err
 }
 
 // Hold is a legal hold. While it is in force, entries that match all its fields can't be redacted.
@@ -68,14 +99,52 @@ type Hold struct {
 	Workspace string `json:"workspace,omitempty"`
 	Source    string `json:"source,omitempty"`
 	Kind      string `json:"kind,omitempty"`
-	// From (inclusive) and To (exclusive) limit the times of the entries.
+	// From (inclusive) and To (exclusive) limit the times at which the entries were committed. An event's own time
+	// doesn't count.
 	From   time.Time `json:"from,omitzero"`
 	To     time.Time `json:"to,omitzero"`
 	Reason string    `json:"reason"`
 }
 
+// CountedHold is a hold with what it covers.
+type CountedHold struct {
+	Hold
+	Covers HoldCoverage `json:"covers"`
+}
+
+// HoldCoverage says how many entries a hold covers now, of those that the caller may read. It includes requests, but
+// not the permanent entries of workspace system.
+type HoldCoverage struct {
+	// Gone counts those of the Entries that already lack their payload.
+	Entries uint64 `json:"entries"`
+	Gone    uint64 `json:"gone"`
+	// Exact is false if the hold may cover more. Limit then says why, for people.
+	Exact bool   `json:"exact"`
+	Limit string `json:"limit,omitempty"`
+	// Warning is set if the node found no entry. It has the likely cause, for people.
+	Warning string `json:"warning,omitempty"`
+}
+
+func coverageOf(p *exonodev1.HoldCoverage) HoldCoverage {
+	if p == nil {
+		return HoldCoverage{Limit: "the node runs an older build, which doesn't count entries; upgrade it"}
+	}
+	return HoldCoverage{Entries: p.GetEntries(), Gone: p.GetGone(), Exact: p.GetExact(), Limit: p.GetLimit(), Warning: p.GetWarning()}
+}
+
 // AddHold adds a legal hold, and returns its id and the sequence of the chain.hold entry.
 func (c *Client) AddHold(ctx context.Context, h Hold) (id string, sequence uint64, err error) {
+	added, sequence, err := c.addHold(ctx, h, false)
+	return added.ID, sequence, err
+}
+
+// AddCountedHold is like AddHold, but also counts what the hold covers, which can take seconds. If the hold waits for
+// approval, the error's hint has the count.
+func (c *Client) AddCountedHold(ctx context.Context, h Hold) (_ CountedHold, sequence uint64, _ error) {
+	return c.addHold(ctx, h, true)
+}
+
+func (c *Client) addHold(ctx context.Context, h Hold, count bool) (CountedHold, uint64, error) {
 	if h.ID == "" {
 		var b [6]byte
 		rand.Read(b[:]) // never fails
@@ -88,8 +157,11 @@ func (c *Client) AddHold(ctx context.Context, h Hold) (id string, sequence uint6
 	if !h.To.IsZero() {
 		req.To = timestamppb.New(h.To)
 	}
-	sequence, err = sequenceOf(invoke(ctx, c.Reader, idempotent, (*endpoint).AddHold, &exonodev1.AddHoldRequest{Hold: req}))
-	return h.ID, sequence, err
+	res, err := invoke(ctx, c.Reader, idempotent, (*endpoint).AddHold, &exonodev1.AddHoldRequest{Hold: req, SkipCoverage: !count})
+	if err != nil {
+		return CountedHold{Hold: h}, 0, err
+	}
+	return CountedHold{h, coverageOf(res.GetCoverage())}, res.GetSequence(), nil
 }
 
 // ReleaseHold releases a legal hold, and returns the sequence of the chain.release entry. The chain
@@ -100,13 +172,25 @@ func (c *Client) ReleaseHold(ctx context.Context, id, reason string) (uint64, er
 
 // Holds returns the legal holds in force, sorted by id.
 func (r Reader) Holds(ctx context.Context) ([]Hold, error) {
+	res, err := invoke(ctx, r, repeatable, (*endpoint).ListHolds, &exonodev1.ListHoldsRequest{SkipCoverage: true})
+	return listOf(res.GetHolds(), err, holdOf)
+}
+
+// CountedHolds is like Holds, but also counts what each hold covers, which can take seconds.
+func (r Reader) CountedHolds(ctx context.Context) ([]CountedHold, error) {
 	res, err := invoke(ctx, r, repeatable, (*endpoint).ListHolds, &exonodev1.ListHoldsRequest{})
-	return listOf(res.GetHolds(), err, func(p *exonodev1.Hold) Hold {
-		return Hold{
-			ID: p.GetId(), Workspace: p.GetWorkspace(), Source: p.GetSource(), Kind: p.GetKind(),
-			From: timeOf(p.GetFrom()), To: timeOf(p.GetTo()), Reason: p.GetReason(),
-		}
-	})
+	holds, err := listOf(res.GetHolds(), err, func(p *exonodev1.Hold) CountedHold { return CountedHold{holdOf(p), coverageOf(nil)} })
+	for i := range min(len(holds), len(res.GetCoverage())) {
+		holds[i].Covers = coverageOf(res.GetCoverage()[i])
+	}
+	return holds, err
+}
+
+func holdOf(p *exonodev1.Hold) Hold {
+	return Hold{
+		ID: p.GetId(), Workspace: p.GetWorkspace(), Source: p.GetSource(), Kind: p.GetKind(),
+		From: timeOf(p.GetFrom()), To: timeOf(p.GetTo()), Reason: p.GetReason(),
+	}
 }
 
 // ResumeExpiry lets payloads expire again after the chain's time has jumped, and returns the sequence of the

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/acts"
@@ -101,12 +103,32 @@ func (c forwardChain) Header(sequence uint64) (chain.Header, error) {
 	return c.storage.header(ctx, sequence)
 }
 
-// recordedSources returns the sources for boot.config. They name each destination, so that the chain shows where
-// its entries go.
+// recordedSources returns the sources for boot.config. They name each destination and the archive, so that the chain
+// shows where its entries go.
 func (c *Config) recordedSources() []string {
 	sources := slices.Clone(c.Sources)
 	for _, d := range c.Forward {
-		sources = append(sources, fmt.Sprintf("forward %s to %s, settings %s", d.Name, d.Target, d.Settings))
+		sources = append(sources, forwardSource(d.Name, d.Target, d.Settings))
+	}
+	if at := c.Storage.Tiers.location(); at != "" {
+		if b, err := bucket.Open(at); err == nil { // validate has reported the error
+			sources = append(sources, archiveSource+b.String())
+		}
 	}
 	return sources
+}
+
+// archiveSource comes before an archive's location.
+const archiveSource = "archive "
+
+func forwardSource(name, target, settings string) string {
+	return fmt.Sprintf("forward %s to %s, settings %s", name, target, settings)
+}
+
+// parseForwardSource splits the result of forwardSource.
+func parseForwardSource(source string) (name, target, settings string, ok bool) {
+	rest, ok := strings.CutPrefix(source, "forward ")
+	name, rest, _ = strings.Cut(rest, " to ")
+	target, settings, _ = strings.Cut(rest, ", settings ")
+	return name, target, settings, ok
 }

@@ -75,7 +75,7 @@ var readRoutes = map[string]struct {
 	"GovernanceService/ListReviews":     {blames, `{}`},
 	"PolicyService/GetPolicy":           {blames, `{"at":EVENT}`},
 	"RedactionService/GetPurge":         {never, `{"sequence":REDACTION}`},
-	"RedactionService/ListHolds":        {never, `{}`},
+	"RedactionService/ListHolds":        {copes, `{}`},
 	"SignInService/ListProviders":       {never, `{}`},
 
 	"GET /v1/entries":                    {blames, "/v1/entries?time_to=2000-01-01T00:00:30Z&reverse"},
@@ -139,6 +139,14 @@ func TestRoutesWithHangingArchive(t *testing.T) {
 		}
 		n.checkRoute("GET /tile/{level}/{index}", "/tile/entries/000", blames)
 		n.checkRoute("AccessService/ListPrincipals", `{"tokenUse":true}`, copes)
+
+		// An answer that does without the archive says what it lacks.
+		if a := n.call("root", "RedactionService/ListHolds", `{}`, stays); !strings.Contains(a.body, "ran out of time") || strings.Contains(a.body, "exact") {
+			t.Errorf("the count for a hold: %v", a)
+		}
+		if a := n.call("root", "RedactionService/GetPurge", `{"sequence":REDACTION,"firstErased":EVENT}`, expires); !strings.Contains(a.body, "can't all be read") {
+			t.Errorf("the list of copies: %v", a)
+		}
 
 		// A recent approval belongs to the workspace of its evicted request. A reader must not get it before that read is
 		// on record, nor a list that omits what the deadline cut off.
@@ -338,6 +346,7 @@ func evictedNode(t *testing.T) *hangingNode {
 	name("EVENT", first+1)
 	redacted := do("root", "RedactionService/Redact", fmt.Sprintf(`{"sequences":[%d],"reason":"test"}`, first))
 	name("REDACTION", redacted["redactions"].([]any)[0].(map[string]any)["sequence"])
+	do("root", "RedactionService/AddHold", `{"hold":{"id":"h","source":"s","reason":"test"}}`)
 	do("root", "AccessService/Grant", `{"principal":"ann","role":"reader","scope":"workspace=default"}`)
 	do("root", "AccessService/IssueToken", `{"principal":"bob","name":"unused","tokenId":"unusedtoken","tokenHash":`+someBytes+`}`)
 	policy.ReadLogging = append(policy.ReadLogging, "staff")

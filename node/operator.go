@@ -43,7 +43,11 @@ type operator struct {
 	remove      acts.Operation[string, struct{}]
 	transfer    acts.Operation[string, struct{}]
 	purged      memberCall[uint64, purgeState]
+	keeps       memberCall[uint64, keeps]
 	refill      memberCall[refillRequest, api.Refilled]
+
+	// backup is when a backup was last reported, or nil.
+	backup atomic.Pointer[time.Time]
 
 	// left ends once the node has left the cluster, which stops it. end ends left.
 	left context.Context

@@ -237,6 +237,9 @@ func (s *service) target(ctx context.Context, state gates.State, kind string, pa
 		}
 		return unseen
 	}
+	if p, ok := describe.Payload[catalog.ChainHold](kind, payload); ok {
+		return lines("covers", s.coverageText(ctx, p))
+	}
 	if p, ok := describe.Payload[catalog.ChainRelease](kind, payload); ok {
 		for _, h := range state.LegalHolds() {
 			if h.ID == p.HoldID && v.sees(holdItem(&h)) {

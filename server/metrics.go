@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // metrics contains the server's metrics. Their labels have few values: routes, and the codes of
@@ -90,8 +91,11 @@ func (m *metrics) acks(acks []Ack) {
 }
 
 // postBackup notes that the caller has completed a backup. A node can't tell that from the caller's reads.
-func (m *metrics) postBackup(*http.Request) (any, error) {
-	m.backup.SetToCurrentTime()
+func (s *service) postBackup(*http.Request) (any, error) {
+	s.metrics.backup.SetToCurrentTime()
+	if finder, ok := s.cfg.Node.(nodeapi.CopyFinder); ok {
+		finder.NoteBackup()
+	}
 	return struct{}{}, nil
 }
 

@@ -10,7 +10,9 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/wording"
 )
 
 // maxRedactions bounds one request, because its entries commit together.
@@ -47,8 +49,19 @@ func (s *service) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) 
 	for _, m := range members {
 		resp.Members = append(resp.Members, nodeapi.PurgeToProto(m))
 	}
+	if finder, ok := s.cfg.Node.(nodeapi.CopyFinder); ok && req.GetFirstErased() != 0 && s.node.visibility(ctx).docket() {
+		search, cancel := context.WithTimeout(ctx, answerWithin(ctx, time.Minute))
+		defer cancel()
+		copies := finder.FindCopies(search, req.GetFirstErased(), req.GetSequence(), members)
+		resp.Searched, resp.OutOfReach = true, copies.OutOfReach
+		for _, a := range copies.Archives {
+			resp.Archives = append(resp.Archives, &exonodev1.ArchivePurge{Location: a.Location, Done: a.Done, Problem: a.Problem})
+		}
+	}
 	return resp, nil
 }
+
+const periodHint = "a hold's period means the time at which entries were committed, not the events' own time"
 
 // AddHold implements exonodev1connect.RedactionServiceHandler.
 func (s *service) AddHold(ctx context.Context, req *exonodev1.AddHoldRequest) (*exonodev1.AddHoldResponse, error) {
@@ -72,14 +85,41 @@ func (s *service) AddHold(ctx context.Context, req *exonodev1.AddHoldRequest) (*
 		}
 		t := bound.at.AsTime()
 		if *bound.to = t.UnixNano(); t.Year() < 1970 || t.Year() > 2261 { // nanoseconds would overflow
-			return nil, &api.Error{Code: api.BadField, Field: bound.field, Message: bound.field + " is not between 1970 and 2261"}
+			return nil, &api.Error{Code: api.BadField, Field: bound.field, Message: bound.field + " is not between 1970 and 2261", Hint: periodHint}
 		}
 	}
 	if hold.To != 0 && hold.To <= hold.From {
-		return nil, &api.Error{Code: api.BadField, Field: "hold.to", Message: "the hold ends before it starts"}
+		return nil, &api.Error{Code: api.BadField, Field: "hold.to", Message: "the hold ends before it starts", Hint: periodHint}
 	}
 	seq, err := s.node.AddHold(ctx, callerOf(ctx), hold)
-	return &exonodev1.AddHoldResponse{Sequence: seq}, err
+	resp := &exonodev1.AddHoldResponse{Sequence: seq}
+	switch {
+	case req.GetSkipCoverage():
+	case err == nil:
+		resp.Coverage = s.coverage(ctx, holdOf(hold))[0]
+	case api.CodeOf(err) == api.Escalated:
+		waits := *api.AsError(err)
+		waits.Hint += "; until it is approved, the hold protects nothing; it would cover " + s.coverageText(ctx, hold)
+		err = &waits
+	}
+	return resp, err
+}
+
+func holdOf(h catalog.ChainHold) gates.Hold {
+	return gates.Hold{Workspace: h.Workspace, Source: h.Source, Kind: h.Kind, From: h.From, To: h.To}
+}
+
+// coverageText says what a hold that waits for approval would cover.
+func (s *service) coverageText(ctx context.Context, hold catalog.ChainHold) string {
+	c := s.coverage(ctx, holdOf(hold))[0]
+	text := wording.HoldCount(c.Entries, c.Gone, c.Exact)
+	if c.Limit != "" {
+		text += " (" + c.Limit + ")"
+	}
+	if c.Warning != "" {
+		text += "; warning: " + c.Warning
+	}
+	return text
 }
 
 // ReleaseHold implements exonodev1connect.RedactionServiceHandler.
@@ -92,9 +132,10 @@ func (s *service) ReleaseHold(ctx context.Context, req *exonodev1.ReleaseHoldReq
 }
 
 // ListHolds implements exonodev1connect.RedactionServiceHandler.
-func (s *service) ListHolds(ctx context.Context, _ *exonodev1.ListHoldsRequest) (*exonodev1.ListHoldsResponse, error) {
+func (s *service) ListHolds(ctx context.Context, req *exonodev1.ListHoldsRequest) (*exonodev1.ListHoldsResponse, error) {
 	v := s.node.visibility(ctx)
 	resp := &exonodev1.ListHoldsResponse{Partial: !v.docket()}
+	var shown []gates.Hold
 	for _, h := range s.node.View().Gates().LegalHolds() {
 		if !v.sees(holdItem(&h)) {
 			continue
@@ -106,7 +147,10 @@ func (s *service) ListHolds(ctx context.Context, _ *exonodev1.ListHoldsRequest) 
 		if h.To != 0 {
 			p.To = timestamppb.New(time.Unix(0, h.To))
 		}
-		resp.Holds = append(resp.Holds, p)
+		resp.Holds, shown = append(resp.Holds, p), append(shown, h)
+	}
+	if !req.GetSkipCoverage() {
+		resp.Coverage = s.coverage(ctx, shown...)
 	}
 	return resp, nil
 }

@@ -121,6 +121,15 @@ func (d *Dir) moveAside(name string) error {
 	return errors.Join(durable.SyncDir(filepath.Dir(to)), durable.SyncDir(filepath.Dir(from)))
 }
 
+// AsideWith returns the directory with the node's previous state if that may have an entry or later ones, or else "".
+func (d *Dir) AsideWith(seq uint64) string {
+	trees := d.repairs.get().Aside
+	if d.Has(asideDir) && (len(trees) == 0 || slices.ContainsFunc(trees, func(t signing.Head) bool { return t.Size > seq })) {
+		return d.Path(asideDir)
+	}
+	return ""
+}
+
 // DropAside deletes the previous state of a node that has caught up, since redactions don't reach it. It keeps
 // that state if the cluster has lost entries meanwhile, as after a restore.
 func (d *Dir) DropAside(ctx context.Context) error {

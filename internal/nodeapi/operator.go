@@ -41,6 +41,29 @@ type MemberPurge struct {
 	Problem string
 }
 
+// CopyFinder is a node that knows where else erased payloads are. It isn't part of Operator, which other programs implement.
+type CopyFinder interface {
+	// FindCopies looks for copies of the entries from first on that were redacted up to entry last. members is the result
+	// of Purged. It returns soon after ctx ends, and then says that the list is incomplete.
+	FindCopies(ctx context.Context, first, last uint64, members []MemberPurge) Copies
+	// NoteBackup notes that a caller has completed a backup.
+	NoteBackup()
+}
+
+// Copies are the places that have had erased payloads, besides the members' ledgers.
+type Copies struct {
+	Archives []ArchivePurge
+	// OutOfReach describes the copies that the cluster can't delete.
+	OutOfReach []string
+}
+
+// ArchivePurge is the progress of an erasure in an archive.
+type ArchivePurge struct {
+	Location string
+	Done     bool
+	Problem  string
+}
+
 // PurgeToProto returns m as a message.
 func PurgeToProto(m MemberPurge) *exonodev1.MemberPurge {
 	return &exonodev1.MemberPurge{NodeId: m.NodeID, Name: m.Name, Answers: m.Answers, Gone: optionalTime(m.Gone), Problem: m.Problem}

@@ -205,7 +205,9 @@ func (x *Redaction) GetStays() string {
 type GetPurgeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The redaction entry. The answer also covers all earlier ones.
-	Sequence      uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// The oldest erased entry. If it is set, the node also looks for other copies, which takes longer.
+	FirstErased   uint64 `protobuf:"varint,2,opt,name=first_erased,json=firstErased,proto3" json:"first_erased,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -247,11 +249,25 @@ func (x *GetPurgeRequest) GetSequence() uint64 {
 	return 0
 }
 
+func (x *GetPurgeRequest) GetFirstErased() uint64 {
+	if x != nil {
+		return x.FirstErased
+	}
+	return 0
+}
+
 // GetPurgeResponse is how far the members are.
 type GetPurgeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// All members of the cluster.
-	Members       []*MemberPurge `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
+	Members []*MemberPurge `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
+	// Set if the next two fields are filled in. That needs first_erased, the right to read workspace
+	// "system", and a node that knows them.
+	Searched bool `protobuf:"varint,2,opt,name=searched,proto3" json:"searched,omitempty"`
+	// The archives that members use.
+	Archives []*ArchivePurge `protobuf:"bytes,3,rep,name=archives,proto3" json:"archives,omitempty"`
+	// The copies that the cluster has made or sent, and can't reach, in words.
+	OutOfReach    []string `protobuf:"bytes,4,rep,name=out_of_reach,json=outOfReach,proto3" json:"out_of_reach,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -293,6 +309,91 @@ func (x *GetPurgeResponse) GetMembers() []*MemberPurge {
 	return nil
 }
 
+func (x *GetPurgeResponse) GetSearched() bool {
+	if x != nil {
+		return x.Searched
+	}
+	return false
+}
+
+func (x *GetPurgeResponse) GetArchives() []*ArchivePurge {
+	if x != nil {
+		return x.Archives
+	}
+	return nil
+}
+
+func (x *GetPurgeResponse) GetOutOfReach() []string {
+	if x != nil {
+		return x.OutOfReach
+	}
+	return nil
+}
+
+// ArchivePurge is how far an archive is.
+type ArchivePurge struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A bucket or directory, without credentials.
+	Location string `protobuf:"bytes,1,opt,name=location,proto3" json:"location,omitempty"`
+	// Whether its objects and their old versions are known to lack the payloads.
+	Done bool `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
+	// If not, why.
+	Problem       string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ArchivePurge) Reset() {
+	*x = ArchivePurge{}
+	mi := &file_exonode_v1_redaction_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ArchivePurge) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ArchivePurge) ProtoMessage() {}
+
+func (x *ArchivePurge) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_redaction_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ArchivePurge.ProtoReflect.Descriptor instead.
+func (*ArchivePurge) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ArchivePurge) GetLocation() string {
+	if x != nil {
+		return x.Location
+	}
+	return ""
+}
+
+func (x *ArchivePurge) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
+}
+
+func (x *ArchivePurge) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
 // MemberPurge is how far a member is.
 type MemberPurge struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -312,7 +413,7 @@ type MemberPurge struct {
 
 func (x *MemberPurge) Reset() {
 	*x = MemberPurge{}
-	mi := &file_exonode_v1_redaction_proto_msgTypes[5]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -324,7 +425,7 @@ func (x *MemberPurge) String() string {
 func (*MemberPurge) ProtoMessage() {}
 
 func (x *MemberPurge) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_redaction_proto_msgTypes[5]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -337,7 +438,7 @@ func (x *MemberPurge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberPurge.ProtoReflect.Descriptor instead.
 func (*MemberPurge) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{5}
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *MemberPurge) GetNodeId() string {
@@ -387,9 +488,9 @@ type Hold struct {
 	Source string `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
 	// The entries' kind.
 	Kind string `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"`
-	// Entries from this time on.
+	// Entries that were committed from this time on. The time that an event gives doesn't count.
 	From *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"`
-	// Entries before this time.
+	// Entries that were committed before this time.
 	To *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=to,proto3" json:"to,omitempty"`
 	// For the record; required.
 	Reason        string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -399,7 +500,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_exonode_v1_redaction_proto_msgTypes[6]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -411,7 +512,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_redaction_proto_msgTypes[6]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -424,7 +525,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{6}
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Hold) GetId() string {
@@ -476,18 +577,103 @@ func (x *Hold) GetReason() string {
 	return ""
 }
 
+// HoldCoverage says how many entries a hold covers now, of those that the caller may read. It
+// leaves out the permanent entries of workspace "system".
+type HoldCoverage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of entries, including requests.
+	Entries uint64 `protobuf:"varint,1,opt,name=entries,proto3" json:"entries,omitempty"`
+	// How many of them already lack their payload.
+	Gone uint64 `protobuf:"varint,2,opt,name=gone,proto3" json:"gone,omitempty"`
+	// If false, the hold may cover more entries.
+	Exact bool `protobuf:"varint,3,opt,name=exact,proto3" json:"exact,omitempty"`
+	// Why the count is not exact, in words.
+	Limit string `protobuf:"bytes,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Set if no entry was found. It has the likely cause, in words.
+	Warning       string `protobuf:"bytes,5,opt,name=warning,proto3" json:"warning,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoldCoverage) Reset() {
+	*x = HoldCoverage{}
+	mi := &file_exonode_v1_redaction_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoldCoverage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoldCoverage) ProtoMessage() {}
+
+func (x *HoldCoverage) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_redaction_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoldCoverage.ProtoReflect.Descriptor instead.
+func (*HoldCoverage) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *HoldCoverage) GetEntries() uint64 {
+	if x != nil {
+		return x.Entries
+	}
+	return 0
+}
+
+func (x *HoldCoverage) GetGone() uint64 {
+	if x != nil {
+		return x.Gone
+	}
+	return 0
+}
+
+func (x *HoldCoverage) GetExact() bool {
+	if x != nil {
+		return x.Exact
+	}
+	return false
+}
+
+func (x *HoldCoverage) GetLimit() string {
+	if x != nil {
+		return x.Limit
+	}
+	return ""
+}
+
+func (x *HoldCoverage) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
+}
+
 // AddHoldRequest asks for a hold.
 type AddHoldRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The hold.
-	Hold          *Hold `protobuf:"bytes,1,opt,name=hold,proto3" json:"hold,omitempty"`
+	Hold *Hold `protobuf:"bytes,1,opt,name=hold,proto3" json:"hold,omitempty"`
+	// Don't count what it covers, which can take seconds.
+	SkipCoverage  bool `protobuf:"varint,2,opt,name=skip_coverage,json=skipCoverage,proto3" json:"skip_coverage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AddHoldRequest) Reset() {
 	*x = AddHoldRequest{}
-	mi := &file_exonode_v1_redaction_proto_msgTypes[7]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -499,7 +685,7 @@ func (x *AddHoldRequest) String() string {
 func (*AddHoldRequest) ProtoMessage() {}
 
 func (x *AddHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_redaction_proto_msgTypes[7]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -512,7 +698,7 @@ func (x *AddHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddHoldRequest.ProtoReflect.Descriptor instead.
 func (*AddHoldRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{7}
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AddHoldRequest) GetHold() *Hold {
@@ -522,18 +708,27 @@ func (x *AddHoldRequest) GetHold() *Hold {
 	return nil
 }
 
+func (x *AddHoldRequest) GetSkipCoverage() bool {
+	if x != nil {
+		return x.SkipCoverage
+	}
+	return false
+}
+
 // AddHoldResponse tells where the hold is.
 type AddHoldResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The chain.hold entry's sequence.
-	Sequence      uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// What it covers. If the hold waits for approval, the error's hint says that instead.
+	Coverage      *HoldCoverage `protobuf:"bytes,2,opt,name=coverage,proto3" json:"coverage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AddHoldResponse) Reset() {
 	*x = AddHoldResponse{}
-	mi := &file_exonode_v1_redaction_proto_msgTypes[8]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -545,7 +740,7 @@ func (x *AddHoldResponse) String() string {
 func (*AddHoldResponse) ProtoMessage() {}
 
 func (x *AddHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_redaction_proto_msgTypes[8]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -558,7 +753,7 @@ func (x *AddHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddHoldResponse.ProtoReflect.Descriptor instead.
 func (*AddHoldResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{8}
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AddHoldResponse) GetSequence() uint64 {
@@ -566,6 +761,13 @@ func (x *AddHoldResponse) GetSequence() uint64 {
 		return x.Sequence
 	}
 	return 0
+}
+
+func (x *AddHoldResponse) GetCoverage() *HoldCoverage {
+	if x != nil {
+		return x.Coverage
+	}
+	return nil
 }
 
 // ReleaseHoldRequest names the hold to end, and why.
@@ -581,7 +783,7 @@ type ReleaseHoldRequest struct {
 
 func (x *ReleaseHoldRequest) Reset() {
 	*x = ReleaseHoldRequest{}
-	mi := &file_exonode_v1_redaction_proto_msgTypes[9]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -593,7 +795,7 @@ func (x *ReleaseHoldRequest) String() string {
 func (*ReleaseHoldRequest) ProtoMessage() {}
 
 func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_redaction_proto_msgTypes[9]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -606,7 +808,7 @@ func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{9}
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReleaseHoldRequest) GetId() string {
@@ -634,7 +836,7 @@ type ReleaseHoldResponse struct {
 
 func (x *ReleaseHoldResponse) Reset() {
 	*x = ReleaseHoldResponse{}
-	mi := &file_exonode_v1_redaction_proto_msgTypes[10]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -646,7 +848,7 @@ func (x *ReleaseHoldResponse) String() string {
 func (*ReleaseHoldResponse) ProtoMessage() {}
 
 func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_redaction_proto_msgTypes[10]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -659,7 +861,7 @@ func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{10}
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReleaseHoldResponse) GetSequence() uint64 {
@@ -671,14 +873,16 @@ func (x *ReleaseHoldResponse) GetSequence() uint64 {
 
 // ListHoldsRequest asks for the holds.
 type ListHoldsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Don't count what they cover, which can take seconds.
+	SkipCoverage  bool `protobuf:"varint,1,opt,name=skip_coverage,json=skipCoverage,proto3" json:"skip_coverage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListHoldsRequest) Reset() {
 	*x = ListHoldsRequest{}
-	mi := &file_exonode_v1_redaction_proto_msgTypes[11]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -690,7 +894,7 @@ func (x *ListHoldsRequest) String() string {
 func (*ListHoldsRequest) ProtoMessage() {}
 
 func (x *ListHoldsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_redaction_proto_msgTypes[11]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -703,7 +907,14 @@ func (x *ListHoldsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHoldsRequest.ProtoReflect.Descriptor instead.
 func (*ListHoldsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{11}
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ListHoldsRequest) GetSkipCoverage() bool {
+	if x != nil {
+		return x.SkipCoverage
+	}
+	return false
 }
 
 // ListHoldsResponse holds the holds.
@@ -712,14 +923,16 @@ type ListHoldsResponse struct {
 	// Sorted by id.
 	Holds []*Hold `protobuf:"bytes,1,rep,name=holds,proto3" json:"holds,omitempty"`
 	// The caller may not see every hold, so some may be left out.
-	Partial       bool `protobuf:"varint,2,opt,name=partial,proto3" json:"partial,omitempty"`
+	Partial bool `protobuf:"varint,2,opt,name=partial,proto3" json:"partial,omitempty"`
+	// What each of the holds covers, in the same order. Older nodes leave it out.
+	Coverage      []*HoldCoverage `protobuf:"bytes,3,rep,name=coverage,proto3" json:"coverage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListHoldsResponse) Reset() {
 	*x = ListHoldsResponse{}
-	mi := &file_exonode_v1_redaction_proto_msgTypes[12]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -731,7 +944,7 @@ func (x *ListHoldsResponse) String() string {
 func (*ListHoldsResponse) ProtoMessage() {}
 
 func (x *ListHoldsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_redaction_proto_msgTypes[12]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -744,7 +957,7 @@ func (x *ListHoldsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHoldsResponse.ProtoReflect.Descriptor instead.
 func (*ListHoldsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{12}
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListHoldsResponse) GetHolds() []*Hold {
@@ -761,6 +974,13 @@ func (x *ListHoldsResponse) GetPartial() bool {
 	return false
 }
 
+func (x *ListHoldsResponse) GetCoverage() []*HoldCoverage {
+	if x != nil {
+		return x.Coverage
+	}
+	return nil
+}
+
 // ResumeExpiryRequest confirms that the chain's time is right.
 type ResumeExpiryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -772,7 +992,7 @@ type ResumeExpiryRequest struct {
 
 func (x *ResumeExpiryRequest) Reset() {
 	*x = ResumeExpiryRequest{}
-	mi := &file_exonode_v1_redaction_proto_msgTypes[13]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -784,7 +1004,7 @@ func (x *ResumeExpiryRequest) String() string {
 func (*ResumeExpiryRequest) ProtoMessage() {}
 
 func (x *ResumeExpiryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_redaction_proto_msgTypes[13]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -797,7 +1017,7 @@ func (x *ResumeExpiryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeExpiryRequest.ProtoReflect.Descriptor instead.
 func (*ResumeExpiryRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{13}
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ResumeExpiryRequest) GetReason() string {
@@ -818,7 +1038,7 @@ type ResumeExpiryResponse struct {
 
 func (x *ResumeExpiryResponse) Reset() {
 	*x = ResumeExpiryResponse{}
-	mi := &file_exonode_v1_redaction_proto_msgTypes[14]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +1050,7 @@ func (x *ResumeExpiryResponse) String() string {
 func (*ResumeExpiryResponse) ProtoMessage() {}
 
 func (x *ResumeExpiryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_redaction_proto_msgTypes[14]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +1063,7 @@ func (x *ResumeExpiryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeExpiryResponse.ProtoReflect.Descriptor instead.
 func (*ResumeExpiryResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{14}
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ResumeExpiryResponse) GetSequence() uint64 {
@@ -866,7 +1086,7 @@ type RecordLossRequest struct {
 
 func (x *RecordLossRequest) Reset() {
 	*x = RecordLossRequest{}
-	mi := &file_exonode_v1_redaction_proto_msgTypes[15]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -878,7 +1098,7 @@ func (x *RecordLossRequest) String() string {
 func (*RecordLossRequest) ProtoMessage() {}
 
 func (x *RecordLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_redaction_proto_msgTypes[15]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -891,7 +1111,7 @@ func (x *RecordLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLossRequest.ProtoReflect.Descriptor instead.
 func (*RecordLossRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{15}
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RecordLossRequest) GetRanges() []*LostRange {
@@ -923,7 +1143,7 @@ type LostRange struct {
 
 func (x *LostRange) Reset() {
 	*x = LostRange{}
-	mi := &file_exonode_v1_redaction_proto_msgTypes[16]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -935,7 +1155,7 @@ func (x *LostRange) String() string {
 func (*LostRange) ProtoMessage() {}
 
 func (x *LostRange) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_redaction_proto_msgTypes[16]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -948,7 +1168,7 @@ func (x *LostRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostRange.ProtoReflect.Descriptor instead.
 func (*LostRange) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{16}
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *LostRange) GetFirst() uint64 {
@@ -983,7 +1203,7 @@ type RecordLossResponse struct {
 
 func (x *RecordLossResponse) Reset() {
 	*x = RecordLossResponse{}
-	mi := &file_exonode_v1_redaction_proto_msgTypes[17]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -995,7 +1215,7 @@ func (x *RecordLossResponse) String() string {
 func (*RecordLossResponse) ProtoMessage() {}
 
 func (x *RecordLossResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_redaction_proto_msgTypes[17]
+	mi := &file_exonode_v1_redaction_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1008,7 +1228,7 @@ func (x *RecordLossResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLossResponse.ProtoReflect.Descriptor instead.
 func (*RecordLossResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{17}
+	return file_exonode_v1_redaction_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RecordLossResponse) GetSequence() uint64 {
@@ -1035,11 +1255,20 @@ const file_exonode_v1_redaction_proto_rawDesc = "" +
 	"\x06target\x18\x01 \x01(\x04R\x06target\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x12\n" +
 	"\x04kept\x18\x03 \x01(\x04R\x04kept\x12\x14\n" +
-	"\x05stays\x18\x04 \x01(\tR\x05stays\"-\n" +
+	"\x05stays\x18\x04 \x01(\tR\x05stays\"P\n" +
 	"\x0fGetPurgeRequest\x12\x1a\n" +
-	"\bsequence\x18\x01 \x01(\x04R\bsequence\"E\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12!\n" +
+	"\ffirst_erased\x18\x02 \x01(\x04R\vfirstErased\"\xb9\x01\n" +
 	"\x10GetPurgeResponse\x121\n" +
-	"\amembers\x18\x01 \x03(\v2\x17.exonode.v1.MemberPurgeR\amembers\"\x9e\x01\n" +
+	"\amembers\x18\x01 \x03(\v2\x17.exonode.v1.MemberPurgeR\amembers\x12\x1a\n" +
+	"\bsearched\x18\x02 \x01(\bR\bsearched\x124\n" +
+	"\barchives\x18\x03 \x03(\v2\x18.exonode.v1.ArchivePurgeR\barchives\x12 \n" +
+	"\fout_of_reach\x18\x04 \x03(\tR\n" +
+	"outOfReach\"X\n" +
+	"\fArchivePurge\x12\x1a\n" +
+	"\blocation\x18\x01 \x01(\tR\blocation\x12\x12\n" +
+	"\x04done\x18\x02 \x01(\bR\x04done\x12\x18\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\"\x9e\x01\n" +
 	"\vMemberPurge\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1053,20 +1282,30 @@ const file_exonode_v1_redaction_proto_rawDesc = "" +
 	"\x04kind\x18\x04 \x01(\tR\x04kind\x12.\n" +
 	"\x04from\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
 	"\x02to\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\x12\x16\n" +
-	"\x06reason\x18\a \x01(\tR\x06reason\"6\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\"\x82\x01\n" +
+	"\fHoldCoverage\x12\x18\n" +
+	"\aentries\x18\x01 \x01(\x04R\aentries\x12\x12\n" +
+	"\x04gone\x18\x02 \x01(\x04R\x04gone\x12\x14\n" +
+	"\x05exact\x18\x03 \x01(\bR\x05exact\x12\x14\n" +
+	"\x05limit\x18\x04 \x01(\tR\x05limit\x12\x18\n" +
+	"\awarning\x18\x05 \x01(\tR\awarning\"[\n" +
 	"\x0eAddHoldRequest\x12$\n" +
-	"\x04hold\x18\x01 \x01(\v2\x10.exonode.v1.HoldR\x04hold\"-\n" +
+	"\x04hold\x18\x01 \x01(\v2\x10.exonode.v1.HoldR\x04hold\x12#\n" +
+	"\rskip_coverage\x18\x02 \x01(\bR\fskipCoverage\"c\n" +
 	"\x0fAddHoldResponse\x12\x1a\n" +
-	"\bsequence\x18\x01 \x01(\x04R\bsequence\"<\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\x124\n" +
+	"\bcoverage\x18\x02 \x01(\v2\x18.exonode.v1.HoldCoverageR\bcoverage\"<\n" +
 	"\x12ReleaseHoldRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"1\n" +
 	"\x13ReleaseHoldResponse\x12\x1a\n" +
-	"\bsequence\x18\x01 \x01(\x04R\bsequence\"\x12\n" +
-	"\x10ListHoldsRequest\"U\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\"7\n" +
+	"\x10ListHoldsRequest\x12#\n" +
+	"\rskip_coverage\x18\x01 \x01(\bR\fskipCoverage\"\x8b\x01\n" +
 	"\x11ListHoldsResponse\x12&\n" +
 	"\x05holds\x18\x01 \x03(\v2\x10.exonode.v1.HoldR\x05holds\x12\x18\n" +
-	"\apartial\x18\x02 \x01(\bR\apartial\"-\n" +
+	"\apartial\x18\x02 \x01(\bR\apartial\x124\n" +
+	"\bcoverage\x18\x03 \x03(\v2\x18.exonode.v1.HoldCoverageR\bcoverage\"-\n" +
 	"\x13ResumeExpiryRequest\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\"2\n" +
 	"\x14ResumeExpiryResponse\x12\x1a\n" +
@@ -1102,56 +1341,61 @@ func file_exonode_v1_redaction_proto_rawDescGZIP() []byte {
 	return file_exonode_v1_redaction_proto_rawDescData
 }
 
-var file_exonode_v1_redaction_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_exonode_v1_redaction_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_exonode_v1_redaction_proto_goTypes = []any{
 	(*RedactRequest)(nil),         // 0: exonode.v1.RedactRequest
 	(*RedactResponse)(nil),        // 1: exonode.v1.RedactResponse
 	(*Redaction)(nil),             // 2: exonode.v1.Redaction
 	(*GetPurgeRequest)(nil),       // 3: exonode.v1.GetPurgeRequest
 	(*GetPurgeResponse)(nil),      // 4: exonode.v1.GetPurgeResponse
-	(*MemberPurge)(nil),           // 5: exonode.v1.MemberPurge
-	(*Hold)(nil),                  // 6: exonode.v1.Hold
-	(*AddHoldRequest)(nil),        // 7: exonode.v1.AddHoldRequest
-	(*AddHoldResponse)(nil),       // 8: exonode.v1.AddHoldResponse
-	(*ReleaseHoldRequest)(nil),    // 9: exonode.v1.ReleaseHoldRequest
-	(*ReleaseHoldResponse)(nil),   // 10: exonode.v1.ReleaseHoldResponse
-	(*ListHoldsRequest)(nil),      // 11: exonode.v1.ListHoldsRequest
-	(*ListHoldsResponse)(nil),     // 12: exonode.v1.ListHoldsResponse
-	(*ResumeExpiryRequest)(nil),   // 13: exonode.v1.ResumeExpiryRequest
-	(*ResumeExpiryResponse)(nil),  // 14: exonode.v1.ResumeExpiryResponse
-	(*RecordLossRequest)(nil),     // 15: exonode.v1.RecordLossRequest
-	(*LostRange)(nil),             // 16: exonode.v1.LostRange
-	(*RecordLossResponse)(nil),    // 17: exonode.v1.RecordLossResponse
-	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
+	(*ArchivePurge)(nil),          // 5: exonode.v1.ArchivePurge
+	(*MemberPurge)(nil),           // 6: exonode.v1.MemberPurge
+	(*Hold)(nil),                  // 7: exonode.v1.Hold
+	(*HoldCoverage)(nil),          // 8: exonode.v1.HoldCoverage
+	(*AddHoldRequest)(nil),        // 9: exonode.v1.AddHoldRequest
+	(*AddHoldResponse)(nil),       // 10: exonode.v1.AddHoldResponse
+	(*ReleaseHoldRequest)(nil),    // 11: exonode.v1.ReleaseHoldRequest
+	(*ReleaseHoldResponse)(nil),   // 12: exonode.v1.ReleaseHoldResponse
+	(*ListHoldsRequest)(nil),      // 13: exonode.v1.ListHoldsRequest
+	(*ListHoldsResponse)(nil),     // 14: exonode.v1.ListHoldsResponse
+	(*ResumeExpiryRequest)(nil),   // 15: exonode.v1.ResumeExpiryRequest
+	(*ResumeExpiryResponse)(nil),  // 16: exonode.v1.ResumeExpiryResponse
+	(*RecordLossRequest)(nil),     // 17: exonode.v1.RecordLossRequest
+	(*LostRange)(nil),             // 18: exonode.v1.LostRange
+	(*RecordLossResponse)(nil),    // 19: exonode.v1.RecordLossResponse
+	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
 }
 var file_exonode_v1_redaction_proto_depIdxs = []int32{
 	2,  // 0: exonode.v1.RedactResponse.redactions:type_name -> exonode.v1.Redaction
-	5,  // 1: exonode.v1.GetPurgeResponse.members:type_name -> exonode.v1.MemberPurge
-	18, // 2: exonode.v1.MemberPurge.gone:type_name -> google.protobuf.Timestamp
-	18, // 3: exonode.v1.Hold.from:type_name -> google.protobuf.Timestamp
-	18, // 4: exonode.v1.Hold.to:type_name -> google.protobuf.Timestamp
-	6,  // 5: exonode.v1.AddHoldRequest.hold:type_name -> exonode.v1.Hold
-	6,  // 6: exonode.v1.ListHoldsResponse.holds:type_name -> exonode.v1.Hold
-	16, // 7: exonode.v1.RecordLossRequest.ranges:type_name -> exonode.v1.LostRange
-	0,  // 8: exonode.v1.RedactionService.Redact:input_type -> exonode.v1.RedactRequest
-	3,  // 9: exonode.v1.RedactionService.GetPurge:input_type -> exonode.v1.GetPurgeRequest
-	7,  // 10: exonode.v1.RedactionService.AddHold:input_type -> exonode.v1.AddHoldRequest
-	9,  // 11: exonode.v1.RedactionService.ReleaseHold:input_type -> exonode.v1.ReleaseHoldRequest
-	11, // 12: exonode.v1.RedactionService.ListHolds:input_type -> exonode.v1.ListHoldsRequest
-	13, // 13: exonode.v1.RedactionService.ResumeExpiry:input_type -> exonode.v1.ResumeExpiryRequest
-	15, // 14: exonode.v1.RedactionService.RecordLoss:input_type -> exonode.v1.RecordLossRequest
-	1,  // 15: exonode.v1.RedactionService.Redact:output_type -> exonode.v1.RedactResponse
-	4,  // 16: exonode.v1.RedactionService.GetPurge:output_type -> exonode.v1.GetPurgeResponse
-	8,  // 17: exonode.v1.RedactionService.AddHold:output_type -> exonode.v1.AddHoldResponse
-	10, // 18: exonode.v1.RedactionService.ReleaseHold:output_type -> exonode.v1.ReleaseHoldResponse
-	12, // 19: exonode.v1.RedactionService.ListHolds:output_type -> exonode.v1.ListHoldsResponse
-	14, // 20: exonode.v1.RedactionService.ResumeExpiry:output_type -> exonode.v1.ResumeExpiryResponse
-	17, // 21: exonode.v1.RedactionService.RecordLoss:output_type -> exonode.v1.RecordLossResponse
-	15, // [15:22] is the sub-list for method output_type
-	8,  // [8:15] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	6,  // 1: exonode.v1.GetPurgeResponse.members:type_name -> exonode.v1.MemberPurge
+	5,  // 2: exonode.v1.GetPurgeResponse.archives:type_name -> exonode.v1.ArchivePurge
+	20, // 3: exonode.v1.MemberPurge.gone:type_name -> google.protobuf.Timestamp
+	20, // 4: exonode.v1.Hold.from:type_name -> google.protobuf.Timestamp
+	20, // 5: exonode.v1.Hold.to:type_name -> google.protobuf.Timestamp
+	7,  // 6: exonode.v1.AddHoldRequest.hold:type_name -> exonode.v1.Hold
+	8,  // 7: exonode.v1.AddHoldResponse.coverage:type_name -> exonode.v1.HoldCoverage
+	7,  // 8: exonode.v1.ListHoldsResponse.holds:type_name -> exonode.v1.Hold
+	8,  // 9: exonode.v1.ListHoldsResponse.coverage:type_name -> exonode.v1.HoldCoverage
+	18, // 10: exonode.v1.RecordLossRequest.ranges:type_name -> exonode.v1.LostRange
+	0,  // 11: exonode.v1.RedactionService.Redact:input_type -> exonode.v1.RedactRequest
+	3,  // 12: exonode.v1.RedactionService.GetPurge:input_type -> exonode.v1.GetPurgeRequest
+	9,  // 13: exonode.v1.RedactionService.AddHold:input_type -> exonode.v1.AddHoldRequest
+	11, // 14: exonode.v1.RedactionService.ReleaseHold:input_type -> exonode.v1.ReleaseHoldRequest
+	13, // 15: exonode.v1.RedactionService.ListHolds:input_type -> exonode.v1.ListHoldsRequest
+	15, // 16: exonode.v1.RedactionService.ResumeExpiry:input_type -> exonode.v1.ResumeExpiryRequest
+	17, // 17: exonode.v1.RedactionService.RecordLoss:input_type -> exonode.v1.RecordLossRequest
+	1,  // 18: exonode.v1.RedactionService.Redact:output_type -> exonode.v1.RedactResponse
+	4,  // 19: exonode.v1.RedactionService.GetPurge:output_type -> exonode.v1.GetPurgeResponse
+	10, // 20: exonode.v1.RedactionService.AddHold:output_type -> exonode.v1.AddHoldResponse
+	12, // 21: exonode.v1.RedactionService.ReleaseHold:output_type -> exonode.v1.ReleaseHoldResponse
+	14, // 22: exonode.v1.RedactionService.ListHolds:output_type -> exonode.v1.ListHoldsResponse
+	16, // 23: exonode.v1.RedactionService.ResumeExpiry:output_type -> exonode.v1.ResumeExpiryResponse
+	19, // 24: exonode.v1.RedactionService.RecordLoss:output_type -> exonode.v1.RecordLossResponse
+	18, // [18:25] is the sub-list for method output_type
+	11, // [11:18] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_redaction_proto_init() }
@@ -1165,7 +1409,7 @@ func file_exonode_v1_redaction_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_redaction_proto_rawDesc), len(file_exonode_v1_redaction_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

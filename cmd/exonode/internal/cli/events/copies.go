@@ -17,6 +17,8 @@ const askPurgeEvery = 200 * time.Millisecond
 // copiesView says which copies of erased payloads are gone, and which remain.
 type copiesView struct {
 	Members []client.Purge `json:"members"`
+	// Archives is empty if there is none, or if OutOfReach says that the node could not search.
+	Archives []client.ArchivePurge `json:"archives,omitempty"`
 	// Complete is set if no member's disk and no permit still has the payloads.
 	Complete bool `json:"complete"`
 	// OutOfReach lists where the payloads may still exist.
@@ -26,25 +28,36 @@ type copiesView struct {
 // awaitCopies waits until the members that respond have deleted the payloads, or ctx ends. first is the oldest erased
 // entry, and newest the last redaction. kept describes the copies that the chain keeps, which make the result incomplete.
 func awaitCopies(ctx context.Context, a *cli.App, c *client.Client, first, newest uint64, kept []string) (v copiesView, err error) {
-	if v.Members, err = awaitPurge(ctx, a, c, newest); err != nil {
+	if err := awaitPurge(ctx, a, c, newest); err != nil {
 		return v, err
 	}
+	ask, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
+	defer cancel()
+	copies, err := c.Copies(ask, first, newest)
+	if err != nil {
+		return v, err
+	}
+	v.Members, v.Archives = copies.Members, copies.Archives
 	v.Complete = len(kept) == 0 && !slices.ContainsFunc(v.Members, func(m client.Purge) bool { return m.Gone.IsZero() })
-	v.OutOfReach = slices.Concat(kept, outOfReach(v.Members))
+	v.OutOfReach = slices.Concat(kept, outOfReach(copies))
 	return v, nil
 }
 
-// outOfReach lists where the payloads may still exist, given the progress of the members.
-func outOfReach(members []client.Purge) []string {
-	var places []string
-	for _, m := range members {
+// outOfReach lists where the payloads may still exist.
+func outOfReach(copies client.Copies) []string {
+	places := copies.OutOfReach
+	if !copies.Searched {
+		places = append(places, "the disks of nodes that were removed from the cluster, state that nodes have set aside, and destinations of "+
+			"forwarded entries: the node can't name them, since it runs an older build, or you may not read the workspace system")
+	}
+	for _, m := range copies.Members {
 		which := " made before it is done"
 		if !m.Gone.IsZero() {
 			which = " made before " + wholeSecond(m.Gone)
 		}
 		places = append(places, "backups, exports and copies of the disk of "+orNode(m)+which)
 	}
-	return append(places, "the disks of nodes that were removed from the cluster", "copies that clients keep")
+	return append(places, "audit reports and extracts made before the erasure", "copies that clients keep")
 }
 
 // wholeSecond formats a time, rounded up to a whole second.
@@ -52,15 +65,15 @@ func wholeSecond(t time.Time) string {
 	return t.Add(time.Second - 1).UTC().Truncate(time.Second).Format(time.RFC3339)
 }
 
-// awaitPurge returns the members' progress once all that respond are done, or ctx ends.
-func awaitPurge(ctx context.Context, a *cli.App, c *client.Client, sequence uint64) ([]client.Purge, error) {
+// awaitPurge returns once all members that respond are done, or ctx ends.
+func awaitPurge(ctx context.Context, a *cli.App, c *client.Client, sequence uint64) error {
 	told := make(map[string]bool)
 	for {
 		ask, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
 		members, err := c.Purged(ask, sequence)
 		cancel()
 		if err != nil {
-			return nil, err
+			return err
 		}
 		busy := false
 		for _, m := range members {
@@ -71,11 +84,11 @@ func awaitPurge(ctx context.Context, a *cli.App, c *client.Client, sequence uint
 			}
 		}
 		if !busy {
-			return members, nil
+			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return members, nil
+			return nil
 		case <-time.After(askPurgeEvery):
 		}
 	}
@@ -99,8 +112,18 @@ func (v *copiesView) printCopies(p *cli.Page, stays []string) {
 		rows = append(rows, []string{m.NodeID, cli.OrDash(m.Name), gone})
 	}
 	p.Table(rows)
+	for _, archive := range v.Archives {
+		state := "deleted"
+		if !archive.Done {
+			state = "pending: " + archive.Problem
+		}
+		p.Printf("archive %s: %s\n", cli.Visible(archive.Location), cli.Visible(state))
+	}
 	if len(stays) > 0 {
 		p.Printf("stays in the chain:\n  %s\n", strings.Join(stays, "\n  "))
 	}
-	p.Printf("out of reach:\n  %s\n", strings.Join(v.OutOfReach, "\n  "))
+	p.Printf("out of reach:\n")
+	for _, place := range v.OutOfReach {
+		p.Printf("  %s\n", cli.Visible(place))
+	}
 }

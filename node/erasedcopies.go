@@ -1,0 +1,236 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates/fields"
+	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/membership"
+)
+
+// This file names the copies of erased payloads that the cluster has made or sent, and can't reach. The result goes to
+// the person whose data it was, so it has no secret and no filter. If a source of the list fails, the list says so.
+
+// methodKeeps is the call that asks a member what it keeps besides its ledger. It takes the first erased sequence.
+const methodKeeps = "keeps"
+
+// copySearchTime limits a search. Most of the chain's records that it reads may be in the archive.
+const copySearchTime = 5 * time.Second
+
+// keeps is a member's answer.
+type keeps struct {
+	Archive string `json:"archive,omitempty"`
+	// Aside describes state that the member has set aside, if that may have the entries.
+	Aside string `json:"aside,omitempty"`
+	// Backup is when a backup was last reported to the member since it started.
+	Backup time.Time `json:"backup,omitzero"`
+}
+
+func (o *operator) keepsHere(_ context.Context, first uint64) (k keeps, _ error) {
+	if a := o.store.ledger.ArchiveUsage(); a != nil {
+		k.Archive = a.Location
+	}
+	if at := o.backup.Load(); at != nil {
+		k.Backup = *at
+	}
+	k.Aside = o.store.dir.AsideWith(first)
+	return k, nil
+}
+
+// NoteBackup implements nodeapi.CopyFinder.
+func (o *operator) NoteBackup() { o.backup.Store(new(time.Now())) }
+
+// FindCopies implements nodeapi.CopyFinder.
+func (o *operator) FindCopies(ctx context.Context, first, last uint64, members []nodeapi.MemberPurge) nodeapi.Copies {
+	s := copySearch{operator: o, first: first, last: last, nodes: make(map[string]bool)}
+	var wg sync.WaitGroup
+	ctx, cancel := context.WithTimeout(ctx, copySearchTime)
+	defer cancel()
+	answers, failures := make([]keeps, len(members)), make([]error, len(members))
+	for i, m := range members {
+		if n, _ := o.store.view().Node(m.NodeID); n.Sequence < first {
+			s.nodes[m.NodeID] = true
+		}
+		wg.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, askFor)
+			defer cancel()
+			answers[i], failures[i] = o.keeps(ctx, m.NodeID, first)
+		})
+	}
+	s.formerNodes(ctx)
+	archives := s.configurations(ctx)
+	wg.Wait()
+	var backup time.Time
+	for i, m := range members {
+		name, k := cmp.Or(m.Name, m.NodeID), answers[i]
+		if failures[i] != nil {
+			s.add("any state that %s has set aside, and any archive that only it uses: it doesn't answer, or runs an older build", name)
+		}
+		if k.Aside != "" {
+			s.add("the previous state that %s has set aside in %s", name, k.Aside)
+		}
+		if k.Backup.After(backup) {
+			backup = k.Backup
+		}
+		if k.Archive != "" {
+			s.archive(k.Archive, name, m)
+		}
+	}
+	for _, location := range archives {
+		if !slices.ContainsFunc(s.Archives, func(a nodeapi.ArchivePurge) bool { return a.Location == location }) {
+			s.add("the archive at %s, which no node that answers uses any more", location)
+		}
+	}
+	if len(archives)+len(s.Archives) > 0 {
+		s.add("replicas, backups and earlier locations of the archive, and objects that were moved out of it")
+	}
+	if !backup.IsZero() {
+		if h, err := o.store.header(ctx, first); err != nil || h.Time < backup.UnixNano() {
+			s.add("backups: the cluster keeps no list of them, but one was reported at %s", backup.UTC().Format(time.RFC3339))
+		}
+	}
+	if s.cut {
+		s.add("other former nodes, destinations and archives: the chain's records of them can't all be read now, so ask again later")
+	}
+	return s.Copies
+}
+
+// copySearch is one call of FindCopies.
+type copySearch struct {
+	*operator
+	nodeapi.Copies
+	first, last uint64
+	// nodes has the IDs of the nodes that may have run at entry first, and whose settings of that time are still unknown.
+	nodes map[string]bool
+	// cut is set if a scan has failed.
+	cut bool
+}
+
+func (s *copySearch) add(format string, args ...any) {
+	if place := fmt.Sprintf(format, args...); !slices.Contains(s.OutOfReach, place) {
+		s.OutOfReach = append(s.OutOfReach, place)
+	}
+}
+
+// archive notes a member's progress with its archive. The archive is done once all members that use it are.
+func (s *copySearch) archive(location, name string, m nodeapi.MemberPurge) {
+	i := slices.IndexFunc(s.Archives, func(a nodeapi.ArchivePurge) bool { return a.Location == location })
+	if i < 0 {
+		i, s.Archives = len(s.Archives), append(s.Archives, nodeapi.ArchivePurge{Location: location, Done: true})
+	}
+	if a := &s.Archives[i]; m.Gone.IsZero() && (a.Done || m.Problem != "") {
+		a.Done, a.Problem = false, cmp.Or(m.Problem, name+" has not confirmed it yet")
+	}
+}
+
+// acts yields the acts of a kind among [from, to) with their payloads, newest first.
+func (s *copySearch) acts(ctx context.Context, kind string, from, to uint64) iter.Seq2[uint64, *fields.Reader] {
+	return func(yield func(uint64, *fields.Reader) bool) {
+		for r, err := range s.store.read(ctx).Scan(chain.Filter{Workspace: catalog.SystemWorkspace, Kind: kind}, from, to, true) {
+			envelope, undecoded := chain.DecodeEnvelope(r.Envelope)
+			if err != nil || undecoded != nil {
+				s.cut = true
+			} else if !yield(r.Sequence, fields.Read(envelope.Payload)) {
+				return
+			}
+		}
+	}
+}
+
+// formerNodes names the disks that have had the entries, and are no longer a member's.
+func (s *copySearch) formerNodes(ctx context.Context) {
+	from, size := s.first, s.store.head().Size
+	for seq := range s.acts(ctx, catalog.KindClusterConfig, 0, s.first) { // a removed node gets entries until the next one
+		from = seq
+		break
+	}
+	name := func(id, recorded string) string {
+		if n, _ := s.store.view().Node(id); cmp.Or(recorded, n.Name) != "" {
+			return fmt.Sprintf("%s (%s)", cmp.Or(recorded, n.Name), short(id))
+		}
+		for _, m := range s.acts(ctx, catalog.KindClusterPeerAdd, 0, size) {
+			if m.Text("node_id") == id {
+				return fmt.Sprintf("%s (%s)", m.Text("name"), short(id))
+			}
+		}
+		return s.net.nameOf(id)
+	}
+	for _, m := range s.acts(ctx, catalog.KindClusterPeerRemove, from, size) {
+		s.nodes[m.Text("node_id")] = true
+		s.add("the disk of %s, which was removed from the cluster", name(m.Text("node_id"), m.Text("name")))
+	}
+	for _, m := range s.acts(ctx, catalog.KindClusterPeerState, from, size) {
+		if m.Text("to") == string(membership.PeerReplaced) {
+			s.add("the previous disk of %s, which came back with an empty one", name(m.Text("node_id"), ""))
+		}
+	}
+	for _, m := range s.acts(ctx, catalog.KindClusterCopy, s.first, size) {
+		s.add("a copy of the disk of %s, which was started at %s", name(m.Text("node_id"), ""), m.Text("copy_addr"))
+	}
+	for seq, m := range s.acts(ctx, catalog.KindChainRecover, s.first, size) {
+		for _, id := range fields.Texts[string](m, "lost_peers") {
+			s.nodes[id] = true
+			s.add("the disk of %s, which the recovery at entry %d gave up", name(id, ""), seq)
+		}
+		if m.Has("founder") {
+			s.add("the backup from which the cluster was restored at entry %d", seq)
+		}
+	}
+	for _, m := range s.memberList("") {
+		if m.Suffrage == "none" && !s.nodes[m.NodeID] && !s.store.view().Removed(m.NodeID) {
+			s.add("the disk of %s, which isn't a member, but may have fetched entries in order to join", name(m.NodeID, m.Name))
+		}
+	}
+}
+
+// configurations names the destinations that may have received the entries, and returns the archives that may have.
+// It reads the settings that nodes had between the first entry and the last redaction: see recordedSources.
+func (s *copySearch) configurations(ctx context.Context) (archives []string) {
+	sources := make(map[string]bool)
+	for seq, m := range s.acts(ctx, catalog.KindBootConfig, 0, s.last) {
+		if id := m.Text("node_id"); seq > s.first || s.nodes[id] {
+			for _, source := range fields.Texts[string](m, "sources") {
+				sources[source] = true
+			}
+			if seq < s.first {
+				delete(s.nodes, id)
+			}
+		}
+		if seq < s.first && len(s.nodes) == 0 {
+			break
+		}
+	}
+	if s.cut { // the positions still have the names of all destinations
+		current := s.forwarder.Status()
+		for _, d := range current {
+			sources[forwardSource(d.Name, d.Target, d.Settings)] = true
+		}
+		for name := range s.forwarder.Get() {
+			if !slices.ContainsFunc(current, func(d nodeapi.Destination) bool { return d.Name == name }) {
+				sources[forwardSource(name, "an unknown address", "")] = true
+			}
+		}
+	}
+	for _, source := range slices.Sorted(maps.Keys(sources)) {
+		if location, ok := strings.CutPrefix(source, archiveSource); ok {
+			archives = append(archives, location)
+		} else if name, target, settings, ok := parseForwardSource(source); ok {
+			if may, confirmed := s.forwarder.Received(ctx, name, settings, s.first, s.last); may && confirmed {
+				s.add("the destination %s at %s, to which the entries were forwarded", name, target)
+			} else if may {
+				s.add("the destination %s at %s, if it got entries that it has not confirmed", name, target)
+			}
+		}
+	}
+	return archives
+}

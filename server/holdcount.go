@@ -1,0 +1,225 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/holds"
+	"github.com/exonode/exonode/internal/nodeapi"
+)
+
+const (
+	// holdCountTime limits the count for all holds of one answer. The search for causes gets half as much again.
+	holdCountTime = 2 * time.Second
+	// holdSample is how many of the newest entries supply the names that a mistyped one is compared with.
+	holdSample = 20_000
+)
+
+// holdCount counts the entries that holds cover, and that a caller may read. It shows no entry, so it logs no read.
+type holdCount struct {
+	node        *guarded
+	v           visibility
+	rules, size uint64
+	// workspaces and sources are those of the sample, once it has been read.
+	workspaces, sources []string
+}
+
+// counted is a hold with its count so far.
+type counted struct {
+	*gates.Hold
+	*exonodev1.HoldCoverage
+}
+
+// holdScan is the rest of a scan, newest first, since older entries may be in a slow archive.
+type holdScan struct {
+	filter chain.Filter
+	to     uint64
+	holds  []counted
+}
+
+func filterOf(h *gates.Hold) chain.Filter {
+	return chain.Filter{Workspace: h.Workspace, Source: h.Source, Kind: h.Kind, TimeFrom: h.From, TimeTo: h.To}
+}
+
+// coverage returns what each hold covers. It never fails: a count that is cut short says so.
+func (s *service) coverage(ctx context.Context, list ...gates.Hold) (all []*exonodev1.HoldCoverage) {
+	if len(list) == 0 {
+		return nil
+	}
+	view, limit := s.node.View(), min(holdCountTime, answerWithin(ctx, 2*holdCountTime)/2)
+	c := holdCount{node: s.node, v: s.node.visibility(ctx), rules: view.Rules(), size: view.Head().Size}
+	// One scan of the requests serves all holds, since no index has their events.
+	requests := &holdScan{filter: chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindGovernanceEscalate}, to: c.size}
+	var scans []*holdScan
+	for i := range list {
+		h, f := counted{&list[i], &exonodev1.HoldCoverage{Exact: true}}, filterOf(&list[i])
+		all, requests.holds = append(all, h.HoldCoverage), append(requests.holds, h)
+		if f.Workspace == catalog.SystemWorkspace {
+			continue
+		}
+		scans = append(scans, &holdScan{f, c.size, []counted{h}})
+		if !f.MatchKind(catalog.KindGovernanceCall) {
+			f.Kind = catalog.KindGovernanceCall
+			scans = append(scans, &holdScan{f, c.size, []counted{h}})
+		}
+	}
+	c.run(ctx, append(scans, requests), time.Now().Add(limit))
+	ctx, cancel := context.WithTimeout(ctx, limit/2)
+	defer cancel()
+	for _, h := range requests.holds {
+		if !c.v.covers(filterOf(h.Hold)) || !c.v.docket() { // this hides other limits, which would reveal hidden entries
+			h.Exact, h.Limit = false, "you may not read all entries that it could cover; an auditor can run `exonode hold list`"
+		}
+		if h.Entries == 0 {
+			h.Warning = c.warning(ctx, h)
+		}
+	}
+	return all
+}
+
+// run gives the scans equal turns until a time, so that a long or hanging one doesn't starve the others.
+func (c *holdCount) run(ctx context.Context, scans []*holdScan, due time.Time) {
+	for ; len(scans) > 0; scans = scans[1:] {
+		s, limit := scans[0], "the count ran out of time"
+		if left := time.Until(due); left > 0 && ctx.Err() == nil {
+			turn, cancel := context.WithTimeout(ctx, max(left/time.Duration(len(scans)), time.Millisecond))
+			err := c.advance(turn, s)
+			over := turn.Err() != nil
+			if cancel(); err == nil {
+				continue
+			} else if over {
+				scans = append(scans, s)
+				continue
+			}
+			limit = "some entries can't be read; see `exonode status`"
+		}
+		for _, h := range s.holds {
+			h.Exact, h.Limit = false, limit
+		}
+	}
+}
+
+// advance continues a scan. Its filter only narrows the search: the rule that enforces holds decides about each entry.
+func (c *holdCount) advance(ctx context.Context, s *holdScan) error {
+	for r, err := range c.node.Node.Scan(ctx, s.filter, 0, s.to, true) {
+		if i, ok := errors.AsType[*nodeapi.Interrupted](err); ok {
+			s.to = i.Next
+		}
+		if err != nil {
+			return err
+		}
+		e, names, err := c.names(ctx, &r, s.filter.Workspace == catalog.SystemWorkspace)
+		if err != nil {
+			return err
+		}
+		for _, h := range s.holds {
+			if slices.ContainsFunc(names, func(n gates.Scope) bool { return h.Covers(n.Workspace, n.Source, n.Kind, e.Header.Time) }) {
+				if h.Entries++; e.Envelope == nil || holds.IsRequest(&e.Header) && e.Beside == nil {
+					h.Gone++
+				}
+			}
+		}
+		s.to = r.Sequence
+	}
+	return nil
+}
+
+// names returns an entry with the names by which holds select it. It has none if the caller may not see it, or if it
+// is in workspace system although that isn't wanted.
+func (c *holdCount) names(ctx context.Context, r *chain.Record, system bool) (e chain.Entry, _ []gates.Scope, err error) {
+	if e, err = r.Decode(); err != nil || !system && e.Header.Workspace == catalog.SystemWorkspace {
+		return e, nil, err
+	}
+	if c.v.rights != nil {
+		if it, err := c.node.itemOf(ctx, r); err != nil || !c.v.sees(it) {
+			return e, nil, err
+		}
+	}
+	var payload []byte
+	if e.Envelope != nil {
+		payload = e.Envelope.Payload
+	}
+	return e, holds.Names(c.rules, &e.Header, payload), nil
+}
+
+// warning says that no entry was found for a hold, and gives the likely cause.
+func (c *holdCount) warning(ctx context.Context, h counted) string {
+	text := "it covers no entry yet"
+	if !h.Exact {
+		text = "it may cover no entry"
+	}
+	f := filterOf(h.Hold)
+	timeless := f
+	timeless.TimeFrom, timeless.TimeTo = 0, 0
+	occurred := timeless
+	occurred.EventTimeFrom, occurred.EventTimeTo = h.From, h.To
+	const period = "a hold's period means the time of the commit, not the event's own time"
+	switch {
+	case strings.ContainsAny(h.Source, "*?"):
+		return text + ": a hold's source must match exactly, and takes no pattern"
+	case h.Workspace == catalog.SystemWorkspace:
+		return text + ": in workspace system, only requests can be held, and all other entries are permanent"
+	case f != timeless && c.finds(ctx, occurred):
+		return text + ": " + period + ", and the events that occurred then were committed at another time"
+	case f != timeless && c.finds(ctx, timeless):
+		return text + ": the matching entries were committed outside its period; " + period
+	}
+	if c.workspaces == nil {
+		c.sample(ctx)
+	}
+	for _, field := range []struct {
+		name, value string
+		alone       chain.Filter
+		known       []string
+	}{
+		{"workspace", h.Workspace, chain.Filter{Workspace: h.Workspace}, c.workspaces},
+		{"source", h.Source, chain.Filter{Source: h.Source}, c.sources},
+	} {
+		if field.value != "" && len(field.known) > 0 && !slices.Contains(field.known, field.value) && !c.finds(ctx, field.alone) && ctx.Err() == nil {
+			return fmt.Sprintf("%s: found none with the %s %q; the nearest is %q", text, field.name, field.value, gates.Nearest(field.value, field.known))
+		}
+	}
+	return text + ": check its workspace, source and kind, which must all match"
+}
+
+// visit passes the events that match a filter, and that the caller may see, to more until that returns false. It looks
+// at no more than holdSample entries, newest first, and stops at an error.
+func (c *holdCount) visit(ctx context.Context, f chain.Filter, more func(*chain.Header) bool) {
+	if ctx.Err() != nil {
+		return
+	}
+	seen := 0
+	for r, err := range c.node.Node.Scan(ctx, f, 0, c.size, true) {
+		if seen++; err != nil || seen > holdSample {
+			return
+		}
+		if e, names, _ := c.names(ctx, &r, false); names != nil && !more(&e.Header) {
+			return
+		}
+	}
+}
+
+func (c *holdCount) finds(ctx context.Context, f chain.Filter) (found bool) {
+	c.visit(ctx, f, func(*chain.Header) bool { found = true; return false })
+	return found
+}
+
+// sample collects the workspaces and sources of the newest events.
+func (c *holdCount) sample(ctx context.Context) {
+	workspaces, sources := []string{}, []string{}
+	c.visit(ctx, chain.Filter{}, func(h *chain.Header) bool {
+		workspaces, sources = append(workspaces, h.Workspace), append(sources, h.Source)
+		return true
+	})
+	slices.Sort(workspaces)
+	slices.Sort(sources)
+	c.workspaces, c.sources = slices.Compact(workspaces), slices.Compact(sources)
+}
