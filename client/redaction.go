@@ -115,9 +115,7 @@ type CountedHold struct {
 // HoldCoverage says how many entries a hold covers now, of those that the caller may read. It includes requests, but
 // not the permanent entries of workspace system.
 type HoldCoverage struct {
-	// Gone counts those of the Entries that already lack their payload.
 	Entries uint64 `json:"entries"`
-	Gone    uint64 `json:"gone"`
 	// Exact is false if the hold may cover more. Limit then says why, for people.
 	Exact bool   `json:"exact"`
 	Limit string `json:"limit,omitempty"`
@@ -129,7 +127,7 @@ func coverageOf(p *exonodev1.HoldCoverage) HoldCoverage {
 	if p == nil {
 		return HoldCoverage{Limit: "the node runs an older build, which doesn't count entries; upgrade it"}
 	}
-	return HoldCoverage{Entries: p.GetEntries(), Gone: p.GetGone(), Exact: p.GetExact(), Limit: p.GetLimit(), Warning: p.GetWarning()}
+	return HoldCoverage{Entries: p.GetEntries(), Exact: p.GetExact(), Limit: p.GetLimit(), Warning: p.GetWarning()}
 }
 
 // AddHold adds a legal hold, and returns its id and the sequence of the chain.hold entry.

@@ -85,6 +85,16 @@ func checkScans(t *testing.T, s *ledger.Store, m *ledgertest.Memory, rng *rand.R
 		if got := collect(t, s, records, f, from, to, reverse); !slices.Equal(got, want) {
 			t.Fatalf("Scan(%+v, %d, %d, %t) = %d, want %d", f, from, to, reverse, got, want)
 		}
+		f.Principal = ""
+		var events uint64
+		for seq := range min(to, size) {
+			if matches(f, &headers[seq]) && headers[seq].Workspace != "system" {
+				events++
+			}
+		}
+		if got, _, err := s.Reader(t.Context(), ledger.ReachDisk).CountEvents(f, to); err != nil || got != events {
+			t.Fatalf("CountEvents(%+v, %d) = %d, %v, want %d", f, to, got, err, events)
+		}
 	}
 }
 

@@ -141,7 +141,8 @@ func TestRoutesWithHangingArchive(t *testing.T) {
 		n.checkRoute("AccessService/ListPrincipals", `{"tokenUse":true}`, copes)
 
 		// An answer that does without the archive says what it lacks.
-		if a := n.call("root", "RedactionService/ListHolds", `{}`, stays); !strings.Contains(a.body, "ran out of time") || strings.Contains(a.body, "exact") {
+		if a := n.call("root", "RedactionService/ListHolds", `{}`, stays); !strings.Contains(a.body, "ran out of time") || strings.Contains(a.body, "exact") ||
+			!strings.Contains(a.body, `"603"`) { // the index has 600 events and 3 calls
 			t.Errorf("the count for a hold: %v", a)
 		}
 		if a := n.call("root", "RedactionService/GetPurge", `{"sequence":REDACTION,"firstErased":EVENT}`, expires); !strings.Contains(a.body, "can't all be read") {

@@ -222,6 +222,11 @@ func (r *reader) Scan(ctx context.Context, f chain.Filter, from, to uint64, reve
 	}
 }
 
+// CountEvents implements nodeapi.EventCounter.
+func (r *reader) CountEvents(ctx context.Context, f chain.Filter, to uint64) (n, rest uint64, err error) {
+	return r.read(ctx).CountEvents(f, to)
+}
+
 // Grown implements nodeapi.Reader.
 func (r *reader) Grown(size uint64) <-chan struct{} { return r.growth.beyond(size) }
 

@@ -43,6 +43,8 @@ type holdScan struct {
 	filter chain.Filter
 	to     uint64
 	holds  []counted
+	// index is set if the hold covers all events that match the filter, and the caller may read them.
+	index nodeapi.EventCounter
 }
 
 func filterOf(h *gates.Hold) chain.Filter {
@@ -58,20 +60,24 @@ func (s *service) coverage(ctx context.Context, list ...gates.Hold) (all []*exon
 	c := holdCount{node: s.node, v: s.node.visibility(ctx), rules: view.Rules(), size: view.Head().Size}
 	// One scan of the requests serves all holds, since no index has their events.
 	requests := &holdScan{filter: chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindGovernanceEscalate}, to: c.size}
-	var scans []*holdScan
+	scans := []*holdScan{requests}
 	for i := range list {
 		h, f := counted{&list[i], &exonodev1.HoldCoverage{Exact: true}}, filterOf(&list[i])
 		all, requests.holds = append(all, h.HoldCoverage), append(requests.holds, h)
 		if f.Workspace == catalog.SystemWorkspace {
 			continue
 		}
-		scans = append(scans, &holdScan{f, c.size, []counted{h}})
+		events := &holdScan{filter: f, to: c.size, holds: []counted{h}}
+		if c.v.covers(f) {
+			events.index, _ = s.cfg.Node.(nodeapi.EventCounter)
+		}
+		scans = append(scans, events)
 		if !f.MatchKind(catalog.KindGovernanceCall) {
 			f.Kind = catalog.KindGovernanceCall
-			scans = append(scans, &holdScan{f, c.size, []counted{h}})
+			scans = append(scans, &holdScan{filter: f, to: c.size, holds: []counted{h}})
 		}
 	}
-	c.run(ctx, append(scans, requests), time.Now().Add(limit))
+	c.run(ctx, scans, time.Now().Add(limit))
 	ctx, cancel := context.WithTimeout(ctx, limit/2)
 	defer cancel()
 	for _, h := range requests.holds {
@@ -90,9 +96,9 @@ func (c *holdCount) run(ctx context.Context, scans []*holdScan, due time.Time) {
 	for ; len(scans) > 0; scans = scans[1:] {
 		s, limit := scans[0], "the count ran out of time"
 		if left := time.Until(due); left > 0 && ctx.Err() == nil {
-			turn, cancel := context.WithTimeout(ctx, max(left/time.Duration(len(scans)), time.Millisecond))
+			turn, cancel := context.WithTimeout(ctx, max(left/time.Duration(len(scans)), time.Millisecond/2))
 			err := c.advance(turn, s)
-			over := turn.Err() != nil
+			over := turn.Err() != nil || errors.Is(err, context.DeadlineExceeded)
 			if cancel(); err == nil {
 				continue
 			} else if over {
@@ -107,8 +113,14 @@ func (c *holdCount) run(ctx context.Context, scans []*holdScan, due time.Time) {
 	}
 }
 
-// advance continues a scan. Its filter only narrows the search: the rule that enforces holds decides about each entry.
+// advance continues a scan. Unless the index can answer, the rule that enforces holds decides about each entry.
 func (c *holdCount) advance(ctx context.Context, s *holdScan) error {
+	if s.index != nil {
+		n, rest, err := s.index.CountEvents(ctx, s.filter, s.to)
+		if s.holds[0].Entries, s.to = s.holds[0].Entries+n, rest; !errors.Is(err, errors.ErrUnsupported) {
+			return err
+		}
+	}
 	for r, err := range c.node.Node.Scan(ctx, s.filter, 0, s.to, true) {
 		if i, ok := errors.AsType[*nodeapi.Interrupted](err); ok {
 			s.to = i.Next
@@ -122,9 +134,7 @@ func (c *holdCount) advance(ctx context.Context, s *holdScan) error {
 		}
 		for _, h := range s.holds {
 			if slices.ContainsFunc(names, func(n gates.Scope) bool { return h.Covers(n.Workspace, n.Source, n.Kind, e.Header.Time) }) {
-				if h.Entries++; e.Envelope == nil || holds.IsRequest(&e.Header) && e.Beside == nil {
-					h.Gone++
-				}
+				h.Entries++
 			}
 		}
 		s.to = r.Sequence
@@ -150,7 +160,8 @@ func (c *holdCount) names(ctx context.Context, r *chain.Record, system bool) (e 
 	return e, holds.Names(c.rules, &e.Header, payload), nil
 }
 
-// warning says that no entry was found for a hold, and gives the likely cause.
+// warning says that no entry was found for a hold, and gives the likely cause. It returns "" if the count only ended
+// too early.
 func (c *holdCount) warning(ctx context.Context, h counted) string {
 	text := "it covers no entry yet"
 	if !h.Exact {
@@ -165,6 +176,8 @@ func (c *holdCount) warning(ctx context.Context, h counted) string {
 	switch {
 	case strings.ContainsAny(h.Source, "*?"):
 		return text + ": a hold's source must match exactly, and takes no pattern"
+	case !h.Exact && (c.finds(ctx, f) || ctx.Err() != nil):
+		return ""
 	case h.Workspace == catalog.SystemWorkspace:
 		return text + ": in workspace system, only requests can be held, and all other entries are permanent"
 	case f != timeless && c.finds(ctx, occurred):

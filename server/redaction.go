@@ -112,7 +112,7 @@ func holdOf(h catalog.ChainHold) gates.Hold {
 // coverageText says what a hold that waits for approval would cover.
 func (s *service) coverageText(ctx context.Context, hold catalog.ChainHold) string {
 	c := s.coverage(ctx, holdOf(hold))[0]
-	text := wording.HoldCount(c.Entries, c.Gone, c.Exact)
+	text := wording.HoldCount(c.Entries, c.Exact)
 	if c.Limit != "" {
 		text += " (" + c.Limit + ")"
 	}

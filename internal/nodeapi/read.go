@@ -106,6 +106,13 @@ type ContextProver interface {
 	ProverFor(ctx context.Context) Prover
 }
 
+// EventCounter is a node that counts by its indexes. It isn't part of Reader, which other programs implement.
+type EventCounter interface {
+	// CountEvents counts the matching entries below to that aren't in workspace system, newest first. After an error, n
+	// covers those from rest on. If the error is errors.ErrUnsupported, use Reader.Scan.
+	CountEvents(ctx context.Context, f chain.Filter, to uint64) (n, rest uint64, err error)
+}
+
 type scanCaller struct{}
 
 // WithScanLimit returns a context that interrupts a Reader.Scan after a time. Unlike the end of ctx, that doesn't end a

@@ -1,22 +1,14 @@
 package wording
 
-import (
-	"fmt"
+import "github.com/exonode/exonode/internal/plural"
 
-	"github.com/exonode/exonode/internal/plural"
-)
-
-// HoldCount says how many entries a legal hold covers. gone counts those of them that lack their payload.
-func HoldCount(entries, gone uint64, exact bool) string {
-	text := plural.Of(entries, "entry")
+// HoldCount says how many entries a legal hold covers.
+func HoldCount(entries uint64, exact bool) string {
 	switch {
-	case !exact && entries == 0:
+	case exact:
+		return plural.Of(entries, "entry")
+	case entries == 0:
 		return "an unknown number of entries"
-	case !exact:
-		text = "at least " + text
 	}
-	if gone > 0 {
-		text += fmt.Sprintf(" (%d already without a payload)", gone)
-	}
-	return text
+	return "at least " + plural.Of(entries, "entry")
 }

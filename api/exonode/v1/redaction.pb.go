@@ -581,16 +581,14 @@ func (x *Hold) GetReason() string {
 // leaves out the permanent entries of workspace "system".
 type HoldCoverage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The number of entries, including requests.
+	// The number of entries, including requests, and entries whose payload is already gone.
 	Entries uint64 `protobuf:"varint,1,opt,name=entries,proto3" json:"entries,omitempty"`
-	// How many of them already lack their payload.
-	Gone uint64 `protobuf:"varint,2,opt,name=gone,proto3" json:"gone,omitempty"`
 	// If false, the hold may cover more entries.
-	Exact bool `protobuf:"varint,3,opt,name=exact,proto3" json:"exact,omitempty"`
+	Exact bool `protobuf:"varint,2,opt,name=exact,proto3" json:"exact,omitempty"`
 	// Why the count is not exact, in words.
-	Limit string `protobuf:"bytes,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	Limit string `protobuf:"bytes,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Set if no entry was found. It has the likely cause, in words.
-	Warning       string `protobuf:"bytes,5,opt,name=warning,proto3" json:"warning,omitempty"`
+	Warning       string `protobuf:"bytes,4,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -628,13 +626,6 @@ func (*HoldCoverage) Descriptor() ([]byte, []int) {
 func (x *HoldCoverage) GetEntries() uint64 {
 	if x != nil {
 		return x.Entries
-	}
-	return 0
-}
-
-func (x *HoldCoverage) GetGone() uint64 {
-	if x != nil {
-		return x.Gone
 	}
 	return 0
 }
@@ -1282,13 +1273,12 @@ const file_exonode_v1_redaction_proto_rawDesc = "" +
 	"\x04kind\x18\x04 \x01(\tR\x04kind\x12.\n" +
 	"\x04from\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
 	"\x02to\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\x12\x16\n" +
-	"\x06reason\x18\a \x01(\tR\x06reason\"\x82\x01\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\"n\n" +
 	"\fHoldCoverage\x12\x18\n" +
-	"\aentries\x18\x01 \x01(\x04R\aentries\x12\x12\n" +
-	"\x04gone\x18\x02 \x01(\x04R\x04gone\x12\x14\n" +
-	"\x05exact\x18\x03 \x01(\bR\x05exact\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\tR\x05limit\x12\x18\n" +
-	"\awarning\x18\x05 \x01(\tR\awarning\"[\n" +
+	"\aentries\x18\x01 \x01(\x04R\aentries\x12\x14\n" +
+	"\x05exact\x18\x02 \x01(\bR\x05exact\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\tR\x05limit\x12\x18\n" +
+	"\awarning\x18\x04 \x01(\tR\awarning\"[\n" +
 	"\x0eAddHoldRequest\x12$\n" +
 	"\x04hold\x18\x01 \x01(\v2\x10.exonode.v1.HoldR\x04hold\x12#\n" +
 	"\rskip_coverage\x18\x02 \x01(\bR\fskipCoverage\"c\n" +

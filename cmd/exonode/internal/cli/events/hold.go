@@ -105,7 +105,7 @@ func releaseHoldCommand(a *cli.App) *cobra.Command {
 }
 
 func countText(h client.CountedHold) string {
-	return wording.HoldCount(h.Covers.Entries, h.Covers.Gone, h.Covers.Exact)
+	return wording.HoldCount(h.Covers.Entries, h.Covers.Exact)
 }
 
 // noteCoverage warns of holds that cover nothing, and says once why counts aren't exact.
