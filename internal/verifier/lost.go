@@ -55,20 +55,9 @@ func (c Chain) Resume(ctx context.Context, err error, seen func(*chain.Entry), r
 // root at the end of the chain confirms its tree.
 func (c Chain) startAfter(ctx context.Context, first uint64, seen func(*chain.Entry)) (*chain.Start, error) {
 	last := nextTile(first)
-	var edge []chain.Hash
-	for level := 1; level < chain.TileLevels; level++ {
-		n := last >> (chain.TileHeight * level)
-		width := int(n % chain.TileWidth)
-		if width == 0 {
-			continue
-		}
-		tile, err := c.ReadTile(ctx, level, n/chain.TileWidth, width)
-		if err != nil {
-			return nil, err
-		}
-		for ; width > 0 && len(tile) >= len(chain.Hash{}); width, tile = width-1, tile[len(chain.Hash{}):] {
-			edge = append(edge, chain.Hash(tile))
-		}
+	edge, err := c.storedTiles(ctx).edge(last)
+	if err != nil {
+		return nil, err
 	}
 	tree, err := chain.NewTree(last, edge)
 	if err != nil {

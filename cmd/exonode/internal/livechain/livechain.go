@@ -102,6 +102,10 @@ func (s Source) Grow(ctx context.Context) (chain.Head, chain.Hash, error) {
 	return headOf(h), h.Root, err
 }
 
+// maxListed is the longest range that is read as a listing. A watch is faster, but has no end: the node sends some
+// megabytes beyond the range.
+const maxListed = 10_000
+
 // Records implements chain.Source. It ends if the node omits an entry: the caller may have lost the
 // right to read it.
 func (s Source) Records(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
@@ -118,7 +122,12 @@ func (s Source) Records(ctx context.Context, from, to uint64) iter.Seq2[chain.Re
 			}
 		}}
 		// Behind a load balancer, a stale node may answer. It sends what it has, and then ends a watch of this level.
-		for e, err := range s.Reader.At(client.Session).Watch(ctx, query) {
+		r := s.Reader.At(client.Session)
+		entries := r.Watch(ctx, query)
+		if to < s.End && to-from <= maxListed {
+			entries = r.List(ctx, client.ListQuery{From: from, To: to, PageSize: maxListed})
+		}
+		for e, err := range entries {
 			// The client verifies entries, too. If it refuses one, that is
 			// the chain's fault, not the connection's.
 			if bad, ok := errors.AsType[*client.VerifyError](err); ok {
@@ -131,6 +140,7 @@ func (s Source) Records(ctx context.Context, from, to uint64) iter.Seq2[chain.Re
 				return
 			}
 		}
+		yield(chain.Record{}, hidden(next)) // a listing has omitted its last entries
 	}
 }
 

@@ -3,13 +3,13 @@ package audit
 import (
 	"cmp"
 	"context"
-	"errors"
 	"os"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/ledger"
 )
 
 // exporting is an export in progress. It is also the source that is verified, up to its end.
@@ -30,6 +30,8 @@ type exporting struct {
 	lacking     chain.Absences
 	whole, last uint64
 	how         string
+	// failed is an error that isn't the chain's fault, such as a full disk. chain.Verify blames the entry for any error.
+	failed error
 }
 
 // bounds determines where the export ends.
@@ -61,41 +63,48 @@ func (x *exporting) Grow(ctx context.Context) (chain.Head, chain.Hash, error) {
 	return head, root, err
 }
 
-// write verifies the chain and writes the requested range.
+// findStart returns the point from which to read. It is x.from, unless the hashes before that entry are unavailable.
+func (x *exporting) findStart(ctx context.Context) (*chain.Start, error) {
+	start, err := x.target.StartAt(ctx, x.from)
+	if _, lost := verifier.ResumesAt(err); lost { // the entry's tile may need later headers too
+		return x.target.StartAt(ctx, x.from-x.from%chain.TileWidth)
+	} else if cli.Is[*ledger.CorruptError](err) { // the damage may lie after the range
+		return x.target.StartAt(ctx, 0)
+	}
+	return start, err
+}
+
+// write verifies the requested range, and writes it.
 func (x *exporting) write(ctx context.Context) error {
-	x.start.Tree, x.lacking.Scratch = new(chain.Tree), verifier.Scratch
+	start, err := x.findStart(ctx)
+	if err != nil {
+		return err
+	}
+	x.start, x.lacking.Scratch = *start, verifier.Scratch
+	x.start.Tree = start.Tree.Clone()
 	defer x.lacking.Close()
 	options := chain.VerifyOptions{
-		Tiles: x.target.Tiles, Check: x.entry, Scratch: verifier.Scratch,
-		Progress: func(p chain.Progress) { x.bar.Set(p.Done) },
+		Start: start, Tiles: x.target.Tiles, Check: x.check, Scratch: verifier.Scratch,
+		Progress: func(p chain.Progress) { x.bar.Set(start.Head.Size + p.Done) },
 	}
 	if x.to == x.Growing.Size() {
 		options.Head, options.Root = x.target.Head, x.target.Root
 	}
-	_, ended := chain.Verify(ctx, x, options)
-	if err := x.target.Resume(ctx, ended, func(*chain.Entry) {}, func(_ uint64, start *chain.Start) error {
-		if start.Head.Size <= x.from { // the range begins after the loss
-			x.start, options.Start = *start, start
-			x.start.Tree = start.Tree.Clone()
-			_, ended = chain.Verify(ctx, x, options)
-		}
-		return ended
-	}); err != nil {
-		// A full disk says nothing about the entry.
-		if failed, ok := errors.AsType[writeError](err); ok {
-			return failed.error
-		}
-		return err
+	if _, err := chain.Verify(ctx, x, options); err != nil {
+		return cmp.Or(x.failed, err)
 	}
 	if x.out == nil { // an empty range
 		if err := x.begin(); err != nil {
 			return err
 		}
 	}
-	if x.whole > x.to {
-		return cli.Usagef("entry %d %s entry %d, which the file must include: use --to %d, or omit --to", x.last, x.how, x.whole-1, x.whole)
-	}
 	return x.out.Close()
+}
+
+// check calls entry, and keeps its error.
+func (x *exporting) check(e *chain.Entry) error {
+	x.failed = x.entry(e)
+	return x.failed
 }
 
 // entry processes the next verified entry.
@@ -121,18 +130,18 @@ func (x *exporting) entry(e *chain.Entry) error {
 			err = x.out.Write(&e.Record)
 		}
 		if err != nil {
-			return writeError{err}
+			return err
 		}
 	}
 	if err := x.lacking.Add(e); err != nil {
-		return writeError{err}
+		return err
 	}
 	if h.Sequence+1 < x.to {
 		return nil
 	}
 	first, lacks, err := x.lacking.Unexplained()
 	if err != nil {
-		return writeError{err}
+		return err
 	}
 	if lacks {
 		x.last, x.how = first, "has expired through the sweep in"
@@ -143,7 +152,9 @@ func (x *exporting) entry(e *chain.Entry) error {
 	} else if recorded, _ := e.Losses(); recorded != nil {
 		x.how = "is lost, as recorded in"
 	}
-	x.whole = h.Sequence + 1
+	if x.whole = h.Sequence + 1; x.whole > x.to {
+		return cli.Usagef("entry %d %s entry %d, which the file must include: use --to %d, or omit --to", x.last, x.how, h.Sequence, x.whole)
+	}
 	return nil
 }
 
@@ -156,8 +167,3 @@ func (x *exporting) begin() (err error) {
 	x.out, err = export.NewWriter(x.file, x.form, info)
 	return err
 }
-
-// writeError marks an error from writing the file, as opposed to verification.
-type writeError struct{ error }
-
-func (e writeError) Unwrap() error { return e.error }
