@@ -24,6 +24,7 @@ T = TypeVar("T")
 Idle = list[tuple[object, http.client.HTTPConnection]]
 
 MAX_BODY = 8 << 20  # as on a node
+_AGENT = "exonode-python/0.2.0 rules/6"  # the release, and the newest rules that its verifier knows
 _MAX_ANSWER = 64 << 20
 _FIRST_LIMIT = 5.0  # seconds for a node's answer. The limit doubles when all nodes have failed.
 _MAX_IDLE = 8
@@ -76,7 +77,7 @@ class Node:
         connection.timeout = limit
         if connection.sock:
             connection.sock.settimeout(limit)
-        headers = {"User-Agent": "exonode-python", **(headers or {})}
+        headers = {"User-Agent": _AGENT, **(headers or {})}
         if token := self._token():
             headers["Authorization"] = "Bearer " + token
         connection.request("GET" if body is None else "POST", path, body, headers)

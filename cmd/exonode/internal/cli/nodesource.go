@@ -3,9 +3,12 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
+	"github.com/exonode/exonode/gates"
 )
 
 // OpenNode opens the current chain of one node: the named one, or the first configured address that
@@ -20,6 +23,7 @@ func (a *App) OpenNode(ctx context.Context, node string) (*Target, error) {
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
+	a.rules = s.Rules
 	if err := livechain.ReadsAll(ctx, c); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -32,6 +36,15 @@ func (a *App) OpenNode(ctx context.Context, node string) (*Target, error) {
 		return nil, errors.Join(err, c.Close())
 	}
 	return &Target{Name: s.Address + " (node " + s.NodeID + ")", Chain: local, Close: func() { c.Close() }}, nil
+}
+
+// explainRules blames this build for an entry that fails under later rules, which may allow what it takes for a fault.
+func (a *App) explainRules(err error) error {
+	bad, isBad := errors.AsType[*chain.BadEntryError](err)
+	if later := gates.Supported(a.rules); isBad && later != nil {
+		return fmt.Errorf("can't verify entry %d: %w", bad.Sequence, later)
+	}
+	return err
 }
 
 // NodeClient returns a client of the named node, or of the configured addresses if node is "".

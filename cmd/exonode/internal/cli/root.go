@@ -45,6 +45,8 @@ type App struct {
 	args []string
 	// started is set once the command line is parsed. Errors before that are usage errors.
 	started bool
+	// rules is the rules version in force at the node whose chain the command reads, or 0.
+	rules uint64
 	// unhook, if not nil, ends what accompany has started.
 	unhook func()
 }

@@ -33,7 +33,7 @@ func (a *App) Run(ctx context.Context, args []string) int {
 		text, similar, _ := strings.Cut(err.Error(), "\n\nDid you mean this?\n") // added by cobra
 		err = Misuse(CodeUsage, instead(root, strings.Fields(similar)), errors.New(text))
 	}
-	err = ExplainSort(cmd, err)
+	err = ExplainSort(cmd, a.explainRules(err))
 	if text := a.Explain(err); text != "" {
 		fmt.Fprintln(a.Stderr, text)
 	}
