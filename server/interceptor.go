@@ -31,6 +31,7 @@ func (i *interceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (res connect.AnyResponse, err error) {
 		defer i.metrics.observe(req.Spec().Procedure, time.Now())
 		defer i.finish(ctx, req.Spec().Procedure, &err)
+		noteCall(ctx, req.Spec().Procedure, req.Header())
 		if err := i.refused.take(req.Any()); err != nil {
 			return nil, err
 		}
@@ -76,7 +77,11 @@ func (i *interceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) co
 		defer i.finish(ctx, conn.Spec().Procedure, &err)
 		conn.ResponseHeader().Set("X-Accel-Buffering", "no") // or nginx would hold messages back
 		received, _ := ctx.Value(bodyKey{}).(*body)
-		return next(ctx, checked{conn, i.refused, received})
+		conn = checked{conn, i.refused, received}
+		if d := noteCall(ctx, conn.Spec().Procedure, conn.RequestHeader()); d != nil {
+			conn = &oldWatch{StreamingHandlerConn: conn, dialogue: d}
+		}
+		return next(ctx, conn)
 	}
 }
 
