@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Verifies an export of an Exonode chain, its checkpoints and its receipts.
+"""Verifies an export or an extract of an Exonode chain, its checkpoints and its receipts.
 
     verify.py EXPORT                                    verify a whole chain (binary or JSON lines)
     verify.py EXPORT --checkpoint NOTE --trust TRUST    also verify that a signed checkpoint matches the chain
     verify.py --receipt RECEIPT --trust TRUST           verify that an entry is in a log, without the log
+    verify.py EXTRACT --trust TRUST [--previous OLD]    verify chosen entries, and compare them with an earlier extract
 
 This program follows docs/FORMAT.md section by section, and was written from that page alone. It shares no code with
 Exonode. It needs Python 3.9 and two files in the same directory: signatures.py verifies the signatures of checkpoints
@@ -22,24 +23,31 @@ It does not check:
   - that a sweep spares the arguments of calls that have a permit and no outcome yet;
   - that the catalog contains an event's kind, and that the payload matches its schema;
   - that the policy file belongs to this cluster. You must trust the file;
-  - the readable view in JSON lines. It is ignored;
+  - the readable view in an export's JSON lines. It is ignored;
+  - in an extract: that its sweeps were allowed, and the signatures of events;
   - without a checkpoint: that the end of the chain was not removed, and that the whole chain is not a forgery.
 """
 
 from __future__ import annotations
 
 import argparse
+import base64
 import contextlib
+import gzip
 import hashlib
+import io
+import itertools
+import json
 import re
 import sys
 import time
+import zlib
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Callable, NamedTuple, Optional
 
 from primitives import (AsWritten, Bad, Table, base64_bytes, blob, cbor, derive_key, encoded, is_map, json_object, need,
-                        several, some, text, uint, utf8)
+                        no_constant, several, some, text, uint, utf8)
 from signatures import Clients, Fields, Note, Policy, Voters, event_digest, event_of
 
 
@@ -120,7 +128,7 @@ def envelope_hash(envelope: bytes) -> bytes:
     return derive_key("exonode 2026 v1 chain entry envelope", envelope)
 
 
-# --- Sections 5 and 6: the tree of RFC 6962, and inclusion proofs.
+# --- Sections 5 and 6: the tree of RFC 6962, and its proofs.
 
 def leaf_hash(header: bytes) -> bytes:
     return hashlib.sha256(b"\0" + header).digest()
@@ -147,6 +155,20 @@ def root_of_proof(leaf: bytes, index: int, size: int, proof: list[bytes]) -> byt
     if index < left:
         return node_hash(root_of_proof(leaf, index, left, proof[:-1]), proof[-1])
     return node_hash(proof[-1], root_of_proof(leaf, index - left, size - left, proof[:-1]))
+
+
+def roots_of_proof(old: int, size: int, known: Optional[bytes], proof: list[bytes]) -> tuple[bytes, bytes]:
+    """Returns the roots of both trees in a consistency proof. known is the old root, while it may be a whole subtree."""
+    if old == size:
+        need(len(proof) == (known is None), "the consistency proof has the wrong number of hashes")
+        return (known or proof[0],) * 2
+    need(proof, "the consistency proof has the wrong number of hashes")
+    left = 1 << (size - 1).bit_length() - 1
+    if old <= left:
+        before, after = roots_of_proof(old, left, known, proof[:-1])
+        return before, node_hash(after, proof[-1])
+    before, after = roots_of_proof(old - left, size - left, None, proof[:-1])
+    return node_hash(proof[-1], before), node_hash(proof[-1], after)
 
 
 # --- Section 7: exports. Records are (sequence, header, envelope or None, beside or None). The trailer is kept in its
@@ -218,9 +240,12 @@ def read_lines(data: bytes) -> Export:
     return Export(bytes.fromhex(chain), int(start), records, trailer, trailer_line)
 
 
+def timestamp(nanoseconds: int) -> str:
+    return "%s.%09dZ" % (time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(nanoseconds // 10**9)), nanoseconds % 10**9)
+
+
 def trailer_line(size: int, last: bytes, nanoseconds: int, root: bytes) -> bytes:
-    seconds = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(nanoseconds // 10**9))
-    moment = ',"time":"%s.%09dZ"' % (seconds, nanoseconds % 10**9) if size else ""
+    moment = ',"time":"%s"' % timestamp(nanoseconds) if size else ""
     return b'{"size":%d,"hash":"%s"%s,"root":"%s"}' % (size, last.hex().encode(), moment.encode(), root.hex().encode())
 
 
@@ -355,6 +380,8 @@ def canonical(value: Any) -> str:
 
 # --- Section 8: verification of a chain, step by step by its numbers.
 
+RULES = 6  # the newest rules version that this script knows
+
 # The kinds that only the state machine creates, by source (section 4). A judge can also suspend a principal.
 SEALED = {
     "exonode:genesis": ("chain.genesis", "governance.genesis"),
@@ -443,10 +470,7 @@ def verify_entry(chain: Chain, export: Export, sequence: int, number: int, encod
         need(not system, "its envelope is missing, but entries in workspace system can't be redacted")
         chain.missing[sequence] = absent(header, kind, envelope)
     if encoded_beside is not None:  # 10
-        need(kind == "governance.escalate", "only a governance.escalate entry can have a second envelope")
-        need(written(envelope, "envelope_hash") == ['"%s"' % envelope_hash(encoded_beside).hex()],
-             "its second envelope does not match the hash in its payload")
-        beside = decode_envelope(encoded_beside)
+        beside = checked_beside(kind, envelope, encoded_beside)
         need(json_object(envelope["payload"]).get("digest")  # section 9, requests
              == event_digest(header, header["epoch"], event_of(header, kind, envelope), beside).hex(),
              "the event in its second envelope does not match the digest that approvers sign")
@@ -455,10 +479,7 @@ def verify_entry(chain: Chain, export: Export, sequence: int, number: int, encod
     use_ids(chain, header, kind, envelope)
     chain.redactable.append(not system or kind == "governance.escalate")
     if kind == "chain.redact":  # 11
-        [target] = written(envelope, "target_seq")
-        need(re.fullmatch("[0-9]{1,20}", str(target)), "it does not name the entry that it redacts")
-        target = int(target)
-        need(target < sequence, "it redacts entry %d, which is not an earlier entry", target)
+        target = redaction_target(sequence, envelope)
         need(chain.redactable[target], "it redacts entry %d, but entries in workspace system can't be redacted", target)
         chain.redacted += target in chain.missing
         chain.missing.pop(target, None)
@@ -467,6 +488,10 @@ def verify_entry(chain: Chain, export: Export, sequence: int, number: int, encod
     if kind == "chain.recover":  # 12
         recovery = [str(header["epoch"]), str(sequence - 1), '"%s"' % chain.head.hex()]
         need(written(envelope, "epoch", "last_seq", "head_hash") == recovery, "its payload does not match the chain")
+    if kind in ("chain.genesis", "cluster.rules"):  # section 9, rules versions
+        [rules] = written(envelope, "rules" if kind == "chain.genesis" else "version")
+        need(not str(rules).isdecimal() or int(rules) <= RULES,
+             "this script is too old: it supports rules up to version %d, but version %s is in force; upgrade it", RULES, rules)
     if kind == "chain.checkpoint":  # 13
         verify_recorded(chain, header, envelope)
     if kind in ("chain.genesis", "chain.recover", "chain.rotate"):
@@ -481,8 +506,14 @@ def verify_entry(chain: Chain, export: Export, sequence: int, number: int, encod
     chain.head, chain.time, chain.epoch = digest, header["time"], header["epoch"]
 
 
-def record_loss(chain: Chain, sequence: int, envelope: Fields) -> None:
-    """Explains the absent envelopes in the ranges of a chain.loss, unless they have expired before."""
+def redaction_target(sequence: int, envelope: Fields) -> int:
+    [target] = written(envelope, "target_seq")
+    need(re.fullmatch("[0-9]{1,20}", str(target)), "it does not name the entry that it redacts")
+    need(int(target) < sequence, "it redacts entry %s, which is not an earlier entry", target)
+    return int(target)
+
+
+def lost_ranges(sequence: int, envelope: Fields) -> list[range]:
     [listed] = written(envelope, "ranges")
     try:
         ranges = [(int(r["first"]), int(r["last"]), "true" if r["headers"] else "false") for r in listed]
@@ -494,8 +525,14 @@ def record_loss(chain: Chain, sequence: int, envelope: Fields) -> None:
     for first, last, _ in ranges:
         need(end <= first <= last < sequence, "its ranges overlap, are out of order, or include a later entry")
         end = last + 1
-        chain.losses.append((first, last, sequence))
-        for n in range(first, end):
+    return [range(first, last + 1) for first, last, _ in ranges]
+
+
+def record_loss(chain: Chain, sequence: int, envelope: Fields) -> None:
+    """Explains the absent envelopes in the ranges of a chain.loss, unless they have expired before."""
+    for lost in lost_ranges(sequence, envelope):
+        chain.losses.append((lost[0], lost[-1], sequence))
+        for n in lost:
             if n in chain.missing:
                 gone = chain.missing.pop(n)
                 expired = any(covers(sweep, n, gone) for sweep in chain.retention.sweeps)
@@ -533,6 +570,13 @@ def checked_envelope(header: Fields, data: bytes) -> Fields:
     envelope = decode_envelope(data)
     need(len(envelope["payload"]) == reference[1], "its payload does not match the size in its header")
     return envelope
+
+
+def checked_beside(kind: Optional[str], envelope: Fields, data: bytes) -> Fields:
+    need(kind == "governance.escalate", "only a governance.escalate entry can have a second envelope")
+    need(written(envelope, "envelope_hash") == ['"%s"' % envelope_hash(data).hex()],
+         "its second envelope does not match the hash in its payload")
+    return decode_envelope(data)
 
 
 def written(envelope: Fields, *names: str) -> list[Any]:
@@ -595,7 +639,261 @@ def verify_receipt(data: bytes, policy: Policy, chain: Optional[Chain]) -> tuple
     return encoded_header, envelope
 
 
+# --- Section 15: extracts. The numbers are those of its steps.
+
+TEXT = r'"(?:[^"\\\x00-\x1f\u2028\u2029]|\\["\\bfnrt]|\\u00(?:0[0-7bef]|1[0-9a-f])|\\u202[89])*"'
+BYTES = '"([A-Za-z0-9+/]+=*)"'
+EXTRACT_START = '{"format":"exonode-extract/'
+EXTRACT_FIRST = (r'\{"format":"exonode-extract/1","chain":"([0-9a-f]{32})","selection":'
+                 r'(\{"from":%s,"to":%s(?:,"filter":(\{%s:%s(?:,%s:%s)*\}))?(?:,"partial":true)?\})\}' % (NUMBER, NUMBER, *[TEXT] * 4))
+EXTRACT_ENTRY = (r'\{"sequence":%s(?:,"gap":%s)?,"header":%s(?:,"envelope":%s)?(?:,"beside":%s)?'
+                 r'(,"withheld":true)?(,"explains":true)?(?:,"entry":(.+))?\}' % (NUMBER, *[BYTES] * 4))
+EXTRACT_LAST = (r'\{"size":%s(?:,"gap":%s)?,"checkpoint":(%s)'
+                r'(?:,"previous":\{"size":%s,"root":"([0-9a-f]{64})"(?:,"proof":%s)?\})?\}' % (NUMBER, BYTES, TEXT, NUMBER, BYTES))
+
+
+def extract_lines(data: bytes) -> Optional[list[str]]:
+    """Returns the lines that aren't empty, or None if the file isn't an extract."""
+    try:
+        data = gzip.decompress(data) if data.startswith(b"\x1f\x8b") else data
+        encoding = "utf-16" if data.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8-sig"
+        if not data[:65536].decode(encoding, "replace").lstrip("\r\n").startswith(EXTRACT_START):
+            return None
+        return [line for line in data.decode(encoding).replace("\r\n", "\n").split("\n") if line]
+    except (EOFError, OSError, UnicodeError, zlib.error) as err:
+        raise Bad("the file is damaged: %s" % err)
+
+
+def hashes(member: Optional[str]) -> list[bytes]:
+    data = base64_bytes(member or "")
+    need(len(data) % 32 == 0, "a hash is truncated")
+    return [data[at: at + 32] for at in range(0, len(data), 32)]
+
+
+def quoted(value: Any) -> str:
+    """Returns JSON with the escapes of TEXT."""
+    return json.dumps(value, ensure_ascii=False, separators=(",", ":")).replace("\u2028", r"\u2028").replace("\u2029", r"\u2029")
+
+
+def readable(payload: bytes, content_type: str = "") -> str:
+    """Returns DATA."""
+    string = r'"[^"\\]*(?:\\.[^"\\]*)*"'
+    with contextlib.suppress(Bad, RecursionError, ValueError):
+        said = payload.decode()
+        if not said or content_type.startswith("text/"):
+            return quoted({"data": said} if said else {})
+        json.loads(said, parse_int=str, parse_float=str, parse_constant=no_constant)
+        steps = (1 if c in "[{" else -1 for c in re.sub(string + r'|[^"\[\]{}]+', "", said))
+        if max(itertools.accumulate(steps), default=0) <= 64:
+            return '{"data":%s}' % re.sub("(%s)|[ \t\r\n]+" % string, r"\1", said)
+    return quoted({"data_base64": base64.b64encode(payload).decode()})
+
+
+def view_of(header: Fields, envelope: Fields, beside: Fields) -> str:
+    def joined(members: dict[str, Any]) -> str:
+        return "{%s}" % ",".join('"%s":%s' % member for member in members.items() if member[1])
+    decision = header["verdict"] and ("permit", "warn", "escalate", "deny", "emergency")[header["verdict"][1] - 1]
+    extra = {"client_time": header["client time"] is not None and quoted(timestamp(header["client time"])),
+             "extensions": header["extensions"] and quoted(dict(sorted(header["extensions"].items())))}
+    return joined({
+        "sequence": str(header["sequence"]), "time": quoted(timestamp(header["time"])),
+        **{name: header[name] and quoted(header[name]) for name in ("workspace", "source", "id", "kind", "subject", "principal")},
+        "payload": envelope and readable(envelope["payload"], header["envelope"].get(2, "")),
+        "beside": beside and readable(beside["payload"]), "verdict": decision and quoted({"decision": decision}),
+        "causes": header["causes"] and quoted(header["causes"]), "extra": any(extra.values()) and joined(extra)})
+
+
+def read_sweep(sequence: int, payload: bytes) -> Fields:
+    """Checks the form of a sweep (section 9), but not that it was allowed."""
+    said = json_object(payload)
+    try:
+        rules = {str(rule["what"]): {"what": str(rule["what"]), "before": int(rule["before"])} for rule in said["rules"]}
+        holds = {str(hold["hold_id"]): {name: (int if name in ("from", "to") else str)(hold[name])
+                                        for name in ("hold_id", "workspace", "source", "kind", "from", "to")} for hold in said["holds"]}
+        size = int(said["size"])
+        sweep = {"size": size, "clock": int(said["clock"]), "rules": [rules[what] for what in sorted(rules)],
+                 "holds": [holds[name] for name in sorted(holds)], "open": sorted({int(n) for n in said["open"] if 0 <= int(n) < size})}
+    except (KeyError, OverflowError, TypeError, ValueError) as err:
+        raise Bad("its sweep lacks a member, or has one of the wrong type: %r" % err)
+    need(payload == canonical(sweep).encode("utf-8", "replace") and 0 <= size <= sequence and len(rules) <= 64,
+         "its sweep is not in canonical form")
+    return sweep
+
+
+class Extract:
+    """An extract that has passed steps 1 to 14."""
+
+    def __init__(self, lines: list[str]) -> None:
+        need(not lines[-1].startswith('{"error":'), "the export failed: %s", lines[-1])
+        need(max(len(line.encode()) for line in lines) < 1 << 28, "a line is too long")
+        need(lines[0].startswith(EXTRACT_START + '1"'), "this script is too old for the extract's format; upgrade it")
+        self.chain, selection, _, _, filters = self.members(EXTRACT_FIRST, lines[0], "the first line")
+        self.selection: Fields = json.loads(selection)
+        self.filter: dict[str, str] = self.selection.get("filter", {})
+        need(filters in (None, quoted(dict(sorted(self.filter.items())))), "the filter's names are out of order")
+        self.size, self.run, self.head = 0, 0, bytes(32)  # run is the first entry after the last gap
+        self.subtrees: list[tuple[int, bytes]] = []  # the number of leaves, and the root
+        self.entries: dict[int, tuple[int, Optional[int]]] = {}  # those without `explains`: time and client time
+        self.explanations: set[int] = set()
+        self.lacking: dict[int, Optional[Absent]] = {}  # None if the envelope is withheld
+        self.redactions: dict[int, int] = {}  # the first one, by its target
+        self.losses: list[tuple[int, range]] = []
+        self.sweeps: list[tuple[int, Fields]] = []
+        need(lines[-1].startswith('{"size":'), "the extract is truncated, or data follows its last line")  # 10
+        for line in lines[1:-1]:
+            sequence, *members = self.members(EXTRACT_ENTRY, line, "an entry's line")
+            with entry(int(sequence)):
+                self.add(int(sequence), *members)
+        self.end(*self.members(EXTRACT_LAST, lines[-1], "the last line"))
+
+    @staticmethod
+    def members(pattern: str, line: str, what: str) -> tuple[Any, ...]:
+        return some(re.fullmatch(pattern, line), "%s is not in the canonical form: %.80r", what, line).groups()
+
+    def push(self, leaves: int, root: bytes) -> None:
+        self.size += leaves
+        while self.subtrees and self.subtrees[-1][0] == leaves:
+            leaves, root = 2 * leaves, node_hash(self.subtrees.pop()[1], root)
+        self.subtrees.append((leaves, root))
+
+    def skip(self, end: int, gap: Optional[str]) -> None:
+        need(self.size <= end < 2**63, "the entries are out of order, or beyond the checkpoint")
+        for root in hashes(gap):
+            need(self.size < end, "a gap has too many hashes")
+            self.push(min(self.size & -self.size or 2**63, 1 << (end - self.size).bit_length() - 1), root)
+            self.run = end
+        need(self.size == end, "a gap has too few hashes: an entry may have been removed")
+
+    def add(self, sequence: int, gap: Optional[str], encoded_header: str, encoded_envelope: Optional[str],
+            encoded_beside: Optional[str], withheld: Optional[str], explains: Optional[str], view: Optional[str]) -> None:
+        self.skip(sequence, gap)  # 1
+        data = base64_bytes(encoded_header)
+        header = decode_header(data)  # 2
+        need(header["sequence"] == sequence, "its header has sequence %d", header["sequence"])
+        need(header["chain id"].hex() == self.chain, "it belongs to another chain")
+        need(gap or header["previous"] == self.head, "its link does not match the hash of the previous entry")  # 3
+        kind = header["kind"] if header["workspace"] == "system" else None
+        envelope = checked_envelope(header, base64_bytes(encoded_envelope)) if encoded_envelope else {}  # 4
+        need(envelope or not kind, "its envelope is missing, but entries in workspace system can't be redacted")
+        beside = checked_beside(kind, envelope, base64_bytes(encoded_beside)) if encoded_beside else {}  # 5
+        if kind == "chain.redact":  # 6
+            self.redactions.setdefault(redaction_target(sequence, envelope), sequence)
+        elif kind == "chain.loss":
+            self.losses += [(sequence, lost) for lost in lost_ranges(sequence, envelope)]
+        elif kind == "chain.expire":
+            self.sweeps.append((sequence, read_sweep(sequence, envelope["payload"])))
+        else:
+            need(not explains, "it is marked as an explanation, but is no redaction, sweep or loss")  # 8
+        if not envelope or kind == "governance.escalate" and not beside:
+            self.lacking[sequence] = None if withheld else absent(header, kind, envelope)
+        else:
+            need(not withheld, "it is marked as withheld, but has its payload")  # 7
+        need(view is None or view == view_of(header, envelope, beside), "its readable form does not match its bytes")  # 9
+        if explains:
+            self.explanations.add(sequence)
+        else:
+            self.entries[sequence] = header["time"], header["client time"]
+        self.push(1, leaf_hash(data))
+        self.head = header_hash(data)
+
+    def end(self, size: str, gap: Optional[str], note: str, old: Optional[str], old_root: str, proof: Optional[str]) -> None:
+        self.note = Note(json.loads(note).encode())  # 10
+        first, stop = self.selection["from"], self.selection["to"]
+        need(self.note.size == int(size), "its size does not match its checkpoint")
+        need(first <= stop <= int(size), "its range is not within its checkpoint")
+        self.skip(int(size), gap)  # 11
+        roots = [root for _, root in self.subtrees] or [tree_root([])]
+        while len(roots) > 1:
+            roots[-2:] = [node_hash(*roots[-2:])]
+        need(roots[0] == self.note.root, "the entries and their proof do not lead to the checkpoint's root")
+        self.previous = (int(old), bytes.fromhex(old_root)) if old else None
+        if self.previous:  # 12
+            old_size, root = self.previous
+            need(0 < old_size <= self.size and roots_of_proof(old_size, self.size, root, hashes(proof)) == (root, self.note.root)
+                 or (old_size, root, proof) == (0, tree_root([]), None), "the consistency proof does not lead to both roots")
+        self.selected = [n for n in self.entries if first <= n < stop]  # 13
+        need(self.filter or "partial" in self.selection or len(self.selected) == stop - first,
+             "it claims all entries from %d up to %d, but has only %d of them", first, stop, len(self.selected))
+        self.fates = {sequence: self.fate(sequence, gone) for sequence, gone in self.lacking.items()}
+        for sequence, fate in self.fates.items():  # 14
+            if fate == "unexplained" and sequence >= self.run:
+                raise Bad("its envelope is missing, but no redaction names it, and no sweep covers it", sequence)
+
+    def fate(self, sequence: int, gone: Optional[Absent]) -> str:
+        if gone is None:
+            return "withheld"
+        loss = next((at for at, lost in self.losses if sequence in lost), self.size)
+        if self.redactions.get(sequence, self.size) < loss:
+            return "redacted"
+        if any(at < loss and covers(sweep, sequence, gone) for at, sweep in reversed(self.sweeps)):
+            return "expired"
+        return "lost" if loss < self.size else "unexplained"
+
+
+def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optional[bytes]) -> Fields:
+    """Returns what the extract proves."""
+    new = Extract(lines)
+    if policy:
+        policy.judge(new.note)  # 15
+    selected, fates = new.selected, list(new.fates.values())
+    unbroken = (selected and selected[-1] - selected[0] + 1 == len(selected) and "partial" not in new.selection
+                and new.filter.keys() <= {"time_from", "time_to"})
+    return {
+        "chain": new.chain, "selection": new.selection, "origin": new.note.origin, "size": new.size, "root": new.note.root.hex(),
+        "trusted": policy is not None, "entries": len(new.entries), "explanations": len(new.explanations),
+        "unbroken": {"first": selected[0], "last": selected[-1]} if unbroken else None,
+        **{fate: fates.count(fate) for fate in ("redacted", "expired", "lost", "withheld")},
+        "unexplained": [sequence for sequence, fate in new.fates.items() if fate == "unexplained"],
+        "previous": None if previous is None else compare_extracts(previous, new),
+    }
+
+
+def compare_extracts(previous: bytes, new: Extract) -> Fields:
+    try:
+        old = Extract(some(extract_lines(previous), "it is not an extract"))
+    except Bad as bad:
+        raise Bad("the previous extract: %s" % bad)
+    need(old.chain == new.chain, "the previous extract belongs to another chain")  # 16
+    need(old.size <= new.size, "the previous extract's checkpoint has %d entries, but this one only %d", old.size, new.size)  # 17
+    size, root = (new.size, new.note.root) if old.size == new.size else new.previous or (None, None)
+    need(size == old.size, "it has no consistency proof from the previous extract; export it again, with --previous")
+    need(root == old.note.root, "the log has changed: its first %d entries no longer have the previous extract's root", old.size)
+    earlier = old.entries.keys() - new.entries.keys() - new.explanations  # 18
+    for sequence in sorted(earlier):
+        committed, occurred = old.entries[sequence]
+        if not (sequence < new.selection["from"] or timestamp(committed) < new.filter.get("time_from", "")
+                or timestamp(committed if occurred is None else occurred) < new.filter.get("event_time_from", "")):
+            raise Bad("it is in the previous extract, but has disappeared from this one", sequence)
+    return {"size": old.size, "kept": len(old.entries) - len(earlier), "earlier": len(earlier)}
+
+
+def describe_extract(result: Fields) -> Iterator[str]:
+    yield ("extract: %(entries)d entries of chain %(chain)s, and %(explanations)d that explain absent payloads; "
+           "log %(origin)s, size %(size)d, root %(root)s" % result)
+    yield "the exporter claims to have selected: %s" % quoted(result["selection"])
+    proved = "proved" if result["trusted"] else "not proved"
+    if not result["trusted"]:
+        yield "warning: the extract is consistent, but without --trust, anyone could have made it up"
+    yield "%s: each entry is in the log, unchanged" % proved
+    if result["unbroken"]:
+        yield "%s: nothing was left out from entry %d to entry %d" % (proved, *result["unbroken"].values())
+    else:
+        yield "not proved: that nothing was left out. Only an unbroken range proves that"
+    if previous := result["previous"]:
+        yield "%s: the log has only grown since the previous extract, at size %d" % (proved, previous["size"])
+        yield "previous extract: %(kept)d of its entries are in this one, and %(earlier)d lie before the claimed selection" % previous
+    for fate in ("redacted", "expired", "lost", "withheld"):
+        if result[fate]:
+            yield "%s: %d payloads%s" % (fate, result[fate], ", as the exporter claims" * (fate == "withheld"))
+    if result["unexplained"]:
+        yield ("unexplained: the payloads of entries %s are absent. They may have expired by a sweep that you may not see, "
+               "or someone may have removed them" % ", ".join(map(str, result["unexplained"])))
+
+
 # --- The command line.
+
+UNCHECKED = "not checked: policy verdicts, ML-DSA-44 signatures and more; see the start of verify.py"
+
 
 def read_text(path: str) -> bytes:
     """Reads a signed file without the changes of Windows and mail programs. The signed text itself is verified."""
@@ -604,9 +902,11 @@ def read_text(path: str) -> bytes:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
-    parser.add_argument("export", nargs="?", help="an export of the whole chain (`exonode export`)")
+    parser.add_argument("export", nargs="?", help="an export of the whole chain, or an extract (`exonode export`)")
     parser.add_argument("--checkpoint", metavar="FILE", help="a checkpoint to compare with the export")
     parser.add_argument("--receipt", metavar="FILE", help="a receipt to verify")
+    parser.add_argument("--previous", metavar="FILE", help="an earlier extract to compare with the extract")
+    parser.add_argument("--json", action="store_true", help="print what the extract proves as JSON")
     parser.add_argument("--trust", metavar="FILE", help="the trust file (`exonode trust export`)")
     parser.add_argument("--policy", help=argparse.SUPPRESS)  # the former name of --trust
     args = parser.parse_args()
@@ -615,16 +915,28 @@ def main() -> int:
     args.policy = args.trust or args.policy
     if not args.export and (args.checkpoint or not args.receipt):
         parser.error("give an export, or only --receipt")
-    if bool(args.policy) != bool(args.checkpoint or args.receipt):
-        parser.error("use --trust with --checkpoint or --receipt, and only then")
     for stream in (sys.stdout, sys.stderr):  # entries may contain terminal control sequences
         stream.reconfigure(encoding="ascii", errors="backslashreplace")  # type: ignore[attr-defined]
     try:
         chain = None
+        data = Path(args.export).read_bytes() if args.export else b""
+        if lines := extract_lines(data):
+            if args.checkpoint or args.receipt:
+                parser.error("an extract has its own checkpoint: omit --checkpoint and --receipt")
+            with contextlib.redirect_stdout(io.StringIO() if args.json else sys.stdout):
+                result = verify_extract(lines, Policy(read_text(args.policy)) if args.policy else None,
+                                        Path(args.previous).read_bytes() if args.previous else None)
+            print(json.dumps(result) if args.json else "\n".join([*describe_extract(result), UNCHECKED]))
+            return 0
+        if args.previous or args.json or args.policy and not (args.checkpoint or args.receipt):
+            need(not args.export or data.startswith((b"exonode-export/", b'{"format":"exonode-export/', b"c2sp.org/")),
+                 "the file is not an extract")
+            parser.error("--previous and --json are for an extract, and so is --trust without --checkpoint or --receipt")
+        if not args.policy and (args.checkpoint or args.receipt):
+            parser.error("use --trust with --checkpoint or --receipt")
         if args.policy:
             policy = Policy(read_text(args.policy))
         if args.export:
-            data = Path(args.export).read_bytes()
             export = read_export(data)
             chain = verify_chain(export)
             print("chain %s: %d entries, %d of them redacted, %d signed by clients, %d with checkpoints; "
@@ -645,7 +957,7 @@ def main() -> int:
     except (Bad, OSError) as err:
         print("verify.py: %s" % err, file=sys.stderr)
         return 1 if isinstance(err, Bad) else 2
-    print("not checked: policy verdicts, ML-DSA-44 signatures and more; see the start of verify.py")
+    print(UNCHECKED)
     return 0
 
 

@@ -34,6 +34,12 @@ def receipt(data, policy, export):
     verify.verify_receipt(data, verify.Policy(policy), done)
 
 
+def command(*arguments):
+    sys.argv[1:] = arguments
+    with contextlib.redirect_stderr(sys.stdout):
+        return verify.main()
+
+
 def root(size):
     return verify.tree_root([verify.leaf_hash(b"leaf " + i.to_bytes(8, "big")) for i in range(size)])
 
@@ -70,14 +76,19 @@ def instead(sequence, header, envelope, beside):
         verify.verify_entry(state, alone, sequence, sequence, *parts)
 
 
-OWN = {f.__name__: f for f in (remember, instead, chain, policy, checkpoint, receipt, root, header, envelope)}
+class Said(io.StringIO):
+    def reconfigure(self, **settings):
+        pass
+
+
+OWN = {f.__name__: f for f in (remember, instead, chain, policy, checkpoint, receipt, command, root, header, envelope)}
 
 for line in sys.stdin:
     name, *arguments = json.loads(line)
     arguments = [bytes.fromhex(a[4:]) if isinstance(a, str) and a.startswith("hex:") else a for a in arguments]
     if name == "root_of_proof":
         arguments[3] = [bytes.fromhex(h) for h in arguments[3]]
-    answer, said = {}, io.StringIO()
+    answer, said = {}, Said()
     try:
         with contextlib.redirect_stdout(said):
             answer["value"] = plain((OWN.get(name) or getattr(verify, name, None) or getattr(primitives, name))(*arguments))

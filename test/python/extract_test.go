@@ -1,0 +1,81 @@
+package python
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/exonode/exonode/gates"
+)
+
+// TestExtracts runs the table of valid and forged extracts that all verifiers share.
+func TestExtracts(t *testing.T) {
+	table, err := os.ReadFile("../../internal/extract/testdata/cases.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var cases []struct {
+		Name, Extract, Previous, Trust, Error string
+		Result                                any
+	}
+	if err := json.Unmarshal(table, &cases); err != nil || len(cases) == 0 {
+		t.Fatalf("%d cases: %v", len(cases), err)
+	}
+	v, dir := start(t), t.TempDir()
+	run := func(extract, trust, previous string, flags ...any) answer {
+		for flag, content := range map[string]string{"--": extract, "--trust": trust, "--previous": previous} {
+			file := filepath.Join(dir, flag)
+			if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+				t.Fatal(err)
+			} else if flag != "--" && content != "" {
+				flags = append(flags, flag, file)
+			}
+		}
+		return v.ask("command", append(flags, filepath.Join(dir, "--"))...)
+	}
+	for _, c := range cases {
+		a := run(c.Extract, c.Trust, c.Previous, "--json")
+		var got any
+		if c.Error != "" && string(a.Value) != "1" {
+			t.Errorf("%s: status %s, want 1: %s", c.Name, a.Value, a.Said)
+		} else if c.Error == "" && (json.Unmarshal([]byte(a.Said), &got) != nil || !reflect.DeepEqual(got, c.Result)) {
+			t.Errorf("%s: %s\nwant %v", c.Name, a.Said, c.Result)
+		}
+		if result, valid := c.Result.(map[string]any); valid {
+			var packed bytes.Buffer
+			w := gzip.NewWriter(&packed)
+			_, _ = w.Write([]byte(c.Extract)) // to memory
+			_ = w.Close()
+			said := run(packed.String(), c.Trust, c.Previous).Said
+			for words, want := range map[string]bool{
+				"\nproved: each entry is in the log": c.Trust != "",
+				"\nproved: nothing was left out":     c.Trust != "" && result["unbroken"] != nil,
+				"\nproved: the log has only grown":   c.Trust != "" && c.Previous != "",
+				"\nunexplained: ":                    len(result["unexplained"].([]any)) > 0,
+			} {
+				if strings.Contains(said, words) != want {
+					t.Errorf("%s: want %q to be said: %v\n%s", c.Name, words, want, said)
+				}
+			}
+		}
+	}
+}
+
+// TestLaterRules checks that the script asks for an upgrade instead of judging a chain that it can't know.
+func TestLaterRules(t *testing.T) {
+	v := start(t)
+	for version, want := range map[int]bool{gates.NewestRules: false, gates.NewestRules + 1: true} {
+		m := &made{t: t}
+		m.system("chain.genesis", "{}")
+		m.system("cluster.rules", fmt.Sprintf(`{"version":%d}`, version))
+		if a := v.ask("chain", m.lines()); strings.Contains(a.Bad, "upgrade") != want {
+			t.Errorf("version %d: %q", version, a.Bad)
+		}
+	}
+}
