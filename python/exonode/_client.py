@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import builtins
+import json
 import math
 from collections.abc import Coroutine, Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Callable, Literal, Protocol, TypeVar, overload
 
-from . import _calls, _entries, _events, _settings
+from . import _calls, _entries, _events, _extracts, _settings
 from ._entries import Entry, Filter, Listing, Watch
 from ._errors import BatchError, Error, Pending, Unavailable
 from ._events import Ack, Event
@@ -175,3 +176,28 @@ class Client:
                 raise failure(response, answer)
             return answer
         return self._transport.retry(fetch)
+
+    def extract(self, path: File, *, start: int = 0, stop: int | None = None, previous: File | None = None,
+                **filters: Filter) -> None:
+        """Writes the entries that match the filters of list to a file, with their proofs. The file appears once it is complete.
+
+        previous: an earlier extract. The new one then proves that the log has only grown since.
+        """
+        _extracts.download(self._transport, path, _entries.selection(start, stop, filters), previous)
+
+    def preview_erasure(self, *, start: int = 0, stop: int | None = None, **filters: Filter) -> dict[str, Any]:
+        """Says what erase would do with the entries that match the filters of list."""
+        return self._erasure("/preview", {"selection": _entries.selection(start, stop, filters)})
+
+    def erase(self, reason: str, *, start: int = 0, stop: int | None = None, **filters: Filter) -> dict[str, Any]:
+        """Permanently deletes the payloads that match the filters of list. If that needs approval, it raises Pending."""
+        return self._erasure("", {"selection": _entries.selection(start, stop, filters), "reason": reason})
+
+    def erasure(self, sequence: int) -> dict[str, Any]:
+        """Reports on an erasure, given its sequence or that of its request."""
+        return self._erasure(f"/{sequence:d}", None)
+
+    def _erasure(self, path: str, request: object) -> dict[str, Any]:
+        body = None if request is None else json.dumps(request).encode()
+        # The node reads every entry concerned before it answers, so one attempt may take the whole timeout.
+        return self._transport.retry(lambda node, _: node.json("/v1/erasures" + path, self._transport.timeout, "state", body))

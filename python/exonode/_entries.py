@@ -21,7 +21,7 @@ from ._transport import FAILURES, Node, Transport, failure, read
 Filter = Union[str, int, datetime, None]
 
 _PAGE = 1000
-_SILENCE = 15.0  # seconds. A node sends a heartbeat every ten.
+SILENCE = 15.0  # seconds. A node sends a heartbeat every ten.
 
 
 @dataclasses.dataclass(frozen=True)
@@ -65,13 +65,27 @@ def entry(said: Mapping[str, Any]) -> Entry:
         **{name: said[name] for name in ("sequence", "hash", "workspace", "source", "id", "kind", "principal")})
 
 
-def _query(parameters: Mapping[str, Filter]) -> str:
+def _texts(parameters: Mapping[str, Filter]) -> dict[str, str]:
     for name, value in parameters.items():
         if value == "":  # a node would ignore the filter
             raise ValueError(f"{name} is empty: to match every entry, pass None")
         if not isinstance(value, (str, int, datetime, type(None))):
             raise TypeError(f"{name} has the type {type(value).__name__}: want one text, integer or datetime")
-    return urlencode({name: _json.label(value, name) for name, value in parameters.items() if value is not None})
+    return {name: _json.label(value, name) for name, value in parameters.items() if value is not None}
+
+
+def _query(parameters: Mapping[str, Filter]) -> str:
+    return urlencode(_texts(parameters))
+
+
+def selection(start: int, stop: int | None, filters: Mapping[str, Filter]) -> dict[str, str]:
+    """Returns the parameters for handing over or erasing entries. An unset variable must not select more of them."""
+    if stop == 0:  # to=0 has no end
+        raise ValueError("the range is empty: stop is 0")
+    for name, value in filters.items():
+        if value in (None, ""):
+            raise ValueError(f"{name} is empty: give it a value, or omit it")
+    return _texts({"from": start or None, "to": stop, **filters})
 
 
 class Listing(Iterator[Entry]):
@@ -160,7 +174,7 @@ class Watch(Iterator[Entry]):
                 if said is not None and fields.get(b"event") == b"error":
                     raise from_json(said)
                 if count == 0:
-                    sock.settimeout(_SILENCE)
+                    sock.settimeout(SILENCE)
                     if current:
                         self._failed.clear()
                         self._tell(None)

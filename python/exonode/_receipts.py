@@ -41,7 +41,7 @@ def verify_receipt(receipt: Document, policy: Document) -> Receipt:
 
     policy is the output of `exonode trust export`. Give each document as its content, or as a pathlib.Path.
     """
-    verify = _verifier()
+    verify = verifier()
     try:
         encoded, envelope = verify.verify_receipt(_content(receipt, "receipt"),
                                                   verify.Policy(_content(policy, "policy")), None)
@@ -70,7 +70,7 @@ def _content(document: Document, what: str) -> bytes:
 
 
 @functools.lru_cache(maxsize=None)
-def _verifier() -> Any:
+def verifier() -> Any:
     """Loads the scripts. They import each other by plain names, and print; neither may affect the program."""
     loaded: dict[str, types.ModuleType] = {}
     private = {**vars(builtins), "print": lambda *_, **__: None,

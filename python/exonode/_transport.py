@@ -172,7 +172,7 @@ class Transport:
     """Fails over between nodes. Safe for concurrent use."""
 
     def __init__(self, nodes: Sequence[Node], timeout: float) -> None:
-        self.nodes, self._timeout = nodes, timeout
+        self.nodes, self.timeout = nodes, timeout
         self._current = 0
 
     def leave(self, node: Node) -> None:
@@ -181,14 +181,14 @@ class Transport:
 
     def retry(self, attempt: Callable[[Node, float], T]) -> T:
         """Calls attempt with a node and a time limit, until it gets an answer that isn't a transient failure."""
-        deadline, limit, first = time.monotonic() + self._timeout, _FIRST_LIMIT, self._current
+        deadline, limit, first = time.monotonic() + self.timeout, _FIRST_LIMIT, self._current
         failed: dict[Node, Exception] = {}
         pause, count = pauses(0.05, 2), len(self.nodes)
         while True:
             for i in range(count):
                 node, left = self.nodes[(first + i) % count], deadline - time.monotonic()
                 if left <= 0:
-                    raise _unavailable(f"the cluster is unavailable after {self._timeout:g} s", failed)
+                    raise _unavailable(f"the cluster is unavailable after {self.timeout:g} s", failed)
                 try:
                     return attempt(node, min(limit, left if count == 1 else max(left / 2, 0.05)))
                 except FAILURES as error:

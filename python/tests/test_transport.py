@@ -165,3 +165,29 @@ class Reading(Case):
         with exonode.Client(address).watch() as watch, self.assertLogs("exonode", "WARNING") as logged:
             self.assertEqual(next(watch).sequence, 4)
         self.assertIn("the archive is down", logged.output[0])
+
+
+class Selections(Case):
+    def test_only_a_complete_extract_becomes_a_file(self) -> None:
+        whole = b'{"format":"exonode-extract/1"}\n{"sequence":3}\n{"sequence":4,"explains":true}\n{"size":9}\n'
+        failed = whole[:46] + b'{"error":{"code":"unauthorized","message":"no"}}\n'
+        address, seen = self.serve(in_turn(error(503, "not_ready"), *[
+            (200, body, {"Content-Type": "application/x-ndjson"}) for body in (whole, whole[:46], whole[:-2], failed)]))
+        ledger = exonode.Client(address)
+        with tempfile.TemporaryDirectory() as folder:
+            path = Path(folder, "acme.jsonl")
+            ledger.extract(path, workspace="acme", start=2)
+            self.assertEqual(seen[-1].path, "/v1/extract?from=2&workspace=acme")
+            for raised in (exonode.Unavailable, exonode.Unavailable, exonode.Unauthorized):
+                self.assertRaises(raised, ledger.extract, path, text="a", previous=path)
+            self.assertEqual((seen[-1].path, seen[-1].body), ("/v1/extract?text=a&previous_size=9", {"keep": [3]}))
+            self.assertEqual(([*Path(folder).iterdir()], path.read_bytes()), ([path], whole))
+
+    def test_unset_filters_select_nothing(self) -> None:
+        address, seen = self.serve()
+        ledger = exonode.Client(address)
+        cases: list[dict[str, Any]] = [{"subject": None}, {"subject": ""}, {"stop": 0}]
+        for unset in cases:
+            self.assertRaisesRegex(ValueError, "is empty", ledger.extract, "unwritten", kind="a.*", **unset)
+            self.assertRaisesRegex(ValueError, "is empty", ledger.erase, "why", kind="a.*", **unset)
+        self.assertEqual(seen, [])

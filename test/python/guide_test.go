@@ -26,7 +26,7 @@ func TestClientGuide(t *testing.T) {
 		t.Fatal(err)
 	}
 	var code string
-	for _, name := range []string{"first", "many", "list", "watch", "receipt"} {
+	for _, name := range []string{"first", "many", "list", "watch", "receipt", "extract", "erase"} {
 		code += block(t, name)
 	}
 	const want = `{'cents': 1250}
@@ -35,9 +35,15 @@ order-2498 {'order': 2498}
 order-2497 {'order': 2497}
 refund-17
 refund-17 b'{"cents":1250}'
+1 to erase
 `
-	if got := a.start(code).finish(); got != want {
+	if got := a.start(code, "EXONODE_TOKEN_FILE="+a.credential("operator.token")).finish(); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+	in := func(name string) string { return filepath.Join(a.dir, name) }
+	said := start(t).ask("command", in("tuesday.jsonl"), "--trust", in("trust.txt"), "--previous", in("monday.jsonl")).Said
+	if !strings.Contains(said, "previous extract: 1 of its entries are in this one") {
+		t.Errorf("verify.py: %s", said)
 	}
 }
 

@@ -1,0 +1,66 @@
+"""Downloads extracts. docs/FORMAT.md, section 15, has their format."""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import json
+import os
+import tempfile
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from urllib.parse import urlencode
+
+from ._entries import SILENCE
+from ._errors import SettingsError, Unavailable, from_json
+from ._receipts import verifier
+from ._settings import File
+from ._transport import Node, Transport, failure, read
+
+
+def download(transport: Transport, path: File, selection: Mapping[str, str], previous: File | None) -> None:
+    query, body = dict(selection), None
+    if previous is not None:
+        try:
+            _, *entries, end = map(json.loads, verifier().extract_lines(Path(previous).read_bytes()) or ())
+            query["previous_size"] = str(end["size"])
+        except (KeyError, ValueError, verifier().Bad):
+            raise SettingsError(f"previous is not a complete extract: {previous}") from None
+        if "text" in query or "where" in query:  # these no longer find an entry whose payload is gone
+            body = json.dumps({"keep": [e["sequence"] for e in entries if "explains" not in e]}).encode()
+
+    def begin(node: Node, limit: float) -> Iterator[bytes]:
+        next(lines := _lines(node, "/v1/extract?" + urlencode(query), limit, body))
+        return lines
+
+    with tempfile.TemporaryDirectory(dir=Path(path).parent) as folder:
+        unfinished = Path(folder, "extract")
+        unfinished.touch(0o600)
+        with unfinished.open("wb") as file:
+            file.writelines(transport.retry(begin))
+            file.flush()
+            os.fsync(file.fileno())
+        os.replace(unfinished, path)
+
+
+def _lines(node: Node, path: str, limit: float, body: bytes | None) -> Iterator[bytes]:
+    """Yields b"" once the node has begun to answer, and then the lines. It raises an error unless they are complete."""
+    with contextlib.closing(node.connection()) as connection:
+        connection.timeout = limit
+        connection.connect()
+        sock = connection.sock  # the connection forgets it if the response has no length
+        with node.send(connection, path, limit, body, {"Content-Type": "application/json"} if body else None) as response:
+            if response.status != 200 or response.headers.get_content_type() != "application/x-ndjson":
+                raise failure(response, read(response))
+            sock.settimeout(SILENCE)
+            yield b""
+            with contextlib.suppress(OSError, http.client.HTTPException):
+                for line in response:
+                    if not line.endswith(b"\n"):
+                        break
+                    if line.startswith(b'{"error":'):
+                        raise from_json(json.loads(line)["error"])
+                    yield line
+                    if line.startswith(b'{"size":'):
+                        return
+    raise Unavailable(f"{node.address} stopped before the end of the extract")
