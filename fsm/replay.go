@@ -49,6 +49,8 @@ type Replay struct {
 	suspension []byte
 	// calls has the arguments that permits are still to be checked against.
 	calls calls
+	// part is nil unless the chain has gaps.
+	part *part
 	// report is the result so far.
 	report ReplayReport
 	// alike contains the workspace, kind and encoded verdict of events that CheckRecord found to be
@@ -85,6 +87,8 @@ type ReplayReport struct {
 	// Unrecorded counts the results whose payload the chain never had, as for a denied event that is not a call.
 	// They rest on the leader.
 	Unrecorded uint64
+	// Given counts the verdicts whose counts were taken as recorded, since they reach into a gap; see Replay.Limit.
+	Given uint64
 }
 
 // ErrReplay is wrapped by errors about entries that don't follow from the earlier ones. Either the
@@ -121,6 +125,11 @@ func (r *Replay) Check(e *chain.Entry) error {
 	if err != nil {
 		return replayError("entry %d: %w", h.Sequence, err)
 	}
+	if r.part != nil {
+		if in, err := r.inPart(e, about); !in {
+			return err
+		}
+	}
 	wrong := r.checkEvent(e, about, payload)
 	if wrong != nil && r.Wrong == nil {
 		return wrong
@@ -147,7 +156,7 @@ func (r *Replay) fold(e *chain.Entry, about subject, payload []byte) error {
 	if err := r.checkSlot(h, about); err != nil {
 		return err
 	}
-	if _, err := r.state.fold(fact{header: h, hash: e.Hash, payload: payload, owner: r.owner}); err != nil {
+	if err := r.foldPart(fact{header: h, hash: e.Hash, payload: payload, owner: r.owner}); err != nil {
 		return err
 	}
 	return r.checkRoot(h, payload)
@@ -398,11 +407,11 @@ func (r *Replay) checkVerdict(entry *chain.Entry, about subject) error {
 		r.report.Unrecorded += n
 	}
 	var again chain.Verdict
-	gated := true
+	gated, state := true, r.stateFor(h)
 	if v.Request != 0 {
-		again, err = r.state.gates.Grant(e, v.Request)
+		again, err = state.Grant(e, v.Request)
 	} else {
-		again, gated, err = r.state.gates.Verdict(e, r.permitOf(entry, &e))
+		again, gated, err = state.Verdict(e, r.permitOf(entry, &e))
 	}
 	switch {
 	case err != nil:
@@ -420,7 +429,7 @@ func (r *Replay) checkVerdict(entry *chain.Entry, about subject) error {
 	if gates.IsPermit(h.Workspace, h.Kind) && h.Kind != permitKind(v) {
 		return replayError("entry %d is a %s, but its verdict requires a %s", h.Sequence, h.Kind, permitKind(v))
 	}
-	if entry.Envelope == nil && gates.BasisOf(v) != (gates.Basis{}) {
+	if entry.Envelope == nil && gates.BasisOf(v) != (gates.Basis{}) || r.part != nil && r.part.withheld[v.Permit] != nil {
 		r.report.Unknown++
 		return nil
 	}
@@ -438,6 +447,9 @@ func (r *Replay) permitOf(entry *chain.Entry, e *gates.Event) *gates.OpenPermit 
 		return nil
 	}
 	p := r.state.gates.PermitOf(seq, e)
+	if p == nil && r.part != nil {
+		return r.part.withheldPermit(h.Verdict, e)
+	}
 	if p == nil || entry.Envelope == nil {
 		return p
 	}

@@ -178,7 +178,7 @@ func (s *State) enforce(v *chain.Verdict, e *Event) {
 	if now == nil {
 		now = new(evaluation)
 	}
-	now.counts = counted{tally: s.tally, names: s.enforced.names, principal: e.Principal, gate: v.Gate, minute: minuteOf(e.Time), used: v.Counts}
+	now.counts = counted{tally: s.tally, given: s.given, names: s.enforced.names, principal: e.Principal, gate: v.Gate, minute: minuteOf(e.Time), used: v.Counts}
 	now.facts = rules.Facts{
 		Workspace: e.Workspace, Source: e.Source, Kind: e.Kind, Subject: e.Subject,
 		Principal: e.Principal, Credential: e.Credential, Gate: v.Gate,
@@ -243,7 +243,7 @@ type counted struct {
 	names           []rateNamed
 	principal, gate string
 	minute          int64
-	used            []chain.Count
+	used, given     []chain.Count
 }
 
 func (c *counted) Rate(minutes int) uint64 { return c.rate(window{false, minutes}) }
@@ -283,11 +283,25 @@ func (c *counted) known(name string) (uint64, bool) {
 }
 
 func (c *counted) use(name string, v uint64) uint64 {
+	if i := slices.IndexFunc(c.given, func(g chain.Count) bool { return g.Name == name }); i >= 0 {
+		v = c.given[i].Value
+	}
 	if c.used == nil {
 		c.used = make([]chain.Count, 0, 2) // most conditions read no more
 	}
 	c.used = append(c.used, chain.Count{Name: name, Value: v})
 	return v
+}
+
+// Given is for a state whose tally lacks entries up to the time since. It returns a state that evaluates one event, of the time now,
+// with those of a verdict's counts that depend on such entries. ok is false if there are none.
+func (s State) Given(counts []chain.Count, since, now int64) (_ State, ok bool) {
+	for _, c := range counts {
+		if of, rate := parseRate(c.Name); c.Name == firstName || rate && minuteOf(now)-int64(of.minutes) < minuteOf(since) {
+			s.given = append(s.given, c)
+		}
+	}
+	return s, s.given != nil
 }
 
 // value returns a count for an event of a principal at a gate, by the count's name. It is part

@@ -26,8 +26,9 @@ type State struct {
 	docket   // pending requests, permits and reviews
 	// tally is what the policy's rules need to know about earlier events.
 	tally      tally
-	legalHolds []Hold    // sorted by ID; never modified in place
-	sessions   []session // oldest first; never modified in place
+	given      []chain.Count // see Given; not part of the folded state
+	legalHolds []Hold        // sorted by ID; never modified in place
+	sessions   []session     // oldest first; never modified in place
 	retention  retention
 	losses     chain.Losses
 	erasures   []Erasure // oldest first; never modified in place
