@@ -62,11 +62,9 @@ func Verify(ctx context.Context, c Chain, o Observer) (*Result, error) {
 // verify is Verify with a limit on the IDs in memory.
 func verify(ctx context.Context, c Chain, o Observer, mostIDs int) (*Result, error) {
 	r := &Result{source: c.Source}
-	p := &pass{Observer: o, result: r, audit: fsm.NewAudit(), ids: newUsedIDs(mostIDs)}
-	defer p.ids.close()
-	defer p.erased.close()
-	p.audit.Lookup, p.audit.Target, p.audit.Request = c.Lookup, p.target, p.request
-	p.audit.Wrong = func(seq uint64, err error) { r.found(&seq, chain.PartCheck, err) }
+	p := newPass(o, r, mostIDs)
+	defer p.close()
+	p.audit.Lookup = c.Lookup
 
 	r.From = c.From()
 	var err error
@@ -100,6 +98,18 @@ type pass struct {
 	erased erased
 	// failed is an error that isn't the chain's fault. chain.Verify blames the entry for any error.
 	failed error
+}
+
+func newPass(o Observer, r *Result, mostIDs int) *pass {
+	p := &pass{Observer: o, result: r, audit: fsm.NewAudit(), ids: newUsedIDs(mostIDs)}
+	p.audit.Target, p.audit.Request = p.target, p.request
+	p.audit.Wrong = func(seq uint64, err error) { r.found(&seq, chain.PartCheck, err) }
+	return p
+}
+
+func (p *pass) close() {
+	p.ids.close()
+	p.erased.close()
 }
 
 // entry checks an entry that has passed the checks of package chain.

@@ -142,6 +142,8 @@ func (f *Followed) step(r *recorded, before []Voter) error {
 // ones as beside. They must satisfy the whole policy, with the voters and the log key in force at
 // their size.
 //
+// The source may be a [*verifier.Part]. Follow then skips the checkpoints whose last entry it lacks.
+//
 // Follow reads the chain twice: open starts each pass, and done ends it. The error wraps one of
 // those above, or comes from open or chain.Verify.
 func Follow(ctx context.Context, open func() (source chain.Source, done func(), err error), trust *checkpoint.Policy, beside []*checkpoint.Note, progress func(chain.Progress)) (*Followed, error) {
@@ -174,6 +176,7 @@ func Follow(ctx context.Context, open func() (source chain.Source, done func(), 
 	if err != nil {
 		return nil, err
 	}
+	found = slices.DeleteFunc(found, func(r recorded) bool { return r.sequence > 0 && r.root.IsZero() }) // a gap hides its tree
 	out := &Followed{Policy: trust, Entries: c.entries}
 	for _, l := range trust.Logs {
 		if slices.Contains(c.origins, l.Key.Name) {
@@ -206,7 +209,7 @@ func Follow(ctx context.Context, open func() (source chain.Source, done func(), 
 // policy, or that the caller passed, don't change the policy. They only show how much of the
 // chain is signed.
 func (f *Followed) along(c *folded, found []recorded) (*Followed, error) {
-	out, voters := f, c.trusted.voters
+	out, voters := f, Voters(c.trusted)
 	var broken error
 	missing := errors.New("the chain has no checkpoints")
 	for i := range found {
@@ -293,7 +296,7 @@ type folded struct {
 	// origins are the log's names, one per epoch.
 	origins []string
 	// trusted is the chain's state at the trust file's size.
-	trusted chainState
+	trusted *fsm.View
 	entries uint64
 }
 
@@ -308,7 +311,7 @@ func (c *folded) knows(p *checkpoint.Policy, origin string) error {
 		named := func(v Voter) bool {
 			return slices.ContainsFunc(v.Keys, func(k checkpoint.Key) bool { return bytes.Equal(k.Public, w.Key.Public) })
 		}
-		if members[w.Name] && !slices.ContainsFunc(c.trusted.voters, named) {
+		if members[w.Name] && !slices.ContainsFunc(Voters(c.trusted), named) {
 			return fmt.Errorf("checkpoints: %w: in the chain's first %d entries, the key of %s belongs to no voter", ErrNoAnchor, p.Size, w.Name)
 		}
 	}
@@ -317,35 +320,44 @@ func (c *folded) knows(p *checkpoint.Policy, origin string) error {
 
 // foldRecorded verifies the chain, and adds the voters, key and root at each checkpoint's size.
 func foldRecorded(ctx context.Context, source chain.Source, found []recorded, trusted uint64, progress func(chain.Progress)) (*folded, error) {
-	replay, tree, out := fsm.NewReplay(), new(chain.Tree), new(folded)
-	at := map[uint64][]*chainState{trusted: {&out.trusted}}
+	out, at := new(folded), make(map[uint64][]*chainState)
 	for i := range found {
 		size := found[i].note.Checkpoint.Size
 		at[size] = append(at[size], &found[i].chainState)
 	}
-	report, err := chain.Verify(ctx, source, chain.VerifyOptions{
-		Progress: progress, Scratch: verifier.Scratch,
-		Check: func(e *chain.Entry) error {
+	note := func(seq uint64, v *fsm.View, root func() chain.Hash) {
+		if key := v.Genesis().LogKey; len(out.keys) == 0 || out.keys[len(out.keys)-1].public != key {
+			out.keys = append(out.keys, logKey{key, seq})
+		}
+		if len(out.origins) == 0 || out.origins[len(out.origins)-1] != v.Origin() {
+			out.origins = append(out.origins, v.Origin())
+		}
+		if out.entries = seq + 1; seq < trusted {
+			out.trusted = v
+		}
+		for _, s := range at[seq+1] {
+			*s = chainState{Voters(v), v.Genesis().LogKey, v.Origin(), root()}
+		}
+	}
+	var err error
+	if part, ok := source.(*verifier.Part); ok {
+		err = part.Verify(ctx, 0, 0, verifier.Observer{Progress: progress, After: func(e *chain.Entry, s verifier.State) error {
+			note(e.Header.Sequence, s.View(), part.Root)
+			return nil
+		}}).Err()
+	} else {
+		replay, tree := fsm.NewReplay(), new(chain.Tree)
+		_, err = chain.Verify(ctx, source, chain.VerifyOptions{Progress: progress, Scratch: verifier.Scratch, Check: func(e *chain.Entry) error {
 			if err := replay.Check(e); err != nil {
 				return err
 			}
 			tree.Append(e.Record.Header, nil)
-			v := replay.View()
-			if key := v.Genesis().LogKey; len(out.keys) == 0 || out.keys[len(out.keys)-1].public != key {
-				out.keys = append(out.keys, logKey{key, e.Header.Sequence})
-			}
-			if len(out.origins) == 0 || out.origins[len(out.origins)-1] != v.Origin() {
-				out.origins = append(out.origins, v.Origin())
-			}
-			for _, s := range at[e.Header.Sequence+1] {
-				*s = chainState{Voters(v), v.Genesis().LogKey, v.Origin(), tree.Root()}
-			}
+			note(e.Header.Sequence, replay.View(), tree.Root)
 			return nil
-		},
-	})
+		}})
+	}
 	if err == nil && len(out.origins) == 0 {
 		err = fmt.Errorf("checkpoints: %w: it is empty", ErrOlder)
 	}
-	out.entries = report.Entries
 	return out, err
 }
