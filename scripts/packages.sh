@@ -12,7 +12,7 @@ test)
 	# leaves out three sorts of package. A new package is included until someone adds it here.
 	#
 	# The scripts of cmd/exonode, and the tests of node, cover the features of these.
-	skip='cmd/exonode/internal/(cli|cli/(audit|cluster|events|nodes|submit)|credential|founders|livechain|preflight)|audit/evidence|server/describe'
+	skip='cmd/exonode/internal/(cli|cli/(audit|cluster|events|nodes|submit)|credential|founders|livechain|period|preflight)|audit/evidence|server/describe'
 	skip+='|client/(anchor|clienttest|monitor|tiledir)|gates/(explain|facts|policyfile|rules)'
 	skip+='|internal/(intake|logtime|plaintext|verifier)|node/(clocks|raftstore|rotation|signing|single|tokenuse|webhook)'
 	# Helpers without a feature of their own run in the tests of their callers.

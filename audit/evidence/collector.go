@@ -1,12 +1,12 @@
 package evidence
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/verifier"
@@ -43,7 +43,13 @@ type collector struct {
 	last    chain.Head
 	silence gap // the newest one that is long enough for an outage
 	// atEnd is the governance state when the period ended.
-	atEnd gates.State
+	atEnd    gates.State
+	erasures map[uint64]*erasure
+	// part is nil unless the format is FormatPeriod. withheld is set if that left out the current entry's payload.
+	part     *Part
+	withheld bool
+	// others counts the applications' payloads outside the period.
+	others uint64
 }
 
 type deleted struct {
@@ -55,7 +61,8 @@ func newCollector(in *Input, p period, out Output) (*collector, error) {
 	c := &collector{
 		Input: in, period: p, checks: make(map[string]*Check), draws: make(map[string]*draw), by: make(map[string]uint64),
 		permits: make(map[uint64]permit), deleted: make(map[uint64]deleted), queues: make(queues), brief: make(map[briefRule]bool),
-		asked: make(map[uint64]string), format: formats[in.Format], names: names{make(map[string]node), make(map[string]string)},
+		erasures: make(map[uint64]*erasure),
+		asked:    make(map[uint64]string), format: formats[in.Format], names: names{make(map[string]node), make(map[string]string)},
 	}
 	if !c.format.first {
 		c.review = newReview()
@@ -76,8 +83,19 @@ func newCollector(in *Input, p period, out Output) (*collector, error) {
 
 // collect verifies the chain and writes the lists.
 func (c *collector) collect(ctx context.Context) error {
-	err := c.read(func(r *export.Reader) error {
-		result, _ := verifier.Verify(ctx, verifier.Chain{Source: r}, verifier.Observer{Before: c.prepare, After: c.entry, Progress: c.Progress})
+	var result *verifier.Result
+	err := c.read(func(r chain.Source) error {
+		o := verifier.Observer{Before: c.prepare, After: c.entry, Progress: c.Progress}
+		if part, ok := r.(*verifier.Part); ok {
+			c.part = new(Part)
+			o.After = func(e *chain.Entry, state verifier.State) error {
+				c.withheld = part.Withheld
+				return cmp.Or(c.account(e), c.entry(e, state))
+			}
+			result = part.Verify(ctx, c.first, c.end, o)
+		} else {
+			result, _ = verifier.Verify(ctx, verifier.Chain{Source: r}, o)
+		}
 		c.last = result.Head
 		return result.Err()
 	})
@@ -85,6 +103,9 @@ func (c *collector) collect(ctx context.Context) error {
 		return err
 	}
 	c.conclude()
+	if c.part != nil {
+		c.concludePart(result.Replay)
+	}
 	return c.lists.err
 }
 
@@ -126,7 +147,11 @@ func (c *collector) entry(e *chain.Entry, state verifier.State) error {
 			return err
 		}
 	}
-	if e.Lacks() && c.named[h.Sequence] && c.lostBy(e) == 0 {
+	if !c.has(h.Sequence) && verifier.Private(h) && !e.Lacks() {
+		c.others++
+	}
+	// Withholding a payload must not hide its redaction.
+	if e.Lacks() && c.named[h.Sequence] && (c.erased[h.Sequence] || !c.withheld && c.lostBy(e) == 0) {
 		c.deleted[h.Sequence] = deleted{h.Time, h.Kind, h.Principal}
 	}
 	c.expired(e)
@@ -154,6 +179,7 @@ func (c *collector) govern(e *chain.Entry, d *decision, before gates.State, view
 	c.requests(e, before, after)
 	c.reviews(e, before, after)
 	c.allow(h, d, after)
+	c.erases(e)
 	if target, ok := e.Redacts(); ok {
 		c.redacted(e, target)
 	}

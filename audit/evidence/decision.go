@@ -132,8 +132,10 @@ func (c *collector) allow(h *chain.Header, d *decision, after gates.State) {
 	}
 	asked := gates.Event{Workspace: h.Workspace, Kind: h.Kind, Subject: h.Subject}
 	p := permit{decision: *d, time: h.Time, principal: h.Principal, about: asked.About()}
-	if open := after.Permits(); len(open) > 0 { // sorted by entry
-		p.expires = open[len(open)-1].Expires
+	if open := after.Permit(h.Sequence); open != nil {
+		p.expires = open.Expires
+	} else if h.Sequence < c.end { // its payload is withheld: it counts if its deadline may be in the period
+		p.expires = max(h.Time, min(c.from, h.Time+int64(gates.MaxPermitTime)))
 	}
 	c.permits[h.Sequence] = p
 }

@@ -45,6 +45,7 @@ type ticket struct {
 	entry uint64
 	decision
 	requester, details string
+	withheld           bool
 }
 
 // offer adds an entry to those from which samples are drawn.
@@ -52,7 +53,7 @@ func (c *collector) offer(list string, h *chain.Header, d *decision) {
 	// The order depends on a text, so that anyone can compute it with common tools.
 	x, hash := c.draws[c.format.stratumOf(list, h.Kind, d.how)], sha256.Sum256(fmt.Appendf(nil, "%v %s %d", c.head, c.Word, h.Sequence))
 	x.size++
-	t := ticket{hash: string(hash[:]), entry: h.Sequence, decision: *d}
+	t := ticket{hash: string(hash[:]), entry: h.Sequence, decision: *d, withheld: c.withheld}
 	at, _ := slices.BinarySearchFunc(x.best, t, func(a, b ticket) int { return cmp.Compare(a.hash, b.hash) })
 	if at >= c.Sample {
 		return

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"strings"
 	"time"
 
@@ -25,7 +26,7 @@ const MaxSample = 1000
 
 // Parameters are what a report depends on besides the chain and its checkpoint.
 type Parameters struct {
-	// Format is Format2 for a new report.
+	// Format is Format2 or FormatPeriod for a new report.
 	Format string `json:"format"`
 	// From (inclusive) and To (exclusive) are the period, by the chain's time.
 	From time.Time `json:"from"`
@@ -35,6 +36,8 @@ type Parameters struct {
 	Word   string `json:"word,omitempty"`
 	// Covered is how many entries the input's checkpoint covers; 0 if there is none. Write sets it.
 	Covered uint64 `json:"checkpoint_entries,omitempty"`
+	// Payloads is PayloadsPeriod or PayloadsNone for FormatPeriod, and otherwise "".
+	Payloads string `json:"payloads,omitempty"`
 }
 
 // Input is the complete input of a report.
@@ -42,7 +45,9 @@ type Input struct {
 	Parameters
 	// Open opens the chain, from entry 0 on. It is called once for each pass.
 	Open func() (*export.Reader, io.Closer, error)
-	// Checkpoint is a checkpoint of the chain, to which receipts refer. Without one, there are no receipts.
+	// Dir replaces Open for FormatPeriod. It has EntriesFile and PermitsFile.
+	Dir fs.FS
+	// Checkpoint is a checkpoint of the chain, to which receipts refer. Without one, there are no receipts. FormatPeriod needs one.
 	Checkpoint *checkpoint.Note
 	// Progress may be nil.
 	Progress func(chain.Progress)
@@ -71,6 +76,8 @@ func (p *Parameters) Check() error {
 	switch {
 	case f == nil:
 		problem = fmt.Sprintf("the report has format %.40q, this version writes %s", p.Format, Format2)
+	case p.Format == FormatPeriod && p.Payloads != PayloadsPeriod && p.Payloads != PayloadsNone, p.Format != FormatPeriod && p.Payloads != "":
+		problem = fmt.Sprintf("payloads is %.40q, want %s or %s, with the format %s", p.Payloads, PayloadsPeriod, PayloadsNone, FormatPeriod)
 	case !p.From.Before(p.To):
 		problem = fmt.Sprintf("the period ends at %s, which is not after its start, %s; the end is exclusive, so a day ends at the next date", instant(p.To), instant(p.From))
 	case p.Sample < 0 || p.Sample > MaxSample:
@@ -97,6 +104,8 @@ func Write(ctx context.Context, in Input, out Output) (*Report, error) {
 	in.Covered = 0
 	if in.Checkpoint != nil {
 		in.Covered = in.Checkpoint.Checkpoint.Size
+	} else if in.Format == FormatPeriod {
+		return nil, Damaged(ParametersFile, "it names no checkpoint")
 	}
 	p, err := findPeriod(ctx, &in)
 	if err != nil {
@@ -131,6 +140,9 @@ const (
 	ParametersFile = "verify/parameters.json"
 	CheckpointFile = "verify/checkpoint.txt"
 	ChainFile      = "verify/chain.bin"
+	// EntriesFile and PermitsFile replace ChainFile in FormatPeriod.
+	EntriesFile = "verify/entries.jsonl"
+	PermitsFile = "verify/permits.txt"
 )
 
 // save saves the input, except the chain.
@@ -146,7 +158,14 @@ func (in *Input) save(out Output) error {
 }
 
 // read makes one pass over the chain.
-func (in *Input) read(do func(*export.Reader) error) error {
+func (in *Input) read(do func(chain.Source) error) error {
+	if in.Format == FormatPeriod {
+		part, files, err := in.OpenPart()
+		if err != nil {
+			return err
+		}
+		return errors.Join(inPart(do(part)), files.Close())
+	}
 	r, file, err := in.Open()
 	if err != nil {
 		return err

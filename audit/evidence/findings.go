@@ -88,8 +88,13 @@ func (c *collector) redacted(e *chain.Entry, target uint64) {
 		return
 	}
 	c.checks[checkKept].Number++
-	if kept := time.Duration(h.Time - recorded.time); kept < year {
-		c.except(checkKept, h.Sequence, h.Time, h.Principal, "the content of entry %d was deleted after %s: %s", target, plural.Long(uint64(kept/day), "day"), factsOf(e).Reason)
+	switch kept, f := time.Duration(h.Time-recorded.time), factsOf(e); {
+	case kept >= year:
+	case c.erasures[f.Erasure] != nil:
+		x := c.erasures[f.Erasure]
+		x.early, x.shortest = x.early+1, min(x.shortest, kept)
+	default:
+		c.except(checkKept, h.Sequence, h.Time, h.Principal, "the content of entry %d was deleted after %s: %s", target, plural.Long(uint64(kept/day), "day"), f.Reason)
 	}
 }
 
@@ -102,7 +107,7 @@ type briefRule struct {
 // expired counts a payload that expired in the period, and compares the periods of a sweep with what standards require.
 func (c *collector) expired(e *chain.Entry) {
 	h := &e.Header
-	if c.expiredLast.CoversRecord(&e.Record) && !c.expiredFirst.CoversRecord(&e.Record) && c.lostBy(e) == 0 {
+	if (c.part == nil || c.has(h.Sequence)) && c.expiredLast.CoversRecord(&e.Record) && !c.expiredFirst.CoversRecord(&e.Record) && c.lostBy(e) == 0 {
 		c.checks[checkKept].Number++
 	}
 	sweep, _ := e.Sweep() // it is verified
@@ -152,6 +157,7 @@ func (c *collector) conclude() {
 	c.concludePermits()
 	c.concludeEmergencies()
 	c.concludeQueues()
+	c.concludeErasures()
 	if c.Covered < c.end {
 		c.except(checkWhole, max(c.Covered, c.first), 0, "", "no signed checkpoint covers the period from this entry on: %s", remedyCheckpoint)
 	}

@@ -82,7 +82,7 @@ func Load(dir fs.FS) (*Input, error) {
 	if err != nil {
 		return nil, err
 	}
-	in := &Input{Open: func() (*export.Reader, io.Closer, error) { return openChain(dir) }}
+	in := &Input{Dir: dir, Open: func() (*export.Reader, io.Closer, error) { return openChain(dir) }}
 	if err := json.Unmarshal(b, &in.Parameters); err != nil {
 		return nil, Damaged(ParametersFile, err.Error())
 	}

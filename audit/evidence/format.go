@@ -12,6 +12,8 @@ const (
 	Format = "exonode-audit-report/1"
 	// Format2 adds the access review, names beside IDs, and more groups of samples.
 	Format2 = "exonode-audit-report/2"
+	// FormatPeriod is Format2 with a [Part] of the chain in place of its copy.
+	FormatPeriod = "exonode-period-report/1"
 )
 
 // format is a version of the report.
@@ -29,7 +31,7 @@ type format struct {
 	line    func(string) string
 }
 
-var formats = map[string]*format{Format: format1, Format2: format2}
+var formats = map[string]*format{Format: format1, Format2: format2, FormatPeriod: format2}
 
 var format2 = &format{
 	columns: appended(format1.columns, map[string][]string{

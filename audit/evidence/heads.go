@@ -15,10 +15,10 @@ type Head struct {
 }
 
 // heads returns the log's heads at the start and the end of the period, and checks the checkpoint's root.
-func (c *collector) heads(t chain.TileReader) ([]Head, error) {
+func (c *collector) heads(p *proofs) ([]Head, error) {
 	var list []Head
 	for _, size := range []uint64{c.first, c.end, c.Covered} {
-		root, err := chain.RootAt(size, t)
+		root, err := p.root(size)
 		if err != nil {
 			return nil, err
 		}

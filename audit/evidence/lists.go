@@ -94,6 +94,9 @@ func (c *collector) list(e *chain.Entry, d *decision, system bool) {
 	if name == listRefused && (f.Success || f.Allowed) {
 		name = ownRecords // access that was allowed
 	}
+	if c.ofErasure(h.Kind, &f) {
+		name = ownRecords // the erasure stands for them
+	}
 	c.lists.kinds[[2]string{name, h.Kind}]++
 	c.count(e, d, &f, name)
 	// An entry of any list can change access, as an amendment does if it adds someone to a team.
@@ -202,7 +205,7 @@ type facts struct {
 	Teams                                       []string
 	Success, Allowed, Flagged                   bool
 	Grants                                      []gates.Regrant
-	Count                                       uint64
+	Count, Erasure                              uint64
 }
 
 // factsOf reads an entry of workspace system. Folding has checked its form as far as it matters.

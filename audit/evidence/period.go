@@ -8,7 +8,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/export"
+	"github.com/exonode/exonode/internal/verifier"
 )
 
 // period is the period as entries: first (inclusive) to end (exclusive), of size entries.
@@ -29,6 +29,8 @@ type period struct {
 	expiry *chain.Expiry
 	losses chain.Losses
 	erased map[uint64]bool
+	// sweeps has the last sweep under each retain list, and those that later ones don't replace.
+	sweeps []verifier.Sweep
 }
 
 // findPeriod reads the headers. It verifies nothing: the collector does.
@@ -39,7 +41,7 @@ func findPeriod(ctx context.Context, in *Input) (period, error) {
 	}
 	var last []byte // header of the newest entry in the period
 	var began, ended int64
-	err := in.read(func(r *export.Reader) error {
+	err := in.read(func(r chain.Source) error {
 		p.size = r.Size()
 		p.first, p.end = p.size, p.size
 		for rec, err := range r.Records(ctx, 0, p.size) {
@@ -94,6 +96,11 @@ func (p *period) noteErasure(r *chain.Record, h *chain.Header) {
 		p.losses = p.losses.With(recorded, p.expiry)
 	}
 	if sweep, _ := e.Sweep(); sweep != nil {
+		s := verifier.Sweep{Entry: r.Sequence, Sweep: sweep}
+		if n := len(p.sweeps) - 1; n >= 0 && s.Replaces(p.sweeps[n]) {
+			p.sweeps = p.sweeps[:n]
+		}
+		p.sweeps = append(p.sweeps, s)
 		if p.expiry = p.expiry.With(sweep); r.Sequence < p.end {
 			p.expiredLast = p.expiry
 		}

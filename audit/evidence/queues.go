@@ -8,6 +8,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
 )
 
 // queues are those from which applications send events, by their identity. A queue numbers its events
@@ -39,6 +40,9 @@ type numbers struct {
 // queued notes the numbers of an event.
 func (c *collector) queued(e *chain.Entry) {
 	h := &e.Header
+	if request := gates.BasisOf(h.Verdict).Request; c.part != nil && (!c.has(h.Sequence) || request != 0 && request < c.first) {
+		return // the report has only some of these numbers
+	}
 	skipped := h.Kind == catalog.KindOutboxSkip // it accounts for an event without an entry of its own
 	if skipped && c.has(h.Sequence) {
 		// Older queues call an event refused if it waits for approval. requests.csv says how that ended.
@@ -100,11 +104,18 @@ func (q queues) periodEnds() {
 func (c *collector) concludeQueues() {
 	for _, name := range sorted(c.queues) {
 		q, next, lost := c.queues[name], uint64(1), uint64(0)
+		how := "never arrived"
+		if c.part != nil && c.first > 0 {
+			next = q.arrived[0].first
+		}
+		if c.part != nil && (c.first > 0 || c.over()) {
+			how = "did not arrive in the period"
+		}
 		for _, r := range q.arrived {
 			if r.first > next && next <= q.atEnd.last {
 				gap := numbers{first: next, last: r.first - 1}
 				lost += r.first - next
-				c.except(checkQueues, r.entry, r.time, q.sender, "%s of queue %s (%s) never arrived; entry %d has the next one", &gap, name, q.source, r.entry)
+				c.except(checkQueues, r.entry, r.time, q.sender, "%s of queue %s (%s) %s; entry %d has the next one", &gap, name, q.source, how, r.entry)
 			}
 			next = r.last + 1
 		}

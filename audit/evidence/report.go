@@ -36,6 +36,10 @@ type Report struct {
 	Drawn     []Drawn           `json:"samples,omitempty"`
 	// Access is nil in the first format.
 	Access *Access `json:"access,omitempty"`
+	// Part is nil unless the format is FormatPeriod.
+	Part *Part `json:"part,omitempty"`
+	// Others counts the applications' payloads from outside the period that the copy of the chain has.
+	Others uint64 `json:"-"`
 }
 
 // Log describes the chain.
@@ -70,6 +74,7 @@ type Drawn struct {
 func (c *collector) summary(p *proofs) (*Report, error) {
 	r := &Report{
 		Parameters: c.Parameters, First: c.first, Last: c.end - 1, Hash: c.head, Over: c.over(), Signers: c.signers, Decisions: c.by, Access: c.access,
+		Part: c.part, Others: c.others,
 		Log: Log{Name: c.genesis.ClusterName, Chain: c.genesis.ChainID, Began: stamp(c.began), Newest: stamp(c.last.Time), Entries: c.size},
 	}
 	if s := r.Signers; s != nil && !c.format.first {
@@ -79,7 +84,7 @@ func (c *collector) summary(p *proofs) (*Report, error) {
 		}
 	}
 	var err error
-	if r.Heads, err = c.heads(p.tiles); err != nil {
+	if r.Heads, err = c.heads(p); err != nil {
 		return nil, err
 	}
 	for _, q := range questions {

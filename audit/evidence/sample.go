@@ -29,8 +29,10 @@ type part struct {
 	// Receipt is a file name, or "" if no signed checkpoint covers the entry.
 	Receipt string
 	// Deleted: its content was redacted or has expired. Lost is the entry that records its loss, or 0.
-	Deleted  bool
-	Lost     uint64
+	Deleted bool
+	Lost    uint64
+	// Withheld: the report leaves its content out.
+	Withheld bool
 	By, Time string
 	JSON     string
 }
@@ -66,15 +68,19 @@ func (c *collector) writeSample(t *ticket, p *proofs, out Output) (Sample, error
 			s.Kind, s.Subject, page.Time = h.Kind, h.Subject, stamp(h.Time)
 		}
 		shown, lost := view.New(&e), c.lostBy(&e)
+		withheld := p.withheld[seq] && e.Lacks()
+		if withheld {
+			shown.Payload.Redacted, lost = false, 0
+		}
 		shown.Payload.Explain(false, lost)
 		text, err := c.format.json(shown)
 		if err != nil {
 			return s, err
 		}
 		x := part{Entry: seq, Title: cmp.Or(title, h.Kind), By: c.names.who(h.Principal), Time: stamp(h.Time), JSON: text}
-		x.Deleted, x.Lost = e.Lacks() && lost == 0, lost
+		x.Deleted, x.Lost, x.Withheld = e.Lacks() && lost == 0 && !withheld, lost, withheld
 		if seq < c.Covered {
-			r, err := receipt.Make(p.tiles, rec.Header, rec.Envelope, c.Checkpoint)
+			r, err := p.receipt(rec, c.Checkpoint)
 			if err != nil {
 				return s, fmt.Errorf("%w: %w", ErrCheckpoint, err)
 			}

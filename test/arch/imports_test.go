@@ -32,7 +32,7 @@ var may = map[string][]string{
 	exoguard + "guard": {"client/credentials", "internal/proxyflag"},
 
 	// Commands. No group imports another.
-	exonode + "cli/audit":   {exonode + "cli", "audit", "bench", "node/single"},
+	exonode + "cli/audit":   {exonode + "cli", exonode + "period", "audit", "bench", "node/single"},
 	exonode + "cli/cluster": {exonode + "cli", exonode + "preflight"},
 	exonode + "cli/events":  {exonode + "cli/submit", "audit"},
 	exonode + "cli/govern":  {exonode + "cli/hookfile", exonode + "enrol"},
@@ -49,6 +49,7 @@ var may = map[string][]string{
 	exonode + "enrol":      {"client", "fsm", exonode + "credential"},
 	exonode + "founders":   {"fsm", exonode + "credential"},
 	exonode + "logfollow":  {"client"},
+	exonode + "period":     {"audit", "ledger"},
 	exonode + "permission": nil,
 	"internal/outfile":     {"internal/durable"},
 	exonode + "preflight":  {"node"},

@@ -74,6 +74,8 @@ type Target struct {
 	verifier.Chain
 	// Ahead describes the commands in Raft's log beyond the chain; nil if unknown.
 	Ahead *node.LogAhead
+	// Store is the ledger of a stopped node, or nil.
+	Store *ledger.Store
 	Close func()
 }
 
@@ -140,6 +142,7 @@ func openData(dir string) (*Target, error) {
 	m := store.Meta()
 	t := &Target{
 		Name:  dir,
+		Store: store,
 		Chain: verifier.Chain{Source: store.Source(), Head: &m.Head, Root: &m.Root, Tiles: store.Source(), Lookup: store.Source().Slot},
 		Close: func() { _ = store.Close() }, // no error matters after reading
 	}

@@ -29,7 +29,7 @@ type reporting struct {
 	target                          cli.TargetFlags
 	from, to, out, checkpoint, wait string
 	sample                          int
-	word                            string
+	word, payloads                  string
 }
 
 func auditReportCommand(a *cli.App) *cobra.Command {
@@ -44,8 +44,12 @@ func auditReportCommand(a *cli.App) *cobra.Command {
 - whose access was granted or removed
 - attempts that were refused
 
-The report includes a copy of the chain, so that anyone can check it with "exonode audit
-verify". That copy has the payloads of all entries, so treat the report as confidential.
+The report includes entries of the chain, so that anyone can check it with "exonode audit
+verify". --payloads says how much the auditor gets:
+- period: the period's entries, and the other acts that its rules and access lists need.
+  No application's payload from outside the period. The cost depends on the period.
+- none: the same without the period's payloads, except those of the samples.
+Without --payloads, the report has the whole chain, with the payloads of all entries.
 
 A date means midnight in UTC. For another time zone, write a time with its offset, such as
 2026-10-01T00:00+02:00. The period ends just before --to. An entry belongs to the period
@@ -54,16 +58,19 @@ if it was committed during the period.
 With --sample 25, the report shows 25 entries of each type of change in full, with their
 receipts. Approved changes are sampled separately, and so are emergencies. The choice of
 entries depends only on the period's last entry and on --word, which the auditor chooses.
-Auditors don't need the cluster for this: they can draw samples from a report's copy of
-the chain, as in the second example.
+Auditors don't need the cluster for this: they can draw samples from a report's entries,
+as in the second example. With --payloads none, they give you the word instead.
 
 The report needs a checkpoint of the chain. A running cluster makes a new one. If you read
 the chain from --file or --data-dir, pass a checkpoint with --checkpoint.`,
-		Example: `  exonode audit report --from 2026-10-01 --to 2027-01-01 --out q4
-  exonode audit report --from 2026-10-01 --to 2027-01-01 --out q4-samples --sample 25 --word Lisbon \
-    --file q4/verify/chain.bin --checkpoint q4/verify/checkpoint.txt`,
+		Example: `  exonode audit report --from 2026-10-01 --to 2027-01-01 --payloads period --out q4
+  exonode audit report --from 2026-10-01 --to 2027-01-01 --payloads period --out q4-samples \
+    --sample 25 --word Lisbon --file q4/verify/entries.jsonl`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("payloads") && r.payloads != evidence.PayloadsPeriod && r.payloads != evidence.PayloadsNone {
+				return cli.Usagef("--payloads is %q: want period or none, or omit the flag to include the whole chain", r.payloads)
+			}
 			p, err := r.parameters()
 			if err != nil {
 				return err
@@ -75,18 +82,23 @@ the chain from --file or --data-dir, pass a checkpoint with --checkpoint.`,
 	flags.StringVar(&r.from, "from", "", "start of the period: a `date` in UTC, or an RFC 3339 time")
 	flags.StringVar(&r.to, "to", "", "end of the period, exclusive: a `date` in UTC, or an RFC 3339 time")
 	flags.StringVar(&r.out, "out", "", "new `directory` for the report")
+	flags.StringVar(&r.payloads, "payloads", "", "`which` payloads of applications to include: period, or none but the samples' (default: those of the whole chain)")
 	r.target.Register(cmd, a, true)
 	flags.StringVar(&r.checkpoint, "checkpoint", "", "`file` with a checkpoint of the chain in --file or --data-dir")
 	flags.StringVar(&r.wait, "wait", cli.WaitFinal, "wait until the cluster's checkpoint has this `state`: final, or witnessed (also cosigned by a quorum of outside witnesses)")
 	flags.IntVar(&r.sample, "sample", 0, "`number` of samples of each type of change")
 	flags.StringVar(&r.word, "word", "", "`word` from the auditor that decides which samples are drawn")
 	_ = cmd.RegisterFlagCompletionFunc("wait", cobra.FixedCompletions([]string{cli.WaitFinal, cli.WaitWitnessed}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("payloads", cobra.FixedCompletions([]string{evidence.PayloadsPeriod, evidence.PayloadsNone}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
 // parameters checks the flags.
 func (r *reporting) parameters() (evidence.Parameters, error) {
-	p := evidence.Parameters{Format: evidence.Format2, Sample: r.sample, Word: r.word}
+	p := evidence.Parameters{Format: evidence.Format2, Sample: r.sample, Word: r.word, Payloads: r.payloads}
+	if r.payloads != "" {
+		p.Format = evidence.FormatPeriod
+	}
 	for _, t := range []struct {
 		flag, text string
 		into       *time.Time
@@ -99,13 +111,17 @@ func (r *reporting) parameters() (evidence.Parameters, error) {
 			return p, cli.Usagef("%s: %w", t.flag, err)
 		}
 	}
-	switch {
+	switch _, again := r.otherReport(); {
 	case r.out == "":
 		return p, cli.Usagef("--out is missing: name a new directory for the report")
 	case r.wait != cli.WaitFinal && r.wait != cli.WaitWitnessed:
 		return p, cli.Usagef("--wait is %q: want %s or %s", r.wait, cli.WaitFinal, cli.WaitWitnessed)
 	case r.checkpoint != "" && r.target.Live():
 		return p, cli.Usagef("--checkpoint is for --file and --data-dir: a running cluster makes a new one")
+	case again && r.payloads == "":
+		return p, cli.Usagef("--file has only a part of the chain: pass the --payloads of its report")
+	case !again && r.payloads != "" && r.checkpoint == "" && !r.target.Live():
+		return p, cli.Usagef("--checkpoint is missing: --payloads proves the entries against one, such as from `exonode checkpoint`")
 	case r.sample > 0 && r.word == "":
 		return p, cli.Usagef("--word is missing: ask the auditor for a word, so that neither side can choose the samples")
 	case r.word != "" && r.sample == 0:
@@ -138,8 +154,13 @@ func writeReport(ctx context.Context, a *cli.App, r *reporting, p evidence.Param
 		if err := os.Mkdir(filepath.Join(dir, filepath.Dir(evidence.ChainFile)), 0o700); err != nil {
 			return cli.Misuse(cli.CodeFile, "", err)
 		}
-		in := evidence.Input{Parameters: p, Open: openExport(filepath.Join(dir, evidence.ChainFile))}
-		if in.Checkpoint, err = saveChain(ctx, a, r, dir); err != nil {
+		in := evidence.Input{Parameters: p, Open: openExport(filepath.Join(dir, evidence.ChainFile)), Dir: os.DirFS(dir)}
+		if p.Payloads != "" {
+			err = savePeriod(ctx, a, r, dir, &in)
+		} else {
+			in.Checkpoint, err = saveChain(ctx, a, r, dir)
+		}
+		if err != nil {
 			return err
 		}
 		bar := a.NewProgress("computing the report", 0, false)
@@ -157,23 +178,33 @@ func writeReport(ctx context.Context, a *cli.App, r *reporting, p evidence.Param
 		return err
 	}
 	out := struct {
-		Directory  string `json:"directory"`
-		From       string `json:"from"`
-		To         string `json:"to"`
-		Entries    uint64 `json:"entries"`
-		Exceptions uint64 `json:"exceptions"`
-	}{r.out, p.From.UTC().Format(time.RFC3339), p.To.UTC().Format(time.RFC3339), report.Count(), report.Exceptions}
-	return a.Say(out, "wrote %s: %s, %s\n  period  %s up to, but not including, %s\n  read    %s first\n", r.out, plural.Of(report.Count(), "entry"),
-		plural.Of(report.Exceptions, "exception"), out.From, out.To, filepath.Join(r.out, "report.md"))
+		Directory  string         `json:"directory"`
+		From       string         `json:"from"`
+		To         string         `json:"to"`
+		Entries    uint64         `json:"entries"`
+		Exceptions uint64         `json:"exceptions"`
+		Others     uint64         `json:"payloads_outside_period"`
+		Part       *evidence.Part `json:"part,omitempty"`
+	}{r.out, p.From.UTC().Format(time.RFC3339), p.To.UTC().Format(time.RFC3339), report.Count(), report.Exceptions, report.Others, report.Part}
+	contents := fmt.Sprintf("the whole chain, with %s from outside the period: --payloads period leaves those out", plural.Long(report.Others, "payload"))
+	if part := report.Part; part != nil {
+		contents = "no payload from outside the period; of the period's, " + part.Payloads()
+		if !part.Complete {
+			a.Note("warning: %s; write it again once a gate has decided about an event", part.Acts)
+		}
+	}
+	return a.Say(out, "wrote %s: %s, %s\n  period  %s up to, but not including, %s\n  has     %s\n  read    %s first\n", r.out, plural.Of(report.Count(), "entry"),
+		plural.Of(report.Exceptions, "exception"), out.From, out.To, contents, filepath.Join(r.out, "report.md"))
 }
 
 // reportFailed gives a report's errors their codes and hints.
 func reportFailed(err error) error {
 	var bad *chain.BadEntryError
 	switch {
+	case cli.Is[*cli.Failure](err):
 	case errors.Is(err, evidence.ErrCheckpoint):
 		return cli.Failf(cli.CodeNotVerified, "use a checkpoint of the same cluster that is older than the export; if two signed roots differ for the same size, keep both as evidence", "%w", err)
-	case errors.As(err, &bad):
+	case errors.As(err, &bad), cli.Is[*evidence.Difference](err):
 		return cli.Failf(cli.CodeNotVerified, "run `exonode verify` for details, and get the chain from another source", "the chain does not verify, so there is no report: %w", err)
 	case errors.Is(err, evidence.ErrEmpty):
 		return cli.Misuse(cli.CodeUsage, "check the dates, and their time zone", err)
@@ -183,18 +214,16 @@ func reportFailed(err error) error {
 	return err
 }
 
-// saveChain saves the chain in the report, and returns the checkpoint that covers it.
-func saveChain(ctx context.Context, a *cli.App, r *reporting, dir string) (note *checkpoint.Note, err error) {
+// open opens the chain, and returns the checkpoint that covers it, or nil. The caller must close the target.
+func (r *reporting) open(ctx context.Context, a *cli.App) (s *cli.Target, note *checkpoint.Note, err error) {
 	if r.checkpoint != "" {
 		if note, err = a.ReadCheckpoint(r.checkpoint); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	s, err := a.OpenTarget(ctx, &r.target)
-	if err != nil {
-		return nil, badTarget(a, &r.target, err)
+	if s, err = a.OpenTarget(ctx, &r.target); err != nil {
+		return nil, nil, badTarget(a, &r.target, err)
 	}
-	defer s.Close()
 	warnOfAhead(a, s)
 	if node, live := s.Source.(livechain.Source); live {
 		if r.wait == cli.WaitWitnessed {
@@ -203,17 +232,31 @@ func saveChain(ctx context.Context, a *cli.App, r *reporting, dir string) (note 
 		within, cancel := context.WithTimeout(ctx, a.Timeout)
 		defer cancel()
 		if note, err = node.Reader.Checkpoint(within, node.End); err != nil {
-			return nil, fmt.Errorf("get a checkpoint that covers all %d entries: %w", node.End, err)
+			s.Close()
+			return nil, nil, fmt.Errorf("get a checkpoint that covers all %d entries: %w", node.End, err)
 		}
 		c := &note.Checkpoint
 		s.Source, s.Head, s.Root = livechain.Source{Reader: node.Reader, End: c.Size}, nil, &c.Root
 	}
 	switch {
 	case s.From() > 0:
-		return nil, reportFailed(evidence.ErrPartial)
+		err = reportFailed(evidence.ErrPartial)
 	case s.Source.Size() == 0:
-		return nil, noGenesis(s.Ahead)
+		err = noGenesis(s.Ahead)
 	}
+	if err != nil {
+		s.Close()
+	}
+	return s, note, err
+}
+
+// saveChain saves the chain in the report, and returns the checkpoint that covers it.
+func saveChain(ctx context.Context, a *cli.App, r *reporting, dir string) (*checkpoint.Note, error) {
+	s, note, err := r.open(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Close()
 	bar := a.NewProgress("copying "+s.Name, int64(s.Source.Size()), false)
 	err = outfile.Write(ctx, filepath.Join(dir, evidence.ChainFile), 0o600, func(f *os.File) error {
 		return verifier.Copy(ctx, f, s.Chain, func(p chain.Progress) { bar.Set(p.Done) })

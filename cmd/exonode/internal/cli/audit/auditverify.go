@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -26,6 +27,10 @@ func auditVerifyCommand(a *cli.App) *cobra.Command {
 of the chain, and computes the report again from that copy. If the result differs, it
 names each difference and exits with status 1. A file that was replaced by a symbolic
 link, a pipe or a device also counts as a difference.
+
+A report that was written with --payloads has only a part of the chain. The command replays
+the period's verdicts, and checks that no entry of the period is missing. It says whether
+the earlier changes of rules and access are proven, and what it had to take as recorded.
 
 Anyone can make up a chain and write a correct report about it. To check that the chain
 comes from the right cluster, pass --trust. The chain must then be signed by the voters in
@@ -73,6 +78,10 @@ type reportVerification struct {
 	// Newer counts the entries after the report's chain that the policy knows of.
 	Newer  uint64 `json:"newer_entries,omitempty"`
 	Format string `json:"format,omitempty"`
+	// Part is nil if the report has the whole chain.
+	Part *evidence.Part `json:"part,omitempty"`
+	// files are those with the entries.
+	files []string
 	// last is the last entry in the period.
 	last uint64
 }
@@ -96,7 +105,9 @@ func verifyReport(ctx context.Context, a *cli.App, dir string, policy *checkpoin
 		const hint = "name the directory that `exonode audit report` wrote, with all of its files"
 		return nil, cli.Misuse(cli.CodeFile, hint, fmt.Errorf("%s is not a complete report: %w", dir, err))
 	}
-	v.Format = in.Format
+	if v.Format, v.files = in.Format, []string{evidence.ChainFile}; in.Payloads != "" {
+		v.files = []string{evidence.EntriesFile, evidence.PermitsFile}
+	}
 	comparison := evidence.NewComparison(folder)
 	bar := a.NewProgress("computing the report again", 0, false)
 	in.Progress = func(p chain.Progress) { bar.Set(p.Done) }
@@ -113,12 +124,13 @@ func verifyReport(ctx context.Context, a *cli.App, dir string, policy *checkpoin
 			return nil, err
 		}
 	}
-	found, err := comparison.Differences(evidence.ChainFile)
+	found, err := comparison.Differences(v.files...)
 	if err != nil {
 		return nil, err
 	}
 	v.Differences = append(v.Differences, found...)
 	v.OK, v.Entries, v.Exceptions, v.last = len(found) == 0, report.Count(), report.Exceptions, report.Last
+	v.Part = report.Part
 	return v, nil
 }
 
@@ -132,13 +144,15 @@ func (v *reportVerification) differs(err error) bool {
 			err = bad.Err
 		}
 		d = evidence.Damaged(evidence.CheckpointFile, cli.PlainText(err))
+	case errors.Is(err, evidence.ErrEmpty) && v.Format == evidence.FormatPeriod:
+		d = evidence.Damaged(v.files[0], "it has no entry of the period")
 	case isBad:
 		why := strings.TrimPrefix(cli.PlainText(bad.Err), cli.PlainText(export.ErrFormat)+": ")
 		what := "altered or missing"
 		if bad.Part == chain.PartCheck { // its hashes are right, but it breaks a rule
 			what = "invalid"
 		}
-		d = evidence.Damaged(evidence.ChainFile, fmt.Sprintf("entry %d is %s: %s", bad.Sequence, what, why))
+		d = evidence.Damaged(v.files[0], fmt.Sprintf("entry %d is %s: %s", bad.Sequence, what, why))
 	default:
 		return false
 	}
@@ -152,8 +166,13 @@ func (v *reportVerification) cover(ctx context.Context, a *cli.App, in *evidence
 	if in.Checkpoint != nil {
 		notes = append(notes, in.Checkpoint)
 	}
-	open := func() (chain.Source, func(), error) {
-		r, file, err := in.Open()
+	open := func() (r chain.Source, _ func(), err error) {
+		var file io.Closer
+		if in.Payloads != "" {
+			r, file, err = in.OpenPart()
+		} else {
+			r, file, err = in.Open()
+		}
 		if err != nil {
 			return nil, nil, err
 		}
@@ -185,6 +204,16 @@ func (v *reportVerification) print(p *cli.Page) {
 		p.Printf("  signed     a checkpoint that satisfies the trust file covers the whole period\n")
 	default:
 		p.Printf("  signed     a checkpoint that satisfies the trust file covers the first %d entries, but the period ends with entry %d\n", *v.Covered, v.last)
+	}
+	if part := v.Part; part != nil {
+		p.Printf("  payloads   %s; none from outside the period\n", part.Payloads())
+		for _, r := range part.Rules {
+			p.Printf("  expired    %d by the rule for %s, after %s\n", r.Payloads, cli.Visible(r.What), r.After)
+		}
+		p.Printf("  earlier    %s\n  taken as recorded:\n", part.Acts)
+		for _, text := range part.Recorded {
+			p.Printf("    - %s\n", text)
+		}
 	}
 	if v.Newer > 0 {
 		p.Printf("  newer      %s\n", cli.NewerText(v.Newer, "report"))

@@ -1,0 +1,159 @@
+package audit
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/exonode/exonode/audit/evidence"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
+	"github.com/exonode/exonode/cmd/exonode/internal/period"
+	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/verifier"
+)
+
+// savePeriod saves the entries of a report with --payloads, and sets the input's checkpoint.
+func savePeriod(ctx context.Context, a *cli.App, r *reporting, dir string, in *evidence.Input) (err error) {
+	if other, ok := r.otherReport(); ok {
+		return copyPeriod(ctx, other, dir, in)
+	}
+	for range 3 {
+		if err = readPeriod(ctx, a, r, dir, in); !errors.Is(err, period.ErrErased) || !r.target.Live() {
+			break
+		}
+	}
+	if errors.Is(err, period.ErrErased) {
+		return cli.Failf(cli.CodeStale, "if an erasure is under way, wait for its end; with --checkpoint, pass a newer one", "%w", err)
+	}
+	return reportFailed(err)
+}
+
+func readPeriod(ctx context.Context, a *cli.App, r *reporting, dir string, in *evidence.Input) error {
+	s, note, err := r.open(ctx, a)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	if in.Checkpoint = note; note.Checkpoint.Size > s.Source.Size() {
+		return fmt.Errorf("%w: it covers %d entries, the chain has %d", evidence.ErrCheckpoint, note.Checkpoint.Size, s.Source.Size())
+	}
+	bar := a.NewProgress("reading the period from "+s.Name, 0, false)
+	defer bar.Done()
+	src, done, err := indexed(ctx, s)
+	if err != nil {
+		return err
+	}
+	defer done()
+	p, err := period.Find(ctx, src, note, in.From, in.To)
+	if err != nil {
+		return err
+	}
+	if left := s.Source.Size() - note.Checkpoint.Size; left > 0 && p.End == note.Checkpoint.Size {
+		a.Note("warning: the report ends with the checkpoint, so it lacks the chain's last %d entries: pass a newer --checkpoint to include them", left)
+	}
+	samples, none := make(map[uint64]bool), in.Payloads == evidence.PayloadsNone
+	write := func() error {
+		return writeBuffered(ctx, filepath.Join(dir, evidence.PermitsFile), func(permits io.Writer) error {
+			return writeBuffered(ctx, filepath.Join(dir, evidence.EntriesFile), func(entries io.Writer) error {
+				return p.Write(ctx, entries, permits, none, samples)
+			})
+		})
+	}
+	if err = write(); errors.Is(err, chain.ErrProof) {
+		return fmt.Errorf("%w: %w", evidence.ErrCheckpoint, err)
+	} else if err != nil || !none || in.Sample == 0 {
+		return err
+	}
+	// The draw needs only headers, and tells which payloads to add.
+	draft, err := evidence.Write(ctx, *in, nowhere{})
+	if err != nil {
+		return err
+	}
+	for _, drawn := range draft.Drawn {
+		for _, sample := range drawn.Samples {
+			samples[sample.Entry] = true
+		}
+	}
+	return write()
+}
+
+// indexed returns a target's chain with its indexes. Call done after the last use.
+func indexed(ctx context.Context, s *cli.Target) (_ period.Source, done func(), err error) {
+	if node, live := s.Source.(livechain.Source); live {
+		for _, err = range node.Records(ctx, node.End-1, node.End) { // it waits for the checkpoint's last entry
+		}
+		return period.OfNode(node.Reader, s.Chain), func() {}, err
+	}
+	if s.Store != nil {
+		return period.OfLedger(s.Store), func() {}, nil
+	}
+	file, err := verifier.Scratch()
+	if err != nil {
+		return period.Source{}, nil, err
+	}
+	done = func() { _ = file.Close() } // nothing in it is needed any more
+	src, err := period.OfExport(ctx, s.Source, file)
+	if err != nil {
+		done()
+	}
+	return src, done, err
+}
+
+// otherReport returns the directory of the report whose entries --file names.
+func (r *reporting) otherReport() (dir string, ok bool) {
+	dir = filepath.Join(filepath.Dir(r.target.File), "..")
+	_, err := os.Stat(filepath.Join(dir, evidence.PermitsFile))
+	return dir, err == nil && filepath.Base(r.target.File) == filepath.Base(evidence.EntriesFile)
+}
+
+// copyPeriod takes the entries and the checkpoint of another report, from which an auditor draws samples.
+func copyPeriod(ctx context.Context, from, to string, in *evidence.Input) error {
+	old, err := evidence.Load(os.DirFS(from))
+	if err != nil {
+		return cli.Misuse(cli.CodeFile, "run `exonode audit verify` on it", fmt.Errorf("--file is not in a complete report: %w", err))
+	}
+	if old.Payloads != in.Payloads || !old.From.Equal(in.From) || !old.To.Equal(in.To) || old.Payloads == evidence.PayloadsNone && old.Sample > 0 {
+		return cli.Misuse(cli.CodeUsage, "pass the --from, --to and --payloads that its report.md shows, or ask the cluster's operators for a new report",
+			errors.New("--file has only the entries and payloads for its own report"))
+	}
+	in.Checkpoint = old.Checkpoint
+	_, files, err := old.OpenPart() // it refuses links and pipes
+	if err != nil {
+		return reportFailed(err)
+	}
+	err = files.Close()
+	for _, name := range []string{evidence.EntriesFile, evidence.PermitsFile} {
+		err = errors.Join(err, writeBuffered(ctx, filepath.Join(to, name), func(w io.Writer) error {
+			f, err := os.Open(filepath.Join(from, name))
+			if err != nil {
+				return err
+			}
+			_, err = io.Copy(w, f)
+			return errors.Join(err, f.Close())
+		}))
+	}
+	return err
+}
+
+func writeBuffered(ctx context.Context, path string, write func(io.Writer) error) error {
+	return outfile.Write(ctx, path, 0o600, func(f *os.File) error {
+		w := bufio.NewWriterSize(f, 64<<10)
+		if err := write(w); err != nil {
+			return err
+		}
+		return w.Flush()
+	})
+}
+
+// nowhere is an output that keeps nothing.
+type nowhere struct{}
+
+func (nowhere) Create(string) (io.WriteCloser, error) { return nowhere{}, nil }
+func (nowhere) Write(b []byte) (int, error)           { return len(b), nil }
+func (nowhere) Close() error                          { return nil }

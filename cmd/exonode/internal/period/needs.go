@@ -1,0 +1,319 @@
+package period
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/verifier"
+)
+
+// signers are the acts that change who signs checkpoints.
+var signers = []string{
+	catalog.KindChainGenesis, catalog.KindClusterConfig, catalog.KindClusterPeerRemove, catalog.KindClusterPeerKeys,
+	catalog.KindChainRotate, catalog.KindChainRecover,
+}
+
+// folded are the other acts that the fold or the pages need, although they don't raise the revision. TestEveryAct accounts for the rest.
+var folded = []string{
+	catalog.KindGovernanceEscalate, catalog.KindChainErase, catalog.KindChainEraseEnd, catalog.KindChainLoss, catalog.KindChainExpireResume,
+	catalog.KindClusterPeerAdd, catalog.KindClusterPromote, catalog.KindClusterDemote, catalog.KindClusterPeerState, catalog.KindBootNetwork,
+	catalog.KindChainCheckpoint, catalog.KindChainExpire,
+}
+
+func acts(kind string) chain.Filter {
+	return chain.Filter{Workspace: catalog.SystemWorkspace, Kind: kind}
+}
+
+// members are those of acts' payloads that the choice depends on.
+type members struct {
+	Kind, To  string
+	ExpiresAt int64  `json:"expires_at"`
+	Until     int64  `json:"until"`
+	TreeSize  uint64 `json:"tree_size"`
+}
+
+func membersOf(e *chain.Entry) (m members) {
+	if e.Envelope != nil {
+		_ = json.Unmarshal(e.Envelope.Payload, &m) // what is missing or has another type stays empty
+	}
+	return m
+}
+
+// want asks for entries. It ignores those beyond the chain, such as the one before entry 0.
+func (p *Period) want(entries ...uint64) {
+	for _, seq := range entries {
+		if seq < p.size && !p.has(seq) {
+			p.wanted = append(p.wanted, seq)
+		}
+	}
+}
+
+// keep adds an entry, which may be nil or in the period.
+func (p *Period) keep(e *chain.Entry, spare bool) {
+	if e == nil || p.has(e.Header.Sequence) {
+		return
+	}
+	if a := p.outside[e.Header.Sequence]; a != nil {
+		a.spare = a.spare && spare
+		return
+	}
+	p.outside[e.Header.Sequence] = &act{*e, spare}
+	p.follow(e)
+}
+
+// ends returns the request that an act ends, the entry that it redacts, or 0.
+func ends(e *chain.Entry) uint64 {
+	h := &e.Header
+	if a := gates.ActOf(h.Workspace, h.Kind); a.Ends() && e.Envelope != nil {
+		target, _ := a.Target(e.Envelope.Payload) // the replay reports errors
+		return target
+	}
+	return 0
+}
+
+// follow notes what an entry of the report needs beside it.
+func (p *Period) follow(e *chain.Entry) {
+	h, basis := &e.Header, gates.BasisOf(e.Header.Verdict)
+	target, redaction := e.Redacts()
+	for _, seq := range []uint64{basis.Request, basis.Permit, basis.Emergency, ends(e)} {
+		if seq != 0 && (seq != target || !redaction) { // a redaction may come after a request's end
+			p.ended[seq] = cmp.Or(p.ended[seq], h.Sequence)
+		}
+	}
+	if p.has(h.Sequence) && basis.Permit != 0 {
+		p.want(basis.Permit)
+	}
+	if h.Workspace != catalog.SystemWorkspace {
+		return
+	}
+	named, err := strconv.ParseUint(h.Subject, 10, 64)
+	switch kind := h.Kind; {
+	case kind == catalog.KindChainRecover:
+		p.want(h.Sequence - 1)
+	case gates.IsPermit(h.Workspace, kind), kind == catalog.KindChainEmergency, kind == catalog.KindGovernanceEscalate:
+		p.unchecked = append(p.unchecked, e)
+	case err == nil && p.has(h.Sequence) && (kind == catalog.KindGovernanceStart || kind == catalog.KindGovernanceForgo || redacts(e)):
+		p.want(named)
+	}
+}
+
+// redacts reports whether an act is a redaction, or is about one.
+func redacts(e *chain.Entry) bool {
+	return e.Header.Kind == chain.RedactKind || membersOf(e).Kind == chain.RedactKind
+}
+
+func (p *Period) readPeriod(ctx context.Context) error {
+	return p.all(ctx, chain.Filter{}, p.First, p.End, func(e *chain.Entry) {
+		p.follow(e)
+		p.id, p.decided = e.Header.ChainID, p.decided || e.Header.Verdict != nil
+		if e.Lacks() {
+			p.absent[e.Header.Sequence], _, _ = chain.ErasableOf(&e.Record) // the verifier reports errors
+		}
+	})
+}
+
+// readActs reads the acts that every report needs.
+func (p *Period) readActs(ctx context.Context) error {
+	var changes, sizes []uint64 // the acts that change signers, and the sizes of checkpoints
+	for _, a := range gates.Acts() {
+		if !a.Bumps && !slices.Contains(signers, a.Kind) && !slices.Contains(folded, a.Kind) {
+			continue
+		}
+		err := p.all(ctx, acts(a.Kind), 0, p.size, func(e *chain.Entry) {
+			sweep, _ := e.Sweep() // the verifier reports errors
+			if losses, _ := e.Losses(); losses != nil {
+				p.losses = append(p.losses, losses...)
+			} else if sweep != nil {
+				p.expiry = p.expiry.With(sweep)
+			} else if slices.Contains(signers, a.Kind) {
+				changes = append(changes, e.Header.Sequence)
+			} else if a.Kind == catalog.KindChainCheckpoint {
+				sizes = append(sizes, membersOf(e).TreeSize)
+			}
+			if a.Kind != catalog.KindClusterPeerState || membersOf(e).To == "replaced" {
+				p.keep(e, sweep != nil || a.Kind == catalog.KindChainCheckpoint)
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	// To follow the signers, a verifier needs the root of the first checkpoint that covers each change. The tree's last entry gives it.
+	for _, seq := range changes {
+		if i := slices.IndexFunc(sizes, func(size uint64) bool { return size > seq }); i >= 0 {
+			p.confirming[sizes[i]] = true
+			p.want(sizes[i] - 1)
+		}
+	}
+	return nil
+}
+
+// readPermits reads the permits that were still valid and unused when the period began.
+func (p *Period) readPermits(ctx context.Context) error {
+	for _, kind := range []string{catalog.KindGovernancePermit, catalog.KindGovernanceWarn} {
+		recent := acts(kind)
+		recent.TimeFrom = max(p.from-int64(gates.MaxPermitTime), 1)
+		var failed error
+		err := p.each(ctx, recent, 0, p.First, longPage, func(e *chain.Entry) bool {
+			if membersOf(e).ExpiresAt >= p.from {
+				var user *chain.Entry
+				if user, failed = p.user(ctx, e, p.First); user == nil {
+					p.keep(e, false)
+				}
+			}
+			return failed == nil
+		})
+		if err != nil || failed != nil {
+			return cmp.Or(err, failed)
+		}
+	}
+	return nil
+}
+
+// user returns the entry before end that used a permit or an emergency, or nil.
+func (p *Period) user(ctx context.Context, permit *chain.Entry, end uint64) (*chain.Entry, error) {
+	seq := permit.Header.Sequence
+	return p.first(ctx, chain.Filter{Cause: seq, HasCause: true}, seq+1, end, func(e *chain.Entry) bool {
+		basis := gates.BasisOf(e.Header.Verdict)
+		return basis.Permit == seq || basis.Emergency == seq
+	})
+}
+
+// readVerdict finds a later verdict if the period has none. Its revision counts the earlier acts.
+func (p *Period) readVerdict(ctx context.Context) error {
+	for _, d := range []chain.Decision{chain.Permit, chain.Warn, chain.Deny} { // the other decisions are in acts that the report has
+		if p.decided || p.First == 0 {
+			break
+		}
+		e, err := p.first(ctx, chain.Filter{Verdict: d}, p.End, p.size, nil)
+		if err != nil {
+			return err
+		}
+		p.keep(e, false)
+		p.decided = e != nil
+	}
+	return nil
+}
+
+// readRedactions finds the redactions of the period's payloads. It needs none for a payload that has expired.
+func (p *Period) readRedactions(ctx context.Context) error {
+	open := maps.Clone(p.absent)
+	maps.DeleteFunc(open, func(seq uint64, e chain.Erasable) bool {
+		_, lost := p.losses.Of(seq, false) // a redaction may have come first
+		return !lost && p.expiry.Covers(e)
+	})
+	if len(open) == 0 {
+		return nil
+	}
+	err := p.each(ctx, acts(chain.RedactKind), p.First, p.size, longPage, func(e *chain.Entry) bool {
+		if target, ok := e.Redacts(); ok && open[target].Sequence != 0 {
+			delete(open, target)
+			p.keep(e, false)
+		}
+		return len(open) > 0
+	})
+	for _, seq := range slices.Sorted(maps.Keys(open)) {
+		if _, lost := p.losses.Of(seq, false); !lost && err == nil {
+			return fmt.Errorf("%w: that of entry %d", ErrErased, seq)
+		}
+	}
+	return err
+}
+
+// complete adds entries until the report has all that its entries need.
+func (p *Period) complete(ctx context.Context) error {
+	for len(p.wanted)+len(p.unchecked) > 0 {
+		unchecked := p.unchecked
+		p.unchecked = nil
+		for _, e := range unchecked {
+			if err := p.readEnd(ctx, e); err != nil {
+				return err
+			}
+		}
+		if err := p.readWanted(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readEnd finds the entry that ended a request, a permit or an emergency.
+func (p *Period) readEnd(ctx context.Context, e *chain.Entry) error {
+	h := &e.Header
+	seq, permit := h.Sequence, gates.IsPermit(h.Workspace, h.Kind)
+	withheld := permit && verifier.Private(h)
+	if withheld {
+		p.want(seq-1, seq+1) // withheld permits must fill their gap
+	}
+	if h.Kind == catalog.KindGovernanceEscalate {
+		return p.readDecision(ctx, e)
+	}
+	if p.ended[seq] != 0 || permit && seq >= p.End || withheld && h.Time < p.from-int64(gates.MaxPermitTime) {
+		return nil
+	}
+	end, err := p.user(ctx, e, p.size)
+	if end == nil && err == nil && permit && seq < p.First {
+		forgone := acts(catalog.KindGovernanceForgo)
+		forgone.Subject = strconv.FormatUint(seq, 10)
+		end, err = p.first(ctx, forgone, seq, p.First, nil)
+	}
+	p.keep(end, false)
+	return err
+}
+
+// readDecision finds the entry that ended a request.
+func (p *Period) readDecision(ctx context.Context, e *chain.Entry) error {
+	seq, end := e.Header.Sequence, p.ended[e.Header.Sequence]
+	if target, err := strconv.ParseUint(e.Header.Subject, 10, 64); err == nil && seq < p.End && redacts(e) && (end == 0 || end >= p.First) {
+		p.want(target) // the pages describe it
+	}
+	if end != 0 {
+		return nil
+	}
+	key, err := fsm.KeyOf(&e.Record)
+	if err != nil {
+		return err
+	}
+	if end, err = p.src.Decision(ctx, seq, key); end > seq {
+		p.want(end)
+	}
+	return err
+}
+
+// readWanted reads the wanted entries. It reads those that are close to each other in one scan.
+func (p *Period) readWanted(ctx context.Context) error {
+	const near = 32
+	slices.Sort(p.wanted)
+	var list []uint64
+	for _, seq := range slices.Compact(p.wanted) {
+		if a := p.outside[seq]; a != nil {
+			a.spare = false
+		} else {
+			list = append(list, seq)
+		}
+	}
+	for p.wanted = nil; len(list) > 0; {
+		n := 1
+		for n < len(list) && list[n]-list[n-1] <= near {
+			n++
+		}
+		err := p.all(ctx, chain.Filter{}, list[0], list[n-1]+1, func(e *chain.Entry) {
+			if _, wanted := slices.BinarySearch(list, e.Header.Sequence); wanted {
+				p.keep(e, false)
+			}
+		})
+		if list = list[n:]; err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,60 @@
+package period
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/verifier"
+)
+
+// A cluster records sweeps and checkpoints for as long as it runs. Most of them only repeat the previous one.
+
+// dropSweeps drops the sweeps that the next one replaces. It keeps the last one before the period, and before each loss.
+func (p *Period) dropSweeps() {
+	var previous verifier.Sweep
+	for _, seq := range slices.Sorted(maps.Keys(p.outside)) {
+		a := p.outside[seq]
+		if sweep, _ := a.Sweep(); sweep != nil {
+			s := verifier.Sweep{Entry: seq, Sweep: sweep}
+			if previous.Sweep != nil && p.outside[previous.Entry].spare && (previous.Entry < p.First) == (seq < p.First) && s.Replaces(previous) {
+				delete(p.outside, previous.Entry)
+			}
+			previous = s
+		} else if losses, _ := a.Losses(); losses != nil {
+			previous = verifier.Sweep{}
+		}
+	}
+}
+
+// dropCheckpoints drops checkpoints without changing the state in which any other entry is folded. In a run of checkpoints, it
+// keeps the first, the last two, one per gates.MaxTimeGap, and all while a suspension waits for its end.
+func (p *Period) dropCheckpoints() {
+	var run []*act
+	var covered, until int64
+	for _, seq := range slices.Sorted(maps.Keys(p.outside)) {
+		a := p.outside[seq]
+		h, m := &a.Header, members{}
+		if h.Workspace == catalog.SystemWorkspace {
+			m = membersOf(&a.Entry)
+		}
+		if h.Workspace != catalog.SystemWorkspace || h.Kind != catalog.KindChainCheckpoint || seq == p.End {
+			if run, until = nil, max(until, m.Until); h.Kind == catalog.KindChainRecover {
+				covered = 0
+			}
+			continue
+		}
+		a.spare = a.spare && covered >= until && !p.confirming[m.TreeSize]
+		run = append(run, a)
+		n := len(run)
+		if n < 2 || run[n-2].Header.Sequence >= m.TreeSize {
+			continue
+		}
+		// This checkpoint lets deadlines pass up to the time of the previous one, whatever came before that.
+		if covered = run[n-2].Header.Time; n >= 4 && run[n-3].spare && covered-run[n-4].Header.Time <= int64(gates.MaxTimeGap) {
+			delete(p.outside, run[n-3].Header.Sequence)
+			run = slices.Delete(run, n-3, n-2)
+		}
+	}
+}
