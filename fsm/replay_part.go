@@ -30,7 +30,8 @@ func (r *Replay) Limit(first, end uint64) {
 func (r *Replay) inPart(e *chain.Entry, about subject) (bool, error) {
 	h, p := &e.Header, r.part
 	if v, counted := h.Verdict, r.state.gates.Revision(); v != nil && v.Revision != counted {
-		return false, replayError("entry %d has a verdict of revision %d, but the acts before it lead to revision %d: an earlier change of rules or access is missing",
+		return false, replayError("entry %d has a verdict of revision %d, but the acts before it lead to revision %d: "+
+			"an earlier change of rules or access is missing",
 			h.Sequence, v.Revision, counted)
 	}
 	if p.first <= h.Sequence && h.Sequence < p.end {

@@ -94,7 +94,8 @@ func (c *collector) redacted(e *chain.Entry, target uint64) {
 		x := c.erasures[f.Erasure]
 		x.early, x.shortest = x.early+1, min(x.shortest, kept)
 	default:
-		c.except(checkKept, h.Sequence, h.Time, h.Principal, "the content of entry %d was deleted after %s: %s", target, plural.Long(uint64(kept/day), "day"), f.Reason)
+		c.except(checkKept, h.Sequence, h.Time, h.Principal, "the content of entry %d was deleted after %s: %s",
+			target, plural.Long(uint64(kept/day), "day"), f.Reason)
 	}
 }
 

@@ -54,7 +54,8 @@ type ExpiredBy struct {
 
 // Payloads says what became of the period's payloads.
 func (p *Part) Payloads() string {
-	return fmt.Sprintf("%d included, %d withheld, %d erased (%d redacted, %d expired), %d lost", p.Included, p.Withheld, p.Redacted+p.Expired, p.Redacted, p.Expired, p.Lost)
+	return fmt.Sprintf("%d included, %d withheld, %d erased (%d redacted, %d expired), %d lost",
+		p.Included, p.Withheld, p.Redacted+p.Expired, p.Redacted, p.Expired, p.Lost)
 }
 
 // OpenPart opens the entries of a report in FormatPeriod. The source has gaps.
@@ -93,7 +94,8 @@ func (c *collector) account(e *chain.Entry) error {
 	h, p := &e.Header, c.part
 	if h.Verdict != nil && h.Sequence >= c.first && !p.Complete {
 		p.Complete = true
-		p.Acts = fmt.Sprintf("the verdict in entry %d has revision %d, which proves that no earlier change of rules or access is missing", h.Sequence, h.Verdict.Revision)
+		p.Acts = fmt.Sprintf("the verdict in entry %d has revision %d, which proves that no earlier change of rules or access is missing",
+			h.Sequence, h.Verdict.Revision)
 	}
 	if h.Sequence < c.first {
 		p.Earlier++
@@ -160,12 +162,15 @@ func (c *collector) concludePart(replay fsm.ReplayReport) {
 	}
 	gaps := p.Earlier+p.Later+c.end-c.first < c.size
 	note(c.first > 0 || c.over(), "the verdicts of the entries outside the period")
-	note(gaps, "that no entry outside the period is missing that leaves the revision as it is: requests and their ends, permits, changes of nodes, checkpoints, sweeps and losses")
+	note(gaps, "that no entry outside the period is missing that leaves the revision as it is: "+
+		"requests and their ends, permits, changes of nodes, checkpoints, sweeps and losses")
 	note(gaps, "that no entry outside the report has the ID of an entry in the period")
 	note(true, "the roots in recorded checkpoints, which a quorum of nodes has signed")
 	note(replay.Given > 0, "the counts of earlier entries that rules read, in %s", plural.Long(replay.Given, "verdict"))
-	note(replay.Cosigned+replay.Unrecorded > 0, "%s of conditions on payloads that are not in the report", plural.Long(replay.Cosigned+replay.Unrecorded, "result"))
-	note(replay.Unknown > 0, "that the event is the one that was approved or permitted, in %s without a payload or with a withheld permit", plural.Long(replay.Unknown, "verdict"))
+	note(replay.Cosigned+replay.Unrecorded > 0, "%s of conditions on payloads that are not in the report",
+		plural.Long(replay.Cosigned+replay.Unrecorded, "result"))
+	note(replay.Unknown > 0, "that the event is the one that was approved or permitted, in %s without a payload or with a withheld permit",
+		plural.Long(replay.Unknown, "verdict"))
 	note(p.Withheld > 0, "the schemas, facts and senders' signatures of withheld payloads, and that these payloads still exist")
 	note(gaps && len(c.queues) > 0, "that no numbered event was lost before its queue's first one in the period")
 	for _, stratum := range c.format.strata {

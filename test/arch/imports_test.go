@@ -92,7 +92,7 @@ var may = map[string][]string{
 	"internal/losses":   {"internal/lastcopy"},
 	"internal/calls":    {"api", "fsm"},
 	"internal/nodeapi":  {"api", "fsm"},
-	"internal/verifier": {"api", "fsm", "internal/outfile"},
+	"internal/verifier": {"api", "fsm", "internal/extract", "internal/outfile"},
 	"fsm":               {"internal/holds", "internal/backoff"},
 	"internal/holds":    {"gates"},
 	"internal/erasure":  {"ledger/segments", "internal/wait"},

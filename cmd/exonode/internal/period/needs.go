@@ -83,6 +83,7 @@ func ends(e *chain.Entry) uint64 {
 // follow notes what an entry of the report needs beside it.
 func (p *Period) follow(e *chain.Entry) {
 	h, basis := &e.Header, gates.BasisOf(e.Header.Verdict)
+	p.decided = p.decided || h.Verdict != nil && h.Sequence >= p.First
 	target, redaction := e.Redacts()
 	for _, seq := range []uint64{basis.Request, basis.Permit, basis.Emergency, ends(e)} {
 		if seq != 0 && (seq != target || !redaction) { // a redaction may come after a request's end
@@ -114,7 +115,7 @@ func redacts(e *chain.Entry) bool {
 func (p *Period) readPeriod(ctx context.Context) error {
 	return p.all(ctx, chain.Filter{}, p.First, p.End, func(e *chain.Entry) {
 		p.follow(e)
-		p.id, p.decided = e.Header.ChainID, p.decided || e.Header.Verdict != nil
+		p.id = e.Header.ChainID
 		if e.Lacks() {
 			p.absent[e.Header.Sequence], _, _ = chain.ErasableOf(&e.Record) // the verifier reports errors
 		}
@@ -188,7 +189,7 @@ func (p *Period) user(ctx context.Context, permit *chain.Entry, end uint64) (*ch
 	})
 }
 
-// readVerdict finds a later verdict if the period has none. Its revision counts the earlier acts.
+// readVerdict finds a later verdict if the report has none in or after the period. Its revision counts the earlier acts.
 func (p *Period) readVerdict(ctx context.Context) error {
 	for _, d := range []chain.Decision{chain.Permit, chain.Warn, chain.Deny} { // the other decisions are in acts that the report has
 		if p.decided || p.First == 0 {
@@ -199,7 +200,6 @@ func (p *Period) readVerdict(ctx context.Context) error {
 			return err
 		}
 		p.keep(e, false)
-		p.decided = e != nil
 	}
 	return nil
 }

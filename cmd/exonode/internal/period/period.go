@@ -44,7 +44,7 @@ type Period struct {
 	ended map[uint64]uint64
 	// absent are the period's entries without a payload.
 	absent  map[uint64]chain.Erasable
-	decided bool // an entry of the period has a verdict
+	decided bool // the report has a verdict in or after the period
 	// confirming has the sizes of the checkpoints that confirm new signers.
 	confirming map[uint64]bool
 	expiry     *chain.Expiry

@@ -387,6 +387,9 @@ func cost(t testing.TB, entries, period uint64) func() (read, written int) {
 		if last := c.entries[len(c.entries)-1].Header; f.Kind == "" && f.TimeFrom > last.Time { // a node searches by halves
 			first = max(first, last.Sequence+uint64(f.TimeFrom-last.Time))
 		}
+		if f.Verdict != 0 { // and has an index of verdicts
+			end = min(end, uint64(len(c.entries)))
+		}
 		return func(yield func(chain.Record, error) bool) {
 			for r, err := range scan(ctx, f, first, end, page) {
 				if reads++; !yield(r, err) {
