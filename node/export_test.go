@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"net/http"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/nodeapi"
@@ -88,3 +89,6 @@ func (cfg RestoreConfig) Reaching(reached func(step string) error) RestoreConfig
 func (n *Node) StoredHeader(ctx context.Context, seq uint64) (chain.Header, error) {
 	return n.store.header(ctx, seq)
 }
+
+// APIHandler returns the handler of the API.
+func (n *Node) APIHandler() http.Handler { return n.server.Handler() }

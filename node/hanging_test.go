@@ -82,6 +82,8 @@ var readRoutes = map[string]struct {
 	"GET /v1/entries/{sequence}":         {blames, "/v1/entries/EVENT"},
 	"GET /v1/entries/{sequence}/receipt": {blames, "/v1/entries/EVENT/receipt"},
 	"GET /v1/entries/{sequence}/verdict": {blames, "/v1/entries/PENDING/verdict"},
+	"GET /v1/extract":                    {blames, "/v1/extract?workspace=default"},
+	"POST /v1/extract":                   {blames, `{"keep":[EVENT]}`},
 	"GET /v1/histogram":                  {blames, "/v1/histogram?to=500"},
 	"GET /v1/lookup":                     {blames, "/v1/lookup?source=s&id=1"},
 	"GET /v1/watch":                      {blames, "/v1/watch?from=0"},

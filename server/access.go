@@ -199,6 +199,8 @@ var needs = map[string]need{
 	"GET /v1/entries":                    reads,
 	"GET /v1/entries/{sequence}":         reads,
 	"GET /v1/histogram":                  reads,
+	"GET /v1/extract":                    reads,
+	"POST /v1/extract":                   reads,
 	watchRoute:                           reads,
 	"GET /v1/lookup":                     reads,
 	"GET /v1/entries/{sequence}/receipt": reads,

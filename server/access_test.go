@@ -126,6 +126,8 @@ var matrix = map[string]string{
 	"POST /v1/hooks/{name}":               "public", // each hook identifies its senders: see TestHookCallers
 	"GET /v1/hooks/{name}":                "public",
 	"OPTIONS /v1/events":                  "submitter",
+	"GET /v1/extract":                     "reader auditor approver operator legislator judge",
+	"POST /v1/extract":                    "reader auditor approver operator legislator judge",
 	"GET /v1/histogram":                   "reader auditor approver operator legislator judge",
 	"GET /v1/entries":                     "reader auditor approver operator legislator judge",
 	"GET /v1/entries/{sequence}":          "reader auditor approver operator legislator judge",

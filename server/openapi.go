@@ -50,6 +50,9 @@ type ordered struct{ *yaml.Node }
 
 // MarshalJSON implements json.Marshaler.
 func (n ordered) MarshalJSON() ([]byte, error) {
+	if n.Kind == yaml.AliasNode {
+		n.Node = n.Alias
+	}
 	if n.Kind == yaml.ScalarNode {
 		var value any
 		if err := n.Decode(&value); err != nil {

@@ -582,6 +582,67 @@ paths:
         "429": {$ref: '#/components/responses/Busy'}
         5XX: {$ref: '#/components/responses/Unavailable'}
 
+  /v1/extract:
+    get:
+      operationId: getExtract
+      tags: [entries]
+      summary: Get the entries that match all filters, with a proof
+      description: |
+        Requires a role that reads entries. The extract has those that the caller may read, and their redactions. The node waits
+        until a final checkpoint covers them. An empty parameter gets 400, so that an unset variable can't select everything.
+      parameters: &extractParameters
+        - {$ref: '#/components/parameters/FilterWorkspace'}
+        - {$ref: '#/components/parameters/FilterKind'}
+        - {$ref: '#/components/parameters/FilterSource'}
+        - {$ref: '#/components/parameters/FilterPrincipal'}
+        - {$ref: '#/components/parameters/FilterSubject'}
+        - {$ref: '#/components/parameters/FilterIdPrefix'}
+        - {$ref: '#/components/parameters/FilterVerdict'}
+        - {$ref: '#/components/parameters/FilterTimeFrom'}
+        - {$ref: '#/components/parameters/FilterTimeTo'}
+        - {$ref: '#/components/parameters/FilterEventTimeFrom'}
+        - {$ref: '#/components/parameters/FilterEventTimeTo'}
+        - {$ref: '#/components/parameters/FilterCause'}
+        - {$ref: '#/components/parameters/FilterText'}
+        - {$ref: '#/components/parameters/FilterWhere'}
+        - {$ref: '#/components/parameters/UserEvents'}
+        - {$ref: '#/components/parameters/Consistency'}
+        - {$ref: '#/components/parameters/AtLeast'}
+        - {name: from, in: query, description: The first sequence., schema: {$ref: '#/components/schemas/Position'}}
+        - {name: to, in: query, description: The sequence after the last one. 0 is the end of the chain., schema: {$ref: '#/components/schemas/Position'}}
+        - {name: previous_size, in: query, description: The `size` in the previous extract's last line. It adds a consistency proof., schema: {$ref: '#/components/schemas/Position'}}
+      responses: &extractResponses
+        "200":
+          description: |
+            An extract, as docs/FORMAT.md specifies it. If the node fails later, the last line is `{"error":…}`, and the connection breaks.
+          content:
+            application/x-ndjson:
+              schema: {type: string, pattern: '^\{"format":"exonode-extract/1"'}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthenticated'}
+        "403": {$ref: '#/components/responses/Forbidden'}
+        "412": {$ref: '#/components/responses/PreconditionFailed'}
+        "429": {$ref: '#/components/responses/Busy'}
+        5XX: {$ref: '#/components/responses/Unavailable'}
+    post:
+      operationId: continueExtract
+      tags: [entries]
+      summary: Get an extract that keeps the erased entries of the previous one
+      description: |
+        Like GET, for the filters `text` and `where`. An entry whose payload has been erased can't match these, and would seem to
+        have disappeared.
+      parameters: *extractParameters
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                keep: {type: array, description: "The previous extract's sequences, in ascending order.", items: {$ref: '#/components/schemas/Position'}}
+      responses: *extractResponses
+
   /v1/histogram:
     get:
       operationId: countEntries

@@ -132,6 +132,8 @@ func (s *service) webRoutes() map[string]webRoute {
 		"GET /v1/entries":                    asJSON(s.getEntries),
 		"GET /v1/entries/{sequence}":         asJSON(s.getEntry),
 		"GET /v1/histogram":                  asJSON(s.getHistogram),
+		extractRoute:                         s.serveExtract,
+		"POST /v1/extract":                   s.serveExtract,
 		watchRoute:                           s.getWatch,
 		"GET /v1/lookup":                     asJSON(s.getLookup),
 		"GET /v1/head":                       asJSON(s.getHead),

@@ -9,8 +9,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"strconv"
 	"strings"
+	"time"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
@@ -18,6 +18,14 @@ import (
 
 // Format is the member "format" of an extract's first line.
 const Format = "exonode-extract/1"
+
+// StartSize is how many bytes Begins needs.
+const StartSize = 128
+
+// Begins reports whether a text is meant as an extract, even if it has another version or was reformatted.
+func Begins(text []byte) bool {
+	return bytes.Contains(bytes.Join(bytes.Fields(text[:min(len(text), StartSize)]), nil), []byte(`"format":"exonode-extract/`))
+}
 
 // A verifier's error wraps one of these, chain.ErrProof, or an error of checkpoint.Policy.Verify, unless reading failed.
 var (
@@ -34,37 +42,22 @@ type Selection struct {
 	// From (inclusive) and To (exclusive) are the sequences that were searched.
 	From uint64 `json:"from"`
 	To   uint64 `json:"to"`
-	// Filter comes from Parameters. If it is empty and Partial isn't set, the extract must have the whole range.
+	// Filter comes from Claim. If it is empty and Partial isn't set, the extract must have the whole range.
 	Filter map[string]string `json:"filter,omitempty"`
 	// Partial is set if the exporter may not see every entry that could match.
 	Partial bool `json:"partial,omitempty"`
 }
 
-// Parameters returns a filter as the query parameters of GET /v1/entries.
-func Parameters(f chain.Filter) map[string]string {
-	all := make(map[string]string)
-	for name, text := range map[string]string{
-		"workspace": f.Workspace, "kind": f.Kind, "source": f.Source, "principal": f.Principal, "subject": f.Subject,
-		"id_prefix": f.IDPrefix, "text": f.Text, "where": f.Where,
-	} {
-		if text != "" {
-			all[name] = strings.ToValidUTF8(text, "\ufffd")
+// Claim returns the parameters of GET /v1/entries as a Filter: in valid UTF-8, and with times that sort as texts.
+func Claim(parameters map[string]string) map[string]string {
+	filter := make(map[string]string)
+	for name, value := range parameters {
+		if t, err := time.Parse(time.RFC3339, value); err == nil && strings.Contains(name, "time_") {
+			value = view.Time(t.UnixNano())
 		}
+		filter[name] = strings.ToValidUTF8(value, "\ufffd")
 	}
-	for name, ns := range map[string]int64{
-		"time_from": f.TimeFrom, "time_to": f.TimeTo, "event_time_from": f.EventTimeFrom, "event_time_to": f.EventTimeTo,
-	} {
-		if ns != 0 {
-			all[name] = view.Time(ns)
-		}
-	}
-	if f.Verdict != 0 {
-		all["verdict"] = f.Verdict.String()
-	}
-	if f.HasCause {
-		all["cause"] = strconv.FormatUint(f.Cause, 10)
-	}
-	return all
+	return filter
 }
 
 // Info is the first line of an extract.

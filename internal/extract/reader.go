@@ -71,8 +71,12 @@ func NewReader(in io.Reader) (*Reader, error) {
 		return nil, err
 	}
 	var first firstLine
-	if err = r.decode(line, &first); first.Format != Format {
-		return nil, fmt.Errorf("%w: its first line lacks the format %s; a newer format needs a newer verifier", ErrFormat, Format)
+	begins := Begins(line) || string(line) == "{" // as after a program has indented it
+	switch err = r.decode(line, &first); {
+	case !begins:
+		return nil, fmt.Errorf("%w: it is another sort of file; `exonode export` writes an extract if it gets a filter", ErrFormat)
+	case first.Format != "" && first.Format != Format:
+		return nil, fmt.Errorf("%w: its format is %q, so upgrade this verifier", ErrFormat, first.Format)
 	}
 	r.Info = first.Info
 	return r, err
@@ -230,10 +234,10 @@ func (r *Reader) failure() error {
 // decode reads a line, which must be exactly what a Writer would write. Otherwise, two programs could read it differently.
 func (r *Reader) decode(line []byte, v any) error {
 	if err := json.Unmarshal(line, v); err != nil {
-		if !r.lines.Scan() {
+		if s, ok := errors.AsType[*json.SyntaxError](err); ok && s.Offset == int64(len(line)) && !r.lines.Scan() {
 			return r.failure()
 		}
-		return fmt.Errorf("%w: line %d: %w", ErrFormat, r.number, err)
+		return fmt.Errorf("%w: line %d is damaged or was reformatted: %w", ErrFormat, r.number, err)
 	}
 	if again, err := encode(v); err != nil || !bytes.Equal(again, line) {
 		return fmt.Errorf("%w: line %d was edited or reformatted; use the file as it was exported", ErrFormat, r.number)

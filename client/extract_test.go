@@ -1,0 +1,25 @@
+package client_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/exonode/exonode/client"
+)
+
+func TestExtractFromOlderNode(t *testing.T) {
+	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"code":"unimplemented","message":"there is no path /v1/extract"}`, http.StatusNotFound)
+	}))
+	defer old.Close()
+	c, err := client.New(client.Config{Addresses: []string{old.Listener.Addr().String()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.Extract(t.Context(), client.ExtractQuery{}); err == nil || !strings.Contains(err.Error(), "too old") {
+		t.Errorf("got %v", err)
+	}
+}

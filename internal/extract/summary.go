@@ -1,0 +1,77 @@
+package extract
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/exonode/exonode/internal/plural"
+)
+
+// String returns the selection for people.
+func (s *Selection) String() string {
+	text := "no sequences"
+	if s.From < s.To {
+		text = fmt.Sprintf("sequences %d to %d", s.From, s.To-1)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Filter)) {
+		text += fmt.Sprintf(", %s %q", name, s.Filter[name])
+	}
+	return text
+}
+
+// Summary says in plain sentences what the extract proves, and what it doesn't.
+func (r *Result) Summary() (lines []string) {
+	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	switch all := plural.Of(r.Entries, "entry"); {
+	case r.Entries == 0:
+		say("This extract has no entries.")
+	case r.Trusted:
+		say("This extract has %s. Each is genuine and unchanged: it is in the log that keys you trust have signed.", all)
+	default:
+		say("This extract has %s. Each matches the extract's own checkpoint.", all)
+	}
+	if !r.Trusted {
+		say("Without a trust file, this check doesn't show that the extract is genuine: anyone could have made it up.")
+	}
+	if u := r.Unbroken; u != nil {
+		say("Entries %d to %d are an unbroken range: nothing between them was left out.", u.First, u.Last)
+	} else {
+		say("This check doesn't show whether matching entries were left out. Only an unbroken range proves that.")
+	}
+	if r.Selection.Partial {
+		say("The exporter may not read every entry that could match.")
+	}
+	for _, class := range []struct {
+		count uint64
+		text  string
+	}{
+		{r.Redacted, "was erased on request (redacted)"},
+		{r.Expired, "was erased at the end of its retention period (expired)"},
+		{r.Lost, "is lost, as the ledger records"},
+		{r.Withheld, "was withheld by the exporter, who says that it was not erased"},
+	} {
+		if class.count > 0 {
+			say("The content of %s %s.", plural.Of(class.count, "entry"), class.text)
+		}
+	}
+	if n := len(r.Unexplained); n > 0 {
+		const most = 20
+		list := strings.ReplaceAll(strings.Trim(fmt.Sprint(r.Unexplained[:min(n, most)]), "[]"), " ", ", ")
+		if n > most {
+			list += fmt.Sprintf(" and %d more", n-most)
+		}
+		say("The content of %s is absent and unexplained: %s. It may have expired, or someone may have removed it.", plural.Of(n, "entry"), list)
+	}
+	switch p := r.Previous; {
+	case p != nil && p.Earlier > 0:
+		say("The log has only grown since the previous extract. This one starts later, and so leaves out %s of that one. "+
+			"No other entry has disappeared.", plural.Of(p.Earlier, "entry"))
+	case p != nil:
+		say("The log has only grown since the previous extract, and no entry of that extract has disappeared.")
+	case r.End.Previous != nil:
+		say("To check that the log has only grown, verify this extract together with the previous one.")
+	}
+	return lines
+}

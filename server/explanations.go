@@ -1,0 +1,127 @@
+package server
+
+import (
+	"bytes"
+	"container/heap"
+	"context"
+	"iter"
+	"slices"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/nodeapi"
+)
+
+// explanations collects the redactions, sweeps and losses that explain the absent payloads of an extract. Each comes
+// later in the chain than the payload, so it waits here for its turn, in 8 bytes.
+type explanations struct {
+	waiting sequenceHeap
+	newest  uint64
+	// known has the sweeps and losses that were added. One of them explains many payloads.
+	known map[any]bool
+}
+
+func (x *explanations) add(seq uint64) {
+	heap.Push(&x.waiting, seq)
+	x.newest = max(x.newest, seq)
+}
+
+// find adds the entries that explain why a record lacks its payload.
+func (x *explanations) find(ctx context.Context, node *guarded, r *chain.Record) error {
+	if found, err := x.look(ctx, node, r); found || err != nil {
+		return err
+	}
+	// The store hides a payload just before the folded state shows why.
+	if _, err := node.Await(ctx, Consistency{Level: Linearizable}); err != nil {
+		return err
+	}
+	_, err := x.look(ctx, node, r)
+	return err
+}
+
+func (x *explanations) look(ctx context.Context, node *guarded, r *chain.Record) (found bool, err error) {
+	if index, ok := node.Node.(nodeapi.Redactions); ok {
+		redaction, err := index.RedactedBy(r.Sequence)
+		if err != nil {
+			return false, StoreError(err)
+		}
+		if found = redaction != 0; found {
+			x.add(redaction)
+		}
+	}
+	if loss := node.lostBy(r); loss != 0 {
+		if x.first(loss) {
+			x.add(loss)
+		}
+		return true, nil
+	}
+	e, _, err := chain.ErasableOf(r)
+	if found || err != nil {
+		return found, err
+	}
+	for _, sweep := range slices.Backward(node.View().Expiry().Sweeps()) {
+		if sweep.Covers(e) {
+			return true, x.addSweep(ctx, node, sweep)
+		}
+	}
+	return false, nil
+}
+
+// first reports whether a sweep or loss is new.
+func (x *explanations) first(key any) bool {
+	if x.known == nil {
+		x.known = make(map[any]bool)
+	}
+	known := x.known[key]
+	x.known[key] = true
+	return !known
+}
+
+// addSweep searches for the entry of a sweep, which comes soon after the entries that the sweep covers.
+func (x *explanations) addSweep(ctx context.Context, node *guarded, sweep *chain.Sweep) error {
+	if !x.first(sweep) {
+		return nil
+	}
+	size, err := node.Await(ctx, Consistency{Level: Session, Sequence: node.View().Head().Size - 1})
+	if err != nil {
+		return err
+	}
+	payload := sweep.Encode()
+	for r, err := range node.Node.Scan(ctx, chain.Filter{Workspace: catalog.SystemWorkspace, Kind: chain.ExpireKind}, sweep.Size, size, false) {
+		if err != nil {
+			return err
+		}
+		if bytes.Contains(r.Envelope, payload) {
+			x.add(r.Sequence)
+			break
+		}
+	}
+	return nil
+}
+
+// before removes and yields the waiting entries before a sequence, in ascending order. It drops the one at that sequence.
+func (x *explanations) before(end uint64) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		for last := end; len(x.waiting) > 0 && x.waiting[0] <= end; {
+			seq := heap.Pop(&x.waiting).(uint64)
+			if seq != end && seq != last && !yield(seq) {
+				return
+			}
+			last = seq
+		}
+	}
+}
+
+// sequenceHeap implements heap.Interface.
+type sequenceHeap []uint64
+
+func (h sequenceHeap) Len() int           { return len(h) }
+func (h sequenceHeap) Less(i, j int) bool { return h[i] < h[j] }
+func (h sequenceHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *sequenceHeap) Push(v any)        { *h = append(*h, v.(uint64)) }
+
+func (h *sequenceHeap) Pop() any {
+	last := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
+	return last
+}

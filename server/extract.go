@@ -1,0 +1,265 @@
+package server
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/internal/extract"
+)
+
+const (
+	// extractRoute is the pattern of an extract. A POST request to its path has the same query, and a body.
+	extractRoute = "GET /v1/extract"
+	// maxExtractBody is enough for about two million sequences.
+	maxExtractBody = 16 << 20
+	// extractTick is the time between checks of the caller's rights. A search without matches then also sends an empty
+	// line, so that proxies keep waiting.
+	extractTick = 5 * time.Second
+)
+
+// extraction is one request for an extract.
+type extraction struct {
+	*service
+	search   *search
+	rights   []string // the caller's, at the start
+	info     extract.Info
+	previous uint64 // the size of the previous extract's checkpoint, or 0
+	// keep has ascending sequences. If their payloads are gone, the conditions on payloads don't apply to them.
+	keep []uint64
+
+	final        Checkpoint
+	out          *extract.Writer
+	explanations explanations
+}
+
+// serveExtract streams an extract. Once it has begun, an error becomes the last line, and breaks the connection, so
+// that programs which only save the body fail too.
+func (s *service) serveExtract(w http.ResponseWriter, r *http.Request) error {
+	x := &extraction{service: s}
+	v := s.node.visibility(r.Context())
+	if err := x.prepare(r, v); err != nil {
+		return err
+	}
+	setHeaders(w, map[string]string{"Content-Type": "application/x-ndjson", "Cache-Control": "no-store", "X-Content-Type-Options": "nosniff"})
+	if x.info.Selection.Partial {
+		w.Header().Set("Exonode-Partial", "true")
+	}
+	if r.Method == http.MethodHead {
+		return nil
+	}
+	body := &extractBody{Writer: bufio.NewWriterSize(w, 64<<10), response: http.NewResponseController(w)}
+	err := x.write(r.Context(), v, body)
+	if err != nil {
+		_ = json.NewEncoder(body).Encode(map[string]any{"error": api.AsError(interrupted(r.Context(), err)).JSON()}) // see send
+	}
+	if body.send() != nil || err != nil {
+		panic(http.ErrAbortHandler)
+	}
+	return nil
+}
+
+// extractBody is the body of a response. After a failed write, send fails.
+type extractBody struct {
+	*bufio.Writer
+	response *http.ResponseController
+	sent     time.Time
+}
+
+func (b *extractBody) send() error {
+	b.sent = time.Now() // before the write, so that a slow reader doesn't put off the next tick
+	return cmp.Or(b.Flush(), b.response.Flush())
+}
+
+// prepare reads the request, and waits for a checkpoint that covers its range.
+func (x *extraction) prepare(r *http.Request, v visibility) (err error) {
+	q, selection := newQuery(r), &x.info.Selection
+	given := maps.Clone(q.values)
+	filter, own, consistency := q.filter(), q.bool("user_events"), q.consistency()
+	from, to := q.sequences()
+	x.previous = q.uint("previous_size", math.MaxInt64)
+	if err := q.done(); err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		if given.Get(name) == "" && (name != "user_events" || !own) { // an unset variable must not hand over everything
+			q.fail(name, "is empty", "give it a value, or omit it")
+			return q.err
+		}
+	}
+	if x.search, err = searchFrom(filter); err != nil {
+		return err
+	}
+	if r.Method == http.MethodPost {
+		var body struct{ Keep []uint64 }
+		d := json.NewDecoder(io.LimitReader(r.Body, maxExtractBody))
+		if d.DisallowUnknownFields(); d.Decode(&body) != nil || !slices.IsSorted(body.Keep) {
+			return &api.Error{Code: api.BadField, Field: "keep", Message: `the body is not {"keep":[…]} with ascending sequences, in at most 16 MiB`}
+		}
+		x.keep = body.Keep
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), x.cfg.RequestTimeout)
+	defer cancel()
+	if err := x.node.mayScan(ctx, v, &x.search.filter); err != nil {
+		return err
+	}
+	size, err := await(ctx, x.node, consistency)
+	if err != nil {
+		return err
+	}
+	if x.previous > size {
+		return &api.Error{
+			Code: api.Precondition, Field: "previous_size",
+			Message: fmt.Sprintf("the previous extract is of a log with %d entries, but this one has only %d", x.previous, size),
+			Hint:    "check that it is from this cluster; if so, a restore or recovery has dropped entries",
+		}
+	}
+	selection.To = min(cmp.Or(to, size), size)
+	selection.From, selection.Partial = min(from, selection.To), !v.covers(x.search.filter)
+	x.rights = v.describe(x.search.filter)
+	selection.Filter = extract.Claim(api.Selection(x.search.filter, 0, 0))
+	if x.search.own = own; own {
+		selection.Filter["user_events"] = "true"
+	}
+	head, err := x.node.Head(ctx)
+	x.info.Chain = head.Chain
+	return cmp.Or(err, x.cover(ctx, max(selection.To, x.previous, 1)))
+}
+
+// cover makes sure that the checkpoint covers a number of entries, and that this node has all that it covers.
+func (x *extraction) cover(ctx context.Context, size uint64) (err error) {
+	if size <= x.final.Size {
+		return nil
+	}
+	if x.final, err = x.node.FinalCheckpoint(ctx, size, false); err == nil {
+		_, err = x.node.Await(ctx, Consistency{Level: Session, Sequence: x.final.Size - 1})
+	}
+	return err
+}
+
+// nodeTiles is a chain.TileReader for one request.
+type nodeTiles struct {
+	ctx  context.Context
+	node Tiles
+}
+
+// ReadTile implements chain.TileReader.
+func (t nodeTiles) ReadTile(level int, index uint64, width int) ([]byte, error) {
+	return t.node.ReadTile(t.ctx, level, index, width)
+}
+
+// write writes all lines. The caller's visibility at the start decides about all entries.
+func (x *extraction) write(ctx context.Context, v visibility, body *extractBody) (err error) {
+	x.out, err = extract.NewWriter(body, x.info, extract.FromTiles(nodeTiles{ctx, x.node}))
+	if err = cmp.Or(err, body.send()); err != nil {
+		return err
+	}
+	fixed := v.fix(ctx)
+	for from, end := x.info.Selection.From, x.info.Selection.To; from < end; from += scanWindow {
+		for r, err := range x.node.Scan(fixed, x.search.filter, from, min(from+scanWindow, end), false) {
+			if err = cmp.Or(err, x.tick(ctx, body)); err == nil {
+				err = x.take(fixed, &r)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		if err := x.tick(ctx, body); err != nil {
+			return err
+		}
+	}
+	return x.finish(fixed)
+}
+
+// tick does what is due every extractTick.
+func (x *extraction) tick(ctx context.Context, body *extractBody) error {
+	if time.Since(body.sent) < extractTick {
+		return nil
+	}
+	if err := cmp.Or(x.node.recheck(callerOf(ctx)), x.node.visibility(ctx).shrunk(x.rights, x.search.filter)); err != nil {
+		return err
+	}
+	if body.Buffered() == 0 {
+		_ = body.WriteByte('\n') // see send
+	}
+	return body.send()
+}
+
+// take writes a result of the scan if it matches, after the explanations that precede it.
+func (x *extraction) take(ctx context.Context, r *chain.Record) error {
+	found, err := x.search.matches(ctx, r)
+	_, keep := slices.BinarySearch(x.keep, r.Sequence)
+	if err != nil || !found && !keep {
+		return err
+	}
+	e, err := r.Decode()
+	if err != nil || !found && !e.Lacks() {
+		return StoreError(err)
+	}
+	if err := x.explainUpTo(ctx, r.Sequence); err != nil {
+		return err
+	}
+	if e.Lacks() {
+		if err := x.explanations.find(ctx, x.node, r); err != nil {
+			return err
+		}
+	}
+	return x.out.Add(r, extract.Marks{})
+}
+
+// explainUpTo writes the explanations before a selected entry. The caller gets the redactions of its entries, although
+// it may not read the workspace system. Sweeps and losses tell about other workspaces, so it needs the right to see them.
+func (x *extraction) explainUpTo(ctx context.Context, selected uint64) error {
+	for seq := range x.explanations.before(selected) {
+		r, err := x.node.Node.Record(ctx, seq)
+		if err != nil {
+			return err
+		}
+		it, err := x.node.itemOf(ctx, &r)
+		if err != nil {
+			return err
+		}
+		if it.entry.Kind == chain.RedactKind || x.node.visibility(ctx).sees(it) {
+			if err := x.node.tell(ctx, r.Header); err != nil {
+				return err
+			}
+			if err := x.out.Add(&r, extract.Marks{Explains: true}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// finish writes the remaining explanations, and the last line. An explanation may be newer than the first checkpoint.
+func (x *extraction) finish(ctx context.Context) error {
+	soon, cancel := context.WithTimeout(ctx, x.cfg.RequestTimeout)
+	defer cancel()
+	if err := x.cover(soon, x.explanations.newest+1); err != nil {
+		return err
+	}
+	note, err := checkpoint.ParseNote(x.final.Note)
+	if err = cmp.Or(err, x.explainUpTo(ctx, x.final.Size)); err != nil {
+		return err
+	}
+	if x.previous == 0 {
+		return x.out.Close(note, nil)
+	}
+	root, err := x.prover(ctx).RootAt(x.previous)
+	proof, proofErr := x.prover(ctx).ConsistencyProof(x.previous, x.final.Size)
+	if err = cmp.Or(err, proofErr); err != nil {
+		return StoreError(err)
+	}
+	return x.out.Close(note, &extract.Consistency{Size: x.previous, Root: root, Proof: proof})
+}
