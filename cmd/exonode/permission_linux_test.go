@@ -35,7 +35,7 @@ var denied = []string{
 	"backup verify open/backup --trust file", "restore open/backup --data-dir readonly", "restore open/backup --data-dir dir",
 	"restore open/backup --data-dir open/restored --cluster readonly/new", "restore open/backup --data-dir open/restored --cluster file",
 	"verify --data-dir dir", "verify --file file", "verify --trust open/trust --checkpoint file", "export --out file",
-	"export --tiles readonly", "export --archive dir --out open/new", "trust export --out readonly/new", "receipt 0 --out readonly/new",
+	"export --previous file --out open/new", "export --tiles readonly", "export --archive dir --out open/new", "trust export --out readonly/new", "receipt 0 --out readonly/new",
 	"receipt verify file --trust open/trust", "evidence verify file --trust open/trust", "monitor open --trust open/trust --once --state readonly",
 	"audit report --from 2020-01-01 --to 2100-01-01 --out readonly/new", "audit verify dir", "debug --out readonly/new",
 	"submit --file file", "submit --file open/trust --raw --kind a.b --resume readonly/new", "submit --raw --file open/trust --mapping ./file",

@@ -66,6 +66,8 @@ func TestLoss(t *testing.T) {
 	c.contains(c.cli(0, joiner.Name, "get", fmt.Sprint(lost.Last)), "lost, "+recorded)
 	c.contains(c.cli(0, joiner.Name, "backup", "--out", in("backup")), "is lost", recorded)
 	c.cli(0, "n1", "export", "--out", in("export"))
+	c.contains(c.cli(0, "n2", "export", "--extract", "--to", fmt.Sprint(lost.Last+2), "--out", in("extract"), "-o", "json"),
+		`"redacted": 1,`, fmt.Sprintf(`"lost": %d,`, lost.Last-lost.First+1), `"unexplained": []`)
 	c.stop("n3")
 	c.says(0, "restore", in("backup"), "--data-dir", in("restored"), "--cluster", in("cluster.json"))
 	for _, out := range []string{

@@ -1,8 +1,21 @@
 . "$ROOT/test/manual/testdata/fixtures.sh"
 production
 refund first
+refund may --workspace acme
+run 'trust export'
+run 'acme --out may.jsonl'
+run 'jq -c'
+says note-may
+if grep -q note-first may.jsonl; then die "the extract has another workspace's event"; fi
+refund june --workspace acme
+run '--out june.jsonl'
+run '--file june.jsonl'
+says 'has only grown'
+run curl
+exonode verify --file july.jsonl --previous june.jsonl
+
 run 'export --out chain.jsonl'
-run 'verify --file'
+run 'verify --file chain.jsonl'
 grep -q note-first chain.jsonl
 
 final

@@ -12,6 +12,7 @@ import (
 
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/internal/plaintext"
 	"github.com/exonode/exonode/node"
 )
 
@@ -30,6 +31,7 @@ const (
 	sortCheckpoint  fileSort = "a checkpoint (from `exonode checkpoint`)"
 	sortReceipt     fileSort = "a receipt (from `exonode receipt`)"
 	sortExport      fileSort = "an export (from `exonode export`)"
+	sortExtract     fileSort = "an extract (from `exonode export` with a filter)"
 	sortBackup      fileSort = "a backup (from `exonode backup`)"
 	sortDirectory   fileSort = "a directory"
 	sortDataDir     fileSort = "a node's data directory"
@@ -56,6 +58,7 @@ var accepted = map[string][]fileSort{
 	"--tls-ca": {sortCertificate}, "--tls-cert": {sortCertificate}, "--client-cert": {sortCertificate},
 	"--checkpoint": {sortCheckpoint}, "cluster recover --checkpoint": {sortCheckpoint, sortReceipt},
 	"--file": {sortExport}, "submit --file": {sortEvents, sortExport}, "backup --after": {sortBackup},
+	"verify --file": {sortExport, sortExtract}, "--previous": {sortExtract},
 	"--data-dir": {sortDataDir, sortDirectory}, "--data": {sortPayload},
 	"--config": {"a file of settings in YAML"}, "--schema": {"a JSON Schema"},
 	"--hooks": {"a hooks file"}, "--forward": {"a file of destinations"},
@@ -129,7 +132,7 @@ func sortOf(path string) fileSort {
 		return ""
 	}
 	defer f.Close()
-	start, _ := io.ReadAll(io.LimitReader(f, 1<<20)) // what could be read is enough for a guess
+	start, _ := io.ReadAll(io.LimitReader(plaintext.Reader(f), 1<<20)) // what could be read is enough for a guess
 	return sortOfText(start)
 }
 
@@ -144,6 +147,8 @@ func sortOfText(b []byte) fileSort {
 		return sortBackup
 	case begins("exonode-export/"), strings.HasPrefix(head.Format, "exonode-export/"):
 		return sortExport
+	case strings.HasPrefix(head.Format, "exonode-extract/"):
+		return sortExtract
 	case head.Format == node.ClusterFormat:
 		return sortCluster
 	case begins("c2sp.org/tlog-proof"):

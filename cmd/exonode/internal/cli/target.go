@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,6 +17,7 @@ import (
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/extract"
 	"github.com/exonode/exonode/internal/verifier"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
@@ -79,6 +81,18 @@ type Target struct {
 	Close func()
 }
 
+// ExtractError is the error of OpenTarget for a file that is an extract. It has the open file, since a pipe can be read only once.
+type ExtractError struct {
+	Name  string
+	Text  io.Reader
+	Close func()
+}
+
+// Error implements error.
+func (e *ExtractError) Error() string {
+	return e.Name + " is an extract, which has only chosen entries: use a file from `exonode export` without filters"
+}
+
 // OpenTarget opens the chain that the flags name. A running node's chain has every acknowledged event, or
 // the user gets a warning. The caller must close the target.
 func (a *App) OpenTarget(ctx context.Context, t *TargetFlags) (*Target, error) {
@@ -93,7 +107,11 @@ func (a *App) OpenTarget(ctx context.Context, t *TargetFlags) (*Target, error) {
 				return nil, Misuse(CodeFile, "", fmt.Errorf("open --file: %w", err))
 			}
 		}
-		r, err := export.NewReader(savedExport(f))
+		text := bufio.NewReader(savedExport(f))
+		if start, _ := text.Peek(extract.StartSize); extract.Begins(start) { // the next read repeats an error
+			return nil, &ExtractError{Name: FileName(t.File), Text: text, Close: func() { f.Close() }}
+		}
+		r, err := export.NewReader(text)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("%s: %w", FileName(t.File), err), f.Close())
 		}

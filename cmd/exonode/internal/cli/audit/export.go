@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
@@ -18,11 +20,12 @@ func exportCommand(a *cli.App) *cobra.Command {
 	var t cli.TargetFlags
 	var tiles tilesFlags
 	var archived archiveFlags
+	var chosen extractFlags
 	var out, format string
 	var from, to uint64
 	cmd := &cobra.Command{
 		Use:   "export",
-		Short: "Export the chain to a file, or as static tiles",
+		Short: "Export the chain or chosen entries to a file, or static tiles",
 		Long: `Export entries to a file that can be verified without the cluster. The file has either
 readable JSON lines, or a compact binary format. The command verifies the chain from entry
 0. The file appears only once it is complete.
@@ -34,6 +37,11 @@ suggests a value that works. So it does for --from, if earlier entries are lost.
 
 To export new entries regularly, set --from to the sequence after the last exported entry,
 and omit --to.
+
+With a filter of "exonode list", the command writes an extract instead: the matching
+entries that you may read, their redactions, and a proof against a final checkpoint. Give
+it to a customer, who can verify it. --extract writes one of a range. With --previous, it
+also proves that the log has only grown. An extract needs a running cluster.
 
 With --archive, the command reads an archive's objects, even those that are ahead of the
 cluster's chain. After a rollback or a restore, an archive can have several histories. Name
@@ -49,11 +57,16 @@ command saves the evidence in DIR.fork. See docs/TRANSPARENCY.md.`,
 		Example: `  exonode export --out chain.jsonl
   exonode export --format binary --out chain.bin --data-dir /var/lib/exonode
   exonode export --from 1000 --to 2000 --out part.jsonl
+  exonode export --workspace acme --previous may.jsonl --out june.jsonl
   exonode export --archive s3://audit/exonode --out archived.jsonl
   exonode export --tiles /srv/www/log --trust trust.txt`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := tiles.check(cmd); err != nil {
+			isExtract, err := chosen.wanted(cmd, format)
+			if err == nil && !isExtract {
+				err = tiles.check(cmd)
+			}
+			if err != nil {
 				return err
 			}
 			if archived.location == "" && archived != (archiveFlags{}) {
@@ -77,10 +90,16 @@ command saves the evidence in DIR.fork. See docs/TRANSPARENCY.md.`,
 			if err := t.Check(); err != nil {
 				return err
 			}
+			if isExtract {
+				return chosen.export(cmd, a, t.Node, tiles.policy, exportResult{File: out, From: from, To: to})
+			}
 			if archived.location != "" {
 				return exportArchive(cmd.Context(), a, &archived, &t, form, exportResult{File: out, Format: format, From: from, To: to})
 			}
 			s, err := a.OpenTarget(cmd.Context(), &t)
+			if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.Unauthorized {
+				e.Hint += "; for an extract of the entries that you may read, add --workspace or --extract"
+			}
 			if err != nil {
 				return badTarget(a, &t, err)
 			}
@@ -123,6 +142,7 @@ command saves the evidence in DIR.fork. See docs/TRANSPARENCY.md.`,
 	flags.StringVar(&tiles.dir, "tiles", "", "`directory` for the log as static files")
 	cli.TrustFlag(cmd, &tiles.policy)
 	archived.register(cmd)
+	chosen.register(cmd)
 	return cmd
 }
 

@@ -17,9 +17,10 @@ func verifyCommand(a *cli.App) *cobra.Command {
 	var t cli.TargetFlags
 	var trust cli.TrustFlags
 	var fullCoverage bool
+	var previous string
 	cmd := &cobra.Command{
 		Use:   "verify",
-		Short: "Verify the chain of a cluster, a stopped node or an export",
+		Short: "Verify the chain of a cluster, a stopped node, an export or an extract",
 		Long: `Verify a chain from entry 0. The command checks:
 - the encodings, hashes, times and payloads of all entries, and the Merkle tree
 - that each event ID is unique
@@ -45,11 +46,17 @@ The output says which payloads the chain records as lost. If a header or a paylo
 workspace system is lost, the command fails. It then checks only the hashes and links of
 the later entries.
 
+--file may also be an extract (see "exonode export"). The command then checks that each
+entry is in the extract's checkpoint, whose signatures --trust checks. Only an unbroken
+range also proves that nothing was left out. With --previous, the command checks that the
+log has only grown, and that no entry of the previous extract has disappeared.
+
 The exit status is 1 if anything is wrong. The output names up to 1,000 wrong verdicts,
 and counts the others. Verification stops at an unrecoverable error, such as a broken
 link.`,
 		Example: `  exonode verify --data-dir /var/lib/exonode
   exonode verify --file chain.bin -o json
+  exonode verify --file june.jsonl --trust trust.txt --previous may.jsonl
   zcat chain.jsonl.gz | exonode verify --file -
   exonode verify --file chain.bin --trust trust.txt --checkpoint checkpoint.txt --full-coverage`,
 		Args: cli.NoArgs,
@@ -61,13 +68,33 @@ link.`,
 				return cli.Usagef("--full-coverage is for --trust, which says whose checkpoints count")
 			}
 			policy, beside, err := trust.Read(a)
-			if err == nil && policy != nil {
-				err = t.Again()
-			}
 			if err != nil {
 				return err
 			}
+			var misuse error // unless the file is an extract
+			if cmd.Flags().Changed("previous") {
+				misuse = cli.Usagef("--previous takes a file, and needs an extract in --file")
+				if previous == "" || t.File == "" {
+					return misuse
+				}
+			} else if policy != nil {
+				misuse = t.Again()
+			}
 			s, err := a.OpenTarget(cmd.Context(), &t)
+			if file, ok := errors.AsType[*cli.ExtractError](err); ok {
+				defer file.Close()
+				if beside != nil {
+					return cli.Usagef("--checkpoint is not for an extract, which has its own: omit it")
+				}
+				return verifyExtract(a, file, policy, previous)
+			}
+			if misuse != nil && err == nil {
+				s.Close()
+				return misuse
+			}
+			if misuse != nil && previous == "" {
+				return misuse
+			}
 			if err != nil {
 				return badTarget(a, &t, err)
 			}
@@ -100,6 +127,7 @@ link.`,
 	t.Register(cmd, a, true)
 	cli.TrustFlag(cmd, &trust.Policy)
 	cmd.Flags().StringVar(&trust.Checkpoint, "checkpoint", "", "`file` with a checkpoint of the chain; requires --trust")
+	cmd.Flags().StringVar(&previous, "previous", "", "the previous extract `file`, which the extract in --file must continue")
 	cmd.Flags().BoolVar(&fullCoverage, "full-coverage", false, "fail unless a checkpoint that satisfies the trust file covers all entries")
 	return cmd
 }

@@ -1,0 +1,160 @@
+package audit
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/extract"
+	"github.com/exonode/exonode/internal/outfile"
+)
+
+// extractFlags are the flags that make export write an extract.
+type extractFlags struct {
+	filter   cli.FilterFlags
+	previous string
+	always   bool
+}
+
+func (f *extractFlags) register(cmd *cobra.Command) {
+	f.filter.Register(cmd, true)
+	cmd.Flags().BoolVar(&f.always, "extract", false, "write an extract even without a filter")
+	cmd.Flags().StringVar(&f.previous, "previous", "", "the previous extract `file`; the new one proves that the log has only grown")
+}
+
+// wanted reports whether the command line asks for an extract. It refuses the flags that extracts don't support.
+func (f *extractFlags) wanted(cmd *cobra.Command, format string) (bool, error) {
+	flags := cmd.Flags()
+	if !f.always && !flags.Changed("previous") && cli.FilterText(flags) == "" {
+		return false, nil
+	}
+	const why = "filters, --previous and --extract write an extract, which "
+	for _, name := range []string{"data-dir", "archive", "tiles"} {
+		if flags.Changed(name) {
+			return false, cli.Usagef(why+"is one file with a checkpoint of a running cluster: omit --%s", name)
+		}
+	}
+	if format == "binary" {
+		return false, cli.Usagef(why + "has no binary format: omit --format, and compress the file with gzip")
+	}
+	return true, nil
+}
+
+// export downloads an extract to a file, and verifies it on the way.
+func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string, result exportResult) (err error) {
+	ctx, began := cmd.Context(), time.Now()
+	q := client.ExtractQuery{From: result.From, To: result.To}
+	if q.Filter, err = f.filter.Selection(cmd, began); err != nil {
+		return err
+	}
+	var opts extract.Options
+	if opts.Trust, _, err = (&cli.TrustFlags{Policy: trust}).Read(a); err != nil {
+		return err
+	}
+	if cmd.Flags().Changed("previous") {
+		previous, err := openPrevious(f.previous)
+		if err != nil {
+			return err
+		}
+		defer previous.Close()
+		if err := continueFrom(previous, &q); err != nil {
+			return cli.Misuse(cli.CodeFile, "", fmt.Errorf("--previous %s: %w", f.previous, err))
+		}
+		opts.Previous = previous
+	}
+	c, err := a.NodeClient(ctx, node)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	body, err := c.Extract(ctx, q)
+	if err != nil {
+		return f.filter.Refused(err)
+	}
+	defer body.Close()
+	r, err := saveExtract(ctx, a, result.File, body, opts)
+	if err != nil {
+		return exportFailed(err)
+	}
+	if r.Entries == 0 {
+		a.Note("warning: no entry matches, so the extract is empty; check the filters with `exonode list`")
+	}
+	if r.Selection.Partial {
+		a.NoteNarrowed("entries")
+	}
+	v := struct {
+		File   string `json:"file"`
+		Format string `json:"format"`
+		From   uint64 `json:"from"`
+		To     uint64 `json:"to"`
+		*extract.Result
+		Seconds float64 `json:"seconds"`
+	}{result.File, "extract", r.Selection.From, r.Selection.To, r, time.Since(began).Seconds()}
+	return a.Show(v, func(p *cli.Page) {
+		p.Printf("wrote %s: an extract, verified\n", result.File)
+		printExtract(p, r)
+	})
+}
+
+// continueFrom adds what the node must know about the previous extract to a query, and rewinds the file.
+func continueFrom(previous *os.File, q *client.ExtractQuery) error {
+	r, err := extract.Verify(previous, extract.Options{Each: func(e *extract.Entry) error {
+		if !e.Explains && (q.Filter.Text != "" || q.Filter.Where != "") {
+			q.Keep = append(q.Keep, e.Header.Sequence)
+		}
+		return nil
+	}})
+	if err != nil {
+		return err
+	}
+	q.PreviousSize = r.Size
+	if _, err := previous.Seek(0, io.SeekStart); err != nil {
+		return fmt.Errorf("it is read twice, so give a file instead of a pipe: %w", err)
+	}
+	return nil
+}
+
+func saveExtract(ctx context.Context, a *cli.App, path string, body io.Reader, opts extract.Options) (r *extract.Result, _ error) {
+	bar, count := a.NewProgress("exporting", -1, false), uint64(0)
+	defer bar.Done()
+	opts.Each = func(*extract.Entry) error {
+		count++
+		bar.Set(count)
+		return nil
+	}
+	err := outfile.Write(ctx, path, 0o600, func(f *os.File) (err error) {
+		r, err = extract.Verify(io.TeeReader(nodeBody{body}, f), opts)
+		return err
+	})
+	if failed, ok := errors.AsType[*extract.ExporterError](err); ok {
+		var line struct{ Error api.ErrorJSON }
+		if e := &line.Error; json.Unmarshal(failed.Line, &line) == nil && e.Code != "" {
+			return nil, &api.Error{Code: e.Code, Reason: e.Reason, Message: e.Message, Hint: e.Hint}
+		}
+	}
+	if errors.Is(err, extract.ErrPrevious) {
+		return nil, cli.Failf("", "use the filters of the previous extract, or omit --previous", "%w", err)
+	}
+	return r, err
+}
+
+// nodeBody tells a broken connection from a damaged extract.
+type nodeBody struct{ io.Reader }
+
+// Read implements io.Reader.
+func (b nodeBody) Read(p []byte) (int, error) {
+	n, err := b.Reader.Read(p)
+	if err != nil && err != io.EOF && !errors.Is(err, context.Canceled) {
+		err = &api.Error{Code: api.NotReady, Message: "the download broke off: " + err.Error(), Hint: "run the command again"}
+	}
+	return n, err
+}

@@ -1,0 +1,87 @@
+package audit
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/extract"
+	"github.com/exonode/exonode/internal/plural"
+)
+
+// extractVerification is the outcome of verify for an extract.
+type extractVerification struct {
+	OK     bool   `json:"ok"`
+	Source string `json:"source"`
+	Format string `json:"format"`
+	*extract.Result
+	Summary []string `json:"summary"`
+	Bad     struct {
+		Part    string `json:"part"`
+		Problem string `json:"problem"`
+	} `json:"bad,omitzero"`
+}
+
+// verifyExtract verifies an extract. policy may be nil, and previous "".
+func verifyExtract(a *cli.App, file *cli.ExtractError, policy *checkpoint.Policy, previous string) error {
+	opts := extract.Options{Trust: policy}
+	if previous != "" {
+		f, err := openPrevious(previous)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		opts.Previous = f
+	}
+	r, err := extract.Verify(file.Text, opts)
+	if cli.Is[*fs.PathError](err) {
+		return cli.Failf(cli.CodeFile, "", "%w", err)
+	}
+	v := extractVerification{OK: err == nil, Source: file.Name, Format: "extract", Result: r}
+	if v.OK {
+		v.Summary = r.Summary()
+	} else {
+		v.Summary, v.Bad.Part, v.Bad.Problem = []string{"Don't rely on this extract: it failed the check below."}, "extract", err.Error()
+	}
+	err = a.Show(v, func(p *cli.Page) {
+		if p.Printf("%s\n\n", strings.Join(v.Summary, "\n")); !v.OK {
+			p.Printf("NOT VERIFIED  %s\n  problem    %s\n", v.Source, cli.Visible(v.Bad.Problem))
+			return
+		}
+		p.Printf("verified   %s\n", v.Source)
+		printExtract(p, r)
+	})
+	if err == nil && !v.OK {
+		return cli.ErrSilent
+	}
+	return err
+}
+
+func openPrevious(path string) (*os.File, error) {
+	if path == "" {
+		return nil, cli.Usagef("--previous is empty: give it a file, or omit it")
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, cli.Misuse(cli.CodeFile, "", fmt.Errorf("open --previous: %w", err))
+	}
+	return f, nil
+}
+
+func printExtract(p *cli.Page, r *extract.Result) {
+	p.Printf("  entries    %d", r.Entries)
+	if r.Explanations > 0 {
+		p.Printf(", and %d to explain absent payloads", r.Explanations)
+	}
+	if n := len(r.Unexplained); n > 0 {
+		p.Printf("; %s unexplained", plural.Of(n, "absent payload"))
+	}
+	p.Printf("\n  selection  %s (as the exporter says)\n", cli.Visible(r.Selection.String()))
+	p.Printf("  log        %s, %s\n  root       %s\n", cli.Visible(r.Origin), plural.Of(r.Size, "entry"), r.Root)
+	if r.Previous != nil {
+		p.Printf("  previous   a log of %s; %d kept, %d before this selection\n", plural.Of(r.Previous.Size, "entry"), r.Previous.Kept, r.Previous.Earlier)
+	}
+}
