@@ -1,4 +1,4 @@
-// Verifies receipts and checkpoints of Exonode, and follows logs, in browsers and in Node.js
+// Verifies receipts, extracts and checkpoints of Exonode, and follows logs, in browsers and in Node.js
 // (18 or newer). It only needs verify.wasm and wasm_exec.js in the same directory.
 //
 //     import { load, Follower } from "./exonode.js";
@@ -54,6 +54,22 @@
  * @property {string | null} decision  The gate's decision, or null if the event has no gate.
  * @property {Uint8Array | null} payload  Null if the receipt has no envelope.
  * @property {string} json  The whole entry as GET /v1/entries/SEQUENCE writes it, without "beside".
+ *
+ * @typedef {object} Extract  What an extract proves. docs/FORMAT.md defines the members.
+ * @property {string[]} summary  The same in plain sentences. Show these to the user.
+ * @property {boolean} trusted  False if there was no policy. Anyone could then have made up the extract.
+ * @property {string} chain  In hexadecimal.
+ * @property {{from: number, to: number, filter?: Record<string, string>, partial?: true}} selection  The exporter's claim.
+ * @property {number} entries
+ * @property {number} explanations  Further entries, which explain absent payloads.
+ * @property {{first: number, last: number} | null} unbroken  The range from which nothing was left out.
+ * @property {number} redacted
+ * @property {number} expired
+ * @property {number} lost
+ * @property {number} withheld
+ * @property {number[]} unexplained  The entries whose payload is absent without an explanation.
+ * @property {{size: number, kept: number, earlier: number} | null} previous
+ * @property {string[]} [views]  Each entry and explanation in its readable form, as JSON.
  *
  * @typedef {object} State  What a Follower trusts. It can be stored as JSON.
  * @property {string} note  The newest accepted checkpoint.
@@ -126,6 +142,19 @@ export class Verifier {
 	 */
 	verifyReceipt(receipt, policy) {
 		return this.#call("verifyReceipt", bytes(receipt), bytes(policy));
+	}
+
+	/**
+	 * Verifies an extract, which may be compressed with gzip.
+	 *
+	 * @param {Data} extract
+	 * @param {Data | null} policy  If it is null, no signature is checked.
+	 * @param {{previous?: Data | null, views?: boolean}} [options]  An earlier extract that this one must continue, and whether to return the entries.
+	 * @returns {(Checkpoint & Extract) | Refusal}
+	 */
+	verifyExtract(extract, policy, { previous = null, views = false } = {}) {
+		const { json, ...result } = this.#call("verifyExtract", bytes(extract), bytes(policy), bytes(previous), views);
+		return result.ok ? { ...JSON.parse(json), ...result } : result;
 	}
 
 	/**

@@ -4,12 +4,14 @@ import { load } from "./exonode.js";
 
 const policy = document.getElementById("policy");
 const file = document.getElementById("file");
+const previousFile = document.getElementById("previous");
 const drop = document.getElementById("drop");
 const verdict = document.getElementById("verdict");
 const facts = document.getElementById("facts");
 
-/** The receipt chosen last, as bytes. */
-let receipt = null;
+/** The receipt or extract chosen last, and the previous extract, as bytes. */
+let chosen = null;
+let previous = null;
 let verifier = null;
 
 function show(text, kind, rows = []) {
@@ -36,31 +38,43 @@ function payload(bytes) {
 function verify() {
 	if (verifier === null) return;
 	const text = policy.value.trim();
-	if (receipt === null || text === "") {
-		show("Paste a policy and choose a receipt.", "");
+	if (chosen === null || text === "") {
+		show("Paste a trust file, and choose a receipt or an extract.", "");
 		return;
 	}
-	const r = verifier.verifyReceipt(receipt, text + "\n");
+	const isReceipt = new TextDecoder().decode(chosen.subarray(0, 64)).includes("tlog-proof");
+	const r = isReceipt ? verifier.verifyReceipt(chosen, text + "\n") : verifier.verifyExtract(chosen, text + "\n", { previous });
 	if (!r.ok) {
 		show(`Refused (${r.code}): ${r.message}`, "refused");
+		return;
+	}
+	const checkpoint = [
+		["entries in the tree", String(r.size)], ["root", r.root],
+		...r.cosigned.map((c) => ["cosigned by", `${c.witness}, ${new Date(c.time * 1000).toUTCString()}`]),
+	];
+	if (!isReceipt) {
+		show(r.summary.join("\n"), "ok", [["log", r.origin], ["selection, as the exporter says", JSON.stringify(r.selection)], ...checkpoint]);
 		return;
 	}
 	show(`Genuine: entry ${r.sequence} of ${r.origin}`, "ok", [
 		["kind", r.kind], ["time", r.time], ["source", r.source], ["id", r.id], ["subject", r.subject],
 		["principal", r.principal], ["decision", r.decision ?? "none (no gate)"], ["hash", r.hash], ["payload", payload(r.payload)],
-		["entries in the tree", String(r.size)], ["root", r.root],
-		...r.cosigned.map((c) => ["cosigned by", `${c.witness}, ${new Date(c.time * 1000).toUTCString()}`]),
+		...checkpoint,
 	]);
 }
 
 async function take(files) {
 	if (files.length === 0) return;
-	receipt = new Uint8Array(await files[0].arrayBuffer());
+	chosen = new Uint8Array(await files[0].arrayBuffer());
 	verify();
 }
 
 policy.addEventListener("input", verify);
 file.addEventListener("change", () => take(file.files));
+previousFile.addEventListener("change", async () => {
+	previous = (await previousFile.files[0]?.arrayBuffer()) ?? null;
+	verify();
+});
 drop.addEventListener("dragover", (event) => event.preventDefault());
 drop.addEventListener("drop", (event) => {
 	event.preventDefault();

@@ -62,6 +62,7 @@ type result struct {
 
 	Codes            []string `json:"codes"`
 	Genuine, Refused string
+	Extract          map[string]any
 }
 
 type evidence struct {
@@ -78,6 +79,7 @@ type step struct {
 	Policy   string `json:"policy"`
 	Follower string `json:"follower,omitempty"`
 	Log      string `json:"log,omitempty"`
+	Previous string `json:"previous,omitempty"`
 
 	name  string
 	check func(t *testing.T, r *result)
@@ -173,7 +175,7 @@ func receiptSteps(t *testing.T) []step {
 			}
 		}},
 	}
-	return append(steps, vectorSteps(t)...)
+	return slices.Concat(steps, vectorSteps(t), extractSteps(t))
 }
 
 // vectorSteps checks the note in chain/checkpoint/testdata, which has all types of signatures,
@@ -323,6 +325,12 @@ func TestChromium(t *testing.T) {
 	g := readGolden(t)
 	steps = append(steps, step{name: "the page", Op: "page", Data: []byte(g.Receipts["entry 7 of 300"]), Policy: g.Policy, check: func(t *testing.T, r *result) {
 		if !strings.Contains(r.Genuine, "Genuine: entry 7") || !strings.Contains(r.Genuine, `{"number":7}`) || !strings.Contains(r.Refused, "Refused (") || strings.Contains(r.Refused, "number") {
+			t.Errorf("the page showed %q, then %q", r.Genuine, r.Refused)
+		}
+	}})
+	first := extractSteps(t)[0]
+	steps = append(steps, step{name: "the page with an extract", Op: "page", Data: first.Data, Policy: first.Policy, check: func(t *testing.T, r *result) {
+		if !strings.Contains(r.Genuine, "3 entries. Each is genuine") || !strings.Contains(r.Genuine, "Only an unbroken range") || !strings.Contains(r.Refused, "Refused (") {
 			t.Errorf("the page showed %q, then %q", r.Genuine, r.Refused)
 		}
 	}})

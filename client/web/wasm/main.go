@@ -21,12 +21,14 @@ import (
 	"github.com/exonode/exonode/chain/receipt"
 	"github.com/exonode/exonode/chain/tlogtiles"
 	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/internal/extract"
 	"github.com/exonode/exonode/internal/plaintext"
 )
 
 func main() {
 	js.Global().Call(os.Args[1], map[string]any{
 		"verifyReceipt":    function(verifyReceipt),
+		"verifyExtract":    function(verifyExtract),
 		"verifyNote":       function(verifyNote),
 		"checkpointTiles":  function(checkpointTiles),
 		"followCheckpoint": function(followCheckpoint),
@@ -54,6 +56,9 @@ var codes = []struct {
 	{errPolicy, "policy"},
 	{errSize, "size"},
 	{errTiles, "tiles"},
+	{extract.ErrFormat, "format"},
+	{extract.ErrEntry, "entry"},
+	{extract.ErrPrevious, "previous"},
 	{follow.ErrStale, "stale"},
 	{follow.ErrOrigin, "origin"},
 	{checkpoint.ErrSignature, "signature"},

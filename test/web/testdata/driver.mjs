@@ -28,6 +28,11 @@ export async function drive(exonode, wasm, base) {
 		case "receipt":
 			results.push(plain(verifier.verifyReceipt(decode(step.data), step.policy)));
 			break;
+		case "extract": {
+			const options = { previous: step.previous, views: true };
+			results.push({ extract: verifier.verifyExtract(decode(step.data), step.policy || null, options) });
+			break;
+		}
 		case "note":
 			results.push(verifier.verifyNote(decode(step.data), step.policy));
 			break;
@@ -93,7 +98,7 @@ async function page(step, base) {
 	choose(decode(step.data));
 	const genuine = await becomes("ok");
 	const changed = decode(step.data);
-	changed[100] ^= 1;
+	changed[changed[0] === 0x7b ? 50 : 100] ^= 1; // in an extract, the chain's ID
 	choose(changed);
 	return { genuine, refused: await becomes("refused") };
 }

@@ -1,0 +1,38 @@
+package web
+
+import (
+	"encoding/json"
+	"os"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// extractSteps runs the table that all verifiers of extracts share.
+func extractSteps(t *testing.T) (steps []step) {
+	var cases []struct {
+		Name, Error, Trust, Extract, Previous string
+		Result                                map[string]any
+	}
+	if b, err := os.ReadFile("../../internal/extract/testdata/cases.json"); err != nil || json.Unmarshal(b, &cases) != nil {
+		t.Fatalf("cases.json can't be read: %v", err)
+	}
+	for _, c := range cases {
+		check := func(t *testing.T, r *result) {
+			want := map[string]any{"ok": false, "code": c.Error}
+			if c.Error == "" {
+				want = c.Result
+				if views, _ := r.Extract["views"].([]any); float64(len(views)) != want["entries"].(float64)+want["explanations"].(float64) {
+					t.Errorf("views: %v", views)
+				}
+			}
+			for name := range want {
+				if diff := cmp.Diff(want[name], r.Extract[name]); diff != "" {
+					t.Errorf("%s (%v): %s", name, r.Extract["message"], diff)
+				}
+			}
+		}
+		steps = append(steps, step{name: c.Name, Op: "extract", Data: []byte(c.Extract), Policy: c.Trust, Previous: c.Previous, check: check})
+	}
+	return steps
+}
