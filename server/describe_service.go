@@ -222,12 +222,16 @@ func details(lines []describe.Detail) (out []*exonodev1.Detail) {
 // must see what they delete, revoke or end.
 func (s *service) target(ctx context.Context, state gates.State, kind string, payload []byte) []describe.Detail {
 	v, unseen := s.node.visibility(ctx), lines("target", "not shown: it no longer exists, or you may not see it")
-	if p, ok := describe.Payload[catalog.ChainRedact](kind, payload); ok {
-		entry, err := s.redactionTarget(ctx, uint64(p.TargetSeq))
+	var entries []describe.Detail
+	for _, seq := range describe.Targets(kind, payload) {
+		entry, err := s.redactionTarget(ctx, seq)
 		if err != nil {
-			return lines("target", "not shown: "+err.Error())
+			return append(entries, lines("target", "not shown: "+err.Error())...)
 		}
-		return entry
+		entries = append(entries, entry...)
+	}
+	if entries != nil {
+		return entries
 	}
 	if p, ok := describe.Payload[catalog.AuthTokenRevoke](kind, payload); ok {
 		for _, t := range state.Tokens() {

@@ -86,6 +86,9 @@ func (r *Request) lines() [][]span {
 	}
 	// Names are quoted too: Mattermost finds a mention in the valid name "a.@all".
 	lines := [][]span{first, {plain("It lacks "), quoted(r.Lacks), plain(", and expires at %s.", r.Expires.Format(time.RFC3339))}}
+	if r.caution() != "" {
+		lines = slices.Insert(lines, 1, []span{{text: r.caution()}})
+	}
 	if len(r.Teams) == 0 && len(r.Approvers) > 0 {
 		lines = append(lines, []span{plain("Approvers: "), quoted(wording.Names(r.Approvers))})
 	}

@@ -126,3 +126,15 @@ func TestOnlyChatsNeedNoSecret(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestErasureCaution(t *testing.T) {
+	for f := range bodies {
+		for workspace, want := range map[string]bool{"system": true, "prod": false} { // only acts take effect
+			r := pending()
+			r.Workspace, r.Kind, r.Subject = workspace, "chain.erase", "1550 entries"
+			if got := body(t, f, r); strings.Contains(got, "can't be undone") != want || !strings.Contains(got, "1550 entries") {
+				t.Errorf("format %s, workspace %s: %s", f, workspace, got)
+			}
+		}
+	}
+}

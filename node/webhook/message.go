@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/wording"
 )
@@ -84,6 +85,14 @@ func (r *Request) message() message {
 
 const approved = "It is approved, and has not committed yet."
 
+// caution returns a sentence for the approvers of an erasure, or "". Its reason and entries are payload, so they stay out.
+func (r *Request) caution() string {
+	if r.Workspace != catalog.SystemWorkspace || r.Kind != catalog.KindChainErase {
+		return ""
+	}
+	return "This deletes their payloads, and can't be undone. Headers stay. Open the request for the reason, kinds and times."
+}
+
 func (r *Request) text() string {
 	what := literal(r.Kind)
 	if r.Subject != "" {
@@ -100,6 +109,9 @@ func (r *Request) text() string {
 		return text + "Outcome: " + literal(r.Outcome)
 	case r.Lacks == "":
 		return text + approved
+	}
+	if r.caution() != "" {
+		text += r.caution() + "\n"
 	}
 	text += fmt.Sprintf("It lacks %s, and expires at %s.\n", r.Lacks, r.Expires.Format(time.RFC3339))
 	if len(r.Teams) == 0 && len(r.Approvers) > 0 {

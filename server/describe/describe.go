@@ -54,6 +54,7 @@ var titles = map[string]string{
 	catalog.KindAuthTokenIssue:      "Issue a token to $2",
 	catalog.KindAuthTokenRevoke:     "Revoke token $2",
 	catalog.KindCatalogRegister:     "Register kind $1 $2",
+	catalog.KindChainErase:          "Erase the payloads of $1 $2",
 	catalog.KindChainLoss:           "Record lost data among entries $1",
 	catalog.KindClusterPeerAdd:      "Admit node $1 $2",
 	catalog.KindClusterPeerRemove:   "Remove node $1 $2",
@@ -155,8 +156,8 @@ func Validity(workspace, kind string, payload []byte, opened int64) Detail {
 	return Detail{"start", "within " + policyfile.FormatDuration(lasts) + " of the approval"}
 }
 
-// Act says what a permit, grant, revocation, token or loss would do. It returns nil for other events, whose
-// payloads speak for themselves.
+// Act says what a permit, grant, revocation, token, erasure or loss would do. It returns nil for other events,
+// whose payloads speak for themselves.
 func Act(workspace, kind string, payload []byte) []Detail {
 	if workspace != catalog.SystemWorkspace {
 		return nil
@@ -173,6 +174,9 @@ func Act(workspace, kind string, payload []byte) []Detail {
 	if t, ok := Payload[catalog.AuthTokenIssue](kind, payload); ok {
 		issues := fmt.Sprintf("token %s, whose holder acts as %s, %s", t.TokenID, t.AgentID, lasting(t.TTLSecs))
 		return []Detail{{"issues", issues}, {"purpose", t.CredentialName}, {"hash", t.TokenHash}}
+	}
+	if e, ok := Payload[catalog.ChainErase](kind, payload); ok {
+		return erases(&e)
 	}
 	if l, ok := Payload[catalog.ChainLoss](kind, payload); ok {
 		var list []Detail

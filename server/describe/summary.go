@@ -102,10 +102,13 @@ func Arguments(payload []byte) (command, others, context string) {
 	return command, others, context
 }
 
-// Summary says briefly what an event would do. It returns "" for acts, whose titles say that.
+// Summary says briefly what an event would do. It returns "" for most acts, whose titles say that.
 func Summary(e *chain.Event) string {
 	if e.Workspace != catalog.SystemWorkspace {
 		return Summarise(e.Payload)
+	}
+	if p, ok := Payload[catalog.ChainErase](e.Kind, e.Payload); ok {
+		return "irreversible; headers stay; reason: " + shorten(p.Reason, maxValue)
 	}
 	p, ok := Payload[catalog.GovernancePermit](e.Kind, e.Payload)
 	if !ok || catalog.ArgsHash(p.Command, p.Data) != p.ArgsHash {

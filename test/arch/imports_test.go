@@ -87,7 +87,7 @@ var may = map[string][]string{
 	"node/shared":       {"internal/durable", "internal/wait"},
 	"node/signing":      {"chain", "internal/durable"},
 	"node/tokenuse":     {"node/shared", "internal/nodeapi"},
-	"node/webhook":      {"node/shared", "chain", "internal/backoff", "internal/reread", "internal/wording"},
+	"node/webhook":      {"catalog", "node/shared", "chain", "internal/backoff", "internal/reread", "internal/wording"},
 	"server":            {"api/health", "internal/calls", "internal/extract", "internal/intake", "internal/losses", "internal/nodeapi", "internal/conns", "internal/framed", "internal/httpgzip", "internal/latency", "internal/logdedup", "internal/wording"},
 	"internal/losses":   {"internal/lastcopy"},
 	"internal/calls":    {"api", "fsm"},

@@ -5,13 +5,16 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/server/describe"
 )
 
 // EntryView renders an entry.
@@ -63,11 +66,34 @@ func PrintEntry(p *Page, v view.Entry) {
 		payload += ", redacted"
 	}
 	p.Field("payload", payload)
-	PrintData(p, v.Payload.Data)
+	_, erases := ErasureIn(&v)
+	show := func(d view.Data) {
+		if erases {
+			d.JSON = longList.ReplaceAll(d.JSON, []byte(`$1…"`))
+		}
+		PrintData(p, d)
+	}
+	show(v.Payload.Data)
 	if v.Beside != nil {
 		p.Field("requested", "the payload of the event that needs approval")
-		PrintData(p, *v.Beside)
+		show(*v.Beside)
 	}
+	if erases {
+		p.Field("entries", fmt.Sprintf("`exonode list --erasure %d` lists them; -o json shortens nothing", v.Sequence))
+	}
+}
+
+// longList matches a long list in the payload of an erasure. It may have a megabyte.
+var longList = regexp.MustCompile(`("(?:entries|kept)":"[\d,*]{60})[\d,*]+"`)
+
+// ErasureIn returns the erasure that an entry records or requests.
+func ErasureIn(v *view.Entry) (catalog.ChainErase, bool) {
+	workspace, kind, payload := v.Workspace, v.Kind, v.Payload.Data.JSON
+	if asked, ok := describe.Payload[catalog.GovernanceEscalate](kind, payload); ok && v.Beside != nil {
+		workspace, kind, payload = asked.Workspace, asked.Kind, v.Beside.JSON
+	}
+	p, ok := describe.Payload[catalog.ChainErase](kind, payload)
+	return p, ok && workspace == catalog.SystemWorkspace
 }
 
 // ExtensionsText returns an entry's extensions as a JSON object, or "" if it has none.

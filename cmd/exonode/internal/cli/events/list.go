@@ -16,7 +16,7 @@ import (
 func listCommand(a *cli.App) *cobra.Command {
 	var r reading
 	var f cli.FilterFlags
-	var from, to, limit uint64
+	var from, to, limit, erasure uint64
 	var reverse bool
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -66,14 +66,24 @@ You can pass the output of -o json to "exonode submit".`,
 			if limit > 0 {
 				q.PageSize = int(min(limit+1, 1000))
 			}
-			eventsOnly := a.Output == "text" && cli.IsTerminal(a.Stdout) && atMostPeriod(filter) &&
+			ofErasure := cmd.Flags().Changed("erasure")
+			eventsOnly := a.Output == "text" && cli.IsTerminal(a.Stdout) && atMostPeriod(filter) && !ofErasure &&
 				!cmd.Flags().Changed("from") && !cmd.Flags().Changed("to")
 			if eventsOnly && limit > 0 {
 				q.PageSize = max(q.PageSize, 100)
 			}
 			var skipped uint64
 			partial, began := false, time.Now()
-			for e, err := range r.of(c).OnPartial(func() { partial = true }).List(ctx, q) {
+			reader := r.of(c).OnPartial(func() { partial = true })
+			entries := reader.List(ctx, q)
+			if ofErasure {
+				list, err := erasureList(ctx, reader, erasure)
+				if err != nil {
+					return err
+				}
+				entries = listErased(ctx, reader, q, list)
+			}
+			for e, err := range entries {
 				if err != nil {
 					return f.Refused(err)
 				}
@@ -106,6 +116,8 @@ You can pass the output of -o json to "exonode submit".`,
 			case p.printed+skipped > 0 && partial:
 				a.NoteNarrowed("entries")
 			case p.printed+skipped > 0:
+			case ofErasure:
+				a.Note("no entry of that erasure matches, of those that you may read")
 			case to != 0 && from == to:
 				a.Note("no entry matches: --to is exclusive")
 			default:
@@ -121,6 +133,7 @@ You can pass the output of -o json to "exonode submit".`,
 	flags.Uint64Var(&from, "from", 0, "start at this `sequence`")
 	flags.Uint64Var(&to, "to", 0, "stop before this `sequence` (default: the end of the chain)")
 	flags.Uint64Var(&limit, "limit", 100, "maximum `number` of entries; 0 for all")
+	flags.Uint64Var(&erasure, "erasure", 0, "only entries of the erasure, or of the request for one, with this `number`")
 	flags.BoolVar(&reverse, "reverse", false, "newest first")
 	return cmd
 }

@@ -25,7 +25,9 @@ type refersView struct {
 	Request *client.Request `json:"request,omitempty"`
 	Token   *referredToken  `json:"token,omitempty"`
 	Hold    *client.Hold    `json:"hold,omitempty"`
-	// Unreadable is the node's description of an entry whose payload it can't read.
+	// First has the first entries of an erasure. It ends with one that is not shown.
+	First []*refersView `json:"first_entries,omitempty"`
+	// Unreadable is the node's description of the entries, if it can't read a payload.
 	Unreadable []client.Detail `json:"unreadable_entry,omitempty"`
 	// Unseen explains why the others are missing.
 	Unseen string `json:"unseen,omitempty"`
@@ -53,23 +55,14 @@ type referredToken struct {
 
 // refers finds what an event refers to. It returns nil if the event shows everything itself.
 func refers(ctx context.Context, c *client.Client, request uint64, kind string, payload []byte) *refersView {
+	if targets := describe.Targets(kind, payload); targets != nil {
+		entries := referredEntries(ctx, c, request, targets)
+		if kind == catalog.KindChainErase {
+			return &refersView{First: entries}
+		}
+		return entries[0]
+	}
 	return cmp.Or(
-		referring(kind, payload, func(p catalog.ChainRedact) (*refersView, error) {
-			if err := checkRole(ctx, c, entryReaders()); err != nil {
-				return nil, err
-			}
-			// Get would retry until the command's time is up.
-			d, _ := c.DescribeRequest(ctx, request)
-			if slices.ContainsFunc(d.Target, func(line client.Detail) bool { return line.Name == describe.Unreadable }) {
-				return &refersView{Unreadable: d.Target}, nil
-			}
-			e, err := c.Get(ctx, uint64(p.TargetSeq))
-			if err != nil {
-				return nil, err
-			}
-			entry, err := referredTo(ctx, c, &e)
-			return &refersView{Entry: entry}, err
-		}),
 		referring(kind, payload, func(p catalog.AuthTokenRevoke) (*refersView, error) {
 			if err := checkRole(ctx, c, gates.SystemReaders()); err != nil {
 				return nil, err
@@ -119,9 +112,34 @@ func referring[P any](kind string, payload []byte, find func(P) (*refersView, er
 	return v
 }
 
+// referredEntries describes the entries that a request would redact. It stops at the first that it can't show, since
+// the chain records each refusal.
+func referredEntries(ctx context.Context, c *client.Client, request uint64, targets []uint64) (views []*refersView) {
+	if err := checkRole(ctx, c, entryReaders()); err != nil {
+		return []*refersView{{Unseen: err.Error()}}
+	}
+	// Get would retry until the command's time is up.
+	d, _ := c.DescribeRequest(ctx, request)
+	if slices.ContainsFunc(d.Target, func(line client.Detail) bool { return line.Name == describe.Unreadable }) {
+		return []*refersView{{Unreadable: d.Target}}
+	}
+	for _, seq := range targets {
+		entry, err := referredTo(ctx, c, seq)
+		if err != nil {
+			return append(views, &refersView{Unseen: err.Error()})
+		}
+		views = append(views, &refersView{Entry: entry})
+	}
+	return views
+}
+
 // referredTo returns the event of an entry. For a request, that is the event that needed approval.
-func referredTo(ctx context.Context, c *client.Client, e *client.Entry) (*referredEntry, error) {
-	v, err := cli.EntryView(e)
+func referredTo(ctx context.Context, c *client.Client, seq uint64) (*referredEntry, error) {
+	e, err := c.Get(ctx, seq)
+	if err != nil {
+		return nil, err
+	}
+	v, err := cli.EntryView(&e)
 	if err != nil {
 		return nil, err
 	}
@@ -191,9 +209,16 @@ func (v *refersView) print(p *cli.Page) {
 			cli.PrintData(&lines, e.Payload.Data)
 		}
 	case v.Unreadable != nil:
-		p.Printf("%-10s %s:\n", "deletes", cli.Visible(v.Unreadable[0].Value))
-		for _, d := range v.Unreadable[1:] {
-			line(d.Name, d.Value)
+		for _, d := range v.Unreadable {
+			if d.Name == "deletes" {
+				p.Printf("%-10s %s:\n", d.Name, cli.Visible(d.Value))
+			} else {
+				p.Indent(cli.Render(func(p *cli.Page) { p.Field(d.Name, d.Value) }))
+			}
+		}
+	case v.First != nil:
+		for _, entry := range v.First {
+			entry.print(p)
 		}
 	case v.Token != nil:
 		t := v.Token

@@ -43,28 +43,31 @@ func listRequestsCommand(a *cli.App) *cobra.Command {
 }
 
 func showRequestCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "show REQUEST",
 		Short: "Show a request's event and missing approvals",
 		Long: `Show what a request asks for, why it waits, and which approvals it still lacks. For a
-guarded call, the command shows the call's arguments.
+guarded call, the command shows the call's arguments. For an erasure, it shows the kinds
+and times of the entries, what stays, and the first few entries.
 
 If the request has ended, the exit status is 1. Readers and the people who decided it can
 still see the request, with its approvers and its outcome.`,
 		Example:           "  exonode request show 42",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteOnline(requestWords),
-		RunE: a.OnEntry(func(ctx context.Context, c *client.Client, seq uint64) error {
-			v, err := waitingRequest(ctx, c, seq)
-			if api.CodeOf(err) == api.NotFound {
-				v = endedRequest(ctx, c, seq)
-			}
-			if v == nil {
-				return err
-			}
-			return cmp.Or(a.Show(v, v.print), err)
-		}),
 	}
+	cmd.RunE = a.OnEntry(func(ctx context.Context, c *client.Client, seq uint64) error {
+		v, err := waitingRequest(ctx, c, seq)
+		if api.CodeOf(err) == api.NotFound {
+			v = endedRequest(ctx, c, seq)
+		}
+		if v == nil {
+			return err
+		}
+		v.survey(cmd.Context(), a)
+		return cmp.Or(a.Show(v, v.print), err)
+	})
+	return cmd
 }
 
 func approveCommand(a *cli.App) *cobra.Command {
@@ -151,7 +154,7 @@ func decide(a *cli.App, cmd *cobra.Command, requests []string, keyFile string, y
 	if len(views) > 1 {
 		noun = "requests"
 	}
-	if err := confirmSeen(a, views, yes, question, noun, strings.Join(numbers, ", ")); err != nil {
+	if err := confirmSeen(cmd.Context(), a, views, yes, question, noun, strings.Join(numbers, ", ")); err != nil {
 		return err
 	}
 	for i, v := range views {
@@ -196,6 +199,8 @@ func sign(a *cli.App, cmd *cobra.Command, v *requestView, d client.Decision, sev
 				result.State = fmt.Sprintf("could not take effect, and was denied by entry %d", found.Entry.Sequence)
 			case found.State == client.Sealed && gates.IsPermit(v.Workspace, v.Kind):
 				rest = fmt.Sprintf("; the permit is sealed as entry %d", found.Entry.Sequence)
+			case found.State == client.Sealed && erases(&v.Request):
+				rest = fmt.Sprintf("; the erasure is entry %d, and `exonode redact --erasure %[1]d` shows the result", found.Entry.Sequence)
 			case found.State == client.Sealed:
 				rest = fmt.Sprintf("; the event is sealed as entry %d", found.Entry.Sequence)
 			}
@@ -234,12 +239,13 @@ func decidable(ctx context.Context, c *client.Client, seq uint64, d client.Decis
 
 // confirmSeen shows requests and asks for confirmation. Without a terminal, the command line is
 // confirmation enough.
-func confirmSeen(a *cli.App, views []*requestView, yes bool, question string, args ...any) error {
+func confirmSeen(ctx context.Context, a *cli.App, views []*requestView, yes bool, question string, args ...any) error {
 	if yes || !cli.IsTerminal(a.Stdin) {
 		return nil
 	}
 	var pages []string
 	for _, v := range views {
+		v.survey(ctx, a)
 		pages = append(pages, cli.Render(v.print))
 	}
 	if _, err := io.WriteString(a.Stderr, strings.Join(pages, "\n"+strings.Repeat("-", 72)+"\n")); err != nil {
@@ -338,7 +344,7 @@ continues, and its waiting period starts again.`,
 					return err
 				})
 				if err == nil {
-					err = confirmSeen(a, []*requestView{v}, yes, "Veto request %d?", seq)
+					err = confirmSeen(cmd.Context(), a, []*requestView{v}, yes, "Veto request %d?", seq)
 				}
 				if err != nil && api.CodeOf(err) != api.NotFound { // otherwise the cluster reports how the request ended
 					return err

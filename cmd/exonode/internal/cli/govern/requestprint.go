@@ -139,6 +139,12 @@ func (v *requestView) printEvent(p *cli.Page) {
 		p.Field("unseen", v.Unseen)
 		return
 	}
+	if erases(&v.Request) {
+		printDetails(p, v.details())
+		v.printErasure(p)
+		v.Event.printAttributes(p)
+		return
+	}
 	if v.Refers != nil {
 		v.Refers.print(p)
 	}

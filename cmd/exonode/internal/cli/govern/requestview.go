@@ -42,6 +42,9 @@ type requestView struct {
 	Amends *amendsView `json:"amends,omitempty"`
 	// Refers is what the event names only by a number or an ID; nil if there is nothing.
 	Refers *refersView `json:"refers_to,omitempty"`
+	// Erasure is the node's survey of the entries that a pending erasure covers. Unsurveyed explains why it is missing.
+	Erasure    *api.Erasure `json:"erasure,omitempty"`
+	Unsurveyed string       `json:"erasure_unseen,omitempty"`
 	// Unseen explains why Event is missing.
 	Unseen string `json:"unseen,omitempty"`
 	unseen *api.Error

@@ -1,0 +1,64 @@
+package events
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/seqlist"
+)
+
+// maxGap is the number of other entries that listErased reads rather than start another listing.
+const maxGap = 100
+
+// erasureList returns the entries that an erasure lists, given its sequence or that of its request.
+func erasureList(ctx context.Context, r client.Reader, seq uint64) (seqlist.List, error) {
+	e, err := r.Get(ctx, seq)
+	if err != nil {
+		return seqlist.List{}, err
+	}
+	v, err := cli.EntryView(&e)
+	if err != nil {
+		return seqlist.List{}, err
+	}
+	p, ok := cli.ErasureIn(&v)
+	if !ok {
+		return seqlist.List{}, &api.Error{
+			Code: api.NotFound, Message: fmt.Sprintf("entry %d is neither an erasure nor the request for one", seq),
+			Hint: "`exonode list --kind chain.erase` shows the erasures, and `exonode request list` those that wait",
+		}
+	}
+	return seqlist.Parse(p.Entries, seq)
+}
+
+// listErased is like Reader.List, but yields only the entries of a list. It uses listings because they leave out what the
+// caller may not read: the chain would record each refused Get.
+func listErased(ctx context.Context, r client.Reader, q client.ListQuery, list seqlist.List) iter.Seq2[client.Entry, error] {
+	var spans [][2]uint64
+	for seq := range list.All() {
+		switch n := len(spans); {
+		case seq < q.From || q.To != 0 && seq >= q.To:
+		case n > 0 && seq-spans[n-1][1] <= maxGap:
+			spans[n-1][1] = seq + 1
+		default:
+			spans = append(spans, [2]uint64{seq, seq + 1})
+		}
+	}
+	if q.Reverse {
+		slices.Reverse(spans)
+	}
+	return func(yield func(client.Entry, error) bool) {
+		for _, span := range spans {
+			q.From, q.To = span[0], span[1]
+			for e, err := range r.List(ctx, q) {
+				if (err != nil || list.Has(e.Sequence)) && !yield(e, err) {
+					return
+				}
+			}
+		}
+	}
+}

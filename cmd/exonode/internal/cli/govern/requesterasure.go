@@ -1,0 +1,87 @@
+package govern
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/server/describe"
+)
+
+// erases reports whether a request asks for an erasure.
+func erases(r *client.Request) bool {
+	return r.Workspace == catalog.SystemWorkspace && r.Kind == catalog.KindChainErase
+}
+
+// survey adds the kinds and times of the entries that a pending erasure covers. The node reads every entry for that, so
+// call it only for a request that is shown, and with a context that --timeout doesn't limit.
+func (v *requestView) survey(ctx context.Context, a *cli.App) {
+	if !erases(&v.Request) || v.Event == nil || v.Outcome != nil {
+		return
+	}
+	p, _ := describe.Payload[catalog.ChainErase](v.Kind, []byte(v.Event.Data))
+	if p.Count > 10_000 {
+		a.Note("reading the %s of request %d", plural.Long(int(p.Count), "entry"), v.Sequence)
+	}
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout+time.Duration(p.Count)*time.Millisecond)
+	defer cancel()
+	c, err := a.Connect(ctx)
+	var e api.Erasure
+	if err == nil {
+		defer c.Close()
+		e, err = c.Erasure(ctx, v.Sequence)
+	}
+	if err != nil {
+		v.Unsurveyed = err.Error()
+		return
+	}
+	v.Erasure = &e
+}
+
+// printErasure prints the survey of an erasure and its first entries, and says how to see more.
+func (v *requestView) printErasure(p *cli.Page) {
+	if e := v.Erasure; e != nil {
+		for _, n := range e.Stays {
+			p.Field("stays", "of "+plural.Long(n.Count, "entry")+": "+n.Text)
+		}
+		for _, n := range e.Left {
+			p.Field("not erased", plural.Long(n.Count, "entry")+": "+n.Text)
+		}
+		printKinds(p, e)
+	} else if v.Unsurveyed != "" {
+		p.Field("kinds", "not shown: "+v.Unsurveyed)
+	}
+	if v.Refers != nil {
+		v.Refers.print(p)
+	}
+	p.Field("see all", fmt.Sprintf("exonode list --erasure %d --limit 0", v.Sequence))
+	if v.Outcome != nil {
+		p.Field("result", fmt.Sprintf("exonode redact --erasure %d", v.Sequence))
+	}
+}
+
+// printKinds prints the most frequent kinds of an erasure's entries.
+func printKinds(p *cli.Page, e *api.Erasure) {
+	const most = 20
+	rows := [][]string{{"WORKSPACE", "KIND", "ENTRIES", "FIRST", "LAST"}}
+	for _, k := range e.Kinds[:min(len(e.Kinds), most)] {
+		if k.Kind == "" {
+			k.Kind = "(you may not read these)"
+		}
+		rows = append(rows, []string{cli.OrDash(k.Workspace), k.Kind, plural.Grouped(k.Count), cli.TimeText(k.First), cli.TimeText(k.Last)})
+	}
+	if e.Entries == e.ToErase {
+		p.Field("kinds", "of these entries:")
+	} else {
+		p.Field("kinds", "of these entries, and of those that are not to be erased:")
+	}
+	p.Indent(cli.Render(func(p *cli.Page) { p.Table(rows) }))
+	if len(e.Kinds) > most {
+		p.Printf("  and %d more rows, which `exonode request show %d -o json` has\n", len(e.Kinds)-most, e.Request)
+	}
+}

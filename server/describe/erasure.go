@@ -1,0 +1,47 @@
+package describe
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/seqlist"
+)
+
+// Targets returns the entries that approvers are shown for an act: that of a redaction, or the first few of an erasure.
+// It returns nil for other acts.
+func Targets(kind string, payload []byte) []uint64 {
+	if p, ok := Payload[catalog.ChainRedact](kind, payload); ok {
+		return []uint64{uint64(p.TargetSeq)}
+	}
+	p, _ := Payload[catalog.ChainErase](kind, payload)
+	return firstErased(&p, 3)
+}
+
+// firstErased returns the first entries of an erasure's list.
+func firstErased(p *catalog.ChainErase, most int) (first []uint64) {
+	list, _ := seqlist.Parse(p.Entries, math.MaxUint64) // the leader has checked it
+	for seq := range list.All() {
+		if first = append(first, seq); len(first) == most {
+			break
+		}
+	}
+	return first
+}
+
+// erases describes an erasure without reading its entries.
+func erases(p *catalog.ChainErase) []Detail {
+	first := firstErased(p, 10)
+	entries := strings.ReplaceAll(strings.Trim(fmt.Sprint(first), "[]"), " ", ", ")
+	if rest := int(p.Count) - len(first); rest > 0 {
+		entries += " and " + plural.Grouped(rest) + " more"
+	}
+	return []Detail{
+		{"erases", "the payloads of " + plural.Long(int(p.Count), "entry") + ", on every node; this can't be undone"},
+		{"entries", entries},
+		{"reason", p.Reason},
+		{"stays", "of every entry: its workspace, source, ID, kind, subject, times, principal and extensions"},
+	}
+}
