@@ -75,6 +75,13 @@ export function getText(path, query = {}, signal = undefined) {
 }
 
 /**
+ * Passes the response of a plain route to read.
+ * @template T
+ * @param {string} path @param {Query} query @param {AbortSignal} signal @param {(response: Response) => Promise<T>} read
+ */
+export const stream = (path, query, signal, read) => inTurn(withQuery(path, query), { signal, read });
+
+/**
  * Reads a plain route as JSON.
  * @param {string} path @param {Query} query @param {AbortSignal} [signal] @returns {Promise<any>}
  */

@@ -101,7 +101,7 @@ export function summary(e, entry) {
 	if (e.payload.redacted) return e.payload.expired ? "(expired)" : "(redacted)";
 	if (act && e.kind === "governance.escalate" && (!e.beside || act.workspace === "system")) return ""; // the node describes these
 	if (act && e.kind === "governance.deny") return act.reasons?.join("; ") ?? "";
-	if (act && /^governance\.(approve|reject|veto|withdraw|expire)$/.test(e.kind)) return act.reason ?? "";
+	if (act && /^(governance\.(approve|reject|veto|withdraw|expire)|chain\.erase)$/.test(e.kind)) return act.reason ?? "";
 	if (act && /^governance\.(permit|warn)$/.test(e.kind)) return act.command?.join(" ").slice(0, maxSummary) ?? "";
 	const { text, form } = content(entry, e.beside ? "beside" : "payload");
 	if (form === "base64") return "(binary data)";

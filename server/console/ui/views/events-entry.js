@@ -1,8 +1,9 @@
 // One entry of the Events view: its proof, verdict, history, payload and details.
 
 import { getText } from "../api.js";
-import { copyButton, download, h, icon, patch, visible } from "../dom.js";
+import { command, copyButton, download, h, icon, patch, visible } from "../dom.js";
 import { about, concerns, content, csvHeader, csvLine } from "../entries.js";
+import { abridged, followErasure } from "../erasure.js";
 import { number, plural, short, time } from "../format.js";
 import { indent } from "../json.js";
 import { failure, loading, state } from "../states.js";
@@ -30,13 +31,16 @@ export async function showEntry(panel, item, back, signal) {
 	}
 	/** @type {Entry} */
 	const e = JSON.parse(text);
+	const act = e.kind === "governance.escalate" ? e.payload.data : e;
+	const erases = e.workspace === "system" && act?.workspace === "system" && act.kind === "chain.erase";
 	const body = h("div", null,
+		erases && erasure(e, signal),
 		e.verdict && verdict(e.sequence, signal),
 		history(e, signal),
 		h("section", null, h("h3", null, "Payload ", h("small", null, [plural(e.payload.size, "byte"), e.payload.content_type].filter(Boolean).join(", "))),
 			e.payload.lost ? state("The payload is lost", `Entry ${e.payload.lost} records the loss. Its hash is still in the chain.`) :
-			e.payload.redacted ? state(e.payload.expired ? "The payload has expired" : "The payload was deleted", "Its hash is still in the chain.") : e.payload.size ? code(content(text)) : h("p", null, "The entry has none.")),
-		e.beside && h("section", null, h("h3", null, "Payload of the event that waits ", h("small", null, "not covered by the receipt")), code(content(text, "beside"))),
+			e.payload.redacted ? state(e.payload.expired ? "The payload has expired" : "The payload was deleted", "Its hash is still in the chain.") : e.payload.size ? code(content(text), erases) : h("p", null, "The entry has none.")),
+		e.beside && h("section", null, h("h3", null, "Payload of the event that waits ", h("small", null, "not covered by the receipt")), code(content(text, "beside"), erases)),
 		details(e),
 		h("p", { class: "buttons" },
 			h("button", { type: "button", onclick: () => download(`entry-${e.sequence}.json`, `${text}\n`) }, "Download JSON"),
@@ -50,8 +54,18 @@ export async function showEntry(panel, item, back, signal) {
 		proof(Number(item), text, signal, onresult), shown);
 }
 
-/** @param {ReturnType<typeof content>} payload */
-function code({ text, form }) {
+/**
+ * Returns the section about an erasure or its request. The report reads every entry, so it waits for a click.
+ * @param {Entry} e @param {AbortSignal} signal
+ */
+function erasure(e, signal) {
+	const onclick = (/** @type {Event} */ event) => /** @type {Element} */ (event.currentTarget).replaceWith(followErasure(e.sequence, signal));
+	return h("section", null, h("h3", null, "Erasure"), h("button", { type: "button", onclick }, "Show the summary"), command(`exonode list --erasure ${e.sequence} --limit 0`));
+}
+
+/** @param {ReturnType<typeof content>} payload @param {boolean} erases */
+function code({ text, form }, erases) {
+	if (erases) text = abridged(text);
 	return [form === "base64" && h("p", null, "It isn't text, so this is base64."), h("pre", { class: "code" }, visible(form === "json" ? indent(text) : text.replaceAll("\r\n", "\n")))];
 }
 

@@ -1,6 +1,7 @@
 // The search fields of the Events view. The address holds their values under the names of the API's parameters.
 
 import { h } from "../dom.js";
+import { time } from "../format.js";
 
 /**
  * The fields. Those with more set are hidden until asked for.
@@ -40,6 +41,24 @@ export function parameters(search) {
 	return all === undefined && browses(search) ? { ...filter, user_events: "true" } : filter;
 }
 
+/**
+ * Returns the selection of a search: its parameters without those that only change the view.
+ * @param {URLSearchParams} search
+ */
+export function selection(search) {
+	const { user_events, ...chosen } = parameters(search);
+	return chosen;
+}
+
+/**
+ * Returns the label and value of each parameter of a selection, including those without a field.
+ * @param {Record<string, string>} chosen @returns {[string, string | HTMLElement][]}
+ */
+export const described = (chosen) => Object.entries(chosen).map(([name, value]) => {
+	const field = fields.find((f) => f.name === name);
+	return [field?.label ?? name, field?.type === "time" && localTime(value) ? time(new Date(value)) : value];
+});
+
 /** The words for decisions. */
 const verdicts = { permit: "permitted", warn: "warned", escalate: "needed approval", deny: "denied", emergency: "emergency" };
 
@@ -54,7 +73,7 @@ function localTime(text) {
 
 /**
  * Returns the search form. It calls search with the new filter when the reader changes a field.
- * @param {(filter: URLSearchParams) => void} search @param {HTMLElement[]} buttons
+ * @param {(filter: URLSearchParams) => void} search @param {(HTMLElement | false)[]} buttons
  */
 export function filterForm(search, buttons) {
 	let filter = new URLSearchParams();

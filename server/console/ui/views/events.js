@@ -1,11 +1,13 @@
 // The Events view: a search, a histogram, a live list, and the chosen entry. Its address is #events/SEQUENCE?FILTER.
 
+import { ApiError, stream } from "../api.js";
 import { download, h, patch } from "../dom.js";
 import { csvHeader, csvLine, pages, readers } from "../entries.js";
 import { number } from "../format.js";
 import { hasRole } from "../session.js";
 import { failure, loading, narrowed, notAllowed, state } from "../states.js";
 import { showEntry } from "./events-entry.js";
+import { eraseDialog } from "./events-erase.js";
 import { browses, filterForm, parameters } from "./events-filter.js";
 import { histogram } from "./events-histogram.js";
 import { entryList } from "./events-list.js";
@@ -18,8 +20,8 @@ const maxBytes = 200e6;
 export function show(root, route, signal) {
 	if (!hasRole(...readers)) return void root.append(notAllowed("see events", ["reader", "auditor"]));
 	root.classList.add("events");
-	let [listEnd, chartEnd, entryEnd, saveEnd] = [0, 1, 2, 3].map(() => new AbortController());
-	signal.addEventListener("abort", () => [listEnd, chartEnd, entryEnd, saveEnd].forEach((end) => end.abort()));
+	let [listEnd, chartEnd, entryEnd, saveEnd, eraseEnd] = [0, 1, 2, 3, 4].map(() => new AbortController());
+	signal.addEventListener("abort", () => [listEnd, chartEnd, entryEnd, saveEnd, eraseEnd].forEach((end) => end.abort()));
 	/** @type {ReturnType<typeof entryList>} */
 	let list;
 	/** @type {URLSearchParams | undefined} */
@@ -29,13 +31,16 @@ export function show(root, route, signal) {
 	/** @type {HTMLButtonElement} */
 	const pause = h("button", { type: "button", onclick: () => setPaused(pause.textContent === "Pause") });
 	const [note, chart, saving] = [h("div", { class: "scope" }), h("div", { class: "histogram" }), h("div", { class: "saving" })];
-	const save = (/** @type {"csv" | "jsonl"} */ format) => () => {
+	const save = (/** @type {"csv" | "jsonl" | "extract"} */ format) => () => {
 		saveEnd.abort();
 		saveEnd = new AbortController();
 		saveAll(saving, filter, format, saveEnd);
 	};
+	const erase = () => eraseDialog(root, new URLSearchParams(filter), (eraseEnd = new AbortController()), () => signal.aborted || setPaused(false));
 	const buttons = [pause, h("button", { class: "save", type: "button", "aria-label": "Download all as CSV", onclick: save("csv") }, "CSV"),
-		h("button", { class: "save", type: "button", "aria-label": "Download all as JSON", onclick: save("jsonl") }, "JSON")];
+		h("button", { class: "save", type: "button", "aria-label": "Download all as JSON", onclick: save("jsonl") }, "JSON"),
+		h("button", { class: "save", type: "button", "aria-label": "Download extract", title: "These entries with their proofs", onclick: save("extract") }, "Extract"),
+		hasRole("operator") && h("button", { class: "rare", type: "button", onclick: erase }, "Erase…")];
 	const fields = filterForm((search) => (location.hash = address("", search)), buttons);
 	const [scroller, panel] = [h("div", { class: "list" }), h("article", { class: "entry", tabindex: -1, "aria-label": "Entry" })];
 	root.append(h("h1", { class: "unseen" }, "Events"), h("div", { class: "search" }, fields.form, chart, note, saving), scroller, panel);
@@ -56,6 +61,7 @@ export function show(root, route, signal) {
 
 	/** @param {import("../app.js").Route} to */
 	function update(to) {
+		eraseEnd.abort();
 		if (String(to.query) !== filter?.toString()) {
 			fields.set((filter = to.query));
 			setPaused(false);
@@ -78,7 +84,7 @@ export function show(root, route, signal) {
 	/** @param {KeyboardEvent} event */
 	function onkeydown(event) {
 		const target = /** @type {Element} */ (event.target);
-		if (event.ctrlKey || event.metaKey || event.altKey || target.matches("input, select, textarea")) return;
+		if (event.ctrlKey || event.metaKey || event.altKey || target.matches("input, select, textarea, dialog, dialog *")) return;
 		const row = target.closest(".entries tr");
 		if (event.key === "/") fields.form.querySelector("input")?.focus();
 		else if (event.key === "Escape" && item) location.hash = address("", filter);
@@ -126,13 +132,19 @@ function scope(search) {
 
 /**
  * Downloads all entries that match a filter, oldest first. It saves nothing unless the file is complete.
- * @param {HTMLElement} progress @param {URLSearchParams | undefined} filter @param {"csv" | "jsonl"} format @param {AbortController} end
+ * @param {HTMLElement} progress @param {URLSearchParams | undefined} filter @param {"csv" | "jsonl" | "extract"} format @param {AbortController} end
  */
 async function saveAll(progress, filter, format, end) {
 	const close = (/** @type {string} */ label) => h("button", { type: "button", onclick: () => (end.abort(), patch(progress)) }, label);
 	const parts = format === "csv" ? [csvHeader] : [];
 	let [entries, bytes] = [0, 0];
 	try {
+		if (format === "extract") {
+			const report = (/** @type {number} */ size) => patch(progress, loading(`Collecting the extract: ${number(Math.round(size / 1e6))} MB so far`), close("Stop"));
+			report(0);
+			download("extract.jsonl", ...await stream("/v1/extract", parameters(new URLSearchParams(filter)), end.signal, (response) => readExtract(response, report)));
+			return patch(progress, h("p", null, "Anyone can check the extract offline, with ", h("code", null, "exonode verify --file extract.jsonl"), "."), close("Close"));
+		}
 		for await (const { texts, scanned, total } of pages({ ...parameters(new URLSearchParams(filter)), limit: 1000 }, end.signal)) {
 			const part = texts.map(format === "csv" ? csvLine : (text) => `${text}\n`).join("");
 			parts.push(part);
@@ -147,4 +159,25 @@ async function saveAll(progress, filter, format, end) {
 	} catch (error) {
 		if (!end.signal.aborted) patch(progress, failure(error, "The download didn't work"), close("Close"));
 	}
+}
+
+/**
+ * Returns the parts of an extract. If the node fails, it sends its error as the last line, and breaks the connection.
+ * @param {Response} response @param {(size: number) => void} report
+ */
+async function readExtract(response, report) {
+	const reader = /** @type {ReadableStream} */ (response.body).getReader();
+	const parts = [];
+	for (let size = 0; size <= maxBytes; report(size)) {
+		const chunk = await reader.read().catch(() => null);
+		if (chunk?.done) return parts;
+		if (!chunk) {
+			const last = /^{"error":(.*)}\n$/m.exec(await new Blob(parts.slice(-2)).text());
+			const { code = "interrupted", message = "The connection broke before the extract was complete", hint = "try again" } = JSON.parse(last?.[1] ?? "{}");
+			throw new ApiError(code, message, hint);
+		}
+		parts.push(chunk.value);
+		size += chunk.value.length;
+	}
+	throw new ApiError("too_large", `A download has at most ${maxBytes / 1e6} MB`, "narrow the search, or use `exonode export`");
 }

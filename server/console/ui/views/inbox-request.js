@@ -3,15 +3,16 @@
 
 import { rpc } from "../api.js";
 import { amendment } from "../amendment.js";
-import { h, patch, prose } from "../dom.js";
-import { duration, entryLink, list, sentence, time } from "../format.js";
+import { command, h, patch, prose } from "../dom.js";
+import { abridged, followErasure } from "../erasure.js";
+import { duration, entryLink, list, plural, sentence, time } from "../format.js";
 import { elements } from "../json.js";
 import { oldEventSequence } from "../oldnodes.js";
-import { session } from "../session.js";
-import { failure, loading, state } from "../states.js";
+import { hasRole, session } from "../session.js";
+import { failure, loading, notAllowed, state } from "../states.js";
 import { decisionForm } from "./inbox-decide.js";
 import { digest } from "./inbox-digest.js";
-import { docket, isMe, local } from "./inbox-docket.js";
+import { docket, governing, isMe, local } from "./inbox-docket.js";
 import { block, commandLine, exact, facts, heading, outcomeWord, payload, section, textOf, unsettled } from "./inbox-parts.js";
 
 /**
@@ -152,6 +153,7 @@ function eventSections(d, event, signal, end) {
 			facts(["Kind", act.kind], ["Subject", act.subject], ["Workspace", act.workspace], ["Source", act.source], ["Start", details.find((x) => x.name === "start")?.value],
 				["Session", d.call?.session && h("a", { href: `#agents/${encodeURIComponent(d.call.session)}?principal=${encodeURIComponent(d.request.actor)}` }, exact(d.call.session))], ...attributes(event)))];
 	}
+	if (erases(event)) return erasureSections(d, act, signal, end);
 	if (event.workspace === "system") {
 		const lines = [...details, ...(d.target ?? [])];
 		return [section(d.ending ? "The change" : "What would change", lines.length > 0 && [detailList(lines), h("p", null, h("small", null, "The chain records it as"))], payload(event.data), end,
@@ -159,6 +161,23 @@ function eventSections(d, event, signal, end) {
 	}
 	return [section(d.ending ? "The event" : "What would be recorded", event.data && payload(event.data), end,
 		facts(["Kind", event.kind], ["Subject", event.subject], ["Workspace", event.workspace], ["Source", event.source], ["Payload", event.data ? event.contentType : "none"], ...attributes(event)))];
+}
+
+/** @param {v1.Event} event */
+const erases = (event) => event.workspace === "system" && event.kind === "chain.erase";
+
+/** @param {v1.Description} d @param {{count: number, reason: string}} act @param {AbortSignal} signal @param {HTMLElement} end */
+function erasureSections({ request, ending, eventSequence, target = [] }, { count, reason }, signal, end) {
+	const all = [h("p", null, "To see all entries, run:"), command(`exonode list --erasure ${request.sequence} --limit 0`)];
+	if (ending) {
+		const result = !eventSequence ? h("p", null, "This request erased nothing.") : hasRole(...governing) ? followErasure(eventSequence, signal) : notAllowed("see the result", governing);
+		return [section("The erasure", h("p", null, "Reason: “", exact(reason), "”"), result, all)];
+	}
+	const starts = target.flatMap(({ name }, i) => (/^(deletes|target)$/.test(name) ? [i] : []));
+	return [
+		section("What would be erased", h("p", null, h("strong", null, `The payloads of ${plural(count, "entry")}, on every node. This can't be undone.`)), followErasure(request.sequence, signal)),
+		section("The first entries", starts.map((start, i) => h("div", { class: "sample" }, detailList(target.slice(start, starts[i + 1])))), all, end),
+	];
 }
 
 /**
@@ -206,5 +225,5 @@ function signedFields(d, e) {
 	return h("details", { "data-key": "signed" }, h("summary", null, "Technical details"),
 		facts(["Request", entryLink(d.request.sequence)], ["Kind", e.kind], ["Subject", e.subject], ["Source", e.source], ["ID", e.id], ["Declared effect", effect],
 			["Signed by key", e.clientKeyId], ["Digest", d.request.digest && h("code", null, d.request.digest)]),
-		(d.policy || e.kind === "governance.permit") && payload(e.data));
+		(d.policy || e.kind === "governance.permit") && payload(e.data), erases(e) && block(abridged(textOf(e.data) ?? "")));
 }
