@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -41,7 +42,7 @@ func redact(t *testing.T, backend string) {
 	// One node is away, and has all of it when it is back.
 	c.kill(away)
 	report := c.redact(killed, first.sequence)
-	if report.Complete || len(report.OutOfReach) < 3 || !strings.HasPrefix(report.OutOfReach[0], "backups") {
+	if report.Complete || len(report.OutOfReach) < 3 || !slices.Contains(report.OutOfReach, "backups, exports and copies of the disk of "+away+" made before it is done") {
 		t.Errorf("with %s away: %+v", away, report)
 	}
 	for _, m := range report.Members {
