@@ -13,6 +13,8 @@ type ErasureRequest struct {
 	Selection map[string]string `json:"selection,omitempty"`
 	// Sequences names entries. If one of them can't be erased, none is.
 	Sequences []uint64 `json:"sequences,omitempty"`
+	// AtMost, if set, refuses the erasure if it has more entries to erase. Set it to the ToErase of the preview.
+	AtMost *int `json:"at_most,omitempty"`
 	// Reason is recorded in the chain. A preview needs none.
 	Reason string `json:"reason,omitempty"`
 }

@@ -47,7 +47,7 @@ func (s *service) postErasure(w http.ResponseWriter, r *http.Request) error {
 	}
 	e, err := viaLeader(r.Context(), s.node.presence, func(ctx context.Context) (api.Erasure, error) {
 		targets, err := s.targets(ctx, &req)
-		switch {
+		switch targets.AtMost = req.AtMost; {
 		case err != nil:
 			return api.Erasure{}, err
 		case r.Pattern == previewRoute:
@@ -65,7 +65,7 @@ func (s *service) postErasure(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// getErasure reports on an erasure, for callers who may read its entry or decide its request.
+// getErasure reports on an erasure, for callers who may read its entry or see its request.
 func (s *service) getErasure(r *http.Request) (any, error) {
 	seq, err := pathSequence(r)
 	if err == nil {
@@ -86,6 +86,8 @@ func (s *service) getErasure(r *http.Request) (any, error) {
 		request, pending := s.node.View().Gates().Request(seq)
 		if pending {
 			of = requestItem(&request)
+		} else if _, _, err := s.node.Ended(ctx, seq); err == nil { // as for those who decided it
+			of.deciders = []string{v.who}
 		}
 		if _, err := s.node.recordFor(ctx, seq, of); err != nil {
 			return api.Erasure{}, err
@@ -139,6 +141,12 @@ func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 	search, err := searchFrom(filter)
 	if err != nil {
 		return t, err
+	}
+	if len(search.text) > 4 && containsText([]byte(req.Reason), search.text) { // a shorter text may be there by chance
+		return t, &api.Error{
+			Code: api.BadField, Field: "reason", Message: "the reason contains the text that you want to erase, and the chain keeps the reason for ever",
+			Hint: "name a ticket instead",
+		}
 	}
 	v := s.node.visibility(ctx)
 	if !v.covers(search.filter) || !v.docket() {

@@ -79,6 +79,8 @@ type Targets struct {
 	Sequences []uint64 // ascending
 	// Size is the number of entries among which they were selected, or 0.
 	Size uint64
+	// AtMost is the largest number of entries that the caller agrees to erase, or nil.
+	AtMost *int
 	// Named is set if the caller named each entry. If one can't be erased, none is.
 	Named bool
 	// Searched is set if the entries were selected by their payloads. An entry of the cluster's own then has something that

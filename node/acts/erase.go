@@ -57,6 +57,11 @@ func (a *Acts) Erase(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targ
 	switch {
 	case err != nil:
 		return api.Erasure{}, err
+	case of.AtMost != nil && len(s.free) > *of.AtMost:
+		return api.Erasure{}, &api.Error{
+			Code: api.Conflict, Field: "at_most", Message: fmt.Sprintf("nothing was erased: there are now %d entries to erase, not %d", len(s.free), *of.AtMost),
+			Hint: "a hold was released, or a request has ended; check the selection again",
+		}
 	case len(s.free) > 0:
 		seq, err := a.begin(ctx, caller, s.free, s.kept, reason)
 		if err != nil {

@@ -50,10 +50,7 @@ export async function eraseDialog(root, search, end, reload) {
 		controls.disabled = true;
 		patch(result, loading("Starting the erasure"));
 		try {
-			if (chosen.text?.length > 4 && reason.value.toLowerCase().includes(chosen.text.toLowerCase())) {
-				throw new ApiError("bad_field", "The reason contains the text that you want to erase", "name a ticket instead");
-			}
-			patch(body, followErasure(await post("/v1/erasures", { selection: pinned, reason: reason.value }, end.signal), end.signal));
+			patch(body, followErasure(await post("/v1/erasures", { selection: pinned, at_most: e.to_erase, reason: reason.value }, end.signal), end.signal));
 			end.signal.addEventListener("abort", reload);
 		} catch (error) {
 			controls.disabled = false;

@@ -27,8 +27,9 @@ func exportCommand(a *cli.App) *cobra.Command {
 		Use:   "export",
 		Short: "Export the chain or chosen entries to a file, or static tiles",
 		Long: `Export entries to a file that can be verified without the cluster. The file has either
-readable JSON lines, or a compact binary format. The command verifies the chain from entry
-0. The file appears only once it is complete.
+readable JSON lines, or a compact binary format. The command reads and verifies only the
+exported entries. With --from, it checks the stored hashes of the earlier entries against
+the chain's root. The file appears only once it is complete.
 
 If an exported entry was redacted, has expired or is lost, the file must also contain the
 later entry that records this. Without --to, the file may therefore end with entries that

@@ -57,7 +57,7 @@ func (x erasing) erase(ctx context.Context, r api.ErasureRequest, yes, dryRun bo
 			return err
 		}
 	}
-	if r.Selection != nil { // entries that arrive from now on aren't covered
+	if r.AtMost = new(e.ToErase); r.Selection != nil { // entries that arrive from now on aren't covered
 		r.Selection = maps.Clone(r.Selection)
 		var to uint64
 		if _, _ = fmt.Sscan(r.Selection["to"], &to); to == 0 || to > e.Size {
@@ -123,7 +123,7 @@ func (v *erasureView) print(p *cli.Page) {
 		p.Printf("erasure %d: %q\n", e.Sequence, e.Reason)
 	}
 	p.Printf("erased the payloads of %s of %s\n", plural.Grouped(e.Erased), plural.Long(e.Entries, "entry"))
-	printKinds(p, e.Kinds)
+	cli.PrintErasureKinds(p, e.Kinds)
 	printList(p, "not erased", noteLines(e.Left))
 	if e.Erased > 0 {
 		v.printCopies(p, remains(e))
@@ -136,27 +136,9 @@ func printPreview(p *cli.Page, e *api.Erasure) {
 		p.Printf(", %s already erased", plural.Grouped(e.Erased))
 	}
 	p.Printf("\n")
-	printKinds(p, e.Kinds)
+	cli.PrintErasureKinds(p, e.Kinds)
 	printList(p, "not to be erased now", noteLines(e.Left))
 	printList(p, "stays in the chain", remains(e))
-}
-
-// printKinds prints the most frequent kinds.
-func printKinds(p *cli.Page, kinds []api.ErasureKind) {
-	const most = 20
-	rows := [][]string{{"WORKSPACE", "KIND", "ENTRIES", "FIRST", "LAST"}}
-	for _, k := range kinds[:min(len(kinds), most)] {
-		if k.Kind == "" {
-			k.Kind = "(you may not read these)"
-		}
-		rows = append(rows, []string{cli.OrDash(k.Workspace), k.Kind, plural.Grouped(k.Count), cli.TimeText(k.First), cli.TimeText(k.Last)})
-	}
-	if len(kinds) > 0 {
-		p.Table(rows)
-	}
-	if len(kinds) > most {
-		p.Printf("and %d more rows, which -o json has\n", len(kinds)-most)
-	}
 }
 
 // remains says what the chain keeps of the entries.

@@ -107,8 +107,6 @@ func (r *redacting) request(cmd *cobra.Command, args []string) (req api.ErasureR
 		return req, cli.Usagef("say what to redact: name entries, or use filters such as --subject")
 	case r.reason == "" && !r.dryRun:
 		return req, cli.Usagef("--reason is missing: the chain records it")
-	case len(filter.Text) > 4 && strings.Contains(strings.ToLower(r.reason), strings.ToLower(filter.Text)):
-		return req, cli.Usagef("--reason contains the text that you want to erase, and the chain keeps the reason for ever: name a ticket instead")
 	}
 	return req, nil
 }

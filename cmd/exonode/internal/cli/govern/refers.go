@@ -25,6 +25,8 @@ type refersView struct {
 	Request *client.Request `json:"request,omitempty"`
 	Token   *referredToken  `json:"token,omitempty"`
 	Hold    *client.Hold    `json:"hold,omitempty"`
+	// Covers says how many entries a new hold would cover.
+	Covers string `json:"covers,omitempty"`
 	// First has the first entries of an erasure. It ends with one that is not shown.
 	First []*refersView `json:"first_entries,omitempty"`
 	// Unreadable is the node's description of the entries, if it can't read a payload.
@@ -84,6 +86,13 @@ func refers(ctx context.Context, c *client.Client, request uint64, kind string, 
 				return &refersView{Hold: &all[i]}, nil
 			}
 			return nil, cmp.Or(err, fmt.Errorf("hold %s does not exist any more", p.HoldID))
+		}),
+		referring(kind, payload, func(catalog.ChainHold) (*refersView, error) {
+			d, err := c.DescribeRequest(ctx, request)
+			if err != nil || len(d.Target) == 0 { // older nodes don't count
+				return nil, nil //nolint:nilerr // the request itself says what the hold selects
+			}
+			return &refersView{Covers: d.Target[0].Value}, nil
 		}),
 		referring(kind, payload, func(p catalog.GovernanceVeto) (*refersView, error) {
 			seq, err := strconv.ParseUint(p.Target, 10, 64)
@@ -216,6 +225,8 @@ func (v *refersView) print(p *cli.Page) {
 				p.Indent(cli.Render(func(p *cli.Page) { p.Field(d.Name, d.Value) }))
 			}
 		}
+	case v.Covers != "":
+		p.Field("covers", v.Covers)
 	case v.First != nil:
 		for _, entry := range v.First {
 			entry.print(p)

@@ -52,7 +52,12 @@ func (v *requestView) printErasure(p *cli.Page) {
 		for _, n := range e.Left {
 			p.Field("not erased", plural.Long(n.Count, "entry")+": "+n.Text)
 		}
-		printKinds(p, e)
+		if e.Entries == e.ToErase {
+			p.Field("kinds", "of these entries:")
+		} else {
+			p.Field("kinds", "of these entries, and of those that are not to be erased:")
+		}
+		p.Indent(cli.Render(func(p *cli.Page) { cli.PrintErasureKinds(p, e.Kinds) }))
 	} else if v.Unsurveyed != "" {
 		p.Field("kinds", "not shown: "+v.Unsurveyed)
 	}
@@ -62,26 +67,5 @@ func (v *requestView) printErasure(p *cli.Page) {
 	p.Field("see all", fmt.Sprintf("exonode list --erasure %d --limit 0", v.Sequence))
 	if v.Outcome != nil {
 		p.Field("result", fmt.Sprintf("exonode redact --erasure %d", v.Sequence))
-	}
-}
-
-// printKinds prints the most frequent kinds of an erasure's entries.
-func printKinds(p *cli.Page, e *api.Erasure) {
-	const most = 20
-	rows := [][]string{{"WORKSPACE", "KIND", "ENTRIES", "FIRST", "LAST"}}
-	for _, k := range e.Kinds[:min(len(e.Kinds), most)] {
-		if k.Kind == "" {
-			k.Kind = "(you may not read these)"
-		}
-		rows = append(rows, []string{cli.OrDash(k.Workspace), k.Kind, plural.Grouped(k.Count), cli.TimeText(k.First), cli.TimeText(k.Last)})
-	}
-	if e.Entries == e.ToErase {
-		p.Field("kinds", "of these entries:")
-	} else {
-		p.Field("kinds", "of these entries, and of those that are not to be erased:")
-	}
-	p.Indent(cli.Render(func(p *cli.Page) { p.Table(rows) }))
-	if len(e.Kinds) > most {
-		p.Printf("  and %d more rows, which `exonode request show %d -o json` has\n", len(e.Kinds)-most, e.Request)
 	}
 }
