@@ -39,6 +39,8 @@ type Erasure struct {
 	Request  uint64 `json:"request,omitempty"`
 	Sequence uint64 `json:"sequence,omitempty"`
 	Reason   string `json:"reason,omitempty"`
+	// Problem says why an erasure that is running can't go on for now, or is "".
+	Problem string `json:"problem,omitempty"`
 	// Size is the number of entries that the chain had. To erase exactly what a preview showed, set the selection's "to" to it.
 	Size uint64 `json:"chain_size"`
 	// Entries is the number of entries. Erased of them are redacted, and ToErase are to be. Left has the others.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
@@ -55,6 +57,15 @@ func (e *Erasure) Covers(seq uint64) bool { return e.list.Has(seq) }
 
 // eraseSubject returns the number of entries, as in "1550 entries".
 func eraseSubject(_ *State, f *Fact) string { return plural.Of(f.Number("count"), "entry") }
+
+// erasedCount returns the count in an erasure's subject, or 0 for other events.
+func erasedCount(e *Event) uint64 {
+	number, _, _ := strings.Cut(e.Subject, " ")
+	if n, err := strconv.ParseUint(number, 10, 32); err == nil && e.Kind == catalog.KindChainErase {
+		return n
+	}
+	return 0
+}
 
 func foldErase(s *State, f *Fact) (err error) {
 	e := Erasure{Sequence: f.Sequence, Reason: f.Text("reason"), Entries: f.Text("entries")}

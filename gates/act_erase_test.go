@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 )
 
@@ -65,5 +66,28 @@ func TestErasure(t *testing.T) {
 	c.act(catalog.KindChainEraseEnd, end)
 	if redact("node:n", 40, seq, "r", seq) == nil || c.try(catalog.KindChainEraseEnd, end) == nil {
 		t.Error("an erasure goes on after its end")
+	}
+}
+
+// TestErasureEscapesNoPolicy checks that people decide about an erasure if the policy could have stopped one of its redactions.
+func TestErasureEscapesNoPolicy(t *testing.T) {
+	rule := func(when string) string {
+		return `rules: [{id: redact.keep, branch: executive, severity: blocking, when: "` + when + `"}]`
+	}
+	for document, want := range map[string]chain.Decision{
+		`protect: [{what: chain.redact, if: "reason == 'x'"}]`:         chain.Escalate,
+		`protect: [{what: chain.redact, if: "event.subject == '20'"}]`: chain.Escalate,
+		rule("kind == 'chain.redact' && subject == '20'"):              chain.Escalate,
+		rule("subject == '20' && kind == 'a.b'"):                       chain.Permit,
+		rule("kind == 'chain.redact' && rate(60) >= 11"):               chain.Escalate,
+		rule("kind == 'chain.redact' && rate_all(60) >= 12"):           chain.Permit,
+		rule("kind == 'chain.redact' && principal == 'olga'"):          chain.Deny,
+	} {
+		s := protected(t, "environment: development\n"+document)
+		e := submitted(s, "olga", "system/"+catalog.KindChainErase, `{"reason":"r"}`)
+		e.Subject = "12 entries"
+		if v := s.Foresee(e).Verdict; v.Decision != want {
+			t.Errorf("%s: %v %v, want %v", document, v.Decision, v.Reasons, want)
+		}
 	}
 }

@@ -167,6 +167,9 @@ func beyondRules(gate string) bool {
 	return gate == catalog.GateGovernanceAmend || gate == catalog.GateGovernanceVeto
 }
 
+// errLaterAct: a rule would fire for only some of the acts for which an event stands.
+var errLaterAct = errors.New("the rule may apply to a later act")
+
 // enforce adds the outcome of the rules in force to a verdict, whose Rules and Counts are empty.
 func (s *State) enforce(v *chain.Verdict, e *Event) {
 	if s.enforced == nil {
@@ -183,6 +186,7 @@ func (s *State) enforce(v *chain.Verdict, e *Event) {
 		Workspace: e.Workspace, Source: e.Source, Kind: e.Kind, Subject: e.Subject,
 		Principal: e.Principal, Credential: e.Credential, Gate: v.Gate,
 		Effect: v.Effective, Declared: v.Declared != nil, Signed: s.Signs(e.Principal, e.SignedBy), Minute: now.counts.minute, Counts: &now.counts,
+		NoSubject: e.several > 0,
 	}
 	fired := now.fired
 	for _, i := range s.enforced.holdable(v.Gate) {
@@ -190,6 +194,13 @@ func (s *State) enforce(v *chain.Verdict, e *Event) {
 		fires, err := false, c.err
 		if err == nil {
 			fires, err = c.Fires(&now.facts)
+		}
+		if !fires && err == nil && e.several > 1 { // the last of them would see the others in its rates
+			now.counts.ahead = e.several - 1
+			if last, failed := c.Fires(&now.facts); last || failed != nil {
+				err = errLaterAct
+			}
+			now.counts.ahead = 0
 		}
 		if fires || err != nil {
 			fired = append(fired, outcomeOf(&s.enforced.rules[i], v.Gate, err != nil))
@@ -244,11 +255,12 @@ type counted struct {
 	principal, gate string
 	minute          int64
 	used, given     []chain.Count
+	ahead           uint64 // is added to each rate, but not recorded
 }
 
-func (c *counted) Rate(minutes int) uint64 { return c.rate(window{false, minutes}) }
+func (c *counted) Rate(minutes int) uint64 { return c.rate(window{false, minutes}) + c.ahead }
 
-func (c *counted) RateAll(minutes int) uint64 { return c.rate(window{true, minutes}) }
+func (c *counted) RateAll(minutes int) uint64 { return c.rate(window{true, minutes}) + c.ahead }
 
 func (c *counted) rate(of window) uint64 {
 	// A rate that a condition reads is in the list, which is too short for a map to pay.

@@ -83,7 +83,9 @@ func (book rulebook) Matches(e Event) (list []Match) {
 			continue
 		}
 		m := Match{g.Protection, facts.Yes}
-		if g.condition != nil {
+		if g.condition != nil && about.several > 0 {
+			m.Answer = facts.Unknown
+		} else if g.condition != nil {
 			m.Answer = g.condition.Eval(about.header(), e.Facts)
 		}
 		list = append(list, m)
@@ -111,7 +113,9 @@ func (book rulebook) Findings(e Event, payload []byte) (list []Finding) {
 	var reading *facts.Reading
 	for _, m := range book.Matches(e) {
 		f := Finding{Match: m}
-		if m.Answer == facts.Unknown && payload == nil {
+		if m.Answer == facts.Unknown && e.About().several > 0 {
+			f.Doubt = "it is about a single redaction"
+		} else if m.Answer == facts.Unknown && payload == nil {
 			f.Doubt = "a field is missing or has another type"
 		} else if m.Answer == facts.Unknown {
 			if reading == nil {

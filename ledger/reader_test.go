@@ -37,6 +37,7 @@ func (p *victim) readsOf() map[string]func(Reader) error {
 		"ScanUntil": func(r Reader) error {
 			return firstError(r.ScanUntil(context.Background(), chain.Filter{Kind: h.Kind}, 30, 600, false))
 		},
+		"CountEvents":      func(r Reader) error { _, _, err := r.CountEvents(chain.Filter{TimeFrom: h.Time}, 600); return err },
 		"ReadTile":         func(r Reader) error { _, err := r.ReadTile(0, 0, chain.TileWidth); return err },
 		"RootAt":           func(r Reader) error { _, err := r.RootAt(31); return err },
 		"InclusionProof":   func(r Reader) error { _, err := r.InclusionProof(30, 600); return err },

@@ -114,6 +114,8 @@ type copySearch struct {
 	nodes map[string]bool
 	// cut is set if a scan has failed.
 	cut bool
+	// restored is set if the cluster was restored after entry first. Forwarding then began again.
+	restored bool
 }
 
 func (s *copySearch) add(format string, args ...any) {
@@ -183,6 +185,7 @@ func (s *copySearch) formerNodes(ctx context.Context) {
 			s.add("the disk of %s, which the recovery at entry %d gave up", name(id, ""), seq)
 		}
 		if m.Has("founder") {
+			s.restored = true
 			s.add("the backup from which the cluster was restored at entry %d", seq)
 		}
 	}
@@ -227,7 +230,7 @@ func (s *copySearch) configurations(ctx context.Context) (archives []string) {
 		} else if name, target, settings, ok := parseForwardSource(source); ok {
 			if may, confirmed := s.forwarder.Received(ctx, name, settings, s.first, s.last); may && confirmed {
 				s.add("the destination %s at %s, to which the entries were forwarded", name, target)
-			} else if may {
+			} else if may || s.restored {
 				s.add("the destination %s at %s, if it got entries that it has not confirmed", name, target)
 			}
 		}

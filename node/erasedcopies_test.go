@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/forward"
 )
@@ -48,7 +50,11 @@ func TestFindCopies(t *testing.T) {
 	seq, err := n.append(ctx, event("s", 1))
 	must(err)
 	must(n.Remove(ctx, local, removed.NodeID()))
-	removed.cancel()
+	removed.once.Do(func() {
+		if err := <-removed.done; !errors.Is(err, membership.ErrRemoved) {
+			t.Errorf("a removed node ends with %v", err)
+		}
+	})
 	n.stop(t)
 	stopped := n.View().Head().Size
 	n.cfg.Forward, n.cfg.Storage.Tiers.Archive = kept, archive

@@ -136,6 +136,9 @@ func TestRoutesWithHangingArchive(t *testing.T) {
 		if slices.Sort(want); !slices.Equal(n.routes(), want) {
 			t.Errorf("readRoutes and otherRoutes must list each route once:\n got %q\nwant %q", want, n.routes())
 		}
+		if a := n.call("root", "RedactionService/AddHold", `{"hold":{"id":"h","source":"s","reason":"test"}}`, stays); a.status != http.StatusOK {
+			t.Fatalf("a hold, which ListHolds is to count: %v", a)
+		}
 		for _, route := range slices.Sorted(maps.Keys(readRoutes)) {
 			n.checkRoute(route, readRoutes[route].input, readRoutes[route].use)
 		}
@@ -349,7 +352,6 @@ func evictedNode(t *testing.T) *hangingNode {
 	name("EVENT", first+1)
 	redacted := do("root", "RedactionService/Redact", fmt.Sprintf(`{"sequences":[%d],"reason":"test"}`, first))
 	name("REDACTION", redacted["redactions"].([]any)[0].(map[string]any)["sequence"])
-	do("root", "RedactionService/AddHold", `{"hold":{"id":"h","source":"s","reason":"test"}}`)
 	do("root", "AccessService/Grant", `{"principal":"ann","role":"reader","scope":"workspace=default"}`)
 	do("root", "AccessService/IssueToken", `{"principal":"bob","name":"unused","tokenId":"unusedtoken","tokenHash":`+someBytes+`}`)
 	policy.ReadLogging = append(policy.ReadLogging, "staff")

@@ -397,7 +397,7 @@ func TestRedactApproved(t *testing.T) {
 }
 
 // TestRedactionWaits checks that redactions require approval in production. An approved event
-// has two copies to redact, and the error must name the request for each.
+// has two copies to redact, which share one request.
 func TestRedactionWaits(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -421,10 +421,10 @@ func TestRedactionWaits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // the second call finds both requests waiting
+	for range 2 { // the second call finds the request waiting
 		_, err = n.Redact(ctx, local, []uint64{sealed}, "a test")
 		docket := n.requests()
-		if len(docket) != 2 || api.CodeOf(err) != api.Escalated {
+		if len(docket) != 1 || api.CodeOf(err) != api.Escalated {
 			t.Fatalf("%+v, %v", docket, err)
 		}
 		for _, r := range docket {

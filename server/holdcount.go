@@ -200,6 +200,9 @@ func (c *holdCount) warning(ctx context.Context, h counted) string {
 			return fmt.Sprintf("%s: found none with the %s %q; the nearest is %q", text, field.name, field.value, gates.Nearest(field.value, field.known))
 		}
 	}
+	if !h.Exact { // the same would be said of a right hold
+		return ""
+	}
 	return text + ": check its workspace, source and kind, which must all match"
 }
 

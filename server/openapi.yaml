@@ -1810,6 +1810,7 @@ components:
         request: {$ref: '#/components/schemas/Count', description: The request for approval.}
         sequence: {$ref: '#/components/schemas/Count', description: The `chain.erase` entry.}
         reason: {type: string}
+        problem: {type: string, description: Why an erasure that is running can't go on for now.}
         chain_size: {$ref: '#/components/schemas/Count', description: "To erase exactly what a preview showed, pass it as the selection's `to`."}
         entries: {$ref: '#/components/schemas/Count', description: "All entries, with their requests and calls."}
         erased: {$ref: '#/components/schemas/Count'}

@@ -64,6 +64,11 @@ func (s *search) entry(ctx context.Context, node *guarded, r chain.Record, form 
 // matches reports whether a payload of the entry satisfies the search. A request for approval has two: its own,
 // and that of the event that waits. A redacted payload satisfies nothing.
 func (s *search) matches(ctx context.Context, r *chain.Record) (bool, error) {
+	return s.matchesAs(ctx, r, nil)
+}
+
+// matchesAs is like matches, but conditions see h in place of the entry's header, unless that is nil.
+func (s *search) matchesAs(ctx context.Context, r *chain.Record, h *chain.Header) (bool, error) {
 	if s.own {
 		if ok, err := userEvent(r); !ok {
 			return false, err
@@ -86,9 +91,12 @@ func (s *search) matches(ctx context.Context, r *chain.Record) (bool, error) {
 		if s.where == nil {
 			return true, nil
 		}
-		h, err := chain.DecodeHeader(r.Header)
-		if err != nil {
-			return false, StoreError(err)
+		if h == nil {
+			own, err := chain.DecodeHeader(r.Header)
+			if err != nil {
+				return false, StoreError(err)
+			}
+			h = &own
 		}
 		header := facts.Header{Workspace: h.Workspace, Source: h.Source, Kind: h.Kind, Subject: h.Subject, Principal: h.Principal}
 		if found, err := s.where.FindsContext(ctx, &header, e.Payload); found || err != nil {

@@ -423,6 +423,14 @@ func leaf[T any](c *compiler, e ast.Expr, variables []variable[T]) expression[T]
 				if name == varFirstTime {
 					c.reads = append(c.reads, name)
 				}
+				if name == varSubject {
+					return func(f *Facts) (T, error) {
+						if f.NoSubject {
+							return v.get(f), errNoSubject
+						}
+						return v.get(f), nil
+					}
+				}
 				return func(f *Facts) (T, error) { return v.get(f), nil }
 			}
 		}

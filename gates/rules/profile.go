@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"errors"
 	"sync"
 
 	"cel.dev/cel-go/cel"
@@ -13,6 +14,8 @@ const Profile = "cel/1"
 // Facts are what a condition can read about an event.
 type Facts struct {
 	Workspace, Source, Kind, Subject, Principal, Credential, Gate string
+	// NoSubject is set if the subject is unknown. A condition whose result depends on it then fails.
+	NoSubject bool
 	// OnBehalfOf is reserved. The profile has the variable, but gates leave it empty.
 	OnBehalfOf string
 	// Effect is the effective effect in ten-thousandths: risk, fairness, privacy,
@@ -35,7 +38,9 @@ type Counts interface {
 	First() bool
 }
 
-const varGate = "gate"
+const varGate, varSubject = "gate", "subject"
+
+var errNoSubject = errors.New("the subject is unknown")
 
 // Names that the fold depends on, too.
 const (
@@ -83,7 +88,7 @@ var textVariables = []variable[string]{
 	{"workspace", "the event's workspace", func(f *Facts) string { return f.Workspace }},
 	{"source", "the event's source", func(f *Facts) string { return f.Source }},
 	{"kind", "the event's kind", func(f *Facts) string { return f.Kind }},
-	{"subject", "the event's subject", func(f *Facts) string { return f.Subject }},
+	{varSubject, "the event's subject", func(f *Facts) string { return f.Subject }},
 	{"principal", "the submitter", func(f *Facts) string { return f.Principal }},
 	{"on_behalf_of", "reserved and always empty", func(f *Facts) string { return f.OnBehalfOf }},
 	{"credential", "the type of the submitter's credential", func(f *Facts) string { return f.Credential }},

@@ -196,18 +196,28 @@ func (a *Acts) Erasure(ctx context.Context, seq uint64) (api.Erasure, error) {
 	return s.Erasure, nil
 }
 
-// progress estimates how many entries of an erasure are redacted. The leader goes through them in order.
+// progress estimates how many entries of an erasure are redacted, and reads the next one to see if the leader can.
 func (a *Acts) progress(ctx context.Context, e *api.Erasure, entries seqlist.List) error {
 	e.Entries, e.Kinds, e.Stays, e.Left = entries.Len(), []api.ErasureKind{}, []api.ErasureNote{}, []api.ErasureNote{}
+	var rest []uint64
 	for batch := range slices.Chunk(slices.Collect(entries.All()), eraseBatch) {
-		_, slot, err := a.attempt(sourceRedaction, redactionID(batch[len(batch)-1]))
+		left, err := a.unredacted(batch[len(batch)-1:])
 		if err != nil {
 			return err
 		}
-		if slot.State == chain.SlotSealed {
-			e.Erased += len(batch)
+		if len(left) == 0 {
+			e.Erased, rest = e.Erased+len(batch), nil
+		} else if rest == nil {
+			rest = batch
 		}
 	}
 	e.ToErase = e.Entries - e.Erased
+	soon, cancel := context.WithTimeout(nodeapi.WithHeaderFallback(ctx), 5*progressEvery)
+	defer cancel()
+	for _, seq := range rest[:min(len(rest), 1)] {
+		if _, err := a.chain.Record(soon, seq); err != nil {
+			e.Problem = fmt.Sprintf("entry %d can't be read: %v", seq, err)
+		}
+	}
 	return ctx.Err()
 }

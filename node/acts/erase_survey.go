@@ -128,7 +128,7 @@ func (a *Acts) recordedErasure(ctx context.Context, seq uint64) (r recordedErasu
 	}
 	if of := eventOf(&e); isDenial(&e.Header) || of.Workspace != catalog.SystemWorkspace || of.Kind != catalog.KindChainErase {
 		return r, errorAt(seq, api.NotFound, fmt.Sprintf("entry %d is neither an erasure nor the request for one", seq),
-			"`exonode list --kind chain.erase` shows the erasures, and `exonode request list` those that wait")
+			"`exonode list --kind chain.erase` shows the erasures; for the redaction of one entry, repeat its command to see the result")
 	}
 	payload := e.Envelope.Payload
 	if r.key = e.Header.Key(); isRequest(&e.Header) {
@@ -177,7 +177,7 @@ func (a *Acts) survey(ctx context.Context, view *fsm.View, of nodeapi.Targets, o
 		switch permanent := errors.Is(t.obstacle, fsm.ErrNotRedactable); {
 		case t.obstacle != nil && of.Named:
 			return refusal(t.obstacle)
-		case permanent && !of.Searched:
+		case permanent && !of.Searched && !hasOperation(t.entry):
 			s.Own++
 			return nil
 		}
@@ -219,7 +219,7 @@ func (s *survey) add(t *target, own bool) {
 		s.stays.add(text, seq)
 	}
 	s.Entries++
-	why := "the erasure doesn't cover it: run `exonode redact` again"
+	why := "it had to stay during the erasure, or arrived later: run `exonode redact` again"
 	switch {
 	case t.redaction != 0:
 		s.Erased++

@@ -163,16 +163,20 @@ func (a *Acts) keptOf(ctx context.Context, h *chain.Header) (uint64, error) {
 		if p := &e.Header; !gates.IsPermit(p.Workspace, p.Kind) || p.Principal != h.Principal || p.Subject != subject {
 			continue
 		}
-		if e.Envelope == nil {
-			return seq, nil // its other copies may have them
-		}
-		var asked catalog.GovernancePermit
-		if err := json.Unmarshal(e.Envelope.Payload, &asked); err != nil {
-			return 0, fmt.Errorf("payload of entry %d: %w", seq, err)
-		}
-		if len(asked.Command) > 0 || asked.Data != "" {
+		if hasOperation(&e) {
 			return seq, nil
 		}
 	}
 	return 0, nil
+}
+
+// hasOperation reports whether an entry is a permit that has its operation's command or data, or the request for a permit.
+// If its payload can't be read, other copies may have them.
+func hasOperation(e *chain.Entry) bool {
+	if of := eventOf(e); isRequest(&e.Header) {
+		return gates.IsPermit(of.Workspace, of.Kind)
+	}
+	var asked catalog.GovernancePermit
+	return gates.IsPermit(e.Header.Workspace, e.Header.Kind) &&
+		(e.Envelope == nil || json.Unmarshal(e.Envelope.Payload, &asked) != nil || len(asked.Command) > 0 || asked.Data != "")
 }

@@ -28,8 +28,8 @@ func messages(t *testing.T, epoch, from, to uint64, payload string) (batch []mes
 	return batch
 }
 
-// holds checks that a directory's files have exactly the messages, and returns their paths.
-func holds(t *testing.T, d *directory, want ...message) []string {
+// checkFiles checks that a directory's files have exactly the messages, and returns their paths.
+func checkFiles(t *testing.T, d *directory, want ...message) []string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(d.path, "*.jsonl"))
 	must(t, err)
@@ -56,9 +56,9 @@ func TestDirectoryAfterACrash(t *testing.T) {
 		for _, junk := range []int64{0, 3 * one} { // a power failure can leave zeros
 			d := newDirectory(t.TempDir(), "archive")
 			must(t, d.send(t.Context(), batch))
-			file := holds(t, d, batch...)[0]
+			file := checkFiles(t, d, batch...)[0]
 			must(t, errors.Join(os.Truncate(file, size), os.Truncate(file, size+junk), d.send(t.Context(), batch)))
-			holds(t, d, batch...)
+			checkFiles(t, d, batch...)
 		}
 	}
 }
@@ -70,12 +70,12 @@ func TestDirectoryFiles(t *testing.T) {
 	for _, batch := range [][]message{all[:3], all[:1], all[1:6], all[2:4], all} { // as from two leaders
 		must(t, d.send(t.Context(), batch))
 	}
-	if files := holds(t, d, all...); len(files) != 4 || filepath.Base(files[1]) != "archive.00000000.0.000000000002.jsonl" {
+	if files := checkFiles(t, d, all...); len(files) != 4 || filepath.Base(files[1]) != "archive.00000000.0.000000000002.jsonl" {
 		t.Errorf("the files are %v", files)
 	}
 	recovered := messages(t, 1, 5, 6, "2")
 	must(t, d.send(t.Context(), append(all[:5:5], recovered...)))
-	files := holds(t, d, append(all, recovered...)...)
+	files := checkFiles(t, d, append(all, recovered...)...)
 
 	must(t, os.WriteFile(files[4], []byte("a note\n"), 0o600))
 	if err := d.send(t.Context(), recovered); err == nil || !strings.Contains(err.Error(), files[4]) {

@@ -140,8 +140,8 @@ unheld: # A legal hold doesn't prevent redaction.
   checkers: [redactions]
   edits:
   - in: fsm
-    find: "Held(workspace, source, kind, h.Time); hold != nil"
-    after: ' && !planted("unheld")'
+    find: "n.Kind, h.Time), ErrHeld"
+    after: '; if planted("unheld") { hold = nil }'
 
 verdict: # The leader permits every event, whatever the policy says.
   checkers: [verdicts]

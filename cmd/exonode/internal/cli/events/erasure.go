@@ -35,7 +35,7 @@ func (x erasing) call(ctx context.Context, do func(context.Context) (api.Erasure
 	e, err := do(ctx)
 	switch {
 	case api.CodeOf(err) == api.Unimplemented:
-		err = &api.Error{Code: api.Unimplemented, Message: "this node is too old to erase a selection", Hint: "upgrade all nodes, or name up to 1000 entries"}
+		err = &api.Error{Code: api.Unimplemented, Message: "this node is too old for erasures", Hint: "upgrade all nodes; until then, you can only name up to 1000 entries to redact"}
 	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
 		err = fmt.Errorf("no answer within --timeout and --wait; a large selection may need a longer --wait: %w", err)
 	}
@@ -80,9 +80,12 @@ func (x erasing) finish(ctx context.Context, e api.Erasure) (err error) {
 	defer cancel()
 	if e.State == api.ErasureRunning {
 		x.Note("erasure %d is running; the cluster finishes it even if you interrupt this command", e.Sequence)
-		bar := x.NewProgress("redacting", int64(e.Entries), false)
+		bar, warned := x.NewProgress("redacting", int64(e.Entries), false), false
 		for err == nil && e.State == api.ErasureRunning && patience.Err() == nil {
-			bar.Set(uint64(e.Erased))
+			if bar.Set(uint64(e.Erased)); e.Problem != "" && !warned {
+				warned = true
+				bar.Aside(func() { x.Note("waiting: %s", cli.Visible(e.Problem)) })
+			}
 			e, err = x.get(ctx, e.Sequence)
 		}
 		bar.Done()
@@ -117,6 +120,9 @@ func (v *erasureView) print(p *cli.Page) {
 	case api.ErasureRunning:
 		p.Printf("erasure %d has redacted about %s of %s; `exonode redact --erasure %[1]d` shows the result\n",
 			e.Sequence, plural.Grouped(e.Erased), plural.Long(e.Entries, "entry"))
+		if e.Problem != "" {
+			p.Printf("it waits, since %s\n", cli.Visible(e.Problem))
+		}
 		return
 	}
 	if e.Sequence != 0 {
@@ -138,7 +144,7 @@ func printPreview(p *cli.Page, e *api.Erasure) {
 	p.Printf("\n")
 	cli.PrintErasureKinds(p, e.Kinds)
 	printList(p, "not to be erased now", noteLines(e.Left))
-	printList(p, "stays in the chain", remains(e))
+	printList(p, "stays in the chain", append(remains(e), "your reason, which the readers of each of these entries can see"))
 }
 
 // remains says what the chain keeps of the entries.

@@ -2,6 +2,7 @@ package events
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -104,7 +105,7 @@ func (r *redacting) request(cmd *cobra.Command, args []string) (req api.ErasureR
 	case selects && names:
 		return req, cli.Usagef("name the entries or use filters, not both")
 	case !selects && !names:
-		return req, cli.Usagef("say what to redact: name entries, or use filters such as --subject")
+		return req, cli.Misuse(cli.CodeUsage, "see `exonode redact --help`", errors.New("say what to redact: name entries, or use filters such as --subject"))
 	case r.reason == "" && !r.dryRun:
 		return req, cli.Usagef("--reason is missing: the chain records it")
 	}

@@ -1,0 +1,159 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/seqlist"
+)
+
+// targets returns the entries that a request names or selects.
+func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodeapi.Targets, _ error) {
+	if (len(req.Selection) == 0) == (len(req.Sequences) == 0) {
+		return t, &api.Error{Code: api.BadField, Field: "selection", Message: "set either selection or sequences", Hint: `for example, {"selection": {"subject": "customer/7"}}`}
+	}
+	if len(req.Sequences) > 0 {
+		req.Selection = nil
+		return nodeapi.Targets{Sequences: slices.Sorted(slices.Values(req.Sequences)), Named: true}, nil
+	}
+	q := &query{values: url.Values{}}
+	for name, value := range req.Selection {
+		if q.values.Set(name, value); strings.TrimSpace(value) == "" { // the empty filter would match everything
+			q.fail(name, "is empty", "give it a value, or omit it")
+		}
+	}
+	filter := q.filter()
+	from, to := q.sequences()
+	if _, set := req.Selection["to"]; set && to == 0 {
+		q.fail("to", "is 0", "omit it to select up to the end of the chain")
+	}
+	if err := q.done(); err != nil {
+		return t, err
+	}
+	search, err := searchFrom(filter)
+	if err != nil {
+		return t, err
+	}
+	if repeats(req.Reason, &search.filter) {
+		return t, &api.Error{
+			Code: api.BadField, Field: "reason", Message: "the reason contains a text that you search for, and the chain keeps the reason for ever",
+			Hint: "name a ticket instead",
+		}
+	}
+	v := s.node.visibility(ctx)
+	if !v.covers(search.filter) || !v.docket() {
+		return t, &api.Error{
+			Code: api.Unauthorized, Field: "selection", Message: "you may not read every entry that the filters could match, so the erasure could miss some",
+			Hint: "add the --workspace that you may read, or ask for the reader role on all workspaces",
+		}
+	}
+	size, err := await(ctx, s.node, nil)
+	if err != nil {
+		return t, err
+	}
+	if to == 0 || to > size {
+		to = size
+	}
+	t.Size, t.Searched = size, search.text != nil || search.where != nil
+	t.Sequences, err = s.selected(v.fix(ctx), search, sequences{min(from, to), to}, t.Searched)
+	return t, err
+}
+
+// selected returns the entries that match a search, in order. It adds those that stand for an event that would match: a
+// rejected request has its event's payload, and a denied call has its arguments, but their headers have other names.
+func (s *service) selected(ctx context.Context, search *search, within sequences, payloads bool) (all []uint64, _ error) {
+	collect := func(ctx context.Context, f chain.Filter, matches func(context.Context, *chain.Record) (bool, error)) error {
+		for r, err := range s.node.Scan(ctx, f, within.from, within.to, false) {
+			found := false
+			if err == nil {
+				found, err = matches(ctx, &r)
+			}
+			if err != nil {
+				return err
+			}
+			if found {
+				all = append(all, r.Sequence)
+			}
+			if len(all) > seqlist.MaxLen {
+				return &api.Error{
+					Code: api.TooLarge, Field: "selection", Message: fmt.Sprintf("more than %d entries match", seqlist.MaxLen),
+					Hint: fmt.Sprintf("erase them in parts: first with --to %d, and then with --from %[1]d", all[len(all)/2]),
+				}
+			}
+		}
+		return nil
+	}
+	f, events := search.filter, ctx
+	if !payloads {
+		events = nodeapi.WithHeaderFallback(ctx)
+	}
+	if err := collect(events, f, search.matches); err != nil {
+		return nil, err
+	}
+	var others []chain.Filter
+	if calls := f; payloads && f.Kind+f.Subject+f.Where != "" { // otherwise, the call or its permit matches
+		calls.Kind, calls.Subject = catalog.KindGovernanceCall, ""
+		others = append(others, calls)
+	}
+	if acts := f; f.Workspace+f.Kind+f.Source+f.IDPrefix+f.Where != "" {
+		acts.Workspace, acts.Source, acts.IDPrefix = catalog.SystemWorkspace, "", ""
+		for _, acts.Kind = range []string{catalog.KindGovernanceEscalate, catalog.KindGovernanceDeny, catalog.KindGovernancePermit, catalog.KindGovernanceWarn} {
+			others = append(others, acts)
+		}
+	}
+	for _, f := range others {
+		if err := collect(ctx, f, search.matchesEvent); err != nil {
+			return nil, err
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all), nil
+}
+
+// matchesEvent reports whether a call, request, denial or permit is about a user's event that the search would match.
+func (s *search) matchesEvent(ctx context.Context, r *chain.Record) (bool, error) {
+	e, err := r.Decode()
+	if err != nil {
+		return false, StoreError(err)
+	}
+	h := e.Header
+	if gates.IsCall(h.Workspace, h.Kind) {
+		h.Kind, h.Subject = gates.ParseCallSubject(h.Subject)
+	} else if e.Envelope != nil {
+		var event struct{ Workspace, Kind, Source, ID string }
+		if err := json.Unmarshal(e.Envelope.Payload, &event); err != nil {
+			return false, StoreError(err)
+		}
+		h.Workspace, h.Kind, h.Source, h.ID = event.Workspace, event.Kind, event.Source, event.ID
+	}
+	if gates.IsPermit(h.Workspace, h.Kind) || gates.IsPermit(e.Header.Workspace, e.Header.Kind) {
+		h.Workspace, h.Kind, h.Source, h.Subject = gates.ParsePermitSubject(h.Subject)
+	}
+	if h.Workspace == catalog.SystemWorkspace || !s.filter.Match(&h) {
+		return false, nil
+	}
+	return s.matchesAs(ctx, r, &h)
+}
+
+// quoted matches the texts in a condition.
+var quoted = regexp.MustCompile(`"([^"]*)"|'([^']*)'`)
+
+// repeats reports whether a reason contains a text that a filter searches payloads for. It ignores short texts, which may
+// be there by chance.
+func repeats(reason string, f *chain.Filter) bool {
+	texts := []string{f.Text}
+	for _, m := range quoted.FindAllStringSubmatch(f.Where, -1) {
+		texts = append(texts, m[1]+m[2])
+	}
+	return slices.ContainsFunc(texts, func(text string) bool { return len(text) > 4 && containsText([]byte(reason), folded([]byte(text))) })
+}
