@@ -3,6 +3,7 @@ package evidence
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/exonode/exonode/catalog"
@@ -119,13 +120,19 @@ type permit struct {
 	time      int64
 	principal string
 	about     gates.Event
-	expires   int64
+	// expires is the latest possible deadline if the permit is withheld.
+	expires  int64
+	withheld bool
 }
 
-// allow notes a permit, or that an event has used one.
+// allow notes a permit, or that an entry has closed one.
 func (c *collector) allow(h *chain.Header, d *decision, after gates.State) {
 	if h.Verdict != nil && h.Verdict.Permit != 0 {
 		delete(c.permits, h.Verdict.Permit)
+	}
+	if c.part != nil && h.Workspace == catalog.SystemWorkspace && h.Kind == catalog.KindGovernanceForgo { // the other formats ignore it
+		seq, _ := strconv.ParseUint(h.Subject, 10, 64) // it is verified
+		delete(c.permits, seq)
 	}
 	if !gates.IsPermit(h.Workspace, h.Kind) {
 		return
@@ -134,8 +141,8 @@ func (c *collector) allow(h *chain.Header, d *decision, after gates.State) {
 	p := permit{decision: *d, time: h.Time, principal: h.Principal, about: asked.About()}
 	if open := after.Permit(h.Sequence); open != nil {
 		p.expires = open.Expires
-	} else if h.Sequence < c.end { // its payload is withheld: it counts if its deadline may be in the period
-		p.expires = max(h.Time, min(c.from, h.Time+int64(gates.MaxPermitTime)))
+	} else if c.withheld && h.Sequence < c.end {
+		p.expires, p.withheld = h.Time+int64(gates.MaxPermitTime), true
 	}
 	c.permits[h.Sequence] = p
 }

@@ -164,6 +164,8 @@ func (c *collector) concludePart(replay fsm.ReplayReport) {
 	note(c.first > 0 || c.over(), "the verdicts of the entries outside the period")
 	note(gaps, "that no entry outside the period is missing that leaves the revision as it is: "+
 		"requests and their ends, permits, changes of nodes, checkpoints, sweeps and losses")
+	note(gaps && c.over(), "that no act after the report's last verdict is missing, even one that raises the revision, "+
+		"such as the review of an emergency in the period")
 	note(gaps, "that no entry outside the report has the ID of an entry in the period")
 	note(true, "the roots in recorded checkpoints, which a quorum of nodes has signed")
 	note(replay.Given > 0, "the counts of earlier entries that rules read, in %s", plural.Long(replay.Given, "verdict"))
@@ -173,6 +175,10 @@ func (c *collector) concludePart(replay fsm.ReplayReport) {
 		plural.Long(replay.Unknown, "verdict"))
 	note(p.Withheld > 0, "the schemas, facts and senders' signatures of withheld payloads, and that these payloads still exist")
 	note(gaps && len(c.queues) > 0, "that no numbered event was lost before its queue's first one in the period")
+	for _, seq := range sorted(c.permits) {
+		note(c.permits[seq].withheld && c.permits[seq].expires >= min(c.to, c.last.Time),
+			"whether the outcome of the permit in entry %d is overdue: the report has none, and the deadline is withheld", seq)
+	}
 	for _, stratum := range c.format.strata {
 		for _, t := range c.draws[stratum[0]].best {
 			if t.withheld {

@@ -88,6 +88,9 @@ func wrongFlagFile(command, flag, path string) string {
 	if !special {
 		want = accepted[flag]
 	}
+	if command == "audit report" && flag == "--file" && filepath.Base(path) == "entries.jsonl" {
+		want = append(slices.Clip(want), sortExtract) // that of another report
+	}
 	return wrongSort(path, flag, want)
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -35,10 +34,10 @@ func acts(kind string) chain.Filter {
 
 // members are those of acts' payloads that the choice depends on.
 type members struct {
-	Kind, To  string
-	ExpiresAt int64  `json:"expires_at"`
-	Until     int64  `json:"until"`
-	TreeSize  uint64 `json:"tree_size"`
+	Kind, To, Entries string
+	ExpiresAt         int64  `json:"expires_at"`
+	Until             int64  `json:"until"`
+	TreeSize          uint64 `json:"tree_size"`
 }
 
 func membersOf(e *chain.Entry) (m members) {
@@ -80,12 +79,22 @@ func ends(e *chain.Entry) uint64 {
 	return 0
 }
 
+// closes returns the permit or the emergency that an entry uses or gives back, or 0.
+func closes(h *chain.Header) uint64 {
+	if h.Workspace == catalog.SystemWorkspace && h.Kind == catalog.KindGovernanceForgo {
+		permit, _ := strconv.ParseUint(h.Subject, 10, 64) // the replay reports errors
+		return permit
+	}
+	basis := gates.BasisOf(h.Verdict)
+	return cmp.Or(basis.Permit, basis.Emergency)
+}
+
 // follow notes what an entry of the report needs beside it.
 func (p *Period) follow(e *chain.Entry) {
 	h, basis := &e.Header, gates.BasisOf(e.Header.Verdict)
 	p.decided = p.decided || h.Verdict != nil && h.Sequence >= p.First
 	target, redaction := e.Redacts()
-	for _, seq := range []uint64{basis.Request, basis.Permit, basis.Emergency, ends(e)} {
+	for _, seq := range []uint64{basis.Request, closes(h), ends(e)} {
 		if seq != 0 && (seq != target || !redaction) { // a redaction may come after a request's end
 			p.ended[seq] = cmp.Or(p.ended[seq], h.Sequence)
 		}
@@ -160,33 +169,48 @@ func (p *Period) readActs(ctx context.Context) error {
 
 // readPermits reads the permits that were still valid and unused when the period began.
 func (p *Period) readPermits(ctx context.Context) error {
+	open := make(map[uint64]*chain.Entry)
+	closers := make(map[chain.Filter][]uint64) // the sorts of entry that may close them
 	for _, kind := range []string{catalog.KindGovernancePermit, catalog.KindGovernanceWarn} {
 		recent := acts(kind)
 		recent.TimeFrom = max(p.from-int64(gates.MaxPermitTime), 1)
-		var failed error
-		err := p.each(ctx, recent, 0, p.First, longPage, func(e *chain.Entry) bool {
-			if membersOf(e).ExpiresAt >= p.from {
-				var user *chain.Entry
-				if user, failed = p.user(ctx, e, p.First); user == nil {
-					p.keep(e, false)
+		err := p.all(ctx, recent, 0, p.First, func(e *chain.Entry) {
+			if h := &e.Header; verifier.Private(h) || membersOf(e).ExpiresAt >= p.from { // an approval moves the deadline
+				open[h.Sequence] = e
+				workspace, kind, _, _ := gates.ParsePermitSubject(h.Subject)
+				for _, f := range []chain.Filter{{Workspace: workspace, Kind: kind}, acts(catalog.KindGovernanceForgo)} {
+					closers[f] = append(closers[f], h.Sequence)
 				}
 			}
-			return failed == nil
 		})
-		if err != nil || failed != nil {
-			return cmp.Or(err, failed)
+		if err != nil {
+			return err
+		}
+	}
+	for f, permits := range closers {
+		left := near * len(permits)
+		err := p.each(ctx, f, slices.Min(permits), p.First, min(left, longPage), func(e *chain.Entry) bool {
+			delete(open, closes(&e.Header))
+			left--
+			return left > 0
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for _, seq := range slices.Sorted(maps.Keys(open)) {
+		if closer, err := p.closer(ctx, seq, p.First); err != nil {
+			return err
+		} else if closer == nil {
+			p.keep(open[seq], false)
 		}
 	}
 	return nil
 }
 
-// user returns the entry before end that used a permit or an emergency, or nil.
-func (p *Period) user(ctx context.Context, permit *chain.Entry, end uint64) (*chain.Entry, error) {
-	seq := permit.Header.Sequence
-	return p.first(ctx, chain.Filter{Cause: seq, HasCause: true}, seq+1, end, func(e *chain.Entry) bool {
-		basis := gates.BasisOf(e.Header.Verdict)
-		return basis.Permit == seq || basis.Emergency == seq
-	})
+// closer returns the entry before end that closes a permit or an emergency, or nil.
+func (p *Period) closer(ctx context.Context, permit, end uint64) (*chain.Entry, error) {
+	return p.first(ctx, chain.Filter{Cause: permit, HasCause: true}, permit+1, end, func(e *chain.Entry) bool { return closes(&e.Header) == permit })
 }
 
 // readVerdict finds a later verdict if the report has none in or after the period. Its revision counts the earlier acts.
@@ -205,25 +229,47 @@ func (p *Period) readVerdict(ctx context.Context) error {
 }
 
 // readRedactions finds the redactions of the period's payloads. It needs none for a payload that has expired.
+// Redactions come in runs, so it looks one up, and reads on until many in a row are about other entries.
 func (p *Period) readRedactions(ctx context.Context) error {
-	open := maps.Clone(p.absent)
-	maps.DeleteFunc(open, func(seq uint64, e chain.Erasable) bool {
-		_, lost := p.losses.Of(seq, false) // a redaction may have come first
-		return !lost && p.expiry.Covers(e)
-	})
-	if len(open) == 0 {
-		return nil
-	}
-	err := p.each(ctx, acts(chain.RedactKind), p.First, p.size, longPage, func(e *chain.Entry) bool {
-		if target, ok := e.Redacts(); ok && open[target].Sequence != 0 {
-			delete(open, target)
-			p.keep(e, false)
+	const page = 4 * near
+	open, lost := make(map[uint64]bool), make(map[uint64]bool)
+	for seq, e := range p.absent {
+		if _, ok := p.losses.Of(seq, false); ok { // a redaction may have come first
+			open[seq], lost[seq] = true, true
+		} else if !p.expiry.Covers(e) {
+			open[seq] = true
 		}
-		return len(open) > 0
-	})
+	}
+	// run reports whether it has read to the chain's end.
+	run := func(from uint64, patience int) (bool, error) {
+		misses := 0
+		err := p.each(ctx, acts(chain.RedactKind), from, p.size, page, func(e *chain.Entry) bool {
+			misses++
+			if target, ok := e.Redacts(); ok && open[target] {
+				misses = 0
+				delete(open, target)
+				p.keep(e, false)
+			}
+			return len(open) > 0 && misses < patience
+		})
+		return misses < patience, err
+	}
+	var all bool
+	var err error
+	if len(lost) > 0 { // most of them have none, which one scan can show
+		all, err = run(p.First, near*len(lost))
+	}
 	for _, seq := range slices.Sorted(maps.Keys(open)) {
-		if _, lost := p.losses.Of(seq, false); !lost && err == nil {
-			return fmt.Errorf("%w: that of entry %d", ErrErased, seq)
+		if open[seq] && !all && err == nil {
+			var e *chain.Entry
+			f := acts(chain.RedactKind)
+			f.Subject = strconv.FormatUint(seq, 10)
+			if e, err = p.first(ctx, f, seq, p.size, nil); e != nil {
+				_, err = run(e.Header.Sequence, page)
+			}
+		}
+		if open[seq] && !lost[seq] && err == nil {
+			return ErasedError(seq)
 		}
 	}
 	return err
@@ -260,12 +306,7 @@ func (p *Period) readEnd(ctx context.Context, e *chain.Entry) error {
 	if p.ended[seq] != 0 || permit && seq >= p.End || withheld && h.Time < p.from-int64(gates.MaxPermitTime) {
 		return nil
 	}
-	end, err := p.user(ctx, e, p.size)
-	if end == nil && err == nil && permit && seq < p.First {
-		forgone := acts(catalog.KindGovernanceForgo)
-		forgone.Subject = strconv.FormatUint(seq, 10)
-		end, err = p.first(ctx, forgone, seq, p.First, nil)
-	}
+	end, err := p.closer(ctx, seq, p.size)
 	p.keep(end, false)
 	return err
 }
@@ -291,7 +332,6 @@ func (p *Period) readDecision(ctx context.Context, e *chain.Entry) error {
 
 // readWanted reads the wanted entries. It reads those that are close to each other in one scan.
 func (p *Period) readWanted(ctx context.Context) error {
-	const near = 32
 	slices.Sort(p.wanted)
 	var list []uint64
 	for _, seq := range slices.Compact(p.wanted) {

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -22,8 +21,12 @@ import (
 	"github.com/exonode/exonode/internal/verifier"
 )
 
-// ErrErased means that a payload was erased after the checkpoint. Try again with a newer one.
-var ErrErased = errors.New("a payload of the period was erased after the checkpoint")
+// ErasedError names an entry whose payload was erased after the checkpoint. Try again with a newer one.
+type ErasedError uint64
+
+func (e ErasedError) Error() string {
+	return fmt.Sprintf("a payload of the period was erased after the checkpoint: that of entry %d", uint64(e))
+}
 
 // Period is the choice of entries for a report.
 type Period struct {
@@ -148,7 +151,7 @@ func (p *Period) Write(ctx context.Context, entries, permits io.Writer, none boo
 		withheld := verifier.Private(h) && (!p.has(h.Sequence) || none && !samples[h.Sequence] && h.Kind != catalog.KindOutboxSkip)
 		switch {
 		case p.has(h.Sequence) && e.Lacks() && !absent:
-			err = fmt.Errorf("%w: that of entry %d", ErrErased, h.Sequence)
+			err = ErasedError(h.Sequence)
 		case withheld && gates.IsPermit(h.Workspace, h.Kind):
 			_, err = fmt.Fprintln(permits, base64.StdEncoding.EncodeToString(e.Record.Header))
 			err = cmp.Or(err, w.Omit(extract.Leaf(&e.Record)))

@@ -17,12 +17,14 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/audit/evidence"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/chain/receipt"
+	"github.com/exonode/exonode/client/clienttest"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/extract"
 	"github.com/exonode/exonode/internal/plaintext"
@@ -149,11 +151,9 @@ func TestSameLists(t *testing.T) {
 }
 
 func compare(t *testing.T, want, got files) {
-	// A part has only the period's numbers of a queue, and not the deadlines of withheld permits.
+	// A part has only the period's numbers of a queue.
 	lines := func(b *bytes.Buffer) []string {
-		return slices.DeleteFunc(strings.Split(b.String(), "\n"), func(l string) bool {
-			return strings.Contains(l, "is a sample, but") || strings.HasPrefix(l, "outcomes,") && got[evidence.PermitsFile].Len() > 0 && !strings.Contains(want["exceptions.csv"].String(), l)
-		})
+		return slices.DeleteFunc(strings.Split(b.String(), "\n"), func(l string) bool { return strings.Contains(l, "is a sample, but") })
 	}
 	for name := range want {
 		if strings.HasSuffix(name, ".csv") && name != "population/queues.csv" {
@@ -275,6 +275,7 @@ func TestExplanations(t *testing.T) {
 	}{
 		{0, size - 1, evidence.PayloadsPeriod, []string{"0 withheld", "| `log.*` | 1m0s |", "| `log.*` | 1m10s |", "| `tool.run` | 1m0s |", "begins with the log's first entry"}},
 		{line, size - 1, evidence.PayloadsNone, []string{" 0 included", "the counts of earlier entries", "conditions on payloads", "with a withheld permit", "which proves that no earlier"}},
+		{line, line, evidence.PayloadsPeriod, []string{"no act after the report's last verdict"}},
 	} {
 		_, got, err := c.report(t.Context(), new(c.input(test.first, test.last, test.payloads)), nil)
 		for _, want := range test.want {
@@ -293,6 +294,20 @@ func TestExplanations(t *testing.T) {
 	last := c.note.Checkpoint.Size - 1
 	if r, got, err := c.report(t.Context(), new(c.input(last, last, evidence.PayloadsPeriod)), nil); must(r, err).Part.Complete || !strings.Contains(got["report.md"].String(), "are unproven") {
 		t.Errorf("without a verdict: %s", r.Part.Acts)
+	}
+}
+
+// TestWithheldPermit: without its deadline, a report can't say that a permit's outcome is overdue.
+func TestWithheldPermit(t *testing.T) {
+	c := load(t, shop)
+	seq := uint64(slices.IndexFunc(c.entries, func(e chain.Entry) bool {
+		return e.Header.Kind == catalog.KindGovernancePermit && verifier.Private(&e.Header)
+	}))
+	_, got, err := c.report(t.Context(), new(c.input(seq, seq, evidence.PayloadsNone)), func(p *Period) {
+		maps.DeleteFunc(p.outside, func(_ uint64, a *act) bool { return closes(&a.Header) == seq })
+	})
+	if page := must(got, err)["report.md"].String(); strings.Contains(page, "never reported") || !strings.Contains(page, fmt.Sprint(seq, " is overdue")) {
+		t.Errorf("permit %d:\n%s", seq, page)
 	}
 }
 
@@ -411,6 +426,59 @@ func TestCost(t *testing.T) {
 	read, written := cost(t, 1000, 100)()
 	if r, w := cost(t, 10_000, 100)(); r > read+8 || w > written+2000 || read > 2*100+100 {
 		t.Errorf("read %d entries and tiles, and wrote %d bytes; in the shorter chain, %d and %d", r, w, read, written)
+	}
+}
+
+// TestFinishedPermits: the permits that were closed before the period need no scan of their own.
+func TestFinishedPermits(t *testing.T) {
+	c := load(t, shop)
+	in, closed := c.input(c.note.Checkpoint.Size-1, c.note.Checkpoint.Size-1, ""), make(map[uint64]bool)
+	for _, e := range c.entries {
+		closed[closes(&e.Header)] = true
+	}
+	c.src.Scan = func(_ context.Context, f chain.Filter, from, to uint64, _ int) iter.Seq2[chain.Record, error] {
+		if f.HasCause && closed[f.Cause] && to < c.note.Checkpoint.Size {
+			t.Errorf("permit %d has its own scan", f.Cause)
+		}
+		return func(yield func(chain.Record, error) bool) {
+			for _, e := range c.entries[from:to] {
+				if f.Match(&e.Header) && !yield(e.Record, nil) {
+					return
+				}
+			}
+		}
+	}
+	must(Find(t.Context(), c.src, c.note, in.From, in.To))
+}
+
+// TestErasures: Await returns after an erasure's end, and a period doesn't read the redactions of other entries.
+func TestErasures(t *testing.T) {
+	ctx, c := t.Context(), clienttest.Start(t).Client()
+	var events []chain.Event
+	for i := range 1201 {
+		events = append(events, chain.Event{Workspace: "default", Source: fmt.Sprint("s", min(i, 1)), ID: fmt.Sprint(i), Kind: "app.x", Payload: []byte("{}")})
+	}
+	first := c.AppendBatch(ctx, events)[0].Ack.Sequence
+	for _, i := range []uint64{1, 0} {
+		erasure := must(c.Erase(ctx, api.ErasureRequest{Selection: api.Selection(chain.Filter{Source: fmt.Sprint("s", i)}, 0, 0), Reason: "asked"}))
+		var awaited []uint64
+		err := Await(ctx, c.Reader, first+i, func(seq uint64) { awaited = append(awaited, seq) })
+		last := must(c.Get(ctx, must(c.Head(ctx)).Size-1))
+		if err != nil || !slices.Equal(awaited, []uint64{erasure.Sequence}) || last.Sequence <= erasure.Sequence+1200*i {
+			t.Fatalf("awaited %v for erasure %d, up to entry %d: %v", awaited, erasure.Sequence, last.Sequence, err)
+		}
+	}
+	src, reads := OfNode(c.Reader, verifier.Chain{}), 0
+	scan := src.Scan
+	src.Scan = func(ctx context.Context, f chain.Filter, from, to uint64, page int) iter.Seq2[chain.Record, error] {
+		return func(yield func(chain.Record, error) bool) {
+			scan(ctx, f, from, to, page)(func(r chain.Record, err error) bool { reads++; return yield(r, err) })
+		}
+	}
+	at := time.Unix(0, must(c.Get(ctx, first)).Header.Time)
+	note := &checkpoint.Note{Checkpoint: checkpoint.Checkpoint{Size: must(c.Head(ctx)).Size}}
+	if must(Find(ctx, src, note, at, at.Add(1))); reads > 200 {
+		t.Errorf("read %d entries for a period of one", reads)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/seqlist"
 	"github.com/exonode/exonode/internal/verifier"
 	"github.com/exonode/exonode/ledger"
 )
@@ -25,7 +26,11 @@ type Source struct {
 	ReadTile func(ctx context.Context, level int, index uint64, width int) ([]byte, error)
 }
 
-const longPage = 1000
+const (
+	longPage = 1000
+	// near is the number of entries that cost no more to read than one further scan.
+	near = 32
+)
 
 // tiles reads each tile as far as a tree has it, since proofs ask for ever more of the same tile.
 type tiles struct {
@@ -63,6 +68,29 @@ func OfNode(r client.Reader, c verifier.Chain) Source {
 	}
 }
 
+// Await waits for the end of the erasures that list an entry. It calls begin for each.
+func Await(ctx context.Context, r client.Reader, entry uint64, begin func(erasure uint64)) error {
+	r = r.At(client.Session)
+	for e, err := range r.List(ctx, client.ListQuery{Filter: acts(catalog.KindChainErase), From: entry}) {
+		if err != nil {
+			return err
+		}
+		erasure, _ := e.Record.Decode() // the client has checked it
+		if list, _ := seqlist.Parse(membersOf(&erasure).Entries, e.Sequence); list.Has(entry) {
+			begin(e.Sequence)
+			end := acts(catalog.KindChainEraseEnd)
+			end.Cause, end.HasCause = e.Sequence, true
+			for _, err := range r.Watch(ctx, client.WatchQuery{Filter: end, From: e.Sequence}) {
+				if err != nil {
+					return err
+				}
+				break
+			}
+		}
+	}
+	return nil
+}
+
 // OfLedger returns the chain of a stopped node.
 func OfLedger(store *ledger.Store) Source {
 	return Source{
@@ -83,7 +111,8 @@ func OfLedger(store *ledger.Store) Source {
 type copied struct {
 	file    chain.Scratch
 	offsets []int64 // of each entry, and of the end
-	// kinds has the acts, users the entries that a permit or an emergency let in, and decisions the ends of requests.
+	// kinds has the acts, and each redaction also under its kind and subject. users has the entries that close a permit or an
+	// emergency, and decisions the ends of requests.
 	kinds     map[string][]uint64
 	users     map[uint64][]uint64
 	decisions map[uint64]uint64
@@ -125,8 +154,11 @@ func (c *copied) index(e *chain.Entry) {
 	h, basis := &e.Header, gates.BasisOf(e.Header.Verdict)
 	if h.Workspace == catalog.SystemWorkspace {
 		c.kinds[h.Kind] = append(c.kinds[h.Kind], h.Sequence)
+		if key := h.Kind + h.Subject; h.Kind == chain.RedactKind && h.Subject != "" {
+			c.kinds[key] = append(c.kinds[key], h.Sequence)
+		}
 	}
-	if permit := max(basis.Permit, basis.Emergency); permit != 0 {
+	if permit := closes(h); permit != 0 {
 		c.users[permit] = append(c.users[permit], h.Sequence)
 	}
 	for _, request := range []uint64{basis.Request, ends(e)} {
@@ -141,9 +173,9 @@ func (c *copied) ReadTile(level int, index uint64, _ int) ([]byte, error) {
 	return c.tiles[[2]uint64{uint64(level), index}], nil
 }
 
-// scan finds only the users of a permit among the entries with a cause.
+// scan finds only what the indexes have, if the filter names a kind or a cause.
 func (c *copied) scan(ctx context.Context, f chain.Filter, from, to uint64, _ int) iter.Seq2[chain.Record, error] {
-	list, indexed := c.kinds[f.Kind], f.Kind != "" || f.HasCause
+	list, indexed := c.kinds[f.Kind+f.Subject], f.Kind != "" || f.HasCause
 	if f.HasCause {
 		list = c.users[f.Cause]
 	}

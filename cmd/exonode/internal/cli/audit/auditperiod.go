@@ -8,9 +8,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/exonode/exonode/audit/evidence"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
 	"github.com/exonode/exonode/cmd/exonode/internal/period"
@@ -18,28 +20,40 @@ import (
 	"github.com/exonode/exonode/internal/verifier"
 )
 
+// erasureWait is how long a report waits for the erasures that touch its period.
+const erasureWait = 10 * time.Minute
+
 // savePeriod saves the entries of a report with --payloads, and sets the input's checkpoint.
-func savePeriod(ctx context.Context, a *cli.App, r *reporting, dir string, in *evidence.Input) (err error) {
+func savePeriod(ctx context.Context, a *cli.App, r *reporting, dir string, in *evidence.Input) error {
 	if other, ok := r.otherReport(); ok {
 		return copyPeriod(ctx, other, dir, in)
 	}
-	for range 3 {
-		if err = readPeriod(ctx, a, r, dir, in); !errors.Is(err, period.ErrErased) || !r.target.Live() {
-			break
+	waiting, cancel := context.WithTimeout(ctx, erasureWait)
+	defer cancel()
+	for tries := 1; ; tries++ {
+		s, note, err := r.open(ctx, a)
+		if err != nil {
+			return reportFailed(err)
+		}
+		err = readPeriod(ctx, a, s, note, dir, in)
+		entry, erased := errors.AsType[period.ErasedError](err)
+		node, again := s.Source.(livechain.Source)
+		if erased && again {
+			failed := period.Await(waiting, node.Reader, uint64(entry), func(erasure uint64) {
+				a.Note("erasure %d is deleting payloads of the period: waiting up to %.0f minutes for its end", erasure, erasureWait.Minutes())
+				tries = 0
+			})
+			err, again = errors.Join(err, failed), failed == nil && tries < 3
+		}
+		if s.Close(); !erased {
+			return reportFailed(err)
+		} else if !again {
+			return cli.Failf(cli.CodeStale, "if an erasure is under way, wait for its end; with --checkpoint, pass a newer one", "%w", err)
 		}
 	}
-	if errors.Is(err, period.ErrErased) {
-		return cli.Failf(cli.CodeStale, "if an erasure is under way, wait for its end; with --checkpoint, pass a newer one", "%w", err)
-	}
-	return reportFailed(err)
 }
 
-func readPeriod(ctx context.Context, a *cli.App, r *reporting, dir string, in *evidence.Input) error {
-	s, note, err := r.open(ctx, a)
-	if err != nil {
-		return err
-	}
-	defer s.Close()
+func readPeriod(ctx context.Context, a *cli.App, s *cli.Target, note *checkpoint.Note, dir string, in *evidence.Input) error {
 	if in.Checkpoint = note; note.Checkpoint.Size > s.Source.Size() {
 		return fmt.Errorf("%w: it covers %d entries, the chain has %d", evidence.ErrCheckpoint, note.Checkpoint.Size, s.Source.Size())
 	}
