@@ -32,6 +32,7 @@ from __future__ import annotations
 
 import argparse
 import base64
+import calendar
 import contextlib
 import gzip
 import hashlib
@@ -643,6 +644,7 @@ def verify_receipt(data: bytes, policy: Policy, chain: Optional[Chain]) -> tuple
 
 TEXT = r'"(?:[^"\\\x00-\x1f\u2028\u2029]|\\["\\bfnrt]|\\u00(?:0[0-7bef]|1[0-9a-f])|\\u202[89])*"'
 BYTES = '"([A-Za-z0-9+/]+=*)"'
+TIME_FILTERS = {"time_from", "time_to", "event_time_from", "event_time_to"}
 EXTRACT_START = '{"format":"exonode-extract/'
 EXTRACT_FIRST = (r'\{"format":"exonode-extract/1","chain":"([0-9a-f]{32})","selection":'
                  r'(\{"from":%s,"to":%s(?:,"filter":(\{%s:%s(?:,%s:%s)*\}))?(?:,"partial":true)?\})\}' % (NUMBER, NUMBER, *[TEXT] * 4))
@@ -673,6 +675,13 @@ def hashes(member: Optional[str]) -> list[bytes]:
 def quoted(value: Any) -> str:
     """Returns JSON with the escapes of TEXT."""
     return json.dumps(value, ensure_ascii=False, separators=(",", ":")).replace("\u2028", r"\u2028").replace("\u2029", r"\u2029")
+
+
+def is_time(value: str) -> bool:
+    with contextlib.suppress(OSError, ValueError):
+        nanoseconds = calendar.timegm(time.strptime(value[:19], "%Y-%m-%dT%H:%M:%S")) * 10**9 + int(value[20:29])
+        return -2**63 <= nanoseconds < 2**63 and timestamp(nanoseconds) == value
+    return False
 
 
 def readable(payload: bytes, content_type: str = "") -> str:
@@ -731,11 +740,15 @@ class Extract:
         self.selection: Fields = json.loads(selection)
         self.filter: dict[str, str] = self.selection.get("filter", {})
         need(filters in (None, quoted(dict(sorted(self.filter.items())))), "the filter's names are out of order")
+        for name in self.filter.keys() & TIME_FILTERS:
+            need(is_time(self.filter[name]), "its filter %s is not a time in the canonical form", name)
         self.size, self.run, self.head = 0, 0, bytes(32)  # run is the first entry after the last gap
         self.subtrees: list[tuple[int, bytes]] = []  # the number of leaves, and the root
         self.entries: dict[int, tuple[int, Optional[int]]] = {}  # those without `explains`: time and client time
         self.explanations: set[int] = set()
-        self.lacking: dict[int, Optional[Absent]] = {}  # None if the envelope is withheld
+        self.lacking: dict[int, Absent] = {}
+        self.withheld = 0
+        self.views: set[bool] = set()  # whether the entries have VIEW
         self.redactions: dict[int, int] = {}  # the first one, by its target
         self.losses: list[tuple[int, range]] = []
         self.sweeps: list[tuple[int, Fields]] = []
@@ -785,10 +798,13 @@ class Extract:
         else:
             need(not explains, "it is marked as an explanation, but is no redaction, sweep or loss")  # 8
         if not envelope or kind == "governance.escalate" and not beside:
-            self.lacking[sequence] = None if withheld else absent(header, kind, envelope)
+            self.lacking[sequence] = absent(header, kind, envelope)
+            self.withheld += bool(withheld)
         else:
             need(not withheld, "it is marked as withheld, but has its payload")  # 7
         need(view is None or view == view_of(header, envelope, beside), "its readable form does not match its bytes")  # 9
+        self.views.add(view is not None)
+        need(len(self.views) == 1, "it or the entry before it has lost its readable form")
         if explains:
             self.explanations.add(sequence)
         else:
@@ -816,12 +832,10 @@ class Extract:
              "it claims all entries from %d up to %d, but has only %d of them", first, stop, len(self.selected))
         self.fates = {sequence: self.fate(sequence, gone) for sequence, gone in self.lacking.items()}
         for sequence, fate in self.fates.items():  # 14
-            if fate == "unexplained" and sequence >= self.run:
+            if fate == "unexplained" and sequence >= self.run and not (self.withheld and False in self.views):
                 raise Bad("its envelope is missing, but no redaction names it, and no sweep covers it", sequence)
 
-    def fate(self, sequence: int, gone: Optional[Absent]) -> str:
-        if gone is None:
-            return "withheld"
+    def fate(self, sequence: int, gone: Absent) -> str:
         loss = next((at for at, lost in self.losses if sequence in lost), self.size)
         if self.redactions.get(sequence, self.size) < loss:
             return "redacted"
@@ -833,8 +847,11 @@ class Extract:
 def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optional[bytes]) -> Fields:
     """Returns what the extract proves."""
     new = Extract(lines)
-    if policy:
-        policy.judge(new.note)  # 15
+    try:
+        if policy:
+            policy.judge(new.note)  # 15
+    except Bad as bad:
+        raise Bad("%s; if the cluster's keys or nodes have changed, use the trust file from the time of this extract" % bad)
     selected, fates = new.selected, list(new.fates.values())
     unbroken = (selected and selected[-1] - selected[0] + 1 == len(selected) and "partial" not in new.selection
                 and new.filter.keys() <= {"time_from", "time_to"})
@@ -842,7 +859,7 @@ def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optiona
         "chain": new.chain, "selection": new.selection, "origin": new.note.origin, "size": new.size, "root": new.note.root.hex(),
         "trusted": policy is not None, "entries": len(new.entries), "explanations": len(new.explanations),
         "unbroken": {"first": selected[0], "last": selected[-1]} if unbroken else None,
-        **{fate: fates.count(fate) for fate in ("redacted", "expired", "lost", "withheld")},
+        **{fate: fates.count(fate) for fate in ("redacted", "expired", "lost")}, "withheld": new.withheld,
         "unexplained": [sequence for sequence, fate in new.fates.items() if fate == "unexplained"],
         "previous": None if previous is None else compare_extracts(previous, new),
     }
@@ -859,10 +876,14 @@ def compare_extracts(previous: bytes, new: Extract) -> Fields:
     need(size == old.size, "it has no consistency proof from the previous extract; export it again, with --previous")
     need(root == old.note.root, "the log has changed: its first %d entries no longer have the previous extract's root", old.size)
     earlier = old.entries.keys() - new.entries.keys() - new.explanations  # 18
+    first = min([*new.entries, *new.explanations], default=new.size)
+
+    def before(sequence: int, committed: int, occurred: Optional[int], leads: bool) -> bool:
+        return (leads and (sequence < new.selection["from"] or timestamp(committed) < new.filter.get("time_from", ""))
+                or timestamp(committed if occurred is None else occurred) < new.filter.get("event_time_from", ""))
+    belied = earlier and any(before(sequence, *times, True) for sequence, times in new.entries.items())  # 19
     for sequence in sorted(earlier):
-        committed, occurred = old.entries[sequence]
-        if not (sequence < new.selection["from"] or timestamp(committed) < new.filter.get("time_from", "")
-                or timestamp(committed if occurred is None else occurred) < new.filter.get("event_time_from", "")):
+        if belied or not before(sequence, *old.entries[sequence], sequence < first):
             raise Bad("it is in the previous extract, but has disappeared from this one", sequence)
     return {"size": old.size, "kept": len(old.entries) - len(earlier), "earlier": len(earlier)}
 
@@ -881,10 +902,15 @@ def describe_extract(result: Fields) -> Iterator[str]:
         yield "not proved: that nothing was left out. Only an unbroken range proves that"
     if previous := result["previous"]:
         yield "%s: the log has only grown since the previous extract, at size %d" % (proved, previous["size"])
-        yield "previous extract: %(kept)d of its entries are in this one, and %(earlier)d lie before the claimed selection" % previous
-    for fate in ("redacted", "expired", "lost", "withheld"):
+        yield "previous extract: %(kept)d of its entries are in this one" % previous
+        if previous["earlier"]:
+            yield ("not compared: its other %(earlier)d entries. That this extract starts later is only the exporter's claim: "
+                   "unless you asked for that, someone may have removed entries" % previous)
+    for fate in ("redacted", "expired", "lost"):
         if result[fate]:
-            yield "%s: %d payloads%s" % (fate, result[fate], ", as the exporter claims" * (fate == "withheld"))
+            yield "%s: %d payloads" % (fate, result[fate])
+    if result["withheld"]:
+        yield "warning: %(withheld)d payloads are marked as withheld. Anyone can add that mark, and only period reports use it" % result
     if result["unexplained"]:
         yield ("unexplained: the payloads of entries %s are absent. They may have expired by a sweep that you may not see, "
                "or someone may have removed them" % ", ".join(map(str, result["unexplained"])))
@@ -897,7 +923,10 @@ UNCHECKED = "not checked: policy verdicts, ML-DSA-44 signatures and more; see th
 
 def read_text(path: str) -> bytes:
     """Reads a signed file without the changes of Windows and mail programs. The signed text itself is verified."""
-    return Path(path).read_bytes().removeprefix(b"\xef\xbb\xbf").replace(b"\r\n", b"\n").rstrip() + b"\n"
+    data = Path(path).read_bytes()
+    if data.startswith((b"\xff\xfe", b"\xfe\xff")):
+        data = data.decode("utf-16", "replace").encode()
+    return data.removeprefix(b"\xef\xbb\xbf").replace(b"\r\n", b"\n").rstrip() + b"\n"
 
 
 def main() -> int:

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/internal/extract"
@@ -114,6 +115,13 @@ func (x *extraction) prepare(r *http.Request, v visibility) (err error) {
 	if err := x.node.mayScan(ctx, v, &x.search.filter); err != nil {
 		return err
 	}
+	// In the workspace system, a caller without a grant still sees the requests and denials that concern it.
+	if w := x.search.filter.Workspace; w != "" && w != catalog.SystemWorkspace && !v.covers(x.search.filter) && len(v.grants(w)) == 0 {
+		return &api.Error{
+			Code: api.Unauthorized, Message: fmt.Sprintf("%s may not read the workspace %s", v.who, w),
+			Hint: "check the name, or ask an operator for the role reader in that workspace",
+		}
+	}
 	size, err := await(ctx, x.node, consistency)
 	if err != nil {
 		return err
@@ -125,7 +133,10 @@ func (x *extraction) prepare(r *http.Request, v visibility) (err error) {
 			Hint:    "check that it is from this cluster; if so, a restore or recovery has dropped entries",
 		}
 	}
-	selection.To = min(cmp.Or(to, size), size)
+	if max(from, to) > size {
+		return &api.Error{Code: api.BadField, Message: fmt.Sprintf("the chain has %d entries: the range goes beyond its end", size)}
+	}
+	selection.To = cmp.Or(to, size)
 	selection.From, selection.Partial = min(from, selection.To), !v.covers(x.search.filter)
 	x.rights = v.describe(x.search.filter)
 	selection.Filter = extract.Claim(api.Selection(x.search.filter, 0, 0))

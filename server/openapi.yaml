@@ -590,6 +590,7 @@ paths:
       description: |
         Requires a role that reads entries. The extract has those that the caller may read, and their redactions. The node waits
         until a final checkpoint covers them. An empty parameter gets 400, so that an unset variable can't select everything.
+        So does a range beyond the chain's end. A workspace of which the caller may read nothing gets 403.
       parameters: &extractParameters
         - {$ref: '#/components/parameters/FilterWorkspace'}
         - {$ref: '#/components/parameters/FilterKind'}

@@ -66,7 +66,7 @@
  * @property {number} redacted
  * @property {number} expired
  * @property {number} lost
- * @property {number} withheld
+ * @property {number} withheld  Entries with that mark, which explains nothing.
  * @property {number[]} unexplained  The entries whose payload is absent without an explanation.
  * @property {{size: number, kept: number, earlier: number} | null} previous
  * @property {string[]} [views]  Each entry and explanation in its readable form, as JSON.

@@ -13,9 +13,9 @@ type Absent struct {
 	Redacted uint64 `json:"redacted"`
 	Expired  uint64 `json:"expired"`
 	Lost     uint64 `json:"lost"`
-	// Withheld counts those that the exporter says it left out.
+	// Withheld counts the entries with that mark, which explains nothing.
 	Withheld uint64 `json:"withheld"`
-	// Unexplained lists the remaining entries, in ascending order. It isn't nil.
+	// Unexplained lists the entries whose absent payloads nothing explains, in ascending order. It isn't nil.
 	Unexplained []uint64 `json:"unexplained"`
 }
 
@@ -55,7 +55,8 @@ func (a *absences) add(e *Entry) error {
 	}
 	if e.Withheld {
 		a.counts.Withheld++
-	} else if e.Lacks() {
+	}
+	if e.Lacks() {
 		event, _, err := chain.ErasableOf(&e.Record)
 		if err != nil {
 			return err

@@ -48,7 +48,9 @@ func cases() []testCase {
 	acme := where(0, 13, "workspace", "acme")
 	pick := func(picks string) file { return l.extract(acme, 600, 0, picks) }
 	good, old := pick("1 3a 7 8x"), l.extract(where(0, 7, "workspace", "acme"), 7, 0, "1 3 4")
-	bare := func(f file, line int) file { return f.edit(line, `,"entry":.*`, "}") }
+	bare := func(f file) file {
+		return slices.Collect(strings.Lines(regexp.MustCompile(`,"entry":.*`).ReplaceAllString(f.String(), "}")))
+	}
 	next := func(s Selection, picks string) file { return l.extract(s, 600, 7, picks) }
 	second := func(n int64) string { return view.Time(epochStart + n*1e9) }
 	b64 := base64.StdEncoding.EncodeToString
@@ -57,7 +59,7 @@ func cases() []testCase {
 		{"a selection", good, nil, 1, "3+1 redacted 1"},
 		{"no trust file", good, nil, 0, "3+1 redacted 1"},
 		{"no entries", pick(""), nil, 1, "0+0"},
-		{"no readable form", bare(good, 1), nil, 1, "3+1 redacted 1"},
+		{"no readable form", bare(good), nil, 1, "3+1 redacted 1"},
 		{"every readable form", pick("6 13 14 15 16 17 18 19 20 21 22"), nil, 1, "11+0"},
 		{"from Windows", file{"\ufeff", strings.ReplaceAll(good.String(), "\n", "\r\n")}, nil, 1, "3+1 redacted 1"},
 		{"empty lines, and no last newline", file{strings.TrimSpace(strings.Join(good, "\n"))}, nil, 1, "3+1 redacted 1"},
@@ -68,9 +70,11 @@ func cases() []testCase {
 		{"a period with a hole", l.extract(where(0, 13, "time_to", second(4)), 600, 0, "1 3"), nil, 1, "2+0"},
 		{"consecutive matches", pick("3 4 5"), nil, 1, "3+0"},
 		{"a limited reader", l.extract(Selection{To: 13, Partial: true}, 600, 0, "3 4"), nil, 1, "2+0"},
-		{"each class", pick("1w 3a 4a 5a 6a 7a 8x 9x 10x 11x 12x"), nil, 1, "6+5 redacted 2 expired 1 lost 1 withheld 1 unexplained [7]"},
+		{"each class", pick("1w 3a 4a 5a 6a 7a 8x 9x 10x 11x 12x"), nil, 1, "6+5 redacted 2 expired 1 lost 1 withheld 1 unexplained [1 7]"},
 		{"a loss without the earlier sweep", pick("4a 5a 10x"), nil, 1, "2+1 lost 2"},
-		{"a withheld request", pick("6w 12x"), nil, 1, "1+1 withheld 1"},
+		{"a withheld request", pick("6w 12x"), nil, 1, "1+1 redacted 1 withheld 1"},
+		{"a removed payload that is called withheld", pick("1w 3"), nil, 1, "2+0 withheld 1 unexplained [1]"},
+		{"a period report", bare(l.extract(where(2, 4), 4, 0, "2w 3")), nil, 1, "2+0 unbroken 2-3 withheld 1 unexplained [2]"},
 		{"an entry replaced with its hash", pick("3a 7 8x"), nil, 1, "2+1 redacted 1"},
 		{"a dropped redaction", pick("1 3a 7"), nil, 1, "3+0 unexplained [3]"},
 		{"an application's event as a redaction", pick("1a 7"), nil, 1, "2+0 unexplained [1]"},
@@ -96,10 +100,10 @@ func cases() []testCase {
 		{"a redaction from a fork", append(fork.extract(acme, 600, 0, "3a 8x")[:3], pick("3a 8x")[3]), nil, 1, "proof"},
 		{"a redaction from another chain", append(pick("3a")[:2], foreign.extract(acme, 600, 0, "3a 8x")[2:]...), nil, 0, "entry"},
 		{"another chain's name", good.edit(0, `"01`, `"02`), nil, 1, "entry"},
-		{"another sequence", bare(pick("1"), 1).edit(1, `"sequence":1`, `"sequence":2`), nil, 1, "entry"},
-		{"a changed payload", bare(good, 1).edit(1, envelope, `,"envelope":"`+b64(fork.records[1].Envelope)+`"`), nil, 1, "entry"},
-		{"a changed waiting event", bare(pick("6"), 1).edit(1, `"beside":"[^"]*"`, `"beside":"`+b64(l.records[1].Envelope)+`"`), nil, 1, "entry"},
-		{"an envelope beside an event", bare(good, 1).edit(1, `}`, `,"beside":"`+b64(l.records[1].Envelope)+`"}`), nil, 1, "entry"},
+		{"another sequence", bare(pick("1")).edit(1, `"sequence":1`, `"sequence":2`), nil, 1, "entry"},
+		{"a changed payload", bare(good).edit(1, envelope, `,"envelope":"`+b64(fork.records[1].Envelope)+`"`), nil, 1, "entry"},
+		{"a changed waiting event", bare(pick("6")).edit(1, `"beside":"[^"]*"`, `"beside":"`+b64(l.records[1].Envelope)+`"`), nil, 1, "entry"},
+		{"an envelope beside an event", bare(good).edit(1, `}`, `,"beside":"`+b64(l.records[1].Envelope)+`"}`), nil, 1, "entry"},
 		{"a changed readable payload", good.edit(1, `"amount":10`, `"amount":11`), nil, 1, "entry"},
 		{"a changed readable header", good.edit(1, `"principal":"app"`, `"principal":"ann"`), nil, 1, "entry"},
 		{"a readable payload without its bytes", good.edit(1, envelope, ""), nil, 1, "entry"},
@@ -112,6 +116,10 @@ func cases() []testCase {
 		{"a range without its end", l.extract(where(1, 4), 600, 0, "1 2 4"), nil, 1, "entry"},
 		{"a range with an explanation", l.extract(where(7, 9), 600, 0, "7 8x"), nil, 1, "entry"},
 		{"a dropped payload that nothing can explain", l.extract(where(2, 4), 4, 0, "2a 3"), nil, 1, "entry"},
+		{"the same, called withheld", l.extract(where(2, 4), 4, 0, "2w 3"), nil, 1, "entry"},
+		{"the same, without readable forms", bare(l.extract(where(2, 4), 4, 0, "2a 3")), nil, 1, "entry"},
+		{"the first readable form removed", good.edit(1, `,"entry":.*`, "}"), nil, 1, "entry"},
+		{"the last readable form removed", good.edit(4, `,"entry":.*`, "}"), nil, 1, "entry"},
 		{"a redaction of itself", pick("23"), nil, 1, "entry"},
 		{"a malformed sweep", pick("24"), nil, 1, "entry"},
 		{"a malformed loss", pick("25"), nil, 1, "entry"},
@@ -131,6 +139,13 @@ func cases() []testCase {
 		{"an entry has disappeared", next(acme, "1 4 7"), old, 1, "previous"},
 		{"the last entry has disappeared", next(acme, "1 3"), old, 1, "previous"},
 		{"an entry at the start of a period has disappeared", next(where(3, 13, "time_from", second(3)), "4"), old, 1, "previous"},
+		{"a hole behind a later sequence", next(where(4, 13, "workspace", "acme"), "1 4"), old, 1, "previous"},
+		{"a hole behind a later time", next(where(0, 13, "time_from", second(4)), "1 4"), old, 1, "previous"},
+		{"a hole behind a later event time", next(where(0, 13, "event_time_from", second(4)), "1 4"), old, 1, "previous"},
+		{"a hole behind an explanation", l.extract(where(12, 13), 600, 0, "8x 12"), pick("8 11 12"), 1, "previous"},
+		{"a start that its first entry belies", next(where(4, 13, "workspace", "acme"), "3 4"), old, 1, "previous"},
+		{"a start that is no time", next(where(0, 13, "time_from", "last month"), "4"), old, 1, "format"},
+		{"a day that doesn't exist", next(where(0, 13, "event_time_to", "2023-02-30T00:00:00.000000000Z"), "4"), nil, 1, "format"},
 		{"a narrower filter", next(where(0, 13, "kind", "app.order"), "1 3"), old, 1, "previous"},
 		{"an earlier end", next(where(0, 4, "workspace", "acme"), "1 3"), old, 1, "previous"},
 		{"no consistency proof", pick("1 3 4"), old, 1, "previous"},

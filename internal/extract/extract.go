@@ -9,6 +9,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,6 +37,8 @@ var (
 	ErrEntry = errors.New("the extract was altered")
 	// ErrPrevious means that the extract doesn't continue the previous one.
 	ErrPrevious = errors.New("the extract does not continue the previous one")
+	// ErrMissing is the ErrPrevious of a log that has only grown: the extract lacks entries of the previous one.
+	ErrMissing = fmt.Errorf("%w", ErrPrevious)
 )
 
 // Selection is the exporter's claim about what it looked for.
@@ -48,11 +52,14 @@ type Selection struct {
 	Partial bool `json:"partial,omitempty"`
 }
 
+// TimeFilters are the names in a Filter that describe a period.
+var TimeFilters = []string{"time_from", "time_to", "event_time_from", "event_time_to"}
+
 // Claim returns the parameters of GET /v1/entries as a Filter: in valid UTF-8, and with times that sort as texts.
 func Claim(parameters map[string]string) map[string]string {
 	filter := make(map[string]string)
 	for name, value := range parameters {
-		if t, err := time.Parse(time.RFC3339, value); err == nil && strings.Contains(name, "time_") {
+		if t, err := time.Parse(time.RFC3339, value); err == nil && slices.Contains(TimeFilters, name) {
 			value = view.Time(t.UnixNano())
 		}
 		filter[name] = strings.ToValidUTF8(value, "\ufffd")

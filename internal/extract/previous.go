@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
 )
 
@@ -15,7 +16,7 @@ type Continued struct {
 	Size uint64 `json:"size"`
 	// Kept counts the previous entries that are in the new extract.
 	Kept uint64 `json:"kept"`
-	// Earlier counts those that aren't, because its selection starts after them.
+	// Earlier counts those that aren't, because its selection claims to start after them.
 	Earlier uint64 `json:"earlier"`
 }
 
@@ -27,6 +28,8 @@ type comparison struct {
 	result    Continued
 	// missing counts the entries that have disappeared, from first on.
 	missing, first uint64
+	// begun is set after the new extract's first entry, and belied if one of its entries lies before its claimed start.
+	begun, belied bool
 }
 
 func compare(previous io.Reader, s *Selection) (*comparison, error) {
@@ -45,15 +48,29 @@ func (c *comparison) read() (err error) {
 	return nil
 }
 
-// reach takes the sequence of the new extract's next entry.
+// before reports whether an entry lies before the new selection's start, in the log's order and by its event time.
+func (c *comparison) before(h *chain.Header) (inLog, occurred bool) {
+	s := c.selection // times in this form sort as texts
+	return h.Sequence < s.From || view.Time(h.Time) < s.Filter["time_from"], view.Time(h.EventTime()) < s.Filter["event_time_from"]
+}
+
+// add takes the new extract's next entry.
+func (c *comparison) add(e *Entry) error {
+	err := c.reach(e.Header.Sequence)
+	inLog, occurred := c.before(&e.Header)
+	c.begun, c.belied = true, c.belied || !e.Explains && (inLog || occurred)
+	return err
+}
+
+// reach takes the old entries up to a sequence of the new extract.
 func (c *comparison) reach(seq uint64) error {
 	for c.entry != nil && c.entry.Header.Sequence <= seq {
-		// Times in this form sort as texts.
-		switch h, filter := &c.entry.Header, c.selection.Filter; {
+		h := &c.entry.Header
+		switch inLog, occurred := c.before(h); {
 		case c.entry.Explains:
 		case h.Sequence == seq:
 			c.result.Kept++
-		case h.Sequence < c.selection.From, view.Time(h.Time) < filter["time_from"], view.Time(h.EventTime()) < filter["event_time_from"]:
+		case inLog && !c.begun, occurred:
 			c.result.Earlier++
 		default:
 			if c.missing++; c.missing == 1 {
@@ -77,7 +94,7 @@ func (c *comparison) finish(r *Reader) (*Continued, error) {
 	if r.End.Previous != nil && is.Size != was.Size {
 		proved = *r.End.Previous
 	}
-	var problem string
+	kind, problem := ErrPrevious, ""
 	switch {
 	case c.old.Chain != r.Chain:
 		problem = fmt.Sprintf("it is of chain %v, and the previous one of chain %v", r.Chain, c.old.Chain)
@@ -86,15 +103,17 @@ func (c *comparison) finish(r *Reader) (*Continued, error) {
 	case proved.Size != was.Size:
 		problem = fmt.Sprintf("it has no consistency proof from size %d; ask for one that was exported with this previous extract", was.Size)
 	case proved.Root != was.Root:
-		problem = fmt.Sprintf("the first %d entries of the log have changed; keep both files as evidence", was.Size)
+		problem = fmt.Sprintf("the first %d entries of the log have changed", was.Size)
 	case c.missing > 0:
-		problem = fmt.Sprintf("entry %d has disappeared (%d in all)", c.first, c.missing)
+		kind, problem = ErrMissing, fmt.Sprintf("entry %d has disappeared (%d in all)", c.first, c.missing)
 		if !maps.Equal(c.old.Selection.Filter, r.Selection.Filter) || r.Selection.To < c.old.Selection.To {
 			problem += "; the two have different selections"
 		}
+	case c.belied && c.result.Earlier > 0:
+		kind, problem = ErrMissing, fmt.Sprintf("entries have disappeared (%d in all), and its own entries contradict its later start", c.result.Earlier)
 	default:
 		c.result.Size = was.Size
 		return &c.result, nil
 	}
-	return nil, fmt.Errorf("%w: %s", ErrPrevious, problem)
+	return nil, fmt.Errorf("%w: %s", kind, problem)
 }

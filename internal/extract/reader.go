@@ -9,9 +9,11 @@ import (
 	"io"
 	"iter"
 	"math"
+	"time"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/internal/plaintext"
 )
 
@@ -60,6 +62,7 @@ type Reader struct {
 	number int // of the current line
 	tree   span
 	head   chain.Head // the newest entry
+	views  bool       // whether the entries have their readable form
 }
 
 // NewReader reads the first line. The file may be in any form that [plaintext.Reader] accepts.
@@ -77,6 +80,13 @@ func NewReader(in io.Reader) (*Reader, error) {
 		return nil, fmt.Errorf("%w: it is another sort of file; `exonode export` writes an extract if it gets a filter", ErrFormat)
 	case first.Format != "" && first.Format != Format:
 		return nil, fmt.Errorf("%w: its format is %q, so upgrade this verifier", ErrFormat, first.Format)
+	}
+	for _, name := range TimeFilters {
+		if value, ok := first.Selection.Filter[name]; ok {
+			if t, _ := time.Parse(time.RFC3339, value); view.Time(t.UnixNano()) != value {
+				return nil, fmt.Errorf("%w: its filter %s is %q, which no exporter writes", ErrFormat, name, value)
+			}
+		}
 	}
 	r.Info = first.Info
 	return r, err
@@ -119,7 +129,7 @@ func (r *Reader) next() (*Entry, error) {
 		return nil, fmt.Errorf("%w: entry %d %s", ErrEntry, l.Sequence, problem)
 	}
 	r.tree.add(Leaf(&record))
-	r.head = chain.Head{Size: l.Sequence + 1, Hash: e.Hash}
+	r.head, r.views = chain.Head{Size: l.Sequence + 1, Hash: e.Hash}, l.View != nil
 	return e, nil
 }
 
@@ -142,6 +152,8 @@ func (r *Reader) problem(e *Entry, shown []byte) string {
 		return "is marked as withheld, but lacks nothing"
 	case e.Explains && !redacts && (h.Workspace != system || h.Kind != chain.ExpireKind && h.Kind != chain.LossKind):
 		return "is marked as an explanation, but is no redaction, sweep or loss"
+	case r.head.Size > 0 && r.views != (shown != nil):
+		return "or the one before it has lost its readable form"
 	case shown == nil:
 		return ""
 	}

@@ -50,7 +50,6 @@ func (r *Result) Summary() (lines []string) {
 		{r.Redacted, "was erased on request (redacted)"},
 		{r.Expired, "was erased at the end of its retention period (expired)"},
 		{r.Lost, "is lost, as the ledger records"},
-		{r.Withheld, "was withheld by the exporter, who says that it was not erased"},
 	} {
 		if class.count > 0 {
 			say("The content of %s %s.", plural.Of(class.count, "entry"), class.text)
@@ -64,10 +63,14 @@ func (r *Result) Summary() (lines []string) {
 		}
 		say("The content of %s is absent and unexplained: %s. It may have expired, or someone may have removed it.", plural.Of(n, "entry"), list)
 	}
+	if r.Withheld > 0 {
+		say("The file marks %s as withheld. Anyone can add that mark, and only period reports use it.", plural.Of(r.Withheld, "entry"))
+	}
 	switch p := r.Previous; {
 	case p != nil && p.Earlier > 0:
-		say("The log has only grown since the previous extract. This one starts later, and so leaves out %s of that one. "+
-			"No other entry has disappeared.", plural.Of(p.Earlier, "entry"))
+		say("The log has only grown since the previous extract. But this one leaves out %s of that one, which could not be compared. "+
+			"That it starts later is only the exporter's claim: unless you asked for that, someone may have removed entries.",
+			plural.Of(p.Earlier, "entry"))
 	case p != nil:
 		say("The log has only grown since the previous extract, and no entry of that extract has disappeared.")
 	case r.End.Previous != nil:

@@ -1,6 +1,7 @@
 package extract
 
 import (
+	"errors"
 	"fmt"
 	"io"
 
@@ -63,7 +64,7 @@ func Verify(in io.Reader, opts Options) (*Result, error) {
 			err = t.add(e)
 		}
 		if err == nil && previous != nil {
-			err = previous.reach(e.Header.Sequence)
+			err = previous.add(e)
 		}
 		if err == nil && opts.Each != nil {
 			err = opts.Each(e)
@@ -73,11 +74,13 @@ func Verify(in io.Reader, opts Options) (*Result, error) {
 		}
 	}
 	out := &t.result
-	if err := t.finish(r.End); err != nil {
+	if err := t.finish(r.End, r.views); err != nil {
 		return nil, err
 	}
 	if out.Trusted = opts.Trust != nil; out.Trusted {
-		if out.By, err = opts.Trust.Verify(r.End.Note); err != nil {
+		if out.By, err = opts.Trust.Verify(r.End.Note); errors.Is(err, checkpoint.ErrQuorum) {
+			return nil, fmt.Errorf("%w; if the cluster's keys or nodes have changed, use the trust file from the time of this extract", err)
+		} else if err != nil {
 			return nil, err
 		}
 	}
@@ -119,13 +122,14 @@ func (t *tally) add(e *Entry) error {
 	return nil
 }
 
-func (t *tally) finish(end *End) error {
+func (t *tally) finish(end *End, views bool) error {
 	out, s, c := &t.result, &t.result.Selection, &end.Note.Checkpoint
 	out.Origin, out.Size, out.Root, out.End, out.Absent = c.Origin, c.Size, c.Root, end, t.absent.result()
 	if len(s.Filter) == 0 && !s.Partial && t.count != s.To-s.From {
 		return fmt.Errorf("%w: it claims to have all of the entries %d to %d, but lacks %d", ErrEntry, s.From, s.To-1, s.To-s.From-t.count)
 	}
-	if n := len(out.Unexplained); n > 0 && len(end.Gap) == 0 && out.Unexplained[n-1] >= t.tail {
+	report := out.Withheld > 0 && !views // a period report may withhold its last payloads
+	if n := len(out.Unexplained); n > 0 && !report && len(end.Gap) == 0 && out.Unexplained[n-1] >= t.tail {
 		return fmt.Errorf("%w: entry %d lacks its payload, although no later entry of the chain erases it", ErrEntry, out.Unexplained[n-1])
 	}
 	unbroken := !s.Partial && t.count == t.selected.Last-t.selected.First+1

@@ -181,7 +181,7 @@ class Client:
                 **filters: Filter) -> None:
         """Writes the entries that match the filters of list to a file, with their proofs. The file appears once it is complete.
 
-        previous: an earlier extract. The new one then proves that the log has only grown since.
+        previous: an earlier extract. The new one then proves that the log has only grown since. Repeat its filters.
         """
         _extracts.download(self._transport, path, _entries.selection(start, stop, filters), previous)
 

@@ -22,12 +22,19 @@ def download(transport: Transport, path: File, selection: Mapping[str, str], pre
     query, body = dict(selection), None
     if previous is not None:
         try:
-            _, *entries, end = map(json.loads, verifier().extract_lines(Path(previous).read_bytes()) or ())
-            query["previous_size"] = str(end["size"])
+            lines = verifier().extract_lines(Path(previous).read_bytes()) or ()
+            first, *entries, end = (json.loads(line, parse_int=str) for line in lines)  # int() refuses a payload's long numbers
+            query["previous_size"] = end["size"]
+            filters = {name: value for name, value in first["selection"].get("filter", {}).items()
+                       if name not in verifier().TIME_FILTERS}
         except (KeyError, ValueError, verifier().Bad):
             raise SettingsError(f"previous is not a complete extract: {previous}") from None
+        given = {**query, "verdict": query.get("verdict", "").lower().replace("waits", "escalate")}  # as a node writes it
+        if not filters.items() <= given.items():  # the recipient would get others' entries
+            wanted = ", ".join(f"{name}={value!r}" for name, value in filters.items())
+            raise SettingsError(f"the previous extract has other filters: pass {wanted}, or omit previous")
         if "text" in query or "where" in query:  # these no longer find an entry whose payload is gone
-            body = json.dumps({"keep": [e["sequence"] for e in entries if "explains" not in e]}).encode()
+            body = json.dumps({"keep": [int(e["sequence"]) for e in entries if "explains" not in e]}).encode()
 
     def begin(node: Node, limit: float) -> Iterator[bytes]:
         next(lines := _lines(node, "/v1/extract?" + urlencode(query), limit, body))

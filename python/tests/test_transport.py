@@ -169,15 +169,19 @@ class Reading(Case):
 
 class Selections(Case):
     def test_only_a_complete_extract_becomes_a_file(self) -> None:
-        whole = b'{"format":"exonode-extract/1"}\n{"sequence":3}\n{"sequence":4,"explains":true}\n{"size":9}\n'
-        failed = whole[:46] + b'{"error":{"code":"unauthorized","message":"no"}}\n'
+        start = (b'{"format":"exonode-extract/1","selection":{"filter":{"text":"a","time_to":"2030"}}}\n'
+                 b'{"sequence":3,"entry":%s}\n' % (b"1" * 5000))
+        whole = start + b'{"sequence":4,"explains":true}\n{"size":9}\n'
+        failed = start + b'{"error":{"code":"unauthorized","message":"no"}}\n'
         address, seen = self.serve(in_turn(error(503, "not_ready"), *[
-            (200, body, {"Content-Type": "application/x-ndjson"}) for body in (whole, whole[:46], whole[:-2], failed)]))
+            (200, body, {"Content-Type": "application/x-ndjson"}) for body in (whole, start, whole[:-2], failed)]))
         ledger = exonode.Client(address)
         with tempfile.TemporaryDirectory() as folder:
             path = Path(folder, "acme.jsonl")
             ledger.extract(path, workspace="acme", start=2)
             self.assertEqual(seen[-1].path, "/v1/extract?from=2&workspace=acme")
+            self.assertRaisesRegex(exonode.SettingsError, "pass text='a', or", ledger.extract, path, previous=path)
+            self.assertRaisesRegex(exonode.SettingsError, "pass text='a', or", ledger.extract, path, text="b", previous=path)
             for raised in (exonode.Unavailable, exonode.Unavailable, exonode.Unauthorized):
                 self.assertRaises(raised, ledger.extract, path, text="a", previous=path)
             self.assertEqual((seen[-1].path, seen[-1].body), ("/v1/extract?text=a&previous_size=9", {"keep": [3]}))

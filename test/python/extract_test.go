@@ -52,11 +52,16 @@ func TestExtracts(t *testing.T) {
 			w := gzip.NewWriter(&packed)
 			_, _ = w.Write([]byte(c.Extract)) // to memory
 			_ = w.Close()
-			said := run(packed.String(), c.Trust, c.Previous).Said
+			trust := c.Trust
+			if trust != "" { // as UTF-16
+				trust = "\xff\xfe" + strings.Join(strings.Split(trust, ""), "\x00") + "\x00"
+			}
+			said := run(packed.String(), trust, c.Previous).Said
 			for words, want := range map[string]bool{
 				"\nproved: each entry is in the log": c.Trust != "",
 				"\nproved: nothing was left out":     c.Trust != "" && result["unbroken"] != nil,
 				"\nproved: the log has only grown":   c.Trust != "" && c.Previous != "",
+				"\nnot compared: ":                   c.Previous != "" && result["previous"].(map[string]any)["earlier"] != 0.0,
 				"\nunexplained: ":                    len(result["unexplained"].([]any)) > 0,
 			} {
 				if strings.Contains(said, words) != want {

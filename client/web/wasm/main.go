@@ -7,9 +7,11 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"syscall/js"
@@ -123,6 +125,9 @@ func bytesAt(args []js.Value, i, limit int) ([]byte, error) {
 // signedAt is bytesAt for a signed text, which may have passed through mail or the clipboard.
 func signedAt(args []js.Value, i, limit int) ([]byte, error) {
 	b, err := bytesAt(args, i, limit)
+	if err == nil && (bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.HasPrefix(b, []byte("\xfe\xff"))) { // UTF-16
+		b, err = io.ReadAll(plaintext.Reader(bytes.NewReader(b)))
+	}
 	return plaintext.Signed(b), err
 }
 

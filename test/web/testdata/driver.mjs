@@ -2,6 +2,7 @@
 // It judges nothing: the test does.
 
 const decode = (base64 = "") => Uint8Array.from(atob(base64), (c) => c.charCodeAt(0));
+const utf16 = (text) => new Uint8Array(Uint16Array.from("\ufeff" + text, (c) => c.charCodeAt(0)).buffer);
 
 /** What JSON would lose: bytes. */
 const plain = (result) => (result.payload instanceof Uint8Array ? { ...result, payload: btoa(String.fromCharCode(...result.payload)) } : result);
@@ -30,7 +31,7 @@ export async function drive(exonode, wasm, base) {
 			break;
 		case "extract": {
 			const options = { previous: step.previous, views: true };
-			results.push({ extract: verifier.verifyExtract(decode(step.data), step.policy || null, options) });
+			results.push({ extract: verifier.verifyExtract(decode(step.data), step.policy ? utf16(step.policy) : null, options) });
 			break;
 		}
 		case "note":

@@ -6,7 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -66,8 +69,12 @@ func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string
 			return err
 		}
 		defer previous.Close()
-		if err := continueFrom(previous, &q); err != nil {
+		was, err := continueFrom(previous, &q)
+		if err != nil {
 			return cli.Misuse(cli.CodeFile, "", fmt.Errorf("--previous %s: %w", f.previous, err))
+		}
+		if err := keepsFilters(cmd, was.Filter, extract.Claim(api.Selection(q.Filter, 0, 0))); err != nil {
+			return err
 		}
 		opts.Previous = previous
 	}
@@ -106,7 +113,7 @@ func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string
 }
 
 // continueFrom adds what the node must know about the previous extract to a query, and rewinds the file.
-func continueFrom(previous *os.File, q *client.ExtractQuery) error {
+func continueFrom(previous *os.File, q *client.ExtractQuery) (*extract.Selection, error) {
 	r, err := extract.Verify(previous, extract.Options{Each: func(e *extract.Entry) error {
 		if !e.Explains && (q.Filter.Text != "" || q.Filter.Where != "") {
 			q.Keep = append(q.Keep, e.Header.Sequence)
@@ -114,13 +121,33 @@ func continueFrom(previous *os.File, q *client.ExtractQuery) error {
 		return nil
 	}})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	q.PreviousSize = r.Size
 	if _, err := previous.Seek(0, io.SeekStart); err != nil {
-		return fmt.Errorf("it is read twice, so give a file instead of a pipe: %w", err)
+		return nil, fmt.Errorf("it is read twice, so give a file instead of a pipe: %w", err)
 	}
-	return nil
+	return &r.Selection, nil
+}
+
+// keepsFilters refuses to drop or change a filter of the previous extract, since its recipient would get others' entries.
+func keepsFilters(cmd *cobra.Command, was, is map[string]string) error {
+	var words []string
+	same := true
+	for _, name := range slices.Sorted(maps.Keys(was)) {
+		if slices.Contains(extract.TimeFilters, name) {
+			continue
+		}
+		flag := strings.ReplaceAll(name, "_", "-")
+		if cmd.Flags().Lookup(flag) == nil {
+			return cli.Usagef("the previous extract has the filter %q, which has no flag: use GET /v1/extract, or omit --previous", name)
+		}
+		words, same = append(words, "--"+flag, was[name]), same && was[name] == is[name]
+	}
+	if same {
+		return nil
+	}
+	return cli.Usagef("the previous extract has other filters: use %s, or omit --previous", cli.Visible(strings.TrimSpace(cli.Quoted(words))))
 }
 
 func saveExtract(ctx context.Context, a *cli.App, path string, body io.Reader, opts extract.Options) (r *extract.Result, _ error) {
@@ -141,8 +168,12 @@ func saveExtract(ctx context.Context, a *cli.App, path string, body io.Reader, o
 			return nil, &api.Error{Code: e.Code, Reason: e.Reason, Message: e.Message, Hint: e.Hint}
 		}
 	}
-	if errors.Is(err, extract.ErrPrevious) {
-		return nil, cli.Failf("", "use the filters of the previous extract, or omit --previous", "%w", err)
+	switch {
+	case errors.Is(err, extract.ErrMissing):
+		return nil, cli.Failf("", "use the filters and rights with which the previous extract was written, or omit --previous", "%w", err)
+	case errors.Is(err, extract.ErrPrevious):
+		return nil, cli.Failf("", "if the previous extract is from this cluster, a restore or recovery has dropped entries: "+
+			"keep that extract as evidence, and omit --previous", "%w", err)
 	}
 	return r, err
 }

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -45,6 +46,9 @@ func verifyExtract(a *cli.App, file *cli.ExtractError, policy *checkpoint.Policy
 		v.Summary = r.Summary()
 	} else {
 		v.Summary, v.Bad.Part, v.Bad.Problem = []string{"Don't rely on this extract: it failed the check below."}, "extract", err.Error()
+		if errors.Is(err, extract.ErrPrevious) {
+			v.Summary = append(v.Summary, "Keep both files as evidence.")
+		}
 	}
 	err = a.Show(v, func(p *cli.Page) {
 		if p.Printf("%s\n\n", strings.Join(v.Summary, "\n")); !v.OK {
@@ -82,6 +86,6 @@ func printExtract(p *cli.Page, r *extract.Result) {
 	p.Printf("\n  selection  %s (as the exporter says)\n", cli.Visible(r.Selection.String()))
 	p.Printf("  log        %s, %s\n  root       %s\n", cli.Visible(r.Origin), plural.Of(r.Size, "entry"), r.Root)
 	if r.Previous != nil {
-		p.Printf("  previous   a log of %s; %d kept, %d before this selection\n", plural.Of(r.Previous.Size, "entry"), r.Previous.Kept, r.Previous.Earlier)
+		p.Printf("  previous   a log of %s; %d kept, %d not compared (before the claimed start)\n", plural.Of(r.Previous.Size, "entry"), r.Previous.Kept, r.Previous.Earlier)
 	}
 }
