@@ -58,6 +58,8 @@ type Erasure struct {
 	// FirstErased is the first redacted entry, and LastRedaction the newest of their redactions. Both are 0 if Erased is.
 	FirstErased   uint64 `json:"first_erased,omitempty"`
 	LastRedaction uint64 `json:"last_redaction,omitempty"`
+	// Redacted is the time of LastRedaction. Only the report on an erasure has it.
+	Redacted time.Time `json:"redacted,omitzero"`
 }
 
 // ErasureKind counts the entries of one workspace and kind. If the caller may not read them, it has only Count.

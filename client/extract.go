@@ -75,7 +75,7 @@ func (r Reader) Extract(ctx context.Context, q ExtractQuery) (io.ReadCloser, err
 		defer res.Body.Close()
 		text, _ := io.ReadAll(io.LimitReader(res.Body, 1<<20)) // refusal copes with a part
 		if err = refusal(res, text); api.CodeOf(err) == api.Unimplemented {
-			err = &api.Error{Code: api.Unimplemented, Message: "the node at " + ep.address + " is too old to write extracts", Hint: "upgrade the node, or use another one"}
+			err = &api.Error{Code: api.Unimplemented, Message: "the node at " + ep.address + " is too old to write extracts", Hint: "upgrade the node, or give only the address of another one"}
 		}
 		return nil, err
 	})

@@ -44,7 +44,7 @@ func (s *service) postErasure(w http.ResponseWriter, r *http.Request) error {
 		case err != nil:
 			return api.Erasure{}, err
 		case r.Pattern == previewRoute:
-			return node.PreviewErasure(ctx, targets)
+			return node.PreviewErasure(ctx, callerOf(ctx), targets, req.Reason)
 		}
 		return node.Erase(ctx, callerOf(ctx), targets, req.Reason)
 	})

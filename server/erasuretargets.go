@@ -101,7 +101,7 @@ func (s *service) selected(ctx context.Context, search *search, within sequences
 		return nil, err
 	}
 	var others []chain.Filter
-	if calls := f; payloads && f.Kind+f.Subject+f.Where != "" { // otherwise, the call or its permit matches
+	if calls := f; f.Kind+f.Subject+f.Where != "" { // a call may have no permit that would match
 		calls.Kind, calls.Subject = catalog.KindGovernanceCall, ""
 		others = append(others, calls)
 	}
@@ -112,7 +112,11 @@ func (s *service) selected(ctx context.Context, search *search, within sequences
 		}
 	}
 	for _, f := range others {
-		if err := collect(ctx, f, search.matchesEvent); err != nil {
+		reading := events
+		if f.Kind != catalog.KindGovernanceCall { // only the payload names its event
+			reading = ctx
+		}
+		if err := collect(reading, f, search.matchesEvent); err != nil {
 			return nil, err
 		}
 	}

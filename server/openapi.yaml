@@ -1822,6 +1822,7 @@ components:
         own: {$ref: '#/components/schemas/Count', description: "The cluster's own entries that match, such as denials. They stay."}
         first_erased: {$ref: '#/components/schemas/Count'}
         last_redaction: {$ref: '#/components/schemas/Count', description: Ask the RPC GetPurge about this entry.}
+        redacted: {$ref: '#/components/schemas/Time', description: The time of that entry.}
     ErasureKind:
       type: object
       description: The entries that the caller may not read have only a count.

@@ -148,7 +148,8 @@ var templates = sync.OnceValue(func() map[*format]*template.Template {
 	for _, f := range formats {
 		all[f] = template.Must(template.New("").Funcs(template.FuncMap{
 			"code": f.code, "n": plural.Grouped[uint64], "some": plural.Long[uint64], "clock": clock, "rfc3339": instant,
-			"time": func(t time.Time) string { return clock(instant(t)) },
+			"exact": func(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) },
+			"time":  func(t time.Time) string { return clock(instant(t)) },
 		}).ParseFS(pages, "*.tmpl"))
 	}
 	return all

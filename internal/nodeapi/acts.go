@@ -66,7 +66,7 @@ type Calls interface {
 // Erasures is a node that erases many entries as one act. Like Calls, it isn't part of Acts.
 type Erasures interface {
 	// PreviewErasure says what Erase would do.
-	PreviewErasure(ctx context.Context, of Targets) (api.Erasure, error)
+	PreviewErasure(ctx context.Context, caller Caller, of Targets, reason string) (api.Erasure, error)
 	// Erase begins an erasure of those targets that no other erasure or request covers. The error is api.Escalated if
 	// they wait for approval.
 	Erase(ctx context.Context, caller Caller, of Targets, reason string) (api.Erasure, error)

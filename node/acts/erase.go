@@ -25,8 +25,8 @@ const (
 )
 
 // PreviewErasure implements nodeapi.Erasures.
-func (a *Acts) PreviewErasure(ctx context.Context, of nodeapi.Targets) (api.Erasure, error) {
-	s, err := a.plan(ctx, of)
+func (a *Acts) PreviewErasure(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targets, reason string) (api.Erasure, error) {
+	s, err := a.plan(ctx, caller, of, reason)
 	if err != nil {
 		return api.Erasure{}, err
 	}
@@ -35,7 +35,7 @@ func (a *Acts) PreviewErasure(ctx context.Context, of nodeapi.Targets) (api.Eras
 }
 
 // plan surveys the entries of a new erasure.
-func (a *Acts) plan(ctx context.Context, of nodeapi.Targets) (*survey, error) {
+func (a *Acts) plan(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targets, reason string) (*survey, error) {
 	view, err := a.current(ctx)
 	if err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func (a *Acts) plan(ctx context.Context, of nodeapi.Targets) (*survey, error) {
 	if view.Rules() < gates.ErasureRules {
 		return nil, refusal(fmt.Errorf("%w: erasing a selection, or over 1000 entries at once, needs rules version %d", gates.ErrOlderRules, gates.ErasureRules))
 	}
-	s, err := a.survey(ctx, view, of, (*target).free)
+	s, err := a.survey(ctx, view, of, a.judge(view, caller, reason).free())
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (a *Acts) plan(ctx context.Context, of nodeapi.Targets) (*survey, error) {
 
 // Erase implements nodeapi.Erasures.
 func (a *Acts) Erase(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targets, reason string) (api.Erasure, error) {
-	s, err := a.plan(ctx, of)
+	s, err := a.plan(ctx, caller, of, reason)
 	switch {
 	case err != nil:
 		return api.Erasure{}, err
@@ -76,7 +76,7 @@ func (a *Acts) Erase(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targ
 		s.State = api.ErasureDone
 		return s.Erasure, nil
 	case s.obstacle != nil:
-		return api.Erasure{}, a.refuse(caller, catalog.ChainErase{}, "", refusal(s.obstacle))
+		return api.Erasure{}, a.refuse(caller, catalog.ChainErase{}, "", obstacleError(s.obstacle))
 	}
 	return api.Erasure{}, &api.Error{
 		Code: api.NotFound, Field: "selection", Message: "no event matches the selection, so nothing was erased",
@@ -193,6 +193,13 @@ func (a *Acts) Erasure(ctx context.Context, seq uint64) (api.Erasure, error) {
 		return api.Erasure{}, err
 	}
 	s.State, s.Request, s.Sequence, s.Reason = e.State, r.request, e.Sequence, r.reason
+	if s.Erased > 0 {
+		last, err := a.entry(nodeapi.WithHeaderFallback(ctx), s.LastRedaction)
+		if err != nil {
+			return api.Erasure{}, err
+		}
+		s.Redacted = time.Unix(0, last.Header.Time).UTC()
+	}
 	return s.Erasure, nil
 }
 

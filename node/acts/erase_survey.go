@@ -174,9 +174,10 @@ func (a *Acts) survey(ctx context.Context, view *fsm.View, of nodeapi.Targets, o
 	}
 	s := &survey{kinds: map[[2]string]*api.ErasureKind{}, stays: notes{}, left: notes{}}
 	err = a.eachTarget(ctx, view, pending, of.Sequences, func(t *target) error {
+		covered := own(t)
 		switch permanent := errors.Is(t.obstacle, fsm.ErrNotRedactable); {
 		case t.obstacle != nil && of.Named:
-			return refusal(t.obstacle)
+			return obstacleError(t.obstacle)
 		case permanent && !of.Searched && !hasOperation(t.entry):
 			s.Own++
 			return nil
@@ -185,7 +186,7 @@ func (a *Acts) survey(ctx context.Context, view *fsm.View, of nodeapi.Targets, o
 		if permit != 0 {
 			s.left.add("a permit keeps the command and data that people approved", permit)
 		}
-		s.add(t, own(t))
+		s.add(t, covered)
 		return err
 	})
 	if err != nil {
@@ -246,6 +247,14 @@ func obstacleText(err error) string {
 		return "it is one of the cluster's own entries, which are permanent"
 	}
 	return errors.Unwrap(err).Error()
+}
+
+// obstacleError converts an obstacle for the API.
+func obstacleError(err error) error {
+	if errors.Is(err, errDenied) {
+		return &api.Error{Code: api.GateDenied, Message: err.Error(), Hint: "run `exonode policy show` to see the policy in force"}
+	}
+	return refusal(err)
 }
 
 // including adds a sequence to a sorted set.

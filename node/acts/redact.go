@@ -47,7 +47,7 @@ func (a *Acts) Redact(ctx context.Context, caller nodeapi.Caller, seqs []uint64,
 	})
 	switch {
 	case err != nil:
-	case len(todo) > 1 && view.Rules() >= gates.ErasureRules && len(reason) <= gates.MaxErasureReason:
+	case len(todo) > 1 && view.Rules() >= gates.ErasureRules && len(reason) <= gates.MaxErasureReason && !a.judge(view, caller, reason).oneByOne(todo):
 		erasure, err = a.begin(ctx, caller, free, nil, reason)
 	case len(todo) > 0:
 		err = a.redactEach(ctx, caller, todo, len(reason))

@@ -11,6 +11,7 @@ import { failure, loading } from "./states.js";
  * @typedef {object} Erasure  As the routes under /v1/erasures return it.
  * @property {"preview" | "waiting" | "refused" | "running" | "done"} state
  * @property {number} [sequence]
+ * @property {string} [problem]
  * @property {number} chain_size
  * @property {number} entries
  * @property {number} erased
@@ -95,7 +96,7 @@ export function followErasure(which, signal) {
 		let e = typeof which === "object" ? which : await report(which);
 		for (; e.state === "running"; e = await report(e.sequence)) { // the node waits before it answers
 			patch(element, h("p", { role: "status" }, `Erasing: about ${number(e.erased)} of ${plural(e.entries, "entry")} so far. The cluster finishes even if you leave this page.`),
-				h("progress", { max: e.entries, value: e.erased, "aria-label": "Progress" }));
+				h("progress", { max: e.entries, value: e.erased, "aria-label": "Progress" }), e.problem ? h("p", null, `It waits, since ${e.problem}`) : null);
 		}
 		if (e.state !== "done") return patch(element, e.state === "refused" ? h("p", null, "This request erased nothing.") : survey(e));
 		const result = [h("p", { role: "status" }, h("b", null, `Erased the payloads of ${number(e.erased)} of ${plural(e.entries, "entry")}.`)), ...survey(e)];

@@ -98,7 +98,7 @@ func orNode(m client.Purge) string { return cmp.Or(m.Name, m.NodeID) }
 
 // printCopies prints the result. stays says what the chain keeps.
 func (v *copiesView) printCopies(p *cli.Page, stays []string) {
-	rows := [][]string{{"NODE", "NAME", "DELETED"}}
+	rows := [][]string{{"NODE", "NAME", "DELETED BY"}}
 	for _, m := range v.Members {
 		gone := "pending: the node is down, and will delete them when it returns"
 		switch {

@@ -111,7 +111,7 @@ func (v *erasureView) print(p *cli.Page) {
 	e := &v.Erasure
 	switch e.State {
 	case api.ErasureWaiting:
-		p.Printf("request %d waits for approval; nothing is erased until then\n", e.Request)
+		p.Printf("request %d waits for approval, or for its waiting period; nothing is erased until then\n", e.Request)
 		printPreview(p, e)
 		return
 	case api.ErasureRefused:
@@ -129,6 +129,9 @@ func (v *erasureView) print(p *cli.Page) {
 		p.Printf("erasure %d: %q\n", e.Sequence, e.Reason)
 	}
 	p.Printf("erased the payloads of %s of %s\n", plural.Grouped(e.Erased), plural.Long(e.Entries, "entry"))
+	if !e.Redacted.IsZero() {
+		p.Printf("the last one was redacted at %s\n", wholeSecond(e.Redacted))
+	}
 	cli.PrintErasureKinds(p, e.Kinds)
 	printList(p, "not erased", noteLines(e.Left))
 	if e.Erased > 0 {
