@@ -74,6 +74,9 @@ func findSecrets(ts *testscript.TestScript, neg bool, args []string) {
 			return err
 		}
 		text, err := os.ReadFile(path)
+		if errors.Is(err, fs.ErrNotExist) { // a running node has just renamed or deleted it
+			return nil
+		}
 		files++
 		search(path, text)
 		return err
