@@ -2,9 +2,13 @@ package api
 
 import "time"
 
-// ErasuresPath is the route that erases a selection. With "/preview", it only says what that would do. With "/" and the
-// number of an erasure or of its request, it reports on that erasure.
-const ErasuresPath = "/v1/erasures"
+const (
+	// ErasuresPath is the route that erases a selection. With "/" and the number of an erasure or of its request, it reports
+	// on that erasure.
+	ErasuresPath = "/v1/erasures"
+	// ErasurePreviewPath is the route that says what an erasure would do.
+	ErasurePreviewPath = "/v1/erasure-preview"
+)
 
 // ErasureRequest says which payloads to erase. Set either Selection or Sequences.
 type ErasureRequest struct {

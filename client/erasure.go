@@ -11,7 +11,7 @@ import (
 //
 // It reads every entry concerned, as do Erase and Erasure. Give the context a deadline that allows for that.
 func (c *Client) PreviewErasure(ctx context.Context, r api.ErasureRequest) (api.Erasure, error) {
-	return postAs[api.Erasure](ctx, c, lengthy, api.ErasuresPath+"/preview", func(context.Context) any { return r })
+	return postAs[api.Erasure](ctx, c, lengthy, api.ErasurePreviewPath, func(context.Context) any { return r })
 }
 
 // Erase permanently deletes the payloads of a selection or a list of entries, with all their copies in requests and calls.

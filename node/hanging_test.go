@@ -90,7 +90,7 @@ var readRoutes = map[string]struct {
 	"GET /v1/calls":                      {blames, ""},
 	"GET /v1/sessions":                   {blames, ""},
 	"GET /v1/permits":                    {blames, ""},
-	"POST /v1/erasures/preview":          {blames, `{"sequences":[EVENT]}`},
+	"POST /v1/erasure-preview":           {blames, `{"sequences":[EVENT]}`},
 	"GET /v1/erasures/{sequence}":        {blames, "/v1/erasures/EVENT"},
 	"GET /v1/policy":                     {blames, "/v1/policy?at=EVENT"},
 	"POST /v1/policy/check":              {never, evictedPolicy},

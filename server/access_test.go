@@ -120,7 +120,7 @@ var matrix = map[string]string{
 	"POST /v1/permits/{sequence}/outcome": "submitter",
 	"GET /v1/permits":                     everyRole,
 	"POST /v1/erasures":                   "operator",
-	"POST /v1/erasures/preview":           "operator",
+	"POST /v1/erasure-preview":            "operator",
 	"GET /v1/erasures/{sequence}":         everyRole,
 	"POST /v1/append":                     "public", // it refuses after the upgrade: see TestFramedCallers
 	"POST /v1/hooks/{name}":               "public", // each hook identifies its senders: see TestHookCallers
@@ -154,7 +154,7 @@ var matrix = map[string]string{
 
 // unrestricted lists the calls that require an unrestricted role. For the others, a role in one
 // workspace is enough to pass authorization, and each entry or change is checked.
-var unrestricted = []string{"/backup", "/debug", "/log-level", "/node-key", "/secret", "/lab/actions", "/lab/probes", "Remove", "Leave", "RotateLogKey", "Transfer", "Scrub", "RefillArchive", "RegisterKind", "RetireKind", "/tile/", "Redact", "AddHold", "ReleaseHold", "ResumeExpiry", "RecordLoss", "POST /v1/erasures", "/erasures/preview"}
+var unrestricted = []string{"/backup", "/debug", "/log-level", "/node-key", "/secret", "/lab/actions", "/lab/probes", "Remove", "Leave", "RotateLogKey", "Transfer", "Scrub", "RefillArchive", "RegisterKind", "RetireKind", "/tile/", "Redact", "AddHold", "ReleaseHold", "ResumeExpiry", "RecordLoss", "POST /v1/erasures", "/erasure-preview"}
 
 // acting lists the calls that a principal may make while it is suspended from everything. They
 // change something, and the node decides which changes are still allowed, or they tell the

@@ -13,7 +13,7 @@ import (
 // The plain routes of erasures. They have no time limit, since they read every entry concerned.
 const (
 	eraseRoute   = "POST " + api.ErasuresPath
-	previewRoute = "POST " + api.ErasuresPath + "/preview"
+	previewRoute = "POST " + api.ErasurePreviewPath
 	erasureRoute = "GET " + api.ErasuresPath + "/{sequence}"
 )
 

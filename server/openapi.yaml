@@ -400,6 +400,8 @@ paths:
       responses:
         "200":
           description: The erasure is running or done.
+          links:
+            result: {operationId: getErasure, parameters: {sequence: "$response.body#/sequence"}}
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Erasure'}
@@ -416,7 +418,7 @@ paths:
         "429": {$ref: '#/components/responses/Busy'}
         5XX: {$ref: '#/components/responses/Unavailable'}
 
-  /v1/erasures/preview:
+  /v1/erasure-preview:
     post:
       operationId: previewErasure
       tags: [erasures]
@@ -616,9 +618,10 @@ paths:
         "200":
           description: |
             An extract, as docs/FORMAT.md specifies it. If the node fails later, the last line is `{"error":…}`, and the connection breaks.
+            The schema is that of one line.
           content:
             application/x-ndjson:
-              schema: {type: string, pattern: '^\{"format":"exonode-extract/1"'}
+              schema: {type: object}
         "400": {$ref: '#/components/responses/BadRequest'}
         "401": {$ref: '#/components/responses/Unauthenticated'}
         "403": {$ref: '#/components/responses/Forbidden'}

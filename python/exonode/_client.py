@@ -187,17 +187,17 @@ class Client:
 
     def preview_erasure(self, *, start: int = 0, stop: int | None = None, **filters: Filter) -> dict[str, Any]:
         """Says what erase would do with the entries that match the filters of list."""
-        return self._erasure("/preview", {"selection": _entries.selection(start, stop, filters)})
+        return self._erasure("/v1/erasure-preview", {"selection": _entries.selection(start, stop, filters)})
 
     def erase(self, reason: str, *, start: int = 0, stop: int | None = None, **filters: Filter) -> dict[str, Any]:
         """Permanently deletes the payloads that match the filters of list. If that needs approval, it raises Pending."""
-        return self._erasure("", {"selection": _entries.selection(start, stop, filters), "reason": reason})
+        return self._erasure("/v1/erasures", {"selection": _entries.selection(start, stop, filters), "reason": reason})
 
     def erasure(self, sequence: int) -> dict[str, Any]:
         """Reports on an erasure, given its sequence or that of its request."""
-        return self._erasure(f"/{sequence:d}", None)
+        return self._erasure(f"/v1/erasures/{sequence:d}", None)
 
     def _erasure(self, path: str, request: object) -> dict[str, Any]:
         body = None if request is None else json.dumps(request).encode()
         # The node reads every entry concerned before it answers, so one attempt may take the whole timeout.
-        return self._transport.retry(lambda node, _: node.json("/v1/erasures" + path, self._transport.timeout, "state", body))
+        return self._transport.retry(lambda node, _: node.json(path, self._transport.timeout, "state", body))

@@ -13,12 +13,15 @@ import schemathesis
 REFUSALS = [
     # Parameters that depend on each other
     (".*", "at_least applies only to session reads"),
-    ("GET /v1/(entries|histogram)", "before it starts"),
+    ("(GET|POST) /v1/(entries|histogram|extract|erasure.*)", "before it starts"),
+    ("POST /v1/erasure.*", "set either selection or sequences|reason is required"),
     ("POST /v1/(events|logs)", "workspace: "),  # the request's default, if an event uses it
     ("POST /v1/events", "both data and data_base64 are set"),
     ("POST /v1/policy/.*", "leave out the parameter canonical"),
     # Texts with a grammar of their own
-    ("GET /v1/(entries|histogram)", '"field":"(where|page_token|kind)"|between the years 1678 and 2262'),
+    ("(GET|POST) /v1/(entries|histogram|extract)", '"field":"(where|page_token|kind)"|between the years 1678 and 2262'),
+    ("(GET|POST) /v1/extract", 'is empty|"field":"keep"'),  # /v1/entries shares the parameters, and takes empty ones
+    ("POST /v1/erasure.*", "query parameter .* is (unknown|empty)"),  # the names in a selection
     ("GET /v1/(calls|sessions)", "the page token is malformed"),
     ("POST /v1/events", '"field":"(effect|causes)"'),
     ("POST /v1/policy/try", '"field":"policy"'),
@@ -28,6 +31,8 @@ REFUSALS = [
     ("POST /v1/(events|logs|hooks/.*|permits.*)", '"code":"(unknown_kind|payload_invalid)"'),
     ("POST /v1/permits", "has no gate in workspace"),
     ("POST /v1/(events|logs)", "X-Exonode-Mapping: "),
+    ("(GET|POST) /v1/extract", '"field":"(from|to|previous_size)"'),  # beyond the chain's end
+    ("POST /v1/erasure.*", "this entry cannot be redacted"),
     ("POST /v1/secret", "pass the newest cluster file"),
     ("GET /v1/lab/scenario", "the lab has had no fault yet"),
     ("POST /v1/lab/actions", "heal the existing one first"),

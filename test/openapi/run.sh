@@ -69,6 +69,7 @@ post /v1/permits application/json '{"source": "billing", "kind": "payment.send",
 post /v1/permits application/json '{"source": "billing", "kind": "payment.send", "arguments": {"amount": 5}}' 200
 cp answer permit.json
 event '"type": "order.scanned", "id": "scan", "datacontenttype": "image/png", "data_base64": "/w==", "shop": 7' 201
+event '"type": "order.noted", "id": "erased", "subject": "customer/7", "data": {}' 201
 compare
 
 echo "$(sort -u succeeded | wc -l) of $(sort -u tried | wc -l) routes succeeded at least once"

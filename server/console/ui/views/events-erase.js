@@ -26,7 +26,7 @@ export async function eraseDialog(root, search, end, reload) {
 	/** @type {import("../erasure.js").Erasure} */
 	let e;
 	try {
-		e = await post("/v1/erasures/preview", { selection: chosen }, end.signal, true);
+		e = await post("/v1/erasure-preview", { selection: chosen }, end.signal, true);
 	} catch (error) {
 		return patch(body, failure(error, "These entries can't be erased"));
 	}
