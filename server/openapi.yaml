@@ -1804,7 +1804,7 @@ components:
           description: The filters of `GET /v1/entries`, and its parameters `from` and `to`. No value may be empty.
         sequences: {type: [array, "null"], items: {$ref: '#/components/schemas/Position'}, description: "If one can't be erased, none is."}
         at_most: {type: [integer, "null"], description: "Refuse to erase more entries than this, such as the `to_erase` of the preview."}
-        reason: {type: string, description: "Up to 1,024 bytes, which the chain keeps for ever. A preview needs none."}
+        reason: {type: [string, "null"], description: "Up to 1,024 bytes, which the chain keeps for ever. A preview needs none."}
       additionalProperties: false
     Erasure:
       type: object

@@ -22,6 +22,7 @@ REFUSALS = [
     ("(GET|POST) /v1/(entries|histogram|extract)", '"field":"(where|page_token|kind)"|between the years 1678 and 2262'),
     ("(GET|POST) /v1/extract", 'is empty|"field":"keep"'),  # /v1/entries shares the parameters, and takes empty ones
     ("POST /v1/erasure.*", "query parameter .* is (unknown|empty)"),  # the names in a selection
+    ("POST /v1/erasure.*", "cannot unmarshal number"),  # such as 5.0
     ("GET /v1/(calls|sessions)", "the page token is malformed"),
     ("POST /v1/events", '"field":"(effect|causes)"'),
     ("POST /v1/policy/try", '"field":"policy"'),
@@ -31,7 +32,7 @@ REFUSALS = [
     ("POST /v1/(events|logs|hooks/.*|permits.*)", '"code":"(unknown_kind|payload_invalid)"'),
     ("POST /v1/permits", "has no gate in workspace"),
     ("POST /v1/(events|logs)", "X-Exonode-Mapping: "),
-    ("(GET|POST) /v1/extract", '"field":"(from|to|previous_size)"'),  # beyond the chain's end
+    ("(GET|POST) /v1/extract", 'goes beyond its end|"field":"previous_size"'),
     ("POST /v1/erasure.*", "this entry cannot be redacted"),
     ("POST /v1/secret", "pass the newest cluster file"),
     ("GET /v1/lab/scenario", "the lab has had no fault yet"),
@@ -68,7 +69,7 @@ def before_call(_context: Any, case: Any, _kwargs: Any) -> None:
 
 def last_line(_context: Any, response: Any) -> Any:
     """Decodes lines of JSON, and returns the one with the result."""
-    return [json.loads(line) for line in response.text.splitlines()][-1]
+    return [json.loads(line) for line in response.text.split("\n") if line][-1]
 
 
 schemathesis.hook(filter_failure)
