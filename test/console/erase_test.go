@@ -105,7 +105,7 @@ func TestEraseAtOnce(t *testing.T) {
 	p.fill("Reason", "remove OnError")
 	p.eval(nil, `document.querySelector("dialog [type=checkbox]").click()`)
 	p.click("Erase 4 payloads")
-	p.sees("The reason contains the text that you want to erase")
+	p.sees("the reason contains a text that you search for")
 	p.fill("Reason", "ticket 12")
 	// Four entries are erased at once, so the first answer is changed to say that the erasure still runs.
 	p.eval(nil, `{
