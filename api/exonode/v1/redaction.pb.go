@@ -711,7 +711,7 @@ type AddHoldResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The chain.hold entry's sequence.
 	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	// What it covers. If the hold waits for approval, the error's hint says that instead.
+	// The hold's coverage. If the hold waits for approval, the error's hint has the count.
 	Coverage      *HoldCoverage `protobuf:"bytes,2,opt,name=coverage,proto3" json:"coverage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -915,7 +915,7 @@ type ListHoldsResponse struct {
 	Holds []*Hold `protobuf:"bytes,1,rep,name=holds,proto3" json:"holds,omitempty"`
 	// The caller may not see every hold, so some may be left out.
 	Partial bool `protobuf:"varint,2,opt,name=partial,proto3" json:"partial,omitempty"`
-	// What each of the holds covers, in the same order. Older nodes leave it out.
+	// The coverage of each hold, in the same order. Older nodes leave it out.
 	Coverage      []*HoldCoverage `protobuf:"bytes,3,rep,name=coverage,proto3" json:"coverage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
