@@ -140,6 +140,10 @@ func (v *erasureView) print(p *cli.Page) {
 }
 
 func printPreview(p *cli.Page, e *api.Erasure) {
+	if e.Entries == 0 {
+		p.Printf("no event matches; check the filters with `exonode list`\n")
+		return
+	}
 	p.Printf("%s, with their requests and calls: %s to erase", plural.Long(e.Entries, "entry"), plural.Grouped(e.ToErase))
 	if e.Erased > 0 {
 		p.Printf(", %s already erased", plural.Grouped(e.Erased))
