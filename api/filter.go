@@ -15,7 +15,7 @@ import (
 func FilterFromProto(p *exonodev1.Filter) (chain.Filter, error) {
 	f := chain.Filter{
 		Workspace: p.GetWorkspace(), Kind: p.GetKind(), Source: p.GetSource(), Principal: p.GetPrincipal(),
-		Subject: p.GetSubject(), IDPrefix: p.GetIdPrefix(), Text: p.GetText(), Where: p.GetWhere(),
+		Subject: p.GetSubject(), Actor: p.GetActor(), IDPrefix: p.GetIdPrefix(), Text: p.GetText(), Where: p.GetWhere(),
 		Cause: p.GetCause(), HasCause: p != nil && p.Cause != nil,
 	}
 	if i := strings.IndexByte(f.Kind, '*'); i >= 0 && i != len(f.Kind)-1 {
@@ -53,7 +53,7 @@ func FilterToProto(f chain.Filter) *exonodev1.Filter {
 	}
 	p := &exonodev1.Filter{
 		Workspace: f.Workspace, Kind: f.Kind, Source: f.Source, Principal: f.Principal,
-		Subject: f.Subject, IdPrefix: f.IDPrefix, Text: f.Text, Where: f.Where,
+		Subject: f.Subject, Actor: f.Actor, IdPrefix: f.IDPrefix, Text: f.Text, Where: f.Where,
 		TimeFrom: limit(f.TimeFrom), TimeTo: limit(f.TimeTo), EventTimeFrom: limit(f.EventTimeFrom), EventTimeTo: limit(f.EventTimeTo),
 	}
 	if f.Verdict != 0 {

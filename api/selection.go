@@ -13,7 +13,7 @@ import (
 func Selection(f chain.Filter, from, to uint64) map[string]string {
 	all := map[string]string{
 		"workspace": f.Workspace, "kind": f.Kind, "source": f.Source, "principal": f.Principal, "subject": f.Subject,
-		"id_prefix": f.IDPrefix, "text": f.Text, "where": f.Where,
+		"actor": f.Actor, "id_prefix": f.IDPrefix, "text": f.Text, "where": f.Where,
 	}
 	for name, ns := range map[string]int64{"time_from": f.TimeFrom, "time_to": f.TimeTo, "event_time_from": f.EventTimeFrom, "event_time_to": f.EventTimeTo} {
 		if ns != 0 {

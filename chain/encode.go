@@ -69,7 +69,9 @@ func (h *Header) append(b []byte, l *Layout) []byte {
 	b = appendOptionalUint(b, 19, uint64(h.ClientTime))
 	b = appendOptionalText(b, 20, h.Traceparent)
 	if len(h.Extensions) > 0 {
+		at := len(b) + 1
 		b = appendExtensions(append(b, 21), h.Extensions)
+		l.extensions = last(b, len(b)-at)
 	}
 	b = appendOptionalText(b, 22, h.ClientKeyID)
 	b = appendOptionalText(b, 23, h.SealingNode)

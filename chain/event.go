@@ -53,7 +53,7 @@ type Event struct {
 	// Traceparent is the W3C trace context header. It may be empty.
 	Traceparent string
 	// Extensions are up to 64 CloudEvents extension attributes, sorted by name. Names are unique
-	// and match [a-z0-9]{1,20}.
+	// and match [a-z0-9]{1,20}. One of them is the actor; see [Event.SetActor].
 	Extensions []Extension
 
 	// Salt is the envelope's salt. If it is nil, the leader generates one.

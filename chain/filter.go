@@ -20,6 +20,8 @@ type Filter struct {
 
 	// Subject also selects the permits for an operation on that subject; see [Header.OperationSubject].
 	Subject string
+	// Actor is that of [Header.Actor].
+	Actor string
 	// Verdict is the gate's decision. Deny selects the entries that record denials, and Escalate
 	// those that record requests for approval, whether or not they have ended.
 	Verdict  Decision
@@ -43,6 +45,7 @@ func (f *Filter) Match(h *Header) bool {
 		(f.Principal == "" || f.Principal == h.Principal) &&
 		during(h.Time, f.TimeFrom, f.TimeTo) &&
 		(f.Subject == "" || f.Subject == h.Subject || f.Subject == h.OperationSubject()) &&
+		(f.Actor == "" || f.Actor == h.Actor()) &&
 		(f.Verdict == 0 || h.Verdict != nil && f.Verdict == h.Verdict.Decision) &&
 		strings.HasPrefix(h.ID, f.IDPrefix) &&
 		during(h.EventTime(), f.EventTimeFrom, f.EventTimeTo) &&

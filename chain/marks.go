@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"strconv"
 
 	"github.com/exonode/exonode/chain/cbor"
 )
@@ -11,6 +12,8 @@ import (
 // Marks are the header fields that a search index needs. ID and Subject are parts of the header.
 type Marks struct {
 	ID, Subject []byte
+	// Actor is that of [Header.Actor].
+	Actor []byte
 	// Operation is [Header.OperationSubject] if that differs from Subject. It is also set for other
 	// entries whose subject has the same form.
 	Operation string
@@ -46,6 +49,8 @@ func (m *Marks) Read(header []byte) error {
 			for range r.Array() {
 				m.Causes = append(m.Causes, r.Uint())
 			}
+		case 21:
+			m.Actor = readActor(&r)
 		default:
 			r.Skip()
 		}
@@ -64,7 +69,28 @@ func (m *Marks) Fill(header []byte, l *Layout) error {
 	}
 	*m = Marks{ID: l.id.in(header), EventTime: l.eventTime, Decision: l.decision, Causes: m.Causes[:0]}
 	m.setSubject(l.subject.in(header))
+	if extensions := l.extensions.in(header); extensions != nil {
+		r := cbor.NewReader(extensions)
+		m.Actor = readActor(&r)
+	}
 	return nil
+}
+
+// readActor reads a header's extensions, and returns the actor's text.
+func readActor(r *cbor.Reader) (actor []byte) {
+	for extensions := r.TextMap(); extensions.Next(); {
+		switch {
+		case extensions.Key() != ActorExtension:
+			r.Skip()
+		case r.Peek() == cbor.Text:
+			actor = r.TextBytes()
+		case r.Peek() == cbor.Bool:
+			actor = strconv.AppendBool(nil, r.Bool())
+		default:
+			actor = strconv.AppendInt(nil, r.Int(), 10)
+		}
+	}
+	return actor
 }
 
 func (m *Marks) setSubject(subject []byte) {

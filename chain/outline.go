@@ -73,7 +73,7 @@ type Layout struct {
 	time, eventTime                   int64
 	workspace, source, kind, subject  place
 	principal, credential, onBehalfOf place
-	id, verdict                       place
+	id, verdict, extensions           place
 	decision                          Decision
 	// known is set if the header has an outline, and declared if its verdict has a declared effect.
 	known, declared bool

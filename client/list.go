@@ -52,7 +52,11 @@ func (r Reader) List(ctx context.Context, q ListQuery) iter.Seq2[Entry, error] {
 				if total == 0 && len(res.GetEntries()) > 0 && api.Searches(&q.Filter) {
 					return nil, errNoSearch(address)
 				}
-				return order.check(res.GetEntries(), address)
+				entries, err := order.check(res.GetEntries(), address)
+				for i := 0; i < len(entries) && err == nil; i++ {
+					err = checkActor(&q.Filter, &entries[i], address)
+				}
+				return entries, err
 			})
 			if err != nil {
 				yield(Entry{}, err)
@@ -79,6 +83,14 @@ func errNoSearch(address string) error {
 		Code: api.Unimplemented, Message: "the node at " + address + " runs version 0.1, which filters only by workspace, kind, source, principal and time",
 		Hint: "upgrade the node, or use another one",
 	}
+}
+
+// checkActor returns an error if an entry shows that its node ignored the filter's actor.
+func checkActor(f *chain.Filter, e *Entry, address string) error {
+	if f.Actor == "" || f.Actor == e.Header.Actor() {
+		return nil
+	}
+	return &api.Error{Code: api.Unimplemented, Message: "the node at " + address + " is too old to filter by actor", Hint: "upgrade the node, or use another one"}
 }
 
 // order checks that the sequences of a listing are in order and within bounds.
@@ -320,6 +332,9 @@ func (w *watch) deliver(m *exonodev1.WatchResponse, ep *endpoint, yield func(Ent
 	}
 	for _, me := range m.GetEntries() {
 		e, err := checkEntry(me, ep.address)
+		if err == nil {
+			err = checkActor(&w.q.Filter, &e, ep.address)
+		}
 		if err != nil {
 			return err
 		}

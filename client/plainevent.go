@@ -105,6 +105,7 @@ func plainEvent(members []member) (chain.Event, error) {
 	var ev chain.Event
 	var data, base64Data json.RawMessage
 	var at *string
+	var actor string
 	texts := map[string]*string{
 		"kind": &ev.Kind, "workspace": &ev.Workspace, "source": &ev.Source, "id": &ev.ID, "subject": &ev.Subject,
 		"content_type": &ev.ContentType, "data_schema": &ev.DataSchema, "traceparent": &ev.Traceparent,
@@ -126,6 +127,8 @@ func plainEvent(members []member) (chain.Event, error) {
 			err = text(m, at)
 		case "effect":
 			ev.DeclaredEffect, err = plainEffect(m)
+		case "actor", chain.ActorExtension:
+			err = plainActor(m, &actor)
 		case "extensions":
 			ev.Extensions, err = plainExtensions(m)
 		case "data":
@@ -142,6 +145,11 @@ func plainEvent(members []member) (chain.Event, error) {
 		if err != nil {
 			return ev, err
 		}
+	}
+	if other := ev.Actor(); actor != "" && other != "" && other != actor {
+		return ev, badMember(member{name: "actor"}, "the extension "+chain.ActorExtension+" names another actor")
+	} else if actor != "" && other == "" {
+		ev.SetActor(actor)
 	}
 	if at != nil {
 		// The first instant of 1970 means "no time". SetTime keeps what ClientTime can't hold.
@@ -163,6 +171,7 @@ var usual = map[string]string{
 	"data": "data", "message": "data", "msg": "data", "payload": "data", "body": "data",
 	"contenttype": "content_type", "datacontenttype": "content_type", "dataschema": "data_schema",
 	"schemaversion": "schema_version", "database64": "data_base64",
+	"actor": "actor", "actorid": "actor", "user": "actor", "userid": "actor",
 	"source": "source", "subject": "subject", "workspace": "workspace", "effect": "effect", "causes": "causes",
 	"priority": "priority", "traceparent": "traceparent", "extensions": "extensions",
 }
@@ -207,6 +216,18 @@ func plainPayload(ev *chain.Event, data, base64Data json.RawMessage) error {
 		ev.Payload = []byte(s)
 	}
 	return nil
+}
+
+// plainActor reads a string, or a whole number such as a user's key in a database.
+func plainActor(m member, actor *string) error {
+	if *actor != "" {
+		return badMember(m, "the event has both actor and "+chain.ActorExtension)
+	}
+	if len(bytes.Trim(m.value, "0123456789")) == 0 {
+		*actor = string(m.value)
+		return nil
+	}
+	return text(m, actor)
 }
 
 // plainEffect reads {"risk": 0.3, "privacy": 0.1}, or "risk=0.3,privacy=0.1".

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -166,13 +167,35 @@ func (r Reader) readSection(b *sectionBuilder, entries span) error {
 	})
 }
 
-// searchRow returns a row of a section below s.indexed.
+// errNoActors means that an earlier release indexed a section, and that no search has added its actors since.
+var errNoActors = errors.New("the section has no row of actors")
+
+// indexActors returns the row of actors for a section that lacks it, and stores it for later searches.
+func (r Reader) indexActors(b *sectionBuilder, section uint64) ([]byte, error) {
+	s := r.store
+	if err := r.readSection(b, span{section * sectionSize, (section + 1) * sectionSize}); err != nil {
+		return nil, err
+	}
+	row := b.row(columnActor)
+	if s.readOnly {
+		return row, nil
+	}
+	return row, s.guard("extend the search index", func() error {
+		w := writer{batch: s.db.NewBatch()}
+		w.set(searchKey(section, columnActor), row)
+		return w.apply(s.db, pebble.NoSync)
+	})
+}
+
+// searchRow returns a row of a section below s.indexed, or errNoActors.
 func (s *Store) searchRow(section uint64, c column) ([]byte, error) {
 	row, ok, err := s.get(searchKey(section, c))
 	if err != nil {
 		return nil, readError("index", section*sectionSize, err)
 	}
-	if !ok {
+	if !ok && c == columnActor {
+		return nil, errNoActors
+	} else if !ok {
 		return nil, corruptAt("index", section*sectionSize, nil, "row %d of the search index is missing", c)
 	}
 	return row, nil
@@ -203,7 +226,9 @@ func (s *Store) checkSection(b *sectionBuilder, section uint64) error {
 	}
 	for c := range columns {
 		row, err := s.searchRow(section, c)
-		if err != nil {
+		if errors.Is(err, errNoActors) {
+			continue
+		} else if err != nil {
 			return err
 		}
 		if !bytes.Equal(row, b.row(c)) {

@@ -3,6 +3,7 @@ package ledger
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -42,6 +43,9 @@ func (c *searched) next(n int) *chain.Update {
 		if seq%5 == 1 {
 			e.ClientTime, e.Causes = 1+c.rng.Int64N(1<<40), slices.Compact([]uint64{c.rng.Uint64N(seq), seq - 1})
 		}
+		if actor := []any{nil, fmt.Sprint("user/", seq%50), int64(seq % 9), seq%8 == 3}[seq%4]; actor != nil {
+			e.Extensions = []chain.Extension{{Name: "a", Value: "user/1"}, {Name: chain.ActorExtension, Value: actor}, {Name: "region", Value: true}}
+		}
 		c.Verdict = nil
 		if seq%7 > 3 {
 			c.Verdict = &chain.Verdict{Gate: "g", Decision: []chain.Decision{chain.Permit, chain.Warn}[c.rng.IntN(10)/9], PolicyHash: chain.Hash{1}, Profile: "thresholds/1"}
@@ -60,7 +64,7 @@ func (c *searched) next(n int) *chain.Update {
 func (c *searched) filter() (f chain.Filter) {
 	h := &c.headers[c.rng.IntN(len(c.headers))]
 	for range 1 + c.rng.IntN(3) {
-		switch c.rng.IntN(8) {
+		switch c.rng.IntN(9) {
 		case 0:
 			f.Subject = []string{h.Subject, h.OperationSubject()}[c.rng.IntN(2)]
 		case 1:
@@ -77,6 +81,8 @@ func (c *searched) filter() (f chain.Filter) {
 			f.Source = h.Source
 		case 7:
 			f.Kind = "agent.*"
+		case 8:
+			f.Actor = h.Actor()
 		}
 	}
 	return f
@@ -152,6 +158,35 @@ func TestSearchIndex(t *testing.T) {
 	wantSections(t, s, 3)
 	c.check(t, s, 120)
 	ok(t, s.Close(), verify(t, crashed))
+}
+
+// TestActorsOfOldSections checks that a search finds and indexes the actors of sections that an earlier release indexed.
+func TestActorsOfOldSections(t *testing.T) {
+	disk, c := vfs.NewMem(), newSearched()
+	s, err := Create("ledger", Options{FS: disk})
+	ok(t, err)
+	ok(t, s.Commit(c.next(2*sectionSize+100)))
+	wantSections(t, s, 2)
+	ok(t, s.db.Delete(searchKey(0, columnActor), pebble.NoSync), s.Close(), verify(t, disk))
+	var want []uint64
+	for seq := range c.headers {
+		if seq%4 == 2 && seq%9 == 7 {
+			want = append(want, uint64(seq))
+		}
+	}
+	for i, open := range []func(string, Options) (*Store, error){OpenReadOnly, Open, OpenReadOnly} {
+		s, err := open("ledger", Options{FS: disk})
+		ok(t, err)
+		var got []uint64
+		for r, err := range s.Scan(chain.Filter{Actor: "7"}, 0, math.MaxUint64, false) {
+			ok(t, err)
+			got = append(got, r.Sequence)
+		}
+		if _, err := s.searchRow(0, columnActor); !slices.Equal(got, want) || (err == nil) != (i > 0) {
+			t.Errorf("search %d finds %d entries, want %d; the row: %v", i, len(got), len(want), err)
+		}
+		ok(t, s.Close(), verify(t, disk))
+	}
 }
 
 // TestSearchIndexIsChecked checks that scans use the index, and that verification finds a row that hides entries.

@@ -37,12 +37,14 @@ const (
 	columnVerdict
 	columnEventTime
 	columnCause
-	columnID // the columns before it have numbers
+	columnID // all other columns have numbers
+	// Earlier releases don't write columnActor, so any section may lack that row.
+	columnActor
 	columns
 )
 
-// subjectNumber has 20 bits. A search through a million entries reads about one with another subject.
-func subjectNumber(subject []byte) uint64 { return uint64(crc32.ChecksumIEEE(subject) >> 12) }
+// textNumber has 20 bits. A search through a million entries reads about one with another subject or actor.
+func textNumber(text []byte) uint64 { return uint64(crc32.ChecksumIEEE(text) >> 12) }
 
 // timeNumber counts in steps of 17 ms.
 func timeNumber(t int64) uint64 { return uint64(max(t, 0)) >> 24 }
@@ -52,7 +54,7 @@ func causeNumber(seq uint64) uint64 { return seq & (math.MaxUint64 >> placeBits)
 
 // sectionBuilder makes the rows of a section, or of a part of one.
 type sectionBuilder struct {
-	numbers [columnID][]uint64
+	numbers [columns][]uint64
 	ids     []placedID
 	text    []byte // the bytes of ids
 	marks   chain.Marks
@@ -81,10 +83,13 @@ func (b *sectionBuilder) add(seq uint64, header []byte, layout *chain.Layout) er
 	}
 	add := func(c column, number uint64) { b.numbers[c] = append(b.numbers[c], number<<placeBits|place) }
 	if len(m.Subject) > 0 {
-		add(columnSubject, subjectNumber(m.Subject))
+		add(columnSubject, textNumber(m.Subject))
 	}
 	if m.Operation != "" {
-		add(columnSubject, subjectNumber([]byte(m.Operation)))
+		add(columnSubject, textNumber([]byte(m.Operation)))
+	}
+	if len(m.Actor) > 0 {
+		add(columnActor, textNumber(m.Actor))
 	}
 	if m.Decision != 0 {
 		add(columnVerdict, uint64(m.Decision))
@@ -156,8 +161,12 @@ func probesOf(f *chain.Filter) (probes []probe) {
 		between(columnCause, causeNumber(f.Cause), causeNumber(f.Cause))
 	}
 	if f.Subject != "" {
-		n := subjectNumber([]byte(f.Subject))
+		n := textNumber([]byte(f.Subject))
 		between(columnSubject, n, n)
+	}
+	if f.Actor != "" {
+		n := textNumber([]byte(f.Actor))
+		between(columnActor, n, n)
 	}
 	if f.IDPrefix != "" {
 		probes = append(probes, probe{column: columnID, prefix: []byte(f.IDPrefix)})

@@ -1,6 +1,9 @@
 package ledger
 
-import "slices"
+import (
+	"errors"
+	"slices"
+)
 
 // sieve has the candidates of a scan in one section, according to the search index.
 type sieve struct {
@@ -57,6 +60,9 @@ func (v *sieve) load(r Reader) error {
 	}
 	for i, p := range v.probes {
 		b, err := row(p.column)
+		if errors.Is(err, errNoActors) {
+			b, err = r.indexActors(&v.builder, section)
+		}
 		if err != nil {
 			return err
 		}

@@ -698,6 +698,11 @@ def readable(payload: bytes, content_type: str = "") -> str:
     return quoted({"data_base64": base64.b64encode(payload).decode()})
 
 
+def actor_of(header: Fields) -> str:
+    value = (header["extensions"] or {}).get("authid", "")
+    return value if isinstance(value, str) else json.dumps(value)
+
+
 def view_of(header: Fields, envelope: Fields, beside: Fields) -> str:
     def joined(members: dict[str, Any]) -> str:
         return "{%s}" % ",".join('"%s":%s' % member for member in members.items() if member[1])
@@ -706,7 +711,8 @@ def view_of(header: Fields, envelope: Fields, beside: Fields) -> str:
              "extensions": header["extensions"] and quoted(dict(sorted(header["extensions"].items())))}
     return joined({
         "sequence": str(header["sequence"]), "time": quoted(timestamp(header["time"])),
-        **{name: header[name] and quoted(header[name]) for name in ("workspace", "source", "id", "kind", "subject", "principal")},
+        **{name: header[name] and quoted(header[name]) for name in ("workspace", "source", "id", "kind", "subject")},
+        "actor": actor_of(header) and quoted(actor_of(header)), "principal": header["principal"] and quoted(header["principal"]),
         "payload": envelope and readable(envelope["payload"], header["envelope"].get(2, "")),
         "beside": beside and readable(beside["payload"]), "verdict": decision and quoted({"decision": decision}),
         "causes": header["causes"] and quoted(header["causes"]), "extra": any(extra.values()) and joined(extra)})

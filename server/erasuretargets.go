@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -105,8 +106,8 @@ func (s *service) selected(ctx context.Context, search *search, within sequences
 		calls.Kind, calls.Subject = catalog.KindGovernanceCall, ""
 		others = append(others, calls)
 	}
-	if acts := f; f.Workspace+f.Kind+f.Source+f.IDPrefix+f.Where != "" {
-		acts.Workspace, acts.Source, acts.IDPrefix = catalog.SystemWorkspace, "", ""
+	if acts := f; f.Workspace+f.Kind+f.Source+f.IDPrefix+f.Actor+f.Where != "" {
+		acts.Workspace, acts.Source, acts.IDPrefix, acts.Actor = catalog.SystemWorkspace, "", "", ""
 		for _, acts.Kind = range []string{catalog.KindGovernanceEscalate, catalog.KindGovernanceDeny, catalog.KindGovernancePermit, catalog.KindGovernanceWarn} {
 			others = append(others, acts)
 		}
@@ -134,9 +135,17 @@ func (s *search) matchesEvent(ctx context.Context, r *chain.Record) (bool, error
 	if gates.IsCall(h.Workspace, h.Kind) {
 		h.Kind, h.Subject = gates.ParseCallSubject(h.Subject)
 	} else if e.Envelope != nil {
-		var event struct{ Workspace, Kind, Source, ID string }
-		if err := json.Unmarshal(e.Envelope.Payload, &event); err != nil {
+		var event struct {
+			Workspace, Kind, Source, ID string
+			Extensions                  map[string]any
+		}
+		payload := json.NewDecoder(bytes.NewReader(e.Envelope.Payload))
+		payload.UseNumber() // an actor may be a number
+		if err := payload.Decode(&event); err != nil {
 			return false, StoreError(err)
+		}
+		if actor, ok := event.Extensions[chain.ActorExtension]; ok {
+			h.Extensions = []chain.Extension{{Name: chain.ActorExtension, Value: fmt.Sprint(actor)}}
 		}
 		h.Workspace, h.Kind, h.Source, h.ID = event.Workspace, event.Kind, event.Source, event.ID
 	}

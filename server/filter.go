@@ -61,8 +61,12 @@ func possible(f *chain.Filter) error {
 		Workspace: cmp.Or(f.Workspace, valid), Source: cmp.Or(f.Source, valid), ID: cmp.Or(f.IDPrefix, valid),
 		Kind: cmp.Or(strings.Replace(f.Kind, "*", valid, 1), valid), Subject: f.Subject,
 	}
+	entry.SetActor(f.Actor)
 	err := entry.Validate(0)
 	if wrong, ok := errors.AsType[*chain.FieldError](err); ok {
+		if strings.HasPrefix(wrong.Field, "extensions") {
+			wrong.Field = "actor"
+		}
 		return &api.Error{Code: api.BadField, Field: wrong.Field, Message: "no entry can match the filter: " + err.Error(), Hint: "write the " + wrong.Field + " as entries have it"}
 	}
 	return err

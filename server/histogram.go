@@ -48,7 +48,7 @@ func (s *service) getHistogram(r *http.Request) (any, error) {
 	filter, own, c := q.filter(), q.bool("user_events"), q.consistency()
 	list := listing{reverse: true}
 	list.from, list.to = q.sequences()
-	h := histogram{origin: firstMonday - q.offset("utc_offset"), counts: make(map[int64]uint64)}
+	h := histogram{origin: firstMonday - q.offset("utc_offset"), clock: q.clock("clock"), counts: make(map[int64]uint64)}
 	if err := q.done(); err != nil {
 		return nil, err
 	}
@@ -91,8 +91,21 @@ func (q *query) offset(name string) int64 {
 	return n
 }
 
+// clock returns the function for the time that a histogram counts.
+func (q *query) clock(name string) func(*chain.Header) int64 {
+	switch text := q.text(name); text {
+	case "event":
+		return (*chain.Header).EventTime
+	case "", "entry":
+	default:
+		q.fail(name, "is "+strconv.Quote(text), "use entry for the time of the commit, or event for the time at which the event happened")
+	}
+	return func(h *chain.Header) int64 { return h.Time }
+}
+
 // histogram counts times in the shortest intervals that need at most maxBuckets.
 type histogram struct {
+	clock  func(*chain.Header) int64
 	origin int64 // the start of some bucket at every level, in Unix seconds
 	level  int   // an index of intervals
 	// counts is by the start of the bucket. first and last are its least and greatest key.
@@ -110,7 +123,7 @@ func (h *histogram) add(r *chain.Record) error {
 	if err != nil {
 		return StoreError(err)
 	}
-	h.note(time.Unix(0, header.Time).Unix())
+	h.note(time.Unix(0, h.clock(&header)).Unix())
 	return nil
 }
 

@@ -485,6 +485,7 @@ paths:
         - {$ref: '#/components/parameters/FilterSource'}
         - {$ref: '#/components/parameters/FilterPrincipal'}
         - {$ref: '#/components/parameters/FilterSubject'}
+        - {$ref: '#/components/parameters/FilterActor'}
         - {$ref: '#/components/parameters/FilterIdPrefix'}
         - {$ref: '#/components/parameters/FilterVerdict'}
         - {$ref: '#/components/parameters/FilterTimeFrom'}
@@ -599,6 +600,7 @@ paths:
         - {$ref: '#/components/parameters/FilterSource'}
         - {$ref: '#/components/parameters/FilterPrincipal'}
         - {$ref: '#/components/parameters/FilterSubject'}
+        - {$ref: '#/components/parameters/FilterActor'}
         - {$ref: '#/components/parameters/FilterIdPrefix'}
         - {$ref: '#/components/parameters/FilterVerdict'}
         - {$ref: '#/components/parameters/FilterTimeFrom'}
@@ -661,6 +663,7 @@ paths:
         - {$ref: '#/components/parameters/FilterSource'}
         - {$ref: '#/components/parameters/FilterPrincipal'}
         - {$ref: '#/components/parameters/FilterSubject'}
+        - {$ref: '#/components/parameters/FilterActor'}
         - {$ref: '#/components/parameters/FilterIdPrefix'}
         - {$ref: '#/components/parameters/FilterVerdict'}
         - {$ref: '#/components/parameters/FilterTimeFrom'}
@@ -673,6 +676,7 @@ paths:
         - {$ref: '#/components/parameters/UserEvents'}
         - {name: from, in: query, allowEmptyValue: true, description: The first sequence., schema: {$ref: '#/components/schemas/Position'}}
         - {name: to, in: query, allowEmptyValue: true, description: The sequence after the last one. 0 is the end of the chain., schema: {$ref: '#/components/schemas/Position'}}
+        - {name: clock, in: query, allowEmptyValue: true, description: "The time to count by: that of the entry, or that at which its event happened.", schema: {type: string, enum: [entry, event], default: entry}}
         - {name: utc_offset, in: query, allowEmptyValue: true, description: "The time zone in which days begin, in seconds east of UTC.", schema: {type: integer, minimum: -86400, maximum: 86400}, example: 3600}
         - {$ref: '#/components/parameters/Consistency'}
         - {$ref: '#/components/parameters/AtLeast'}
@@ -786,6 +790,7 @@ paths:
         - {$ref: '#/components/parameters/FilterSource'}
         - {$ref: '#/components/parameters/FilterPrincipal'}
         - {$ref: '#/components/parameters/FilterSubject'}
+        - {$ref: '#/components/parameters/FilterActor'}
         - {$ref: '#/components/parameters/FilterIdPrefix'}
         - {$ref: '#/components/parameters/FilterVerdict'}
         - {$ref: '#/components/parameters/FilterTimeFrom'}
@@ -1430,6 +1435,7 @@ components:
       in: query
       description: This exact subject, also of an operation that was permitted, denied or held for approval.
       schema: {$ref: '#/components/schemas/Text', maxLength: 1024}
+    FilterActor: {name: actor, in: query, description: "This exact actor, which is the event's attribute `authid`.", schema: {$ref: '#/components/schemas/Text', maxLength: 4096}}
     FilterIdPrefix: {name: id_prefix, in: query, description: The beginning of the ID., schema: {$ref: '#/components/schemas/Text', maxLength: 256}}
     FilterVerdict:
       name: verdict
@@ -2010,7 +2016,8 @@ components:
         id: {type: string}
         kind: {type: string}
         subject: {type: string}
-        principal: {type: string, description: Who submitted the event.}
+        actor: {type: string, description: "Who the sender says did it: the text of the event's attribute `authid`."}
+        principal: {type: string, description: Who submitted the event. The cluster has checked this.}
         payload: {$ref: '#/components/schemas/Payload'}
         beside: {$ref: '#/components/schemas/Data', description: The payload of the event that a request for approval holds back.}
         verdict: {$ref: '#/components/schemas/Verdict'}

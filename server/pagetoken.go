@@ -73,6 +73,9 @@ func (l listing) token(p page) string {
 			addText(s)
 		}
 	}
+	if f.Actor != "" { // likewise
+		addText(f.Actor)
+	}
 	tag := sha256.Sum256(append(hashed, body...))
 	return base64.RawURLEncoding.EncodeToString(append(body, tag[:tokenTag]...))
 }

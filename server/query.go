@@ -113,6 +113,7 @@ func (q *query) filter() *exonodev1.Filter {
 		TimeFrom:      q.time("time_from"),
 		TimeTo:        q.time("time_to"),
 		Subject:       q.text("subject"),
+		Actor:         q.text("actor"),
 		Verdict:       q.text("verdict"),
 		IdPrefix:      q.text("id_prefix"),
 		EventTimeFrom: q.time("event_time_from"),

@@ -1,4 +1,4 @@
-// Package mapping derives an event's kind, ID, subject and time from a record that another program
+// Package mapping derives an event's kind, ID, subject, actor and time from a record that another program
 // wrote, such as a line of a log or the body of a webhook. Imports, hooks, OTLP and CloudEvents
 // all use it.
 package mapping
@@ -22,15 +22,15 @@ import (
 
 // Mapping is a checked Spec. It is safe for concurrent use.
 type Mapping struct {
-	file                    File
-	kind, id, subject, time template
-	times                   logtime.Options
-	split                   plaintext.Layout
-	table                   *regexp.Regexp
-	patterns                []*regexp.Regexp
-	inner, varies, blank    []string
-	family                  string // with its dot; "" if the kinds have no common word
-	former                  *Mapping
+	file                           File
+	kind, id, subject, actor, time template
+	times                          logtime.Options
+	split                          plaintext.Layout
+	table                          *regexp.Regexp
+	patterns                       []*regexp.Regexp
+	inner, varies, blank           []string
+	family                         string // with its dot; "" if the kinds have no common word
+	former                         *Mapping
 }
 
 // New checks a Spec. Times without an offset are in zone, or else in the Spec's TimeZone. Without either,
@@ -72,7 +72,10 @@ func (m *Mapping) setTemplates() (err error) {
 	for _, f := range []struct {
 		name, text string
 		to         *template
-	}{{"kind", s.KindFrom, &m.kind}, {"id", s.IDFrom, &m.id}, {"subject", s.SubjectFrom, &m.subject}, {"time", s.TimeFrom, &m.time}} {
+	}{
+		{"kind", s.KindFrom, &m.kind}, {"id", s.IDFrom, &m.id}, {"subject", s.SubjectFrom, &m.subject},
+		{"actor", s.ActorFrom, &m.actor}, {"time", s.TimeFrom, &m.time},
+	} {
 		if *f.to, err = parseTemplate(f.text); err != nil {
 			return fmt.Errorf("the %s is read from %q: %w", f.name, f.text, err)
 		}
@@ -118,7 +121,7 @@ func (m *Mapping) ReadsHeaders() bool { return m.reads(headerPrefix) }
 func (m *Mapping) ReadsSubject() bool { return m.subject != nil }
 
 func (m *Mapping) reads(prefix string) bool {
-	return slices.Concat(m.kind, m.id, m.subject, m.time).reads(prefix)
+	return slices.Concat(m.kind, m.id, m.subject, m.actor, m.time).reads(prefix)
 }
 
 // File returns all settings of the mapping.
@@ -181,7 +184,7 @@ func (m *Mapping) Numbering() func(*chain.Event) {
 }
 
 // Apply sets the fields of ev from its payload, and from the headers of its request. header may be nil.
-// An event without an ID gets the payload's digest. The subject is optional; if another value is missing,
+// An event without an ID gets the payload's digest. The subject and the actor are optional; if another value is missing,
 // the error is an *api.Error.
 func (m *Mapping) Apply(ev *chain.Event, header func(name string) string) error {
 	ev.Subject = ""
@@ -203,6 +206,9 @@ func (m *Mapping) Map(ev *chain.Event, o Origin) error {
 	}
 	subject, _ := m.subject.fill(r)
 	ev.Subject = cloudevents.Fit(cmp.Or(subject, ev.Subject), chain.MaxSubject)
+	if actor, _ := m.actor.fill(r); actor != "" {
+		ev.SetActor(cloudevents.Fit(actor, chain.MaxSubject))
+	}
 	id, err := r.required("id", m.id)
 	if err != nil {
 		return err

@@ -27,6 +27,7 @@ type Spec struct {
 	KindFrom    string `yaml:"kind-from" json:"kind_from,omitempty"`
 	IDFrom      string `yaml:"id-from" json:"id_from,omitempty"`
 	SubjectFrom string `yaml:"subject-from" json:"subject_from,omitempty"`
+	ActorFrom   string `yaml:"actor-from" json:"actor_from,omitempty"`
 	TimeFrom    string `yaml:"time-from" json:"time_from,omitempty"`
 	// Each is the path of the array that holds an object's records, or several paths with bars between them.
 	// "." means that each object is a record.

@@ -26,7 +26,7 @@ const MaxSample = 1000
 
 // Parameters are what a report depends on besides the chain and its checkpoint.
 type Parameters struct {
-	// Format is Format2 or FormatPeriod for a new report.
+	// Format is Format3 or FormatPeriod for a new report.
 	Format string `json:"format"`
 	// From (inclusive) and To (exclusive) are the period, by the chain's time.
 	From time.Time `json:"from"`
@@ -75,7 +75,7 @@ func (p *Parameters) Check() error {
 	problem, f := "", formats[p.Format]
 	switch {
 	case f == nil:
-		problem = fmt.Sprintf("the report has format %.40q, this version writes %s", p.Format, Format2)
+		problem = fmt.Sprintf("the report has format %.40q, this version writes %s", p.Format, Format3)
 	case p.Format == FormatPeriod && p.Payloads != PayloadsPeriod && p.Payloads != PayloadsNone, p.Format != FormatPeriod && p.Payloads != "":
 		problem = fmt.Sprintf("payloads is %.40q, want %s or %s, with the format %s", p.Payloads, PayloadsPeriod, PayloadsNone, FormatPeriod)
 	case !p.From.Before(p.To):

@@ -12,7 +12,9 @@ const (
 	Format = "exonode-audit-report/1"
 	// Format2 adds the access review, names beside IDs, and more groups of samples.
 	Format2 = "exonode-audit-report/2"
-	// FormatPeriod is Format2 with a [Part] of the chain in place of its copy.
+	// Format3 adds the actors of events.
+	Format3 = "exonode-audit-report/3"
+	// FormatPeriod is Format3 with a [Part] of the chain in place of its copy.
 	FormatPeriod = "exonode-period-report/1"
 )
 
@@ -20,6 +22,8 @@ const (
 type format struct {
 	// first is set for Format. The code that differs by more than these tables asks for it.
 	first bool
+	// actors is set from Format3 on.
+	actors bool
 	// columns are those of each list. Later versions only append, so the cells beyond them are dropped.
 	columns map[string][]string
 	titles  [][2]string
@@ -31,7 +35,7 @@ type format struct {
 	line    func(string) string
 }
 
-var formats = map[string]*format{Format: format1, Format2: format2, FormatPeriod: format2}
+var formats = map[string]*format{Format: format1, Format2: format2, Format3: format3, FormatPeriod: format3}
 
 var format2 = &format{
 	columns: appended(format1.columns, map[string][]string{
@@ -58,6 +62,12 @@ var format2 = &format{
 	},
 	page: "report.md.tmpl", cell: cell, code: code, json: readable, line: line,
 }
+
+var format3 = func() *format {
+	f := *format2
+	f.actors, f.columns = true, appended(f.columns, map[string][]string{listChanges: {"actor"}})
+	return &f
+}()
 
 // appended returns the columns of lists with more columns, and more lists.
 func appended(columns, more map[string][]string) map[string][]string {

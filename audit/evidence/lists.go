@@ -107,8 +107,12 @@ func (c *collector) list(e *chain.Entry, d *decision, system bool) {
 	switch name {
 	case listChanges, listAccess, listRules:
 		if name != listAccess || !changesAccess {
-			details := join(": ", c.details(h), f.Scope, f.Reason)
-			c.lists.add(name, append(c.entryRow(h, d, details), f.Principal, "", "", f.Scope, "")...)
+			row := c.entryRow(h, d, join(": ", c.details(h), f.Scope, f.Reason))
+			if name == listChanges {
+				c.lists.add(name, append(row, h.Actor())...)
+			} else {
+				c.lists.add(name, append(row, f.Principal, "", "", f.Scope, "")...)
+			}
 		}
 		if c.Sample > 0 {
 			c.offer(name, h, d)

@@ -42,6 +42,9 @@ type Report struct {
 	Others uint64 `json:"-"`
 }
 
+// HasActors reports whether the report's format shows the actors of events.
+func (r *Report) HasActors() bool { return formats[r.Format].actors }
+
 // Log describes the chain.
 type Log struct {
 	Name  string   `json:"name"`

@@ -11,9 +11,11 @@ import (
 
 // Sample is an entry that was drawn, and what led to it.
 type Sample struct {
-	Entry       uint64 `json:"entry"`
-	Kind        string `json:"kind"`
-	Subject     string `json:"subject,omitempty"`
+	Entry   uint64 `json:"entry"`
+	Kind    string `json:"kind"`
+	Subject string `json:"subject,omitempty"`
+	// Actor is who RequestedBy says did it.
+	Actor       string `json:"actor,omitempty"`
 	RequestedBy string `json:"requested_by"`
 	Decision    string `json:"decision"`
 	ApprovedBy  string `json:"approved_by,omitempty"`
@@ -62,12 +64,14 @@ func (c *collector) writeSample(t *ticket, p *proofs, out Output) (Sample, error
 			return s, err
 		}
 		h := &e.Header
-		title := partTitles[h.Kind]
+		title, shown, lost := partTitles[h.Kind], view.New(&e), c.lostBy(&e)
+		if !c.format.actors {
+			shown.Actor = ""
+		}
 		if seq == t.entry {
 			title = "The change"
-			s.Kind, s.Subject, page.Time = h.Kind, h.Subject, stamp(h.Time)
+			s.Kind, s.Subject, s.Actor, page.Time = h.Kind, h.Subject, shown.Actor, stamp(h.Time)
 		}
-		shown, lost := view.New(&e), c.lostBy(&e)
 		withheld := p.withheld[seq] && e.Lacks()
 		if withheld {
 			shown.Payload.Redacted, lost = false, 0

@@ -33,6 +33,8 @@ const (
 	Kind = "event_kind"
 	// Subject is what the event is about. It can't be redacted.
 	Subject = "event_subject"
+	// Actor is who did it. It can't be redacted.
+	Actor = "event_actor"
 	// ID makes repetitions of an event duplicates. By default, each record is a new event. It only
 	// counts in the call itself, not in With.
 	ID = "event_id"
@@ -47,8 +49,8 @@ type Queue interface {
 type Handler struct {
 	queue Queue
 	next  slog.Handler
-	// kind and subject come from With.
-	kind, subject string
+	// kind, subject and actor come from With.
+	kind, subject, actor string
 	// scopes are the attributes and groups from With and WithGroup, in order.
 	scopes []scope
 }
@@ -80,6 +82,8 @@ func (h *Handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 			out.kind = a.Value.Resolve().String()
 		case Subject:
 			out.subject = a.Value.Resolve().String()
+		case Actor:
+			out.actor = a.Value.Resolve().String()
 		default:
 			own = append(own, a)
 		}
@@ -136,6 +140,7 @@ func (h *Handler) store(event chain.Event) error {
 // event returns the event that a record describes.
 func (h *Handler) event(r slog.Record) (chain.Event, bool) {
 	e := chain.Event{Kind: h.kind, Subject: h.subject}
+	e.SetActor(h.actor)
 	own := make([]slog.Attr, 0, r.NumAttrs())
 	r.Attrs(func(a slog.Attr) bool {
 		switch a.Key {
@@ -143,6 +148,8 @@ func (h *Handler) event(r slog.Record) (chain.Event, bool) {
 			e.Kind = a.Value.Resolve().String()
 		case Subject:
 			e.Subject = a.Value.Resolve().String()
+		case Actor:
+			e.SetActor(a.Value.Resolve().String())
 		case ID:
 			e.ID = a.Value.Resolve().String()
 		default:

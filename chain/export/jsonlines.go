@@ -96,7 +96,9 @@ func viewOf(r *chain.Record) ([]byte, error) {
 		return nil, err
 	}
 	var buf bytes.Buffer
-	line, err := encodeLine(&buf, view.New(&e))
+	v := view.New(&e)
+	v.Actor = "" // verifiers of all releases compare these bytes; the actor is among the extensions
+	line, err := encodeLine(&buf, v)
 	return bytes.TrimSuffix(line, []byte("\n")), err
 }
 

@@ -25,8 +25,10 @@ type Entry struct {
 	ID        string     `json:"id"`
 	Kind      string     `json:"kind"`
 	Subject   string     `json:"subject,omitempty"`
-	Principal string     `json:"principal"`
-	Payload   Payload    `json:"payload"`
+	// Actor is who the sender says did it. Principal is the sender, whom the cluster has checked.
+	Actor     string  `json:"actor,omitempty"`
+	Principal string  `json:"principal"`
+	Payload   Payload `json:"payload"`
 	// Beside is the payload of the event that an escalation holds back.
 	Beside  *Data    `json:"beside,omitempty"`
 	Verdict *Verdict `json:"verdict,omitempty"`
@@ -130,7 +132,7 @@ func New(e *chain.Entry) Entry {
 	v := Entry{
 		Sequence: h.Sequence, Hash: e.Hash, Time: Time(h.Time),
 		Workspace: h.Workspace, Source: h.Source, ID: h.ID, Kind: h.Kind, Subject: h.Subject,
-		Principal: h.Principal,
+		Actor: h.Actor(), Principal: h.Principal,
 		Payload: Payload{
 			ContentType: h.Envelope.ContentType, DataSchema: h.Envelope.DataSchema, Size: h.Envelope.Size,
 			Redacted: e.Envelope == nil, EnvelopeHash: h.Envelope.Hash,

@@ -49,7 +49,8 @@
  * @property {string} id
  * @property {string} kind
  * @property {string} subject
- * @property {string} principal
+ * @property {string} actor  Who the sender says did it, or "".
+ * @property {string} principal  The sender, whom the cluster has checked.
  * @property {string} contentType
  * @property {string | null} decision  The gate's decision, or null if the event has no gate.
  * @property {Uint8Array | null} payload  Null if the receipt has no envelope.

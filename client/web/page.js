@@ -58,7 +58,8 @@ function verify() {
 	}
 	show(`Genuine: entry ${r.sequence} of ${r.origin}`, "ok", [
 		["kind", r.kind], ["time", r.time], ["source", r.source], ["id", r.id], ["subject", r.subject],
-		["principal", r.principal], ["decision", r.decision ?? "none (no gate)"], ["hash", r.hash], ["payload", payload(r.payload)],
+		["actor, as the sender claims", r.actor], ["principal", r.principal],
+		["decision", r.decision ?? "none (no gate)"], ["hash", r.hash], ["payload", payload(r.payload)],
 		...checkpoint,
 	]);
 }

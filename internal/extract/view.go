@@ -19,6 +19,7 @@ type readable struct {
 	ID        string     `json:"id"`
 	Kind      string     `json:"kind"`
 	Subject   string     `json:"subject,omitempty"`
+	Actor     string     `json:"actor,omitempty"`
 	Principal string     `json:"principal"`
 	Payload   *view.Data `json:"payload,omitempty"`
 	Beside    *view.Data `json:"beside,omitempty"`
@@ -37,7 +38,7 @@ func View(e *chain.Entry) ([]byte, error) {
 	h := &e.Header
 	v := readable{
 		Sequence: h.Sequence, Time: view.Time(h.Time), Workspace: h.Workspace, Source: h.Source, ID: h.ID, Kind: h.Kind,
-		Subject: h.Subject, Principal: h.Principal, Causes: h.Causes,
+		Subject: h.Subject, Actor: h.Actor(), Principal: h.Principal, Causes: h.Causes,
 		Payload: data(e.Envelope, strings.HasPrefix(h.Envelope.ContentType, "text/")), Beside: data(e.Beside, false),
 	}
 	if h.Verdict != nil {

@@ -38,7 +38,7 @@ var (
 // checkHeader refuses a table's first row if it looks like data, unless the settings say that it is a header.
 func (s *Source) checkHeader(names, next []string) error {
 	f := s.Mapping.File()
-	paths := f.KindFrom + f.IDFrom + f.SubjectFrom + f.TimeFrom
+	paths := f.KindFrom + f.IDFrom + f.SubjectFrom + f.ActorFrom + f.TimeFrom
 	if f.Header != "" || slices.ContainsFunc(names, func(name string) bool { return len(name) > 1 && strings.Contains(paths, "."+name) }) {
 		return nil
 	}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import builtins
 import json
 import math
+import uuid
 from collections.abc import Coroutine, Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Callable, Literal, Protocol, TypeVar, overload
@@ -78,12 +79,12 @@ class Client:
 
     def submit(self, kind: str, data: Any = None, *, id: str | None = None, subject: str | None = None,
                causes: Sequence[int] = (), time: datetime | None = None,
-               attributes: Mapping[str, Any] | None = None) -> Ack:
+               attributes: Mapping[str, Any] | None = None, actor: str | int | uuid.UUID | None = None) -> Ack:
         """Records an event, and returns once a quorum has it on disk. Event describes the arguments.
 
         Retries never add a second entry. With an id of your own, neither does a restart of your program.
         """
-        event = Event(kind, data, _events.new_id() if id is None else id, subject, causes, time, attributes)
+        event = Event(kind, data, _events.new_id() if id is None else id, subject, causes, time, attributes, actor)
         [result] = _events.submit(self._transport, [event], self.workspace, self.source)
         if isinstance(result, Error):
             raise result
@@ -149,8 +150,8 @@ class Client:
         """Iterates over the entries that match all filters, as of now.
 
         start, stop: sequences, as in range.
-        filters: workspace, source, principal, subject, kind, id_prefix, verdict, cause, text, where, time_from,
-            time_to, event_time_from and event_time_to, as in docs/API.md.
+        filters: workspace, source, principal, actor, subject, kind, id_prefix, verdict, cause, text, where,
+            time_from, time_to, event_time_from and event_time_to, as in docs/API.md.
         """
         parameters: dict[str, Filter] = {"from": start, "to": stop, "reverse": "true" if reverse else None, **filters}
         return Listing(self._transport, self._parse_float, parameters, 0 if stop == 0 else limit)  # to=0 has no end

@@ -6,6 +6,7 @@ import base64
 import contextlib
 import dataclasses
 import http.client
+import json
 import socket
 import threading
 from collections.abc import Generator, Iterator, Mapping
@@ -43,6 +44,12 @@ class Entry:
     causes: tuple[int, ...]
     raw: Mapping[str, Any] = dataclasses.field(repr=False, compare=False)
     """The whole entry in the API's JSON form, with its verdict and extensions."""
+
+    @property
+    def actor(self) -> str | None:
+        """Who the sender says did it. The cluster has checked only the sender, which is `principal`."""
+        actor = self.raw.get("extra", {}).get("extensions", {}).get("authid", "")  # older nodes have no member actor
+        return (actor if isinstance(actor, str) else json.dumps(actor)) or None
 
     @property
     def expired(self) -> bool:

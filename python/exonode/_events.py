@@ -36,6 +36,8 @@ class Event:
     """When it happened, with a time zone."""
     attributes: Mapping[str, Any] | None = None
     """Further attributes of CloudEvents, such as workspace, source, effect, traceparent or datacontenttype."""
+    actor: str | int | uuid.UUID | None = None
+    """Who did it. Like the subject, it can never be erased, so use an opaque ID."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -58,6 +60,8 @@ def encode(event: Event, workspace: str, source: str) -> str:
     members = {"specversion": "1.0", "type": event.kind, "id": _json.label(event.id, "id"), "time": event.time,
                "subject": event.subject, "causes": ",".join(map(str, event.causes)) or None,
                "data": None, "data_base64": None}
+    if event.actor is not None:
+        members["authid"] = _json.label(event.actor, "actor")
     attributes = {"workspace": workspace, "source": source, **(event.attributes or {})}
     if taken := members.keys() & attributes.keys():
         raise EncodingError(f"attributes has {min(taken)}, which the event's own fields set")

@@ -34,6 +34,8 @@ class Receipt:
     causes: tuple[int, ...]
     payload: bytes | None
     """The payload's exact bytes, or None if the receipt has none, as after a redaction."""
+    actor: str | None = None
+    """Who the sender says did it."""
 
 
 def verify_receipt(receipt: Document, policy: Document) -> Receipt:
@@ -53,7 +55,7 @@ def verify_receipt(receipt: Document, policy: Document) -> Receipt:
     return Receipt(
         hash=verify.header_hash(encoded).hex(), causes=tuple(header["causes"] or ()),
         time=datetime(1970, 1, 1, tzinfo=timezone.utc) + timedelta(microseconds=header["time"] // 1000),
-        payload=envelope and verify.decode_envelope(envelope)["payload"],
+        payload=envelope and verify.decode_envelope(envelope)["payload"], actor=verify.actor_of(header) or None,
         **{name: header[name] for name in ("sequence", "workspace", "source", "id", "kind", "subject", "principal")})
 
 

@@ -2092,7 +2092,7 @@ type Filter struct {
 	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	// The event's source.
 	Source string `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
-	// Who acted.
+	// Who submitted the event.
 	Principal string `protobuf:"bytes,4,opt,name=principal,proto3" json:"principal,omitempty"`
 	// Earliest time of the entry, inclusive.
 	TimeFrom *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=time_from,json=timeFrom,proto3" json:"time_from,omitempty"`
@@ -2115,7 +2115,9 @@ type Filter struct {
 	// A text in the payload, in any case.
 	Text string `protobuf:"bytes,13,opt,name=text,proto3" json:"text,omitempty"`
 	// A condition on the payload's fields, such as data.order == "4711".
-	Where         string `protobuf:"bytes,14,opt,name=where,proto3" json:"where,omitempty"`
+	Where string `protobuf:"bytes,14,opt,name=where,proto3" json:"where,omitempty"`
+	// Who the sender says did it: the event's extension authid.
+	Actor         string `protobuf:"bytes,15,opt,name=actor,proto3" json:"actor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2244,6 +2246,13 @@ func (x *Filter) GetText() string {
 func (x *Filter) GetWhere() string {
 	if x != nil {
 		return x.Where
+	}
+	return ""
+}
+
+func (x *Filter) GetActor() string {
+	if x != nil {
+		return x.Actor
 	}
 	return ""
 }
@@ -6330,7 +6339,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x04form\x18\x05 \x01(\x0e2\x15.exonode.v1.EntryFormR\x04form\"h\n" +
 	"\x0eLookupResponse\x12-\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x17.exonode.v1.LookupStateR\x05state\x12'\n" +
-	"\x05entry\x18\x02 \x01(\v2\x11.exonode.v1.EntryR\x05entry\"\x82\x04\n" +
+	"\x05entry\x18\x02 \x01(\v2\x11.exonode.v1.EntryR\x05entry\"\x98\x04\n" +
 	"\x06Filter\x12\x1c\n" +
 	"\tworkspace\x18\x01 \x01(\tR\tworkspace\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
@@ -6346,7 +6355,8 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\revent_time_to\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\veventTimeTo\x12\x19\n" +
 	"\x05cause\x18\f \x01(\x04H\x00R\x05cause\x88\x01\x01\x12\x12\n" +
 	"\x04text\x18\r \x01(\tR\x04text\x12\x14\n" +
-	"\x05where\x18\x0e \x01(\tR\x05whereB\b\n" +
+	"\x05where\x18\x0e \x01(\tR\x05where\x12\x14\n" +
+	"\x05actor\x18\x0f \x01(\tR\x05actorB\b\n" +
 	"\x06_cause\"\xbb\x02\n" +
 	"\vListRequest\x12*\n" +
 	"\x06filter\x18\x01 \x01(\v2\x12.exonode.v1.FilterR\x06filter\x12#\n" +

@@ -38,6 +38,7 @@ func PrintEntry(p *Page, v view.Entry) {
 	p.Field("source", v.Source)
 	p.Field("id", v.ID)
 	p.Field("subject", v.Subject)
+	p.Field("actor", ActorText(v.Actor, v.Principal))
 	p.Field("principal", v.Principal)
 	if v.Verdict != nil {
 		p.Field("verdict", VerdictText(v.Verdict.Decision, v.Verdict.Gate, v.Verdict.Reasons))
@@ -81,6 +82,14 @@ func PrintEntry(p *Page, v view.Entry) {
 	if erases {
 		p.Field("entries", fmt.Sprintf("`exonode list --erasure %d` lists them; -o json shortens nothing", v.Sequence))
 	}
+}
+
+// ActorText shows an actor as its sender's claim. It returns "" if there is no actor.
+func ActorText(actor, principal string) string {
+	if actor == "" {
+		return ""
+	}
+	return actor + " (as " + principal + " claims)"
 }
 
 // longList matches a long list in the payload of an erasure. It may have a megabyte.

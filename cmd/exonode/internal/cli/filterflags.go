@@ -19,7 +19,7 @@ import (
 type FilterFlags struct {
 	workspace, kind, source, principal string
 	subject, verdict, idPrefix, cause  string
-	text, where                        string
+	actor, text, where                 string
 	fromTime, toTime                   string
 	fromEventTime, toEventTime         string
 }
@@ -59,6 +59,7 @@ func (f *FilterFlags) Register(cmd *cobra.Command, times bool) {
 	once(&f.source, "source", "entries from this `source`")
 	once(&f.principal, "principal", "entries submitted by this `principal`")
 	once(&f.subject, "subject", "entries about this `subject`")
+	once(&f.actor, "actor", "entries whose sender says that this `user` did it")
 	once(&f.verdict, "verdict", "entries with this `decision`: permit, warn, escalate (or waits), deny or emergency")
 	once(&f.idPrefix, "id-prefix", "entries whose ID starts with this `text`")
 	once(&f.cause, "cause", "entries that name this `sequence` among their causes")
@@ -77,7 +78,7 @@ func (f *FilterFlags) Register(cmd *cobra.Command, times bool) {
 func (f *FilterFlags) Filter(now time.Time) (out chain.Filter, err error) {
 	out = chain.Filter{
 		Workspace: f.workspace, Kind: f.kind, Source: f.source, Principal: f.principal,
-		Subject: f.subject, IDPrefix: f.idPrefix, Text: f.text, Where: f.where, HasCause: f.cause != "",
+		Subject: f.subject, Actor: f.actor, IDPrefix: f.idPrefix, Text: f.text, Where: f.where, HasCause: f.cause != "",
 	}
 	for _, limit := range []struct {
 		flag, text string

@@ -128,7 +128,7 @@ func TestSameLists(t *testing.T) {
 			last := first + random.Uint64N(min(size-first, 1<<random.Uint64N(9)))
 			t.Run(fmt.Sprintf("%s/%d-%d", path[strings.LastIndex(path, "testdata"):], first, last), func(t *testing.T) {
 				in, want := c.input(first, last, ""), make(files)
-				in.Format, in.Sample, in.Word = evidence.Format2, 2, "Lisbon"
+				in.Format, in.Sample, in.Word = evidence.Format3, 2, "Lisbon"
 				in.Open = func() (*export.Reader, io.Closer, error) {
 					return must(export.NewReader(bytes.NewReader(c.file))), file{}, nil
 				}

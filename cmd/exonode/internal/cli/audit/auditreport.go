@@ -95,7 +95,7 @@ the chain from --file or --data-dir, pass a checkpoint with --checkpoint.`,
 
 // parameters checks the flags.
 func (r *reporting) parameters() (evidence.Parameters, error) {
-	p := evidence.Parameters{Format: evidence.Format2, Sample: r.sample, Word: r.word, Payloads: r.payloads}
+	p := evidence.Parameters{Format: evidence.Format3, Sample: r.sample, Word: r.word, Payloads: r.payloads}
 	if r.payloads != "" {
 		p.Format = evidence.FormatPeriod
 	}

@@ -134,9 +134,10 @@ type provedView struct {
 	Source   string     `json:"source"`
 	ID       string     `json:"id"`
 	Kind     string     `json:"kind"`
-	// Workspace, Subject, Principal and Verdict are as in an entry.
+	// Workspace, Subject, Actor, Principal and Verdict are as in an entry.
 	Workspace string        `json:"workspace"`
 	Subject   string        `json:"subject,omitempty"`
+	Actor     string        `json:"actor,omitempty"`
 	Principal string        `json:"principal"`
 	Verdict   *view.Verdict `json:"verdict,omitempty"`
 	Envelope  bool          `json:"envelope"`
@@ -215,7 +216,7 @@ func verifyReceipt(b []byte, policy *checkpoint.Policy) (*provedView, error) {
 	c, e := &r.Note.Checkpoint, view.New(&chain.Entry{Header: p.Header, Hash: p.Hash, Envelope: p.Envelope})
 	v := &provedView{
 		OK: true, Origin: c.Origin, Size: c.Size, Sequence: e.Sequence, Hash: e.Hash, Time: e.Time,
-		Source: e.Source, ID: e.ID, Kind: e.Kind, Workspace: e.Workspace, Subject: e.Subject, Principal: e.Principal,
+		Source: e.Source, ID: e.ID, Kind: e.Kind, Workspace: e.Workspace, Subject: e.Subject, Actor: e.Actor, Principal: e.Principal,
 		Verdict: e.Verdict, Envelope: p.Envelope != nil, Cosigned: cosignViews(&p.By),
 	}
 	if p.Envelope != nil {
@@ -237,6 +238,9 @@ func (v *provedView) print(p *cli.Page, file string) {
 	line("workspace", "%s", v.Workspace)
 	if v.Subject != "" {
 		line("subject", "%s", v.Subject)
+	}
+	if v.Actor != "" {
+		line("actor", "%s", cli.ActorText(v.Actor, v.Principal))
 	}
 	line("principal", "%s", v.Principal)
 	if v.Verdict != nil {

@@ -79,7 +79,7 @@ func (p *entryPrinter) writeCSV(rows ...[]string) error {
 	return csv.NewWriter(p.a.Stdout).WriteAll(rows)
 }
 
-var csvHeadings = strings.Fields("sequence time occurred workspace kind verdict subject source principal id causes hash redacted payload payload_base64 content_type extensions expired")
+var csvHeadings = strings.Fields("sequence time occurred workspace kind verdict subject source principal id causes hash redacted payload payload_base64 content_type extensions expired actor")
 
 func csvRow(e *client.Entry, v *view.Entry) []string {
 	payload, exact := string(v.Payload.Data.JSON), v.Payload.Data.Base64
@@ -93,7 +93,7 @@ func csvRow(e *client.Entry, v *view.Entry) []string {
 	cells := []string{
 		fmt.Sprint(v.Sequence), v.Time, cmp.Or(v.Extra.ClientTime, v.Time), v.Workspace, v.Kind, decisionOf(v), v.Subject, v.Source, v.Principal, v.ID,
 		strings.Trim(fmt.Sprint(v.Causes), "[]"), v.Hash.String(), redacted,
-		payload, base64.StdEncoding.EncodeToString(exact), v.Payload.ContentType, cli.ExtensionsText(v), fmt.Sprint(v.Payload.Expired),
+		payload, base64.StdEncoding.EncodeToString(exact), v.Payload.ContentType, cli.ExtensionsText(v), fmt.Sprint(v.Payload.Expired), v.Actor,
 	}
 	for i := range cells {
 		cells[i] = csvCell(cells[i])

@@ -31,9 +31,18 @@ func sequenceCell(v *view.Entry) string  { return fmt.Sprint(v.Sequence) }
 func workspaceCell(v *view.Entry) string { return v.Workspace }
 func kindCell(v *view.Entry) string      { return v.Kind }
 func sourceCell(v *view.Entry) string    { return v.Source }
+func actorCell(v *view.Entry) string     { return v.Actor }
 func principalCell(v *view.Entry) string { return v.Principal }
 func idCell(v *view.Entry) string        { return v.ID }
 func timeCell(v *view.Entry) string      { return milliseconds(v.Time) }
+
+// byCell shows a claimed actor with its sender. The quotes tell it from a principal, even if the cell is cut.
+func byCell(v *view.Entry) string {
+	if v.Actor == "" {
+		return v.Principal
+	}
+	return `"` + v.Actor + `" via ` + v.Principal
+}
 
 func decisionOf(v *view.Entry) string {
 	if v.Verdict == nil {
@@ -94,6 +103,7 @@ var fullTable = entryTable{
 	{heading: "SOURCE", width: 24, cell: sourceCell},
 	{heading: "PRINCIPAL", width: 16, cell: principalCell},
 	{heading: "OCCURRED", width: 24, cell: otherTime},
+	{heading: "ACTOR", width: 16, cell: actorCell},
 	{heading: "ID", cell: idCell},
 }
 
@@ -102,7 +112,7 @@ func fittedTable(width int) entryTable {
 	t := entryTable{
 		{"SEQUENCE", 9, sequenceCell, 0, 0},
 		{"OCCURRED", 21, occurredCell, 2, 0},
-		{"PRINCIPAL", 10, principalCell, 3, 24},
+		{"BY", 10, byCell, 3, 48},
 		{"KIND", 17, kindCell, 1, 32},
 		{"VERDICT", 9, decisionOf, 5, 0},
 		{"SUBJECT", 16, subjectCell, 4, 48},

@@ -171,7 +171,11 @@ func (v *eventView) printAttributes(p *cli.Page) {
 		p.Field("priority", "elevated")
 	}
 	for _, name := range slices.Sorted(maps.Keys(v.Extensions)) {
-		p.Field("extension", fmt.Sprintf("%s = %#v", name, v.Extensions[name]))
+		if name == chain.ActorExtension {
+			p.Field("actor", cli.ActorText(fmt.Sprint(v.Extensions[name]), "the requester"))
+		} else {
+			p.Field("extension", fmt.Sprintf("%s = %#v", name, v.Extensions[name]))
+		}
 	}
 }
 

@@ -91,6 +91,7 @@ rejection. It requests only what is still missing, and never replaces a secret.`
 	flags.StringVar(&s.settings.KindFrom, "kind-from", "", "`template` for each record's kind, such as 'shop.{.type}'")
 	flags.StringVar(&s.settings.IDFrom, "id-from", "", "`template` for each record's ID")
 	flags.StringVar(&s.settings.SubjectFrom, "subject-from", "", "`template` for each record's subject")
+	flags.StringVar(&s.settings.ActorFrom, "actor-from", "", "`template` for each record's actor")
 	flags.StringVar(&s.settings.TimeFrom, "time-from", "", "`template` for each record's time")
 	flags.StringVar(&s.settings.TimeZone, "time-zone", "", "time `zone` for times that have no offset")
 	flags.StringVar(&s.settings.Each, "each", "", "`path` of the array with the records, if a message has several")

@@ -33,10 +33,10 @@ type linesRun struct {
 	bar   cli.Progress
 	input *eventInput
 	sign  func(*chain.Event)
-	// mapping is nil without --raw. subjects reports whether it has found a subject.
-	mapping  *mapping.Mapping
-	subjects bool
-	reading  string // the name of the file, with --follow
+	// mapping is nil without --raw. subjects and actors report whether it has found any.
+	mapping          *mapping.Mapping
+	subjects, actors bool
+	reading          string // the name of the file, with --follow
 	// unattended is set once --follow has polled.
 	unattended bool
 	advice
@@ -205,6 +205,9 @@ func submitLines(ctx context.Context, a *cli.App, f *submitFlags) error {
 	}
 	if m != nil && m.ReadsSubject() && !r.subjects && state.Done > result.Resumed+result.Refused {
 		a.Note("no record has a subject: check --subject-from")
+	}
+	if m != nil && m.File().ActorFrom != "" && !r.actors && state.Done > result.Resumed+result.Refused {
+		a.Note("no record has an actor: check --actor-from")
 	}
 	if r.unfinished > 0 {
 		a.Note("line %d is not complete yet: the next run submits it", r.unfinished)
@@ -406,7 +409,7 @@ func (r *linesRun) read(text io.Reader, grows bool) iter.Seq2[handed, error] {
 					r.a.Note("the input looks like a format that `--raw --mapping %s` knows", name)
 				}
 			}
-			first, r.subjects = false, r.subjects || it.Event.Subject != ""
+			first, r.subjects, r.actors = false, r.subjects || it.Event.Subject != "", r.actors || it.Event.Actor() != ""
 			if !yield(handed{Item: it, from: from}, err) {
 				return
 			}

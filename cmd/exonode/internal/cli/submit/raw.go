@@ -38,6 +38,7 @@ func (f *rawFlags) register(cmd *cobra.Command) {
 		{&f.KindFrom, "kind-from", "`path` of each record's kind, with --raw"},
 		{&f.IDFrom, "id-from", "`path` of each record's ID, with --raw"},
 		{&f.SubjectFrom, "subject-from", "`path` of each record's subject, with --raw"},
+		{&f.ActorFrom, "actor-from", "`path` of each record's actor, with --raw"},
 		{&f.TimeFrom, "time-from", "`path` of each record's time, with --raw"},
 		{&f.TimeZone, "time-zone", "time `zone` for times that have no offset, such as UTC or Europe/London"},
 		{&f.TimeLayout, "time-layout", "`layout` of times: dmy, mdy, or one such as '%d/%m/%Y %H:%M'"},

@@ -38,7 +38,7 @@ type submitFlags struct {
 
 	// For one event.
 	kind, id, subject, data, contentType string
-	effect                               string
+	actor, effect                        string
 	causes                               []uint
 	priority                             uint
 	extensions                           []string
@@ -68,8 +68,8 @@ func Command(a *cli.App) *cobra.Command {
 standard input. Each line is either a CloudEvents 1.0 event (with "specversion"), or a
 plain event:
 
-  {"kind":"agent.spawn","source":"urn:x","id":"1","subject":"a1","data":{…},
-   "time":"2026-01-31T12:00:00Z","effect":{"risk":0.2},"causes":[12],
+  {"kind":"agent.spawn","source":"urn:x","id":"1","subject":"a1","actor":"u7",
+   "data":{…},"time":"2026-01-31T12:00:00Z","effect":{"risk":0.2},"causes":[12],
    "extensions":{"region":"eu"}}
 
 The command also reads JSON arrays, objects that span several lines, gzip and UTF-16. If a
@@ -95,7 +95,7 @@ The answer "sealed as entry 7" means that the event is committed, as entry 7 of 
 If an event needs approval, the command fails, and prints the number of the request. The
 event is still committed once that request is approved. To wait for the decision, pass
 --wait decided.`,
-		Example: `  exonode submit --kind agent.exit --data '{"agent_id":"a1","pid":71,"exit_code":0}'
+		Example: `  exonode submit --kind document.share --actor u7 --subject doc/12 --data '{"with":"u9"}'
   exonode submit --kind agent.spawn --effect risk=0.3,privacy=0.1 --data @spawn.json
   exonode submit --kind agent.kill --wait decided --data @kill.json
   exonode submit --file events.jsonl --resume events.state
@@ -135,6 +135,9 @@ event is still committed once that request is approved. To wait for the decision
 				// Probably an unset variable. With a fresh id, each retry would be another event.
 				return cli.Usagef("--id is empty: set an id, or omit the flag to get a new one")
 			}
+			if cmd.Flags().Changed("actor") && f.actor == "" {
+				return cli.Usagef("--actor is empty: name the actor, or omit the flag")
+			}
 			if cmd.Flags().Changed("data") && f.data == "" {
 				a.Note("--data is empty, so the event has no payload") // perhaps an unset variable
 			}
@@ -152,6 +155,7 @@ event is still committed once that request is approved. To wait for the decision
 	flags.StringVar(&f.kind, "kind", "", "`kind` of the event, or of plain events in --file that have none")
 	flags.StringVar(&f.id, "id", "", "`id` of the event, unique within its workspace and source (default: a new one)")
 	flags.StringVar(&f.subject, "subject", "", "what the event is about")
+	flags.StringVar(&f.actor, "actor", "", "`ID` of the user who did it; like the subject, it can never be erased")
 	flags.StringVar(&f.data, "data", "", "payload: `JSON` text, @file, or - for standard input")
 	flags.StringVar(&f.contentType, "content-type", "", "media `type` of the payload (default application/json)")
 	flags.StringVar(&f.effect, "effect", "", "declared `effect`, as in risk=0.3,fairness=0,privacy=0.1,novelty=0,security=0.2")
@@ -202,7 +206,7 @@ func onCommandLine(cmd *cobra.Command, name string) (set bool) {
 }
 
 // ofOneEvent lists the flags that describe a single event.
-var ofOneEvent = []string{"id", "subject", "data", "content-type", "effect", "cause", "priority", "extension", "emergency"}
+var ofOneEvent = []string{"id", "subject", "actor", "data", "content-type", "effect", "cause", "priority", "extension", "emergency"}
 
 // manyLines reports whether to submit lines rather than one event.
 func (f *submitFlags) manyLines(cmd *cobra.Command, a *cli.App) (bool, error) {
@@ -274,6 +278,11 @@ func (f *submitFlags) event(stdin io.Reader) (chain.Event, error) {
 			return ev, cli.Usagef("--extension %q: want name=text", x)
 		}
 		ev.Extensions = append(ev.Extensions, chain.Extension{Name: name, Value: value})
+	}
+	if f.actor != "" && ev.Actor() != "" {
+		return ev, cli.Usagef("--actor sets the extension %s: pass only one of them", chain.ActorExtension)
+	} else if f.actor != "" {
+		ev.SetActor(f.actor)
 	}
 	slices.SortStableFunc(ev.Extensions, func(x, y chain.Extension) int { return strings.Compare(x.Name, y.Name) })
 	return ev, nil

@@ -1,0 +1,42 @@
+package chain
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// ActorExtension is the CloudEvents attribute that names an event's actor: the user or program that did what the
+// event reports. The sender claims it, whereas the cluster checks the principal. It can't be redacted.
+const ActorExtension = "authid"
+
+// Actor returns the entry's actor, or "" if it has none. See [ActorExtension].
+func (h *Header) Actor() string { return actorIn(h.Extensions) }
+
+// Actor returns the event's actor, or "" if it has none. See [ActorExtension].
+func (e *Event) Actor() string { return actorIn(e.Extensions) }
+
+// SetActor replaces the event's actor; "" removes it. It doesn't change the old list of extensions, which other
+// events may share.
+func (e *Event) SetActor(actor string) {
+	list := slices.DeleteFunc(slices.Clone(e.Extensions), isActor)
+	if actor != "" {
+		list = append(list, Extension{Name: ActorExtension, Value: actor})
+		slices.SortStableFunc(list, func(a, b Extension) int { return strings.Compare(a.Name, b.Name) })
+	}
+	e.Extensions = list
+}
+
+func isActor(x Extension) bool { return x.Name == ActorExtension }
+
+// actorIn returns the value's text, since some protocols can't tell 5 from "5".
+func actorIn(list []Extension) string {
+	i := slices.IndexFunc(list, isActor)
+	if i < 0 {
+		return ""
+	}
+	if text, ok := list[i].Value.(string); ok {
+		return text
+	}
+	return fmt.Sprint(list[i].Value)
+}
