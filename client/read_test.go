@@ -438,15 +438,24 @@ func TestWatchCatchesGapsAndRewinds(t *testing.T) {
 func TestSearchAtOlderNode(t *testing.T) {
 	bubble(t, 4, func(t *testing.T, cl *cluster, c *client.Client) {
 		cl.nodes[address(0)].onWatch = func(m *exonodev1.WatchResponse) { m.Head = new(exonodev1.ChainHead) } // as in a first message
-		f := chain.Filter{Subject: "order/4711"}
-		for _, entries := range []iter.Seq2[client.Entry, error]{c.List(t.Context(), client.ListQuery{Filter: f}), c.Watch(t.Context(), client.WatchQuery{Filter: f})} {
-			for e, err := range entries {
-				if err == nil || !strings.Contains(err.Error(), "runs version 0.1") {
-					t.Fatalf("got entry %d, %v", e.Sequence, err)
-				}
+		wantRefusal(t, c, chain.Filter{Subject: "order/4711"}, "runs version 0.1")
+
+		// This node searches, but knows no actors.
+		cl.nodes[address(0)].onWatch = func(m *exonodev1.WatchResponse) { m.Searches = true }
+		cl.nodes[address(0)].total = 4
+		wantRefusal(t, c, chain.Filter{Actor: "u7"}, "too old to filter by actor")
+	})
+}
+
+func wantRefusal(t *testing.T, c *client.Client, f chain.Filter, text string) {
+	t.Helper()
+	for _, entries := range []iter.Seq2[client.Entry, error]{c.List(t.Context(), client.ListQuery{Filter: f}), c.Watch(t.Context(), client.WatchQuery{Filter: f})} {
+		for e, err := range entries {
+			if err == nil || !strings.Contains(err.Error(), text) {
+				t.Fatalf("got entry %d, %v", e.Sequence, err)
 			}
 		}
-	})
+	}
 }
 
 // TestWatchProgress checks that progress reported by a lagging node doesn't repeat entries, and

@@ -289,7 +289,7 @@ func (s *service) redactionTarget(ctx context.Context, seq uint64) ([]describe.D
 		}
 	}
 	return append(lines("deletes", what, "kind", e.Kind, "workspace", e.Workspace, "source", e.Source, "id", e.ID, "subject", e.Subject,
-		"by", h.Principal), data), nil
+		"actor", h.Actor(), "by", h.Principal), data), nil
 }
 
 // lines returns the details with these names and values, which alternate.

@@ -107,11 +107,11 @@ func TestEvents(t *testing.T) {
 	log.Info("plain")
 	log.Debug("not logged, but recorded", slogbridge.Kind, "test.quiet")
 	type kind string
-	log.WithGroup("request").With(slogbridge.Subject, "a7").Warn("both", slogbridge.Kind, kind("test.loud"), slogbridge.ID, "1")
+	log.WithGroup("request").With(slogbridge.Subject, "a7", slogbridge.Actor, 7).Warn("both", slogbridge.Kind, kind("test.loud"), slogbridge.ID, "1")
 	if len(q.events) != 2 || q.events[0].Kind != "test.quiet" || q.events[0].Subject != "" {
 		t.Errorf("events %+v", q.events)
 	}
-	if e := q.last(t); e.Kind != "test.loud" || e.Subject != "a7" || e.ID != "1" || strings.Contains(string(e.Payload), "event_") {
+	if e := q.last(t); e.Kind != "test.loud" || e.Subject != "a7" || e.Actor() != "7" || e.ID != "1" || strings.Contains(string(e.Payload), "event_") {
 		t.Errorf("event %+v with payload %s", e, e.Payload)
 	}
 	if got := text.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "msg=plain") || !strings.Contains(got, "msg=both") {

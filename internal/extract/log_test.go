@@ -85,7 +85,7 @@ func shop(id byte, amount int) *testLog {
 	l.add("acme", "app.note", "a \"b\" \\ <é>\b\f\n\r\t\x01\x7f\u2028\u2029😀", text, func(in *chain.SealInput) {
 		e := in.Event
 		e.Subject, e.Causes, e.ClientTime = "user/<\"é\">", []uint64{1, 3}, 1e9
-		e.Extensions = []chain.Extension{{Name: "aa", Value: "é"}, {Name: "b", Value: int64(-5)}, {Name: "c", Value: false}}
+		e.Extensions = []chain.Extension{{Name: "aa", Value: "é"}, {Name: "authid", Value: int64(-5)}, {Name: "c", Value: false}}
 		in.Verdict = &chain.Verdict{Gate: "event.submit", Decision: chain.Warn}
 	})
 	l.add("acme", "app.note", " {\"a b\" :\t[1.50e999, \"\\ud800\\\" \u2028\"],\r\n\"a b\":null}\n")

@@ -122,6 +122,9 @@ func stays(h *chain.Header, decisions []*chain.Header) string {
 	if subject != "" {
 		parts = append(parts, "the subject")
 	}
+	if h.Actor() != "" {
+		parts = append(parts, "the actor")
+	}
 	results := make(map[string]bool)
 	for _, h := range append([]*chain.Header{h}, decisions...) {
 		if h.Verdict == nil {

@@ -54,6 +54,9 @@ class Cluster(unittest.TestCase):
         self.assertEqual((entry.data, entry.hash), ({"a": Decimal("0.10"), "b": "é\n"}, first.hash))
         second = self.ledger.get(self.ledger.submit("order.place", {}, causes=[first.sequence], subject="s").sequence)
         self.assertEqual((second.causes, second.subject), ((first.sequence,), "s"))
+        self.ledger.submit("order.place", {}, actor=7)
+        self.assertEqual([e.actor for e in self.ledger.list(source=self.id())], [None, None, "7"])
+        self.assertEqual([e.actor for e in self.ledger.list(source=self.id(), actor=7)], ["7"])
         self.assertRaises(exonode.Conflict, self.ledger.submit, "order.place", {}, id="1")
         self.assertRaises(exonode.NotFound, self.ledger.get, 10**9)
         self.assertRaisesRegex(exonode.Refused, "subjct is unknown", self.ledger.list, subjct="s")
@@ -137,11 +140,12 @@ class Cluster(unittest.TestCase):
         self.assertEqual(len([*self.ledger.list(kind="governance.forgo")]), 1)
 
     def test_receipt(self) -> None:
-        ack = self.ledger.submit("order.place", {"n": 1})
+        ack = self.ledger.submit("order.place", {"n": 1}, actor="u7")
         receipt, policy = self.ledger.receipt(ack.sequence), command("trust", "export")
         with contextlib.redirect_stdout(io.StringIO()) as printed:
             proven = exonode.verify_receipt(receipt, policy.decode().replace("\n", "\r\n").encode("utf-16"))
         self.assertEqual((proven.id, proven.hash, proven.time, proven.payload), (ack.id, ack.hash, ack.time, b'{"n":1}'))
+        self.assertEqual(proven.actor, "u7")
         self.assertEqual((printed.getvalue(), {"verify", "primitives", "signatures"} & set(sys.modules)), ("", set()))
         cases: list[tuple[Any, str]] = [
             (receipt.replace(b"index %d" % ack.sequence, b"index %d" % (ack.sequence - 1)), "the .*proof"),
