@@ -101,9 +101,9 @@ var fullTable = entryTable{
 	{heading: "VERDICT", width: 10, cell: decisionOf},
 	{heading: "SUBJECT", width: 20, cell: subjectCell},
 	{heading: "SOURCE", width: 24, cell: sourceCell},
+	{heading: "ACTOR", width: 16, cell: actorCell},
 	{heading: "PRINCIPAL", width: 16, cell: principalCell},
 	{heading: "OCCURRED", width: 24, cell: otherTime},
-	{heading: "ACTOR", width: 16, cell: actorCell},
 	{heading: "ID", cell: idCell},
 }
 
