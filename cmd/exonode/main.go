@@ -48,6 +48,6 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 	return &cli.App{
 		Stdin: stdin, Stdout: stdout, Stderr: stderr,
 		Version: version(), Build: build(),
-		Groups: []cli.Group{nodes.Group, events.Group, govern.Group, audit.Group, cluster.Group},
+		Groups: []cli.Group{nodes.Local, nodes.Group, events.Group, audit.Group, cluster.Group, govern.Group},
 	}
 }

@@ -77,12 +77,21 @@ func TestReference(t *testing.T) {
 		fmt.Fprintf(&statuses, "| %d | %s |\n", s.Status, strings.ReplaceAll(s.Meaning, "\n", " "))
 	}
 	head := strings.NewReplacer("~", "`", "%STATUSES%", statuses.String()).Replace(referenceHead)
-	r := reference{shared: sharedFlags(root)}
+	r := reference{shared: sharedFlags(root), sets: flagSets(t, root)}
 	r.WriteString(strings.Replace(head, "%CODES%", codes.String(), 1))
 	r.WriteString("\n## Flags of every command\n")
 	r.flags(flagsOf(root.PersistentFlags()))
+	others := maps.Clone(r.shared)
+	for _, set := range r.sets {
+		fmt.Fprintf(&r, "\n## %s\n\nIn a usage line, `[%s]` stands for these flags. %s\n", set.title, strings.ToUpper(set.title), set.about)
+		r.flags(set.flags)
+		for _, f := range set.flags {
+			r.shared[describeFlag(f)] = f
+			delete(others, describeFlag(f))
+		}
+	}
 	r.WriteString("\n## Shared flags\n\nSeveral commands have these flags. The usage line of each command lists in brackets the ones that it accepts.\nThe brackets don't mean that a flag is optional.\n")
-	r.flags(slices.SortedFunc(maps.Values(r.shared), func(a, b *pflag.Flag) int {
+	r.flags(slices.SortedFunc(maps.Values(others), func(a, b *pflag.Flag) int {
 		return cmp.Compare(a.Name, b.Name)
 	}))
 	r.commands(root)
@@ -106,6 +115,26 @@ type reference struct {
 	strings.Builder
 	// shared are the flags that several commands have in common, by describeFlag.
 	shared map[string]*pflag.Flag
+	sets   []flagSet
+}
+
+// flagSet is a section of flags that belong together, and that a usage line names as a whole.
+type flagSet struct {
+	title, about string
+	flags        []*pflag.Flag
+}
+
+func flagSets(t *testing.T, root *cobra.Command) []flagSet {
+	var filters cobra.Command
+	new(cli.FilterFlags).Register(&filters, true)
+	serve, _, err := root.Find([]string{"serve"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return []flagSet{
+		{"Filters", "An entry must match all filters that you give.", flagsOf(filters.Flags())},
+		{"Node settings", "They configure a node.", flagsOf(serve.LocalNonPersistentFlags())},
+	}
 }
 
 // sharedFlags returns the flags that two or more commands describe in the same way. If a name has
@@ -187,7 +216,20 @@ func fenced(help string) string {
 // usage returns a command's usage with its shared flags, and the flags that only this command has.
 func (r *reference) usage(c *cobra.Command) (line string, own []*pflag.Flag) {
 	line, shared := c.UseLine(), ""
-	for _, f := range flagsOf(c.LocalNonPersistentFlags()) {
+	flags := flagsOf(c.LocalNonPersistentFlags())
+	for _, set := range r.sets {
+		if rest, lacks := without(flags, set.flags), without(set.flags, flags); len(lacks) < len(set.flags)/2 {
+			name := strings.ToUpper(set.title)
+			if len(lacks) > 0 {
+				name += " except"
+			}
+			for _, f := range lacks {
+				name += " --" + f.Name
+			}
+			flags, shared = rest, shared+" ["+name+"]"
+		}
+	}
+	for _, f := range flags {
 		if r.shared[describeFlag(f)] == nil {
 			own = append(own, f)
 		} else if !strings.Contains(line, "--"+f.Name) {
@@ -195,6 +237,13 @@ func (r *reference) usage(c *cobra.Command) (line string, own []*pflag.Flag) {
 		}
 	}
 	return strings.Replace(line, " [flags]", shared, 1), own
+}
+
+// without returns the flags that have no equal among others.
+func without(flags, others []*pflag.Flag) []*pflag.Flag {
+	return slices.DeleteFunc(slices.Clone(flags), func(f *pflag.Flag) bool {
+		return slices.ContainsFunc(others, func(o *pflag.Flag) bool { return describeFlag(o) == describeFlag(f) })
+	})
 }
 
 func flagsOf(set *pflag.FlagSet) (flags []*pflag.Flag) {

@@ -75,7 +75,7 @@ func (r release) manPages(reference string) (files []file) {
 	}
 	page("exonode", general, strings.Join(commands, "(1), ")+"(1)")
 	for _, name := range commands {
-		page(name, pages[name], "exonode(1) describes shared flags, settings and exit statuses.")
+		page(name, pages[name], "exonode(1) describes filters, shared flags, settings and exit statuses.")
 	}
 	return files
 }

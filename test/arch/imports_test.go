@@ -32,11 +32,11 @@ var may = map[string][]string{
 	exoguard + "guard": {"client/credentials", "internal/proxyflag"},
 
 	// Commands. No group imports another.
-	exonode + "cli/audit":   {exonode + "cli", exonode + "period", "audit", "bench", "node/single"},
+	exonode + "cli/audit":   {exonode + "cli", exonode + "period", "audit", "node/single"},
 	exonode + "cli/cluster": {exonode + "cli", exonode + "preflight"},
 	exonode + "cli/events":  {exonode + "cli/submit", "audit"},
 	exonode + "cli/govern":  {exonode + "cli/hookfile", exonode + "enrol"},
-	exonode + "cli/nodes":   {exonode + "cli/hookfile", "bridge", exonode + "preflight"},
+	exonode + "cli/nodes":   {exonode + "cli/hookfile", "bench", "bridge", exonode + "preflight"},
 	exonode + "cli":         {"node", "chaos", exonode + "founders", exonode + "livechain", exonode + "permission", "internal/outfile", "internal/proxyflag", "internal/renew"},
 
 	// Parts of groups

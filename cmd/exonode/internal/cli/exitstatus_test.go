@@ -27,11 +27,17 @@ func TestExitStatuses(t *testing.T) {
 			}
 		}
 	}
-	help := new(App).Root().Long
+	var out strings.Builder
+	root := new(App).Root()
+	root.SetOut(&out)
+	if err := root.Help(); err != nil {
+		t.Fatal(err)
+	}
+	_, help, _ := strings.Cut(out.String(), "\n  version ") // the statuses follow the commands
 	for _, s := range ExitStatuses {
 		listed[fmt.Sprint(s.Status)] = true
 		if !strings.Contains(help, fmt.Sprintf("\n  %d ", s.Status)) {
-			t.Errorf("--help lacks status %d", s.Status)
+			t.Errorf("--help lacks status %d after the commands", s.Status)
 		}
 	}
 	if !maps.Equal(used, listed) {

@@ -1,5 +1,5 @@
 // Package cli holds what all commands of exonode share: the root command, settings, the connection to a
-// cluster, output and errors. The packages below it have the commands, one package per group of --help.
+// cluster, output and errors. The packages below it have the commands, grouped as in --help.
 //
 // A command parses flags, calls a package and prints the result. Logic that can be tested without a
 // command line belongs in a package of its own.
@@ -7,6 +7,7 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"time"
 
@@ -57,6 +58,12 @@ type Group struct {
 	Commands func(*App) []*cobra.Command
 }
 
+// settingsHelp follows the flags in the program's help.
+const settingsHelp = `Some flags, such as --addr, are settings. A setting can also come from the environment
+(EXONODE_ADDR) or from a YAML file (addr: ...). Flags override the environment, which
+overrides the file. Flags that describe a single action, such as --kind of submit, work
+only on the command line.`
+
 // Root returns the root command, with the commands of all groups.
 func (a *App) Root() *cobra.Command {
 	root := &cobra.Command{
@@ -65,14 +72,7 @@ func (a *App) Root() *cobra.Command {
 		Long: `Exonode is a tamper-evident audit ledger that runs as a Raft cluster.
 
 Start a local cluster with "exonode dev", submit an event with "exonode submit", and
-verify the chain with "exonode verify".
-
-Some flags, such as --addr, are settings. A setting can also come from the environment
-(EXONODE_ADDR) or from a YAML file (addr: ...). Flags override the environment, which
-overrides the file. Flags that describe a single action, such as --kind of submit, work
-only on the command line.
-
-` + Render(exitStatusHelp),
+verify the chain with "exonode verify".`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
@@ -103,6 +103,13 @@ only on the command line.
 			err = badValue("--"+bad.GetFlag().Name, bad.GetFlag(), bad.GetValue(), err)
 		}
 		return Misuse(CodeUsage, seeHelp(cmd), err)
+	})
+	help := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		help(cmd, args)
+		if cmd == root {
+			fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n\n%s\n", settingsHelp, Render(exitStatusHelp))
+		}
 	})
 	root.Version = a.Version
 	root.SetVersionTemplate(a.versionText() + "\n")

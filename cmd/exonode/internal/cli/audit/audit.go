@@ -19,7 +19,7 @@ import (
 
 // auditCommand groups the commands that find changes without a record, and report the recorded ones.
 func auditCommand(a *cli.App) *cobra.Command {
-	return cli.Parent("audit", "Find state changes that your code doesn't record, and write reports for auditors",
+	return cli.Parent("audit", "Write and verify reports for auditors, or find changes that Go code doesn't record",
 		auditCodeCommand(a), auditRunCommand(a), testBinaryCommand(a), auditReportCommand(a), auditVerifyCommand(a))
 }
 

@@ -1,4 +1,4 @@
-// Package audit has the commands that verify, export and monitor a chain: anchor, audit, bench,
+// Package audit has the commands that verify, export and monitor a chain: anchor, audit,
 // checkpoint, evidence, export, monitor, receipt, trust and verify.
 package audit
 
@@ -9,9 +9,9 @@ import (
 )
 
 // Group has the commands that verify, export and monitor a chain.
-var Group = cli.Group{Title: "Audit", Commands: func(a *cli.App) []*cobra.Command {
+var Group = cli.Group{Title: "Verify and audit", Commands: func(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
 		verifyCommand(a), exportCommand(a), checkpointCommand(a), receiptCommand(a), trustCommand(a),
-		monitorCommand(a), evidenceCommand(a), anchorCommand(a), auditCommand(a), benchCommand(a),
+		monitorCommand(a), evidenceCommand(a), anchorCommand(a), auditCommand(a),
 	}
 }}

@@ -9,7 +9,7 @@ import (
 )
 
 // Group has the commands that inspect, change, back up and restore a cluster.
-var Group = cli.Group{Title: "Cluster", Commands: func(a *cli.App) []*cobra.Command {
+var Group = cli.Group{Title: "Operate a cluster", Commands: func(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
 		statusCommand(a), readyCommand(a), uiCommand(a), debugCommand(a), clusterCommand(a), backupCommand(a), restoreBackupCommand(a),
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // Group has the commands that submit events and read entries.
-var Group = cli.Group{Title: "Events and entries", Commands: func(a *cli.App) []*cobra.Command {
+var Group = cli.Group{Title: "Submit, read and erase events", Commands: func(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
 		submit.Command(a), getCommand(a), listCommand(a), tailCommand(a), headCommand(a),
 		lookupCommand(a), catalogCommand(a), mappingCommand(a), redactCommand(a), holdCommand(a), expiryCommand(a),

@@ -9,7 +9,7 @@ import (
 )
 
 // Group has the commands that manage approvals, policies and principals.
-var Group = cli.Group{Title: "Governance", Commands: func(a *cli.App) []*cobra.Command {
+var Group = cli.Group{Title: "Control access and approvals", Commands: func(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
 		execCommand(a), requestCommand(a), vetoCommand(a), permitCommand(a), reviewCommand(a), policyCommand(a),
 		principalCommand(a), grantCommand(a), tokenCommand(a), keyCommand(a), sourceCommand(a), loginCommand(a), logoutCommand(a),

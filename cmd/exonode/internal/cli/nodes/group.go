@@ -1,5 +1,5 @@
-// Package nodes has the commands that create, check and run nodes: agent, chaos, check, dev, init,
-// reset and serve.
+// Package nodes has the commands that create, check and run nodes: agent, bench, chaos, check, dev,
+// init, reset and serve.
 package nodes
 
 import (
@@ -8,9 +8,12 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
-// Group has the commands that create, check and run nodes.
-var Group = cli.Group{Title: "Nodes", Commands: func(a *cli.App) []*cobra.Command {
-	return []*cobra.Command{
-		initCommand(a), checkCommand(a), serveCommand(a), devCommand(a), agentCommand(a), chaosCommand(a), resetCommand(a),
-	}
+// Local has the commands that start a whole cluster on one machine.
+var Local = cli.Group{Title: "Try and test on this machine", Commands: func(a *cli.App) []*cobra.Command {
+	return []*cobra.Command{devCommand(a), chaosCommand(a), benchCommand(a)}
+}}
+
+// Group has the commands that create, check and run the processes of a deployment.
+var Group = cli.Group{Title: "Deploy", Commands: func(a *cli.App) []*cobra.Command {
+	return []*cobra.Command{initCommand(a), checkCommand(a), serveCommand(a), agentCommand(a), resetCommand(a)}
 }}
