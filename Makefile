@@ -380,7 +380,7 @@ web: ## build the verifier for browsers and Node.js in bin/web
 	GO=$(GO) scripts/web.sh $(CURDIR)/bin/web
 	@printf 'verify.wasm: %d bytes, %d with gzip\n' $$(wc -c <bin/web/verify.wasm) $$(gzip -9c bin/web/verify.wasm | wc -c)
 
-compliance: ## write docs/COMPLIANCE.md from a new run of examples/kernel; make example fails if the page is out of date
+compliance: ## write docs/COMPLIANCE.md and its results from a new run of examples/kernel; make example fails if they are out of date
 	cd examples/kernel && $(GOTEST) -count=1 -v -run TestCompliance . -update
 
 clean: ## remove bin/

@@ -16,11 +16,15 @@ import (
 	"github.com/exonode/exonode/client"
 )
 
-const page = "../../docs/COMPLIANCE.md"
+// pages are the files that a run writes, by their templates.
+var pages = map[string]string{
+	"testdata/page.md.tmpl":     "../../docs/COMPLIANCE.md",
+	"testdata/results.txt.tmpl": "testdata/results.txt",
+}
 
-var update = flag.Bool("update", false, "write docs/COMPLIANCE.md instead of comparing it with the run")
+var update = flag.Bool("update", false, "write the pages instead of comparing them with the run")
 
-// TestCompliance does on three nodes what docs/COMPLIANCE.md reports, and compares the page with the chain.
+// TestCompliance does on three nodes what docs/COMPLIANCE.md reports, and compares the pages with the chain.
 func TestCompliance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it runs clusters of processes")
@@ -41,18 +45,22 @@ func TestCompliance(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	text := c.page(r, peer)
+	s := c.sheet(r, peer)
 	if t.Failed() {
 		return
 	}
-	if *update {
-		must(t, os.WriteFile(page, []byte(text), 0o644))
-		return
-	}
-	want, err := os.ReadFile(page)
-	must(t, err)
-	if text != string(want) {
-		t.Errorf("docs/COMPLIANCE.md differs from this run; `make compliance` writes it. The run gives:\n%s", text)
+	for name, page := range pages {
+		template, err := os.ReadFile(name)
+		must(t, err)
+		text := s.fill(string(template))
+		if *update {
+			must(t, os.WriteFile(page, []byte(text), 0o644))
+		}
+		want, err := os.ReadFile(page)
+		must(t, err)
+		if text != string(want) {
+			t.Errorf("%s differs from this run; `make compliance` writes it. The run gives:\n%s", page, text)
+		}
 	}
 }
 

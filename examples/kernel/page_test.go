@@ -92,8 +92,8 @@ func (c *town) evidence() *evidence {
 	return found
 }
 
-// page returns the text of docs/COMPLIANCE.md. Its values don't depend on the run's times.
-func (c *town) page(r results, peer absence) string {
+// sheet returns what the pages say. Its values don't depend on the run's times.
+func (c *town) sheet(r results, peer absence) *sheet {
 	c.t.Helper()
 	found := c.evidence()
 	dir := c.t.TempDir()
@@ -135,10 +135,11 @@ func (c *town) page(r results, peer absence) string {
 	c.addGaps(s, r)
 	c.addBridges(s, r)
 	c.addPeer(s, peer)
+	return s
+}
 
-	template, err := os.ReadFile("testdata/page.md.tmpl")
-	must(c.t, err)
-	text := string(template)
+// fill puts the sheet's rows and counts into the text of a template.
+func (s *sheet) fill(text string) string {
 	for table, rows := range s.rows {
 		text = strings.Replace(text, table+"\n", rows, 1)
 	}
