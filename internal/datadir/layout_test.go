@@ -18,6 +18,8 @@ var update = flag.Bool("update", false, "write the manual's lists of files anew"
 func TestDocs(t *testing.T) {
 	contents := "| path | contents | when the node rejoins |\n| --- | --- | --- |\n"
 	checks := "| file | how damage is found | remedy | what can't be detected |\n| --- | --- | --- | --- |\n"
+	var treatments []string        // the last three cells of each row of checks
+	files := map[string][]string{} // by treatment
 	for _, r := range layout {
 		paths, onSetAside, checked := "`"+strings.Join(r.patterns(), "`, `")+"`", "set aside", r.checked
 		if r.stays {
@@ -30,10 +32,17 @@ func TestDocs(t *testing.T) {
 		remedy := string(r.remedy) + r.note
 		switch {
 		case r.purpose != "" && checked != "" && remedy != "":
-			checks += fmt.Sprintf("| %s | %s | %s | %s |\n", paths, checked, remedy, cmp.Or(r.missed, "–"))
+			treatment := fmt.Sprintf("%s | %s | %s", checked, remedy, cmp.Or(r.missed, "–"))
+			if files[treatment] == nil {
+				treatments = append(treatments, treatment)
+			}
+			files[treatment] = append(files[treatment], paths)
 		case r.purpose == "" || !strings.HasSuffix(r.paths, "/"): // a folder's files have their own rows
 			t.Errorf("the row of %s lacks a purpose, a check or a remedy", paths)
 		}
+	}
+	for _, treatment := range treatments {
+		checks += fmt.Sprintf("| %s | %s |\n", strings.Join(files[treatment], ", "), treatment)
 	}
 	for page, table := range map[string]string{"../../docs/ARCHITECTURE.md": contents, "../../docs/RELIABILITY.md": checks} {
 		const begin, end = "<!-- files -->\n", "<!-- /files -->"
