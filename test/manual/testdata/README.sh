@@ -7,6 +7,9 @@ start dev 'exonode dev'
 await dev Ctrl-C
 
 fails 1 'exonode export'
+run curl
+says '"sequence"'
+
 start exec 'exonode exec'
 await exec 'waits until'
 replace 38 "$(found 'request \K\d+')"
@@ -14,8 +17,6 @@ replace 38 "$(found 'request \K\d+')"
 finish exec
 says '^refunded$'
 
-run curl
-says '"sequence"'
 stop dev
 
 run 'chaos up'
