@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
 )
 
@@ -17,7 +18,7 @@ const Application = "ci"
 type TeamPlan struct {
 	// People are at least two.
 	People []string
-	// Items say what is protected, without By.
+	// Items say what is protected, without By. There may be none.
 	Items []gates.Protection
 	// SharedToken is set if the people may have the application's token. One approval of its request
 	// could then be the requester's own, so it needs two.
@@ -41,16 +42,39 @@ func (t *TeamPlan) Single() []gates.Protection {
 // Document returns the policy file.
 func (t *TeamPlan) Document() []byte {
 	var b bytes.Buffer
-	names := make([]string, len(t.People))
-	for i, name := range t.People {
-		names[i] = strconv.Quote(name) // YAML gives some names a meaning, such as null
-	}
-	fmt.Fprintf(&b, `# The cluster's first policy. To change it, edit this file and run:
+	b.WriteString(`# The cluster's first policy. To change it, edit this file and run:
 #   exonode policy amend policy.yaml --reason TEXT
 # Another person must approve the change, which takes effect a day later.
 environment: production
 separation: dynamic # people have several roles, but can't approve their own requests
+`)
+	if len(t.Items) > 0 {
+		t.writeProtect(&b)
+	} else {
+		fmt.Fprintf(&b, `
+# No event needs approval. To change that, add a protect list: see docs/APPROVALS.md.
+overrides:
+  - {kind: %s, at_least: escalate} # redactions and erasures wait for a second person
+  - {kind: %s, remove: true} # by default, events of this built-in kind wait too
+`, catalog.KindChainRedact, catalog.KindWorkspaceDelete)
+	}
+	if others := len(t.People) - 1; others < len(gates.Branches()) {
+		fmt.Fprintf(&b, `
+# By default, "policy amend --supersede" needs three approvals, which is too many for this team.
+approvals:
+  - {kind: governance.supersede, count: %d, roles: [legislator], ttl: 7d, wait: 1d}
+`, others)
+	}
+	return b.Bytes()
+}
 
+// writeProtect writes the team and the protect list.
+func (t *TeamPlan) writeProtect(b *bytes.Buffer) {
+	names := make([]string, len(t.People))
+	for i, name := range t.People {
+		names[i] = strconv.Quote(name) // YAML gives some names a meaning, such as null
+	}
+	fmt.Fprintf(b, `
 # The required reviewers.
 teams:
   reviewers: [%s]
@@ -62,13 +86,13 @@ protect:
 		if condition != "" {
 			condition = ", if: " + strconv.Quote(condition)
 		}
-		fmt.Fprintf(&b, "  - {what: %q%s, approvals: %d, by: reviewers}\n", what, condition, approvals)
+		fmt.Fprintf(b, "  - {what: %q%s, approvals: %d, by: reviewers}\n", what, condition, approvals)
 	}
 	for _, x := range t.Items {
 		item(x.What, x.If, x.Approvals)
 	}
 	if t.SharedToken {
-		fmt.Fprintf(&b, "  # With the token of %s, a reviewer could approve their own request. So it needs two approvals.\n", Application)
+		fmt.Fprintf(b, "  # With the token of %s, a reviewer could approve their own request. So it needs two approvals.\n", Application)
 		for _, x := range t.Single() {
 			condition := "event.principal == '" + Application + "'"
 			if x.If != "" {
@@ -77,12 +101,4 @@ protect:
 			item(x.What, condition, 2)
 		}
 	}
-	if others := len(t.People) - 1; others < len(gates.Branches()) {
-		fmt.Fprintf(&b, `
-# By default, "policy amend --supersede" needs three approvals, which is too many for this team.
-approvals:
-  - {kind: governance.supersede, count: %d, roles: [legislator], ttl: 7d, wait: 1d}
-`, others)
-	}
-	return b.Bytes()
 }

@@ -29,6 +29,7 @@ import (
 // initFlags are the flags of init.
 type initFlags struct {
 	name, environment, policy, out, dir string
+	people, protect                     string
 	principals, memberFiles             bool
 	named                               []string
 }
@@ -43,8 +44,12 @@ needs only this file to join. Anyone who has it can join the cluster, so keep it
 
 The easiest way is to run "exonode init" on a terminal, without flags. It asks who the
 people are and what needs approval. It then writes policy.yaml, and a token and a key for
-each person. The flags --policy, --environment, --principal and --principals skip the
-questions, and are meant for scripts.
+each person. If no event needs approval, answer "none": redactions and changes to the
+cluster still wait for a second person.
+
+In a script, give the answers with --people and --protect. The other questions then get
+their defaults. The flags --policy, --environment, --principal and --principals also skip
+the questions.
 
 A principal is a person or service that may call the cluster. init writes each principal's
 token and signing key to the directory --credentials.
@@ -60,11 +65,19 @@ A cluster that is created without principals stays open for ever: anyone who rea
 API may do everything. Its nodes therefore accept calls only from their own machine,
 unless you start them with --api-open.`,
 		Example: `  exonode init
+  exonode init --people ann,bob --protect none
   exonode init --policy policy.yaml
   exonode init --principal alice=operator,approver --principal ci=submitter --environment development`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			decided := slices.ContainsFunc([]string{"environment", "policy", "principals", "principal"}, cmd.Flags().Changed)
+			if cmd.Flags().Changed("people") || cmd.Flags().Changed("protect") {
+				if decided || f.people == "" || f.protect == "" {
+					return cli.Usagef("use --people and --protect together, as in `exonode init --people ann,bob --protect none`, " +
+						"and without --policy, --environment, --principal or --principals")
+				}
+				return initByAnswers(a, &f)
+			}
 			if !decided && a.Output == "text" && cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stdout) {
 				return initByInterview(cmd.Context(), a, &f)
 			}
@@ -75,6 +88,8 @@ unless you start them with --api-open.`,
 	flags.StringVar(&f.name, "name", "exonode", "`name` of the cluster")
 	flags.StringVar(&f.environment, "environment", string(gates.Production), "built-in policy: production, staging or development")
 	flags.StringVar(&f.policy, "policy", "", "policy `file` (YAML) instead of a built-in policy")
+	flags.StringVar(&f.people, "people", "", "`names` of the people who run the cluster, such as ann,bob; needs --protect")
+	flags.StringVar(&f.protect, "protect", "", "`kinds` of events that need approval, separated by commas, or none; needs --people")
 	flags.StringVar(&f.out, "out", "cluster.json", "output `file`")
 	flags.BoolVar(&f.principals, "principals", false, "create a principal for every role, each with two secret files; for scripts and tests")
 	flags.StringArrayVar(&f.named, "principal", nil, "create this principal: `NAME=role,role`; repeatable")
@@ -125,6 +140,46 @@ func initByInterview(ctx context.Context, a *cli.App, f *initFlags) error {
 	if people == nil {
 		return initByFlags(a, f)
 	}
+	if err := f.placeTeamFiles(); err != nil {
+		return err
+	}
+	plan, err := v.askRules(ctx, people)
+	if err != nil {
+		return err
+	}
+	return createTeam(a, f, plan)
+}
+
+// initByAnswers is initByInterview with the answers in flags.
+func initByAnswers(a *cli.App, f *initFlags) error {
+	people, err := readPeople(f.people)
+	if err != nil {
+		return cli.Usagef("--people: %w", err)
+	}
+	if people == nil {
+		return cli.Usagef("an open cluster has no people and protects nothing: create it with `exonode init --environment production`")
+	}
+	plan := &founders.TeamPlan{People: people, SharedToken: true}
+	doubts, err := readProtect(plan, f.protect)
+	if err != nil {
+		return cli.Usagef("--protect: %w", err)
+	}
+	for _, d := range doubts {
+		a.Note("note: --protect: %s", d.Text)
+	}
+	if err := f.placeTeamFiles(); err != nil {
+		return err
+	}
+	return createTeam(a, f, plan)
+}
+
+// placeTeamFiles chooses the policy's file, and returns an error if createTeam would overwrite anything.
+func (f *initFlags) placeTeamFiles() error {
+	g, err := beginInit(f)
+	if err != nil {
+		return err
+	}
+	g.Close()
 	f.policy = filepath.Join(filepath.Dir(f.out), "policy.yaml")
 	if exists(f.policy) {
 		return cli.Failf(cli.CodeFile, "move it away, or use it: "+cli.Quoted([]string{"exonode", "init", "--policy", f.policy}), "%s exists already", f.policy)
@@ -132,10 +187,11 @@ func initByInterview(ctx context.Context, a *cli.App, f *initFlags) error {
 	if exists(f.dir) {
 		return cli.ErrCredentialsExist(f.dir)
 	}
-	plan, err := v.askRules(ctx, people)
-	if err != nil {
-		return err
-	}
+	return nil
+}
+
+// createTeam writes the policy, the credentials and the cluster file of a plan.
+func createTeam(a *cli.App, f *initFlags, plan *founders.TeamPlan) error {
 	document := plan.Document()
 	policy, err := policyfile.Parse(document)
 	if err != nil {
@@ -145,7 +201,7 @@ func initByInterview(ctx context.Context, a *cli.App, f *initFlags) error {
 		return err
 	}
 	a.Note("\nThe policy is in %s. Its first lines say how to change it.", f.policy)
-	if len(people) == 2 {
+	if len(plan.People) == 2 {
 		a.Note("Every change needs both of you. If one loses their files, only `exonode cluster recover --grant` restores access.")
 	}
 	return nil
@@ -232,7 +288,7 @@ func createCluster(a *cli.App, f *initFlags, policy *gates.Policy, principals []
 Copy this file to every node, keep it secret, and start each node with
   exonode serve --cluster %s --data-dir DIR --bootstrap-expect 3 --seeds HOST:PORT,…
 `, f.out, result.Chain, result.Genesis, result.Environment, f.out)
-		if founders.NeedsPeople(policy) {
+		if founders.NeedsPeople(policy) || document != nil {
 			p.Printf("or start a single node with\n  exonode serve --cluster %s --data-dir DIR --bootstrap-expect 1\n", f.out)
 			printNextSteps(p, policy, f.dir, principals)
 			p.Printf("\nApprovals protect you only if different people have these files: anyone with two principals'\nfiles can act as both.\n")

@@ -65,34 +65,59 @@ func (v *interview) readLine(ctx context.Context) (string, error) {
 func (v *interview) askPeople(ctx context.Context) (people []string, err error) {
 	err = v.ask(ctx, `Who runs this cluster and approves requests? Name at least two people, such as: ann bob
 For a cluster without tokens, in which anyone may do everything, answer: open`, "People", "", func(answer string) error {
-		people = strings.Fields(strings.ReplaceAll(strings.ToLower(answer), ",", " "))
-		if slices.Equal(people, []string{"open"}) {
-			people = nil
-			return nil
-		}
-		for i, name := range people {
-			if err := gates.CheckMember(name); err != nil {
-				return err
-			}
-			switch {
-			case name == founders.Application:
-				return fmt.Errorf("%s is the name for applications, which is added for you: name only people", name)
-			case name == "and":
-				return errors.New("separate the names with spaces or commas only")
-			case slices.Contains(people[:i], name):
-				return fmt.Errorf("%s is named twice", name)
-			}
-		}
-		switch len(people) {
-		case 0:
-			return errors.New("name at least two people, or answer: open")
-		case 1:
-			return errors.New("one person isn't enough: you can't approve your own requests, and with two names you could bypass every rule.\n" +
-				"  Name a second person, or answer: open. To try approvals alone, see `exonode policy new --help`")
-		}
-		return nil
+		people, err = readPeople(answer)
+		return err
 	})
 	return people, err
+}
+
+// readPeople reads the answer to the question People.
+func readPeople(answer string) ([]string, error) {
+	people := strings.Fields(strings.ReplaceAll(strings.ToLower(answer), ",", " "))
+	if slices.Equal(people, []string{"open"}) {
+		return nil, nil
+	}
+	for i, name := range people {
+		if err := gates.CheckMember(name); err != nil {
+			return nil, err
+		}
+		switch {
+		case name == founders.Application:
+			return nil, fmt.Errorf("%s is the name for applications, which is added for you: name only people", name)
+		case name == "and":
+			return nil, errors.New("separate the names with spaces or commas only")
+		case slices.Contains(people[:i], name):
+			return nil, fmt.Errorf("%s is named twice", name)
+		}
+	}
+	switch len(people) {
+	case 0:
+		return nil, errors.New("name at least two people, or answer: open")
+	case 1:
+		return nil, errors.New("one person isn't enough: you can't approve your own requests, and with two names you could bypass every rule.\n" +
+			"  Name a second person, or answer: open. To try approvals alone, see `exonode policy new --help`")
+	}
+	return people, nil
+}
+
+// readProtect sets a plan's items from the answer to the question Protect. It returns possible mistakes.
+func readProtect(plan *founders.TeamPlan, answer string) ([]policyfile.Problem, error) {
+	plan.Items = nil
+	if slices.Contains([]string{"none", "nothing", "no", "n", "-"}, strings.ToLower(strings.Trim(answer, ` "'.`))) {
+		return nil, nil
+	}
+	for text := range strings.SplitSeq(answer, ",") {
+		what, condition, _ := strings.Cut(strings.TrimSpace(text), " if ")
+		plan.Items = append(plan.Items, gates.Protection{What: strings.Trim(what, ` "'`), If: strings.TrimSpace(condition), Approvals: 1})
+	}
+	p, doubts, err := policyfile.Check(plan.Document(), nil)
+	if err == nil {
+		err = policyfile.Futile(nil, &p)
+	}
+	if bad, ok := errors.AsType[*policyfile.Error](err); ok {
+		return nil, errors.New(bad.Problems[0].Text)
+	}
+	return doubts, err
 }
 
 // askRules asks what needs approval among some people.
@@ -100,19 +125,9 @@ func (v *interview) askRules(ctx context.Context, people []string) (*founders.Te
 	plan := &founders.TeamPlan{People: people}
 	var doubted string
 	err := v.ask(ctx, `What needs approval? List kinds of events, separated by commas, or * for everything.
-For example: app.deploy, payment.send if amount > 1000`, "Protect", "app.deploy", func(answer string) error {
-		plan.Items = nil
-		for text := range strings.SplitSeq(answer, ",") {
-			what, condition, _ := strings.Cut(strings.TrimSpace(text), " if ")
-			plan.Items = append(plan.Items, gates.Protection{What: strings.Trim(what, ` "'`), If: strings.TrimSpace(condition), Approvals: 1})
-		}
-		p, doubts, err := policyfile.Check(plan.Document(), nil)
-		if err == nil {
-			err = policyfile.Futile(nil, &p)
-		}
-		if bad, ok := errors.AsType[*policyfile.Error](err); ok {
-			return errors.New(bad.Problems[0].Text)
-		}
+For example: app.deploy, payment.send if amount > 1000
+If no event needs approval, as in an audit trail, answer: none`, "Protect", "app.deploy", func(answer string) error {
+		doubts, err := readProtect(plan, answer)
 		if len(doubts) > 0 && answer != doubted {
 			doubted = answer
 			return fmt.Errorf("%s\n  To keep your answer anyway, enter it again", doubts[0].Text)

@@ -13,21 +13,24 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// printNextSteps shows how to submit an event that a policy protects, and how to approve it. dir has
-// the founders' credentials.
+// printNextSteps shows how to submit an event that a policy protects, and how to approve it. Without a
+// protect list, it shows how to register a kind instead. dir has the founders' credentials.
 func printNextSteps(p *cli.Page, policy *gates.Policy, dir string, principals []founders.Founder) {
 	file := func(name, extension string) string { return filepath.Join(dir, name+extension) }
 	i := slices.IndexFunc(principals, func(f founders.Founder) bool { return f.Name == "submitter" && f.Has(gates.Submitter) })
 	if i < 0 {
 		i = slices.IndexFunc(principals, func(f founders.Founder) bool { return f.Has(gates.Submitter) && !f.SignsIn })
 	}
-	if i < 0 || len(policy.Asking()) == 0 {
+	if i < 0 || founders.NeedsPeople(policy) && len(policy.Asking()) == 0 {
 		return
 	}
-	requester := principals[i].Name
-	item, event := sampleEvent(policy)
-	p.Printf("\nSubmit an event that needs approval. The response names its request:\n\n  %s\n",
-		cli.Quoted(slices.Concat([]string{"exonode", "submit"}, event, []string{"--token-file", file(requester, ".token")})))
+	first, command := "Register your kinds of events, which needs approval once", []string{"exonode", "catalog", "register", "order.*"}
+	item := gates.Protection{Approvals: 1}
+	if len(policy.Asking()) > 0 {
+		item, command = sampleEvent(policy)
+		first, command = "Submit an event that needs approval", append([]string{"exonode", "submit"}, command...)
+	}
+	p.Printf("\n%s. The response names its request:\n\n  %s\n", first, cli.Quoted(append(command, "--token-file", file(principals[i].Name, ".token"))))
 	p.Printf("\nApprove it, with the request's number in place of REQUEST:\n\n")
 	missing := item.Approvals
 	for _, f := range slices.Concat(principals[i+1:], principals[:i]) {
@@ -41,6 +44,10 @@ func printNextSteps(p *cli.Page, policy *gates.Policy, dir string, principals []
 		} else {
 			p.Printf("  exonode request approve REQUEST %s\n", cli.Quoted([]string{"--token-file", file(f.Name, ".token"), "--key-file", file(f.Name, ".key")}))
 		}
+	}
+	if len(policy.Asking()) == 0 {
+		p.Printf("\nYour application can then submit events, and they don't wait:\n\n  exonode submit --kind order.placed %s\n",
+			cli.Quoted([]string{"--data", `{"total":59}`, "--token-file", file(founders.Application, ".token")}))
 	}
 }
 
