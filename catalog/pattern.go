@@ -12,13 +12,22 @@ func ValidPattern(name string) bool {
 }
 
 // Covering yields the names under which a kind or a pattern can be registered, the most specific
-// first: "order.eu.paid", "order.eu.*", "order.*". No pattern covers a built-in or reserved kind.
-func Covering(name string) iter.Seq[string] {
+// first: "order.eu.paid", "order.eu.*", "order.*". For a built-in or reserved kind it yields no pattern,
+// since a policy's patterns don't cover those. A Set's patterns can: see Set.WithTakeovers.
+func Covering(name string) iter.Seq[string] { return covering(name, builtInOrReserved) }
+
+func builtInOrReserved(name string) bool {
+	_, builtIn := findKind(name)
+	return builtIn || Reserved(name)
+}
+
+// covering is Covering for any rule about the kinds that no pattern covers.
+func covering(name string, exempt func(string) bool) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if !yield(name) {
 			return
 		}
-		if _, builtIn := findKind(name); builtIn || Reserved(name) || !ValidName(name) && !ValidPattern(name) {
+		if exempt(name) || !ValidName(name) && !ValidPattern(name) {
 			return
 		}
 		for i := len(strings.TrimSuffix(name, ".*")) - 1; i > 0; i-- {
@@ -29,8 +38,8 @@ func Covering(name string) iter.Seq[string] {
 	}
 }
 
-// BuiltInUnder returns a built-in kind whose name fits a pattern, or "". Such a pattern would
-// mislead, since it doesn't apply to that kind.
+// BuiltInUnder returns a built-in kind whose name fits a pattern, or "". In a policy, such a pattern
+// would mislead, since it doesn't apply to that kind.
 func BuiltInUnder(pattern string) string {
 	if prefix, ok := strings.CutSuffix(pattern, "*"); ok {
 		if i, _ := findKind(prefix); i < len(kinds) && strings.HasPrefix(kinds[i].Name, prefix) {

@@ -68,6 +68,7 @@ type Addition struct {
 // adds a built-in kind with the name of a registered one, the registered kind takes precedence.
 type Set struct {
 	additions []*addition // sorted by kind; never modified in place
+	takeovers bool        // see WithTakeovers
 }
 
 // addition is an Addition with its compiled schema, shared by copies.
@@ -119,7 +120,7 @@ func (s Set) Register(kind, gate string, schema []byte) (Set, error) {
 	} else {
 		list = slices.Insert(list, i, a)
 	}
-	next := Set{additions: list}
+	next := Set{additions: list, takeovers: s.takeovers}
 	if err := next.checkSize(); err != nil {
 		return s, err
 	}
@@ -140,7 +141,7 @@ func (s Set) Retire(kind string) (Set, error) {
 	// Drop the schema: entries name its version, and the catalog.register entry still has it.
 	// Keep the gate, so that retiring a kind doesn't remove its gate.
 	list[i] = &addition{Addition: Addition{Kind: kind, Gate: list[i].Gate, Version: list[i].Version, Retired: true, Schema: []byte("{}")}}
-	return Set{additions: list}, nil
+	return Set{additions: list, takeovers: s.takeovers}, nil
 }
 
 // Lookup returns a kind by its name. It returns false if the kind is unknown or retired.
@@ -162,9 +163,9 @@ func (s Set) GateOf(kind string) string {
 }
 
 // Version returns the version of the registration that covers a kind, even if it is retired, or 0.
-// The next registration has a higher one, so a kind and a version always name one schema.
+// The next registration has a higher one. The versions of a built-in kind are counted apart.
 func (s Set) Version(kind string) uint64 {
-	if a := s.resolve(kind); a != nil {
+	if a := s.nearest(kind, true); a != nil {
 		return a.Version
 	}
 	return 0
@@ -180,8 +181,10 @@ func (s Set) Retired(kind string) bool {
 func (s Set) Kinds() []Kind {
 	var list []Kind
 	for _, k := range kinds {
-		if _, found := s.find(k.Name); !found {
+		if a := s.resolve(k.Name); a == nil {
 			list = append(list, k)
+		} else if a.Kind != k.Name {
+			list = append(list, a.asKind(k.Name))
 		}
 	}
 	for _, a := range s.additions {
@@ -209,14 +212,29 @@ func (s Set) Validate(kind, contentType string, payload []byte) error {
 	return kinds[i].Validate(contentType, payload)
 }
 
-// resolve returns the most specific addition that covers a kind or a pattern, or nil. A retired one
-// counts too, so that retiring a kind doesn't move it to the gate of a wider pattern.
+// resolve returns the addition that applies to a kind or a pattern, or nil.
 func (s Set) resolve(kind string) *addition {
+	a := s.nearest(kind, true)
+	if a != nil && a.Retired && s.takeovers {
+		if _, builtIn := findKind(kind); builtIn { // it is never retired
+			return s.nearest(kind, false)
+		}
+	}
+	return a
+}
+
+// nearest returns the most specific addition that covers a kind or a pattern, or nil. Usually a retired one
+// counts too, so that retiring a kind doesn't move it to the gate of a wider pattern.
+func (s Set) nearest(kind string, retired bool) *addition {
 	if len(s.additions) == 0 {
 		return nil
 	}
-	for name := range Covering(kind) {
-		if i, found := s.find(name); found {
+	exempt := builtInOrReserved
+	if s.takeovers {
+		exempt = fixed
+	}
+	for name := range covering(kind, exempt) {
+		if i, found := s.find(name); found && (retired || !s.additions[i].Retired) {
 			return s.additions[i]
 		}
 	}
@@ -266,7 +284,7 @@ func checkAddition(kind, gate string, schema []byte) error {
 	return nil
 }
 
-// CheckRegister checks a registration before a node submits it: the name is free, the
+// CheckRegister checks a registration before a node submits it: the name is allowed, the
 // gate exists and the schema compiles. The error is a *FieldError about the payload of
 // catalog.register.
 func (s Set) CheckRegister(kind, gate string, schema []byte) error {
@@ -274,16 +292,16 @@ func (s Set) CheckRegister(kind, gate string, schema []byte) error {
 		return &FieldError{Kind: KindCatalogRegister, Field: field, Want: want, Got: got}
 	}
 	_, registered := s.find(kind)
-	_, builtIn := Lookup(kind)
 	switch {
 	case !ValidName(kind) && !ValidPattern(kind):
 		return wrong("kind", "lower-case dotted words, at most 128 bytes", "another form")
 	case Reserved(kind):
 		return wrong("kind", "a name outside chain.* and governance.*", "a reserved one")
-	case builtIn && !registered:
-		return wrong("kind", "a name that is free", "a built-in kind")
-	case BuiltInUnder(kind) != "" && !registered:
-		return wrong("kind", "a pattern without built-in kinds", "one that includes "+BuiltInUnder(kind))
+	case registered:
+	case fixed(kind):
+		return wrong("kind", "a name that Exonode doesn't rely on in your workspaces", "one that its audits read")
+	case !s.takeovers && s.TakesOver(kind) != nil:
+		return wrong("kind", "a name without built-in kinds, until all nodes are upgraded", "one that covers "+s.TakesOver(kind)[0])
 	}
 	if _, ok := LookupGate(gate); gate != "" && !ok {
 		return wrong("gate", "a gate of the catalog, or the empty string", "an unknown one")

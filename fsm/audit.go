@@ -71,7 +71,7 @@ func (a *Audit) admitted(e *chain.Entry) error {
 			c.payload, c.missing = e.Beside.Payload, false
 		}
 		if h.Kind == catalog.KindGovernanceDeny { // the entry doesn't record the schema version
-			kind, _ := a.state.gates.Kind(c.kind)
+			kind, _ := a.state.gates.KindIn(c.workspace, c.kind)
 			c.version = kind.SchemaVersion
 		}
 	}
@@ -93,7 +93,7 @@ func (c *content) check(s gates.State) (fits bool, err error) {
 	if c.workspace != catalog.SystemWorkspace && catalog.Reserved(c.kind) && !(gates.IsCall(c.workspace, c.kind) && s.Rules() >= gates.CallRules) {
 		return false, fmt.Errorf("%w: %s in workspace %s", catalog.ErrReservedKind, c.kind, c.workspace)
 	}
-	kind, known := s.Kind(c.kind)
+	kind, known := s.KindIn(c.workspace, c.kind)
 	accepted := c.workspace != catalog.SystemWorkspace && !s.Catalog().Retired(c.kind) && s.Policy() != nil && s.Policy().UnknownKinds == gates.AcceptUnknown
 	builtIn := kind.Schema == nil
 	switch {
@@ -115,7 +115,7 @@ func (c *content) check(s gates.State) (fits bool, err error) {
 		kind.Fields = slices.DeleteFunc(slices.Clone(kind.Fields), func(f catalog.Field) bool { return f.Optional })
 		err = kind.Validate(c.contentType, c.payload)
 	default:
-		err = s.Catalog().Validate(c.kind, c.contentType, c.payload)
+		err = s.Catalog().For(c.workspace, c.kind).Validate(c.kind, c.contentType, c.payload)
 	}
 	if f, ok := errors.AsType[*catalog.FieldError](err); ok && f.Undecided() {
 		return false, nil // older releases may have accepted it

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/exonode/exonode/catalog"
@@ -17,7 +18,7 @@ func init() {
 	})
 	define(Act{
 		Kind: catalog.KindCatalogRetire, Gate: catalog.GateConfigMutate, By: Caller, Roles: []Role{Operator}, Bumps: true, Guarded: true,
-		subject: field("kind"), fold: foldRetire,
+		subject: retireSubject, fold: foldRetire, branches: registerBranches,
 	})
 }
 
@@ -31,13 +32,50 @@ func RegisterSubject(kind, from, to string) string {
 	return kind + " from gate " + from + " to " + cmp.Or(to, catalog.NoGate)
 }
 
-// leavesGate reports whether the subject of a catalog.register event says that the
+// leavesGate reports whether the subject of a catalog.register or catalog.retire event says that a
 // kind leaves a gate.
 func leavesGate(subject string) bool { return strings.Contains(subject, " ") }
 
 func registerSubject(s *State, f *Fact) string {
-	kind := f.Text("kind")
-	return RegisterSubject(kind, s.catalog.GateOf(kind), f.Text("gate"))
+	kind, gate := f.Text("kind"), f.Text("gate")
+	next, _ := s.catalog.Register(kind, gate, nil) // the fold reports errors
+	return RegisterSubject(kind, gatesLeft(s.catalog, next, kind), gate)
+}
+
+// retireSubject names a gate only if a built-in kind comes back, and so leaves the gate of its registration.
+func retireSubject(s *State, f *Fact) string {
+	kind := f.scalar("kind")
+	next, _ := s.catalog.Retire(kind) // the fold reports errors
+	to := next.GateOf(kind)
+	if catalog.ValidPattern(kind) { // its kinds return to several gates
+		to = "built-in"
+	}
+	return RegisterSubject(kind, gatesLeft(s.catalog, next, kind), to)
+}
+
+// gatesLeft lists the gates that a kind or a pattern leaves between two catalogs, with those that the built-in
+// kinds under it leave. A new built-in kind never has a gate unless it is reserved, so all builds agree.
+func gatesLeft(before, after catalog.Set, name string) string {
+	kinds := []catalog.Kind{{Name: name}}
+	if catalog.BuiltInUnder(name) != "" {
+		kinds = append(kinds, catalog.Kinds()...)
+	}
+	var left []string
+	for _, k := range kinds {
+		if from := before.GateOf(k.Name); from != "" && from != after.GateOf(k.Name) {
+			left = append(left, from)
+		}
+	}
+	slices.Sort(left)
+	return strings.Join(slices.Compact(left), ", ")
+}
+
+// checkMove returns an error if a kind leaves a gate, and the subject doesn't show that to approvers.
+func (f *Fact) checkMove(s *State, subject string) error {
+	if !leavesGate(subject) {
+		return nil
+	}
+	return f.checkSubject(s)
 }
 
 // registerBranches gives legislators a say if a kind leaves its gate.
@@ -56,10 +94,8 @@ func foldRegister(s *State, f *Fact) error {
 	if err := s.checkGate("", kind, gate); err != nil {
 		return err
 	}
-	if leavesGate(registerSubject(s, f)) { // approvers must see the change of gate
-		if err := f.checkSubject(s); err != nil {
-			return err
-		}
+	if err := f.checkMove(s, registerSubject(s, f)); err != nil {
+		return err
 	}
 	s.catalog, err = s.catalog.Register(kind, gate, schema)
 	return err
@@ -70,7 +106,12 @@ func foldRetire(s *State, f *Fact) error {
 	if err != nil {
 		return fmt.Errorf("kind: %w", err)
 	}
-	s.catalog, err = s.catalog.Retire(kind)
+	next, err := s.catalog.Retire(kind)
+	if err != nil {
+		return err
+	}
+	err = f.checkMove(s, retireSubject(s, f))
+	s.catalog = next
 	return err
 }
 
@@ -99,10 +140,10 @@ func admitCatalog(s State, workspace, kind string, payload []byte) error {
 		}
 		return cmp.Or(s.catalog.CheckRegister(name, gate, schema), s.checkGate("", name, gate))
 	}
-	_, known := s.catalog.Lookup(f.Text("kind"))
-	if err := foldRetire(&s, &f); err != nil {
+	k, known := s.catalog.Lookup(f.Text("kind"))
+	if _, err := s.catalog.Retire(f.Text("kind")); err != nil {
 		got := err.Error()
-		if _, builtIn := catalog.Lookup(f.Text("kind")); builtIn {
+		if known && k.Schema == nil {
 			got = "a built-in one"
 		} else if known {
 			got = "one that only a pattern covers: register it by name first, or retire the pattern"

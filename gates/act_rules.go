@@ -36,6 +36,8 @@ const (
 	RunRules = 6
 	// ErasureRules adds the acts chain.erase and chain.erase.end, and lets the leader redact for them.
 	ErasureRules = 6
+	// TakeoverRules lets a registration replace built-in kinds outside workspace system.
+	TakeoverRules = 6
 )
 
 // laterActs has the rules version of each act that came after FirstRules. State.Admit refuses the act until
@@ -83,7 +85,15 @@ func (s State) Raise(version uint64) (State, error) {
 		return s, err
 	}
 	s.raised = version
+	s.allowTakeovers()
 	return s, nil
+}
+
+// allowTakeovers tells the catalog about the rules version.
+func (s *State) allowTakeovers() {
+	if s.Rules() >= TakeoverRules {
+		s.catalog = s.catalog.WithTakeovers()
+	}
 }
 
 func foldRules(s *State, f *Fact) (err error) {
@@ -97,5 +107,8 @@ func foldRules(s *State, f *Fact) (err error) {
 
 func (s *State) codeRules(c *codec.Coder) {
 	c.Uint(&s.raised)
-	c.Check(func() error { return Supported(s.raised) })
+	c.Check(func() error {
+		s.allowTakeovers()
+		return Supported(s.raised)
+	})
 }

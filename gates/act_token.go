@@ -73,7 +73,7 @@ func tokenRevokeBranches(s *State, e *Event) []Branch {
 		return o.Principal == t.Principal && o.ID != t.ID && (o.Expires == 0 || t.Expires != 0 && o.Expires >= t.Expires)
 	})
 	judge := s.decidesFor(e.Principal, Judicial, e) && !slices.ContainsFunc(s.suspensions, func(x Suspension) bool {
-		return x.stops(e.Principal, e.Workspace, s.Gate(e.Kind))
+		return x.stops(e.Principal, e.Workspace, s.GateIn(e.Workspace, e.Kind))
 	})
 	if !named || !ok || spare || judge {
 		return nil

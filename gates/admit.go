@@ -19,7 +19,7 @@ func (s State) Admit(workspace, kind, contentType string, payload []byte) error 
 	if workspace != catalog.SystemWorkspace && catalog.Reserved(kind) && !(IsCall(workspace, kind) && s.Rules() >= CallRules) {
 		return fmt.Errorf("gates: %w: %q is only allowed in workspace %s", catalog.ErrReservedKind, kind, catalog.SystemWorkspace)
 	}
-	kinds := s.catalog
+	kinds := s.catalog.For(workspace, kind)
 	if since := addedIn(workspace, kind); since > s.Rules() {
 		return fmt.Errorf("gates: %w: %q needs rules version %d", catalog.ErrUnknownKind, kind, since)
 	} else if since > 0 {

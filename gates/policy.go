@@ -285,7 +285,7 @@ func (p *Policy) At(gate, workspace, kind string) (Thresholds, chain.Decision) {
 	t, atLeast := p.Thresholds, chain.Permit
 	for _, selector := range selectors(gate, workspace, kind) {
 		i, ok := slices.BinarySearchFunc(p.Overrides, selector, CompareOverrides)
-		if !ok {
+		if !ok || gate == GateEventSubmit && p.endsWithGate(&p.Overrides[i]) {
 			continue
 		}
 		o := &p.Overrides[i]

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 )
 
 // This file keeps operators from evading the policy by moving a kind to another gate. Operators
@@ -16,14 +17,33 @@ import (
 var ErrNeedsGate = errors.New("the policy has an override for this kind, so it needs a gate")
 
 // checkGate returns an error if events of a kind are to pass no gate, and the policy has an
-// override for them. If workspace is "", it considers the overrides for all workspaces.
+// override for them. If workspace is "", it considers the overrides for all workspaces. The overrides
+// of a built-in kind need no gate from its registration: see outlastsGate.
 func (book rulebook) checkGate(workspace, kind, gate string) error {
-	if gate == "" && book.policy != nil && slices.ContainsFunc(book.policy.Overrides, func(o Override) bool {
+	if _, builtIn := catalog.Lookup(kind); !builtIn && gate == "" && book.policy != nil && slices.ContainsFunc(book.policy.Overrides, func(o Override) bool {
 		return o.Kind == kind && (workspace == "" || o.Workspace == "" || o.Workspace == workspace) && o.needsGate()
 	}) {
 		return fmt.Errorf("%w: %s", ErrNeedsGate, kind)
 	}
 	return nil
+}
+
+// outlastsGate reports whether the policy has an override for a built-in kind that must still apply after a
+// registration has dropped the kind's gate.
+func (p *Policy) outlastsGate(workspace, kind string) bool {
+	if k, _ := catalog.Lookup(kind); k.Gate == "" {
+		return false
+	}
+	return slices.ContainsFunc(p.Overrides, func(o Override) bool {
+		return o.Kind == kind && (o.Workspace == "" || o.Workspace == workspace) && o.needsGate() && !p.endsWithGate(&o)
+	})
+}
+
+// endsWithGate reports whether an override is one of the built-in policy's. It is meant for the built-in kind, and not
+// for an application's kind of the same name.
+func (p *Policy) endsWithGate(o *Override) bool {
+	return p.Environment == Production && *o == Override{Kind: o.Kind, AtLeast: chain.Escalate} &&
+		(o.Kind == catalog.KindWorkspaceDelete || ActOf(catalog.SystemWorkspace, o.Kind).Guarded)
 }
 
 // needsGate reports whether an override has values that can only take effect at a gate.

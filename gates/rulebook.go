@@ -72,6 +72,12 @@ func (book rulebook) Kind(kind string) (catalog.Kind, bool) {
 	return k, ok
 }
 
+// KindIn is Kind for the events of a workspace. It differs only in workspace system.
+func (book rulebook) KindIn(workspace, kind string) (catalog.Kind, bool) {
+	book.catalog = book.catalog.For(workspace, kind)
+	return book.Kind(kind)
+}
+
 // Kinds returns all kinds that events can have, and their patterns, sorted by name.
 func (book rulebook) Kinds() []catalog.Kind {
 	all := book.catalog.Kinds()
@@ -84,7 +90,7 @@ func (book rulebook) Kinds() []catalog.Kind {
 	return slices.CompactFunc(all, func(a, b catalog.Kind) bool { return a.Name == b.Name })
 }
 
-// Gate returns the name of the gate that a kind passes, or "" if there is none.
+// Gate returns the name of the gate that a kind passes outside workspace system, or "" if there is none.
 func (book rulebook) Gate(kind string) string {
 	k, _ := book.catalog.Lookup(kind)
 	return k.Gate
@@ -92,13 +98,15 @@ func (book rulebook) Gate(kind string) string {
 
 // GateIn returns the name of the gate that events of a kind pass in a workspace, or "" if there
 // is none. A kind without a gate of its own passes GateEventSubmit if the policy describes it,
-// or may require approval for its events.
+// may require approval for its events, or has an override that outlasts its built-in gate.
 func (book rulebook) GateIn(workspace, kind string) string {
 	if addedIn(workspace, kind) > 0 {
 		return acts[kind].Gate
 	}
-	gate := book.Gate(kind)
-	if gate == "" && workspace != catalog.SystemWorkspace && !IsCall(workspace, kind) && book.policy != nil && book.policy.gates(workspace, kind) {
+	k, _ := book.catalog.For(workspace, kind).Lookup(kind)
+	gate := k.Gate
+	if gate == "" && workspace != catalog.SystemWorkspace && !IsCall(workspace, kind) && book.policy != nil &&
+		(book.policy.gates(workspace, kind) || k.Schema != nil && book.policy.outlastsGate(workspace, kind)) {
 		return GateEventSubmit
 	}
 	return gate

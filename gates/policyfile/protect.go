@@ -37,7 +37,7 @@ func (r *reader) protection(document item, p *gates.Policy) {
 		if !catalog.ValidPattern(k.Name) {
 			k.Name = sound(r, "", r.name)(key, path)
 		} else if kind := catalog.BuiltInUnder(k.Name); kind != "" && !catalog.Reserved(kind) {
-			r.problem(key, path, "a pattern can't include built-in kinds, such as %s: list them by name", kind)
+			r.problem(key, path, "a pattern can't include built-in kinds, such as %s: list them by name, or run `exonode catalog register '%s'` instead", kind, k.Name)
 		}
 		if value.Tag != "!!null" {
 			m := r.mapping(value, path, kindFields...)

@@ -23,7 +23,10 @@ func (a *Acts) RegisterKind(ctx context.Context, caller nodeapi.Caller, name, ga
 	if err != nil {
 		return 0, err
 	}
-	if gate = cmp.Or(gate, set.GateOf(name)); gate == catalog.NoGate {
+	if !set.Replaceable(name) { // taking over a built-in kind drops its gate
+		gate = cmp.Or(gate, set.GateOf(name))
+	}
+	if gate == catalog.NoGate {
 		gate = ""
 	}
 	if !last.Retired && last.Gate == gate && bytes.Equal(last.Schema, schema) {

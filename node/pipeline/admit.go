@@ -114,9 +114,13 @@ func admit(view *fsm.View, it *item) *api.Error {
 		return err
 	}
 	if err := state.Admit(e.Workspace, e.Kind, e.ContentType, e.Payload); err != nil {
-		return admitError(e, err)
+		refusal := admitError(e, err)
+		if refusal.Code == api.PayloadInvalid && e.Workspace != SystemWorkspace && state.Catalog().Replaceable(e.Kind) {
+			refusal.Hint += "; this kind is built in, so to use the name for your own events, run `exonode catalog register " + e.Kind + "`"
+		}
+		return refusal
 	}
-	kind, _ := state.Kind(e.Kind)
+	kind, _ := state.KindIn(e.Workspace, e.Kind)
 	if kind.SchemaVersion == 0 { // the policy declares the kind, or accepts unknown ones
 		if err := catalog.ValidateAny(e.Kind, e.ContentType, e.Payload); err != nil {
 			return admitError(e, err)

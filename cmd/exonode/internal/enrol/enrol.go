@@ -61,7 +61,7 @@ type Plan struct {
 	Steps []Step
 	// Open reports that the cluster has no principals, so the sender needs only kinds.
 	Open bool
-	// Notes are about rights that the principal has besides.
+	// Notes are about built-in kinds, and about rights that the principal has besides.
 	Notes []string
 }
 
@@ -130,6 +130,13 @@ func (p *Plan) addKinds(ctx context.Context, c *client.Client, s *Sender, kinds 
 		}
 		// Registering a known kind again would replace its schema.
 		has := slices.ContainsFunc(known, func(k client.Kind) bool { return k.Name == kind }) && (kind != s.Unreadable || !misfit)
+		switch taken := (catalog.Set{}).TakesOver(kind); {
+		case taken == nil:
+		case !has:
+			p.Notes = append(p.Notes, fmt.Sprintf("outside workspace system, %s replaces the built-in %s", kind, strings.Join(taken, ", ")))
+		case known[0].BuiltIn:
+			p.Notes = append(p.Notes, fmt.Sprintf("%s is built in, and requires certain fields: to drop them, run `exonode catalog register %[1]s`", kind))
+		}
 		p.add("kind "+kind, has, waiting[act{catalog.KindCatalogRegister, kind}],
 			func(ctx context.Context) (uint64, error) { return c.RegisterKind(ctx, kind, "", "") })
 	}
@@ -232,7 +239,8 @@ func pending(ctx context.Context, c *client.Client, principal string) (map[act]u
 		switch {
 		case r.Workspace != catalog.SystemWorkspace || r.State == "over":
 		case r.Kind == catalog.KindCatalogRegister:
-			waiting[act{r.Kind, r.Subject}] = r.Sequence
+			kind, _, _ := strings.Cut(r.Subject, " ") // a change of gate may follow
+			waiting[act{r.Kind, kind}] = r.Sequence
 		case r.Kind == catalog.KindAuthGrant && r.Subject == gates.RoleSubject(gates.Submitter, principal),
 			r.Kind == catalog.KindAuthTokenIssue && r.Subject == gates.TokenSubject(principal):
 			about, err := scopeOrToken(ctx, c, r.Sequence)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 )
 
@@ -56,7 +57,7 @@ separation: dynamic # people have several roles, but can't approve their own req
 overrides:
   - {kind: %s, at_least: escalate} # redactions and erasures wait for a second person
   - {kind: %s, remove: true} # by default, events of this built-in kind wait too
-`, catalog.KindChainRedact, catalog.KindWorkspaceDelete)
+`, chain.RedactKind, catalog.KindWorkspaceDelete)
 	}
 	if others := len(t.People) - 1; others < len(gates.Branches()) {
 		fmt.Fprintf(&b, `

@@ -3,6 +3,7 @@ package events
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -126,18 +127,22 @@ func otherGates(ctx context.Context, c *client.Client, pattern string) (names []
 func registerCommand(a *cli.App) *cobra.Command {
 	var schema, gate string
 	cmd := &cobra.Command{
-		Use:   "register KIND",
-		Short: "Register an event kind, or a new version of one",
+		Use:   "register KIND...",
+		Short: "Register event kinds, or new versions of them",
 		Long: `Register a kind of event, or a new version of one. From then on, nodes check the payloads
 of that kind against its JSON Schema.
 
 KIND can be a pattern: 'order.*' registers all kinds that start with "order.". If several
 registrations match an event, the most specific one applies.
 
-A new version of a kind keeps the kind's gate, unless you set --gate. If you change the
-gate, a legislator must approve that, unless the policy has "separation: none".`,
-		Example: "  exonode catalog register git.commit --schema commit.schema.json",
-		Args:    cobra.ExactArgs(1),
+You can take over built-in kinds, such as session.create, by name or by pattern. They then
+lose their built-in schema and gate, except in workspace system.
+
+A new version of a kind keeps the kind's gate, unless you set --gate. If you change or
+drop a gate, a legislator must approve that, unless the policy has "separation: none".`,
+		Example: `  exonode catalog register git.commit --schema commit.schema.json
+  exonode catalog register 'auth.*' 'document.*' session.create`,
+		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text := ""
 			if schema != "" {
@@ -154,12 +159,12 @@ gate, a legislator must approve that, unless the policy has "separation: none".`
 				text = string(b)
 			}
 			return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
-				seq, err := c.RegisterKind(ctx, args[0], gate, text)
+				if len(args) > 1 {
+					return registerAll(ctx, a, c, args, gate, text)
+				}
+				seq, err := register(ctx, a, c, args[0], gate, text)
 				if err != nil {
 					return err
-				}
-				if names := otherGates(ctx, c, args[0]); names != nil {
-					a.Note("warning: the pattern's gate does not apply to kinds with a registration of their own: %s", strings.Join(names, ", "))
 				}
 				return catalogChanged(a, "registered", args[0], seq)
 			})
@@ -171,6 +176,52 @@ gate, a legislator must approve that, unless the policy has "separation: none".`
 	return cmd
 }
 
+// register registers one kind or pattern, and says what that does to other kinds.
+func register(ctx context.Context, a *cli.App, c *client.Client, kind, gate, schema string) (uint64, error) {
+	seq, err := c.RegisterKind(ctx, kind, gate, schema)
+	refusal, _ := errors.AsType[*api.Error](err)
+	switch taken := (catalog.Set{}).TakesOver(kind); {
+	case taken == nil:
+	case err == nil || api.CodeOf(err) == api.Escalated:
+		a.Note("note: outside workspace system, %s replaces the built-in %s", kind, strings.Join(taken, ", "))
+	case refusal != nil && refusal.Field == "data.kind": // only older nodes refuse such a name
+		refusal.Hint = "upgrade all nodes to take over built-in kinds, or choose another name"
+	}
+	if err != nil {
+		return 0, err
+	}
+	if names := otherGates(ctx, c, kind); names != nil {
+		a.Note("warning: the pattern's gate does not apply to kinds with a registration of their own: %s", strings.Join(names, ", "))
+	}
+	return seq, nil
+}
+
+// registerAll registers several kinds, and names the one command that approves those that wait. It stops at any
+// other error. Running it again repeats nothing.
+func registerAll(ctx context.Context, a *cli.App, c *client.Client, kinds []string, gate, schema string) error {
+	var done []map[string]any
+	var requests []string
+	for _, kind := range kinds {
+		seq, err := register(ctx, a, c, kind, gate, schema)
+		if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.Escalated {
+			a.Note("%s waits as request %d", kind, e.Sequence)
+			requests = append(requests, fmt.Sprint(e.Sequence))
+		} else if err != nil {
+			a.Note("stopped at %s: only the kinds before it are registered or requested", cli.Visible(kind))
+			return err
+		} else {
+			done = append(done, map[string]any{"done": "registered", "kind": kind, "sequence": seq})
+		}
+	}
+	if requests != nil {
+		return &api.Error{
+			Code: api.Escalated, Message: fmt.Sprintf("%d of %d registrations require approval", len(requests), len(kinds)),
+			Hint: "ask another person to run `exonode request approve " + strings.Join(requests, " ") + "`",
+		}
+	}
+	return a.Say(done, "registered %s\n", strings.Join(kinds, ", "))
+}
+
 func retireCommand(a *cli.App) *cobra.Command {
 	var reason string
 	var yes bool
@@ -180,7 +231,11 @@ func retireCommand(a *cli.App) *cobra.Command {
 		Example: "  exonode catalog retire git.commit --reason 'replaced by git.push'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := a.Confirm(yes, "Retire kind %s? The cluster will reject its events.", args[0]); err != nil {
+			effect := "The cluster will reject its events."
+			if taken := (catalog.Set{}).TakesOver(args[0]); taken != nil {
+				effect = "The cluster will reject its events, except those that fit the built-in " + strings.Join(taken, ", ") + "."
+			}
+			if err := a.Confirm(yes, "Retire kind %s? %s", args[0], effect); err != nil {
 				return err
 			}
 			return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {

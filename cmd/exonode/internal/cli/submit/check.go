@@ -7,16 +7,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"sync"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/plural"
 )
 
-// check reads the rest of the input, and reports the lines that no cluster would accept. It doesn't know
-// policy, registered kinds or the chain. Afterwards, in yields the bytes that were checked, and no others.
+// check reads the rest of the input, and reports the lines that are malformed. It doesn't know
+// policy, registered schemas or the chain. Afterwards, in yields the bytes that were checked, and no others.
 func (r *linesRun) check(ctx context.Context, in *eventInput) error {
 	again, err := in.snapshot(r.a)
 	if err != nil {
@@ -24,7 +27,7 @@ func (r *linesRun) check(ctx context.Context, in *eventInput) error {
 	}
 	r.input = in
 	var malformed uint64
-	seen := make(firstUses)
+	seen, own := make(firstUses), sync.OnceValue(func() []string { return r.ownKinds(ctx) })
 	refuse := func(h *handed, err error) {
 		if err != nil {
 			malformed++
@@ -34,7 +37,7 @@ func (r *linesRun) check(ctx context.Context, in *eventInput) error {
 	// Payloads that may vary are compared in a second pass, so that only those of repeated IDs stay in memory.
 	varies, originals := r.mapping != nil && r.mapping.File().Varies != "", make(map[chain.Hash][]byte)
 	err = r.checkEach(ctx, in, func(h *handed) {
-		if err := seen.check(h); varies && api.CodeOf(err) == api.Conflict {
+		if err := seen.check(h, own); varies && api.CodeOf(err) == api.Conflict {
 			originals[h.Event.Key().Hash()] = nil
 		} else {
 			refuse(h, err)
@@ -42,7 +45,7 @@ func (r *linesRun) check(ctx context.Context, in *eventInput) error {
 	})
 	if again(); err == nil && len(originals) > 0 {
 		err = r.checkEach(ctx, in, func(h *handed) {
-			err := seen.check(h)
+			err := seen.check(h, own)
 			key := h.Event.Key().Hash()
 			if first, repeated := originals[key]; repeated && first == nil && err == nil {
 				originals[key] = bytes.Clone(h.Event.Payload)
@@ -56,6 +59,19 @@ func (r *linesRun) check(ctx context.Context, in *eventInput) error {
 		return cli.Failf(cli.CodeInput, "correct the input, or omit --check to submit the other lines", "--check refused %s: nothing was submitted", plural.Of(malformed, "event"))
 	}
 	return err
+}
+
+// ownKinds returns the kinds that the cluster has registered, or none if it doesn't answer.
+func (r *linesRun) ownKinds(ctx context.Context) []string {
+	ctx, cancel := context.WithTimeout(ctx, r.a.Timeout)
+	defer cancel()
+	c, err := r.a.Connect(ctx)
+	if err != nil {
+		return nil
+	}
+	defer c.Close()
+	kinds, _ := c.Kinds(ctx, "")
+	return cli.NamesOfKinds(slices.DeleteFunc(kinds, func(k client.Kind) bool { return k.BuiltIn }))
 }
 
 // checkEach visits the records that a run would submit.
@@ -87,8 +103,9 @@ type firstUse struct {
 	payload [sha256.Size]byte
 }
 
-// check returns an error if a record is invalid, or conflicts with an earlier one.
-func (seen firstUses) check(h *handed) error {
+// check returns an error if a record is invalid, or conflicts with an earlier one. It calls own only for a payload
+// that doesn't fit a built-in kind.
+func (seen firstUses) check(h *handed, own func() []string) error {
 	if h.Err != nil {
 		return h.Err
 	}
@@ -98,7 +115,7 @@ func (seen firstUses) check(h *handed) error {
 		return &api.Error{Code: api.BadField, Message: err.Error()}
 	}
 	if kind, builtin := catalog.Lookup(ev.Kind); builtin {
-		if err := kind.Validate(ev.ContentType, ev.Payload); err != nil {
+		if err := kind.Validate(ev.ContentType, ev.Payload); err != nil && !slices.Contains(own(), ev.Kind) {
 			return &api.Error{Code: api.PayloadInvalid, Message: err.Error()}
 		}
 	}
