@@ -35,6 +35,9 @@ type Status struct {
 	Destinations []Destination
 	// Storage is the state of the node's files and disk. It is nil if the node's build doesn't report it.
 	Storage *api.StorageStatus
+	// Limited is set if all of the caller's roles have a scope. The node then reports only what clients need to choose a
+	// node, so empty fields don't mean that there is no problem.
+	Limited bool
 }
 
 // Destination is a receiver to which the cluster forwards entries.
@@ -105,8 +108,8 @@ type Member struct {
 
 func fromStatus(m *exonodev1.StatusResponse, address string) Status {
 	s := Status{
-		Address: address,
-		NodeID:  m.GetNodeId(), Version: m.GetVersion(), Phase: m.GetPhase(),
+		Address: address, Limited: m.GetLimited(),
+		NodeID: m.GetNodeId(), Version: m.GetVersion(), Phase: m.GetPhase(),
 		Leader: m.GetLeader(), State: m.GetState(), Term: m.GetTerm(),
 		CommitIndex: m.GetCommitIndex(), AppliedIndex: m.GetAppliedIndex(), LastLogIndex: m.GetLastLogIndex(),
 		QueueLength: m.GetQueueLength(), Started: timeOf(m.GetStarted()), Warning: m.GetWarning(),

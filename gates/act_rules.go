@@ -38,6 +38,8 @@ const (
 	ErasureRules = 6
 	// TakeoverRules lets a registration replace built-in kinds outside workspace system.
 	TakeoverRules = 6
+	// PrivacyRules hides a policy that comes into force under it from callers with limited roles.
+	PrivacyRules = 6
 )
 
 // laterActs has the rules version of each act that came after FirstRules. State.Admit refuses the act until

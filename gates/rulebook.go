@@ -22,6 +22,8 @@ type rulebook struct {
 	guards guards
 	// results is the answer of KeepsResults.
 	results bool
+	// private is the answer of PolicyIsPrivate.
+	private bool
 	catalog catalog.Set
 }
 
@@ -30,6 +32,9 @@ func (book rulebook) Policy() *Policy { return book.policy }
 
 // PolicyHash returns the hash of the policy in force, or zero if there is none.
 func (book rulebook) PolicyHash() [32]byte { return book.policyHash }
+
+// PolicyIsPrivate reports whether the policy came into force under PrivacyRules.
+func (book rulebook) PolicyIsPrivate() bool { return book.private }
 
 // amendments counts the changes since the first policy.
 type amendments struct {

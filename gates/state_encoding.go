@@ -61,6 +61,7 @@ func (s *State) code(c *codec.Coder) {
 	c.Section(13, s.docket.hasCalls(), s.docket.codeCalls)
 	c.Section(14, len(s.losses) > 0, s.codeLosses)
 	c.Section(15, len(s.erasures) > 0, s.codeErasures)
+	c.Section(16, s.private, func(c *codec.Coder) { c.Bool(&s.private) })
 }
 
 // codePolicy codes the policy's canonical form, which is empty if there is no policy.

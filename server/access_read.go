@@ -64,22 +64,65 @@ func (g *guarded) itemOf(ctx context.Context, r *chain.Record) (item, error) {
 		if err != nil {
 			return it, err
 		}
-		request, err := g.requestAt(ctx, seq)
-		request.entry = it.entry
-		return request, err
+		target, err := g.Node.Record(ctx, seq)
+		if err != nil {
+			return it, err
+		}
+		of, err := chain.DecodeHeader(target.Header)
+		if err != nil || of.Workspace == catalog.SystemWorkspace && of.Kind != catalog.KindGovernanceEscalate {
+			return it, err
+		}
+		ends, err := g.itemOf(ctx, &target)
+		if of.Workspace != catalog.SystemWorkspace { // a redaction of an event or call
+			ends.event = ends.concerns()
+		}
+		ends.entry, ends.ended = it.entry, chain.Key{}
+		return ends, err
 	}
-	var named gates.Scope // the act names the event or operation itself
+	var named struct { // the act names the event or operation itself
+		gates.Scope
+		ID string
+	}
 	switch err := json.Unmarshal(envelope.Payload, &named); {
 	case err != nil:
 		return it, err
 	case allows:
-		it.operation = named
+		it.operation = named.Scope
 	case !holds:
-		it = outcomeItem(it.entry, named, h.Subject)
+		it = outcomeItem(it.entry, named.Scope, h.Subject)
+		if row.Kind == catalog.KindGovernanceEscalate && g.hasEnded(h.Sequence) {
+			it.ended = chain.Key{Workspace: named.Workspace, Source: named.Source, ID: named.ID}
+		}
 	case named.Workspace != "":
 		it.about = scopeOf(&chain.Filter{Workspace: named.Workspace, Kind: named.Kind})
 	}
 	return it, nil
+}
+
+// seesRecord reports whether the caller may see an entry.
+func (g *guarded) seesRecord(ctx context.Context, v visibility, r *chain.Record) (bool, error) {
+	it, err := g.itemOf(ctx, r)
+	if err != nil {
+		return false, err
+	}
+	return g.sees(ctx, v, it)
+}
+
+// hasEnded reports whether a request has ended. The store has a new request just before the folded state.
+func (g *guarded) hasEnded(request uint64) bool {
+	view := g.View()
+	_, pending := view.Gates().Request(request)
+	return !pending && request < view.Head().Size
+}
+
+// sees is like visibility.sees, for the item of an entry. Only the chain says who decided a request that has ended.
+func (g *guarded) sees(ctx context.Context, v visibility, it item) (bool, error) {
+	if seen := v.sees(it); seen || it.ended == (chain.Key{}) || it.deciders != nil || !v.reads(it.entry) {
+		return seen, nil
+	}
+	c, err := calls.HistoryOf(ctx, unguarded{g.Node}, it.ended)
+	it.deciders = c.Deciders()
+	return err == nil && v.sees(it), err
 }
 
 // requestAt returns the item of an entry if that is a request, and otherwise an empty one.
@@ -121,8 +164,9 @@ func (g *guarded) recordFor(ctx context.Context, seq uint64, of item) (chain.Rec
 		if err != nil {
 			return chain.Record{}, err
 		}
-		if it.request, it.deciders = of.request, of.deciders; !v.sees(it) {
-			return chain.Record{}, v.refusal(&it, seq)
+		it.request, it.deciders = of.request, of.deciders
+		if seen, err := g.sees(ctx, v, it); !seen {
+			return chain.Record{}, cmp.Or(err, v.refusal(&it, seq))
 		}
 	}
 	if err := g.tell(ctx, r.Header); err != nil {
@@ -227,7 +271,7 @@ func (g *guarded) Lookup(ctx context.Context, key chain.Key) (Lookup, error) {
 		if err != nil {
 			return Lookup{}, err
 		}
-		if it, err := g.itemOf(ctx, &r); err != nil || v.sees(it) {
+		if seen, err := g.seesRecord(ctx, v, &r); err != nil || seen {
 			return found, err
 		}
 	}
@@ -250,8 +294,8 @@ func (g *guarded) Scan(ctx context.Context, f chain.Filter, from, to uint64, rev
 	return func(yield func(chain.Record, error) bool) {
 		for r, err := range all {
 			if err == nil && !everything {
-				var it item
-				if it, err = g.itemOf(ctx, &r); err == nil && !v.sees(it) {
+				var seen bool
+				if seen, err = g.seesRecord(ctx, v, &r); err == nil && !seen {
 					continue
 				}
 			}
@@ -296,14 +340,14 @@ func (g *guarded) Headers(ctx context.Context, from, to uint64) iter.Seq2[[]byte
 	}
 }
 
-// Ended implements Acts. Callers that can't see a pending request can't see its end either, unless they decided it.
+// Ended implements Acts. Those who could have decided a request see its end only if they did.
 func (g *guarded) Ended(ctx context.Context, request uint64) (gates.Request, string, error) {
 	r, how, err := g.Node.Ended(ctx, request)
 	if err != nil {
 		return r, how, err
 	}
 	it := requestItem(&r)
-	if !g.visibility(ctx).sees(it) {
+	if it.request = nil; !g.visibility(ctx).sees(it) {
 		c, err := calls.HistoryOf(ctx, unguarded{g.Node}, chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID})
 		if err != nil {
 			return gates.Request{}, "", err

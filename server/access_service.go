@@ -20,7 +20,7 @@ func (s *service) WhoAmI(ctx context.Context, _ *exonodev1.WhoAmIRequest) (*exon
 	head, err := s.node.Head(ctx)
 	name := callerOf(ctx).Principal
 	me := cmp.Or(principals(s.node.View().Gates())[name], &exonodev1.Principal{Name: name})
-	return &exonodev1.WhoAmIResponse{Principal: me, Open: s.node.access.Open(), ChainId: head.Chain.String()}, err
+	return &exonodev1.WhoAmIResponse{Principal: me, Open: s.node.access.Open(), ChainId: head.Chain.String(), Limited: s.node.limited(ctx)}, err
 }
 
 // ListPrincipals implements exonodev1connect.AccessServiceHandler.
@@ -48,8 +48,12 @@ func (s *service) ListPrincipals(ctx context.Context, req *exonodev1.ListPrincip
 			}
 		}
 	}
+	limited := s.node.limited(ctx)
+	if limited {
+		s.node.visibility(ctx).hidePeople(all)
+	}
 	byName := func(a, b *exonodev1.Principal) int { return cmp.Compare(a.GetName(), b.GetName()) }
-	return &exonodev1.ListPrincipalsResponse{Principals: slices.SortedFunc(maps.Values(all), byName)}, nil
+	return &exonodev1.ListPrincipalsResponse{Principals: slices.SortedFunc(maps.Values(all), byName), Partial: limited}, nil
 }
 
 // principals returns, by name, everyone whom the state mentions in a grant, team, key, token or suspension.

@@ -261,8 +261,7 @@ func (g *guarded) seesEntry(ctx context.Context, seq uint64) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	it, err := g.itemOf(ctx, &record)
-	return err == nil && v.sees(it), err
+	return g.seesRecord(ctx, v, &record)
 }
 
 // describeCall returns a call that the caller may see, with as much of its history as the caller may see.
@@ -311,7 +310,11 @@ func (s *service) describeCall(ctx context.Context, call *chain.Entry, known pol
 	}
 	out.Verdict = &callVerdictJSON{Sequence: c.first.Header.Sequence, Decision: v.Decision.String()}
 	if v.Decision != chain.Permit {
-		if out.Verdict.Reasons, err = s.findings(ctx, known, c.first, call.Envelope); len(out.Verdict.Reasons) == 0 {
+		of := item{owner: h.Principal, deciders: c.Deciders()}
+		if r, pending := g.View().Gates().Request(c.Request); pending {
+			of = requestItem(&r)
+		}
+		if out.Verdict.Reasons, err = s.findings(ctx, known, of, c.first, call.Envelope); len(out.Verdict.Reasons) == 0 {
 			out.Verdict.Reasons = []string{gates.Explain(v.Reasons)}
 		}
 	}

@@ -14,8 +14,8 @@ import (
 )
 
 // ListKinds implements exonodev1connect.CatalogServiceHandler.
-func (s *service) ListKinds(_ context.Context, req *exonodev1.ListKindsRequest) (*exonodev1.ListKindsResponse, error) {
-	resp := new(exonodev1.ListKindsResponse)
+func (s *service) ListKinds(ctx context.Context, req *exonodev1.ListKindsRequest) (*exonodev1.ListKindsResponse, error) {
+	resp := &exonodev1.ListKindsResponse{Partial: s.node.limited(ctx)}
 	state := s.node.View().Gates()
 	kinds := state.Kinds()
 	// If the prefix is a kind that only a pattern covers, list it too.
@@ -24,15 +24,16 @@ func (s *service) ListKinds(_ context.Context, req *exonodev1.ListKindsRequest) 
 			kinds = slices.Insert(kinds, i, k)
 		}
 	}
+	uses := s.node.usesKinds(ctx)
 	for _, k := range kinds {
-		if strings.HasPrefix(k.Name, req.GetPrefix()) {
+		if strings.HasPrefix(k.Name, req.GetPrefix()) && (!resp.GetPartial() || k.Name == req.GetPrefix() || uses(&k)) {
 			resp.Kinds = append(resp.Kinds, &exonodev1.Kind{
 				Name: k.Name, Gate: k.Gate, Schema: string(k.JSONSchema()), Subsystem: k.Subsystem, Item: k.Item,
 				SchemaVersion: k.SchemaVersion, BuiltIn: k.Schema == nil,
 			})
 		}
 	}
-	return resp, nil
+	return resp, ctx.Err()
 }
 
 // RegisterKind implements exonodev1connect.CatalogServiceHandler.

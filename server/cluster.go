@@ -31,12 +31,15 @@ func (s *service) status(ctx context.Context, ask bool) (Status, error) {
 	if why := api.AsError(s.node.Ready()); why != nil {
 		status.Ready, status.NotReady = false, why.Message
 	}
+	if s.node.limited(ctx) {
+		status = nodeapi.ForFailover(status)
+	}
 	return status, err
 }
 
 // Members implements exonodev1connect.ClusterServiceHandler.
 func (s *service) Members(ctx context.Context, _ *exonodev1.MembersRequest) (*exonodev1.MembersResponse, error) {
-	status, err := s.node.Status(ctx)
+	status, err := s.status(ctx, false)
 	return &exonodev1.MembersResponse{Members: nodeapi.MembersToProto(status.Members)}, err
 }
 

@@ -72,7 +72,7 @@ func (s *service) DescribeRequest(ctx context.Context, req *exonodev1.DescribeRe
 	_, err = state.BranchFor(&r, who)
 	out.MayReject, out.WaitSeconds = err == nil, (state.Commits(&r)-r.Since)/int64(time.Second)
 	record, err := s.node.requested(ctx, &r)
-	if err = s.describeEvent(ctx, out, &record, err); err == nil && r.Workspace == catalog.SystemWorkspace {
+	if err = s.describeEvent(ctx, out, requestItem(&r), &record, err); err == nil && r.Workspace == catalog.SystemWorkspace {
 		out.Target = details(s.target(ctx, state, r.Kind, out.GetEvent().GetData()))
 	}
 	return out, err
@@ -96,12 +96,13 @@ func (s *service) describeEnded(ctx context.Context, request uint64) (*exonodev1
 	if c.Last != nil && c.Last.Header.Key() == key {
 		out.EventSequence = c.Last.Header.Sequence
 	}
-	record, err := s.node.recordFor(ctx, request, item{deciders: c.Deciders()})
+	of := item{owner: r.Actor, deciders: c.Deciders()}
+	record, err := s.node.recordFor(ctx, request, of)
 	if api.CodeOf(err) == api.Unauthorized {
 		out.Unseen = "the event " + describe.NoLongerVisible
 		return out, nil
 	}
-	if err = s.describeEvent(ctx, out, &record, err); err != nil || c.Last == nil {
+	if err = s.describeEvent(ctx, out, of, &record, err); err != nil || c.Last == nil {
 		return out, err
 	}
 	for _, d := range c.Decisions {
@@ -118,7 +119,7 @@ func (s *service) describeEnded(ctx context.Context, request uint64) (*exonodev1
 }
 
 // describeEvent adds a request's event to out, given the result of reading the request's entry.
-func (s *service) describeEvent(ctx context.Context, out *exonodev1.DescribeRequestResponse, record *chain.Record, err error) error {
+func (s *service) describeEvent(ctx context.Context, out *exonodev1.DescribeRequestResponse, of item, record *chain.Record, err error) error {
 	var p fsm.Proposal
 	if err == nil {
 		p, err = fsm.Requested(record)
@@ -178,7 +179,7 @@ func (s *service) describeEvent(ctx context.Context, out *exonodev1.DescribeRequ
 		}
 	}
 	out.Details = details(append(what, describe.Validity(p.Workspace, p.Kind, p.Payload, h.Time)))
-	out.Findings, err = s.findings(ctx, make(policies), &entry, read)
+	out.Findings, err = s.findings(ctx, make(policies), of, &entry, read)
 	out.Held = describe.HeldWith(p.Workspace, p.Kind, h.Verdict, out.Findings)
 	out.Why = describe.Why(p.Workspace, p.Kind, h.Verdict, out.Findings)
 	return err
@@ -189,9 +190,9 @@ type policies map[chain.Hash]gates.State
 
 // findings describes the items of the protect list that held or denied the event of an entry. read is the payload that
 // their conditions have read, or nil if it is redacted.
-func (s *service) findings(ctx context.Context, known policies, e *chain.Entry, read *chain.Envelope) ([]string, error) {
+func (s *service) findings(ctx context.Context, known policies, of item, e *chain.Entry, read *chain.Envelope) ([]string, error) {
 	v := e.Header.Verdict
-	if v == nil {
+	if v == nil || !s.node.mayQuotePolicy(ctx, of) {
 		return nil, nil
 	}
 	state, ok := known[v.PolicyHash]

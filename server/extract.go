@@ -229,19 +229,19 @@ func (x *extraction) take(ctx context.Context, r *chain.Record) error {
 	return x.out.Add(r, extract.Marks{})
 }
 
-// explainUpTo writes the explanations before a selected entry. The caller gets the redactions of its entries, although
-// it may not read the workspace system. Sweeps and losses tell about other workspaces, so it needs the right to see them.
+// explainUpTo writes the explanations before a selected entry. The caller sees the redactions of its entries, but
+// perhaps not sweeps and losses, which tell about other workspaces.
 func (x *extraction) explainUpTo(ctx context.Context, selected uint64) error {
 	for seq := range x.explanations.before(selected) {
 		r, err := x.node.Node.Record(ctx, seq)
 		if err != nil {
 			return err
 		}
-		it, err := x.node.itemOf(ctx, &r)
+		seen, err := x.node.seesRecord(ctx, x.node.visibility(ctx), &r)
 		if err != nil {
 			return err
 		}
-		if it.entry.Kind == chain.RedactKind || x.node.visibility(ctx).sees(it) {
+		if seen {
 			if err := x.node.tell(ctx, r.Header); err != nil {
 				return err
 			}

@@ -149,7 +149,7 @@ func (c *holdCount) names(ctx context.Context, r *chain.Record, system bool) (e 
 		return e, nil, err
 	}
 	if c.v.rights != nil {
-		if it, err := c.node.itemOf(ctx, r); err != nil || !c.v.sees(it) {
+		if seen, err := c.node.seesRecord(ctx, c.v, r); !seen {
 			return e, nil, err
 		}
 	}

@@ -24,7 +24,10 @@ func (s *service) hooks() map[string]Hook {
 	return s.cfg.Hooks
 }
 
-func (s *service) getHooks(*http.Request) (any, error) {
+func (s *service) getHooks(r *http.Request) (any, error) {
+	if err := s.node.unlimited(r.Context(), "the list of hooks"); err != nil {
+		return nil, err
+	}
 	list := api.HookList{Hooks: slices.AppendSeq([]string{}, maps.Keys(s.hooks()))}
 	slices.Sort(list.Hooks)
 	if s.cfg.HookFile != nil {

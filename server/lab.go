@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"mime"
@@ -35,7 +36,7 @@ func (s *service) inLab(route webRoute) webRoute {
 				status: http.StatusUnsupportedMediaType,
 			}
 		}
-		if err := newQuery(r).done(); err != nil {
+		if err := cmp.Or(s.node.unlimited(r.Context(), "the lab"), newQuery(r).done()); err != nil {
 			return err
 		}
 		w.Header().Set("Cache-Control", "no-store")

@@ -853,7 +853,7 @@ paths:
       operationId: getPolicy
       tags: [policy]
       summary: Get the policy in force, or an earlier one
-      description: Requires any role.
+      description: Requires any role without a scope.
       parameters:
         - {name: at, in: query, allowEmptyValue: true, description: Get the policy after this entry., schema: {$ref: '#/components/schemas/Position'}}
         - {$ref: '#/components/parameters/Consistency'}
@@ -1076,7 +1076,7 @@ paths:
       operationId: getActivity
       tags: [monitoring]
       summary: Get the rate and latency of the last five minutes
-      description: Requires any role.
+      description: Requires any role without a scope.
       responses:
         "200":
           description: The intervals, starting with the oldest.
@@ -2292,6 +2292,7 @@ components:
         started: {$ref: '#/components/schemas/Time'}
         members: {type: array, items: {$ref: '#/components/schemas/Member'}}
         storage: {$ref: '#/components/schemas/Storage'}
+        limited: {type: boolean, description: "All of the caller's roles have a scope. Members that failover doesn't need are empty, 0 or absent."}
     Member:
       type: object
       required: [node_id, suffrage, leader]
@@ -2404,13 +2405,14 @@ components:
       type: object
       required: [state, summary, voters, voters_working, survives_failures, nodes]
       properties:
-        state: {type: string, enum: [healthy, degraded, down]}
+        state: {type: string, enum: [healthy, degraded, down, available]}
         summary: {type: string}
         voters: {type: integer}
         voters_working: {type: integer}
         survives_failures: {type: integer, description: How many more voters can fail before the cluster stops.}
         view: {type: string, description: The ID of the node with the best view of the cluster.}
         problems: {type: array, items: {$ref: '#/components/schemas/HealthProblem'}}
+        limited: {type: boolean, description: "All of the caller's roles have a scope. The state is available or down, and no problems are listed."}
         nodes: {type: array, items: {$ref: '#/components/schemas/NodeHealth'}}
     HealthProblem:
       type: object

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -93,7 +94,7 @@ type activity struct {
 // getActivity returns the complete intervals of the last minutes. The chain's own times give the number of entries, so
 // all nodes agree on it, also after a restart.
 func (s *service) getActivity(r *http.Request) (any, error) {
-	if err := newQuery(r).done(); err != nil {
+	if err := cmp.Or(s.node.unlimited(r.Context(), "the cluster's activity"), newQuery(r).done()); err != nil {
 		return nil, err
 	}
 	ctx, node := r.Context(), s.cfg.Node // unguarded: every caller may know the chain's size

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,7 +54,7 @@ func (s *service) readCandidate(r *http.Request, q *query) (c candidate, err err
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 	defer cancel()
 	folded, err := s.view(ctx, consistency)
-	if err != nil {
+	if err = cmp.Or(err, s.node.mayReadPolicy(ctx)); err != nil { // a comparison would reveal it
 		return c, err
 	}
 	if c.now, c.size = folded.Gates(), folded.Head().Size; c.now.Policy() == nil {

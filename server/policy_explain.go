@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -50,7 +51,7 @@ func (s *service) getPolicy(r *http.Request) (any, error) {
 		return nil, err
 	}
 	size, err := await(ctx, s.node, c)
-	if err != nil {
+	if err = cmp.Or(err, s.node.mayReadPolicy(ctx)); err != nil {
 		return nil, err
 	}
 	if past {
@@ -79,7 +80,7 @@ func (s *service) getPolicy(r *http.Request) (any, error) {
 	}
 	now := s.node.View().Gates()
 	state := gates.Sketch(policy, now.Catalog(), explain.Placeholder())
-	if s.node.visibility(ctx).governs() { // other callers may not list who has a role
+	if s.node.visibility(ctx).governs() && !s.node.limited(ctx) { // other callers may not list who has a role
 		state = now.Supposing(state)
 	}
 	return policyJSON{p.Revision, p.Sequence, since, p.Hash, string(document), p.Document, builtIn.Encode(), explain.Gates(state, api.DefaultWorkspace, s.node.Now().UnixNano())}, nil
@@ -108,7 +109,9 @@ func (s *service) getVerdict(r *http.Request) (any, error) {
 		return nil, err
 	}
 	var record chain.Record
+	var of item
 	if request, pending := folded.Gates().Request(seq); pending {
+		of = requestItem(&request)
 		record, err = s.node.requested(ctx, &request)
 	} else {
 		record, err = s.node.Record(ctx, seq)
@@ -131,5 +134,9 @@ func (s *service) getVerdict(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return verdictJSON{explain.Recorded(policy, event, entry.Header.Verdict), p.Revision, p.Sequence}, nil
+	x := explain.Recorded(policy, event, entry.Header.Verdict)
+	if !s.node.mayQuotePolicy(ctx, of) {
+		x.Rules, x.Protect = nil, nil
+	}
+	return verdictJSON{x, p.Revision, p.Sequence}, nil
 }

@@ -41,6 +41,9 @@ func (s *service) Redact(ctx context.Context, req *exonodev1.RedactRequest) (*ex
 
 // GetPurge implements exonodev1connect.RedactionServiceHandler.
 func (s *service) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) (*exonodev1.GetPurgeResponse, error) {
+	if err := s.node.unlimited(ctx, "the state of the nodes' disks"); err != nil {
+		return nil, err
+	}
 	members, err := s.node.Purged(ctx, req.GetSequence())
 	if err != nil {
 		return nil, err

@@ -13,7 +13,8 @@ import (
 
 // visibility is what a caller may see, by the rights of one moment. Its method sees decides about every entry,
 // request, permit, review and hold, on every route. A request's entry stands for its whole history: a caller who sees
-// it also sees the arguments of its call, the decisions about it, and the outcome.
+// it also sees the arguments of its call, the decisions about it, and the outcome. visibility_limited.go
+// applies the same rights to what concerns the whole cluster.
 type visibility struct {
 	who    string
 	rights Rights // nil if the cluster is open
@@ -43,8 +44,8 @@ func (v visibility) fix(ctx context.Context) context.Context {
 type item struct {
 	// entry is the entry that records the item.
 	entry gates.Scope
-	// event is the event that was denied, waits for approval or is held, or that would report a call. Its readers
-	// see the item too.
+	// event is the event that was denied, waits for approval, is held or was redacted, or that would report a call.
+	// Its readers see the item too.
 	event gates.Scope
 	// operation is what a permit or an emergency allows. Its auditors see the item too.
 	operation gates.Scope
@@ -55,8 +56,11 @@ type item struct {
 	owner string
 	// request is set for a request. Those who may decide it see it.
 	request *gates.Request
-	// deciders have approved or rejected a request. They still see it after it has ended.
+	// deciders have approved, rejected or vetoed a request. They still see it after it has ended.
 	deciders []string
+	// ended is the key of the event, if the item is the entry of a request that has ended. That entry keeps the event's
+	// payload, which the readers of workspace system need only while they can stop it.
+	ended chain.Key
 }
 
 // none is the scope of a field of item that doesn't apply.
@@ -65,6 +69,9 @@ var none gates.Scope
 func act(kind, source string) gates.Scope {
 	return gates.Scope{Workspace: catalog.SystemWorkspace, Kind: kind, Source: source}
 }
+
+// requestEntry is the scope of the entries that open requests.
+var requestEntry = act(catalog.KindGovernanceEscalate, gates.SourceGovernance)
 
 // outcomeItem returns the item of an entry that says what became of an event.
 func outcomeItem(entry, event gates.Scope, subject string) item {
@@ -77,7 +84,7 @@ func outcomeItem(entry, event gates.Scope, subject string) item {
 
 func requestItem(r *gates.Request) item {
 	event := gates.Scope{Workspace: r.Workspace, Kind: r.Kind, Source: r.Source}
-	it := outcomeItem(act(catalog.KindGovernanceEscalate, gates.SourceGovernance), event, r.Subject)
+	it := outcomeItem(requestEntry, event, r.Subject)
 	it.owner, it.request = r.Actor, r
 	for _, a := range r.Approvals {
 		it.deciders = append(it.deciders, a.Principal)
@@ -114,8 +121,8 @@ func (v visibility) sees(it item) bool {
 	case v.stopped(it.concerns()) != nil:
 		return false
 	}
-	return v.reads(it.entry) ||
-		it.event != none && v.reads(it.event) ||
+	return v.reads(it.entry) && (it.ended == chain.Key{} || v.reads(it.concerns())) ||
+		it.event != none && it.operation == none && v.reads(it.event) ||
 		it.operation != none && v.holds(gates.Auditor, it.operation) ||
 		slices.Contains(it.deciders, v.who) ||
 		it.request != nil && v.decides(it.request)
@@ -174,12 +181,14 @@ func (v visibility) covers(f chain.Filter) bool {
 		return true
 	}
 	s := scopeOf(&f)
-	if !v.reads(s) || v.curbed(s.Workspace) {
+	if !v.reads(s) || v.curbed(s.Workspace) || s.Covers(requestEntry) && !v.reads(none) {
 		return false
 	}
 	return s.Workspace != "" || v.reads(act(s.Kind, s.Source)) ||
 		s.Kind != "" && !slices.ContainsFunc(gates.Acts(), func(a *gates.Act) bool { return act(s.Kind, "").Covers(act(a.Kind, "")) })
 }
 
-// docket reports whether the caller sees all requests, permits, reviews and holds.
-func (v visibility) docket() bool { return v.covers(chain.Filter{Workspace: catalog.SystemWorkspace}) }
+// docket reports whether the caller sees all pending requests, permits, reviews and holds.
+func (v visibility) docket() bool {
+	return v.rights == nil || v.reads(act("", "")) && !v.curbed(catalog.SystemWorkspace)
+}

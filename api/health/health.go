@@ -32,6 +32,8 @@ const (
 	Degraded State = "degraded"
 	// Down clusters accept no events, or have more than one chain.
 	Down State = "down"
+	// Available clusters accept events. The caller's roles are limited, so it can't tell whether they need attention.
+	Available State = "available"
 )
 
 // Severity is the effect of a problem on the cluster's state.
@@ -72,14 +74,20 @@ type Report struct {
 	// contact with it. It is empty if no node answered.
 	View     string    `json:"view,omitempty"`
 	Problems []Problem `json:"problems,omitempty"`
+	// Limited is set if the caller's roles are limited. State is then Available or Down, and Problems is empty.
+	Limited bool `json:"limited,omitempty"`
 }
 
 // Judge evaluates a cluster from the answers of its nodes, which can be in any order.
 func Judge(answers []Answer) Report {
 	c := assemble(answers)
 	r := Report{State: Healthy, Voters: c.voters, Working: c.working, View: c.view.GetNodeId()}
-	for _, rule := range rules {
-		r.Problems = append(r.Problems, rule(c)...)
+	if r.Limited = slices.ContainsFunc(answers, func(a Answer) bool { return a.Status.GetLimited() }); r.Limited {
+		r.State = Available
+	} else {
+		for _, rule := range rules {
+			r.Problems = append(r.Problems, rule(c)...)
+		}
 	}
 	if c.leader != nil {
 		r.Survives = max(c.current-quorum(c.voters), 0)
@@ -103,6 +111,8 @@ func Judge(answers []Answer) Report {
 
 func (r *Report) summary(c *cluster) string {
 	switch {
+	case r.State == Available:
+		return "The cluster is available. Your roles are limited, so its health isn't shown."
 	case r.State == Healthy && r.Survives == 0:
 		return "The cluster is healthy, but it stops if a node fails."
 	case r.State == Healthy:

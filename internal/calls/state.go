@@ -48,6 +48,9 @@ func (c *History) Deciders() (names []string) {
 	for _, d := range c.Decisions {
 		names = append(names, d.Principal)
 	}
+	if c.Request != 0 && c.Last.Header.Kind == catalog.KindGovernanceVeto {
+		names = append(names, c.Last.Header.Principal)
+	}
 	return names
 }
 

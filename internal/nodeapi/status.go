@@ -35,6 +35,8 @@ type Status struct {
 	Members      []Member  `json:"members"`
 	// Storage is the state of the node's files and disk, or nil.
 	Storage *api.StorageStatus `json:"storage,omitempty"`
+	// Limited is set in the result of ForFailover.
+	Limited bool `json:"limited,omitempty"`
 
 	Chain        chain.ID         `json:"-"`
 	LastLogIndex uint64           `json:"-"`
@@ -144,6 +146,22 @@ type CheckpointStatus struct {
 	Witnesses map[string]string
 }
 
+// ForFailover returns only what clients need to choose a node. It copies each field, so that a new one stays hidden.
+func ForFailover(s Status) Status {
+	out := Status{Limited: true, NodeID: s.NodeID, Ready: s.Ready, State: s.State, Leader: s.Leader, Term: s.Term, Head: s.Head, Chain: s.Chain, Rules: s.Rules}
+	if !s.Ready {
+		out.NotReady = "it can't serve requests at the moment"
+	}
+	for _, m := range s.Members {
+		if m.Suffrage != "none" {
+			out.Members = append(out.Members, Member{
+				NodeID: m.NodeID, Name: m.Name, APIAddr: m.APIAddr, Suffrage: m.Suffrage, Leader: m.Leader, State: m.State, LastContact: -1,
+			})
+		}
+	}
+	return out
+}
+
 // StatusToProto returns s as a message. It omits ForgottenTokens, which only some callers may see.
 func StatusToProto(s Status) *exonodev1.StatusResponse {
 	p := &exonodev1.StatusResponse{
@@ -164,6 +182,7 @@ func StatusToProto(s Status) *exonodev1.StatusResponse {
 		NotReady:     s.NotReady,
 		Started:      optionalTime(s.Started),
 		Storage:      api.StorageToProto(s.Storage),
+		Limited:      s.Limited,
 	}
 	if s.ClockAhead != nil {
 		p.ClockAhead = durationpb.New(*s.ClockAhead)

@@ -486,7 +486,9 @@ type WhoAmIResponse struct {
 	// open: the chain names no principals, and everybody may do everything.
 	Open bool `protobuf:"varint,2,opt,name=open,proto3" json:"open,omitempty"`
 	// chain_id is what keys sign.
-	ChainId       string `protobuf:"bytes,3,opt,name=chain_id,json=chainId,proto3" json:"chain_id,omitempty"`
+	ChainId string `protobuf:"bytes,3,opt,name=chain_id,json=chainId,proto3" json:"chain_id,omitempty"`
+	// limited: all of the caller's roles have a scope. It sees only its own part of the cluster.
+	Limited       bool `protobuf:"varint,4,opt,name=limited,proto3" json:"limited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -540,6 +542,13 @@ func (x *WhoAmIResponse) GetChainId() string {
 		return x.ChainId
 	}
 	return ""
+}
+
+func (x *WhoAmIResponse) GetLimited() bool {
+	if x != nil {
+		return x.Limited
+	}
+	return false
 }
 
 // ListPrincipalsRequest asks for ListPrincipals.
@@ -601,7 +610,9 @@ func (x *ListPrincipalsRequest) GetTokenUse() bool {
 type ListPrincipalsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// principals are sorted by name.
-	Principals    []*Principal `protobuf:"bytes,1,rep,name=principals,proto3" json:"principals,omitempty"`
+	Principals []*Principal `protobuf:"bytes,1,rep,name=principals,proto3" json:"principals,omitempty"`
+	// partial: the caller's roles are limited, so only the people and grants within their scopes are listed.
+	Partial       bool `protobuf:"varint,2,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -641,6 +652,13 @@ func (x *ListPrincipalsResponse) GetPrincipals() []*Principal {
 		return x.Principals
 	}
 	return nil
+}
+
+func (x *ListPrincipalsResponse) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
 }
 
 // GrantRequest asks for Grant.
@@ -1591,19 +1609,21 @@ const file_exonode_v1_access_proto_rawDesc = "" +
 	"\x04rule\x18\x02 \x01(\tR\x04rule\x12&\n" +
 	"\x0funtil_unix_nano\x18\x03 \x01(\x03R\runtilUnixNano\x12\x1a\n" +
 	"\bsequence\x18\x04 \x01(\x04R\bsequence\"\x0f\n" +
-	"\rWhoAmIRequest\"t\n" +
+	"\rWhoAmIRequest\"\x8e\x01\n" +
 	"\x0eWhoAmIResponse\x123\n" +
 	"\tprincipal\x18\x01 \x01(\v2\x15.exonode.v1.PrincipalR\tprincipal\x12\x12\n" +
 	"\x04open\x18\x02 \x01(\bR\x04open\x12\x19\n" +
-	"\bchain_id\x18\x03 \x01(\tR\achainId\"P\n" +
+	"\bchain_id\x18\x03 \x01(\tR\achainId\x12\x18\n" +
+	"\alimited\x18\x04 \x01(\bR\alimited\"P\n" +
 	"\x15ListPrincipalsRequest\x12\x13\n" +
 	"\x02at\x18\x01 \x01(\x04H\x00R\x02at\x88\x01\x01\x12\x1b\n" +
 	"\ttoken_use\x18\x02 \x01(\bR\btokenUseB\x05\n" +
-	"\x03_at\"O\n" +
+	"\x03_at\"i\n" +
 	"\x16ListPrincipalsResponse\x125\n" +
 	"\n" +
 	"principals\x18\x01 \x03(\v2\x15.exonode.v1.PrincipalR\n" +
-	"principals\"w\n" +
+	"principals\x12\x18\n" +
+	"\apartial\x18\x02 \x01(\bR\apartial\"w\n" +
 	"\fGrantRequest\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x14\n" +

@@ -3473,7 +3473,10 @@ type StatusResponse struct {
 	// Why the builds of peers can't work with this node's, by node ID. The warning starts with a sentence about each.
 	IncompatibleBuilds map[string]string `protobuf:"bytes,29,rep,name=incompatible_builds,json=incompatibleBuilds,proto3" json:"incompatible_builds,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The warning without those sentences.
-	OtherWarning  string `protobuf:"bytes,30,opt,name=other_warning,json=otherWarning,proto3" json:"other_warning,omitempty"`
+	OtherWarning string `protobuf:"bytes,30,opt,name=other_warning,json=otherWarning,proto3" json:"other_warning,omitempty"`
+	// The caller's roles are limited, so the status has only what clients need to choose a node: node_id, leader, state,
+	// term, head, ready, rules, and of each member node_id, name, api_addr, suffrage, leader and state.
+	Limited       bool `protobuf:"varint,31,opt,name=limited,proto3" json:"limited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3716,6 +3719,13 @@ func (x *StatusResponse) GetOtherWarning() string {
 		return x.OtherWarning
 	}
 	return ""
+}
+
+func (x *StatusResponse) GetLimited() bool {
+	if x != nil {
+		return x.Limited
+	}
+	return false
 }
 
 // TimeJump is an implausible jump of the chain's time.
@@ -5957,7 +5967,9 @@ func (x *ListKindsRequest) GetPrefix() string {
 type ListKindsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sorted by name.
-	Kinds         []*Kind `protobuf:"bytes,1,rep,name=kinds,proto3" json:"kinds,omitempty"`
+	Kinds []*Kind `protobuf:"bytes,1,rep,name=kinds,proto3" json:"kinds,omitempty"`
+	// The caller's roles are limited, so kinds that it doesn't use may be missing.
+	Partial       bool `protobuf:"varint,2,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5997,6 +6009,13 @@ func (x *ListKindsResponse) GetKinds() []*Kind {
 		return x.Kinds
 	}
 	return nil
+}
+
+func (x *ListKindsResponse) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
 }
 
 // RegisterKindRequest names the kind to add.
@@ -6439,7 +6458,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\"0\n" +
 	"\rStatusRequest\x12\x1f\n" +
 	"\vask_members\x18\x01 \x01(\bR\n" +
-	"askMembers\"\xb9\n" +
+	"askMembers\"\xd3\n" +
 	"\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
@@ -6475,7 +6494,8 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x0fwebhook_failure\x18\x1b \x01(\v2\x1a.exonode.v1.WebhookFailureR\x0ewebhookFailure\x129\n" +
 	"\rexpiry_paused\x18\x1c \x01(\v2\x14.exonode.v1.TimeJumpR\fexpiryPaused\x12c\n" +
 	"\x13incompatible_builds\x18\x1d \x03(\v22.exonode.v1.StatusResponse.IncompatibleBuildsEntryR\x12incompatibleBuilds\x12#\n" +
-	"\rother_warning\x18\x1e \x01(\tR\fotherWarning\x1aE\n" +
+	"\rother_warning\x18\x1e \x01(\tR\fotherWarning\x12\x18\n" +
+	"\alimited\x18\x1f \x01(\bR\alimited\x1aE\n" +
 	"\x17IncompatibleBuildsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x82\x01\n" +
@@ -6652,9 +6672,10 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x0eschema_version\x18\x06 \x01(\x04R\rschemaVersion\x12\x19\n" +
 	"\bbuilt_in\x18\a \x01(\bR\abuiltIn\"*\n" +
 	"\x10ListKindsRequest\x12\x16\n" +
-	"\x06prefix\x18\x01 \x01(\tR\x06prefix\";\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\"U\n" +
 	"\x11ListKindsResponse\x12&\n" +
-	"\x05kinds\x18\x01 \x03(\v2\x10.exonode.v1.KindR\x05kinds\";\n" +
+	"\x05kinds\x18\x01 \x03(\v2\x10.exonode.v1.KindR\x05kinds\x12\x18\n" +
+	"\apartial\x18\x02 \x01(\bR\apartial\";\n" +
 	"\x13RegisterKindRequest\x12$\n" +
 	"\x04kind\x18\x01 \x01(\v2\x10.exonode.v1.KindR\x04kind\"2\n" +
 	"\x14RegisterKindResponse\x12\x1a\n" +

@@ -219,8 +219,11 @@ on who leads. In the output:
 - "storage" shows each member's free space, and its last scrub (see "exonode cluster
   scrub").
 
+If all your roles have a scope, you see only whether the cluster is available, and its
+members' addresses.
+
 Exit status:
-- 0: The cluster is healthy.
+- 0: The cluster is healthy. For roles with a scope: it is available.
 - 1: The cluster is down, a node's chain has forked, or no node responds.
 - 4: The cluster works, but needs attention. For example, it has only two voters, a
   damaged entry or an almost full disk.`,
@@ -232,7 +235,7 @@ Exit status:
 			if err != nil {
 				return err
 			}
-			if err := a.Show(v, v.print); err != nil || v.Health.State == health.Healthy {
+			if err := a.Show(v, v.print); err != nil || v.Health.State == health.Healthy || v.Health.State == health.Available {
 				return err
 			}
 			if v.Health.State == health.Degraded {
@@ -308,9 +311,14 @@ func newClusterView(all []answer) *clusterView {
 		}
 		v.Members = append(v.Members, m)
 	}
+	if report.Limited {
+		v.Started = ""
+	}
 	for i := range v.Members {
-		if size := v.Members[i].Size; size != nil {
-			v.Members[i].Lag = new(most - *size)
+		if m := &v.Members[i]; report.Limited {
+			m.Applied, m.Size = nil, nil
+		} else if m.Size != nil {
+			m.Lag = new(most - *m.Size)
 		}
 	}
 	return v
@@ -347,16 +355,11 @@ func (v *clusterView) print(p *cli.Page) {
 	if !v.Ready {
 		ready = "not ready: " + v.NotReady
 	}
-	p.Printf("\nnode     %s at %s, %s\nleader   %s\nterm     %d, commit index %d\n", v.Node, v.Address, ready, leader, v.Term, v.Commit)
-	if v.CatchUp != nil {
-		p.Printf("catch-up %d of %d entries\n", v.CatchUp.Have, v.CatchUp.Want)
-	}
-	v.Head.Print(p)
-	v.Final.print(p, v.name)
-	v.printRules(p)
-	v.printStorage(p)
-	for _, d := range v.Destinations {
-		d.print(p)
+	p.Printf("\nnode     %s at %s, %s\nleader   %s\n", v.Node, v.Address, ready, leader)
+	if v.Health.Limited {
+		v.Head.Print(p)
+	} else {
+		v.printDetails(p)
 	}
 	if d := v.Docket; d != nil {
 		p.Printf("waiting  %s, ", plural.Of(d.Requests, "request"))
@@ -374,6 +377,20 @@ func (v *clusterView) print(p *cli.Page) {
 	}
 	p.Printf("\n")
 	printMembers(p, v.Members)
+}
+
+func (v *clusterView) printDetails(p *cli.Page) {
+	p.Printf("term     %d, commit index %d\n", v.Term, v.Commit)
+	if v.CatchUp != nil {
+		p.Printf("catch-up %d of %d entries\n", v.CatchUp.Have, v.CatchUp.Want)
+	}
+	v.Head.Print(p)
+	v.Final.print(p, v.name)
+	v.printRules(p)
+	v.printStorage(p)
+	for _, d := range v.Destinations {
+		d.print(p)
+	}
 }
 
 func printMembers(p *cli.Page, members []memberView) {

@@ -30,7 +30,7 @@ func kindsCommand(a *cli.App) *cobra.Command {
 		Example: "  exonode catalog list agent.",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.Online(func(ctx context.Context, c *client.Client, args []string) error {
-			kinds, err := c.Kinds(ctx, strings.TrimSuffix(strings.Join(args, ""), "*"))
+			kinds, err := a.Narrowed(c.Reader, "kinds").Kinds(ctx, strings.TrimSuffix(strings.Join(args, ""), "*"))
 			if err != nil {
 				return err
 			}

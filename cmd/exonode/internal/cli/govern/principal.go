@@ -38,7 +38,7 @@ func atFlag(cmd *cobra.Command) (at func() *uint64) {
 func listPrincipals(a *cli.App, cmd *cobra.Command, head []string, pick func(client.Principal) client.Principal, rows func(client.Principal) [][]string) *cobra.Command {
 	at := atFlag(cmd)
 	cmd.RunE = a.Online(func(ctx context.Context, c *client.Client, args []string) error {
-		all, err := c.Principals(ctx, at())
+		all, err := a.Narrowed(c.Reader, "people and grants").Principals(ctx, at())
 		if err != nil {
 			return err
 		}
@@ -110,7 +110,7 @@ func showPrincipalCommand(a *cli.App) *cobra.Command {
 		if len(args) == 0 {
 			return cli.Usagef("--at requires a NAME")
 		}
-		all, err := c.Principals(ctx, at())
+		all, err := a.Narrowed(c.Reader, "people and grants").Principals(ctx, at())
 		if err != nil {
 			return err
 		}

@@ -157,9 +157,9 @@ use. It may have been used before then.`,
 		var all []client.Principal
 		used := lastUse
 		if at() == nil {
-			all, err = c.PrincipalsWithUse(ctx)
+			all, err = a.Narrowed(c.Reader, "tokens").PrincipalsWithUse(ctx)
 		} else {
-			all, err = c.Principals(ctx, at())
+			all, err = a.Narrowed(c.Reader, "tokens").Principals(ctx, at())
 			used = func(client.Token) string { return "-" }
 		}
 		if err != nil {

@@ -1,0 +1,123 @@
+package server
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/exonode/exonode/api"
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+)
+
+// This file says what a limited caller sees of the policy, people, kinds and nodes. All workspaces share them.
+
+// limited reports whether all of the caller's roles have a scope, which doesn't include the policy's entries. A team
+// has the scope of the items that it approves.
+func (g *guarded) limited(ctx context.Context) bool {
+	v := g.visibility(ctx)
+	if v.rights == nil || slices.ContainsFunc(gates.Roles(), func(role gates.Role) bool { return v.holds(role, none) }) ||
+		v.reads(act(catalog.KindGovernanceAmend, gates.SourceGovernance)) {
+		return false
+	}
+	state := g.View().Gates()
+	teams := state.TeamsOf(v.who)
+	return teams == nil || !slices.ContainsFunc(state.Policy().Protect, func(p gates.Protection) bool {
+		if p.Deny != "" || strings.Contains(p.What, "/") {
+			return false
+		}
+		if len(p.By) == 0 { // any team approves it, but only items for events count
+			return gates.ActOf(catalog.SystemWorkspace, p.What).Kind == ""
+		}
+		return slices.ContainsFunc(teams, func(team string) bool { return slices.Contains(p.By, team) })
+	})
+}
+
+// unlimited returns an error if the caller is limited. what names the thing that it has asked for.
+func (g *guarded) unlimited(ctx context.Context, what string) error {
+	if !g.limited(ctx) {
+		return nil
+	}
+	return &api.Error{
+		Code: api.Unauthorized, Message: "your roles are limited to a part of the cluster, so you may not see " + what,
+		Hint: "ask an operator for a role without a scope; `exonode principal show` lists your roles",
+	}
+}
+
+// mayReadPolicy returns an error unless the caller may read the policy, and earlier ones. It gets all or nothing, since a
+// filtered policy would fail its hash. Approvers of a pending amendment must see what that changes.
+func (g *guarded) mayReadPolicy(ctx context.Context) error {
+	state, v := g.View().Gates(), g.visibility(ctx)
+	err := g.unlimited(ctx, "the policy")
+	if err == nil || !state.PolicyIsPrivate() || slices.ContainsFunc(state.Requests(), func(r *gates.Request) bool {
+		return gates.ActOf(r.Workspace, r.Kind).Gate == catalog.GateGovernanceAmend && v.decides(r)
+	}) {
+		return nil
+	}
+	return err
+}
+
+// mayQuotePolicy reports whether the caller may see the conditions behind a verdict, which can name other workspaces.
+// A request's owner and approvers need them.
+func (g *guarded) mayQuotePolicy(ctx context.Context, of item) bool {
+	v := g.visibility(ctx)
+	return of.owner == v.who || slices.Contains(of.deciders, v.who) || of.request != nil && v.decides(of.request) || g.mayReadPolicy(ctx) == nil
+}
+
+// hidePeople keeps the caller, and the grants within the scopes of its governing roles. It keeps a principal's tokens, keys
+// and suspensions only if that principal has no other grant or team.
+func (v visibility) hidePeople(all map[string]*exonodev1.Principal) {
+	maps.DeleteFunc(all, func(name string, p *exonodev1.Principal) bool {
+		if name == v.who {
+			return false
+		}
+		grants := len(p.Grants)
+		p.Grants = slices.DeleteFunc(p.Grants, func(g *exonodev1.RoleGrant) bool { return !v.oversees(g.GetScope()) })
+		if len(p.Grants) < grants || len(p.Teams) > 0 {
+			p.Teams, p.Tokens, p.Keys, p.Suspensions = nil, nil, nil, nil
+		}
+		p.Suspensions = slices.DeleteFunc(p.Suspensions, func(x *exonodev1.Suspension) bool {
+			where, _, _ := strings.Cut(x.GetScope(), " ")
+			return strings.HasPrefix(where, "workspace=") && !v.oversees(where)
+		})
+		return len(p.Grants) == 0
+	})
+}
+
+// oversees reports whether the caller has a governing role for a scope, which is given as text.
+func (v visibility) oversees(scope string) bool {
+	s, err := gates.ParseScope(scope)
+	return err == nil && slices.ContainsFunc(governs.roles, func(role gates.Role) bool { return v.holds(role, s) })
+}
+
+// usesKinds returns a function that reports whether a limited caller has a use for a kind: it is built in, the caller may
+// submit it, or an event within one of the caller's scopes has it.
+func (g *guarded) usesKinds(ctx context.Context) func(*catalog.Kind) bool {
+	view, who := g.View(), callerOf(ctx).Principal
+	grants := slices.DeleteFunc(slices.Clone(view.Gates().Grants()), func(x gates.Grant) bool { return x.Principal != who || x.Scope == none })
+	return func(k *catalog.Kind) bool {
+		return k.Schema == nil || slices.ContainsFunc(grants, func(x gates.Grant) bool {
+			s := x.Scope
+			if !s.Covers(gates.Scope{Workspace: s.Workspace, Kind: k.Name, Source: s.Source}) {
+				return false
+			}
+			if x.Role == gates.Submitter && (k.SchemaVersion > 0 || declares(view.Gates().Policy(), s.Workspace, k.Name)) {
+				return true
+			}
+			f := chain.Filter{Workspace: s.Workspace, Kind: k.Name, Source: s.Source}
+			for _, err := range g.Node.Scan(ctx, f, 0, view.Head().Size, true) {
+				return err == nil
+			}
+			return false
+		})
+	}
+}
+
+// declares reports whether a policy names a kind for a workspace, and not only for others. "" stands for any.
+func declares(p *gates.Policy, workspace, kind string) bool {
+	return workspace == "" || slices.ContainsFunc(p.Kinds, func(k gates.DeclaredKind) bool { return k.Name == kind }) ||
+		slices.ContainsFunc(p.Protect, func(x gates.Protection) bool { return x.What == kind || x.What == workspace+"/"+kind })
+}
