@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -27,13 +28,18 @@ import (
 // TestRoutes runs the scripts that talk to a node without the commands' help.
 func TestRoutes(t *testing.T) {
 	t.Parallel()
-	source, err := os.ReadFile("../../server/access.go") // TestAccessMatrix checks that it lists every route
+	source, err := os.ReadFile("../../server/openapi.yaml") // TestOpenAPI checks that it lists every route
 	if err != nil {
 		t.Fatal(err)
 	}
 	var c crawler
-	for _, m := range regexp.MustCompile(`(?m)^\t"GET (/[^"]*)":`).FindAllSubmatch(source, -1) {
-		c.paths = append(c.paths, string(m[1]))
+	var path string
+	for _, m := range regexp.MustCompile(`(?m)^  (/\S*):$|^    (get|post):$`).FindAllStringSubmatch(string(source), -1) {
+		if path = cmp.Or(m[1], path); m[2] == "get" && path != "/v1/watch" { // crawl adds a watch that ends
+			c.paths = append(c.paths, path)
+		} else if m[2] == "post" {
+			c.posts = append(c.posts, path)
+		}
 	}
 	protoregistry.GlobalFiles.RangeFilesByPackage("exonode.v1", func(f protoreflect.FileDescriptor) bool {
 		for i := range f.Services().Len() {
@@ -53,8 +59,8 @@ func TestRoutes(t *testing.T) {
 
 // crawler knows every plain route and RPC that can show something.
 type crawler struct {
-	paths   []string
-	methods []protoreflect.MethodDescriptor
+	paths, posts []string
+	methods      []protoreflect.MethodDescriptor
 }
 
 // crawl implements `crawl PRINCIPAL WORKSPACE SOURCE ID`. It calls each route, for each entry if the route takes
@@ -80,10 +86,13 @@ func (c *crawler) crawl(ts *testscript.TestScript, _ bool, args []string) {
 	for _, path := range slices.Concat(c.paths, []string{"/v1/watch?from=0", fmt.Sprint("/tile/entries/000.p/", slices.Max(sequences)+1)}) {
 		for _, seq := range sequences {
 			route, _, _ := strings.Cut(path, "000")
-			if call(route, "GET", strings.Replace(path, "{sequence}", fmt.Sprint(seq), 1)+queries[path], nil); !strings.Contains(path, "{") {
+			if call(route, "GET", strings.Replace(path, "{sequence}", fmt.Sprint(seq), 1)+queries[path], nil); !strings.Contains(path, "{sequence}") {
 				break
 			}
 		}
+	}
+	for _, path := range c.posts {
+		call(path, "POST", path, []byte("environment: development"))
 	}
 	for _, m := range c.methods {
 		req, fields := dynamicpb.NewMessage(m.Input()), m.Input().Fields()

@@ -43,7 +43,7 @@ type Decision struct {
 	Approved          bool
 }
 
-// Deciders returns the principals who have approved or rejected the request.
+// Deciders returns the principals who have approved, rejected or vetoed the request.
 func (c *History) Deciders() (names []string) {
 	for _, d := range c.Decisions {
 		names = append(names, d.Principal)
