@@ -749,8 +749,8 @@ func TestWhoDecidesSees(t *testing.T) {
 				t.Errorf("%s is shown request %d: told of %d entries", who, i+1, n)
 			}
 		}
-		if res, _ := r.do(t, "GET", "/v1/entries/1", map[string]string{"Authorization": "Bearer " + who}, nil); (res.StatusCode == http.StatusOK) != want[1] {
-			t.Errorf("%s gets entry 1 as any other: %s", who, res.Status)
+		if res, _ := r.do(t, "GET", fmt.Sprint("/v1/entries/", requests[0]), map[string]string{"Authorization": "Bearer " + who}, nil); (res.StatusCode == http.StatusOK) != want[1] {
+			t.Errorf("%s gets request 1 as any other: %s", who, res.Status)
 		}
 		told()
 	}

@@ -876,7 +876,7 @@ paths:
       operationId: checkPolicy
       tags: [policy]
       summary: Check a policy, and compare it with the one in force
-      description: Requires any role. It changes nothing.
+      description: Requires any role without a scope. It changes nothing.
       parameters:
         - {$ref: '#/components/parameters/Canonical'}
         - {$ref: '#/components/parameters/Consistency'}
@@ -901,7 +901,7 @@ paths:
       operationId: tryPolicy
       tags: [policy]
       summary: List the past verdicts that a policy would change
-      description: Requires a role that reads entries. It compares up to 100,000 entries, for at most 20 s. A file with problems gets 400.
+      description: Requires a role that reads entries, without a scope. It compares up to 100,000 entries, for at most 20 s. A file with problems gets 400.
       parameters:
         - {name: to, in: query, allowEmptyValue: true, description: The sequence after the last one to compare. 0 is the end of the chain., schema: {$ref: '#/components/schemas/Position'}}
         - {$ref: '#/components/parameters/Canonical'}
@@ -1256,7 +1256,7 @@ paths:
       operationId: getLab
       tags: [lab]
       summary: Get the lab's state and recent history
-      description: Requires any role.
+      description: Requires any role without a scope.
       responses:
         "200":
           description: The state.
@@ -1276,7 +1276,7 @@ paths:
       operationId: getLabScenario
       tags: [lab]
       summary: Get the last 500 faults as a scenario
-      description: Requires any role. Before the first fault, the status is 412.
+      description: Requires any role without a scope. Before the first fault, the status is 412.
       responses:
         "200":
           description: A file for `exonode chaos run`.

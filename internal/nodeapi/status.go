@@ -148,14 +148,18 @@ type CheckpointStatus struct {
 
 // ForFailover returns only what clients need to choose a node. It copies each field, so that a new one stays hidden.
 func ForFailover(s Status) Status {
-	out := Status{Limited: true, NodeID: s.NodeID, Ready: s.Ready, State: s.State, Leader: s.Leader, Term: s.Term, Head: s.Head, Chain: s.Chain, Rules: s.Rules}
+	out := Status{
+		Limited: true, NodeID: s.NodeID, Ready: s.Ready, State: s.State, Leader: s.Leader, Rules: s.Rules,
+		Term: s.Term, CommitIndex: s.CommitIndex, AppliedIndex: s.AppliedIndex, Head: s.Head, Chain: s.Chain,
+	}
 	if !s.Ready {
 		out.NotReady = "it can't serve requests at the moment"
 	}
 	for _, m := range s.Members {
 		if m.Suffrage != "none" {
 			out.Members = append(out.Members, Member{
-				NodeID: m.NodeID, Name: m.Name, APIAddr: m.APIAddr, Suffrage: m.Suffrage, Leader: m.Leader, State: m.State, LastContact: -1,
+				NodeID: m.NodeID, Name: m.Name, APIAddr: m.APIAddr, Suffrage: m.Suffrage, Leader: m.Leader,
+				State: m.State, Applied: m.Applied, Entries: m.Entries, LastContact: -1,
 			})
 		}
 	}

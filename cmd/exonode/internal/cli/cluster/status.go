@@ -315,10 +315,8 @@ func newClusterView(all []answer) *clusterView {
 		v.Started = ""
 	}
 	for i := range v.Members {
-		if m := &v.Members[i]; report.Limited {
-			m.Applied, m.Size = nil, nil
-		} else if m.Size != nil {
-			m.Lag = new(most - *m.Size)
+		if size := v.Members[i].Size; size != nil {
+			v.Members[i].Lag = new(most - *size)
 		}
 	}
 	return v
