@@ -326,3 +326,15 @@ func TestAmendmentsOvertake(t *testing.T) {
 		t.Errorf("after: %+v, %v", due, s.Granted(5))
 	}
 }
+
+// TestPolicyBecomesPrivate checks that an upgrade hides the policy only with the next amendment, and that a restart keeps that.
+func TestPolicyBecomesPrivate(t *testing.T) {
+	s, err := protected(t, guards).Raise(gates.PrivacyRules)
+	if err != nil || s.PolicyIsPrivate() {
+		t.Fatalf("before an amendment: private %t, %v", s.PolicyIsPrivate(), err)
+	}
+	s = after(t, s, enact(s, parsed(t, teams+"protect: [{what: app.deploy}]")))
+	if s, err = gates.DecodeState(encode(t, s), hash); err != nil || !s.PolicyIsPrivate() {
+		t.Errorf("after an amendment: private %t, %v", s.PolicyIsPrivate(), err)
+	}
+}

@@ -3475,7 +3475,7 @@ type StatusResponse struct {
 	// The warning without those sentences.
 	OtherWarning string `protobuf:"bytes,30,opt,name=other_warning,json=otherWarning,proto3" json:"other_warning,omitempty"`
 	// The caller's roles are limited, so the status has only what clients need to choose a node: node_id, leader, state,
-	// term, head, ready, rules, and of each member node_id, name, api_addr, suffrage, leader and state.
+	// ready, rules, the positions in the chain and in Raft's log, and the members' names, API addresses and states.
 	Limited       bool `protobuf:"varint,31,opt,name=limited,proto3" json:"limited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
