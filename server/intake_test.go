@@ -93,6 +93,7 @@ func TestSettingsOnEveryWayIn(t *testing.T) {
 	} {
 		spec := c.Spec
 		spec.KindFrom, spec.SubjectFrom, spec.TimeFrom, spec.IDFrom = common.KindFrom, common.SubjectFrom, common.TimeFrom, common.IDFrom
+		spec.ActorFrom = "user/{.user}"
 		for field, value := range reflect.ValueOf(spec).Fields() {
 			covered[field.Name] = covered[field.Name] || !value.IsZero()
 		}
@@ -105,9 +106,9 @@ func TestSettingsOnEveryWayIn(t *testing.T) {
 			}
 			var got []string
 			for _, e := range r.entries() {
-				got = append(got, fmt.Sprint(e.Kind, " ", e.ID, " ", e.Subject, " ", time.Unix(0, e.ClientTime).UTC().Format(time.RFC3339)))
+				got = append(got, fmt.Sprint(e.Kind, " ", e.ID, " ", e.Subject, " ", e.Actor(), " ", time.Unix(0, e.ClientTime).UTC().Format(time.RFC3339)))
 			}
-			if want := "app.sign-in 1 ann " + iso; !slices.Equal(got, []string{want}) {
+			if want := "app.sign-in 1 ann user/ann " + iso; !slices.Equal(got, []string{want}) {
 				t.Errorf("%s by %s: %q, want %s", name, way, got, want)
 			}
 		}
