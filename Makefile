@@ -128,9 +128,9 @@ generate: ## generate code: catalog, protobuf and the console's verifier
 	scripts/generate.sh
 
 ##@ Checks of the source
-.PHONY: types python-types console-types platforms lint-modules generate-check api-check wasm audit
+.PHONY: types python-types console-types example-types platforms lint-modules generate-check api-check wasm audit
 
-types: python-types console-types platforms ## check the types of Python, of JavaScript, and of Go for other platforms
+types: python-types console-types example-types platforms ## check the types of Python, of JavaScript, and of Go for other platforms
 
 python-types: ## check the types of the Python verifier, client and tests (needs mypy)
 	@scripts/require.sh mypy
@@ -141,6 +141,10 @@ python-types: ## check the types of the Python verifier, client and tests (needs
 console-types: ## check the types of the web console's JavaScript (needs tsc)
 	@scripts/require.sh tsc
 	tsc -p server/console
+
+example-types: ## check the types of the JavaScript in examples/documents (needs tsc)
+	@scripts/require.sh tsc
+	tsc -p examples/documents
 
 platforms: ## check that the program type-checks for Windows and macOS, which takes seconds instead of a build's minutes
 	$(LAZYGC) $(GO) run ./scripts/platforms windows/amd64 darwin/arm64
@@ -195,13 +199,13 @@ e2e-kills: ## kill each command that writes files at each of its steps, and run 
 e2e-long: ## run the long process tests, with a million entries, with a slow disk, and from the last release
 	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 40m -v -run 'Million|SlowLeaderDisk|UpgradeFromRelease' ./test/e2e
 
-manual-test: build ## run the commands of the README, the tutorial and the guides as written (needs root, iproute2, procps, curl, openssl and python3; ARGS="-run /START")
+manual-test: build ## run the commands of the README, the tutorial and the guides as written (needs root, iproute2, procps, curl, openssl, python3 and node; ARGS="-run /START")
 	$(INMEM) $(GOTEST) -count=1 -timeout 20m $(ARGS) ./test/manual -args -binary="$(CURDIR)/$(BIN)"
 
 proxy-test: build ## run the commands through nginx and HAProxy, also as docs/guides/deploy.md configures them (needs nginx, haproxy and openssl)
 	$(INMEM) $(GOTEST) -tags proxy -count=1 $(ARGS) ./test/proxy -args -binary="$(CURDIR)/$(BIN)"
 
-console-test: build ## drive the web console in Chromium against real clusters (ARGS="-shots=DIR" saves screenshots)
+console-test: build ## drive the web console and examples/documents in Chromium against real clusters (ARGS="-shots=DIR" saves screenshots)
 	cd test/console && $(INMEM) $(GOTEST) -count=1 -timeout 20m . -args -binary="$(CURDIR)/$(BIN)" $(ARGS)
 
 signin: build ## test exonode login with three nodes and ZITADEL's OpenID provider
