@@ -15,7 +15,6 @@ run curl
 exonode verify --file july.jsonl --previous june.jsonl
 
 run 'export --out chain.jsonl'
-run 'verify --file chain.jsonl'
 grep -q note-first chain.jsonl
 
 final

@@ -1,0 +1,81 @@
+ln -s "$ROOT" ~/exonode
+# ask TEXT runs a block whose commands end with a request, and so fail.
+ask() {
+	pick "$1"
+	acme=${acme-} bash -c "$text" 2>&1 | tee "$OUT" || true
+}
+# requests prints the numbers of the requests in the last output.
+requests() { grep -oP 'request \K\d+(?= \(escalated| is approved|$)' "$OUT" | sort -un | xargs; }
+# post PATH JSON calls the application, as its page does.
+post() { curl -fsS -b cookies -c cookies -H 'content-type: application/json' "http://127.0.0.1:3000/api/$1" -d "$2"; }
+logged() { [ "$(exonode list --workspace "$acme" -o json | wc -l)" = "$1" ]; }
+
+run 'exonode init'
+run 'exonode serve'
+ask 'catalog register'
+replace '32 33' "$(requests)"
+answer 'bob 32' y
+eval "$(head -1 <<<"$text")" && export -f bob # answer has a shell of its own
+
+run 'workspace()'
+export acme
+cp "$ROOT"/examples/documents/{ledger.js,package.json} .
+mapped() { node --input-type=module -e 'import {workspaceOf} from "./ledger.js"; console.log(workspaceOf(process.argv[1]))' -- "$1"; }
+accepted() { exonode submit --workspace "$(workspace "$1")" --kind document.view --data '{"title": "Foreign"}'; }
+for id in org_2nXaBc9 org_2nxabc9 aB a.b a.B a..b system default _ 3F2504E0-4F89-11D3-9A0C-0305E82C3301 "$(printf 'A%.0s' {1..31})"; do
+	[ "$(mapped "$id")" = "$(workspace "$id")" ] || die "JavaScript and the shell disagree about $id"
+	accepted "$id"
+	workspace "$id" >>workspaces
+done
+[ -z "$(sort workspaces | uniq -d)" ] || die "two IDs share a workspace"
+for id in '' 'a b' 'a|b' $'\xe2\x84\xaa' "$(printf 'A%.0s' {1..32})"; do # the fourth is the Kelvin sign, whose lower case is k
+	if mapped "$id" 2>/dev/null; then die "JavaScript accepts $id"; fi
+	if [ -n "$id" ] && accepted "$id"; then die "the cluster accepts $id"; fi
+done
+
+run event.json
+save 'import {' record.js
+node record.js
+run server.js
+eventually post sign-in '{"id": "usr_7Hq2Lm"}'
+post create '{"title": "Notes by Maria"}'
+eventually logged 4
+
+run '--subject document/doc_42'
+says 'document.assign.*usr_4Tz8Wd'
+says 'document.edit.*usr_7Hq2Lm'
+run --from-event-time
+[ "$(grep -c usr_7Hq2Lm "$OUT")" = 3 ] && [ "$(wc -l <"$OUT")" = 4 ] || die "the list doesn't have just Maria's three events"
+run /v1/entries
+says 'Notes by Maria'
+run 'trust export'
+run 'verify --file'
+
+ask 'grant add'
+replace '51 53' "$(requests)"
+answer 'bob 51' y
+run 'exonode ui'
+exonode list --token-file acme.token -o json >"$OUT"
+says 'Notes by Maria'
+if grep Foreign "$OUT" log.jsonl; then die "the customer sees another's events"; fi
+
+grep -rqaF Maria n?/
+answer 'redact --workspace "$acme" --actor' y || says 'requires approval'
+by=$(requests)
+answer --where y || says 'requires approval'
+about=$(requests)
+replace '61 63' "$by $about"
+replace $'61\nexonode redact --erasure 63' "$by; exonode redact --erasure $about"
+answer 'bob 61' y
+run 'redact --erasure'
+says 'payloads of 3 of 3'
+says 'payloads of 1 of 1'
+if grep -rlaF Maria n?/; then die "her name remains"; fi
+# A late retry of an erased event counts as delivered.
+sed -i 's|record(event)|record(readFileSync("event.json", "utf8"))|' record.js
+node record.js
+
+run 'audit report'
+says 'no payload from outside'
+run 'audit verify'
+run 'kill $'
