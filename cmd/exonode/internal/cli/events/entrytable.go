@@ -92,16 +92,20 @@ func milliseconds(t string) string {
 	return t
 }
 
-// fullTable is for files and pipes. The id comes last and is never cut, since people copy it.
+// uncut marks a column whose cells may exceed its width.
+const uncut = -1
+
+// fullTable is for files and pipes. The id comes last and is never cut, since people copy it. Nor are workspaces and
+// actors, whose names often differ only at the end.
 var fullTable = entryTable{
 	{heading: "SEQUENCE", width: 9, cell: sequenceCell},
 	{heading: "TIME", width: 24, cell: timeCell},
-	{heading: "WORKSPACE", width: 10, cell: workspaceCell},
+	{heading: "WORKSPACE", width: 10, cell: workspaceCell, most: uncut},
 	{heading: "KIND", width: 26, cell: kindCell},
 	{heading: "VERDICT", width: 10, cell: decisionOf},
 	{heading: "SUBJECT", width: 20, cell: subjectCell},
 	{heading: "SOURCE", width: 24, cell: sourceCell},
-	{heading: "ACTOR", width: 16, cell: actorCell},
+	{heading: "ACTOR", width: 16, cell: actorCell, most: uncut},
 	{heading: "PRINCIPAL", width: 16, cell: principalCell},
 	{heading: "OCCURRED", width: 24, cell: otherTime},
 	{heading: "ID", cell: idCell},
@@ -155,7 +159,7 @@ func (t entryTable) line(cell func(entryColumn) string) string {
 	var b strings.Builder
 	for i, c := range t {
 		text := cell(c)
-		if i > 0 && c.width > 0 { // a sequence is never cut
+		if i > 0 && c.width > 0 && c.most != uncut { // a sequence is never cut
 			text = cutToWidth(text, c.width)
 		}
 		if b.WriteString(text); i < len(t)-1 {
