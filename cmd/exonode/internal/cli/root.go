@@ -140,7 +140,7 @@ verify the chain with "exonode verify".`,
 	}
 	refuseUnknown(root)
 	explainArgs(root)
-	allowBlanks(root)
+	widenFlags(root)
 	return root
 }
 

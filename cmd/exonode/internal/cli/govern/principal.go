@@ -185,7 +185,7 @@ func suspendCommand(a *cli.App) *cobra.Command {
 		Long: `Suspend a principal, so that it can't use its roles. You need the judge role.
 
 If the principal is the last operator, approver or legislator, a suspension can last at
-most 720h (30 days). If there is only one other judge, you cannot suspend that judge,
+most 30 days. If there is only one other judge, you cannot suspend that judge,
 because nobody could then undo what you do.`,
 		Example: `  exonode principal suspend ci --scope 'workspace=prod gate=tool.execute' --for 1h`,
 		Args:    cobra.ExactArgs(1),

@@ -40,7 +40,7 @@ judge issues such a token, all of that person's earlier tokens stop working.
 
 If the command is interrupted, repeat it with the same --out: it continues with the same
 token.`,
-		Example: "  exonode token issue ci --name 'build farm' --ttl 720h --out ci.token",
+		Example: "  exonode token issue ci --name 'build farm' --ttl 30d --out ci.token",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkTTL(cmd, ttl); err != nil {

@@ -2,30 +2,54 @@ package cli
 
 import (
 	"encoding/csv"
+	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
-// allowBlanks lets every list flag of a command and its subcommands have blanks around its items, as in
-// --seeds "a, b". It leaves out repeatable flags, whose values aren't split at commas.
-func allowBlanks(cmd *cobra.Command) {
+// widenFlags lets the flags of a command and its subcommands take the forms that people write. A list may have blanks
+// around its items, as in --seeds "a, b", and a duration may be in days. It leaves out repeatable flags, whose values
+// aren't split at commas.
+func widenFlags(cmd *cobra.Command) {
 	wrap := func(f *pflag.Flag) {
-		list, ok := f.Value.(pflag.SliceValue)
-		if _, done := f.Value.(*listValue); !ok || done || !strings.HasSuffix(f.Value.Type(), "Slice") {
+		switch value := f.Value.(type) {
+		case *listValue, daysValue: // done
 			return
+		case pflag.SliceValue:
+			if !strings.HasSuffix(f.Value.Type(), "Slice") {
+				return
+			}
+			f.Value = &listValue{Value: f.Value, SliceValue: value}
+		default:
+			if f.Value.Type() != "duration" {
+				return
+			}
+			f.Value = daysValue{f.Value}
 		}
-		f.Value = &listValue{Value: f.Value, SliceValue: list}
-		if f.DefValue == "[]" { // help omits an empty default only for pflag's own types
+		if f.DefValue == "[]" || f.DefValue == "0s" { // help omits an empty default only for pflag's own types
 			f.DefValue = ""
 		}
 	}
 	cmd.Flags().VisitAll(wrap)
 	cmd.PersistentFlags().VisitAll(wrap)
 	for _, sub := range cmd.Commands() {
-		allowBlanks(sub)
+		widenFlags(sub)
 	}
+}
+
+// daysValue is a duration that may begin with days, as in 90d or 1d12h.
+type daysValue struct{ pflag.Value }
+
+// Set implements pflag.Value.
+func (d daysValue) Set(text string) error {
+	days, rest, found := strings.Cut(text, "d")
+	if n, err := strconv.ParseUint(days, 10, 32); found && err == nil {
+		text = fmt.Sprintf("%dh%s", 24*n, rest)
+	}
+	return d.Value.Set(text)
 }
 
 // listValue is one of pflag's lists, with a parser that removes blanks.
