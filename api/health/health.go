@@ -106,6 +106,14 @@ func Judge(answers []Answer) Report {
 		r.Survives = 0
 	}
 	r.Summary = r.summary(c)
+	// These notices describe how the cluster was set up, or how the caller reaches it. Every other one says that
+	// something is going wrong, and must not stand below the word "healthy".
+	if r.State == Healthy && len(r.Problems) > len(slices.Concat(small(c), open(c), hosts(c), unreachable(c))) {
+		r.Summary = "The cluster works, but see the notices below. It stops if a node fails."
+		if r.Survives > 0 {
+			r.Summary = fmt.Sprintf("The cluster works, but see the notices below. It keeps working if %s.", fail(r.Survives))
+		}
+	}
 	return r
 }
 

@@ -78,30 +78,30 @@ func TestJudge(t *testing.T) {
 		{"an election", []Answer{said("A", "", "ABC", "ABC"), said("B", "", "ABC", "ABC")}, Down, 0, "no leader at the moment", []string{"the cluster has no leader"}},
 		{"behind NAT", []Answer{said("A", "A", "ABC", "ABC"), silent("B"), silent("C")}, Healthy, 1, "healthy", []string{"nB is running, but returns no status", "nC is running, but returns no status"}},
 		{"a wrong address", []Answer{said("A", "A", "ABC", "ABC"), silent("X")}, Healthy, 1, "healthy", []string{"no status from 10.0.0.X"}},
-		{"a non-voter", []Answer{said("A", "A", "ABCd", "ABCd"), said("d", "A", "ABCd", "ABCd", behind)}, Healthy, 1, "healthy", []string{"nd is catching up: it has 1 of 9"}},
+		{"a non-voter", []Answer{said("A", "A", "ABCd", "ABCd"), said("d", "A", "ABCd", "ABCd", behind)}, Healthy, 1, "works, but see the notices", []string{"nd is catching up: it has 1 of 9"}},
 		{"a non-voter is gone", []Answer{said("A", "A", "ABC", "ABCd")}, Degraded, 1, "It keeps working if a node fails", []string{"nd does not answer"}},
 		{"a voter catches up", []Answer{said("A", "A", "ABC", "ABC"), said("C", "A", "ABC", "ABC", behind)}, Healthy, 0, "stops if a node fails", []string{"nC is catching up"}},
-		{"a node that joins", []Answer{said("A", "A", "ABC", "ABC"), said("x", "", "", "", func(s *exonodev1.StatusResponse) { s.NotReady = "fetching the chain" })}, Healthy, 1, "healthy", []string{"not a member of the cluster: fetching the chain"}},
+		{"a node that joins", []Answer{said("A", "A", "ABC", "ABC"), said("x", "", "", "", func(s *exonodev1.StatusResponse) { s.NotReady = "fetching the chain" })}, Healthy, 1, "works, but see the notices", []string{"not a member of the cluster: fetching the chain"}},
 		{"not formed", []Answer{said("A", "", "", "", func(s *exonodev1.StatusResponse) { s.Members, s.NotReady = nil, "waiting for 2 more nodes" })}, Down, 0, "has not formed yet", []string{"waiting for 2 more nodes"}},
 		{"two clusters of one file", []Answer{said("A", "A", "ABC", "ABC"), said("D", "D", "D", "D")}, Down, 0, "see the problems", []string{"nA and nD lead two clusters", "not a member"}},
 		{"a warning", []Answer{said("A", "A", "ABC", "ABC", func(s *exonodev1.StatusResponse) { s.Warning = "two chains" })}, Degraded, 1, "needs attention", []string{"two chains"}},
 		{"an open cluster", []Answer{said("A", "A", "ABC", "ABC", func(s *exonodev1.StatusResponse) { s.Open = true })}, Healthy, 1, "healthy", []string{"no principals"}},
 		{"nothing is final", []Answer{said("A", "A", "ABC", "ABC", func(s *exonodev1.StatusResponse) {
 			s.Checkpoint = &exonodev1.CheckpointStatus{Problem: "no key"}
-		})}, Healthy, 1, "healthy", []string{"no newer checkpoint becomes final: no key"}},
+		})}, Healthy, 1, "works, but see the notices", []string{"no newer checkpoint becomes final: no key"}},
 		{"nothing is final for long", []Answer{said("A", "A", "ABC", "ABC", func(s *exonodev1.StatusResponse) {
 			s.Checkpoint = &exonodev1.CheckpointStatus{Problem: "no key"}
 			s.Warning = "nothing has become final for over a minute: no key"
 		})}, Degraded, 1, "needs attention", []string{"nothing has become final for over a minute: no key"}},
 		{"a destination keeps up", []Answer{said("A", "A", "ABC", "ABC", siem("1", "", time.Second)), said("B", "A", "ABC", "ABC", siem("1", "", 0))}, Healthy, 1, "healthy", nil},
-		{"a destination lags", []Answer{said("A", "A", "ABC", "ABC", siem("1", "", time.Hour))}, Healthy, 1, "healthy", []string{"siem is 2 entries (1h0m0s) behind"}},
-		{"a destination fails briefly", []Answer{said("A", "A", "ABC", "ABC", siem("1", "refused", time.Second))}, Healthy, 1, "healthy", []string{"behind: refused"}},
+		{"a destination lags", []Answer{said("A", "A", "ABC", "ABC", siem("1", "", time.Hour))}, Healthy, 1, "works, but see the notices", []string{"siem is 2 entries (1h0m0s) behind"}},
+		{"a destination fails briefly", []Answer{said("A", "A", "ABC", "ABC", siem("1", "refused", time.Second))}, Healthy, 1, "works, but see the notices", []string{"behind: refused"}},
 		{"a destination is down", []Answer{said("A", "A", "ABC", "ABC", siem("1", "refused", time.Hour))}, Degraded, 1, "needs attention", []string{"behind: refused"}},
 		{"nodes forward differently", []Answer{said("A", "A", "ABC", "ABC", siem("1", "", 0)), said("B", "A", "ABC", "ABC", siem("2", "", 0)), said("C", "A", "ABC", "ABC")},
 			Degraded, 1, "needs attention", []string{"nB and the leader, nA, differ in what they forward to siem", "nC and the leader"}},
 		{"two leaders left out payloads", []Answer{said("A", "A", "ABC", "ABC", siem("1", "", 0), large), said("B", "A", "ABC", "ABC", siem("1", "", 0), large)},
-			Healthy, 1, "healthy", []string{"siem got no payload for 6 entries above its max-size"}},
-		{"only a follower answers", []Answer{said("B", "A", "ABC", "ABC", siem("1", "", 0))}, Healthy, 1, "healthy", []string{"omitted payloads of 1 destination are unknown"}},
+			Healthy, 1, "works, but see the notices", []string{"siem got no payload for 6 entries above its max-size"}},
+		{"only a follower answers", []Answer{said("B", "A", "ABC", "ABC", siem("1", "", 0))}, Healthy, 1, "works, but see the notices", []string{"omitted payloads of 1 destination are unknown"}},
 		{"the leader doesn't forward", []Answer{said("A", "A", "ABC", "ABC"), said("B", "A", "ABC", "ABC", siem("1", "", 0))}, Degraded, 1, "needs attention", []string{"forward to siem"}},
 		{"nobody", []Answer{silent("A")}, Down, 0, "no node answered", nil},
 	} {
