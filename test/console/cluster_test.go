@@ -1,6 +1,6 @@
 // Package console drives the web console in Chromium, against clusters of real processes. `make console-test` runs it.
 //
-// With -shots, it saves the pictures in docs/img: console-events.png is events-approved-wide-light.png, and
+// With -shots, it saves the pictures in docs/img: console-events.png is explorer-entry-wide-light.png, and
 // console-lab.png is lab-split-wide-light.png. Install the font Inter first.
 package console
 

@@ -42,7 +42,7 @@ func TestEraseWithApproval(t *testing.T) {
 	o.submitViews("trials", 1)
 	o.run("judge", "hold", "add", "--workspace", "trials", "--id", "case-7", "--reason", "case 7")
 
-	for _, view := range []string{"events", "events?all=true", "events?user_events=true"} { // these settings select nothing
+	for _, view := range []string{"events", "events?all=true", "events?user_events=true", "events?clock=recorded"} { // these settings select nothing
 		o.as("operator", view)
 		p.click("Erase…")
 		p.sees("Search first")
@@ -87,7 +87,7 @@ func TestEraseWithApproval(t *testing.T) {
 	p.sees("Erased the payloads of 100 of 101 entries", "node n1: deleted by", "copies that clients keep")
 	p.looks("erase-result")
 	p.eval(nil, `document.querySelector(".pane header a").click()`) // the erasure's entry
-	p.until(`/"entries": "[\d,*]{60}…"/.test(document.body.innerText)`)
+	p.until(`/entries: [\d,*]{60}…/.test(document.body.innerText)`)
 	if held, others := o.payloadsOf("customer/7"), o.payloadsOf("customer/8"); held != 2 || others != 100 {
 		t.Errorf("%d payloads of the subject remain, want the held and the later one; %d of the other, want 100", held, others)
 	}

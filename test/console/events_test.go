@@ -110,6 +110,8 @@ func TestEvents(t *testing.T) {
 
 	// An entry is shown as it was recorded, with its effects, and verifies here and with the command line.
 	p.show("events/" + first)
+	p.sees("big: 12345678901234567890\ntwice: 1\ntwice: 1.10")
+	p.click("Show as JSON")
 	p.sees("Verified in this browser", `"big": 12345678901234567890`, `"twice": 1,`, `"twice": 1.10`, "order.refund second")
 	receipt, trust := filepath.Join(t.TempDir(), "r.tlog-proof"), filepath.Join(t.TempDir(), "trust")
 	must(t, os.WriteFile(receipt, []byte(p.download("Download receipt")), 0o600))
@@ -149,7 +151,7 @@ func TestTampering(t *testing.T) {
 	t.Parallel()
 	c := start(t, lab.Config{Principals: true})
 	c.orders(1)
-	entry := c.refund("--subject", "order 1", "--data", `{"amount":100}`)
+	entry := c.refund("--subject", "order 1", "--actor", "ann", "--data", `{"amount":100}`)
 	type lie struct {
 		says, path string
 		change     func([]byte) []byte
@@ -168,7 +170,7 @@ func TestTampering(t *testing.T) {
 	t.Cleanup(server.Close)
 	p := newPage(t)
 	p.visit(address(server.Listener.Addr().String(), c.token("operator"), "events/"+entry))
-	p.sees("Verified in this browser", `"amount": 100`)
+	p.sees("Verified in this browser", "amount: 100")
 
 	replace := func(old, new string) func([]byte) []byte {
 		return func(b []byte) []byte { return bytes.Replace(b, []byte(old), []byte(new), 1) }
@@ -179,9 +181,16 @@ func TestTampering(t *testing.T) {
 		return bytes.Join(lines, []byte("\n"))
 	}
 	path := "/v1/entries/" + entry
+	current.Store(&lie{path: path, change: replace(`"actor":"ann",`, strings.Repeat(" ", 14))}) // as older nodes do
+	p.show("events")
+	p.until(`!document.querySelector(".proof")`)
+	p.show("events/" + entry)
+	p.sees("Verified in this browser", "annas the sender claims")
 	for _, l := range []lie{
 		{"another payload", path, replace(`"amount":100`, `"amount":900`)},
 		{"another principal", path, replace(`"principal":"operator"`, `"principal":"somebody"`)},
+		{"another actor", path, replace(`"actor":"ann"`, `"actor":"bob"`)},
+		{"another extra", path, replace(`"authid":"ann"`, `"authid":"bob"`)},
 		{"proof", path + "/receipt", swapProof}, // last, since the steps below need the true entry on screen
 	} {
 		current.Store(&l)
@@ -189,7 +198,7 @@ func TestTampering(t *testing.T) {
 		p.until(`!document.querySelector(".proof")`)
 		p.show("events/" + entry)
 		p.sees("Don't trust this entry", l.says, "Show the unverified content")
-		p.until(`!document.body.innerText.includes('"amount"')`)
+		p.until(`!document.body.innerText.includes("Payload ")`)
 	}
 	p.looks("events-tampered")
 

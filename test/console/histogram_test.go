@@ -47,7 +47,7 @@ func TestHistogramOfLongChain(t *testing.T) {
 	}
 	chosen := func(from, to string) {
 		t.Helper()
-		p.until(`((q) => q.get("time_from") == %s && q.get("time_to") == %s)(new URLSearchParams(location.hash.split("?")[1]))`, from+"T22:00:00.000Z", to+"T22:00:00.000Z")
+		p.until(`((q) => q.get("event_time_from") == %s && q.get("event_time_to") == %s)(new URLSearchParams(location.hash.split("?")[1]))`, from+"T22:00:00.000Z", to+"T22:00:00.000Z")
 		p.click("Show all times")
 		p.until(`location.hash == "#events" && !document.querySelector(".histogram time")`)
 	}

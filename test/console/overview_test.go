@@ -32,6 +32,15 @@ func TestOverview(t *testing.T) {
 	p.sees("MiB Raft", "growth not known yet")
 	p.looks("overview")
 
+	// The headline follows a disk that fills, and a survey that fails.
+	p.eval(nil, `window.real = fetch; window.fetch = (url, o) => real(url, url.endsWith("/v1/health") ? {...o, body: change(o.body)} : o);
+		window.change = (body) => body.replaceAll('"diskFree"', '"diskFullIn":"19000s","diskFree"'); 0`)
+	p.sees("full in 5 hours", "The cluster works, but see the notices below")
+	p.looks("overview-filling")
+	p.eval(nil, `change = () => "broken"; 0`)
+	p.sees("The cluster's state is unknown")
+	p.eval(nil, `fetch = real; 0`)
+
 	must(t, c.Kill("n3"))
 	agrees("it stops if another node fails")
 	p.sees("n3 does not answer", "exonode cluster remove ")

@@ -8,7 +8,7 @@
 import { get } from "./api.js";
 import { h } from "./dom.js";
 import { drawFrame, signInForm, tokenIn } from "./frame.js";
-import { changes, connect, session, signIn } from "./session.js";
+import { changes, connect, hasRole, limited, roles, session, signIn, workspaces } from "./session.js";
 import { failure, loading, state } from "./states.js";
 
 /**
@@ -37,6 +37,25 @@ function route() {
 	return { view: view || "overview", item: decoded, query: new URLSearchParams(query) };
 }
 
+/** The views that are closed to a caller with limited roles. */
+const ofCluster = ["overview", "policy", "lab"];
+
+/**
+ * Reports whether the menu has a view. A limited caller who only reads needs no other than Events.
+ * @param {string} view
+ */
+function offered(view) {
+	if (!limited()) return true;
+	if (view === "events") return hasRole("reader", "auditor");
+	return !ofCluster.includes(view) && (Boolean(session.me?.principal.teams) || roles().some((role) => role !== "reader"));
+}
+
+/** Returns the address at which a limited caller starts. */
+function home() {
+	const own = workspaces();
+	return !offered("events") ? "#inbox" : own?.length === 1 ? `#events?workspace=${own[0]}` : "#events";
+}
+
 /** Moves a token from the address (#token=TOKEN&to=VIEW) to the session. */
 function takeToken() {
 	const given = new URLSearchParams(location.hash.slice(1));
@@ -57,6 +76,7 @@ function loadStyles() {
 
 async function navigate() {
 	takeToken();
+	if (limited() && ofCluster.includes(route().view)) history.replaceState(null, "", home());
 	const to = route();
 	const link = links.find((a) => a.hash === `#${to.view}`);
 	for (const a of links) a.ariaCurrent = a === link ? "page" : null;
@@ -83,7 +103,7 @@ async function navigate() {
 function prepare() {
 	loadStyles();
 	for (const a of links) import(`./views/${a.hash.slice(1)}.js`).catch(() => {});
-	if (session.status) get("/v1/lab").then(() => links.forEach((a) => (a.hidden = false)), () => {});
+	if (session.status && offered("lab")) get("/v1/lab").then(() => links.forEach((a) => (a.hidden = !offered(a.hash.slice(1)))), () => {});
 }
 
 function refresh() {
@@ -102,9 +122,10 @@ function refresh() {
 		}
 	}
 	const { name, grants, teams } = session.me?.principal ?? {};
-	const caller = JSON.stringify([name, grants, teams, !session.status]);
+	const caller = JSON.stringify([name, grants, teams, !session.status, limited()]);
 	if (session.state === "connected" && caller !== shownFor) {
 		shownFor = caller;
+		for (const a of links) a.hidden = a.hash === "#lab" || !offered(a.hash.slice(1));
 		if (shown) shown.update = undefined;
 		navigate().then(() => setTimeout(prepare, 200));
 	}

@@ -2,6 +2,7 @@
 
 import { getText } from "./api.js";
 import { elements, members } from "./json.js";
+import { cut, flattened, parts } from "./outline.js";
 import { nodeName } from "./session.js";
 
 /**
@@ -87,12 +88,26 @@ export function about(e) {
 	return workspace === "system" && subject === String(payload.data?.request_seq) ? `request ${subject}` : concerns(e).subject;
 }
 
+/**
+ * Returns the actor that the sender claims, or "". A request has that of the event that waits. Older nodes send no member
+ * "actor", so this reads the extension.
+ * @param {Entry} e
+ */
+export const actorOf = (e) => String((e.workspace === "system" && e.kind === "governance.escalate" ? e.payload.data : e.extra)?.extensions?.authid ?? "");
+
+/**
+ * Returns the time by which the node counts and finds an event: its own, or else that of its entry. A time that the header
+ * couldn't hold is any text that the sender chose.
+ * @param {Entry} e
+ */
+export const happened = ({ time, extra: { client_time, extensions } }) => (client_time && client_time !== String(extensions?.time) ? client_time : time);
+
 /** The most characters of a summary. No screen shows more on one line. */
 const maxSummary = 240;
 
 /**
- * Returns the start of an entry's payload on one line, such as "amount: 1500, payee: ACME". A command comes first, and
- * hashes last. For a request, it is the payload of the event that waits.
+ * Returns the start of an entry's payload on one line, such as "amount: 1500, payee.name: ACME". A command comes first,
+ * and hashes last. For a request, it is the payload of the event that waits.
  * @param {Entry} e @param {string} entry  Its JSON.
  */
 export function summary(e, entry) {
@@ -105,12 +120,19 @@ export function summary(e, entry) {
 	if (act && /^governance\.(permit|warn)$/.test(e.kind)) return act.command?.join(" ").slice(0, maxSummary) ?? "";
 	const { text, form } = content(entry, e.beside ? "beside" : "payload");
 	if (form === "base64") return "(binary data)";
-	if (form === "text" || text[0] !== "{") return text === '""' ? "" : text.slice(0, maxSummary);
-	const parts = elements(text);
-	const fields = parts.flatMap((name, i) => (i % 2 || /^(""|\[\]|\{\}|null)$/.test(parts[i + 1]) ? [] : [[JSON.parse(name), parts[i + 1]]]));
-	const rank = (/** @type {string[]} */ [name, value]) => (name === "command" ? 0 : /^"[\w+/=:-]{40,}"$/.test(value) ? 2 : 1);
-	const shown = fields.sort((a, b) => rank(a) - rank(b)).slice(0, 30).map(([name, value]) => `${name}: ${(value[0] === '"' ? JSON.parse(value) : value).slice(0, maxSummary)}`).join(", ");
-	return shown.length > maxSummary ? `${shown.slice(0, maxSummary)}…` : shown;
+	return form === "text" ? text.slice(0, maxSummary) : oneLine(text);
+}
+
+/** @param {string} text  JSON, without space around it. */
+export function oneLine(text) {
+	const rank = (/** @type {[unknown, string]} */ [name, value]) => (name === "command" ? 0 : /^"[\w+/=:-]{40,}"$/.test(value) ? 2 : 1);
+	let line = "";
+	for (const [name, value] of text[0] === "{" ? parts(text).sort((a, b) => rank(a) - rank(b)) : [["", text]]) {
+		for (const field of flattened(String(name), value)) {
+			if ((line += (line && ", ") + field).length > maxSummary) return cut(line, maxSummary);
+		}
+	}
+	return line;
 }
 
 /**
@@ -128,7 +150,7 @@ function cell(text) {
 }
 
 /** The first line of a CSV file, with the columns of `exonode list -o csv`. Its byte order mark makes Excel read UTF-8. */
-export const csvHeader = "\ufeffsequence,time,occurred,workspace,kind,verdict,subject,source,principal,id,causes,hash,redacted,payload,payload_base64,content_type,extensions,expired\r\n";
+export const csvHeader = "\ufeffsequence,time,occurred,workspace,kind,verdict,subject,source,principal,id,causes,hash,redacted,payload,payload_base64,content_type,extensions,expired,actor\r\n";
 
 /**
  * Returns an entry as a line of CSV.
@@ -137,12 +159,12 @@ export const csvHeader = "\ufeffsequence,time,occurred,workspace,kind,verdict,su
 export function csvLine(text) {
 	/** @type {Entry} */
 	const e = JSON.parse(text);
-	const parts = members(text);
-	const data = members(parts.get("payload") ?? "{}").get("data") ?? "";
+	const fields = members(text);
+	const data = members(fields.get("payload") ?? "{}").get("data") ?? "";
 	// If its cell changes the payload, the next one has the bytes.
 	const exact = harmless(data) === data ? e.payload.data_base64 : btoa(Array.from(new TextEncoder().encode(content(text).text), (b) => String.fromCharCode(b)).join(""));
 	const cells = [e.sequence, e.time, e.extra.client_time || e.time, e.workspace, e.kind, e.verdict?.decision, e.subject, e.source, e.principal, e.id,
-		e.causes?.join(" "), e.hash, e.payload.lost ? "lost" : Boolean(e.payload.redacted), data, exact, e.payload.content_type, members(parts.get("extra") ?? "{}").get("extensions"),
-		Boolean(e.payload.expired)];
+		e.causes?.join(" "), e.hash, e.payload.lost ? "lost" : Boolean(e.payload.redacted), data, exact, e.payload.content_type, members(fields.get("extra") ?? "{}").get("extensions"),
+		Boolean(e.payload.expired), e.extra.extensions?.authid];
 	return cells.map((value) => cell(String(value ?? ""))).join(",") + "\r\n";
 }

@@ -59,7 +59,7 @@ export function survey(e) {
 			h("tbody", null, rows)),
 		e.kinds.length > maxKinds && h("p", null, `${plural(e.kinds.length - maxKinds, "rarer kind")} not shown.`),
 		points(e.state === "done" ? "Not erased" : "Not to be erased now", e.left.map(noteText)),
-		points("Stays in the chain", ["of every entry: its workspace, source, ID, kind, times, principal and extensions", ...e.stays.map(noteText),
+		points("Stays in the chain", ["of every entry: its workspace, source, ID, kind, times, actor, principal and extensions", ...e.stays.map(noteText),
 			...(e.own ? [`${plural(e.own, "entry")} of the cluster's own, which match but have no event's payload`] : [])]),
 	];
 }

@@ -5,7 +5,7 @@ import { keepToken, keptToken } from "./device.js";
 import { h, patch, prose, visible } from "./dom.js";
 import { ago, list, number, plural, sentence, short, time } from "./format.js";
 import { removeKey } from "./keys.js";
-import { askForToken, check, nodeName, roles, session, signIn, signOut } from "./session.js";
+import { askForToken, check, limited, nodeName, roles, session, signIn, signOut } from "./session.js";
 import { failure } from "./states.js";
 
 /** @param {string} selector */
@@ -31,7 +31,7 @@ export function drawFrame() {
 	const final = status?.checkpoint;
 	const connected = session.late ? `${node} doesn't answer` : session.leaderless ? `${node} has no leader` : session.stale ? `${node} is behind` : `Connected to ${node}`;
 	const words = { connecting: "Connecting", connected, lost: "Disconnected", "signed-out": "Signed out" };
-	patch(part(".foot"), h("span", { class: state === "connected" && (session.late || session.leaderless || session.stale) ? "live alarm" : "live", role: "status" }, words[state]), state !== "signed-out" && status && [
+	patch(part(".foot"), h("span", { class: state === "connected" && (session.late || session.leaderless || session.stale) ? "live alarm" : "live", role: "status" }, words[state]), state !== "signed-out" && status && !limited() && [
 		h("span", { class: "far" }, plural(status.head?.size, "entry")),
 		h("span", null, final?.finalAt ? `final up to ${number(Number(final.finalSize) - 1)}, ${ago(final.finalAt)}` : "nothing is final yet"),
 		h("span", { class: "far chain", title: status.head?.chainId }, `chain ${short(status.head?.chainId ?? "")}`),
@@ -39,7 +39,7 @@ export function drawFrame() {
 	patch(part(".banner"), state === "lost" ? banner(node) : state === "connected" && (session.stale || (session.leaderless > 0 && Date.now() - session.leaderless > election)) && [
 		h("b", null, session.leaderless ? "The cluster has no leader" : `${node} is behind the cluster`),
 		h("span", null, session.leaderless > 0 && `Either too few nodes run, or ${node} is cut off from them. `, `This page shows what ${node} has, and may be missing new entries.`),
-		h("a", { href: "#overview" }, "See what to do"),
+		!limited() && h("a", { href: "#overview" }, "See what to do"),
 	]);
 }
 

@@ -7,6 +7,12 @@
 export const oldReason = (status, message) => (status === 401 && message.includes("expired") ? "credential_expired" : "");
 
 /**
+ * Returns the remedy if a node doesn't know a newer parameter, or "".
+ * @param {string} message
+ */
+export const oldParameter = (message) => (/ (actor|clock) is unknown$/.test(message) ? "this node runs an older release: upgrade it" : "");
+
+/**
  * Returns the entry with the event of an approved request.
  * @param {string} ending
  */

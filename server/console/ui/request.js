@@ -1,6 +1,6 @@
 // Sends one HTTP request to one node.
 
-import { oldReason } from "./oldnodes.js";
+import { oldParameter, oldReason } from "./oldnodes.js";
 
 /** An error of the API. The code "unreachable" means that no response arrived. */
 export class ApiError extends Error {
@@ -74,6 +74,7 @@ function refusal(response, text) {
 		detail = { code: response.status >= 502 ? "unreachable" : "internal" };
 	}
 	const error = new ApiError(detail.code, detail.message ?? `The server answered with status ${response.status}`, detail.hint);
+	error.hint = oldParameter(error.message) || error.hint;
 	const reason = detail.reason ?? oldReason(response.status, error.message);
 	return Object.assign(error, { status: response.status, reason, field: detail.field ?? "", sequence: detail.sequence && Number(detail.sequence) });
 }

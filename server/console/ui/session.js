@@ -26,6 +26,7 @@ import { ApiError, request } from "./request.js";
  * @typedef {object} Me  As in exonode.v1.WhoAmIResponse.
  * @property {{name: string, grants?: {role: string, scope?: string}[], teams?: string[], keys?: {id: string, publicKey: string, revoked?: boolean}[]}} principal
  * @property {boolean} [open]  The cluster has no principals.
+ * @property {boolean} [limited]  All of the caller's roles have a scope.
  * @property {string} chainId
  */
 
@@ -73,6 +74,16 @@ export const roles = () => [...new Set(session.me?.principal.grants?.map((g) => 
  * @param {string[]} wanted
  */
 export const hasRole = (...wanted) => Boolean(session.me?.open) || roles().some((role) => wanted.includes(role));
+
+/** Returns the workspaces to which all of the caller's roles are limited, or null if the caller's rights go further. */
+export function workspaces() {
+	const { grants, teams } = session.me?.principal ?? {};
+	const names = (grants ?? []).map((g) => /^workspace=(\S+)/.exec(g.scope ?? "")?.[1] ?? "system");
+	return names.length > 0 && !teams && !names.includes("system") ? [...new Set(names)] : null;
+}
+
+/** Reports whether the caller sees only its own part of the cluster, without the policy and the nodes' health. Older nodes don't say. */
+export const limited = () => Boolean(session.me?.limited || workspaces());
 
 /**
  * Returns a member's name, or the start of its ID.

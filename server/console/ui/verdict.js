@@ -4,6 +4,7 @@ import { get } from "./api.js";
 import { h, patch, visible } from "./dom.js";
 import { entryLink, list, number } from "./format.js";
 import { decimal, exceeded, scales, value } from "./scales.js";
+import { limited } from "./session.js";
 import { failure, loading } from "./states.js";
 
 /**
@@ -36,7 +37,7 @@ function heading(v) {
 
 /** @param {Verdict} v */
 function summary(v) {
-	const gate = h("a", { href: `#policy/${encodeURIComponent(v.gate)}?at=${v.policy_sequence}` }, h("code", null, v.gate));
+	const gate = limited() ? code(v.gate) : h("a", { href: `#policy/${encodeURIComponent(v.gate)}?at=${v.policy_sequence}` }, h("code", null, v.gate));
 	return [`Under policy ${v.policy_revision}, the gate `, gate, " ", ...reasoning(v), v.emergency ? [" Entry ", entryLink(v.emergency), " declared the emergency."] : ""];
 }
 

@@ -2,23 +2,26 @@
 
 import { getText } from "../api.js";
 import { command, copyButton, download, h, icon, patch, visible } from "../dom.js";
-import { about, concerns, content, csvHeader, csvLine } from "../entries.js";
+import { about, actorOf, concerns, content, csvHeader, csvLine, happened } from "../entries.js";
 import { abridged, followErasure } from "../erasure.js";
 import { number, plural, short, time } from "../format.js";
 import { indent } from "../json.js";
+import { outline } from "../outline.js";
 import { failure, loading, state } from "../states.js";
 import { verdict } from "../verdict.js";
+import { pivot } from "./events-filter.js";
 import { history } from "./events-history.js";
 import { proof } from "./events-proof.js";
+import { facts } from "./inbox-parts.js";
 
 /** @typedef {import("../entries.js").Entry} Entry */
 
 /**
  * Fills a panel with an entry.
- * @param {HTMLElement} panel @param {string} item  Its sequence. @param {string} back  The list's address. @param {AbortSignal} signal
+ * @param {HTMLElement} panel @param {string} item  Its sequence. @param {URLSearchParams} search  That of the list. @param {AbortSignal} signal
  */
-export async function showEntry(panel, item, back, signal) {
-	const close = h("a", { class: "close", href: back, "aria-label": "Close" }, icon("cross"));
+export async function showEntry(panel, item, search, signal) {
+	const close = h("a", { class: "close", href: `#events${String(search) && `?${search}`}`, "aria-label": "Close" }, icon("cross"));
 	panel.append(h("header", null, loading(), close));
 	let text = "";
 	try {
@@ -35,13 +38,13 @@ export async function showEntry(panel, item, back, signal) {
 	const erases = e.workspace === "system" && act?.workspace === "system" && act.kind === "chain.erase";
 	const body = h("div", null,
 		erases && erasure(e, signal),
-		e.verdict && verdict(e.sequence, signal),
-		history(e, signal),
 		h("section", null, h("h3", null, "Payload ", h("small", null, [plural(e.payload.size, "byte"), e.payload.content_type].filter(Boolean).join(", "))),
 			e.payload.lost ? state("The payload is lost", `Entry ${e.payload.lost} records the loss. Its hash is still in the chain.`) :
 			e.payload.redacted ? state(e.payload.expired ? "The payload has expired" : "The payload was deleted", "Its hash is still in the chain.") : e.payload.size ? code(content(text), erases) : h("p", null, "The entry has none.")),
 		e.beside && h("section", null, h("h3", null, "Payload of the event that waits ", h("small", null, "not covered by the receipt")), code(content(text, "beside"), erases)),
-		details(e),
+		e.verdict && verdict(e.sequence, signal),
+		history(e, signal),
+		details(e, search),
 		h("p", { class: "buttons" },
 			h("button", { type: "button", onclick: () => download(`entry-${e.sequence}.json`, `${text}\n`) }, "Download JSON"),
 			h("button", { type: "button", onclick: () => download(`entry-${e.sequence}.csv`, csvHeader, csvLine(text)) }, "Download CSV")));
@@ -50,7 +53,7 @@ export async function showEntry(panel, item, back, signal) {
 	const onresult = (refuted) => patch(shown, refuted ? h("details", null, h("summary", null, "Show the unverified content"), body) : body);
 	panel.replaceChildren(
 		h("header", null, h("h2", null, visible([concerns(e).kind !== e.kind && concerns(e).kind, about(e)].filter(Boolean).join(": ") || e.kind)), close,
-			h("p", null, h("code", null, e.kind), " by ", search("principal", e.principal), " at ", time(e.time), `, entry ${number(e.sequence)}`)),
+			h("p", null, h("code", null, e.kind), `, entry ${number(e.sequence)}`), origin(e, search)),
 		proof(Number(item), text, signal, onresult), shown);
 }
 
@@ -66,34 +69,39 @@ function erasure(e, signal) {
 /** @param {ReturnType<typeof content>} payload @param {boolean} erases */
 function code({ text, form }, erases) {
 	if (erases) text = abridged(text);
-	return [form === "base64" && h("p", null, "It isn't text, so this is base64."), h("pre", { class: "code" }, visible(form === "json" ? indent(text) : text.replaceAll("\r\n", "\n")))];
+	const block = (/** @type {string} */ shown) => h("pre", { class: "code" }, visible(shown));
+	if (form !== "json") return [form === "base64" && h("p", null, "It isn't text, so this is base64."), block(text.replaceAll("\r\n", "\n"))];
+	// Indenting can make a text forty times as long.
+	return [h("div", { class: "code outline" }, outline(text)), h("details", null, h("summary", null, "Show as JSON"), block(text.length > 100_000 ? text : indent(text)))];
 }
 
 /**
- * Returns a link to all entries with a value in a field.
- * @param {string} field @param {string} value
+ * Says who did it and when, and which of that the cluster has checked.
+ * @param {Entry} e @param {URLSearchParams} search
  */
-const search = (field, value) => h("a", { href: `#events?${new URLSearchParams({ [field]: value })}` }, visible(value));
+function origin(e, search) {
+	const [actor, { client_time }] = [actorOf(e), e.extra];
+	const claimed = () => h("small", null, "as the sender claims");
+	return facts(
+		["Actor", actor && [pivot(search, "actor", actor), claimed()]],
+		["Sent by", [pivot(search, "principal", e.principal), actor && h("small", null, "checked by the cluster")]],
+		["Happened", client_time && [client_time === happened(e) ? time(client_time) : visible(client_time), claimed()]],
+		["Recorded", time(e.time)]);
+}
 
-/** @param {Entry} e */
-function details(e) {
-	const { client_time, credential, on_behalf_of, client_key_id, traceparent, extensions } = e.extra;
-	/** @type {[string, import("../dom.js").Child][]} */
-	const rows = [
-		["Subject", e.subject && search("subject", e.subject)],
-		["Workspace", search("workspace", e.workspace)],
-		["Source", search("source", e.source)],
-		["ID", visible(e.id)],
-		// A time that the header couldn't hold is any text that the client sent.
-		["Happened", client_time && (/^\d{4}-\d\d-\d\dT[\d:.]+Z$/.test(client_time) && Date.parse(client_time) ? time(client_time) : visible(client_time))],
-		["Credential", credential && visible(credential)],
-		["On behalf of", on_behalf_of && visible(on_behalf_of)],
-		["Signed by key", client_key_id && visible(client_key_id)],
-		["Schema", e.payload.data_schema && visible(e.payload.data_schema)],
-		["Trace", traceparent && visible(traceparent)],
-		["Extensions", extensions && h("code", null, visible(JSON.stringify(extensions)))],
-		["Hash", [h("code", { title: e.hash }, short(e.hash)), " ", copyButton(e.hash)]],
-	];
-	return h("section", null, h("h3", null, "Details"),
-		h("dl", { class: "facts" }, rows.filter(([, value]) => value).map(([name, value]) => [h("dt", null, name), h("dd", null, value)])));
+/** @param {Entry} e @param {URLSearchParams} search */
+function details(e, search) {
+	const { credential, on_behalf_of, client_key_id, traceparent, extensions } = e.extra;
+	return h("section", null, h("h3", null, "Details"), facts(
+		["Subject", e.subject && pivot(search, "subject", e.subject)],
+		["Workspace", pivot(search, "workspace", e.workspace)],
+		["Source", pivot(search, "source", e.source)],
+		["ID", e.id],
+		["Credential", credential],
+		["On behalf of", on_behalf_of],
+		["Signed by key", client_key_id],
+		["Schema", e.payload.data_schema],
+		["Trace", traceparent],
+		["Extensions", extensions && h("div", { class: "outline" }, outline(JSON.stringify(extensions)))],
+		["Hash", [h("code", { title: e.hash }, short(e.hash)), " ", copyButton(e.hash)]]));
 }

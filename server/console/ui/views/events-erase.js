@@ -10,11 +10,11 @@ import { refresh } from "./inbox-docket.js";
 
 /**
  * Opens the dialog. It keeps the selection with which it was opened, and closes when end is aborted.
- * @param {HTMLElement} root @param {URLSearchParams} search @param {AbortController} end
+ * @param {HTMLElement} root @param {Record<string, string>} filter @param {AbortController} end
  * @param {() => void} reload  Is called when the dialog closes, if payloads on screen may be gone.
  */
-export async function eraseDialog(root, search, end, reload) {
-	const chosen = selection(search);
+export async function eraseDialog(root, filter, end, reload) {
+	const chosen = selection(filter);
 	const body = h("div", { class: "erasure" }, loading("Reading the entries"));
 	const dialog = h("dialog", { class: "erase", "aria-label": "Erase payloads", onclose: () => end.abort() },
 		h("header", null, h("h2", null, "Erase payloads"), h("button", { type: "button", class: "plain", "aria-label": "Close", onclick: () => end.abort() }, icon("cross"))),

@@ -1,7 +1,8 @@
 // The search fields of the Events view. The address holds their values under the names of the API's parameters.
 
-import { h } from "../dom.js";
+import { h, visible } from "../dom.js";
 import { time } from "../format.js";
+import { bounds, clockOf, preset } from "./events-period.js";
 
 /**
  * The fields. Those with more set are hidden until asked for.
@@ -10,45 +11,56 @@ import { time } from "../format.js";
 const fields = [
 	{ name: "kind", label: "Kind", example: "order.refund, or order.* for a prefix" },
 	{ name: "subject", label: "Subject" },
-	{ name: "principal", label: "By" },
+	{ name: "actor", label: "Actor", example: "Who did it, as the sender claims" },
 	{ name: "workspace", label: "Workspace" },
 	{ name: "text", label: "Text in payloads" },
+	{ name: "principal", label: "Sent by", more: true, example: "a principal" },
 	{ name: "source", label: "Source", more: true },
 	{ name: "id_prefix", label: "ID starts with", more: true },
 	{ name: "verdict", label: "Verdict", more: true, type: "choice" },
 	{ name: "where", label: "Payload field", more: true, example: 'data.order == "4711"' },
-	{ name: "time_from", label: "Recorded from", more: true, type: "time" },
-	{ name: "time_to", label: "Recorded before", more: true, type: "time" },
 	{ name: "event_time_from", label: "Happened from", more: true, type: "time" },
 	{ name: "event_time_to", label: "Happened before", more: true, type: "time" },
+	{ name: "time_from", label: "Recorded from", more: true, type: "time" },
+	{ name: "time_to", label: "Recorded before", more: true, type: "time" },
 	{ name: "from", label: "From entry", more: true },
 	{ name: "to", label: "Before entry", more: true },
 	{ name: "cause", label: "Caused by entry", more: true },
 ];
 
+/** Matches the names in an address that concern time. */
+const timely = /^(last|clock|(event_)?time_(from|to))$/;
+
 /**
  * Reports whether a search has no fields but times. It then lists only users' events, unless it has "all".
  * @param {URLSearchParams} search
  */
-export const browses = (search) => [...search.keys()].every((name) => /^(all|time_from|time_to)$/.test(name));
+export const browses = (search) => [...search.keys()].every((name) => name === "all" || timely.test(name));
 
 /**
- * Returns the API's parameters for the search in an address.
+ * Returns a link to the events with a value in a field. It keeps the workspace and the period of the search.
+ * @param {URLSearchParams} search @param {string} field @param {string} value @param {import("../dom.js").Attributes} attributes
+ */
+export function pivot(search, field, value, attributes = {}) {
+	const kept = Object.fromEntries([...search].filter(([name]) => name === "workspace" || timely.test(name)));
+	return h("a", { href: `#events?${new URLSearchParams({ ...kept, [field]: value })}`, ...attributes }, visible(value));
+}
+
+/**
+ * Returns the API's parameters for the search in an address. A preset counts back from now, so all readers of one
+ * search share one result.
  * @param {URLSearchParams} search @returns {Record<string, string>}
  */
 export function parameters(search) {
-	const { all, ...filter } = Object.fromEntries(search);
-	return all === undefined && browses(search) ? { ...filter, user_events: "true" } : filter;
+	const { all, last, clock, ...filter } = Object.fromEntries(search);
+	return { ...preset(search), ...filter, ...(all === undefined && browses(search) && { user_events: "true" }) };
 }
 
 /**
  * Returns the selection of a search: its parameters without those that only change the view.
- * @param {URLSearchParams} search
+ * @param {Record<string, string>} filter
  */
-export function selection(search) {
-	const { user_events, ...chosen } = parameters(search);
-	return chosen;
-}
+export const selection = ({ user_events, ...chosen }) => chosen;
 
 /**
  * Returns the label and value of each parameter of a selection, including those without a field.
@@ -97,6 +109,7 @@ export function filterForm(search, buttons) {
 		// Spaces count in the searched text. Elsewhere, they come from copying.
 		const text = name === "text" ? value : value.trim();
 		text ? changed.set(name, type === "datetime-local" ? new Date(value).toISOString() : text) : changed.delete(name);
+		if (bounds[clockOf(filter)].includes(name)) changed.delete("last");
 		search(changed);
 	};
 	/**
@@ -111,6 +124,11 @@ export function filterForm(search, buttons) {
 	expand(false);
 	return {
 		form,
+		/** @param {string} name */
+		edit(name) {
+			expand(true);
+			inputs.find((input) => input.name === name)?.focus();
+		},
 		/** @param {URLSearchParams} shown */
 		set(shown) {
 			fields.forEach(({ name, type, more }, i) => {
@@ -118,7 +136,7 @@ export function filterForm(search, buttons) {
 				if (value !== (filter.get(name) ?? "")) inputs[i].value = type === "time" ? localTime(value) : value;
 				labels[i].classList.toggle("set", value !== "");
 				// The histogram names the times.
-				if (value && !name.startsWith("time_") && (more || (i > 1 && matchMedia("(max-width: 900px)").matches))) expand(true);
+				if (value && more && !bounds[clockOf(shown)].includes(name)) expand(true);
 			});
 			filter = shown;
 		},

@@ -8,6 +8,7 @@ import { canvas, h, patch, svg } from "../dom.js";
 import { number, plural, time } from "../format.js";
 import { session } from "../session.js";
 import { failure } from "../states.js";
+import { bounds } from "./events-period.js";
 
 /**
  * @typedef {{interval_seconds: number, buckets: {start: string, count: number}[], from: number, to: number,
@@ -38,10 +39,11 @@ function period(seconds) {
 
 /**
  * Fills an element with the histogram of a search, until signal ends.
- * @param {HTMLElement} root @param {Record<string, string>} filter @param {AbortSignal} signal
+ * @param {HTMLElement} root @param {Record<string, string>} filter @param {keyof typeof bounds} clock @param {AbortSignal} signal
  * @param {(from: string, to: string) => void} narrow  Gets the chosen times, or "" for all times.
  */
-export function histogram(root, filter, signal, narrow) {
+export function histogram(root, filter, clock, signal, narrow) {
+	const [since, until] = bounds[clock].map((name) => filter[name] ?? "");
 	const offset = -60 * new Date().getTimezoneOffset();
 	const monday = 4 * 86400 - offset;
 	let interval = 1;
@@ -82,7 +84,7 @@ export function histogram(root, filter, signal, narrow) {
 	}
 
 	/** @param {import("../api.js").Query} range @returns {Promise<Counted>} */
-	const count = (range) => get("/v1/histogram", { ...filter, ...range, utc_offset: offset, consistency: "stale" }, signal);
+	const count = (range) => get("/v1/histogram", { ...filter, ...range, clock: clock === "event" ? clock : "", utc_offset: offset, consistency: "stale" }, signal);
 
 	/** Counts the new entries. If they are too many for one request, the chart starts again from them. */
 	async function later() {
@@ -113,8 +115,8 @@ export function histogram(root, filter, signal, narrow) {
 
 	/** @param {number} a @param {number} b  The starts of two bars. */
 	function choose(a, b) {
-		const from = Math.max(Math.min(a, b), Date.parse(filter.time_from ?? "") / 1000 || -Infinity);
-		const to = Math.min(Math.max(a, b) + interval, Date.parse(filter.time_to ?? "") / 1000 || Infinity);
+		const from = Math.max(Math.min(a, b), Date.parse(since) / 1000 || -Infinity);
+		const to = Math.min(Math.max(a, b) + interval, Date.parse(until) / 1000 || Infinity);
 		narrow(at(from).toISOString(), at(to).toISOString());
 	}
 
@@ -186,10 +188,12 @@ export function histogram(root, filter, signal, narrow) {
 		step = Math.min(48, width / length());
 		const x = (/** @type {number} */ t) => ((t - first) / interval) * step;
 		const stop = counts.has(pointed) ? pointed : last;
-		const label = (/** @type {number} */ t) => (interval < 86400 ? time(at(t)).textContent?.replace(interval < 60 ? "" : /:00$/, "") : day(t));
-		const every = Math.ceil((interval >= 86400 ? 110 : at(first).toDateString() !== new Date().toDateString() ? 140 : 90) / step) * interval;
+		// A chart of several days has its labels at midnights.
+		const unit = last - first >= 3 * 86400 ? Math.max(interval, 86400) : interval;
+		const label = (/** @type {number} */ t) => (unit < 86400 ? time(at(t)).textContent?.replace(unit < 60 ? "" : /:00$/, "") : day(t));
+		const every = Math.ceil((unit >= 86400 ? 110 : at(first).toDateString() !== new Date().toDateString() ? 140 : 90) / ((step * unit) / interval)) * unit;
 		const ticks = [];
-		for (let t = first; t <= last + interval && x(t) < width - 100; t += every) ticks.push(t);
+		for (let t = monday + Math.ceil((first - monday) / unit) * unit; t <= last + interval && x(t) < width - 100; t += every) ticks.push(t);
 		return [
 			starts.map((t) => {
 				const size = Math.max(2, ((base - 2) * (counts.get(t) ?? 0)) / top);
@@ -209,7 +213,7 @@ export function histogram(root, filter, signal, narrow) {
 		if (signal.aborted) return;
 		const total = [...counts.values()].reduce((a, b) => a + b, 0);
 		const button = (/** @type {string} */ label, /** @type {() => void} */ onclick) => h("button", { type: "button", class: "as-link", onclick }, label);
-		const [from, to] = [filter.time_from, filter.time_to].map((t) => Date.parse(t ?? "") && time(t ?? ""));
+		const [from, to] = [since, until].map((t) => Date.parse(t) && time(t));
 		const range = [from ? [" from ", from] : "", to ? [from ? " to " : " before ", to] : ""];
 		patch(caption,
 			loaded && h("span", null, h("b", null, `${complete ? "" : "At least "}${plural(total, "entry")}`), ...range,
@@ -228,7 +232,7 @@ export function histogram(root, filter, signal, narrow) {
 
 	poll(2000, signal, later, (error) => {
 		// The list explains a wrong search.
-		if (Object(error).status === 400) root.classList.add("empty");
+		if (Object(error).status === 400 && Object(error).field !== "clock") root.classList.add("empty");
 		else (problem = error), draw();
 	});
 }

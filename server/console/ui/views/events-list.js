@@ -7,7 +7,7 @@ import { pages } from "../entries.js";
 import { number, plural, sentence } from "../format.js";
 import { session } from "../session.js";
 import { failure, loading, state } from "../states.js";
-import { parameters } from "./events-filter.js";
+import { clockOf } from "./events-period.js";
 import { rows } from "./events-row.js";
 
 const pageRows = 100;
@@ -18,21 +18,23 @@ const sequenceOf = (tr) => Number(tr?.getAttribute("data-sequence"));
 
 /**
  * Fills a scrolling element with the entries that match a filter, until signal ends.
- * @param {HTMLElement} scroller @param {URLSearchParams} params @param {AbortSignal} signal
+ * @param {HTMLElement} scroller @param {URLSearchParams} params  The search in the address.
+ * @param {Record<string, string>} filter  Its parameters for the API. @param {AbortSignal} signal
  * @param {(paused: boolean) => void} onpause  Is told when the list stops or starts following.
  * @param {(partial: boolean) => void} onpartial  Is told whether the caller's rights may have narrowed the list.
  */
-export function entryList(scroller, params, signal, onpause, onpartial) {
-	const filter = parameters(params);
-	const query = String(params) && `?${params}`;
-	const row = rows(scroller, query, signal);
+export function entryList(scroller, params, filter, signal, onpause, onpartial) {
+	const row = rows(scroller, params, signal);
 	// A row's link covers all of it but the time, which has a tooltip.
 	const onclick = (/** @type {Event} */ { target }) => target instanceof HTMLTimeElement && target.closest("tr")?.querySelector("a")?.click();
 	const [body, end, notice] = [h("tbody", { role: "rowgroup", onclick }), h("div", { class: "end" }), h("div", { class: "newer" })];
-	const titles = ["Entry", "Time", "Kind", "Subject", "Summary", "Workspace", "By", "Verdict"];
+	const titles = {
+		num: "Entry", time: clockOf(params) === "event" ? "Happened" : "Recorded", kind: "Kind", subject: "Subject", summary: "Summary",
+		workspace: "Workspace", actor: "Claimed actor", by: "Sent by", verdict: "Verdict",
+	};
 	scroller.replaceChildren(notice,
 		h("table", { class: "entries", role: "table", "aria-label": "Entries, newest first" },
-			h("thead", null, h("tr", null, titles.map((t, i) => h("th", { class: i ? t.toLowerCase() : "num" }, t)))), body),
+			h("thead", null, h("tr", null, Object.entries(titles).map(([name, title]) => h("th", { class: name }, title)))), body),
 		end);
 
 	// The rows are all matches in [low, high). high is undefined until the first page has arrived.

@@ -1,11 +1,11 @@
 // Finds out what became of the event that an entry tells about. The entry itself can't say: it was written before.
 
 import { get, rpc } from "../api.js";
-import { concerns } from "../entries.js";
+import { concerns, oneLine } from "../entries.js";
 import { list } from "../format.js";
 import { oldEventSequence } from "../oldnodes.js";
 import { local } from "./inbox-docket.js";
-import { unsettled } from "./inbox-parts.js";
+import { textOf, unsettled } from "./inbox-parts.js";
 
 /**
  * @typedef {import("../entries.js").Entry} Entry
@@ -38,16 +38,29 @@ const outcomes = {
  */
 const andThen = (says, state) => (outcomes[state] ? [outcomes[state][0], `${says[1]}; ${outcomes[state][1]}`, says[2] && state === "succeeded"] : says);
 
+/**
+ * Summarises a request's event like any other, if it is JSON. The node's summary doesn't take nested values apart.
+ * @param {v1.Event | undefined} event
+ */
+function summaryOf(event) {
+	const text = event?.data && event.workspace !== "system" && textOf(event.data)?.trim();
+	try {
+		return text && JSON.parse(text) ? oneLine(text) : "";
+	} catch {
+		return "";
+	}
+}
+
 /** @param {number} sequence @param {AbortSignal} signal @returns {Promise<Outcome>} */
 async function ofRequest(sequence, signal) {
 	/** @type {v1.Description} */
-	const { request: r, ending, eventSequence, decisions = [], outcome } = await rpc("GovernanceService/DescribeRequest", { sequence: String(sequence), ...local }, signal);
+	const { request: r, event, ending, eventSequence, decisions = [], outcome } = await rpc("GovernanceService/DescribeRequest", { sequence: String(sequence), ...local }, signal);
 	const approvers = [...new Set(ending ? decisions.filter((x) => x.approved).map((x) => x.principal) : r.approvals?.filter((a) => !a.void).map((a) => a.principal))];
 	const [approved, state] = [`approved${approvers.length ? ` by ${list(approvers)}` : ""}`, outcome?.state ?? ""];
 	/** @type {Says} */
 	const says = !ending ? ["wait", !approvers.length ? "waits for approval" : `${approved}; ${r.state === "open" ? "waits for more" : "not in effect yet"}`]
 		: (eventSequence ?? oldEventSequence(ending)) ? andThen(["check", approved], state) : ["cross", ending.replace(/^(was|has) /, "").split(": ")[0]];
-	return { says, event: concerns(r), summary: r.summary, request: r.sequence, pending: !ending || unsettled.includes(state) };
+	return { says, event: concerns(r), summary: summaryOf(event) || r.summary, request: r.sequence, pending: !ending || unsettled.includes(state) };
 }
 
 /** @param {number} sequence @param {AbortSignal} signal @returns {Promise<Outcome>} */

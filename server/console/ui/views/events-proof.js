@@ -5,7 +5,7 @@ import { getText, rpc } from "../api.js";
 import { download, h, icon, patch, prose } from "../dom.js";
 import { number, plural, sentence, short, time } from "../format.js";
 import { members } from "../json.js";
-import { session } from "../session.js";
+import { limited, session } from "../session.js";
 import { failure } from "../states.js";
 
 /**
@@ -53,7 +53,7 @@ export function proof(sequence, shown, signal, onresult) {
 
 	/** @returns {Promise<void>} */
 	async function verify() {
-		const final = sequence < Number(session.status?.checkpoint?.finalSize ?? 0);
+		const final = limited() || sequence < Number(session.status?.checkpoint?.finalSize ?? 0);
 		draw("open", h("h3", null, icon("wait"), final ? "Verifying" : "Waiting for the voters to sign a checkpoint"));
 		try {
 			const [tool, receipt] = await Promise.all([loadVerifier(), getText(`/v1/entries/${sequence}/receipt`, { consistency: "stale" }, signal)]);
@@ -87,6 +87,9 @@ export function proof(sequence, shown, signal, onresult) {
 function difference(sequence, shown, proven) {
 	if (proven.sequence !== sequence) return `the receipt is for entry ${number(proven.sequence)}`;
 	const [a, b] = [members(shown), members(proven.json)];
+	// The member "actor" repeats an extension. After a failover, either the node or the verifier may be too old to have it.
+	const authid = JSON.parse(b.get("extra") ?? "{}").extensions?.authid;
+	if (JSON.parse(a.get("actor") ?? "null") === String(authid ?? "") || !a.has("actor")) [a, b].forEach((entry) => entry.delete("actor"));
 	const fields = [...new Set([...a.keys(), ...b.keys()])].filter((name) => name !== "beside" && a.get(name) !== b.get(name));
 	return fields.length ? `the node sent another ${fields.join(", ")} than the voters signed` : "";
 }

@@ -2,10 +2,12 @@
 // the node.
 
 import { h, icon, visible } from "../dom.js";
-import { about, concerns, summary } from "../entries.js";
+import { about, actorOf, concerns, happened, summary } from "../entries.js";
 import { number, time } from "../format.js";
 import { nodeName, session } from "../session.js";
+import { pivot } from "./events-filter.js";
 import { inquiry, verdicts } from "./events-outcome.js";
+import { clockOf } from "./events-period.js";
 import { docket, updates } from "./inbox-docket.js";
 
 /**
@@ -23,16 +25,20 @@ const roles = {
 	"governance.expire": "expiry", "governance.start": "start", "governance.forgo": "unused permit",
 };
 
-/** @param {Entry} e @param {string} text  The summary of its payload. @param {Outcome} outcome */
-function cells(e, text, outcome = {}) {
+/** @param {Entry} e @param {string} text  The summary of its payload. @param {URLSearchParams} search @param {Outcome} outcome */
+function cells(e, text, search, outcome = {}) {
 	const own = concerns(e);
 	const { kind, subject } = (own.kind === e.kind && e.workspace === "system" && e.kind in roles && outcome.event) || { kind: own.kind, subject: about(e) };
 	const [sign, words = "", routine] = outcome.says ?? verdicts[e.verdict?.decision ?? ""] ?? [];
 	const role = kind !== e.kind ? roles[e.kind] : e.verdict?.permit && "outcome";
 	const cell = (/** @type {string} */ name, /** @type {import("../dom.js").Child} */ content, title = "") => h("td", { class: name, role: "cell", title: title || null }, content);
+	const link = (/** @type {string} */ field, /** @type {string} */ value) => value && pivot(search, field, value, { tabindex: -1 });
+	const actor = actorOf(e);
 	return [
 		cell("kind", [h("code", null, kind), role && h("small", null, ` ${role}`)], e.kind),
-		cell("subject", visible(subject)), cell("summary", visible(outcome.summary || text).replace(/\s+/g, " ")), cell("workspace", e.workspace),
+		cell("subject", subject === e.subject ? link("subject", subject) : visible(subject)),
+		cell("summary", visible(outcome.summary || text).replace(/\s+/g, " ")), cell("workspace", e.workspace),
+		cell("actor", link("actor", actor), actor && `${e.principal} claims this actor. The cluster checked only ${e.principal}.`),
 		cell("by", visible(e.principal.replace(/^node:(.*)/, (_, id) => `node ${nodeName(id)}`))),
 		cell(`verdict ${routine ? "permit" : ""}`, sign && [icon(sign), visible(words)]),
 	];
@@ -40,9 +46,10 @@ function cells(e, text, outcome = {}) {
 
 /**
  * Returns the functions that make and drop the rows of a list.
- * @param {HTMLElement} scroller @param {string} query  Ends the address of each entry. @param {AbortSignal} signal
+ * @param {HTMLElement} scroller @param {URLSearchParams} search @param {AbortSignal} signal
  */
-export function rows(scroller, query, signal) {
+export function rows(scroller, search, signal) {
+	const query = String(search) && `?${search}`;
 	/**
 	 * The rows whose outcome may still change. asked is the value of news at the last inquiry.
 	 * @type {Map<Element, {ask: NonNullable<ReturnType<typeof inquiry>>, show: (outcome: Outcome) => void, request?: string, seen?: boolean, busy?: boolean, asked?: string}>}
@@ -89,9 +96,9 @@ export function rows(scroller, query, signal) {
 			const [text, ask] = [summary(e, json), inquiry(e)];
 			const tr = h("tr", { role: "row", "data-sequence": e.sequence },
 				h("td", { class: "num sequence", role: "cell" }, h("a", { href: `#events/${e.sequence}${query}`, tabindex: -1 }, number(e.sequence))),
-				h("td", { class: "time", role: "cell" }, time(e.time)), cells(e, text));
+				h("td", { class: "time", role: "cell" }, time(clockOf(search) === "event" ? happened(e) : e.time)), cells(e, text, search));
 			if (ask) {
-				open.set(tr, { ask, show: (outcome) => cells(e, text, outcome).forEach((td, i) => tr.children[i + 2].replaceWith(td)) });
+				open.set(tr, { ask, show: (outcome) => cells(e, text, search, outcome).forEach((td, i) => tr.children[i + 2].replaceWith(td)) });
 				screen.observe(tr);
 			}
 			return tr;

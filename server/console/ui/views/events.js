@@ -3,14 +3,15 @@
 import { ApiError, stream } from "../api.js";
 import { download, h, patch } from "../dom.js";
 import { csvHeader, csvLine, pages, readers } from "../entries.js";
-import { number } from "../format.js";
-import { hasRole } from "../session.js";
+import { list as inWords, number } from "../format.js";
+import { hasRole, workspaces } from "../session.js";
 import { failure, loading, narrowed, notAllowed, state } from "../states.js";
 import { showEntry } from "./events-entry.js";
 import { eraseDialog } from "./events-erase.js";
 import { browses, filterForm, parameters } from "./events-filter.js";
 import { histogram } from "./events-histogram.js";
 import { entryList } from "./events-list.js";
+import { clockOf, period, periodChoices } from "./events-period.js";
 
 /** The limits of a download, which the browser builds in memory. */
 const maxEntries = 100_000;
@@ -26,24 +27,29 @@ export function show(root, route, signal) {
 	let list;
 	/** @type {URLSearchParams | undefined} */
 	let filter;
+	/**
+	 * The API's parameters for it. The list, the histogram, downloads and erasures all use these.
+	 * @type {Record<string, string>}
+	 */
+	let asked = {};
 	let item = "";
 
 	/** @type {HTMLButtonElement} */
 	const pause = h("button", { type: "button", onclick: () => setPaused(pause.textContent === "Pause") });
-	const [note, chart, saving] = [h("div", { class: "scope" }), h("div", { class: "histogram" }), h("div", { class: "saving" })];
+	const [times, chart, note, saving] = ["period", "histogram", "scope", "saving"].map((name) => h("div", { class: name }));
 	const save = (/** @type {"csv" | "jsonl" | "extract"} */ format) => () => {
 		saveEnd.abort();
 		saveEnd = new AbortController();
-		saveAll(saving, filter, format, saveEnd);
+		saveAll(saving, asked, format, saveEnd);
 	};
-	const erase = () => eraseDialog(root, new URLSearchParams(filter), (eraseEnd = new AbortController()), () => signal.aborted || setPaused(false));
+	const erase = () => eraseDialog(root, asked, (eraseEnd = new AbortController()), () => signal.aborted || setPaused(false));
 	const buttons = [pause, h("button", { class: "save", type: "button", "aria-label": "Download all as CSV", onclick: save("csv") }, "CSV"),
 		h("button", { class: "save", type: "button", "aria-label": "Download all as JSON", onclick: save("jsonl") }, "JSON"),
 		h("button", { class: "save", type: "button", "aria-label": "Download extract", title: "These entries with their proofs", onclick: save("extract") }, "Extract"),
 		hasRole("operator") && h("button", { class: "rare", type: "button", onclick: erase }, "Erase…")];
 	const fields = filterForm((search) => (location.hash = address("", search)), buttons);
 	const [scroller, panel] = [h("div", { class: "list" }), h("article", { class: "entry", tabindex: -1, "aria-label": "Entry" })];
-	root.append(h("h1", { class: "unseen" }, "Events"), h("div", { class: "search" }, fields.form, chart, note, saving), scroller, panel);
+	root.append(h("h1", { class: "unseen" }, "Events"), h("div", { class: "search" }, fields.form, times, chart, note, saving), scroller, panel);
 
 	/**
 	 * Resuming starts again at the newest entry.
@@ -55,7 +61,8 @@ export function show(root, route, signal) {
 		if (paused) return list.pause();
 		listEnd.abort();
 		listEnd = new AbortController();
-		list = entryList(scroller, filter ?? new URLSearchParams(), listEnd.signal, setPaused, (partial) => patch(note, scope(filter ?? new URLSearchParams()), partial && narrowed("Entries")));
+		const search = filter ?? new URLSearchParams();
+		list = entryList(scroller, search, asked, listEnd.signal, setPaused, (partial) => patch(note, scope(search, partial)));
 		list.select(parseInt(item));
 	}
 
@@ -63,11 +70,14 @@ export function show(root, route, signal) {
 	function update(to) {
 		eraseEnd.abort();
 		if (String(to.query) !== filter?.toString()) {
+			const change = (/** @type {Record<string, string>} */ values) => (location.hash = address("", changed(to.query, values)));
 			fields.set((filter = to.query));
+			periodChoices(times, filter, change, fields.edit);
+			asked = parameters(filter);
 			setPaused(false);
 			chartEnd.abort();
 			chartEnd = new AbortController();
-			histogram(chart, parameters(filter), chartEnd.signal, (from, before) => (location.hash = address("", changed(filter, { time_from: from, time_to: before }))));
+			histogram(chart, asked, clockOf(filter), chartEnd.signal, (from, before) => change(period(to.query, from, before)));
 		}
 		const closed = item && !to.item;
 		item = to.item;
@@ -76,7 +86,7 @@ export function show(root, route, signal) {
 		entryEnd.abort();
 		entryEnd = new AbortController();
 		panel.replaceChildren();
-		if (item) showEntry(panel, item, address("", to.query), entryEnd.signal);
+		if (item) showEntry(panel, item, to.query, entryEnd.signal);
 		if (item && !scroller.checkVisibility?.()) panel.focus();
 		if (closed && !fields.form.contains(document.activeElement)) focus(scroller.querySelector("[aria-current]"));
 	}
@@ -117,9 +127,16 @@ function changed(search, values) {
 
 /**
  * Says which entries a search leaves out, and how to see them.
- * @param {URLSearchParams} search
+ * @param {URLSearchParams} search @param {boolean} partial  The caller's rights may have narrowed the list.
  */
-function scope(search) {
+function scope(search, partial) {
+	const own = workspaces();
+	if (own) return h("p", null, `Your roles are limited to the ${own.length > 1 ? "workspaces" : "workspace"} ${inWords(own)}.`);
+	return [omitted(search), partial && narrowed("Entries")];
+}
+
+/** @param {URLSearchParams} search */
+function omitted(search) {
 	const link = (/** @type {string} */ label, /** @type {Record<string, string>} */ values) => h("a", { href: address("", changed(search, values)) }, label);
 	const kind = search.get("kind");
 	if (browses(search)) {
@@ -132,7 +149,7 @@ function scope(search) {
 
 /**
  * Downloads all entries that match a filter, oldest first. It saves nothing unless the file is complete.
- * @param {HTMLElement} progress @param {URLSearchParams | undefined} filter @param {"csv" | "jsonl" | "extract"} format @param {AbortController} end
+ * @param {HTMLElement} progress @param {Record<string, string>} filter @param {"csv" | "jsonl" | "extract"} format @param {AbortController} end
  */
 async function saveAll(progress, filter, format, end) {
 	const close = (/** @type {string} */ label) => h("button", { type: "button", onclick: () => (end.abort(), patch(progress)) }, label);
@@ -142,10 +159,10 @@ async function saveAll(progress, filter, format, end) {
 		if (format === "extract") {
 			const report = (/** @type {number} */ size) => patch(progress, loading(`Collecting the extract: ${number(Math.round(size / 1e6))} MB so far`), close("Stop"));
 			report(0);
-			download("extract.jsonl", ...await stream("/v1/extract", parameters(new URLSearchParams(filter)), end.signal, (response) => readExtract(response, report)));
+			download("extract.jsonl", ...await stream("/v1/extract", filter, end.signal, (response) => readExtract(response, report)));
 			return patch(progress, h("p", null, "Anyone can check the extract offline, with ", h("code", null, "exonode verify --file extract.jsonl"), "."), close("Close"));
 		}
-		for await (const { texts, scanned, total } of pages({ ...parameters(new URLSearchParams(filter)), limit: 1000 }, end.signal)) {
+		for await (const { texts, scanned, total } of pages({ ...filter, limit: 1000 }, end.signal)) {
 			const part = texts.map(format === "csv" ? csvLine : (text) => `${text}\n`).join("");
 			parts.push(part);
 			[entries, bytes] = [entries + texts.length, bytes + part.length];

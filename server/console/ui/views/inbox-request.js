@@ -52,7 +52,7 @@ export function showRequest(pane, sequence, signal) {
 		const genuine = event && named && (ending || (computed === r.digest && (!d.policy || proposes(event, d.policy))));
 		if (genuine && (!sections || ending || d.call?.redacted)) sections = eventSections(d, event, signal, end);
 		form.element.classList.toggle("pinned", !ending);
-		patch(pane, heading(exact(r.title), lead({ ...d, event: genuine ? event : undefined })), d.outcome && requestHistory(d, d.outcome),
+		patch(pane, heading(exact(r.title), lead({ ...d, event: genuine ? event : undefined }), genuine && claim(event, r.actor)), d.outcome && requestHistory(d, d.outcome),
 			genuine ? sections : section("The event is not shown", h("p", { class: event && "alarm" },
 				prose(sentence(d.unseen ?? "the event that this node sent does not match the request. Check the node with `exonode verify`")))),
 			!ending && standing(d), genuine && signedFields(d, event), form.element);
@@ -103,6 +103,12 @@ function lead({ request: r, event, ending, outcome, eventSequence }) {
 	const reason = event && actOf(event).reason;
 	if (reason) return [`${who} asked: “`, exact(reason), "”"];
 	return r.kind === "governance.permit" ? `${who} asked for a permit to run this operation.` : `${who} asked. Nothing takes effect without approval.`;
+}
+
+/** @param {v1.Event} event @param {string} sender */
+function claim({ extensions }, sender) {
+	const actor = Object.values(extensions?.authid ?? {}).join();
+	return actor && [" The actor is ", h("strong", null, exact(actor)), `, as ${sender} claims.`];
 }
 
 /**

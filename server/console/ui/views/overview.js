@@ -50,8 +50,9 @@ export function show(root, _, signal) {
 	}
 
 	// The headline must not go on saying that the cluster is healthy.
-	changes.addEventListener("change", () => session.state === "lost" && patch(top, h("header", { class: "lead" },
-		h("h1", null, "The cluster's state is unknown."), h("p", null, "Check the nodes and this device's network. The rest of this page is from the last answer."))), { signal });
+	const unknown = () => patch(top, h("header", { class: "lead" },
+		h("h1", null, "The cluster's state is unknown."), h("p", null, "Check the nodes and this device's network. The rest of this page is from the last answer.")));
+	changes.addEventListener("change", () => session.state === "lost" && unknown(), { signal });
 
 	async function drawCharts() {
 		/** @type {Activity} */
@@ -63,7 +64,7 @@ export function show(root, _, signal) {
 	// One node's view takes a single call, so it comes first.
 	const status = session.status;
 	get("/v1/health", {}, signal).then((health) => draw({ health, status })).catch(failed).then(() => {
-		poll(1500, signal, async () => draw(await survey(signal)), failed);
+		poll(1500, signal, async () => draw(await survey(signal)), (e) => (failed(e), unknown()));
 		poll(2500, signal, drawCharts, failed);
 		poll(5000, signal, async () => patch(waiting, await docket(signal)), failed);
 	});

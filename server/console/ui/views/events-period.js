@@ -1,0 +1,63 @@
+// The period and the clock of a search. Its address names a preset as last=7d, so that a link stays relative. Times are
+// those at which events happened, unless it has clock=recorded.
+
+import { h, patch } from "../dom.js";
+
+/** The parameters that limit the time by each clock. */
+export const bounds = { event: ["event_time_from", "event_time_to"], recorded: ["time_from", "time_to"] };
+
+/** @type {Record<string, number>} */
+const units = { m: 60e3, h: 3600e3, d: 86400e3 };
+
+const presets = {
+	"15m": "Last 15 minutes", "1h": "Last hour", "24h": "Last 24 hours", "7d": "Last 7 days", "30d": "Last 30 days", "90d": "Last 90 days",
+	"365d": "Last 365 days",
+};
+
+/**
+ * Returns the clock of a search. One that limits only the time of recording uses that.
+ * @param {URLSearchParams} search @returns {keyof typeof bounds}
+ */
+export function clockOf(search) {
+	const has = (/** @type {string[]} */ names) => names.some((name) => search.has(name));
+	return search.get("clock") === "recorded" || (has(bounds.recorded) && !has([...bounds.event, "last"])) ? "recorded" : "event";
+}
+
+/**
+ * Returns the API's parameter for a search's preset, as of now. It passes on one that it can't read, for the node to refuse.
+ * @param {URLSearchParams} search @returns {Record<string, string>}
+ */
+export function preset(search) {
+	const last = search.get("last") ?? "";
+	const [, n, unit] = /^(\d{1,4})([mhd])$/.exec(last) ?? [];
+	return unit ? { [bounds[clockOf(search)][0]]: new Date(Date.now() - Number(n) * units[unit]).toISOString() } : last ? { last } : {};
+}
+
+/**
+ * Returns the values that give a search another period.
+ * @param {URLSearchParams} search
+ */
+export function period(search, from = "", to = "", last = "", clock = clockOf(search)) {
+	const [old, next] = [bounds[clockOf(search)], bounds[clock]];
+	return { [old[0]]: "", [old[1]]: "", [next[0]]: from, [next[1]]: to, last, clock: clock === "event" ? "" : clock };
+}
+
+/**
+ * Fills an element with the choices of period and clock.
+ * @param {HTMLElement} root @param {URLSearchParams} search
+ * @param {(values: Record<string, string>) => void} change @param {(field: string) => void} edit  Opens a field of the form.
+ */
+export function periodChoices(root, search, change, edit) {
+	const clock = clockOf(search);
+	const [from, to, last] = [...bounds[clock], "last"].map((name) => search.get(name) ?? "");
+	const chosen = from || to ? "dates" : last;
+	const periods = { "": "All times", ...(last && !(last in presets) && { [last]: `Last ${last}` }), ...presets, dates: "Between dates…" };
+	/** @param {string} label @param {Record<string, string>} options @param {(value: any) => void} choose */
+	const select = (label, options, choose) => h("select", { "aria-label": label, onchange: (event) => choose(event.target.value) },
+		Object.entries(options).map(([value, words]) => h("option", { value }, words)));
+	const show = () => root.querySelectorAll("select").forEach((element, i) => (element.value = [chosen, clock][i]));
+	patch(root,
+		select("Period", periods, (value) => (value === "dates" ? (show(), edit(bounds[clock][0])) : change(period(search, "", "", value)))),
+		select("Clock", { event: "When it happened", recorded: "When it was recorded" }, (value) => change(period(search, from, to, last, value))));
+	show();
+}
