@@ -47,6 +47,7 @@ class Client:
     token, token_file: the caller's token. The client follows replacements of the file.
     tls_ca, client_cert, client_key: PEM files. They enable TLS.
     workspace, source: of events and calls. Default: "default" and "exonode-python". An ID is unique within them.
+        They don't narrow list, watch or erase: pass those the filter workspace.
     timeout: seconds for a request, including its retries. Default: 30.
     parse_float: reads the fractions in entries' data. Pass Decimal to keep them exact.
     """
@@ -79,12 +80,14 @@ class Client:
 
     def submit(self, kind: str, data: Any = None, *, id: str | None = None, subject: str | None = None,
                causes: Sequence[int] = (), time: datetime | None = None,
-               attributes: Mapping[str, Any] | None = None, actor: str | int | uuid.UUID | None = None) -> Ack:
+               attributes: Mapping[str, Any] | None = None, actor: str | int | uuid.UUID | None = None,
+               workspace: str | None = None) -> Ack:
         """Records an event, and returns once a quorum has it on disk. Event describes the arguments.
 
         Retries never add a second entry. With an id of your own, neither does a restart of your program.
         """
-        event = Event(kind, data, _events.new_id() if id is None else id, subject, causes, time, attributes, actor)
+        event = Event(kind, data, _events.new_id() if id is None else id, subject, causes, time, attributes, actor,
+                      workspace)
         [result] = _events.submit(self._transport, [event], self.workspace, self.source)
         if isinstance(result, Error):
             raise result
@@ -183,7 +186,11 @@ class Client:
         """Writes the entries that match the filters of list to a file, with their proofs. The file appears once it is complete.
 
         previous: an earlier extract. The new one then proves that the log has only grown since. Repeat its filters.
+
+        If the client has a workspace of its own, that is the default of the filter workspace.
         """
+        if self.workspace != "default":  # a client for one customer must not hand over the others' entries
+            filters.setdefault("workspace", self.workspace)
         _extracts.download(self._transport, path, _entries.selection(start, stop, filters), previous)
 
     def preview_erasure(self, *, start: int = 0, stop: int | None = None, **filters: Filter) -> dict[str, Any]:

@@ -52,6 +52,13 @@ class Entry:
         return (actor if isinstance(actor, str) else json.dumps(actor)) or None
 
     @property
+    def occurred(self) -> datetime:
+        """When the sender says that it happened. Without such a time, it is `time`, when the cluster recorded it."""
+        extra = self.raw.get("extra", {})
+        unread = "time" in extra.get("extensions", {}) and extra["extensions"]["time"] == extra.get("client_time")
+        return self.time if unread or "client_time" not in extra else _json.parse_time(extra["client_time"])
+
+    @property
     def expired(self) -> bool:
         """Whether the payload is gone because its retention period is over. Then `redacted` is true too."""
         return bool(self.raw["payload"].get("expired", False))

@@ -38,6 +38,8 @@ class Event:
     """Further attributes of CloudEvents, such as workspace, source, effect, traceparent or datacontenttype."""
     actor: str | int | uuid.UUID | None = None
     """Who did it. Like the subject, it can never be erased, so use an opaque ID."""
+    workspace: str | None = None
+    """Default: the client's."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -62,7 +64,11 @@ def encode(event: Event, workspace: str, source: str) -> str:
                "data": None, "data_base64": None}
     if event.actor is not None:
         members["authid"] = _json.label(event.actor, "actor")
-    attributes = {"workspace": workspace, "source": source, **(event.attributes or {})}
+    if event.workspace is not None:
+        if not event.workspace:  # a node would use "default"
+            raise EncodingError("workspace is empty: to use the client's, pass None")
+        members["workspace"] = event.workspace
+    attributes = {**({} if event.workspace else {"workspace": workspace}), "source": source, **(event.attributes or {})}
     if taken := members.keys() & attributes.keys():
         raise EncodingError(f"attributes has {min(taken)}, which the event's own fields set")
     if isinstance(event.data, (bytes, bytearray, memoryview)):

@@ -57,6 +57,8 @@ class Cluster(unittest.TestCase):
         self.ledger.submit("order.place", {}, actor=7)
         self.assertEqual([e.actor for e in self.ledger.list(source=self.id())], [None, None, "7"])
         self.assertEqual([e.actor for e in self.ledger.list(source=self.id(), actor=7)], ["7"])
+        self.assertEqual((entry.occurred, second.occurred), (when, second.time))
+        self.assertEqual(self.ledger.get(self.ledger.submit("order.place", {}, workspace="acme").sequence).workspace, "acme")
         self.assertRaises(exonode.Conflict, self.ledger.submit, "order.place", {}, id="1")
         self.assertRaises(exonode.NotFound, self.ledger.get, 10**9)
         self.assertRaisesRegex(exonode.Refused, "subjct is unknown", self.ledger.list, subjct="s")

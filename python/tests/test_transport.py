@@ -187,6 +187,13 @@ class Selections(Case):
             self.assertEqual((seen[-1].path, seen[-1].body), ("/v1/extract?text=a&previous_size=9", {"keep": [3]}))
             self.assertEqual(([*Path(folder).iterdir()], path.read_bytes()), ([path], whole))
 
+    def test_a_customers_client_extracts_only_its_workspace(self) -> None:
+        whole = b'{"format":"exonode-extract/1","selection":{}}\n{"size":9}\n'
+        address, seen = self.serve(in_turn((200, whole, {"Content-Type": "application/x-ndjson"})))
+        with tempfile.TemporaryDirectory() as folder:
+            exonode.Client(address, workspace="acme").extract(Path(folder, "acme.jsonl"))
+        self.assertEqual(seen[-1].path, "/v1/extract?workspace=acme")
+
     def test_unset_filters_select_nothing(self) -> None:
         address, seen = self.serve()
         ledger = exonode.Client(address)
