@@ -12,9 +12,9 @@ const (
 	Format = "exonode-audit-report/1"
 	// Format2 adds the access review, names beside IDs, and more groups of samples.
 	Format2 = "exonode-audit-report/2"
-	// Format3 adds the actors of events.
+	// Format3 adds the actors and own times of events.
 	Format3 = "exonode-audit-report/3"
-	// FormatPeriod is Format3 with a [Part] of the chain in place of its copy.
+	// FormatPeriod is Format3 with a [Part] of the chain in place of its copy. It also lists the payloads that it has.
 	FormatPeriod = "exonode-period-report/1"
 )
 
@@ -22,8 +22,8 @@ const (
 type format struct {
 	// first is set for Format. The code that differs by more than these tables asks for it.
 	first bool
-	// actors is set from Format3 on.
-	actors bool
+	// third is set from Format3 on.
+	third bool
 	// columns are those of each list. Later versions only append, so the cells beyond them are dropped.
 	columns map[string][]string
 	titles  [][2]string
@@ -35,7 +35,7 @@ type format struct {
 	line    func(string) string
 }
 
-var formats = map[string]*format{Format: format1, Format2: format2, Format3: format3, FormatPeriod: format3}
+var formats = map[string]*format{Format: format1, Format2: format2, Format3: format3, FormatPeriod: formatPeriod}
 
 var format2 = &format{
 	columns: appended(format1.columns, map[string][]string{
@@ -63,11 +63,16 @@ var format2 = &format{
 	page: "report.md.tmpl", cell: cell, code: code, json: readable, line: line,
 }
 
-var format3 = func() *format {
-	f := *format2
-	f.actors, f.columns = true, appended(f.columns, map[string][]string{listChanges: {"actor"}})
+var (
+	format3      = format2.withChanges("actor", "occurred")
+	formatPeriod = format3.withChanges("payload")
+)
+
+// withChanges returns a later format, with more columns in the list of changes.
+func (f format) withChanges(columns ...string) *format {
+	f.third, f.columns = true, appended(f.columns, map[string][]string{listChanges: columns})
 	return &f
-}()
+}
 
 // appended returns the columns of lists with more columns, and more lists.
 func appended(columns, more map[string][]string) map[string][]string {

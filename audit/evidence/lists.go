@@ -2,11 +2,13 @@ package evidence
 
 import (
 	"cmp"
+	"encoding/base64"
 	"encoding/json"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
@@ -109,7 +111,7 @@ func (c *collector) list(e *chain.Entry, d *decision, system bool) {
 		if name != listAccess || !changesAccess {
 			row := c.entryRow(h, d, join(": ", c.details(h), f.Scope, f.Reason))
 			if name == listChanges {
-				c.lists.add(name, append(row, h.Actor())...)
+				c.lists.add(name, append(row, h.Actor(), stamp(h.ClientTime), c.payloadText(e))...)
 			} else {
 				c.lists.add(name, append(row, f.Principal, "", "", f.Scope, "")...)
 			}
@@ -120,6 +122,17 @@ func (c *collector) list(e *chain.Entry, d *decision, system bool) {
 	case listRefused:
 		c.listRefused(h, &f)
 	}
+}
+
+// payloadText returns an event's payload for a list. Only a report about a period lists payloads, since its author chose
+// to hand them over.
+func (c *collector) payloadText(e *chain.Entry) string {
+	if payload := payloadOf(e); c.Payloads == PayloadsPeriod && utf8.Valid(payload) {
+		return string(payload)
+	} else if c.Payloads == PayloadsPeriod {
+		return "base64:" + base64.StdEncoding.EncodeToString(payload)
+	}
+	return ""
 }
 
 // entryRow returns the cells for entryColumns.

@@ -42,8 +42,8 @@ type Report struct {
 	Others uint64 `json:"-"`
 }
 
-// HasActors reports whether the report's format shows the actors of events.
-func (r *Report) HasActors() bool { return formats[r.Format].actors }
+// Third reports whether the report has the additions of Format3.
+func (r *Report) Third() bool { return formats[r.Format].third }
 
 // Log describes the chain.
 type Log struct {

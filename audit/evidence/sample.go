@@ -65,7 +65,7 @@ func (c *collector) writeSample(t *ticket, p *proofs, out Output) (Sample, error
 		}
 		h := &e.Header
 		title, shown, lost := partTitles[h.Kind], view.New(&e), c.lostBy(&e)
-		if !c.format.actors {
+		if !c.format.third {
 			shown.Actor = ""
 		}
 		if seq == t.entry {

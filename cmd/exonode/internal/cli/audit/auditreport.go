@@ -190,7 +190,7 @@ func writeReport(ctx context.Context, a *cli.App, r *reporting, p evidence.Param
 	if part := report.Part; part != nil {
 		contents = "no payload from outside the period; of the period's, " + part.Payloads()
 		if !part.Complete {
-			a.Note("warning: %s; write it again once a gate has decided about an event", part.Acts)
+			a.Note("warning: %s; to record one, run `exonode exec -- true`, and then write the report again", part.Acts)
 		}
 	}
 	return a.Say(out, "wrote %s: %s, %s\n  period  %s up to, but not including, %s\n  has     %s\n  read    %s first\n", r.out, plural.Of(report.Count(), "entry"),
@@ -207,7 +207,7 @@ func reportFailed(err error) error {
 	case errors.As(err, &bad), cli.Is[*evidence.Difference](err):
 		return cli.Failf(cli.CodeNotVerified, "run `exonode verify` for details, and get the chain from another source", "the chain does not verify, so there is no report: %w", err)
 	case errors.Is(err, evidence.ErrEmpty):
-		return cli.Misuse(cli.CodeUsage, "check the dates, and their time zone", err)
+		return cli.Misuse(cli.CodeUsage, "check the dates and their time zone; an entry counts for the time at which the cluster recorded it, and not for its event's own time", err)
 	case errors.Is(err, evidence.ErrPartial):
 		return cli.Misuse(cli.CodeExport, "export the chain again without --from", err)
 	}
