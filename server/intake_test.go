@@ -120,6 +120,14 @@ func TestSettingsOnEveryWayIn(t *testing.T) {
 	}
 }
 
+func TestActorOfLogRecord(t *testing.T) {
+	r := startIntake(t, mapping.Spec{Kind: "shop.order"})
+	status, answer := r.post(otlp.Path, logsOf(`{"timeUnixNano":"5","attributes":[{"key":"exonode.actor","value":{"stringValue":"u7"}}]}`))
+	if got := r.entries(); len(got) != 1 || got[0].Actor() != "u7" {
+		t.Errorf("got %+v after %d %s", got, status, answer)
+	}
+}
+
 // kept returns the bytes of the unreadable entries, and the kinds of all entries.
 func (r intakeRig) kept() (bytes, kinds string) {
 	for _, e := range r.entries() {

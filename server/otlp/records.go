@@ -156,6 +156,7 @@ func fill(e *chain.Event, r *logs.LogRecord, o origin) (complete bool, err error
 		at, err = 0, &api.Error{Code: api.BadField, Field: "time", Message: fmt.Sprintf("the record's time, %d, is after the year 2262", at), Hint: "use Unix nanoseconds"}
 	}
 	e.ID, e.ClientTime, e.Subject = uid, int64(at), cloudevents.Fit(text(attributes, "exonode.subject"), chain.MaxSubject)
+	e.SetActor(cloudevents.Fit(text(attributes, "exonode.actor"), chain.MaxSubject))
 	if validID(r.GetTraceId(), 16) && validID(r.GetSpanId(), 8) {
 		e.Traceparent = fmt.Sprintf("00-%x-%x-%02x", r.GetTraceId(), r.GetSpanId(), byte(r.GetFlags()))
 	} else if validID(r.GetTraceId(), 16) {
