@@ -90,7 +90,7 @@ func doubtIf(p *gates.Policy, x *gates.Protection) string {
 		case nested && (top == "data" || top == "payload") && !strings.Contains(x.If, "data["):
 			return fmt.Sprintf("%s reads a field %s inside the payload. For the payload's own field, write %s", fact, top, rest)
 		case builtIn:
-			return fmt.Sprintf("%s has no field %s, so all events without it need approval", name, top)
+			return fmt.Sprintf("the built-in %s has no field %s, so all events without it need approval", name, top)
 		}
 	}
 	return ""

@@ -276,6 +276,9 @@ func ackOf(view *fsm.View, p *fsm.Proposal, r *fsm.Result) nodeapi.Ack {
 			hint = "if this is a retry, the denial is its result; use a new id only for another event"
 		}
 		how, reason := earlierOutcome(view, r)
+		if reason == api.EventErased { // a new id would record the erased data again
+			hint = "if this is a retry, the event was delivered, so don't send it again; use a new id only for another event"
+		}
 		e := about(api.NotComparable, fmt.Sprintf("id %q from source %q in workspace %q is already used: its event %s (entry %d)", p.ID, p.Source, p.Workspace, how, r.Sequence), hint)
 		e.Reason, ack.Err = reason, e
 	case fsm.DeniedNow, fsm.DeniedBefore:

@@ -183,7 +183,10 @@ func register(ctx context.Context, a *cli.App, c *client.Client, kind, gate, sch
 	switch taken := (catalog.Set{}).TakesOver(kind); {
 	case taken == nil:
 	case err == nil || api.CodeOf(err) == api.Escalated:
-		a.Note("note: outside workspace system, %s replaces the built-in %s", kind, strings.Join(taken, ", "))
+		a.Note("note: your %s replaces the built-in %s; the cluster's own entries, in workspace system, stay as they are", kind, strings.Join(taken, ", "))
+		if gate == "" && slices.Contains(taken, catalog.KindShellExec) {
+			a.Note("warning: `exonode exec` then needs --kind, unless %s keeps its gate: pass --gate %s", catalog.KindShellExec, catalog.GateToolExecute)
+		}
 	case refusal != nil && refusal.Field == "data.kind": // only older nodes refuse such a name
 		refusal.Hint = "upgrade all nodes to take over built-in kinds, or choose another name"
 	}

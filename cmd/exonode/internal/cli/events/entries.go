@@ -84,7 +84,9 @@ func printConditions(ctx context.Context, p *cli.Page, c *client.Client, h *chai
 		return
 	}
 	_, policy, err := cli.PolicyAt(ctx, c, new(h.Sequence-1))
-	if err != nil {
+	if api.CodeOf(err) == api.Unauthorized { // the policy isn't for this reader
+		return
+	} else if err != nil {
 		p.Field("condition", "unknown: "+err.Error())
 		return
 	}

@@ -24,6 +24,22 @@ type emptySearch struct {
 	took    time.Duration
 }
 
+// noActors returns a hint if the search is for an actor, and none of the newest events has one.
+func (s emptySearch) noActors(ctx context.Context) string {
+	if s.query.Filter.Actor == "" {
+		return ""
+	}
+	query, n := client.ListQuery{Filter: chain.Filter{Workspace: s.query.Filter.Workspace}, Reverse: true, PageSize: similarEntries}, 0
+	for e, err := range s.reader.List(ctx, query) {
+		if err != nil || e.Header.Actor() != "" {
+			return ""
+		} else if n++; n == similarEntries {
+			break
+		}
+	}
+	return "the newest events have no actor: a CloudEvent needs the attribute authid, and an import --actor-from; try --subject or --text"
+}
+
 // explain tells the user that no entry matches, with the causes that the entries show. These are a
 // courtesy, so errors are ignored, and they get little more time than the search took.
 func (s emptySearch) explain(ctx context.Context, a *cli.App) {
@@ -37,7 +53,7 @@ func (s emptySearch) explain(ctx context.Context, a *cli.App) {
 	} else {
 		a.Note("no entry matches")
 	}
-	for _, cause := range []func(context.Context) string{s.jsonInText, s.textPayloads, s.otherClock, s.noEventTime} {
+	for _, cause := range []func(context.Context) string{s.jsonInText, s.textPayloads, s.otherClock, s.noEventTime, s.noActors} {
 		if text := cause(ctx); text != "" {
 			a.Note("%s", text)
 		}

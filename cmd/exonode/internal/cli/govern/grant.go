@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
@@ -50,7 +51,9 @@ func roleOf(ctx context.Context, c *client.Client, name string) (string, error) 
 		return name, nil
 	}
 	_, policy, err := cli.PolicyAt(ctx, c, nil)
-	if err != nil {
+	if api.CodeOf(err) == api.Unauthorized && api.ReasonOf(err) == "" { // a limited caller sees no teams
+		return "", cli.Misuse("", "", unknown)
+	} else if err != nil {
 		return "", err
 	}
 	var teams []string

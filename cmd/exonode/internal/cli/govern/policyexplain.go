@@ -123,7 +123,7 @@ func sketch(ctx context.Context, c *client.Client, kind string) (s gates.State, 
 	if err != nil {
 		return s, err
 	}
-	var set catalog.Set
+	set := catalog.Set{}.WithTakeovers() // so that the kinds of workspace system keep their gates
 	for _, k := range kinds {
 		if !k.BuiltIn {
 			if set, err = set.Register(k.Name, k.Gate, nil); err != nil {

@@ -86,7 +86,7 @@ func doubtPrincipal(ctx context.Context, a *cli.App, c *client.Client, name stri
 	if meant := gates.Similar(name, names); meant != "" {
 		a.Note("%s has no role: the nearest name that has one is %s", name, meant)
 	} else {
-		a.Note("%s has no role or team yet: `exonode grant add` gives one", name)
+		a.Note("%s has no role or team yet: `exonode grant add` gives one, once it is approved", name)
 	}
 }
 
