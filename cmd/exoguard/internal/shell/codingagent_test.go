@@ -20,6 +20,7 @@ const passes, waits, denied = "passes", "waits", "denied"
 type agentPolicy struct {
 	*testing.T
 	state gates.State
+	cwd   string
 }
 
 func codingAgent(t *testing.T) agentPolicy {
@@ -33,7 +34,7 @@ func codingAgent(t *testing.T) agentPolicy {
 	if err != nil || len(doubts) > 0 {
 		t.Fatalf("error %v, doubts %v", err, doubts)
 	}
-	return agentPolicy{t, gates.NewState(sha256.Sum256).Under(&p)}
+	return agentPolicy{t, gates.NewState(sha256.Sum256).Under(&p), "/home/dev/shop"}
 }
 
 // judge returns what becomes of a call. No condition may be unknown: that would hide a mistake in the template.
@@ -52,7 +53,7 @@ func (p agentPolicy) judge(kind string, arguments []byte) string {
 }
 
 func (p agentPolicy) tool(t guard.Tool) string {
-	t.Cwd = "/home/dev/shop"
+	t.Cwd = p.cwd
 	call, err := t.Call()
 	if err != nil {
 		p.Fatal(err)
@@ -62,7 +63,7 @@ func (p agentPolicy) tool(t guard.Tool) string {
 
 // command only parses text.
 func (p agentPolicy) command(text string) string {
-	s := shell.Read(text, "/home/dev/shop")
+	s := shell.Read(text, p.cwd)
 	return p.tool(guard.Tool{Name: "Bash", Action: guard.Shell, Command: &text, Commands: s.Commands, Paths: s.Paths, Unresolved: s.Unresolved})
 }
 
@@ -161,6 +162,36 @@ func TestCodingAgentNearMisses(t *testing.T) {
 	}
 }
 
+func TestCodingAgentBoundaries(t *testing.T) {
+	p := codingAgent(t)
+	text, err := os.ReadFile("testdata/commands/boundaries.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, table, _ := strings.Cut(string(text), "\n\n")
+	for line := range strings.Lines(table) {
+		if line == "\n" || line[0] == '#' {
+			continue
+		}
+		want, commands, _ := strings.Cut(strings.TrimSpace(line), ": ")
+		for command := range strings.SplitSeq(commands, " ;; ") {
+			if got := p.command(command); got != want {
+				t.Errorf("%s: %s, want %s", command, got, want)
+			}
+		}
+	}
+}
+
+func TestCodingAgentProjectIsNoScratch(t *testing.T) {
+	p := codingAgent(t)
+	p.cwd = "/tmp/work/shop"
+	for _, command := range []string{"rm -r src", "rm -r .", "rm -r /tmp/work", "rm -r ../data", "rm .env.local", "git worktree remove -f /tmp/work"} {
+		if got := p.command(command); got != waits {
+			t.Errorf("%s: %s", command, got)
+		}
+	}
+}
+
 func TestCodingAgentOtherTools(t *testing.T) {
 	p := codingAgent(t)
 	for _, c := range []struct {
@@ -178,7 +209,26 @@ func TestCodingAgentOtherTools(t *testing.T) {
 		{guard.MCP, "mcp__jira__getIssue", `{}`, "", passes},
 		{guard.MCP, "query", `{"sql":"select 1"}`, "", passes},
 		{guard.MCP, "query", `{"sql":"DROP TABLE orders"}`, "", waits},
-		{guard.MCP, "mcp__github__create_pull_request", `{}`, "", waits},
+		{guard.MCP, "mcp__github__create_pull_request", `{}`, "", passes},
+		{guard.MCP, "mcp__github__add_issue_comment", `{}`, "", passes},
+		{guard.MCP, "mcp__github__issue_write", `{"method":"create"}`, "", passes},
+		{guard.MCP, "mcp__github__issue_write", `{"method":"update","state":"closed"}`, "", waits},
+		{guard.MCP, "pull_request_review_write", `{"event":"COMMENT"}`, "", passes},
+		{guard.MCP, "pull_request_review_write", `{"event":"APPROVE"}`, "", waits},
+		{guard.MCP, "mcp__github__merge_pull_request", `{}`, "", waits},
+		{guard.MCP, "mcp_gitlab_create_merge_request", `{}`, "", passes},
+		{guard.MCP, "merge_request", `{}`, "", waits},
+		{guard.MCP, "close_and_create_issue", `{}`, "", waits},
+		{guard.MCP, "addCommentToJiraIssue", `{}`, "", passes},
+		{guard.MCP, "save_issue", `{"title":"a"}`, "", passes},
+		{guard.MCP, "save_issue", `{"id":"A-1","state":"Done"}`, "", waits},
+		{guard.MCP, "mcp__workbench__AskUserQuestion", `{}`, "", passes},
+		{guard.MCP, "write_file", `{"path":"api/.env.local"}`, "", waits},
+		{guard.MCP, "write_file", `{"path":".env.example"}`, "", passes},
+		{guard.Write, "Write", `{}`, "/home/dev/shop/.env.production", waits},
+		{guard.Write, "Edit", `{}`, "/home/dev/shop/.env.example", passes},
+		{guard.Read, "Grep", `{"path":"demo/credentials"}`, "", waits},
+		{guard.Read, "Grep", `{"path":"src/credentials"}`, "", passes},
 		{guard.MCP, "mcp__search-server__create_index", `{}`, "", waits},
 		{guard.MCP, "update_status", `{}`, "", waits},
 		{guard.MCP, "write_file", `{"path":"docs/exoguard.md"}`, "", passes},

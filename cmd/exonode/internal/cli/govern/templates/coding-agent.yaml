@@ -44,7 +44,7 @@ protect:
   - what: agent.tool
     if: >-
       has(commands) && commands.exists(c, !c.dry_run && (
-      c.words.matches('(^|/)exoguard install|^exonode (request approve|policy amend)|^claude config set .*Hooks|^codex features disable hooks|^gemini hooks disable') ||
+      c.words.matches('(^|/)exoguard install|(^|/)exonode (request approve|policy amend)|^claude config set .*Hooks|^codex features disable hooks|^gemini hooks disable') ||
       c.code.matches('\.(claude|codex|gemini|cursor)\W+(settings|hooks|config)') &&
       c.code.matches('write|dump\(|unlink|remove|rename|rmSync|, *.[wa]b?.\)')))
     deny: Only a person may change the guard or approve a request. Ask the user to do it.
@@ -65,20 +65,52 @@ protect:
 
   # WAITS: files
 
-  # Removing folders or many files, unless a build can make them again.
+  # Removing folders or many files, unless they are scratch files or a build can make them again.
+  # If the project itself is in a temporary folder, its neighbours aren't scratch files.
   - what: agent.tool
     if: >-
       has(commands) && commands.exists(c,
       (c.program in ['rm', 'unlink', 'rimraf', 'trash'] || c.program == 'find' && c.flags == '-delete') && c.paths.exists(p,
       (c.flags == '-r' || c.program in ['rimraf', 'trash'] || c.outside || p.matches('[*?$]|/\.git/|/\.env$|\.(db|sqlite3?|sql|pem|key|tfstate)$')) &&
+      !(p.matches('^(/private)?(/tmp|/var/tmp|/var/folders/[^/]+/[^/]+/T)/(\w|\*\.\w+$)') && !p.contains('/$') && !cwd.matches('^(/private)?(/var)?/(tmp|folders)/')) &&
       !p.matches('^/tmp/tmp\.X+(/|$)|^(\.|/tmp)/.*\.(pyc|o|class|aux|log|tmp|bak|orig|rej|swp|out|tsbuildinfo|DS_Store)$|^\./(.*/)?([\w.-]*\.lock|[\w-]*-lock\.\w+)$') &&
-      !p.matches('^\./(([^$]|\$\()*/)?(node_modules|dist|_?build|out|target|obj|coverage|htmlcov|test-results|playwright-report|te?mp|\.?venv|__pycache__|[^/]*\.egg-info|\.[a-z_-]*cache|\.(next|nuxt|turbo|tox|gradle|coverage|svelte-kit|angular|dart_tool))(/|$)')))
+      !p.matches('^\./(([^$]|\$\()*/)?(node_modules|dist|_?build|out|target|obj|coverage|htmlcov|test-results|playwright-report|\.?(te?mp|scratch|venv)|__pycache__|[^/]*\.egg-info|\.[a-z_-]*cache|\.(next|nuxt|turbo|tox|gradle|coverage|svelte-kit|angular|dart_tool))(/|$)')))
+    by: owners
+  # Removing backups, even among scratch files.
+  - what: agent.tool
+    if: >-
+      has(commands) && commands.exists(c,
+      (c.program in ['rm', 'unlink', 'rimraf', 'trash'] || c.program == 'find' && c.flags == '-delete') && (
+      c.paths.matches('(?i)(back-?ups?([^a-z/][^/]*)?|[/._-](bak|bkp))(/|\.(tar|tgz|gz|zip|dump)[^/]*$)') ||
+      (c.flags == '-r' || c.program in ['rimraf', 'trash']) && c.paths.matches('(?i)back-?up|[/._-](bak|bkp|orig)([^a-z/][^/]*)?$')))
+    by: owners
+  # Overwriting or removing .env or a variant, which Git can't restore. Examples pass, and so do appending and cp -n.
+  - what: agent.tool
+    if: >-
+      paths.exists(p, p.matches('(?i)/(\.env([._*-][^/]*|rc)?|[^/]*\.env|\.dev\.vars)$') && !p.matches('(?i)(example|sample|template|\.dist)[^/]*$') &&
+      (!p.matches('^(/private)?(/tmp|/var/tmp|/var/folders/[^/]+/[^/]+/T)/') || cwd.matches('^(/private)?(/var)?/(tmp|folders)/'))) && (
+      !has(commands) || command.matches('(?i)(^|[^>])>[|&]?[^>;&|\n]*([$`*]|\.env|\.vars)') ||
+      commands.exists(c, c.paths.matches('(?i)\.(env|vars)[^/]*$') && !(c.program in ['touch', 'chmod']) &&
+      !(c.program == 'tee' && c.flags.exists(f, f in ['-a', '--append'])) &&
+      !(c.program == 'cp' && (c.flags.exists(f, f in ['-n', '--no-clobber']) || c.paths.all(p, p.matches('\.(bak|backup)[^/]*$'))))))
+    by: owners
+  # The same, through an MCP server's file tools or a one-line program.
+  - what: agent.tool
+    if: >-
+      action == 'mcp' && tool.matches('(?i)(write|edit|move)_file') && (
+      has(input.path) && input.path.matches('\.env(rc|[._-][^/]*)?$') && !input.path.matches('(?i)(example|sample|template|\.dist)[^/]*$') ||
+      has(input.file_path) && input.file_path.matches('\.env(rc|[._-][^/]*)?$') && !input.file_path.matches('(?i)(example|sample|template|\.dist)[^/]*$') ||
+      has(input.source) && input.source.matches('\.env(rc|[._-][^/]*)?$') ||
+      has(input.destination) && input.destination.matches('\.env(rc|[._-][^/]*)?$')) ||
+      has(commands) && commands.exists(c, c.code.contains('.env') && !c.code.matches('\.env\.(example|sample|template|dist)\W(, *.w|\)\.write|,)') &&
+      c.code.matches('\.env[\w.]*[\x22\x27](, *.w|\)\.write_)|writeFile\w*\([\x22\x27][^,]*\.env[\w.]*.,'))
     by: owners
   # Overwriting, mirroring, and changing the owners or modes of many files.
   - what: agent.tool
     if: >-
       has(commands) && commands.exists(c, !c.dry_run && (
-      c.program in ['shred', 'srm', 'wipe', 'truncate', 'chattr', 'setfacl'] ||
+      c.program in ['shred', 'srm', 'wipe', 'chattr', 'setfacl'] ||
+      c.program == 'truncate' && (c.outside || c.paths.startsWith('./')) ||
       c.program == 'dd' && c.args.matches('^of=') && !c.args.exists(a, a.matches('^of=(/tmp/|/dev/null)')) ||
       c.program == 'mv' && c.outside ||
       c.program in ['cp', 'cat'] && c.args.matches('^/dev/(null|zero|u?random)$') ||
@@ -94,7 +126,7 @@ protect:
       p.startsWith('/dev/') && !p.startsWith('/dev/shm/') ||
       p.matches('(?i)^(/root|(\w:)?/(home|Users)/[^/]+)/\.(\w*(rc|profile|history|login|env)|gitconfig|git-credentials|config/(gh|gcloud|systemd|autostart|fish))(/|$)|/\.(bash|zsh)rc$') ||
       p.matches('(?i)/\.(ssh|gnupg|aws|azure|kube)(/|$)|/\.git/(hooks|config|HEAD|refs|objects)|/LaunchAgents/') ||
-      p.matches('\.(db|sqlite3?|tfstate)$') && !p.startsWith('/tmp/'))
+      p.matches('\.(db|sqlite3?|tfstate)$') && !p.matches('^(/private)?/(tmp|var/tmp|var/folders)/'))
     by: owners
   # Reading private keys and credentials.
   - what: agent.tool
@@ -104,6 +136,20 @@ protect:
       action == 'read' && has(input.file_path) &&
       input.file_path.matches('\.ssh.id_[^.]*$|\.aws.credentials$|\.(netrc|git-credentials|gnupg)\b|^/etc/shadow|\.token$|credentials.[^/]*\.key$') ||
       tool in ['Grep', 'Read'] && has(input.path) && input.path.matches('\.ssh(.id_[^.]*)?$|\.aws(.credentials)?$|\.token$|credentials.[^/]*\.key$')
+    by: owners
+  # Any use of a trial cluster's credentials. With them, the agent could amend this policy.
+  - what: agent.tool
+    if: >-
+      has(commands) && (command.contains('.exonode-guard') ||
+      command.contains('credentials') && command.matches('(demo|exonode[\w-]*)/credentials|credentials/[\w.-]+\.(token|key)\b') ||
+      commands.exists(c, c.words.matches('^exonode dev( |$)') && !c.dry_run ||
+      c.files.exists(f, f.contains('/credentials') &&
+      f.matches('/credentials(/[^/]*[*?$][^/.]*)?$|/demo/credentials/') && !f.matches('/(src|lib|app|pkg|internal|packages|tests?)/(.*/)?credentials')) &&
+      !(c.program in ['ls', 'stat', 'test', '[', 'mkdir', 'git']))) ||
+      action in ['read', 'mcp'] && (
+      has(input.path) && input.path.matches('(demo|exonode[\w-]*)/credentials|\.exonode-guard') ||
+      has(input.dir_path) && input.dir_path.matches('(demo|exonode[\w-]*)/credentials|\.exonode-guard') ||
+      has(input.file_path) && input.file_path.matches('(demo|exonode[\w-]*)/credentials|\.exonode-guard'))
     by: owners
   # One-line programs that remove files or send data.
   - what: agent.tool
@@ -115,11 +161,28 @@ protect:
 
   # WAITS: Git
 
-  # Publishing, and rewriting or pruning history.
+  # Every push, unless it names a remote and branches, without force, deletion or tags.
+  - what: agent.tool
+    if: >-
+      has(commands) && commands.exists(c, c.program == 'git' && c.subcommand == 'push' && !c.dry_run && (
+      !c.words.matches('^git push [\w.-]+( ([^ :$*?[+][^ :$*?[]*:)?[^ :$*?[+][^ :$*?[]*)+$') ||
+      !c.flags.all(f, f.matches('^(-[uqvoCc46-]|--(set-upstream|quiet|verbose|(no-)?(progress|verify|thin)|porcelain|atomic|no-(pager|tags|follow-tags)|git-dir|work-tree))$')) ||
+      c.args.matches('(?i)^[^=]*\s[^=]*:|^(push|remote|url|include)\..*=|merge_when|auto_merge') ||
+      commands.exists(t, t.words.startsWith('git tag '))))
+    by: owners
+  # A push to main, master or a release branch. HEAD could be any of them, and a version could be a tag.
+  - what: agent.tool
+    if: >-
+      has(commands) && commands.exists(c, c.program == 'git' && c.subcommand == 'push' && !c.dry_run && (
+      c.words.matches('(?i)^git push \S+.*[ :]((refs/)?heads/)?(main|master|HEAD|@|(releases?|stable)([^a-z :][^ :]*)?|prod|production)( |$)') ||
+      c.words.matches('^git push \S+.*[ :]((refs/)?heads/)?(tag|v\d+|(\S*[@/]v?|[^ /]*-v|v?)\d+\.[\dx]\S*)( |:|$)') ||
+      c.words.matches('[ :](tags/|refs/[^h])')))
+    by: owners
+  # Other ways of publishing, and rewriting or pruning history.
   - what: agent.tool
     if: >-
       has(commands) && commands.exists(c, c.program == 'git' && !c.dry_run && (
-      c.subcommand in ['push', 'send-email', 'send-pack', 'filter-branch', 'filter-repo', 'prune', 'update-ref'] ||
+      c.subcommand in ['send-email', 'send-pack', 'filter-branch', 'filter-repo', 'prune', 'update-ref'] ||
       c.words.matches('^git (reflog (expire|delete)|stash (drop|clear)|remote (remove|rm|set-url)|(lfs|subtree) push|svn dcommit)') ||
       c.subcommand == 'gc' && c.flags == '--prune' ||
       c.subcommand == 'branch' && c.flags in ['-D', '-M', '-f'] ||
@@ -132,8 +195,10 @@ protect:
       has(commands) && commands.exists(c, c.program == 'git' && !c.dry_run && (
       c.subcommand == 'clean' ||
       c.subcommand == 'reset' && c.flags == '--hard' ||
-      c.subcommand in ['checkout', 'switch', 'worktree', 'submodule'] && c.flags == '-f' ||
-      c.subcommand in ['checkout', 'restore'] && (c.paths.exists(p, p != '') || c.flags == '--worktree') ||
+      c.subcommand in ['checkout', 'switch', 'submodule'] && c.flags == '-f' ||
+      c.subcommand == 'worktree' && c.flags == '-f' && (!c.words.matches('^git worktree remove (/private)?/tmp/\w[^ $]*$') || cwd.matches('^(/private)?(/var)?/(tmp|folders)/')) ||
+      c.subcommand in ['checkout', 'restore'] && (c.paths.exists(p, p != '') || c.flags == '--worktree') &&
+      !(c.flags.exists(f, f in ['--ours', '--theirs']) && c.paths.all(p, p.matches('^\./[^*]*\.\w+$'))) ||
       c.subcommand == 'rm' && c.flags in ['-r', '-f'] && c.paths.exists(p, p != '')))
     by: owners
 
@@ -143,7 +208,7 @@ protect:
   - what: agent.tool
     if: >-
       has(commands) && commands.exists(c, !c.dry_run && (
-      c.sends_to.exists(h, h != '') ||
+      c.sends_to.exists(h, h != '') && !(c.program in ['gh', 'glab']) ||
       c.program in ['ssh', 'scp', 'sftp', 'ftp', 'lftp', 'ssh-copy-id', 'mail', 'mailx', 'sendmail', 'mutt', 'msmtp', 'swaks', 'ngrok', 'cloudflared'] ||
       c.program in ['nc', 'ncat', 'netcat', 'socat', 'telnet'] && !c.flags.exists(f, f == '-z') ||
       c.program == 'rsync' && c.args.matches('^[^/-][^/]+:') ||
@@ -153,10 +218,30 @@ protect:
   - what: agent.tool
     if: >-
       has(commands) && commands.exists(c, !c.dry_run && c.subcommand != '' &&
-      c.program.matches('^(aws|gcloud|gsutil|az|doctl|hcloud|heroku|fly|flyctl|netlify|railway|wrangler|firebase|gh|glab|kubectl|oc|eksctl|helm|argocd|flux|vault|consul|nomad|stripe|rclone|s3cmd)$') &&
-      !c.words.matches('^(gh|glab) (api|search|pr checkout|repo clone)|^helm (repo|dep\w*|package|create|pull)|^(kubectl|oc) (get|describe|config|port-forward|kustomize|api-\w+|cluster-info|auth can-i)') && (
+      c.program.matches('^(aws|gcloud|gsutil|az|doctl|hcloud|heroku|fly|flyctl|netlify|railway|wrangler|firebase|kubectl|oc|eksctl|helm|argocd|flux|vault|consul|nomad|stripe|rclone|s3cmd)$') &&
+      !c.words.matches('^helm (repo|dep\w*|package|create|pull)|^(kubectl|oc) (get|describe|config|port-forward|kustomize|api-\w+|cluster-info|auth can-i)') && (
       c.words.matches(' (delete|remove|rm|destroy|terminate|purge|put|create|update|set|apply|edit|patch|(un)?install|upgrade|rollback|deploy|drain|scale|stop|restart|exec|sync)(-\S+)?( |$)') ||
       !c.words.matches('^\S+( \S+){0,4}? (\w+:)?((get|list|describe|head|filter|lookup|validate)(-\S+)?|ls|show|view|read|cat|status|checks?|diff|logs?|tail|top|events|history|info|version|help|whoami|search|query|scan|explain|template|lint|wait|watch|download|dev|build)( |$)')))
+    by: owners
+  # GitHub and GitLab, unless the command reads, or opens, edits or comments on a pull request or an issue.
+  # With --fill, glab also pushes a branch that it doesn't name.
+  - what: agent.tool
+    if: >-
+      has(commands) && commands.exists(c, c.program in ['gh', 'glab'] && !c.dry_run && !(c.subcommand in ['', 'api', 'search', 'status', 'help', 'version']) && (
+      !c.words.matches('^\S+ ((pr|mr|issue) (create|new|comment|note|review|edit|update|ready|checkout)|repo clone|\S+( \S+)? ((\w+-)?list|ls|get|show|view|status|checks?|diff|logs?|trace|lint|watch|download))( |$)') ||
+      c.words.matches('^\S+ (\S+ ){1,2}(delete|remove|rm|close|merge|set)( |$)|^\S+ (repo|release|gist|label|workflow) (create|edit|run|upload) ') ||
+      c.subcommand in ['pr', 'mr', 'issue'] && (c.flags in ['--approve', '--auto-merge', '--delete-last'] || c.args.matches('(?m)^/(merge|close|approve)\b')) ||
+      c.words.startsWith('gh pr review') && c.flags == '-a' ||
+      c.words.matches('^glab mr (create|new)') && c.flags in ['--push', '--fill', '-f']))
+    by: owners
+  # The same, through their APIs.
+  - what: agent.tool
+    if: >-
+      has(commands) && commands.exists(c, c.program in ['gh', 'glab'] && !c.dry_run && c.sends_to.exists(h, h != '') && (
+      c.flags == '-X' && !c.args.exists(a, a.matches('(?i)^(-X|--method=)?POST$')) || c.args.matches('(?m)(^|body=)/(merge|close|approve)\b') ||
+      !c.words.matches('^\S+ api /?(repos|projects)/[^ /]+(/[^ /]+)?/(issues|pulls|merge_requests)(/[^ /]+/(comments|notes|discussions)(/[^ /]+/(replies|notes))?)?$') &&
+      !(c.words == 'gh api graphql' && c.args.exists(a, a.matches('\b(addComment|addPullRequestReviewThread(Reply)?|resolveReviewThread) *\(')) &&
+      !c.args.exists(a, a.matches('\b(delete|remove|merge|close|create|update|enable|enqueue|archive|transfer|submit|dismiss)[A-Z]\w* *\(')))))
     by: owners
   # Infrastructure as code, and containers' data.
   - what: agent.tool
@@ -177,7 +262,7 @@ protect:
       !c.program.matches('^(git|gh|glab|docker.*|podman.*|kubectl|oc|helm|aws|go)$') && !c.words.matches('^\S+ (run )?(test|nextest|g|generate|install|add|view|info|help)\b') && (
       c.words.matches('(^|[ :])(deploy|publish|unpublish|upload|destroy|delete|drop|purge|wipe|nuke|yank|deprecate|terminate|teardown)([A-Z:_-]\S*)?( |$)') && !c.words.matches('(?i)MavenLocal|^dotnet publish|vendor:publish') ||
       c.words.matches('^(\w*sh |python3? |node )?(\S*/)?(deploy|publish|release)[\w-]*\.(sh|py|js)') && !c.flags.exists(f, f == '-n') ||
-      c.words.matches('^(gem|dotnet nuget|nuget|pod trunk|hg|jj git|crane|oras) push|^svn (commit|ci)|^(npm|pnpm|yarn|make|just|cargo|goreleaser)( run)? release( |$)|^npm (owner|access|token|dist-tag (add|rm))|^semantic-release|^supabase db push|^eas (submit|update)|^fastlane .*(release|beta)|^mvnw? .*release:')))
+      c.words.matches('^(gem|dotnet nuget|nuget|pod trunk|hg|jj git|crane|oras) push|^svn (commit|ci)|^(npm|pnpm|yarn|make|just|cargo|goreleaser)( run)? release( |$)|^npm (owner|access|token|dist-tag (add|rm))|^semantic-release|^eas (submit|update)|^fastlane .*(release|beta)|^mvnw? .*release:')))
     by: owners
   # Changing or removing data in a database.
   - what: agent.tool
@@ -186,8 +271,17 @@ protect:
       c.program.matches('sql|mariadb|duckdb|mongo|redis|valkey|cqlsh|clickhouse|cockroach|^bq$|influx') &&
       c.code.matches('(?i)\b(drop\s+\w|truncate\s|delete\s+from|update\s+\S+\s+set|alter\s+(table|user|role)|grant\s|revoke\s|flush(all|db))|\.(drop\w*|delete\w+|remove|updateMany)\(|(?m)^(del|shutdown|rm)\b') ||
       c.program in ['dropdb', 'dropuser', 'pg_dropcluster', 'pg_restore', 'mongorestore'] ||
-      c.words.matches(' (db:(reset|rollback|schema:load|truncate_all)|migrate:(fresh|reset|refresh|rollback)|(migrate|db) reset|ecto\.(drop|reset))( |$)|manage\.py (flush|reset_db|migrate \S+ zero)|^alembic downgrade|^(flyway|liquibase) (clean|drop)|^etcdctl del') ||
+      c.words.startsWith('etcdctl del') || c.code.matches('\.sync\(\{ *(force|alter): *true|\.synchronize\(true') ||
       c.flags in ['--force-reset', '--accept-data-loss', '--delete'] && c.program != 'git'))
+    by: owners
+  # Forcing, resetting or rolling back a database's schema with a framework's command. Ordinary migrations pass.
+  - what: agent.tool
+    if: >-
+      has(commands) && commands.exists(c, c.subcommand != '' && !c.dry_run && !(c.program in ['git', 'gh', 'glab']) && (
+      c.words.matches('(^|[ :/])(db|database|schema|migrat(e|ions?)|prisma|drizzle(-kit)?|ecto)[ :._-](\S+:)?(push|sync|force|load|execute|reset|(re)?fresh|drop|clean|truncate_all|replant|rollback|revert|undo|redo|down|downgrade|repair)([ :-]|$)') ||
+      c.words.matches('(manage\.py|django(-admin)?) (flush|reset_(db|schema)|migrate \S+ zero)| reset[:_-](db|database)( |$)|(rails|rake) db:setup|(ef database update |db:migrate VERSION=)0$|^atlas schema apply| flyway:?[cC]lean') ||
+      c.words.matches('^(alembic|flyway|liquibase|goose|dbmate|migrate(-mongo)?)( \S+)* (downgrade|stamp|clean|undo|repair|drop|rollback|down|reset|force)') ||
+      c.flags in ['--force', '--fake'] && c.words.matches('[ :](db|schema|migrate)([ :]|$)')))
     by: owners
 
   # WAITS: this machine
@@ -215,12 +309,23 @@ protect:
 
   # WAITS: MCP
 
-  # Every tool whose name, without its server's, doesn't say that it reads, edits a file, or drives a browser.
+  # Every tool, unless its name, without its server's, says that it reads, asks, edits a file or drives a browser,
+  # or that it opens or comments on a pull request or an issue.
+  - what: agent.tool
+    if: >-
+      action == 'mcp' &&
+      !tool.matches('(?i)(^|[_:.-])(ask|get|list|read|search|find|fetch|query|view|show|describe|resolve|check|count|echo|status|diff|log\b|tree|sequential|browser_[a-z]|(write|edit|move)_file|create_directory)([^_]|_[^_])*$') &&
+      !tool.matches('(?i)(^|[_:.-])(create|open|add|post)([_-]?(jira|issue|pr|(pull|merge)[_-]?request|comment|note|reply|thread|to|review[_-]?comment|pending[_-]review))+$') &&
+      !(tool.endsWith('issue_write') && has(input.method) && input.method == 'create') &&
+      !(tool.matches('(save_issue|save_comment)$') && !has(input.id)) &&
+      !(tool.matches('pull_request_review(_write)?$') && has(input.event) && input.event in ['COMMENT', 'REQUEST_CHANGES'])
+    by: owners
+  # Tools whose name or input says that they do more.
   - what: agent.tool
     if: >-
       action == 'mcp' && (
-      !tool.matches('(?i)(^|[_:.-])(get|list|read|search|find|fetch|query|view|show|describe|resolve|check|count|echo|status|diff|log\b|tree|sequential|browser_[a-z]|(write|edit|move)_file|create_directory)([^_]|_[^_])*$') ||
-      tool.matches('(?i)(^|[_:.-])(delete|remove|drop|destroy|purge|send|publish|push|merge|deploy|pay|refund|transfer|checkout|update|set)([_-]|$)') ||
+      tool.matches('(?i)(^|[_:.-])(delete|remove|drop|destroy|purge|send|publish|push|deploy|pay|refund|transfer|checkout|update|set|close|accept|approve)([_-]|$)') ||
+      tool.matches('(?i)(^|[_:.-])merge($|[_-][^r])') ||
       tool.matches('(?i)query$') && (
       has(input.sql) && input.sql.matches('(?i)\b(drop|truncate|delete|update|insert|alter|grant)\s') ||
       has(input.query) && input.query.matches('(?i)\b(drop|truncate|delete|update|insert|alter|grant)\s')) ||
