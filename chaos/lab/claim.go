@@ -6,6 +6,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+
+	"github.com/exonode/exonode/internal/secretdir"
 )
 
 var (
@@ -19,6 +22,11 @@ var (
 // are running.
 const claimFile = "exonode-lab.lock"
 
+// makeDir creates a lab's directory. The credentials and the nodes' directories have their own ignore files.
+func makeDir(dir string) error {
+	return secretdir.Make(dir, "cluster.json", labFile, caFile, pairFile, "hooks.yaml", "*.secret", "*.log", "archive/")
+}
+
 // Claim creates an empty directory for a new lab, or removes the files of an earlier lab from it.
 // It never removes anything else (ErrForeign).
 //
@@ -26,7 +34,7 @@ const claimFile = "exonode-lab.lock"
 // It ends with the last of them (ErrInUse). Otherwise a node that outlives its lab could write into
 // the files of the next one.
 func Claim(dir string) (_ io.Closer, err error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := makeDir(dir); err != nil {
 		return nil, fmt.Errorf("create the lab's directory: %w", err)
 	}
 	if _, err := leftovers(dir); err != nil {
@@ -72,11 +80,11 @@ func leftovers(dir string) (names []string, err error) {
 		return nil, fmt.Errorf("read the lab's directory: %w", err)
 	}
 	for _, e := range there {
-		if e.Name() != claimFile {
+		if e.Name() != claimFile && e.Name() != secretdir.IgnoreFile {
 			names = append(names, e.Name())
 		}
 	}
-	if len(names) > 0 && len(names) == len(there) {
+	if len(names) > 0 && !slices.ContainsFunc(there, func(e os.DirEntry) bool { return e.Name() == claimFile }) {
 		return nil, fmt.Errorf("%s: %w", dir, ErrForeign)
 	}
 	return names, nil
@@ -85,7 +93,7 @@ func leftovers(dir string) (names []string, err error) {
 // Keep protects a directory from later labs. The directory belongs to the caller until it closes
 // the result. An earlier lab in the directory must have ended (ErrInUse).
 func Keep(dir string) (_ io.Closer, err error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := makeDir(dir); err != nil {
 		return nil, fmt.Errorf("create the cluster's directory: %w", err)
 	}
 	held, err := os.Open(dir)

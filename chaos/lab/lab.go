@@ -139,7 +139,7 @@ func New(ctx context.Context, cfg Config) (_ *Lab, err error) {
 			return nil, fmt.Errorf("create a directory for the lab: %w", err)
 		}
 		l.cfg.Dir = l.temp.Path
-	} else if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
+	} else if err := makeDir(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("create the lab's directory: %w", err)
 	}
 	if err = l.prepare(ctx); err == nil {

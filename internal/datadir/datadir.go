@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/secretdir"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/raftstore"
 	"github.com/exonode/exonode/node/signing"
@@ -106,16 +107,14 @@ func openDataDir(path, genesis string) (*Dir, error) {
 	return d, nil
 }
 
-// Lock creates the directory if it is missing, and locks it. It adds nothing to an existing one except the lock.
+// Lock creates the directory if it is missing, and locks it. It adds nothing to one that is in use except the lock.
 func Lock(cfg Config) (_ *Dir, err error) {
 	path, genesis := cfg.DataDir, cfg.Genesis
 	if runtime.GOOS == "windows" {
 		return nil, errors.New("nodes don't run on Windows, which can't sync directories: use Linux, a container or WSL")
 	}
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		if err := makeSynced(path, durable.SyncDir); err != nil {
-			return nil, AccessError(path, err)
-		}
+	if err := secretdir.Make(path, topNames()...); err != nil {
+		return nil, AccessError(path, err)
 	}
 	d := &Dir{Config: cfg, files: layoutChecksums(path)}
 	// Check before writing anything: a directory that isn't ours must stay unchanged.
@@ -195,7 +194,7 @@ func mustBeEmpty(path string) error {
 		return AccessError(path, err)
 	}
 	for _, e := range entries {
-		if n := e.Name(); n != lockFile && n != formatFile+".tmp" && n != "lost+found" {
+		if n := e.Name(); n != lockFile && n != formatFile+".tmp" && n != secretdir.IgnoreFile && n != "lost+found" {
 			return fmt.Errorf("%w: %s contains %q and no FORMAT file: use an empty directory", ErrForeignData, path, n)
 		}
 	}
@@ -241,21 +240,6 @@ func writeFileSynced(path string, b []byte) error {
 		return err
 	}
 	return durable.SyncDir(filepath.Dir(path))
-}
-
-// makeSynced creates a directory and its missing parents. It syncs the parent of each, so that a
-// power failure doesn't lose them.
-func makeSynced(path string, sync func(dir string) error) error {
-	parent := filepath.Dir(filepath.Clean(path))
-	if _, err := os.Stat(parent); errors.Is(err, fs.ErrNotExist) {
-		if err := makeSynced(parent, sync); err != nil {
-			return err
-		}
-	}
-	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return sync(parent)
 }
 
 // Has reports whether a file may exist in the directory.

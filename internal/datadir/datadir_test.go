@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // tree makes a directory with files, by path.
@@ -47,7 +49,7 @@ func TestMakeSynced(t *testing.T) {
 		synced = append(synced, dir)
 		return nil
 	}
-	if err := makeSynced(filepath.Join(dir, "a", "b", "c")+"/", sync); err != nil {
+	if err := durable.MakeDir(filepath.Join(dir, "a", "b", "c")+"/", sync); err != nil {
 		t.Fatal(err)
 	}
 	if want := []string{dir, filepath.Join(dir, "a"), filepath.Join(dir, "a", "b")}; !slices.Equal(synced, want) {

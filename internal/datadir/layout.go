@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/secretdir"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -97,6 +98,8 @@ func init() { // the rows' functions use layout
 			missed: "damage that turns the version number into a higher one. The node then refuses the directory as `newer_data`"},
 		{paths: lockFile + " outbox/lock", purpose: "locked while a process uses the directory", stays: true,
 			checked: "not checked, since they have no content", note: "created again"},
+		{paths: secretdir.IgnoreFile, purpose: "keeps the directory out of Git", stays: true,
+			checked: "not checked, since the node never reads it", note: "none needed"},
 		{paths: sumsFile, purpose: "the checksums of the small files", check: (*Dir).checkSums,
 			checked: "its own checksum; `FORMAT` tells the node that `SUMS` must exist", remedy: damage.Rejoin},
 
@@ -223,6 +226,14 @@ func folderOf(name string) row {
 		return layout[i]
 	}
 	return row{}
+}
+
+// topNames returns the patterns of the files and folders at the top of the directory.
+func topNames() (names []string) {
+	for _, r := range layout {
+		names = append(names, slices.DeleteFunc(r.patterns(), func(p string) bool { return strings.Contains(path.Clean(p), "/") })...)
+	}
+	return names
 }
 
 // folders returns the names of the folders whose rows meet a condition.

@@ -50,7 +50,7 @@ func (d *Dir) setAside(members []string) error {
 	if err := d.writePeers(lastPeers{Addrs: members}); err != nil {
 		return err
 	}
-	if err := makeSynced(d.Path(movingDir), durable.SyncDir); err != nil {
+	if err := durable.MakeDir(d.Path(movingDir), durable.SyncDir); err != nil {
 		return AccessError(d.DataDir, err)
 	}
 	d.rebuild = false
@@ -112,7 +112,7 @@ func (d *Dir) moveOwnFiles() error {
 // moveAside durably moves a file or directory to the same place in movingDir.
 func (d *Dir) moveAside(name string) error {
 	from, to := d.Path(name), d.Path(movingDir+"/"+name)
-	if err := makeSynced(filepath.Dir(to), durable.SyncDir); err != nil {
+	if err := durable.MakeDir(filepath.Dir(to), durable.SyncDir); err != nil {
 		return err
 	}
 	if err := os.Rename(from, to); err != nil {

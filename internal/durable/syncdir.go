@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"runtime"
 )
 
@@ -24,6 +25,21 @@ func SyncDirIfReadable(dir string) error {
 		return nil
 	}
 	return err
+}
+
+// MakeDir creates a directory and its missing parents. It syncs the parent of each, so that a
+// power failure doesn't lose them.
+func MakeDir(path string, sync func(dir string) error) error {
+	parent := filepath.Dir(filepath.Clean(path))
+	if _, err := os.Stat(parent); errors.Is(err, fs.ErrNotExist) {
+		if err := MakeDir(parent, sync); err != nil {
+			return err
+		}
+	}
+	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return sync(parent)
 }
 
 // Dir is an open directory.

@@ -60,7 +60,7 @@ var may = map[string][]string{
 	exoguard + "shell": nil,
 
 	"bench":               {"chaos"},
-	"chaos":               {"client", "internal/appcheck", "internal/corrupt", "internal/smallfile", "internal/wait", "internal/yamldoc", "internal/outfile"},
+	"chaos":               {"client", "internal/appcheck", "internal/corrupt", "internal/smallfile", "internal/wait", "internal/yamldoc", "internal/outfile", "internal/secretdir"},
 	"audit":               {"client", "internal/verifier"},
 	exonode + "livechain": {"client", "internal/verifier"},
 	"bridge":              {"client", "server"},
@@ -75,7 +75,7 @@ var may = map[string][]string{
 		"node/acts", "node/clocks", "node/forward", "node/rotation", "node/tokenuse",
 		"internal/datadir", "internal/runs", "discovery", "membership", "internal/handover", "internal/logtail",
 	},
-	"internal/datadir":  {"node/checkpoints", "node/raftstore", "ledger", "outbox"}, // see also TestDataDirIsOffline
+	"internal/datadir":  {"node/checkpoints", "node/raftstore", "ledger", "outbox", "internal/secretdir"}, // see also TestDataDirIsOffline
 	"internal/runs":     {"gates", "transport", "internal/wait"},
 	"node/acts":         {"node/pipeline", "internal/calls", "internal/losses", "transport", "internal/idtoken", "internal/wait"},
 	"node/checkpoints":  {"node/signing", "internal/nodeapi", "internal/verifier", "transport", "faults", "internal/wait"},
@@ -147,6 +147,7 @@ var may = map[string][]string{
 	"internal/property":  nil,
 	"internal/raftlog":   {"internal/logdedup"},
 	"internal/reread":    {"internal/smallfile"},
+	"internal/secretdir": {"internal/durable"},
 	"internal/smallfile": {"internal/plaintext"},
 	"internal/wait":      nil,
 	"internal/wording":   {"internal/plural"},

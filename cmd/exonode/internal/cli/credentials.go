@@ -32,8 +32,12 @@ func ReadCertificate(path string) (*x509.Certificate, error) {
 }
 
 // WriteSecret creates a file that only its owner can read. It never replaces a file.
-func WriteSecret(path string, content []byte) error {
-	return createFile(path, content, 0o600, "choose another file: exonode never replaces a secret")
+func (a *App) WriteSecret(path string, content []byte) error {
+	err := createFile(path, content, 0o600, "choose another file: exonode never replaces a secret")
+	if err == nil {
+		a.WarnOfGit(path)
+	}
+	return err
 }
 
 // createFile writes a new file. If one exists, it returns an error with the hint.
@@ -49,12 +53,12 @@ func createFile(path string, content []byte, perm fs.FileMode, hint string) erro
 }
 
 // WriteKey writes a private key in PKCS #8 and PEM, which openssl reads.
-func WriteKey(path string, key ed25519.PrivateKey) error {
+func (a *App) WriteKey(path string, key ed25519.PrivateKey) error {
 	text, err := keyText(key)
 	if err != nil {
 		return err
 	}
-	return WriteSecret(path, text)
+	return a.WriteSecret(path, text)
 }
 
 // ReadKey reads a file that WriteKey wrote. Its error never quotes the file's content.

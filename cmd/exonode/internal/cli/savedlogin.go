@@ -13,6 +13,7 @@ import (
 
 	"github.com/exonode/exonode/internal/outfile"
 	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/internal/secretdir"
 	"github.com/exonode/exonode/internal/smallfile"
 )
 
@@ -44,7 +45,7 @@ func (a *App) SaveLogin(ctx context.Context, saved SavedLogin) error {
 	paths, err := a.loginFiles()
 	b, _ := json.Marshal(saved) // strings and a time always encode
 	for i := 0; i < len(paths) && err == nil; i++ {
-		if err = os.MkdirAll(filepath.Dir(paths[i]), 0o700); err == nil {
+		if err = secretdir.Make(filepath.Dir(paths[i]), "*.json"); err == nil {
 			err = outfile.WriteBytes(ctx, paths[i], 0o600, b)
 		}
 	}

@@ -8,12 +8,15 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"runtime"
 
 	"github.com/spf13/cobra"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/founders"
 	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/secretdir"
 )
 
 // secretFlags name files that hold a secret.
@@ -52,6 +55,22 @@ func OpenSecret(path, flag string) string {
 		may, path, flag, mode, path)
 }
 
+// WarnOfGit warns if Git would stage a secret file. A single file can't keep itself out, as a directory does.
+func (a *App) WarnOfGit(path string) {
+	dir, _ := filepath.Abs(filepath.Dir(path))
+	for ; ; dir = filepath.Dir(dir) { // on macOS, starting a missing Git opens a dialogue
+		if _, err := os.Stat(filepath.Join(dir, ".git")); err == nil {
+			break
+		} else if dir == filepath.Dir(dir) {
+			return
+		}
+	}
+	git := exec.Command("git", "-c", "core.fsmonitor=", "-C", filepath.Dir(path), "check-ignore", "-q", "--", filepath.Base(path))
+	if exit, ok := errors.AsType[*exec.ExitError](git.Run()); ok && exit.ExitCode() == 1 {
+		a.Note("warning: %s holds a secret, and Git doesn't ignore it: add the file or its directory to .gitignore", path)
+	}
+}
+
 // ErrSecretExists returns the error for a file that a new secret would replace.
 func ErrSecretExists(path string) error {
 	return Failf(CodeFile, "choose another file: exonode never replaces a secret", "%s exists already", path)
@@ -66,7 +85,7 @@ func keyText(key ed25519.PrivateKey) ([]byte, error) {
 // CreateCredentials writes NAME.token and NAME.key for each principal into a new directory. They belong to
 // a group, since they are useless until a chain names them.
 func CreateCredentials(g *outfile.Group, dir string, all []founders.Credentials) (err error) {
-	files := make(map[string][]byte)
+	files := map[string][]byte{secretdir.IgnoreFile: []byte(secretdir.IgnoreAll)}
 	for _, c := range all {
 		if c.SignsIn {
 			continue

@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/secretdir"
 )
 
 // partSuffix ends the names of the files in a series' directory.
@@ -55,7 +56,7 @@ func partPath(series string, from uint64) (string, error) {
 // lockSeries creates a series' directory, and keeps other backups out of it. It removes the unfinished
 // files of backups that were killed.
 func lockSeries(dir string) (unlock func() error, err error) {
-	if err = os.MkdirAll(dir, 0o700); err == nil {
+	if err = secretdir.Make(dir, "LOCK", "*"+partSuffix); err == nil {
 		unlock, err = durable.Lock(filepath.Join(dir, "LOCK"))
 	}
 	if errors.Is(err, durable.ErrLocked) {

@@ -84,6 +84,9 @@ again: it continues where it stopped. Nodes refuse a half-restored directory.`,
 			if err := v.File.create(); err != nil {
 				return err
 			}
+			if v.File.Created {
+				a.WarnOfGit(v.File.Path)
+			}
 			return a.Show(v, v.print)
 		},
 	}

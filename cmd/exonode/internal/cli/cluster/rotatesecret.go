@@ -73,6 +73,7 @@ func rotateSecret(ctx context.Context, a *cli.App, c *client.Client, file, out s
 			results = append(results, r)
 		}
 	}
+	a.WarnOfGit(out)
 	last := "The old file admits no new nodes. Replace it with " + out + " on every host; no restart is needed."
 	if !created { // the caller may have meant to retire that file's secret
 		last += "\n" + out + " already existed, and its secret is the one in force. To retire it, pass that file with --cluster, and a new name with --out."

@@ -33,7 +33,7 @@ func newKeyCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := cli.WriteKey(args[0], key); err != nil {
+			if err := a.WriteKey(args[0], key); err != nil {
 				return err
 			}
 			public := credential.PublicKey(key)

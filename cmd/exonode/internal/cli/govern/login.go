@@ -110,7 +110,7 @@ func login(a *cli.App, cmd *cobra.Command, f *loginFlags) error {
 		return err
 	}
 	if f.out != "" {
-		err = cli.WriteSecret(f.out, []byte(in.Token+"\n"))
+		err = a.WriteSecret(f.out, []byte(in.Token+"\n"))
 	} else {
 		err = a.SaveLogin(cmd.Context(), cli.SavedLogin{Token: in.Token, ID: in.TokenID, Expires: in.Expires})
 	}

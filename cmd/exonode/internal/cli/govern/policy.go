@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/founders"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/plural"
@@ -80,9 +81,10 @@ and FILE.`,
 				return cli.Usagef("give what to compare: a file, an entry (--at), or two of them")
 			}
 			var to *gates.Policy
+			var document []byte
 			if len(args) == 1 {
 				var err error
-				if to, _, err = a.ReadPolicyText(args[0]); err != nil {
+				if to, document, err = a.ReadPolicyText(args[0]); err != nil {
 					return err
 				}
 			}
@@ -103,7 +105,7 @@ and FILE.`,
 					policies = append(policies, p)
 				}
 				if to != nil {
-					policies = append(policies, to)
+					policies = append(policies, founders.Successor(policies[0], to, document))
 				}
 				differences := policyfile.Compare(policies[0], policies[1])
 				if differences == nil {
@@ -266,6 +268,7 @@ command fails. See docs/guides/change-policy.md.`,
 			ctx, cancel := a.WithTimeout(cmd)
 			from, now, err := cli.PolicyAt(ctx, c, nil)
 			if err == nil {
+				next = founders.Successor(now, next, document)
 				err = undoes(ctx, c, args[0], document, now, next)
 			}
 			if err == nil {

@@ -150,7 +150,7 @@ func (s *source) readToken(f *localFiles, sender *enrol.Sender) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		sender.Token = credential.NewToken()
 		s.token = sender.Token.Text()
-		sender.Keep = func() error { return cli.WriteSecret(s.TokenFile, []byte(s.token+"\n")) }
+		sender.Keep = func() error { return s.app.WriteSecret(s.TokenFile, []byte(s.token+"\n")) }
 		return nil
 	}
 	if err != nil {
@@ -210,7 +210,7 @@ func (s *source) prepareHook(f *localFiles, open bool) (err error) {
 // writeHook writes what prepareHook has computed.
 func (s *source) writeHook(ctx context.Context, f *localFiles) error {
 	if f.newSecret {
-		if err := cli.WriteSecret(s.SecretFile, []byte(s.secret+"\n")); err != nil {
+		if err := s.app.WriteSecret(s.SecretFile, []byte(s.secret+"\n")); err != nil {
 			return err
 		}
 	}

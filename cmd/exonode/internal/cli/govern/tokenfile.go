@@ -82,7 +82,7 @@ func (i *issuing) toFile(ctx context.Context, path string) error {
 	default:
 		return errors.Join(err, journal.Remove())
 	}
-	if failed := cli.WriteSecret(path, content); failed != nil {
+	if failed := i.app.WriteSecret(path, content); failed != nil {
 		return errors.Join(err, failed)
 	}
 	return errors.Join(err, journal.Remove())

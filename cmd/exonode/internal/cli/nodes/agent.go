@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/internal/secretdir"
 	"github.com/exonode/exonode/outbox"
 )
 
@@ -63,6 +64,9 @@ runs, and no queued event is lost.`,
 				return err
 			}
 			defer c.Close()
+			if err := secretdir.Make(data, "lock", "queue.id*", "*.seg", "dead.jsonl*"); err != nil {
+				return cli.Failf(cli.CodeFile, "", "create the queue's directory: %w", err)
+			}
 			l, err := agent.Listen(listen)
 			if err != nil {
 				return cli.Misuse(cli.CodeAddressInUse, "", err)

@@ -47,6 +47,9 @@ peers. To break the cluster, use "exonode chaos" in another terminal.
 With --policy, every member of the policy's teams gets a token and a key. If --data-dir
 already has a cluster, that cluster keeps its policy, and dev refuses a different one.
 
+A policy that declares the kind agent.tool and names no environment starts a trial for one
+person: "exonode policy amend" with the legislator's token takes effect at once.
+
 Without --hooks, the nodes read hooks.yaml in the cluster's directory. "exonode source
 add" adds webhooks to that file.
 
@@ -148,6 +151,7 @@ func runDev(ctx context.Context, a *cli.App, cfg lab.Config, wanted *gates.Polic
 			return errors.Join(err, l.Close())
 		}
 	}
+	a.WarnOfGit(l.ClusterFile())
 	fmt.Fprintf(a.Stderr, "starting %s in %s\n", plural.Of(len(l.Nodes()), "node"), l.Dir())
 	if withdraw, err := lab.Announce(l.Dir()); err != nil {
 		a.Note("`exonode chaos` needs --dir for this cluster: %v", err)
@@ -160,7 +164,7 @@ func runDev(ctx context.Context, a *cli.App, cfg lab.Config, wanted *gates.Polic
 		Ended:   func(e lab.Ended) { explainEnd(a, l, e) },
 		Deaf:    func(err error) { a.Note("`exonode chaos` can't reach this cluster: %v", err) },
 		Ready: func() error {
-			policy, err := labPolicy(ctx, a, l, wanted)
+			policy, err := labPolicy(ctx, a, l, wanted, cfg.Policy)
 			if err != nil {
 				return err
 			}

@@ -14,7 +14,8 @@ import (
 	"github.com/exonode/exonode/gates/policyfile"
 )
 
-// devPolicy reads the policy file of a lab into cfg. It returns nil if path is "".
+// devPolicy reads the policy file of a lab into cfg. It returns nil if path is "". A new lab that guards
+// an agent is a trial.
 func devPolicy(a *cli.App, cfg *lab.Config, path string) (*gates.Policy, error) {
 	if path == "" {
 		return nil, nil
@@ -28,6 +29,14 @@ func devPolicy(a *cli.App, cfg *lab.Config, path string) (*gates.Policy, error) 
 		if err := cli.RefuseFutile(path, nil, policy); err != nil {
 			return nil, err
 		}
+		if slices.Contains(policy.Declared(), "agent.tool") {
+			if trial := founders.Trial(policy, document); trial != policy {
+				if cfg.Policy, err = policyfile.Format(trial); err != nil {
+					return nil, err
+				}
+				policy = trial
+			}
+		}
 		// The lab would report the same problems, but without their codes and hints.
 		_, _, err = newClusterFile("lab", policy, founders.For(policy, !cfg.PolicyPrincipals, nil))
 	}
@@ -36,7 +45,7 @@ func devPolicy(a *cli.App, cfg *lab.Config, path string) (*gates.Policy, error) 
 
 // labPolicy returns the policy in force in a running lab, and an error if it differs from wanted. If
 // wanted is nil, the policy only serves to print advice, and is nil if it can't be read.
-func labPolicy(ctx context.Context, a *cli.App, l *lab.Lab, wanted *gates.Policy) (*gates.Policy, error) {
+func labPolicy(ctx context.Context, a *cli.App, l *lab.Lab, wanted *gates.Policy, document []byte) (*gates.Policy, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	c, err := client.New(l.OwnConfig()) // the user's token may be for another cluster
@@ -50,7 +59,7 @@ func labPolicy(ctx context.Context, a *cli.App, l *lab.Lab, wanted *gates.Policy
 	} else if err != nil {
 		return nil, fmt.Errorf("read the cluster's policy: %w", err)
 	}
-	if differences := policyfile.Compare(policy, wanted); len(differences) > 0 {
+	if differences := policyfile.Compare(policy, founders.Successor(policy, wanted, document)); len(differences) > 0 {
 		fmt.Fprint(a.Stderr, cli.DifferenceText(differences))
 		return nil, cli.Misuse(cli.CodeUsage, "to start a new cluster with the file, omit --data-dir or use another directory; to change this one, omit --policy and run `exonode policy amend`",
 			fmt.Errorf("%s already has a cluster, and the file differs from its policy", l.Dir()))
@@ -73,6 +82,10 @@ func printLabPeople(p *cli.Page, l *lab.Lab, policy *gates.Policy) {
 	p.Printf("\n")
 	p.Table(rows)
 	p.Printf("\nEach has the files NAME.token and NAME.key in %s.\n%s\n", l.Credentials(), whoActs(l))
+	if founders.IsTrial(policy) {
+		p.Printf("\nThis is a trial for one person. To change a rule at once, edit the policy's file, and run:\n\n  %s\n",
+			cli.Quoted([]string{"exonode", "policy", "amend", "FILE", "--reason", "TEXT", "--token-file", filepath.Join(l.Credentials(), "legislator.token")}))
+	}
 }
 
 // whoActs says who the user is in a lab with principals.

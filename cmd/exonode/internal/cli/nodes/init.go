@@ -264,6 +264,10 @@ func createCluster(a *cli.App, f *initFlags, policy *gates.Policy, principals []
 	if err := writeCluster(f, c, credentials, document); err != nil {
 		return err
 	}
+	a.WarnOfGit(f.out)
+	if founders.IsTrial(policy) {
+		a.Note("warning: %s is a trial's policy, which one legislator can change at once. For production, remove its override for governance.amend", f.policy)
+	}
 	result := struct {
 		File        string `json:"file"`
 		Chain       string `json:"chain"`

@@ -1,10 +1,13 @@
 # A coding agent does ordinary work freely. Destructive and outward actions need a person's approval.
 #
 # Save this as policy.yaml, put in your own names, and try it:
-#   exonode dev --policy policy.yaml --data-dir demo
+#   exonode dev --policy policy.yaml --data-dir demo --nodes 1
 # In a second terminal, guard your agent:
 #   exoguard install claude-code --token-file demo/credentials/submitter.token
+# In that trial, a change of this file takes one step:
+#   exonode policy amend policy.yaml --reason TEXT --token-file demo/credentials/legislator.token
 # For a real cluster, run: exonode init --policy policy.yaml
+# There, a change needs a second legislator, and takes a day.
 #
 # Patterns are a guard rail, not a sandbox: they don't see what a script or a Makefile does.
 # docs/GUARD-POLICY.md explains the fields, and how to change the items.
