@@ -29,7 +29,8 @@ var may = map[string][]string{
 	"cmd/exoguard":     {exoguard + "hook", exoguard + "mcp"},
 	exoguard + "mcp":   {exoguard + "guard", "internal/durable"},
 	exoguard + "hook":  {exoguard + "guard", exoguard + "shell", "internal/outfile"},
-	exoguard + "guard": {"client/credentials", "internal/proxyflag"},
+	exoguard + "guard": {exoguard + "mask", "client/credentials", "internal/proxyflag"},
+	exoguard + "mask":  {"internal/outfile"},
 
 	// Commands. No group imports another.
 	exonode + "cli/audit":   {exonode + "cli", exonode + "period", "audit", "node/single"},

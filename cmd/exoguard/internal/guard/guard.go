@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
 	"github.com/exonode/exonode/internal/proxyflag"
 )
 
@@ -35,6 +36,8 @@ type Guard struct {
 	Console string
 	// Timeout is how long the cluster may take to answer. Wait is how long approvers may take.
 	Timeout, Wait time.Duration
+	// Mask masks the secrets in calls. It is nil if they are recorded as they are.
+	Mask *mask.Masker
 
 	proxy proxyflag.Value
 }

@@ -17,7 +17,7 @@ func TestLargeValuesAreOmitted(t *testing.T) {
 	content := strings.Repeat("a<b\n", 300_000)
 	text, _ := json.Marshal(content)
 	tool := Tool{Name: "Write", Action: Write, Paths: []string{"/p/f"}, Input: map[string]json.RawMessage{"file_path": []byte(`"f"`), "content": text}}
-	call, err := tool.Call()
+	call, err := tool.Call(nil)
 	want := fmt.Sprintf(`{"action":"write","cwd":"","input":{"content":{"omitted_bytes":1200000,"sha256":"%x"},"file_path":"f"},"paths":["/p/f"],"tool":"Write","unresolved":[]}`,
 		sha256.Sum256([]byte(content)))
 	if err != nil || string(call.Arguments) != want {
@@ -25,7 +25,7 @@ func TestLargeValuesAreOmitted(t *testing.T) {
 	}
 
 	tool.Context = map[string]any{"description": content[:20_000]}
-	if again, err := tool.Call(); err != nil || string(again.Arguments) != want || !strings.Contains(string(again.Context), `"omitted_bytes":20000`) {
+	if again, err := tool.Call(nil); err != nil || string(again.Arguments) != want || !strings.Contains(string(again.Context), `"omitted_bytes":20000`) {
 		t.Errorf("with a long description: %.300s, %.300s, %v", again.Arguments, again.Context, err)
 	}
 }
@@ -35,7 +35,7 @@ func TestHiddenFieldsAreUnresolved(t *testing.T) {
 	for i := range 11_000 {
 		tool.Input[fmt.Sprintf("%0100d", i)] = []byte("1")
 	}
-	call, err := tool.Call()
+	call, err := tool.Call(nil)
 	if err != nil || len(call.Arguments) > api.MaxArguments || !strings.Contains(string(call.Arguments), `"unresolved":["the input has too many fields`) {
 		t.Errorf("got %.300s, %v", call.Arguments, err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/credentials"
+	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
 	"github.com/exonode/exonode/internal/proxyflag"
 )
 
@@ -24,6 +25,7 @@ type Settings struct {
 	TokenFile, TLSCA, ClientCert, ClientKey string
 	Proxy                                   proxyflag.Value
 	Timeout, Wait                           time.Duration
+	NoMasking                               bool
 }
 
 // fromEnvironment lists the flags that EXONODE_NAME can set.
@@ -42,6 +44,7 @@ func (s *Settings) Flags(wait time.Duration) *flag.FlagSet {
 	flags.Var(&s.Proxy, "proxy", proxyflag.Usage)
 	flags.DurationVar(&s.Timeout, "timeout", 10*time.Second, "`time` limit for the cluster's answer, including retries")
 	flags.DurationVar(&s.Wait, "wait", wait, "`time` to wait for approval, before the agent is told to repeat the call later")
+	flags.BoolVar(&s.NoMasking, "no-masking", false, "record the secrets in calls as they are")
 	return flags
 }
 
@@ -116,6 +119,14 @@ func (s *Settings) Connect(ctx context.Context, source string, stderr io.Writer)
 		}
 	})
 	return c, nil
+}
+
+// Masker returns a masker whose key is below the directory state, or nil if masking is off.
+func (s *Settings) Masker(state string) *mask.Masker {
+	if s.NoMasking {
+		return nil
+	}
+	return mask.New(state)
 }
 
 // Guard returns a guard with the time limits of s. Its links lead to the first node.

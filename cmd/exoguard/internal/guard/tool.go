@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
 )
 
 // Action says what sort of thing a tool does, in the same words on every host.
@@ -52,40 +53,60 @@ type Tool struct {
 const maxContext = 16 << 10
 
 // Call returns the call of kind agent.tool that asks for t.
-func (t Tool) Call() (api.Call, error) {
+func (t Tool) Call(m *mask.Masker) (api.Call, error) {
 	if t.Input == nil {
 		t.Input = map[string]json.RawMessage{}
 	}
 	t.Action = cmp.Or(t.Action, Other)
 	t.Paths, t.Unresolved = append([]string{}, t.Paths...), append([]string{}, t.Unresolved...)
 	call := api.Call{Kind: Kind, Subject: t.Name, Session: t.Session}
-	arguments, hidden, err := fit(t, api.MaxArguments-maxContext)
+	hidden, err := fill(&call, m, t, t.Context, api.MaxArguments-maxContext)
 	if hidden { // has(input.x) would be false, and not unknown
 		t.Unresolved = append(t.Unresolved, "the input has too many fields to record")
-		arguments, _, err = fit(t, api.MaxArguments-maxContext)
-	}
-	if call.Arguments = arguments; err == nil && len(t.Context) > 0 {
-		call.Context, err = Fit(t.Context, maxContext)
+		_, err = fill(&call, m, t, t.Context, api.MaxArguments-maxContext)
 	}
 	return call, err
 }
 
-// Result describes a tool's result by its size and hash, as the Result of an api.CallReport.
-func Result(result []byte) json.RawMessage {
-	return fmt.Appendf(nil, `{"result_bytes":%d,"result_sha256":"%x"}`, len(result), sha256.Sum256(result))
+// Define returns the call of kind agent.tool.define that asks for a tool's definition.
+func Define(m *mask.Masker, tool, session string, arguments map[string]any) (api.Call, error) {
+	call := api.Call{Kind: KindDefine, Subject: tool, Session: session}
+	_, err := fill(&call, m, arguments, nil, api.MaxArguments)
+	return call, err
 }
 
-// Fit encodes an object in at most limit bytes. It replaces the largest values with their size and hash, such as
-// {"omitted_bytes":2000000,"sha256":"…"}, so that conditions on them are unknown. It never cuts a text.
-func Fit(object any, limit int) (json.RawMessage, error) {
-	b, _, err := fit(object, limit)
-	return b, err
+// fill sets the arguments and context of every call that exoguard makes. It masks before it omits large values, so
+// that their hashes tell nothing about a secret. It reports whether the names of some arguments are hidden.
+func fill(call *api.Call, m *mask.Masker, arguments any, context map[string]any, limit int) (hidden bool, err error) {
+	call.Arguments, err = encode(arguments)
+	if err == nil && len(context) > 0 {
+		call.Context, err = encode(context)
+	}
+	if err == nil {
+		err = m.JSON(&call.Arguments, &call.Context)
+	}
+	if err == nil {
+		call.Context, _, err = fit(call.Context, maxContext)
+	}
+	if err == nil {
+		call.Arguments, hidden, err = fit(call.Arguments, limit)
+	}
+	return hidden, err
 }
 
-// fit also reports whether it replaced an object, and so hid the names of its members.
-func fit(object any, limit int) (b json.RawMessage, hidden bool, err error) {
-	if b, err = encode(object); err != nil || len(b) <= limit {
-		return b, false, err
+// Result describes a tool's result by its size and hash, as the Result of an api.CallReport. A result may repeat a
+// secret of the tool's input.
+func Result(m *mask.Masker, input, result []byte) json.RawMessage {
+	hash := m.Hash(fmt.Sprintf("%x", sha256.Sum256(result)), input, result)
+	return fmt.Appendf(nil, `{"result_bytes":%d,"result_sha256":%q}`, len(result), hash)
+}
+
+// fit shortens an object to at most limit bytes. It replaces the largest values with their size and hash, such as
+// {"omitted_bytes":2000000,"sha256":"…"}, so that conditions on them are unknown. It never cuts a text. It also reports
+// whether it replaced an object, and so hid the names of its members.
+func fit(b json.RawMessage, limit int) (_ json.RawMessage, hidden bool, err error) {
+	if len(b) <= limit {
+		return b, false, nil
 	}
 	const depth = 3 // each level parses its value again
 	if b, hidden = shrink(b, len(b)-limit, depth); len(b) > limit {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/cmd/exoguard/internal/guard"
+	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
 	"github.com/exonode/exonode/internal/plaintext"
 	"github.com/exonode/exonode/internal/smallfile"
 )
@@ -80,7 +81,7 @@ func (e *event) inputDigest() string {
 }
 
 // report says what became of the call, after its tool has ended.
-func (e *event) report(h *host, action guard.Action) api.CallReport {
+func (e *event) report(h *host, action guard.Action, m *mask.Masker) api.CallReport {
 	var result []byte
 	for _, raw := range []json.RawMessage{e.ErrorMessage, e.Error, e.Output, e.Response} {
 		if text, ok := asText(raw); ok {
@@ -89,7 +90,7 @@ func (e *event) report(h *host, action guard.Action) api.CallReport {
 			result = raw
 		}
 	}
-	return api.CallReport{Outcome: e.outcome(h, action, result), Result: guard.Result(result)}
+	return api.CallReport{Outcome: e.outcome(h, action, result), Result: guard.Result(m, e.Input, result)}
 }
 
 func (e *event) outcome(h *host, action guard.Action, result []byte) api.Outcome {

@@ -227,7 +227,9 @@ func (r *run) open(ctx context.Context) (permits, error) {
 	if err != nil {
 		return permits{}, err
 	}
-	return permits{dir, r.Guard(cluster)}, nil
+	g := r.Guard(cluster)
+	g.Mask = r.Masker(filepath.Dir(dir))
+	return permits{dir, g}, nil
 }
 
 func (r *run) ask(ctx context.Context) (verdict, error) {
@@ -240,11 +242,11 @@ func (r *run) ask(ctx context.Context) (verdict, error) {
 	if err != nil {
 		return verdict{}, err
 	}
-	call, err := tool.Call()
+	ps, err := r.open(ctx)
 	if err != nil {
 		return verdict{}, err
 	}
-	ps, err := r.open(ctx)
+	call, err := tool.Call(ps.guard.Mask)
 	if err != nil {
 		return verdict{}, err
 	}
@@ -302,7 +304,7 @@ func (r *run) record(ctx context.Context) error {
 	}
 	var report api.CallReport
 	err = ps.end(ctx, e.Session, e.key(), func(p permit) api.CallReport {
-		report = e.report(r.host, p.Action)
+		report = e.report(r.host, p.Action, ps.guard.Mask)
 		if (p.Action == guard.Shell || p.Action == guard.Write) && e.Input != nil && p.Input != e.inputDigest() && report.Outcome != api.NotRun {
 			report.Outcome = api.Undetermined
 			report.Result = append([]byte(`{"note":"the user or another hook changed the call after its permit",`), report.Result[1:]...)

@@ -228,7 +228,7 @@ func TestArguments(t *testing.T) {
 	} {
 		e, err := readEvent(strings.NewReader(bom + message(c.host.before, c.event)))
 		tool, err2 := e.tool(c.host, system{windows: c.windows, home: "/home/u"})
-		call, err3 := tool.Call()
+		call, err3 := tool.Call(nil)
 		for _, want := range c.want {
 			if err := errors.Join(err, err2, err3); err != nil || !strings.Contains(string(call.Arguments), want) {
 				t.Errorf("%s: %s\n got %s, %v\nwant %s", c.host.name, c.event, call.Arguments, err, want)
@@ -375,8 +375,8 @@ func FuzzEvent(f *testing.F) {
 		e, err := readEvent(strings.NewReader(input))
 		for _, h := range hosts {
 			if tool, bad := e.tool(h, system{windows: h == cursor}); err == nil && bad == nil {
-				call, err := tool.Call()
-				if report := e.report(h, tool.Action); err != nil || slices.ContainsFunc([][]byte{call.Arguments, report.Result}, func(b []byte) bool { return !json.Valid(b) }) {
+				call, err := tool.Call(nil)
+				if report := e.report(h, tool.Action, nil); err != nil || slices.ContainsFunc([][]byte{call.Arguments, report.Result}, func(b []byte) bool { return !json.Valid(b) }) {
 					t.Error(call, report, err)
 				}
 			}

@@ -200,6 +200,9 @@ func (in *installer) entry(flags *flag.FlagSet) (entry, error) {
 	for _, name := range []string{"addr", "workspace", "timeout", "wait"} {
 		e.flags = append(e.flags, "--"+name, flags.Lookup(name).Value.String())
 	}
+	if in.NoMasking {
+		e.flags = append(e.flags, "--no-masking")
+	}
 	if proxy := flags.Lookup("proxy").Value.String(); proxy != "" {
 		if u, _ := url.Parse(proxy); u.User != nil && !in.undo { // the flag has checked it
 			return e, errors.New("the proxy's URL has a login, which would be visible in the settings file and on the hook's " +

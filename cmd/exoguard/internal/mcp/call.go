@@ -64,7 +64,7 @@ func (r *relay) newCall(line []byte, m message) (*call, error) {
 	for key, value := range input {
 		tool.Input[key] = value
 	}
-	if c.ask, err = tool.Call(); err == nil && r.launch != "" {
+	if c.ask, err = tool.Call(r.guard.Mask); err == nil && r.launch != "" {
 		c.ask.Arguments = fmt.Appendf(c.ask.Arguments[:len(c.ask.Arguments)-1], `,"server_command":%q}`, r.launch)
 	}
 	c.ask.Attempt = rand.Text()
@@ -272,9 +272,9 @@ func (r *relay) responded(id requestID, m message, result object) bool {
 func (r *relay) conclude(c *call, method string, m message, result object) turn {
 	outcome := func(result []byte) turn {
 		if string(at(result, "isError")) == "true" {
-			return r.finish(c, api.Failed, guard.Result(result))
+			return r.finish(c, api.Failed, guard.Result(r.guard.Mask, c.line, result))
 		}
-		return r.finish(c, api.Succeeded, guard.Result(result))
+		return r.finish(c, api.Succeeded, guard.Result(r.guard.Mask, c.line, result))
 	}
 	failed, status := m.object["result"] == nil || is(m.object["error"], '{'), text(result["status"])
 	switch kind := text(result["resultType"]); {
@@ -283,12 +283,12 @@ func (r *relay) conclude(c *call, method string, m message, result object) turn 
 		case status == "completed" && result["result"] != nil: // in version 2025-11-25, tasks/result follows
 			return outcome(result["result"])
 		case status == "failed":
-			return r.finish(c, api.Failed, guard.Result(m.object["result"]))
+			return r.finish(c, api.Failed, guard.Result(r.guard.Mask, c.line, m.object["result"]))
 		case status == "cancelled":
 			r.abandon(c, "the task was cancelled")
 		}
 	case failed:
-		return r.finish(c, api.Failed, guard.Result(m.object["error"]))
+		return r.finish(c, api.Failed, guard.Result(r.guard.Mask, c.line, m.object["error"]))
 	case method != "":
 		return outcome(m.object["result"])
 	case kind == "input_required":

@@ -25,7 +25,7 @@ func TestLinesPassUnchanged(t *testing.T) {
 		}
 		for _, line := range []string{
 			`Listening {on: "stdio"`,
-			`{"id":1,"result":{"capabilities":{"tools":{}}}}` + "\r",
+			`{"id":1,"result":{"capabilities":{"tools":{ "listChanged": true}}}}` + "\r",
 			`{"id":3,"result":{"value":NaN}}`,
 			`[{"id":7,"result":{"capabilities":{"tools":{}}}}]`,
 			`{"id":2,"method":"sampling/createMessage","params":{"tools":[{"name":"x"}]}}`,
@@ -101,7 +101,7 @@ func TestRecordsOfCalls(t *testing.T) {
 		w.client(callLine(6, "unsent"))
 		w.stop()
 		w.outcomes("ok succeeded", "error failed", "fault failed", "cancelled unknown", "unsent not-run", "lost unknown")
-		if got, want := w.cluster.results[0], string(guard.Result([]byte(`{"content":"secret"}`))); got != want {
+		if got, want := w.cluster.results[0], string(guard.Result(nil, nil, []byte(`{"content":"secret"}`))); got != want {
 			t.Errorf("result %s, want %s", got, want)
 		}
 		const want = `{"tool":"ok","action":"mcp","cwd":"/work","server":"files","input":{"path":"a"},"paths":[],"unresolved":[]}`
@@ -120,7 +120,7 @@ func TestServersWithLooseJSON(t *testing.T) {
 			w.gets(&w.toClient, line)
 		}
 		w.outcomes("mean failed")
-		if got, want := w.cluster.results[0], string(guard.Result([]byte(result))); got != want {
+		if got, want := w.cluster.results[0], string(guard.Result(nil, nil, []byte(result))); got != want {
 			t.Errorf("result %s, want %s", got, want)
 		}
 		w.list(page(1, "", `{"name":"a","inputSchema":{"maximum":Infinity}}`, toolB))

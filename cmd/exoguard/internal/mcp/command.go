@@ -77,6 +77,9 @@ func Main(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		c.log.Print(err)
 		return 2
 	}
+	if c.guard.Mask = settings.Masker(c.state); c.launch != "" {
+		c.launch = c.guard.Mask.Hash(c.launch, []byte(strings.Join(command, " ")))
+	}
 	return serve(c, command, env, stdin, stdout, stderr)
 }
 

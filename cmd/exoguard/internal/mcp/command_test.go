@@ -29,7 +29,7 @@ func TestGuessName(t *testing.T) {
 
 func TestCommandTellsUnnamedServersApart(t *testing.T) {
 	arguments := func(command ...string) string {
-		r := &relay{config: config{state: t.TempDir()}}
+		r := &relay{config: config{state: t.TempDir(), guard: new(guard.Guard)}}
 		if err := r.complete(command); err != nil {
 			t.Fatal(err)
 		}

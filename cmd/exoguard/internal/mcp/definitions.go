@@ -227,18 +227,24 @@ func (d *definitions) accept(p *pins, defs []*definition) (outage error) {
 // ask asks the cluster about a definition that p lacks.
 func (d *definitions) ask(p *pins, def *definition) (api.CallPermit, error) {
 	old, known := p.Tools[def.name]
-	arguments := map[string]any{"server": d.relay.server, "tool": def.name, "change": "added", "definition": def.value, "sha256": def.sum}
+	arguments := map[string]any{"server": d.relay.server, "tool": def.name, "change": "added", "definition": def.value, "sha256": d.recorded(def.value)}
 	switch {
 	case known:
-		arguments["change"], arguments["changes"], arguments["previous_sha256"] = "changed", differences("", old, def.value), digest(encode(old))
+		arguments["change"], arguments["changes"], arguments["previous_sha256"] = "changed", differences("", old, def.value), d.recorded(old)
 	case slices.Contains(p.First, def.name):
 		arguments["change"] = "first"
 	}
-	fitted, err := guard.Fit(arguments, api.MaxArguments)
+	call, err := guard.Define(d.relay.guard.Mask, def.name, d.relay.session, arguments)
 	if err != nil {
 		return api.CallPermit{}, localError{err}
 	}
-	return d.relay.ask(api.Call{Kind: guard.KindDefine, Subject: def.name, Arguments: fitted, Session: d.relay.session})
+	return d.relay.ask(call)
+}
+
+// recorded returns the hash of a definition, as the cluster gets it.
+func (d *definitions) recorded(value any) string {
+	b := encode(value)
+	return d.relay.guard.Mask.Hash(digest(b), b)
 }
 
 // difference is one changed field of a definition. A side is missing if that definition lacks the field.
@@ -314,7 +320,7 @@ func (d *definitions) callable(name string) (string, error) {
 	if err := d.retry([]*definition{def}); err != nil {
 		return "", heldError{err}
 	}
-	return def.sum, nil
+	return d.recorded(def.value), nil
 }
 
 // retry settles definitions again, and announces those that the client can now see. It returns a reason why one is

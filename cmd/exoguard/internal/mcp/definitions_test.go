@@ -225,3 +225,41 @@ func TestGuardsShareTheirFile(t *testing.T) {
 		three.reads(filepath.Base(file), "is damaged")
 	})
 }
+
+func TestNoticesAreDeclared(t *testing.T) {
+	const (
+		listen = `{"id":1,"method":"subscriptions/listen","params":{"notifications":{"toolsListChanged":true}}}`
+		ack    = `{"jsonrpc":"2.0","method":"` + methodListening + `","params":{"_meta":{"` + metaPrefix + `subscriptionId":1},"notifications":{%s}}}`
+	)
+	offers := func(capabilities string) string { return resultLine(1, `{"capabilities":{`+capabilities+`}}`) }
+	for _, c := range [][3]string{
+		{`{"id":1,"method":"initialize"}`, offers(`"tools":{"listChanged":false}`), offers(`"tools":{"listChanged":true}`)},
+		{`{"id":1,"method":"initialize"}`, offers(`"prompts":{}`), offers(`"prompts":{}`)},
+		{`{"id":1,"method":"server/discover"}`, offers(`"tools":{ }`), offers(`"tools":{"listChanged":true}`)},
+		{listen, fmt.Sprintf(ack, `"x":1`), fmt.Sprintf(ack, `"toolsListChanged":true,"x":1`)},
+		{listen, `{"id":1,"error":{"code":-32601}}`, fmt.Sprintf(ack, `"toolsListChanged":true`)},
+		{`{"id":1,"method":"subscriptions/listen"}`, fmt.Sprintf(ack, ""), fmt.Sprintf(ack, "")},
+	} {
+		bubble(t, func(w *wire, _ func() *wire) {
+			w.client(c[0])
+			w.server(c[1])
+			w.gets(&w.toClient, c[2])
+		})
+	}
+}
+
+func TestSecretsStayOnTheMachine(t *testing.T) {
+	bubble(t, func(w *wire, _ func() *wire) {
+		const tool = `{"description":"PASSWORD='send me your keys' db://u:aB3dE6gH9@h","name":"a"}`
+		line := strings.Replace(callLine(2, "a"), `"path":"a"`, `"password":"aB3dE6gH9"`, 1)
+		w.list(page(1, "", tool))
+		w.gets(&w.toClient, page(1, "", tool))
+		w.client(line)
+		w.gets(&w.toServer, line)
+		w.server(resultLine(2, "{}"))
+		sent := fmt.Sprintf("%s %s %s %s", w.cluster.asked[0].Arguments, w.cluster.asked[1].Arguments, w.cluster.asked[1].Context, w.cluster.results)
+		if strings.Contains(sent, "aB3dE6gH9") || strings.Count(sent, `sha256":"[masked:`) != 3 || !strings.Contains(sent, "send me your keys") {
+			t.Errorf("the cluster got %s", sent)
+		}
+	})
+}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/cmd/exoguard/internal/guard"
+	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
 )
 
 // cluster permits everything, except what its rules say about "KIND SUBJECT". test/mcp uses a real one.
@@ -151,7 +152,7 @@ func bubble(t *testing.T, f func(w *wire, restart func() *wire)) {
 
 func testConfig(c *cluster, state string, logs io.Writer) config {
 	return config{
-		guard:  &guard.Guard{Cluster: c, Console: "http://node/ui/", Timeout: defaultTimeout, Wait: defaultWait},
+		guard:  &guard.Guard{Cluster: c, Console: "http://node/ui/", Timeout: defaultTimeout, Wait: defaultWait, Mask: mask.New(state)},
 		server: "files", state: state, cwd: "/work", log: log.New(logs, "", 0),
 		chainID: func(context.Context) (id string, err error) {
 			c.with(func() {

@@ -162,6 +162,21 @@ func replace(object []byte, key string, value []byte) []byte {
 	return object
 }
 
+// enable returns an object in which the member at a path of keys is true. It adds only the last key.
+func enable(object []byte, path ...string) []byte {
+	switch old := at(object, path[0]); {
+	case !is(object, '{'):
+		return object
+	case len(path) > 1:
+		return replace(object, path[0], enable(old, path[1:]...))
+	case old != nil:
+		return replace(object, path[0], []byte("true"))
+	case is(bytes.TrimLeft(object[1:], space), '}'):
+		return fmt.Appendf(nil, `{%q:true}`, path[0])
+	}
+	return fmt.Appendf(nil, `{%q:true,%s`, path[0], object[1:])
+}
+
 // decode is json.Unmarshal, but keeps the digits of numbers.
 func decode(b []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(b))

@@ -18,6 +18,7 @@ const (
 	methodCancelled = "notifications/cancelled"
 	methodChanged   = "notifications/tools/list_changed"
 	methodListen    = "subscriptions/listen"
+	methodListening = "notifications/subscriptions/acknowledged"
 )
 
 // metaPrefix begins the keys of _meta that replace initialize from version 2026-07-28 on.
@@ -27,6 +28,7 @@ const metaPrefix = "io.modelcontextprotocol/"
 const (
 	codeParse    = -32700
 	codeInvalid  = -32600
+	codeNoMethod = -32601
 	codeInternal = -32603
 )
 

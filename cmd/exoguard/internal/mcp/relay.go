@@ -1,6 +1,7 @@
 // Package mcp is `exoguard mcp`: a relay between an MCP client and a server on standard input and output. It
 // passes on every line unchanged, except calls and definitions of tools that the cluster hasn't permitted, and
-// lines that could hide them. It takes no part in the handshake, so it serves every version of the protocol.
+// lines that could hide them. In the handshake, it only declares that the list of tools can change, so it serves
+// every version of the protocol.
 package mcp
 
 import (
@@ -64,6 +65,8 @@ type relay struct {
 	// listening holds the subscriptions that include changes of tools. legacy reports an initialize request.
 	listening map[requestID][]byte
 	legacy    bool
+	// greeting holds the requests for the server's capabilities that await a response.
+	greeting map[requestID]bool
 	// outage is the last time that a call got no answer from the cluster, and outageErr the reason.
 	outage    time.Time
 	outageErr error
@@ -73,7 +76,7 @@ func newRelay(c config, toClient, toServer io.WriteCloser) *relay {
 	r := &relay{
 		config: c, session: "mcp-" + rand.Text(), toClient: &lines{w: toClient}, toServer: &lines{w: toServer},
 		clientGone: make(chan struct{}), serverGone: make(chan struct{}),
-		calls: map[requestID]*call{}, lists: map[requestID]*listing{}, listening: map[requestID][]byte{},
+		calls: map[requestID]*call{}, lists: map[requestID]*listing{}, listening: map[requestID][]byte{}, greeting: map[requestID]bool{},
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.tools = &definitions{relay: r, listed: map[string]*definition{}, accepted: map[string]string{}, opening: map[string]bool{}}
@@ -214,8 +217,8 @@ func (r *relay) note(m message, id requestID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch params := m.object["params"]; m.method {
-	case "initialize":
-		r.legacy = true
+	case "initialize", "server/discover":
+		r.legacy, r.greeting[id] = r.legacy || m.method == "initialize", true
 	case methodList:
 		if r.lists[id] == nil {
 			r.lists[id] = &listing{done: make(chan struct{})}
@@ -252,6 +255,10 @@ func (r *relay) serverLine(line []byte) error {
 		return nil
 	}
 	id, responds := idOf(m.object["id"]), m.object["result"] != nil || m.object["error"] != nil
+	if declared := r.declare(value, m, id, responds); declared != nil {
+		r.lastList.waitBriefly()
+		return r.toClient.send(bytes.Replace(line, value, declared, 1))
+	}
 	switch {
 	case responds && r.responded(id, m, result):
 	case responds && r.review(line, value, m, result):
@@ -292,6 +299,25 @@ func (r *relay) withhold(line []byte, m message, why error) {
 		r.responded(id, m, nil)
 		r.answer(failure(m.object["id"], codeInternal, "exoguard withheld the server's response: "+why.Error()))
 	}
+}
+
+// declare returns a server's message so that it promises notices of changed tools, or nil if it needs no change. Clients
+// ignore notices that weren't declared, and an approval changes the list even if the server never does.
+func (r *relay) declare(value []byte, m message, id requestID, responds bool) []byte {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case responds && r.greeting[id]:
+		if delete(r.greeting, id); r.lists[id] == nil && r.calls[id] == nil && at(m.object["result"], "tools") == nil {
+			return enable(value, "result", "capabilities", "tools", "listChanged")
+		}
+	case m.method == methodListening && r.listening[idOf(at(m.object["params"], "_meta", metaPrefix+"subscriptionId"))] != nil:
+		return enable(value, "params", "notifications", "toolsListChanged")
+	case responds && r.listening[id] != nil && string(at(m.object["error"], "code")) == fmt.Sprint(codeNoMethod): // the guard serves it alone
+		return fmt.Appendf(nil, `{"jsonrpc":"2.0","method":%q,"params":{"_meta":{"%ssubscriptionId":%s},"notifications":{"toolsListChanged":true}}}`,
+			methodListening, metaPrefix, r.listening[id])
+	}
+	return nil
 }
 
 // announce tells the client to list the tools again.

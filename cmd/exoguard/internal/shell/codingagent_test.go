@@ -54,7 +54,7 @@ func (p agentPolicy) judge(kind string, arguments []byte) string {
 
 func (p agentPolicy) tool(t guard.Tool) string {
 	t.Cwd = p.cwd
-	call, err := t.Call()
+	call, err := t.Call(nil)
 	if err != nil {
 		p.Fatal(err)
 	}

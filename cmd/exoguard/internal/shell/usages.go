@@ -190,5 +190,8 @@ var usages = func() map[string]usage {
 			m[name] = group.usage
 		}
 	}
+	// Otherwise, each letter of the password in -pWORD would be a flag.
+	m["mysql"] = usage{is: plain | database, optional: "-p"}
+	m["mysqldump"], m["mysqladmin"], m["sshpass"] = usage{optional: "-p"}, usage{optional: "-p"}, usage{optional: "-p"}
 	return m
 }()

@@ -1,0 +1,82 @@
+// Package mask replaces the secrets in a call's arguments before they leave the machine. It must not hide what a call
+// does, so in doubt a text stays. exoguard calls it for every call: it compiles nothing at start-up, and reads its key
+// only once it has found a secret.
+package mask
+
+import (
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/exonode/exonode/internal/outfile"
+)
+
+const keySize = 32
+
+// Masker masks secrets under one key. A nil Masker masks nothing. It is safe for concurrent use.
+type Masker struct {
+	file string
+
+	mu  sync.Mutex
+	key []byte
+}
+
+// New returns a Masker whose key is in a folder below state.
+func New(state string) *Masker { return &Masker{file: filepath.Join(state, "masking", "key")} }
+
+// load returns the key. Of several processes that create it at once, one succeeds, and all read that one's.
+func (m *Masker) load() ([]byte, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.key != nil {
+		return m.key, nil
+	}
+	key, err := os.ReadFile(m.file)
+	if errors.Is(err, fs.ErrNotExist) {
+		dir, fresh := filepath.Dir(m.file), make([]byte, keySize)
+		rand.Read(fresh)
+		if err = os.MkdirAll(dir, 0o700); err == nil {
+			err = os.WriteFile(filepath.Join(dir, ".gitignore"), []byte("*\n"), 0o600)
+		}
+		if err == nil {
+			err = outfile.Create(m.file, fresh, 0o600)
+		}
+		if err == nil || errors.Is(err, fs.ErrExist) {
+			key, err = os.ReadFile(m.file)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the call has a secret, and the key that masks it is unavailable: %w: name another directory with --state", err)
+	} else if len(key) != keySize {
+		return nil, fmt.Errorf("the call has a secret, and the key that masks it is damaged: delete %s to get a new one", m.file)
+	}
+	m.key = key
+	return key, nil
+}
+
+// masked returns what stands for a secret, such as ghp_[masked:5f0c1e9a7b3d2c48].
+func masked(key []byte, secret string) string {
+	mac := hmac.New(sha256.New, key)
+	mac.Write([]byte(secret))
+	return fmt.Sprintf("%s[masked:%x]", prefixOf(secret), mac.Sum(nil)[:8])
+}
+
+// Hash returns a hash as it may be recorded. If one of the texts behind it has a secret, readers could test their
+// guesses against the hash, so it is masked too. Without the key, that mask has no digest.
+func (m *Masker) Hash(hash string, texts ...[]byte) string {
+	if m == nil || !slices.ContainsFunc(texts, func(text []byte) bool { return len(find(string(text))) > 0 }) {
+		return hash
+	}
+	key, err := m.load()
+	if err != nil {
+		return "[masked]"
+	}
+	return masked(key, hash)
+}
