@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/secretdir"
 )
 
 const keySize = 32
@@ -42,10 +43,7 @@ func (m *Masker) load() ([]byte, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		dir, fresh := filepath.Dir(m.file), make([]byte, keySize)
 		rand.Read(fresh)
-		if err = os.MkdirAll(dir, 0o700); err == nil {
-			err = os.WriteFile(filepath.Join(dir, ".gitignore"), []byte("*\n"), 0o600)
-		}
-		if err == nil {
+		if err = secretdir.Make(dir); err == nil {
 			err = outfile.Create(m.file, fresh, 0o600)
 		}
 		if err == nil || errors.Is(err, fs.ErrExist) {
