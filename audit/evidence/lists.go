@@ -127,12 +127,16 @@ func (c *collector) list(e *chain.Entry, d *decision, system bool) {
 // payloadText returns an event's payload for a list. Only a report about a period lists payloads, since its author chose
 // to hand them over.
 func (c *collector) payloadText(e *chain.Entry) string {
-	if payload := payloadOf(e); c.Payloads == PayloadsPeriod && utf8.Valid(payload) {
+	switch payload := payloadOf(e); {
+	case c.Payloads != PayloadsPeriod:
+		return ""
+	case e.Envelope == nil:
+		return "(no longer in the log)"
+	case utf8.Valid(payload):
 		return string(payload)
-	} else if c.Payloads == PayloadsPeriod {
+	default:
 		return "base64:" + base64.StdEncoding.EncodeToString(payload)
 	}
-	return ""
 }
 
 // entryRow returns the cells for entryColumns.

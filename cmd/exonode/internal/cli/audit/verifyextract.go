@@ -47,7 +47,7 @@ func verifyExtract(a *cli.App, file *cli.ExtractError, policy *checkpoint.Policy
 	} else {
 		v.Summary, v.Bad.Part, v.Bad.Problem = []string{"Don't rely on this extract: it failed the check below."}, "extract", err.Error()
 		if errors.Is(err, extract.ErrPrevious) {
-			v.Summary = append(v.Summary, "Keep both files as evidence.")
+			v.Summary = append(v.Summary, "Keep both files as evidence, unless this one was only exported without --previous.")
 		}
 	}
 	err = a.Show(v, func(p *cli.Page) {
