@@ -24,7 +24,18 @@ const (
 	// intakeRules is the rules version from which nodes map records otherwise than the previous release. Until
 	// then, a redelivery can reach one of its nodes.
 	intakeRules = 5
+	// plainRules is the same for the built-in mappings that give plain names and the dates of lines.
+	plainRules = 6
 )
+
+// mapsAsBefore reports whether a node of an earlier release, which maps a sender's records otherwise, may be in the cluster.
+func mapsAsBefore(from *intake.Source, rules uint64) bool {
+	if rules < intakeRules || rules >= plainRules || from.Mapping == nil {
+		return rules < intakeRules
+	}
+	builtIn, _, _ := mapping.Builtin(from.Mapping.File().Builtin)
+	return builtIn.Formerly.TimeFrom != "" // Slack's, which changed with intakeRules, has none
+}
 
 // maxDelivery returns the maximum size of a request to a hook or of OTLP. Their senders choose the size of a
 // batch, and most drop one that is refused.
@@ -68,7 +79,7 @@ type outcome struct {
 // record submits a request's records in order. If keep is set, those that can't be read are recorded too.
 func (s *service) record(ctx context.Context, from *intake.Source, items []*intake.Item, keep bool) ([]outcome, error) {
 	outcomes := make([]outcome, len(items))
-	older := sync.OnceValue(func() bool { return s.node.View().Rules() < intakeRules })
+	older := sync.OnceValue(func() bool { return mapsAsBefore(from, s.node.View().Rules()) })
 	var r round
 	taken := make(map[chain.Key]bool) // by this request's unreadable events
 	spoilt := func(i int, reason error) {
@@ -94,9 +105,9 @@ func (s *service) record(ctx context.Context, from *intake.Source, items []*inta
 		case it.Err != nil:
 			outcomes[i].Err = it.Err
 		default:
-			ev, differs := from.Former(it)
-			if !differs || it.Former != nil || !older() {
-				ev = it.Event
+			ev := it.Event
+			if it.Former == nil && older() {
+				ev, _ = from.Former(it)
 			}
 			r.add(i, ev)
 		}

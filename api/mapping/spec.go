@@ -2,6 +2,7 @@ package mapping
 
 import (
 	"bytes"
+	"cmp"
 	"embed"
 	"errors"
 	"fmt"
@@ -18,7 +19,8 @@ import (
 // Spec describes a mapping; docs/MAPPINGS.md has examples. Each field that ends in From is a path, such as
 // .request.id, or a text with values in braces, such as "{.type}:{.id}". A value is a path, header:NAME,
 // digest (a hash of the payload), place (where the record is in its input), or a 'text' in quotes. In
-// {.a|.b}, the first value that exists counts. In {.a if .b|.c}, .a counts only if .b exists too.
+// {.a|.b}, the first value that exists counts. In {.a if .b|.c}, .a counts only if .b exists too. That page
+// also describes inner:PATH, line:date and "PATH as ENCODING".
 type Spec struct {
 	// Builtin names a mapping that supplies the fields that are empty here.
 	Builtin string `yaml:"mapping" json:"mapping,omitempty"`
@@ -121,6 +123,8 @@ type File struct {
 	Ends List `yaml:"ends"`
 	// Blank has the texts that the sender writes instead of leaving a field out, such as "-". They count as missing.
 	Blank List `yaml:"blank"`
+	// NeedsZone names the forms of the log whose times have no zone.
+	NeedsZone string `yaml:"needs-zone"`
 	// Signature is the header with which the sender signs a delivery.
 	Signature string `yaml:"signature"`
 	// Formerly is how an earlier version of the mapping found the subject and the time. A repetition of a
@@ -150,6 +154,9 @@ func Parse(text []byte) (File, error) {
 		return f, err
 	}
 	spec := f.Spec.over(base.Spec)
+	if old := &base.Formerly; old.SubjectFrom != "" { // the file's own settings haven't changed
+		old.SubjectFrom, old.TimeFrom = cmp.Or(f.SubjectFrom, old.SubjectFrom), cmp.Or(f.TimeFrom, old.TimeFrom)
+	}
 	err = yaml.Unmarshal(text, &base)
 	base.Spec = spec
 	return base, err

@@ -2,6 +2,7 @@ package mapping
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -19,6 +20,8 @@ import (
 const (
 	digest       = "digest"
 	place        = "place"
+	lineDate     = "line:date"
+	innerPrefix  = "inner:"
 	headerPrefix = "header:"
 )
 
@@ -48,7 +51,7 @@ func parseTemplate(text string) (t template, err error) {
 		values := strings.Split(inner, "|")
 		for i, v := range values {
 			v = strings.TrimSpace(v)
-			if v != digest && v != place && !isQuoted(v) && !strings.HasPrefix(v, ".") && !strings.HasPrefix(v, headerPrefix) {
+			if v != digest && v != place && v != lineDate && !isQuoted(v) && !strings.HasPrefix(strings.TrimPrefix(v, innerPrefix), ".") && !strings.HasPrefix(v, headerPrefix) {
 				return nil, fmt.Errorf("a path begins with a dot, as in .%s", v)
 			}
 			values[i] = v
@@ -102,6 +105,8 @@ type record struct {
 	// below is the record in the inner field, once it is needed. depth counts the records around this one.
 	below *record
 	depth int
+	// text is the line in the inner field of the record around this one, even if no pattern matches it.
+	text string
 }
 
 // maxInner is how deeply records can wrap each other, as a shipper wraps a container's line.
@@ -114,12 +119,24 @@ func (r *record) value(name string) string {
 		return Digest(r.payload)
 	case name == place:
 		return r.Place
+	case name == lineDate:
+		return r.date()
+	case strings.HasPrefix(name, innerPrefix):
+		return r.inner().value(name[len(innerPrefix):])
 	case isQuoted(name):
 		return name[1 : len(name)-1]
 	case strings.HasPrefix(name, headerPrefix) && r.Header != nil:
 		return r.Header(strings.TrimSpace(name[len(headerPrefix):]))
 	case name[0] != '.':
 		return ""
+	}
+	if path, encoding, _ := strings.Cut(name, " as "); decoders[encoding] != nil {
+		text := r.value(path)
+		if text != "" {
+			line, _ := r.line()
+			text = decoders[encoding](text, line)
+		}
+		return text
 	}
 	if path, condition, ok := strings.Cut(name, " if ."); ok {
 		if r.value("."+condition) == "" {
@@ -175,7 +192,10 @@ func (r *record) inner() *record {
 		} else if m.split.Columns != nil && text != "" && (m.table == nil || m.table.MatchString(text)) {
 			r.below.payload = plaintext.Row([]byte(text), m.split.Columns)
 		} else if text != "" {
-			r.below.payload, r.below.Line = m.groups(text), true
+			r.below.payload, r.below.text = m.groups(text), cmp.Or(r.below.text, text)
+			if r.below.Line = r.below.payload != nil; r.below.Line {
+				r.below.text = text
+			}
 		}
 		if r.below.payload != nil {
 			break

@@ -55,6 +55,9 @@ type Item struct {
 
 	place string // Origin.Place, unless it is the position
 	line  bool   // Origin.Line
+	// subject and time are those of the message around the record.
+	subject string
+	time    int64
 }
 
 // Records yields the records of a text, as events that begin as copies of base. in describes the input; the
@@ -68,7 +71,7 @@ func (s *Source) Records(base chain.Event, text io.Reader, in plaintext.Split) i
 	}
 	return func(yield func(*Item, error) bool) {
 		for r, err := range plaintext.Records(text, in) {
-			it := &Item{Event: base, Record: r}
+			it := &Item{Event: base, Record: r, subject: base.Subject, time: base.ClientTime}
 			if err == nil {
 				it.Err = s.read(it, in.Format)
 			}
@@ -271,6 +274,7 @@ func (s *Source) Message(ev chain.Event, err error, room *int) ([]*Item, error) 
 		return []*Item{one}, nil
 	}
 	cloudevents.Keep(&one.Event, "type", ev.Kind)
+	one.subject, one.time = one.Event.Subject, one.Event.ClientTime
 	body, within := ev.Payload, *s
 	if s.Unwrap != nil {
 		body, within.wrap = s.Unwrap(ev.Payload)

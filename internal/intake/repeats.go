@@ -18,7 +18,7 @@ func (s *Source) Former(it *Item) (chain.Event, bool) {
 			ev.ClientTime = 0
 		}
 	} else if m := s.Mapping.Former(); m != nil {
-		ev.Subject, ev.ClientTime = "", 0
+		ev.Subject, ev.ClientTime = it.subject, it.time
 		if m.Map(&ev, s.origin(it)) != nil {
 			return it.Event, false
 		}

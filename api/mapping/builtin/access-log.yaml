@@ -14,9 +14,18 @@ pattern:
 
 kind-from: "http.{.method|.request.method|.RequestMethod|.request_method|'request'}"
 id-from: '{digest}/{place}'
-time-from: '{.time_local|.time_iso8601|.ts|.StartUTC|.time|.timestamp|.@timestamp|.date}'
+# A record's own time comes before a shipper's. A date in .request is the client's text.
+time-from: >-
+  {.time_local | .time_iso8601 | .ts | .StartUTC | inner:.time | inner:.timestamp | inner:.@timestamp |
+  .time if .request | .timestamp if .request | .@timestamp if .request | .date if .request |
+  line:date | .time | .timestamp | .@timestamp | .date}
 # Without a user, the subject is the client's address.
 subject-from: >-
-  {.user | .user_id | .ClientUsername | .remote_user |
+  {.user as quoted | .user_id | .ClientUsername | .remote_user as quoted |
   .client | .request.client_ip | .request.remote_ip | .ClientHost | .remote_addr | .remote_ip | .remote}
 blank: ['-']
+formerly:
+  time-from: '{.time_local|.time_iso8601|.ts|.StartUTC|.time|.timestamp|.@timestamp|.date}'
+  subject-from: >-
+    {.user | .user_id | .ClientUsername | .remote_user |
+    .client | .request.client_ip | .request.remote_ip | .ClientHost | .remote_addr | .remote_ip | .remote}

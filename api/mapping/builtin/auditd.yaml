@@ -22,6 +22,8 @@ pattern:
 kind-from: 'auditd.{.type}'
 id-from: '{digest}/{place}'
 time-from: .audit_time
+needs-zone: the output of ausearch -i
 # auid is the user who logged in, even after sudo. During a login, only acct names the user.
-subject-from: '{.AUID|.auid|.acct|.UID|.uid}'
+subject-from: '{.AUID|.auid|.acct as hex|.UID|.uid}'
 blank: [unset, '4294967295', '-1', '?']
+formerly: {subject-from: '{.AUID|.auid|.acct|.UID|.uid}', time-from: .audit_time}

@@ -19,7 +19,10 @@ kind-from: "journald.{.SYSLOG_IDENTIFIER|._COMM|.syslog.identifier|'log'}"
 # journalctl writes a record's fields in a different order each time, and newer versions add two.
 id-from: '{.__CURSOR|digest}'
 varies: [.__SEQNUM, .__SEQNUM_ID]
-time-from: '{._SOURCE_REALTIME_TIMESTAMP|.__REALTIME_TIMESTAMP|.timestamp|.@timestamp|.date}'
+time-from: &time '{._SOURCE_REALTIME_TIMESTAMP|.__REALTIME_TIMESTAMP|.timestamp|.@timestamp|.date}'
 # The journal has only numbers for users. The login's number stays the same after sudo.
-subject-from: '{.user|._AUDIT_LOGINUID|._UID|.journald.audit.login_uid|.journald.uid}'
+subject-from: '{.user as quoted|._AUDIT_LOGINUID|._UID|.journald.audit.login_uid|.journald.uid}'
 blank: ['4294967295']
+formerly:
+  subject-from: '{.user|._AUDIT_LOGINUID|._UID|.journald.audit.login_uid|.journald.uid}'
+  time-from: *time

@@ -26,6 +26,8 @@ pattern:
 
 kind-from: "postgresql.{.class|.audit.class|.error_severity|'log'}"
 id-from: '{digest}/{.session_line_num|.line_num|place}'
-time-from: '{.log_time|.timestamp|.ts}'
-subject-from: '{.user_name|.user}'
+time-from: '{.log_time|inner:.timestamp|.timestamp if .error_severity|.ts if .msg|line:date|.timestamp|.ts}'
+needs-zone: logs with an ambiguous log_timezone, such as CST or BST,
+subject-from: '{.user_name if .line as quoted|.user_name|.user}'
 blank: ['[unknown]']
+formerly: {subject-from: '{.user_name|.user}', time-from: '{.log_time|.timestamp|.ts}'}

@@ -27,6 +27,9 @@ pattern:
 # Fluent Bit, Fluentd and Vector have their own names for the parts of a message that they have parsed.
 kind-from: "syslog.{.program|.ident|.appname|'log'}"
 id-from: '{digest}/{place}'
-# RFC 5424 allows a message without a time.
-time-from: "{.time|.timestamp|.@timestamp|.date|''}"
-subject-from: .user
+# A line's own date comes before a shipper's, unless the shipper has parsed the line. RFC 5424 allows a message without a time.
+time-from: >-
+  {.time if .ident | .date if .ident | .timestamp if .appname | line:date | .time | .timestamp | .@timestamp | .date | ''}
+needs-zone: traditional syslog files, such as auth.log,
+subject-from: .user as quoted
+formerly: {subject-from: .user, time-from: "{.time|.timestamp|.@timestamp|.date|''}"}

@@ -31,11 +31,17 @@ kind-from: >-
   .Event.System.EventID | .Event.System.EventID.#text | 'event'}
 # Event Viewer's CSV file has no record numbers, and many equal rows.
 id-from: '{digest}/{.RecordId|.RecordNumber|.EventRecordID|.Index|.winlog.record_id|.Event.System.EventRecordID|place}'
-time-from: >-
+time-from: &time >-
   {.TimeCreated | .Date and Time | .TimeGenerated | .@timestamp | .EventTime | .system_time |
   .Event.System.TimeCreated.#attributes.SystemTime}
+needs-zone: CSV files and NXLog's records
 # In a logon, the target is the user, and the subject is the computer or service that lets them in.
 subject-from: >-
-  {.TargetUserName if .LogonType | .SubjectUserName | .TargetUserName | .account | .User | .SourceUser |
+  {.TargetUserName if .LogonType as xml | .SubjectUserName as xml | .TargetUserName as xml | .account as xml | .User | .SourceUser |
   .AccountName | .winlog.user.name | .UserName | .UserId | .UserId.Value | .UserID}
 blank: ['-', N/A]
+formerly:
+  time-from: *time
+  subject-from: >-
+    {.TargetUserName if .LogonType | .SubjectUserName | .TargetUserName | .account | .User | .SourceUser |
+    .AccountName | .winlog.user.name | .UserName | .UserId | .UserId.Value | .UserID}

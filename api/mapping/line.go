@@ -1,0 +1,43 @@
+package mapping
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+)
+
+// line returns the line of text that the record was made from or wraps, or "". fields has the line's groups.
+func (r *record) line() (text string, fields *record) {
+	for ; r.text == "" && r.payload != nil; r = r.inner() {
+		if raw := r.at("." + lineField); raw != nil && raw[0] == '"' {
+			return textOf(raw), r
+		}
+	}
+	return r.text, r
+}
+
+// dateWithin is how far from the beginning of a line its date can be. A later one is part of the message.
+const dateWithin = 80
+
+var (
+	// dated finds a date in any language and order, with all that follows it and may change its meaning. It also
+	// matches forms that logtime refuses, such as a time of day alone. A message of RFC 5424 with "-" has no date.
+	dated = regexp.MustCompile(`^(?:\d+ )?<\d+>1 - |(?:^|[\s\[(>*|"'=\x{feff}]|[\pL]:|\.\d+:)(` +
+		`(?:(?:\d{1,4}[-/.]\w{1,3}[-/.]\d{1,4}|\d{8}|\d\d[-/]\d\d|[IWEF]\d{4}|\d\d? \pL{3,9}\.? \d{4}|(?:\d{4} )?\d{0,2}\pL{1,9}\.? +\d\d?(?:,? \d{4})?)(?:[T:_-]|,? +))?` +
+		`\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?(?: [AP]M)?(?:Z| ?[+-]\d\d(?::?\d\d)?| [A-Z]{1,3}[TC](?:[+-][\d:]+)?)?(?: (?:19|20)\d\d)?` +
+		`|\d{4}[-/]\d\d[-/]\d\d(?:[T ]\d[\w.:+-]*)?|\d{8}T\d{6}\S*|\d\d?[/.]\d\d?[/.]\d{4}|^1\d{9}(?:\.\d+|\d{3})?)(?:$|[^\w:]|:\s)`)
+	lateYear = regexp.MustCompile(`^ (19|20)\d\d `)
+)
+
+// date returns the value of a template's line:date: the group that has the line's time, or else what looks like its date.
+func (r *record) date() string {
+	line, fields := r.line()
+	if text := cmp.Or(textOf(fields.at(".time")), textOf(fields.at(".timestamp")), textOf(fields.at(".date"))); text != "" {
+		_, rest, _ := strings.Cut(line, text)
+		return strings.TrimSpace(text + lateYear.FindString(rest))
+	}
+	if at := dated.FindStringSubmatchIndex(line[:min(len(line), 2*dateWithin)]); at != nil && 0 <= at[2] && at[2] <= dateWithin {
+		return line[at[2]:at[3]]
+	}
+	return ""
+}
