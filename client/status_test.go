@@ -22,7 +22,7 @@ func TestStatusReachesClient(t *testing.T) {
 	sent.ForgottenTokens = nil // the server adds them, depending on the caller
 
 	message := nodeapi.StatusToProto(sent)
-	if got, want := unsetFields(message.ProtoReflect()), []string{"exonode.v1.StatusResponse.forgotten_tokens"}; !slices.Equal(got, want) {
+	if got, want := unsetFields(message.ProtoReflect()), []string{"exonode.v1.StatusResponse.forgotten_tokens", "exonode.v1.StatusResponse.unreadable_sources"}; !slices.Equal(got, want) {
 		t.Errorf("the message lacks %v, want only %v", got, want)
 	}
 

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"slices"
 	"strconv"
+	"time"
 
 	"go.opentelemetry.io/otel/trace"
 
@@ -27,6 +28,7 @@ type guarded struct {
 	tracer trace.Tracer // may be nil
 	// presence ends waits if the node is stale. It may be nil.
 	presence *presence
+	senders  senders
 }
 
 // itemOf returns the item of an entry.
@@ -244,6 +246,7 @@ func (g *guarded) Submit(ctx context.Context, caller Caller, events []chain.Even
 	if err := g.recheck(caller); err != nil {
 		return nil, err
 	}
+	g.senders.count(caller.Principal, events, time.Now())
 	if g.tracer != nil {
 		return tracedSubmit(ctx, g.tracer, g.Node, caller, events)
 	}

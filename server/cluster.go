@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
@@ -16,6 +17,9 @@ func (s *service) Status(ctx context.Context, req *exonodev1.StatusRequest) (*ex
 	if s.node.visibility(ctx).governs() { // as for ListPrincipals
 		for _, t := range status.ForgottenTokens {
 			out.ForgottenTokens = append(out.ForgottenTokens, &exonodev1.ForgottenToken{Id: t.ID, Principal: t.Principal})
+		}
+		if !s.node.limited(ctx) {
+			out.UnreadableSources = s.node.senders.unreadable(time.Now())
 		}
 	}
 	return out, err

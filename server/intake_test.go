@@ -374,3 +374,20 @@ func TestDecodingOnEveryWayIn(t *testing.T) {
 		}
 	}
 }
+
+// TestStatusNamesUnreadableSource checks that a source is named only while most of its records are unreadable.
+func TestStatusNamesUnreadableSource(t *testing.T) {
+	for way, send := range waysIn {
+		r := startIntake(t, mapping.Spec{Builtin: "syslog"})
+		for _, step := range []struct {
+			text  string
+			named bool
+		}{{"Mar  4 10:00:00 web1 cron: a", true}, {"2026-03-04T10:00:00Z web1 cron: b", false}} {
+			send(r, step.text)
+			_, status := r.post("/exonode.v1.ClusterService/Status", "{}")
+			if strings.Contains(status, `"the time has no time zone"`) != step.named {
+				t.Errorf("%s: after %q, the status is %s", way, step.text, status)
+			}
+		}
+	}
+}
