@@ -81,6 +81,9 @@ rejection. It requests only what is still missing, and never replaces a secret.`
 			if err := s.checkFlags(); err != nil {
 				return err
 			}
+			if err := s.askZone(cmd); err != nil {
+				return err
+			}
 			return a.WithClient(cmd, s.add)
 		},
 	}
@@ -93,7 +96,7 @@ rejection. It requests only what is still missing, and never replaces a secret.`
 	flags.StringVar(&s.settings.SubjectFrom, "subject-from", "", "`template` for each record's subject")
 	flags.StringVar(&s.settings.ActorFrom, "actor-from", "", "`template` for each record's actor")
 	flags.StringVar(&s.settings.TimeFrom, "time-from", "", "`template` for each record's time")
-	flags.StringVar(&s.settings.TimeZone, "time-zone", "", "time `zone` for times that have no offset")
+	flags.StringVar(&s.settings.TimeZone, "time-zone", "", "time `zone` for times that have no offset, such as those of auth.log (default: ask on a terminal, if the mapping may need one)")
 	flags.StringVar(&s.settings.Each, "each", "", "`path` of the array with the records, if a message has several")
 	flags.StringSliceVar(&s.allow, "allow", nil, "further `kinds` or patterns that the sender may submit, such as 'order.*'")
 	flags.StringVar(&s.settings.Workspace, "workspace", "", "`workspace` of the records (default: the workspace \"default\")")
@@ -170,6 +173,7 @@ func (s *source) add(ctx context.Context, c *client.Client) error {
 		}
 		return err
 	}
+	defer s.warnOfZone(files)
 	return s.show(ctx, c, files)
 }
 
