@@ -233,6 +233,9 @@ func submitLines(ctx context.Context, a *cli.App, f *submitFlags) error {
 
 // submit submits the rest of an input. If the input grows, a last line without an end waits for the next run.
 func (r *linesRun) submit(ctx context.Context, in *eventInput, grows bool) error {
+	if err := r.vet(ctx, in); err != nil {
+		return err
+	}
 	text, err := r.rest(in)
 	if err != nil {
 		return err

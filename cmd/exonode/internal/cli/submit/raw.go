@@ -16,7 +16,6 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/intake"
-	"github.com/exonode/exonode/internal/logtime"
 	"github.com/exonode/exonode/internal/plaintext"
 )
 
@@ -162,12 +161,10 @@ func (r *linesRun) doubt(it *intake.Item) error {
 		return cli.Failf(cli.Code(api.Malformed), hint, format, args...)
 	}
 	switch each := r.f.raw.Each; {
-	case r.f.follow && logtime.NeedsSetting(it.Err): // the whole log would be recorded as unreadable
-		return ending(it.Err)
 	case r.f.follow, r.state.Syntax != client.JSONLines, it.At.Wrapper != "", each == ".":
 		return nil
-	case each != "" && it.Check(plaintext.JSON) == nil:
-		return asked("correct --each, or omit it", "line %d has no array at %s", it.At.Line, each)
+	case each != "": // vet reports it if it fits no record
+		return nil
 	}
 	path, count, sure := intake.Holds(it.Text)
 	meant := it.Err == nil && r.mapping.ReadsFields() && (it.Event.Subject != "" || !r.mapping.ReadsSubject()) // the paths fit the whole object

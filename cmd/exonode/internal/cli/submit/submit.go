@@ -48,6 +48,7 @@ type submitFlags struct {
 	file, run, resume string
 	acks, payloads    bool
 	check, follow     bool
+	preview           bool
 	raw               rawFlags
 	command           string // the command line, without --file, --run and --resume
 
@@ -89,7 +90,8 @@ rotated.
 With --raw, the input isn't events, but another program's records. Each JSON object, CSV
 row or line of text becomes the payload of an event. Flags such as --id-from say where a
 record has the event's other fields. They take a path (.request.id), or a text with paths
-in braces ('{.type}:{.id}'). See docs/guides/import.md.
+in braces ('{.type}:{.id}'). An entry can't be corrected, so try them with --preview
+first. See docs/guides/import.md.
 
 The answer "sealed as entry 7" means that the event is committed, as entry 7 of the chain.
 If an event needs approval, the command fails, and prints the number of the request. The
@@ -99,6 +101,7 @@ event is still committed once that request is approved. To wait for the decision
   exonode submit --kind agent.spawn --effect risk=0.3,privacy=0.1 --data @spawn.json
   exonode submit --kind agent.kill --wait decided --data @kill.json
   exonode submit --file events.jsonl --resume events.state
+  exonode submit --raw --file orders.csv --kind order.placed --id-from .order --preview
   exonode submit --raw --file orders.csv --kind order.placed --id-from .order --check
   exonode submit --raw --file app.log --kind app.log --follow --resume app.state
   producer | exonode submit --file - --kind agent.exit`,
@@ -127,6 +130,8 @@ event is still committed once that request is approved. To wait for the decision
 				return err
 			} else if lines && f.wait == cli.WaitDecided {
 				return cli.Usagef("--wait %s is for one event: with many, the command only reports those that require approval", cli.WaitDecided)
+			} else if f.preview {
+				return preview(cmd.Context(), a, f)
 			} else if lines {
 				f.command = repeated(cmd, "file", "run", "resume", "follow")
 				return submitLines(cmd.Context(), a, &f)
@@ -166,6 +171,7 @@ event is still committed once that request is approved. To wait for the decision
 	flags.BoolVar(&f.payloads, "data-lines", false, "submit each JSON object as the payload of an event of kind --kind")
 	f.raw.register(cmd)
 	flags.BoolVar(&f.check, "check", false, "read all lines first, and submit none if one is malformed")
+	flags.BoolVar(&f.preview, "preview", false, "show the kind, ID, subject, actor and time of the first records, and submit nothing; needs no cluster")
 	flags.BoolVar(&f.follow, "follow", false, "keep submitting the lines that are added to --file, even if it is rotated; needs --resume")
 	flags.StringVar(&f.run, "run", "", "`name` of the run; repeat it to skip lines that were already submitted (default: a new one)")
 	flags.StringVar(&f.resume, "resume", "", "`file` that records the progress; if it exists, the command continues from there")
@@ -219,7 +225,7 @@ func (f *submitFlags) manyLines(cmd *cobra.Command, a *cli.App) (bool, error) {
 	if cmd.Flags().Changed("emergency") && f.emergency == "" {
 		return false, cli.Usagef("--emergency is empty: say why the event can't wait")
 	}
-	many := f.file != "" || f.run != "" || f.resume != "" || f.acks || f.payloads || f.raw != rawFlags{} || f.check || f.follow
+	many := f.file != "" || f.run != "" || f.resume != "" || f.acks || f.payloads || f.raw != rawFlags{} || f.check || f.follow || f.preview
 	switch {
 	case many && len(single) > 0:
 		return false, cli.Usagef("%s describes one event, but --file, --raw, --data-lines, --run, --resume and --acks are for many: use one or the other", strings.Join(single, ", "))

@@ -1,0 +1,178 @@
+package submit
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/mapping"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/intake"
+	"github.com/exonode/exonode/internal/logtime"
+	"github.com/exonode/exonode/internal/plaintext"
+)
+
+// fit is what the first records say about the settings of --raw. An entry can't be corrected, and the corrected
+// record would conflict with it.
+type fit struct {
+	first   []handed // for --preview
+	records int
+	cut     bool // the input has more records than could be kept
+	// unmet has the settings that no record has met, each as its name and value. paths are those of the first records.
+	unmet [][2]string
+	paths []string
+	// read is set once a record has become an event. refused is the first one that hasn't, and needs the error of the
+	// first whose time needs a setting.
+	read           bool
+	refused, needs error
+	sampled        bool   // a record had fields
+	date           string // the path of a date in the first event, if that got no time
+	// base is the built-in mapping that the import's extends or is a copy of, and own is its name, or "". other is
+	// the one that knows the first record.
+	base       mapping.File
+	own, other string
+}
+
+func (f *fit) fits() bool { return f.read && len(f.unmet) == 0 }
+
+// add takes a record into account.
+func (r *linesRun) add(f *fit, h handed) {
+	syntax := string(r.state.Syntax)
+	if flaw := h.Check(syntax); flaw != nil && (syntax != plaintext.CSV || flaw.NotUTF8 || flaw.TooLarge) {
+		return // no setting would mend it
+	}
+	if f.records++; f.records == 1 {
+		f.other = mapping.Recognise(h.Text[:min(len(h.Text), intake.HeadSize)])
+		f.base, f.own = builtinOf(r.mapping.File())
+	}
+	if !f.read && h.Err == nil && h.Event.ClientTime == 0 && h.Event.ContentType == "" { // rest has a note for plain text
+		f.date = r.mapping.DateIn(h.Event.Payload)
+	}
+	if f.read = f.read || h.Err == nil; h.Err != nil && (f.refused == nil || f.needs == nil && logtime.NeedsSetting(h.Err)) {
+		e := *api.AsError(h.Err)
+		e.Message = fmt.Sprintf("%v: %s", r.placeOf(h.at()), e.Message)
+		if logtime.NeedsSetting(h.Err) {
+			f.needs = &e
+		} else if h.Event.Payload != nil && syntax == plaintext.Lines {
+			e.Message += fmt.Sprintf(": %.200q", h.Text)
+		}
+		f.refused = cmp.Or(f.refused, error(&e))
+	}
+	if h.Event.Payload == nil || f.sampled && len(f.unmet) == 0 || syntax == plaintext.Lines && api.CodeOf(h.Err) == api.Malformed {
+		return
+	}
+	unmet, paths := r.unmet(f, h)
+	if f.sampled {
+		unmet = slices.DeleteFunc(f.unmet, func(u [2]string) bool { return !slices.Contains(unmet, u) })
+	}
+	if f.unmet, f.sampled = unmet, true; len(unmet) > 0 && (f.records <= previewRecords || f.paths == nil) {
+		f.paths = slices.Compact(slices.Sorted(slices.Values(append(f.paths, paths()...))))
+	}
+}
+
+// unmet returns the settings that a record doesn't fit. A mapping for a type of log reads many forms, and may find no
+// subject in any of them. So its own settings count as one, which fits if it finds more in the record than a time.
+func (r *linesRun) unmet(f *fit, h handed) ([][2]string, func() []string) {
+	all, flags, origin := r.mapping.File(), r.f.raw, h.from.Origin
+	origin.Place, origin.Line = h.Place(), r.state.Syntax == client.TextLines
+	unmet, paths := r.mapping.Unmet(h.Event.Payload, origin)
+	if all.Each != "" && h.At.Wrapper == "" && !slices.Contains(strings.Split(all.Each, "|"), ".") {
+		unmet = slices.Insert(unmet, 0, [2]string{"each", all.Each})
+	}
+	if flags.Columns != "" && all.Inner == "" && string(r.state.Syntax) != plaintext.CSV {
+		unmet = append(unmet, [2]string{"columns", string(all.Columns)})
+	}
+	base := &f.base
+	if f.own == "" {
+		return unmet, paths
+	}
+	matched := all.Pattern != "" && !slices.ContainsFunc(unmet, func(u [2]string) bool { return u[0] == "pattern" })
+	inherited := map[string]bool{
+		"kind-from": all.KindFrom == base.KindFrom, "id-from": all.IDFrom == base.IDFrom,
+		"subject-from": flags.SubjectFrom == "" && (all.SubjectFrom == base.SubjectFrom || all.SubjectFrom == base.Formerly.SubjectFrom),
+		"time-from":    all.TimeFrom == base.TimeFrom, "each": all.Each == base.Each, "inner": all.Inner == base.Inner,
+		"pattern": all.Pattern == base.Pattern, "json-columns": all.JSONColumns == base.JSONColumns,
+	}
+	unmet = slices.DeleteFunc(unmet, func(u [2]string) bool { return inherited[u[0]] })
+	// A kind says something unless it is the template's last resort. With a fixed kind, an unusual path of the time does.
+	word := h.Event.Kind[strings.LastIndexByte(h.Event.Kind, '.')+1:]
+	named := word != "" && !strings.Contains(strings.ToLower(strings.ReplaceAll(all.KindFrom, " ", "-")), "'"+word+"'")
+	if all.Kind != "" {
+		named = h.Err == nil && all.TimeFrom != ".time"
+	}
+	if inherited["kind-from"] && all.Kind == base.Kind && inherited["subject-from"] && !matched && !named && h.Event.Subject == "" && f.other != f.own {
+		unmet = append(unmet, [2]string{"mapping", flags.Builtin})
+	}
+	return unmet, paths
+}
+
+// builtinOf returns the built-in mapping that a mapping extends or is a copy of, and its name, or "".
+func builtinOf(f mapping.File) (mapping.File, string) {
+	for _, name := range mapping.Builtins() {
+		if base, _, _ := mapping.Builtin(name); base.About == f.About || name == f.Builtin {
+			return base, name
+		}
+	}
+	return mapping.File{}, ""
+}
+
+// verdict returns the error that stops an import, or nil.
+func (r *linesRun) verdict(f *fit) error {
+	var hints []string
+	if f.other != "" && f.other != f.own {
+		hints = append(hints, "the input looks like a format that `--mapping "+f.other+"` knows")
+	}
+	fail := func(code api.Code, format string, args ...any) error {
+		hints = slices.DeleteFunc(hints, func(hint string) bool { return hint == "" })
+		return cli.Failf(cli.Code(code), strings.Join(hints, "; "), format+"; nothing was submitted", args...)
+	}
+	switch {
+	case f.needs != nil && (len(f.unmet) == 0 || f.unmet[0][0] == "mapping"):
+		hints = []string{api.AsError(f.needs).Hint}
+		return fail(api.BadField, "%s", api.AsError(f.needs).Message)
+	case len(f.unmet) > 0:
+		name, value, where := f.unmet[0][0], f.unmet[0][1], "no record"
+		if f.cut {
+			where = fmt.Sprintf("none of the first %d records", f.records)
+			hints = append(hints, "--check reads all of a pipe first")
+		}
+		hints = append(hints, f.wayOn(name, value))
+		return fail(api.BadField, "--%s %s fits %s: the records have %.600s", name, cli.Quoted([]string{value}), where, cmp.Or(strings.Join(f.paths, ", "), "no fields"))
+	case !f.read && f.refused != nil:
+		e, with := api.AsError(f.refused), "these settings"
+		if r.f.raw.Columns != "" && e.Code == api.Malformed {
+			with = "--columns"
+		} else if r.f.raw.Pattern != "" && e.Code == api.Malformed {
+			with = "--pattern"
+		} else if r.f.raw.Builtin != "" {
+			with = "--mapping " + r.f.raw.Builtin
+		}
+		hints = append(hints, e.Hint)
+		return fail(e.Code, "no record can be read with %s: %s", with, e.Message)
+	case f.date != "":
+		r.a.Note("the first record gets no event time, but has a date at %s: --time-from reads it", cli.Quoted([]string{f.date}))
+	}
+	return nil
+}
+
+// wayOn says how to correct a setting that fits no record, and how to keep it if it is right.
+func (f *fit) wayOn(name, value string) string {
+	hint, paths := "correct --"+name, f.paths
+	if i := slices.IndexFunc(paths, func(path string) bool { return path != value && strings.EqualFold(path, value) }); i >= 0 {
+		hint = "did you mean " + cli.Quoted(paths[i:i+1]) + "? Otherwise, " + hint
+	}
+	switch name {
+	case "subject-from", "actor-from", "time-from":
+		return fmt.Sprintf(`%s; if these records rightly have none, write "{%s|''}" for it`, hint, value)
+	case "inner", "each":
+		return fmt.Sprintf("%s; if these records rightly have none, write '%s|.' for it", hint, value)
+	case "mapping":
+		if f.read {
+			return hint + "; to use it anyway, also pass --kind"
+		}
+	}
+	return hint
+}

@@ -1,0 +1,75 @@
+package submit
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+)
+
+// previewRecords is the number of records that --preview shows.
+const previewRecords = 10
+
+// previewedLine is the output of --preview for a record.
+type previewedLine struct {
+	linePlace
+	Kind    string         `json:"kind"`
+	ID      string         `json:"id"`
+	Subject string         `json:"subject"`
+	Actor   string         `json:"actor"`
+	Time    string         `json:"time"`
+	Error   *cli.ErrorView `json:"error,omitempty"`
+}
+
+// preview shows how the first records would be read, and fails if the import would stop before its first entry. It
+// needs no cluster, and leaves the file of --resume alone.
+func preview(ctx context.Context, a *cli.App, flags submitFlags) error {
+	flags.resume, flags.follow = "", false
+	m, err := flags.raw.mapping(flags.kind, flags.file)
+	if err != nil {
+		return err
+	}
+	state, _ := openRun(&flags) // only a file can fail
+	in, err := openInput(ctx, a, flags.file)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	r, f := &linesRun{a: a, f: &flags, state: state, mapping: m}, new(fit)
+	failed := r.sample(ctx, in, f, previewRecords)
+	rows := [][]string{{"LINE", "KIND", "ID", "SUBJECT", "ACTOR", "TIME"}}
+	var drawn bool
+	for _, h := range f.first {
+		ev := &h.Event
+		v := previewedLine{linePlace: r.placeOf(h.at()), Kind: ev.Kind, ID: ev.ID, Subject: ev.Subject, Actor: ev.Actor()}
+		if ev.ClientTime != 0 {
+			v.Time = view.Time(ev.ClientTime)
+		}
+		row := []string{h.Place(), cli.OrDash(v.Kind), cli.OrDash(v.ID), cli.OrDash(v.Subject), cli.OrDash(v.Actor), cli.OrDash(v.Time)}
+		if err := make(firstUses).check(&h, func() []string { return []string{ev.Kind} }); err != nil {
+			text, _ := cli.Describe(err)
+			v.Error, row[5] = new(cli.NewErrorView(err)), "refused: "+text
+		}
+		rows, drawn = append(rows, row), drawn || flags.run == "" && ev.ID == h.Record.ID(state.Run)
+		if a.Output == "json" {
+			failed = cmp.Or(failed, a.EmitLine(v))
+		}
+	}
+	if a.Output != "json" && len(f.first) > 0 {
+		_, err = fmt.Fprint(a.Stdout, cli.Render(func(p *cli.Page) { p.Table(rows) }))
+	}
+	if drawn {
+		a.Note("records without an ID get other IDs in each run, unless you pass --run")
+	}
+	if err = cmp.Or(failed, err, context.Cause(ctx)); err == nil && len(f.first) == 0 {
+		return cli.Failf(cli.CodeFailed, "check the program that writes it", "the input has no events")
+	} else if err == nil && m != nil {
+		err = r.verdict(f)
+	}
+	if err == nil {
+		a.Note("nothing was submitted: to import the records, omit --preview")
+	}
+	return err
+}
