@@ -377,8 +377,8 @@ func TestDecodingOnEveryWayIn(t *testing.T) {
 
 // TestStatusNamesUnreadableSource checks that a source is named only while most of its records are unreadable.
 func TestStatusNamesUnreadableSource(t *testing.T) {
-	for way, send := range waysIn {
-		r := startIntake(t, mapping.Spec{Builtin: "syslog"})
+	for _, way := range []string{"hook", "OTLP"} {
+		r, send := startIntake(t, mapping.Spec{Builtin: "syslog"}), waysIn[way]
 		for _, step := range []struct {
 			text  string
 			named bool

@@ -103,7 +103,8 @@ func (r *linesRun) unmet(f *fit, h handed) ([][2]string, func() []string) {
 	if all.Kind != "" {
 		named = h.Err == nil && all.TimeFrom != ".time"
 	}
-	if inherited["kind-from"] && all.Kind == base.Kind && inherited["subject-from"] && !matched && !named && h.Event.Subject == "" && f.other != f.own {
+	found := matched || named || h.Event.Subject != "" && h.Event.ClientTime != 0 || f.other == f.own
+	if !found && inherited["kind-from"] && all.Kind == base.Kind && inherited["subject-from"] {
 		unmet = append(unmet, [2]string{"mapping", flags.Builtin})
 	}
 	return unmet, paths
