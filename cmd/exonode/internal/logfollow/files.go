@@ -96,7 +96,14 @@ var ErrNotRegular = errors.New("not a regular file")
 type Reader struct {
 	*os.File
 	sighting
-	start []byte // its first bytes when it was scanned
+	scanned
+}
+
+// scanned is what a scan leaves for reading the file, and for the next scan.
+type scanned struct {
+	start []byte // the first bytes
+	hole  int64  // the number of NUL bytes at the beginning
+	polls int    // for which the file has looked unchanged
 }
 
 // openLogFile opens a file. Call scan before reading it.
@@ -120,8 +127,13 @@ func (l *Reader) scan() (err error) {
 		return err
 	}
 	l.inode, l.compressed, l.utf16 = inodeOf(l.Name(), l.info), bytes.HasPrefix(l.start, []byte("\x1f\x8b")), l.start[0] >= 0xfe
-	text := bufio.NewReader(plaintext.Reader(io.NewSectionReader(l, 0, l.info.Size())))
-	for { // a log that was truncated while its writer continued begins with NUL bytes
+	// A log that was truncated while its writer continued begins with NUL bytes. Skip those that an earlier scan has read.
+	from, last := int64(0), []byte{1}
+	if _, err := l.File.ReadAt(last, l.hole-1); err == nil && l.start[0] == 0 && last[0] == 0 {
+		from = l.hole - 1
+	}
+	text := bufio.NewReader(plaintext.Reader(io.NewSectionReader(l, from, l.info.Size()-from)))
+	for l.hole = from; ; l.hole++ {
 		if c, err := text.ReadByte(); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {

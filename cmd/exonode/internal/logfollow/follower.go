@@ -25,8 +25,10 @@ type follower struct {
 	note   func(format string, args ...any)
 
 	seen map[string]*sighting // the previous poll's sightings, by name
-	done map[*File]visit
-	said map[string]bool
+	// scans are those of the previous poll, also of the log itself and of files without text, by path.
+	scans, nextScans map[string]*Reader
+	done             map[*File]visit
+	said             map[string]bool
 }
 
 // SubmitFunc submits the lines of a file that follow file.Last. grows is set if the file's last line may
@@ -62,6 +64,7 @@ func (f *follower) say(note string) {
 // Poll submits what is new in the rotated files, and then in the log itself.
 func (f *follower) Poll(link string) error {
 	path := linkTarget(link)
+	f.scans, f.nextScans = f.nextScans, make(map[string]*Reader)
 	// Open the log before listing the others: if it is rotated in between, it is seen twice, and not missed.
 	log, err := openLogFile(path)
 	var opened os.FileInfo
@@ -82,7 +85,7 @@ func (f *follower) Poll(link string) error {
 	}
 	var live *sighting
 	if log != nil {
-		if err := log.scan(); err != nil {
+		if err := f.scan(log); err != nil {
 			return err
 		} else if len(log.head) > 0 {
 			live = &log.sighting
@@ -170,7 +173,7 @@ func sameState(earlier map[string]*sighting, s *sighting) *sighting {
 func (f *follower) open(path string) *Reader {
 	log, err := openLogFile(path)
 	if err == nil {
-		if err = log.scan(); err == nil {
+		if err = f.scan(log); err == nil {
 			return log
 		}
 		log.Close()
@@ -179,6 +182,31 @@ func (f *follower) open(path string) *Reader {
 		f.say("cannot read " + path + " yet: " + err.Error())
 	}
 	return nil
+}
+
+// settlePolls is the number of polls for which a file must look unchanged. A file system's clock is too coarse to show every write.
+const settlePolls = 5
+
+// scan scans a file, unless the previous poll's scan still holds.
+func (f *follower) scan(log *Reader) error {
+	info, err := log.Stat()
+	if err != nil {
+		return err
+	}
+	if old := f.scans[log.Name()]; old != nil && unchanged(old.info, info) {
+		log.scanned = old.scanned
+		if log.polls++; log.polls > settlePolls {
+			log.sighting, f.nextScans[log.Name()] = old.sighting, log
+			log.file = nil
+			return nil
+		}
+	} else if old != nil && os.SameFile(old.info, info) {
+		log.hole = old.hole
+	}
+	if err = log.scan(); err == nil {
+		f.nextScans[log.Name()] = log
+	}
+	return err
 }
 
 // pending reports whether a file may have lines that no poll has read.

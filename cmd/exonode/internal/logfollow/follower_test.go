@@ -288,3 +288,34 @@ func BenchmarkFollowIdle(b *testing.B) {
 		})
 	}
 }
+
+// TestFollowReadsLittle counts the bytes that polls read of a log and a rotated file that begin with NUL bytes.
+func TestFollowReadsLittle(t *testing.T) {
+	r := newFollowRig(t, "", false)
+	read := func(polls int) (n int) {
+		for _, sign := range []int{-1, 1} {
+			stats, err := os.ReadFile("/proc/self/io")
+			if err != nil {
+				t.Skip(err)
+			}
+			var total int
+			fmt.Sscanf(string(stats), "rchar: %d", &total)
+			for n += sign * total; polls > 0; polls-- {
+				r.must(r.Poll(r.path))
+			}
+		}
+		return n
+	}
+	hole := make([]byte, 1<<20)
+	r.submit = func(*Reader, *File, bool) error { return nil }
+	r.must(os.WriteFile(r.path, hole, 0o600), os.WriteFile(r.path+".1", hole, 0o600))
+	r.write(1)
+	read(1 + settlePolls)
+	if n := read(10); n > headBytes {
+		t.Errorf("idle polls read %d bytes", n)
+	}
+	r.write(1)
+	if n := read(10); n > len(hole)/10 {
+		t.Errorf("polls read %d bytes for one more line", n)
+	}
+}
