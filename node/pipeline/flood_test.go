@@ -483,3 +483,23 @@ func TestRefusedActs(t *testing.T) {
 		}
 	})
 }
+
+// TestProbesSkipRaft checks that an import's question whether an ID is taken costs no command.
+func TestProbesSkipRaft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, stop := start(newGroup(t, gates.Development), new(mesh), "n1", pipeline.Limits{})
+		defer stop()
+		p.SetRole(pipeline.Role{Leading: true})
+		probe := event(1)
+		probe.Causes = []uint64{1 << 62}
+		for i, want := range []api.Code{api.BadField, "", api.Conflict} {
+			acks, err := submit(t.Context(), p, []chain.Event{probe, event(1)}[i%2])
+			if err != nil || code(acks[0].Err) != want {
+				t.Fatalf("event %d: %+v, %v", i, acks, err)
+			}
+		}
+		if n := p.Stats().Events.Load(); n != 1 {
+			t.Errorf("raft got %d events", n)
+		}
+	})
+}

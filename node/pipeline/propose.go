@@ -177,6 +177,11 @@ func (p *Pipeline) evaluate(view *fsm.Forecast, items []*item, now int64) []*ite
 			if p.answerIfKnown(it) {
 				continue
 			}
+			// An import asks whether an ID is taken with a cause that no chain has. That needs neither the gates nor raft.
+			if causes := it.proposal.Causes; len(causes) > 0 && causes[len(causes)-1] >= 1<<62 {
+				it.fail(Refusal(fmt.Errorf("%w: %d", fsm.ErrCause, causes[len(causes)-1])))
+				continue
+			}
 			if err := checkGate(view.View, it); err != nil {
 				p.refuse(it, err)
 				continue
