@@ -64,7 +64,7 @@ func (s sample) read(t *testing.T, builtin string) (got []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	source := intake.Source{Mapping: m, Origin: mapping.Origin{
+	source := intake.Source{Mapping: m, Stream: "run", Origin: mapping.Origin{
 		Written: time.Date(2025, 6, 1, 0, 0, 0, 0, time.UTC),
 		Header: func(name string) string {
 			return map[string]string{"X-GitHub-Event": "push", "X-GitHub-Delivery": "d1"}[name]
@@ -86,6 +86,9 @@ func (s sample) read(t *testing.T, builtin string) (got []string) {
 		}
 		if ids[ev.ID] {
 			t.Errorf("line %d has the ID of an earlier record", it.At.Line)
+		}
+		if id := it.Identity; !id.Portable && !id.ByPlace && m.File().Signature == "" {
+			t.Errorf("line %d has neither an ID of its own nor its place", it.At.Line)
 		}
 		ids[ev.ID], got = true, append(got, strings.TrimSpace(fmt.Sprintf("%s | %s | %s", ev.Kind, at, ev.Subject)))
 	}

@@ -24,11 +24,12 @@ import (
 type Mapping struct {
 	file                           File
 	kind, id, subject, actor, time template
+	host                           template
 	times                          logtime.Options
 	split                          plaintext.Layout
 	table                          *regexp.Regexp
 	patterns                       []*regexp.Regexp
-	inner, varies, blank           []string
+	inner, varies, blank, own      []string
 	family                         string // with its dot; "" if the kinds have no common word
 	former                         *Mapping
 }
@@ -48,6 +49,9 @@ func New(s Spec, zone *time.Location) (*Mapping, error) {
 
 // New is like the function New, but f supplies the fields that are empty in s.
 func (f File) New(s Spec, zone *time.Location) (*Mapping, error) {
+	if s.IDFrom != "" && s.IDFrom != f.IDFrom {
+		f.OwnID, f.HostFrom = "", ""
+	}
 	if f.Spec = s.over(f.Spec); f.Kind != "" && f.KindFrom != "" {
 		return nil, fmt.Errorf("the kind is both %q and read from %q: choose one", f.Kind, f.KindFrom)
 	} else if f.Kind == "" && f.KindFrom == "" {
@@ -74,7 +78,7 @@ func (m *Mapping) setTemplates() (err error) {
 		to         *template
 	}{
 		{"kind", s.KindFrom, &m.kind}, {"id", s.IDFrom, &m.id}, {"subject", s.SubjectFrom, &m.subject},
-		{"actor", s.ActorFrom, &m.actor}, {"time", s.TimeFrom, &m.time},
+		{"actor", s.ActorFrom, &m.actor}, {"time", s.TimeFrom, &m.time}, {"host", s.HostFrom, &m.host},
 	} {
 		if *f.to, err = parseTemplate(f.text); err != nil {
 			return fmt.Errorf("the %s is read from %q: %w", f.name, f.text, err)
@@ -87,6 +91,9 @@ func (m *Mapping) setTemplates() (err error) {
 		m.family = m.Family() + "."
 	}
 	if m.inner, err = paths("inner", alternatives(s.Inner)); err != nil {
+		return err
+	}
+	if m.own, err = paths("own-id", alternatives(s.OwnID)); err != nil {
 		return err
 	}
 	m.varies, err = paths("varies", s.Varies.names())
@@ -156,6 +163,8 @@ type Origin struct {
 	Line bool
 	// Noted, if not nil, is called with a time whose year was taken from Written.
 	Noted func(time.Time)
+	// Identity, if not nil, receives the record's.
+	Identity *Identity
 }
 
 // Delivery returns a function that is like Apply, for the records of one request in order. Unless the
@@ -219,6 +228,9 @@ func (m *Mapping) Map(ev *chain.Event, o Origin) error {
 	}
 	if ev.ID = cmp.Or(id, ev.ID); ev.ID == "" {
 		ev.ID = r.value(digest)
+	}
+	if o.Identity != nil && m.id != nil {
+		*o.Identity = r.identity()
 	}
 	if at == "" {
 		return nil

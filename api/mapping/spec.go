@@ -117,6 +117,10 @@ type File struct {
 	Aliases List `yaml:"aliases"`
 	// Recognise has regular expressions for the beginning of an input that the mapping reads.
 	Recognise List `yaml:"recognise"`
+	// OwnID has the paths at which a record may have an ID of its own, with bars between them. HostFrom is the machine that a
+	// record names. Both qualify the file's IDFrom for imports, and don't apply to another.
+	OwnID    string `yaml:"own-id"`
+	HostFrom string `yaml:"host-from"`
 	// Table matches the beginning of an input that is CSV.
 	Table string `yaml:"table"`
 	// Ends has texts after which a record of text is complete, even within a line.
@@ -152,6 +156,9 @@ func Parse(text []byte) (File, error) {
 	base, _, err := Builtin(f.Builtin)
 	if err != nil {
 		return f, err
+	}
+	if f.IDFrom != "" {
+		base.OwnID, base.HostFrom = "", ""
 	}
 	spec := f.Spec.over(base.Spec)
 	if old := &base.Formerly; old.SubjectFrom != "" { // the file's own settings haven't changed

@@ -51,6 +51,8 @@ type Item struct {
 	// Event is incomplete if Err is set, but has its workspace and source, and its kind if that could be read.
 	Event chain.Event
 	Err   error
+	// Identity is set for the records of a file.
+	Identity mapping.Identity
 	plaintext.Record
 
 	place string // Origin.Place, unless it is the position
@@ -128,13 +130,17 @@ func (s *Source) read(it *Item, format string) error {
 	if ev.ID == "" && s.Mapping.File().IDFrom == "" {
 		ev.ID = it.ID(s.Stream)
 	}
+	o := s.origin(it)
+	if s.Stream != "" {
+		o.Identity = &it.Identity
+	}
 	if it.Former == nil {
-		return s.Mapping.Map(ev, s.origin(it))
+		return s.Mapping.Map(ev, o)
 	}
 	// A digest must be that of the former text, so that a repeated import adds nothing.
 	former := *ev
 	former.Payload = it.Former
-	err := cmp.Or(s.Mapping.Map(&former, s.origin(it)), s.Mapping.Map(ev, s.origin(it)))
+	err := cmp.Or(s.Mapping.Map(&former, o), s.Mapping.Map(ev, o))
 	ev.ID = former.ID
 	return err
 }

@@ -21,6 +21,7 @@ pattern:
 
 kind-from: 'auditd.{.type}'
 id-from: '{digest}/{place}'
+own-id: .serial
 time-from: .audit_time
 needs-zone: the output of ausearch -i
 # auid is the user who logged in, even after sudo. During a login, only acct names the user.

@@ -10,6 +10,7 @@ kind-from: >-
   .OperationName.Value | .OperationName | .Operation name | 'event'}
 # The portal's CSV file has no ID, and different events can have equal rows.
 id-from: '{digest}/{.eventDataId|.event_data_id|.EventDataId|.time|place}'
+own-id: .eventDataId|.event_data_id|.EventDataId|.time
 time-from: '{.eventTimestamp|.event_timestamp|.EventTimestamp|.time|.Time|.TimeGenerated|.TimeGenerated [UTC]}'
 # Some services leave the zone out, but all write UTC.
 time-zone: UTC

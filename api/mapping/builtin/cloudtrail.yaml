@@ -14,6 +14,7 @@ pattern: '^arn:.*[:/](?P<caller>[^:/]+)$'
 kind-from: "cloudtrail.{.eventName|.EventName|.Event name|'event'}"
 # CloudTrail can deliver a record twice. Its eventID would conflict between two forms of one event.
 id-from: digest
+own-id: .eventID|.Event ID|.eventid
 time-from: '{.eventTime|.EventTime|.Event time|.@timestamp}' # Logstash renames it
 time-zone: UTC # data warehouses leave it out
 subject-from: >-

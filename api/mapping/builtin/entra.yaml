@@ -15,6 +15,7 @@ kind-from: >-
   .riskEventType | 'Sign-in activity'}
 # The steps of a sign-in can share their ID.
 id-from: digest
+own-id: .id|.Id|.Request ID|.CorrelationId
 time-from: >-
   {.activityDateTime | .ActivityDateTime | .createdDateTime | .CreatedDateTime | .Date (UTC) |
   .time | .TimeGenerated | .TimeGenerated [UTC]}

@@ -12,6 +12,7 @@ inner: .protopayload_auditlog
 kind-from: "gcp.{.protoPayload.methodName|.methodName|'log'}"
 # An insertId is only unique together with its project and time.
 id-from: digest
+own-id: .insertId
 time-from: '{.timestamp|.receiveTimestamp}'
 time-zone: UTC # data warehouses leave it out
 subject-from: >-

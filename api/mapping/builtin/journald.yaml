@@ -16,6 +16,7 @@ pattern:
   - '\((?P<user>\S+)\) CMD '
 
 kind-from: "journald.{.SYSLOG_IDENTIFIER|._COMM|.syslog.identifier|'log'}"
+own-id: .__CURSOR
 # journalctl writes a record's fields in a different order each time, and newer versions add two.
 id-from: '{.__CURSOR|digest}'
 varies: [.__SEQNUM, .__SEQNUM_ID]

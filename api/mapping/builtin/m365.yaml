@@ -11,6 +11,7 @@ inner: .AuditData|.auditData|.message
 kind-from: "m365.{.Operation|.Operations|'event'}"
 # A search can return one Id several times, in rows that differ.
 id-from: digest
+own-id: .Id|.OfficeId
 # CreationDate is in the format of the computer that exported it, so it is only a fallback.
 time-from: '{.CreationTime|.CreationDate|.TimeGenerated}'
 time-zone: UTC

@@ -10,6 +10,7 @@ inner: .detail|.message
 kind-from: "okta.{.eventType|.event_type|'event'}"
 # A hook, the API and the console have different fields for one uuid, which would conflict.
 id-from: digest
+own-id: .uuid
 time-from: '{.published|.timestamp}'
 time-zone: UTC # data warehouses leave it out
 subject-from: '{.actor.alternateId|.actor.alternate_id|.actor.displayName|.actor.display_name|.actor.id}'

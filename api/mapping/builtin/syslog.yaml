@@ -26,6 +26,7 @@ pattern:
 
 # Fluent Bit, Fluentd and Vector have their own names for the parts of a message that they have parsed.
 kind-from: "syslog.{.program|.ident|.appname|'log'}"
+host-from: .host
 id-from: '{digest}/{place}'
 # A line's own date comes before a shipper's, unless the shipper has parsed the line. RFC 5424 allows a message without a time.
 time-from: >-

@@ -29,6 +29,7 @@ pattern:
 kind-from: >-
   windows.{.EventID | .Event ID | .Id | .winlog.event_id | .event_id | .event_id.id |
   .Event.System.EventID | .Event.System.EventID.#text | 'event'}
+own-id: .RecordId|.RecordNumber|.EventRecordID|.Index|.winlog.record_id|.Event.System.EventRecordID
 # Event Viewer's CSV file has no record numbers, and many equal rows.
 id-from: '{digest}/{.RecordId|.RecordNumber|.EventRecordID|.Index|.winlog.record_id|.Event.System.EventRecordID|place}'
 time-from: &time >-

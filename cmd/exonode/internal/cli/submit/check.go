@@ -20,12 +20,13 @@ import (
 
 // check reads the rest of the input, and reports the lines that are malformed. It doesn't know
 // policy, registered schemas or the chain. Afterwards, in yields the bytes that were checked, and no others.
-func (r *linesRun) check(ctx context.Context, in *eventInput) error {
-	again, err := in.snapshot(r.a)
-	if err != nil {
-		return err
+func (r *linesRun) check(ctx context.Context, in *eventInput) (err error) {
+	again := func() {}
+	if r.f.files == nil {
+		if again, err = in.snapshot(r.a); err != nil {
+			return err
+		}
 	}
-	r.input = in
 	var malformed uint64
 	seen, own := make(firstUses), sync.OnceValue(func() []string { return r.ownKinds(ctx) })
 	refuse := func(h *handed, err error) {
@@ -55,7 +56,9 @@ func (r *linesRun) check(ctx context.Context, in *eventInput) error {
 		})
 		again()
 	}
-	if err == nil && malformed > 0 {
+	if err == nil && r.failedFiles > 0 {
+		return cli.Failf(cli.CodeInput, "correct the files, or leave them out", "--check can't read every file: nothing was submitted")
+	} else if err == nil && malformed > 0 {
 		return cli.Failf(cli.CodeInput, "correct the input, or omit --check to submit the other lines", "--check refused %s: nothing was submitted", plural.Of(malformed, "event"))
 	}
 	return err
@@ -76,6 +79,11 @@ func (r *linesRun) ownKinds(ctx context.Context) []string {
 
 // checkEach visits the records that a run would submit.
 func (r *linesRun) checkEach(ctx context.Context, in *eventInput, visit func(*handed)) error {
+	return r.eachInput(ctx, in, func(in *eventInput) error { return r.checkInput(ctx, in, visit) })
+}
+
+func (r *linesRun) checkInput(ctx context.Context, in *eventInput, visit func(*handed)) error {
+	r.input = in
 	text, err := r.rest(in)
 	if err != nil {
 		return err
@@ -99,7 +107,7 @@ func (r *linesRun) checkEach(ctx context.Context, in *eventInput, visit func(*ha
 type firstUses map[chain.Hash]firstUse
 
 type firstUse struct {
-	line    uint64
+	at      linePlace
 	payload [sha256.Size]byte
 }
 
@@ -119,11 +127,11 @@ func (seen firstUses) check(h *handed, own func() []string) error {
 			return &api.Error{Code: api.PayloadInvalid, Message: err.Error()}
 		}
 	}
-	key, this := ev.Key().Hash(), firstUse{h.At.Line, sha256.Sum256(ev.Payload)}
+	key, this := ev.Key().Hash(), firstUse{linePlace{File: h.file, Line: h.At.Line}, sha256.Sum256(ev.Payload)}
 	if first, ok := seen[key]; !ok {
 		seen[key] = this
-	} else if first.payload != this.payload {
-		return &api.Error{Code: api.Conflict, Message: fmt.Sprintf("line %d has the same id %q, but another payload", first.line, ev.ID)}
+	} else if first.payload != this.payload && !h.Identity.ByContent {
+		return &api.Error{Code: api.Conflict, Message: fmt.Sprintf("%v has the same id %q, but another payload", first.at, ev.ID)}
 	}
 	return nil
 }

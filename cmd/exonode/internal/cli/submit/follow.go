@@ -29,7 +29,11 @@ func (r *linesRun) follow(ctx context.Context) error {
 			return err
 		}
 		text := log.Content()
-		return r.submit(ctx, &eventInput{countingReader: countingReader{r: text}, file: log.File, size: text.Size(), Closer: log}, grows)
+		in := &eventInput{countingReader: countingReader{r: text}, file: log.File, size: text.Size(), Closer: log}
+		if err := r.vet(ctx, in); err != nil {
+			return err
+		}
+		return r.submit(ctx, in, grows)
 	}
 	f := logfollow.New(files, submit, r.a.Note)
 	tick := time.NewTicker(followEvery)

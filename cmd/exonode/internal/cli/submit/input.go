@@ -32,11 +32,8 @@ func openInput(ctx context.Context, a *cli.App, path string) (*eventInput, error
 		return nil, cli.Misuse(cli.CodeFile, "", fmt.Errorf("open --file: %w", err))
 	}
 	info, err := f.Stat()
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, errors.Join(err, f.Close())
-	case info.IsDir():
-		return nil, errors.Join(cli.Usagef("--file %s is a directory", path), f.Close())
 	}
 	in := &eventInput{countingReader: countingReader{r: f}, size: -1, Closer: f}
 	if info.Mode().IsRegular() && !strings.HasPrefix(path, "/dev/") { // /dev/stdin is another file each time

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -18,9 +16,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/cmd/exonode/internal/logfollow"
 	"github.com/exonode/exonode/internal/intake"
-	"github.com/exonode/exonode/internal/plaintext"
 	"github.com/exonode/exonode/internal/plural"
 )
 
@@ -36,7 +32,12 @@ type linesRun struct {
 	// mapping is nil without --raw. subjects and actors report whether it has found any.
 	mapping          *mapping.Mapping
 	subjects, actors bool
-	reading          string // the name of the file, with --follow
+	reading          string // the name of the file, with --follow or several files
+	// With several files: the index of the current one, the number that couldn't be read, and the files that have each place.
+	current, failedFiles int
+	places               map[[16]byte][]int32
+	rights               *rights // nil if no record can have an ID
+	otherForms           int     // the number of duplicates that differ from their entries
 	// unattended is set once --follow has polled.
 	unattended bool
 	advice
@@ -65,7 +66,9 @@ type advice struct {
 // handed is a record that was handed to the pump.
 type handed struct {
 	*intake.Item
-	from *intake.Source
+	from  *intake.Source
+	file  string
+	local chain.Key // see identify
 	// unreadable is the event that stands for a part of the record, if any. more is set unless that is the last part.
 	unreadable *chain.Event
 	more       bool
@@ -78,12 +81,12 @@ func (h *handed) id() string {
 	if h.Err != nil {
 		return h.Record.ID(h.from.Stream)
 	}
-	return h.Event.ID
+	return h.local.ID
 }
 
 // linePlace is the position of an event in the input.
 type linePlace struct {
-	File string `json:"file,omitempty"` // with --follow
+	File string `json:"file,omitempty"` // with --follow or several files
 	Line uint64 `json:"line"`
 	// Item counts the events that begin on the line. It is 0 for the first one.
 	Item uint64 `json:"item,omitempty"`
@@ -98,7 +101,9 @@ func (r *linesRun) placeOf(at client.LinePosition) linePlace {
 
 func (p linePlace) String() string {
 	text := fmt.Sprintf("line %d", p.Line)
-	if p.File != "" {
+	if p.Line == 0 {
+		return p.File
+	} else if p.File != "" {
 		text = p.File + ", " + text
 	}
 	if p.Item > 0 {
@@ -157,7 +162,7 @@ func submitLines(ctx context.Context, a *cli.App, f *submitFlags) error {
 	r := &linesRun{a: a, f: f, state: state, mapping: m, kinds: make(map[string]bool)}
 	submit := r.follow
 	if !f.follow {
-		in, err := openInput(ctx, a, f.file)
+		in, err := f.openOnly(ctx, a)
 		if err != nil {
 			return err
 		}
@@ -167,13 +172,21 @@ func submitLines(ctx context.Context, a *cli.App, f *submitFlags) error {
 				return err
 			}
 		}
-		submit = func(ctx context.Context) error { return r.submit(ctx, in, state.path != "") }
+		submit = func(ctx context.Context) error {
+			if err := r.vet(ctx, in); err != nil {
+				return err
+			}
+			return r.eachInput(ctx, in, func(in *eventInput) error { return r.submit(ctx, in, state.path != "") })
+		}
 	}
 	if r.c, err = a.Connect(ctx); err != nil {
 		return err
 	}
 	defer r.c.Close()
 	if r.sign, err = newSigner(ctx, a, r.c, f.sign); err != nil {
+		return err
+	}
+	if err := r.learnRights(ctx); err != nil {
 		return err
 	}
 	limit := time.Second
@@ -222,7 +235,10 @@ func submitLines(ctx context.Context, a *cli.App, f *submitFlags) error {
 		return err
 	}
 	warnOfKinds(ctx, a, r.c, slices.Collect(maps.Keys(r.kinds))...)
-	if result.Refused > 0 {
+	if r.failedFiles > 0 {
+		return cli.Failf(cli.CodeInput, "when you repeat the command, pass `--run "+cli.Quoted([]string{state.Run})+"`: it then skips what is recorded",
+			"%d of %s could not be read to the end", r.failedFiles, plural.Of(len(f.files), "file"))
+	} else if result.Refused > 0 {
 		return cli.ErrSilent
 	}
 	if f.resume == "" && result.Sealed+result.Duplicates+result.Queued == 0 {
@@ -233,9 +249,6 @@ func submitLines(ctx context.Context, a *cli.App, f *submitFlags) error {
 
 // submit submits the rest of an input. If the input grows, a last line without an end waits for the next run.
 func (r *linesRun) submit(ctx context.Context, in *eventInput, grows bool) error {
-	if err := r.vet(ctx, in); err != nil {
-		return err
-	}
 	text, err := r.rest(in)
 	if err != nil {
 		return err
@@ -254,7 +267,7 @@ func (r *linesRun) submit(ctx context.Context, in *eventInput, grows bool) error
 		}
 		return err
 	}
-	_, err = r.c.Pump(pumping, r.events(text, grows), client.PumpOptions{
+	_, err = r.c.Pump(pumping, r.events(r.keepLocal(pumping, r.records(text, grows))), client.PumpOptions{
 		Acked:      func(_ uint64, ack client.Ack, err error) error { return stop(r.acked(ctx, ack, err)) },
 		Checkpoint: func(done uint64) error { return stop(r.checkpoint(done)) },
 	})
@@ -288,11 +301,16 @@ func (r *linesRun) summary(s linesResult) error {
 	if _, err := fmt.Fprintf(r.a.Stdout, "%s: %d sealed, %s, %d refused, %s\n", plural.Of(total, "event"), s.Sealed, plural.Of(s.Duplicates, "duplicate"), s.Refused, took); err != nil {
 		return err
 	}
+	if r.otherForms > 0 {
+		r.a.Note("%s came in another form, with other settings or from another principal before: the entries stay as they are", plural.Of(r.otherForms, "duplicate"))
+	}
 	if r.escalated > 0 {
 		r.a.Note("%s will commit once approved: see `exonode request list`", plural.Of(r.escalated, "refused event"))
 	}
 	if s.Refused > r.escalated && s.Refused < total && !r.otherFlag && !r.f.follow {
 		r.a.Note("correct the refused lines in place, then run %s: it skips the others", r.again())
+	} else if s.Refused > r.escalated && s.Sealed > 0 && !r.f.follow && (r.mapping == nil || r.mapping.File().IDFrom == "") {
+		r.a.Note("if you repeat the command with other flags, add `--run %s`: otherwise it records the sealed lines again", cli.Quoted([]string{s.Run}))
 	}
 	return nil
 }
@@ -305,168 +323,18 @@ func (r *linesRun) sayHowToGoOn(f *submitFlags) {
 	r.a.Note("%s done: run %s to continue without duplicates", plural.Of(r.state.Done, "event"), r.again())
 }
 
-// events yields the rest of the input, and notes where each event begins.
-func (r *linesRun) events(text io.Reader, grows bool) iter.Seq2[chain.Event, error] {
-	s := r.state
-	hint := r.otherInput()
-	return func(yield func(chain.Event, error) bool) {
-		known, line, lastID := s.known(), uint64(0), s.LastID
-		for h, err := range r.read(text, grows) {
-			if err != nil {
-				yield(chain.Event{}, err)
-				return
-			}
-			if known > 0 {
-				if h.At.Line != line {
-					line = h.At.Line
-					known--
-				}
-				// The last known event must be the one that was answered last, even if it couldn't be read
-				// then. Version 0.1 recorded no id in that case. If the event is valid now, its line was
-				// incomplete at the time.
-				switch {
-				case known > 0 || h.id() == lastID || h.Record.ID(h.from.Stream) == lastID || h.Err != nil && lastID == "":
-					continue
-				case lastID != "":
-					yield(chain.Event{}, cli.Failf(cli.CodeInput, hint, "%w: line %d is not the one that run %s had reached", logfollow.ErrChanged, h.At.Line, s.Run))
-					return
-				}
-				s.Done--
-				s.Refused--
-			}
-			if h.Err != nil && h.Unfinished && grows {
-				r.unfinished = h.At.Line
-				return
-			}
-			r.bar.Set(r.input.n)
-			if !r.hand(h, yield) {
-				return
-			}
-		}
-		if known > 0 {
-			yield(chain.Event{}, cli.Failf(cli.CodeInput, hint, "%w than when run %s read it", logfollow.ErrShorter, s.Run))
-		}
-	}
-}
-
-// hand gives a record to the pump. With --follow, one that can't be read becomes unreadable events.
-func (r *linesRun) hand(h handed, yield func(chain.Event, error) bool) bool {
-	give := func(ev chain.Event, err error) bool {
-		r.mu.Lock()
-		r.lines = append(r.lines, h)
-		r.mu.Unlock()
-		if err == nil {
-			r.sign(&ev)
-		}
-		return yield(ev, err)
-	}
-	if h.Err == nil || !r.f.follow {
-		return give(h.Event, h.Err)
-	}
-	parts := h.from.Unreadable(h.Item, h.Err)
-	for i := range parts {
-		if h.unreadable, h.more = &parts[i], i < len(parts)-1; !give(parts[i], nil) {
-			return false
-		}
-	}
-	return true
-}
-
-// read yields the records of the input from the run's position.
-func (r *linesRun) read(text io.Reader, grows bool) iter.Seq2[handed, error] {
-	s := r.state
-	options := client.LineOptions{Workspace: r.f.workspace, Source: r.f.source, Kind: r.f.kind, Payloads: r.f.payloads}
-	from := &intake.Source{
-		Mapping: r.mapping, Family: mapping.FamilyOf(r.f.kind), Stream: s.stream(), Origin: mapping.Origin{Written: r.input.written()},
-		Decode: func(text []byte) (chain.Event, error) { return client.DecodeLine(text, options) },
-	}
-	from.Origin.Noted = func(t time.Time) {
-		r.year.Do(func() {
-			r.bar.Aside(func() {
-				r.a.Note("the times have no year: the first is taken to be in %d; --time-year sets it", t.Year())
-			})
-		})
-	}
-	// A log that begins later is read unattended, so its format is trusted. A table's header must still be known.
-	first, sure := s.Done == 0, s.Syntax != client.LineFormat(plaintext.CSV) && (r.unattended || r.f.raw.Format != "")
-	split := plaintext.Split{
-		Format: string(s.Syntax), From: plaintext.Position(s.Last), Max: plaintext.DefaultMax, Growing: grows,
-		Keep: r.f.follow, Certain: r.f.follow && (!first || sure), Earlier: s.Header,
-	}
-	base := chain.Event{Workspace: r.f.workspace, Source: r.f.source}
-	return func(yield func(handed, error) bool) {
-		for it, err := range from.Records(base, text, split) {
-			if other, ok := errors.AsType[*plaintext.FormatError](err); ok {
-				err = r.otherFormat(other)
-			} else if api.CodeOf(err) != "" {
-				err = ending(err)
-			} else if errors.Is(err, io.ErrUnexpectedEOF) {
-				err = fmt.Errorf("the compressed input is incomplete: read line %d: %w", it.At.Line, err)
-			} else if err != nil {
-				err = fmt.Errorf("read line %d: %w", it.At.Line, err)
-			} else if first && r.mapping != nil {
-				err = r.doubt(it)
-			}
-			if first && r.mapping == nil && (err != nil || it.Err != nil) {
-				if name := recognised(r.f.file); name != "" {
-					r.a.Note("the input looks like a format that `--raw --mapping %s` knows", name)
-				}
-			}
-			first, r.subjects, r.actors = false, r.subjects || it.Event.Subject != "", r.actors || it.Event.Actor() != ""
-			if !yield(handed{Item: it, from: from}, err) {
-				return
-			}
-		}
-	}
-}
-
-// otherInput says what to do if the input isn't the one that the run had read.
-func (r *linesRun) otherInput() string {
-	edited := "run " + r.again() + ": it skips the lines that have the same number and text as before"
-	if r.input.file == nil {
-		return edited
-	}
-	if r.f.follow {
-		return "--follow can't continue in a file that was edited, or that begins with the same hundreds of lines after a rotation; a new state file imports it from the start"
-	}
-	old := cli.Quoted([]string{"--file", r.input.file.Name() + ".1", "--resume", r.state.path})
-	return "if the log was rotated, finish the old file first, as in `" + r.f.command + " " + old +
-		"`, then use a new state file for the new log; if it was edited, " + edited
-}
-
-// otherFormat says how to submit an input that isn't JSON.
-func (r *linesRun) otherFormat(e *plaintext.FormatError) error {
-	if e.Command == "" {
-		return cli.Failf(cli.Code(api.Malformed), "", "%w", e)
-	}
-	if hint := "pass --format csv for a table, or --format text for lines without fields"; r.mapping != nil {
-		if r.f.follow {
-			hint += "; with --format json, such lines become unreadable entries"
-		}
-		return cli.Failf(cli.Code(api.Malformed), hint, "the input %s", e.Problem)
-	}
-	command := e.Command
-	if r.input.file != nil {
-		command = strings.ReplaceAll(command, "FILE", cli.Quoted([]string{r.input.file.Name()}))
-	}
-	if r.f.kind != "" {
-		command = strings.ReplaceAll(command, "KIND", cli.Quoted([]string{r.f.kind}))
-	}
-	return cli.Failf(cli.Code(api.Malformed), "to submit it, run `"+command+"`", "the input %s", e.Problem)
-}
-
 // again returns the command that submits the input once more. Lines with the same number and text get the
 // same ids, and are duplicates.
 func (r *linesRun) again() string {
-	file := r.f.file
-	if r.input != nil && r.input.file != nil {
-		file = r.input.file.Name()
+	files := r.f.paths
+	if r.f.follow && r.input != nil {
+		files = []string{r.input.file.Name()}
 	}
 	command := r.f.command + " --run " + cli.Quoted([]string{r.state.stream()})
-	if file == "" || file == "-" {
+	if r.f.file == "" || r.f.file == "-" {
 		return "`" + command + "` with the same input"
 	}
-	return "`" + command + " --file " + cli.Quoted([]string{file}) + "`"
+	return "`" + command + " --file " + cli.Quoted(files) + "`"
 }
 
 // acked takes one answer. It reports a refused event and goes on. An unknown outcome stops the run.
@@ -505,7 +373,7 @@ func (r *linesRun) acked(ctx context.Context, ack client.Ack, err error) error {
 		if api.CodeOf(err) == api.Escalated {
 			r.escalated++
 		}
-		r.refuse(r.placeOf(h.at()), err)
+		r.refuse(r.placeOf(h.at()), r.keepingID(&h, err))
 	case ack.Duplicate:
 		r.state.Duplicates++
 	default:
@@ -517,7 +385,7 @@ func (r *linesRun) acked(ctx context.Context, ack client.Ack, err error) error {
 	if len(r.kinds) < maxKinds && h.Err == nil {
 		r.kinds[h.Event.Kind] = true
 	}
-	r.state.answered(h.at(), h.id())
+	r.state.answered(&h)
 	return nil
 }
 

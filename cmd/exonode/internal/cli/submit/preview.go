@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
@@ -32,22 +33,26 @@ func preview(ctx context.Context, a *cli.App, flags submitFlags) error {
 		return err
 	}
 	state, _ := openRun(&flags) // only a file can fail
-	in, err := openInput(ctx, a, flags.file)
+	in, err := flags.openOnly(ctx, a)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
 	r, f := &linesRun{a: a, f: &flags, state: state, mapping: m}, new(fit)
-	failed := r.sample(ctx, in, f, previewRecords)
+	failed := r.eachInput(ctx, in, func(in *eventInput) error { return r.sample(ctx, in, f, previewRecords) })
+	if failed == nil && r.failedFiles > 0 {
+		failed = cli.ErrSilent
+	}
 	rows := [][]string{{"LINE", "KIND", "ID", "SUBJECT", "ACTOR", "TIME"}}
 	var drawn bool
 	for _, h := range f.first {
 		ev := &h.Event
+		r.reading = h.file
 		v := previewedLine{linePlace: r.placeOf(h.at()), Kind: ev.Kind, ID: ev.ID, Subject: ev.Subject, Actor: ev.Actor()}
 		if ev.ClientTime != 0 {
 			v.Time = view.Time(ev.ClientTime)
 		}
-		row := []string{h.Place(), cli.OrDash(v.Kind), cli.OrDash(v.ID), cli.OrDash(v.Subject), cli.OrDash(v.Actor), cli.OrDash(v.Time)}
+		row := []string{strings.TrimPrefix(h.file+":"+h.Place(), ":"), cli.OrDash(v.Kind), cli.OrDash(v.ID), cli.OrDash(v.Subject), cli.OrDash(v.Actor), cli.OrDash(v.Time)}
 		if err := make(firstUses).check(&h, func() []string { return []string{ev.Kind} }); err != nil {
 			text, _ := cli.Describe(err)
 			v.Error, row[5] = new(cli.NewErrorView(err)), "refused: "+text

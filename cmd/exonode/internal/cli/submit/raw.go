@@ -93,17 +93,20 @@ func (f rawFlags) mapping(kind, file string) (*mapping.Mapping, error) {
 }
 
 // recognised returns the built-in mapping for a regular file, or "".
-func recognised(path string) string {
+func recognised(path string) string { return mapping.Recognise(headOf(path)) }
+
+// headOf returns the beginning of a regular file's text, or nil.
+func headOf(path string) []byte {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return ""
+		return nil
 	}
 	f, err := os.Open(path)
 	if err != nil {
-		return "" // a hint is a courtesy
+		return nil // reading the file reports that
 	}
 	defer f.Close()
 	head, _ := io.ReadAll(io.LimitReader(plaintext.Reader(f), intake.HeadSize))
-	return mapping.Recognise(head)
+	return head
 }
 
 // rest returns the text of the input from the run's position. For --raw, it first decides on the format.
@@ -124,15 +127,17 @@ func (r *linesRun) rest(in *eventInput) (io.Reader, error) {
 	if err == nil && r.mapping.Format(r.f.file, head) == "" {
 		return bytes.NewReader(head), nil // what a writer adds meanwhile must wait for the decision
 	}
+	noted := r.looked
 	r.looked, s.Syntax = true, cmp.Or(s.Syntax, client.LineFormat(r.mapping.Format(r.f.file, head)))
 	if r.f.raw.Builtin == "" {
 		r.known = mapping.Recognise(head[:min(len(head), intake.HeadSize)])
 	}
-	if s.Syntax == client.TextLines && r.mapping.File().Pattern == "" {
+	if !noted && s.Syntax == client.TextLines && r.mapping.File().Pattern == "" {
 		r.a.Note("reading the input as plain text, so entries get no time or subject from their lines; --pattern finds those, and --format chooses json or csv")
 	}
-	if r.known != "" {
-		r.a.Note("the input looks like a format that `--mapping %s` knows: it finds each record's kind, id, time and subject", r.known)
+	if !noted && r.known != "" {
+		r.a.Note("the input looks like a format that `--mapping %s` knows: it finds each record's kind, id, time and subject, "+
+			"but would record again what was imported without it", r.known)
 	}
 	return io.MultiReader(bytes.NewReader(head), text), s.save()
 }

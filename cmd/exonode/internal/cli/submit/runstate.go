@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 
 	"github.com/oklog/ulid/v2"
 
@@ -36,6 +37,8 @@ type runState struct {
 	Source    string `json:"source"`
 	Kind      string `json:"kind,omitempty"`
 	Payloads  bool   `json:"data_lines,omitempty"`
+	// Shares is set if Source is the default, which gives way to sharedSource. Earlier releases didn't record it.
+	Shares bool `json:"shares,omitempty"`
 	// Raw holds the flags of --raw, and Syntax is the input's format once it is known.
 	Raw    rawFlags          `json:"raw,omitzero"`
 	Syntax client.LineFormat `json:"syntax,omitempty"`
@@ -47,6 +50,8 @@ type runState struct {
 	LastID string `json:"last_id"`
 	// Last is the position of that event. Version 0.1 didn't record it, and counted lines in Done.
 	Last client.LinePosition `json:"last,omitzero"`
+	// Equal counts the lines up to it.
+	Equal equalLines `json:"equal,omitzero"`
 	// Header is that of the followed log's previous table.
 	Header string `json:"header,omitempty"`
 	// Rotations is the number of the followed file that Last refers to. Ids derive from it, too.
@@ -69,9 +74,13 @@ type runState struct {
 	path string // "" keeps nothing
 }
 
+// sameFlags is the remedy if the flags don't fit a state file.
+const sameFlags = "use the same flags; a new state file is for another input, since it would record this one again"
+
 // openRun begins a run, or reads the one that --resume names.
 func openRun(f *submitFlags) (*runState, error) {
 	fresh := &runState{Format: runFormat, Run: cmp.Or(f.run, ulid.Make().String()), Workspace: f.workspace, Source: f.source, Kind: f.kind, Payloads: f.payloads, Raw: f.raw, path: f.resume}
+	fresh.Shares = !f.ownSource
 	if f.follow {
 		fresh.Follow = new(logfollow.State)
 	}
@@ -96,8 +105,11 @@ func openRun(f *submitFlags) (*runState, error) {
 	if f.run != "" && f.run != s.Run {
 		return nil, cli.Usagef("--resume %s belongs to run %s, not %s", f.resume, s.Run, f.run)
 	}
+	if !f.ownSource && strings.HasPrefix(s.Source, "exonode-cli:") { // a container has a new name each time
+		f.source = s.Source
+	}
 	if s.Workspace != f.workspace || s.Source != f.source || s.Kind != f.kind || s.Payloads != f.payloads {
-		return nil, cli.Usagef("--resume %s was begun with --workspace %q --source %q --kind %q --data-lines=%t: use the same flags, or a new state file",
+		return nil, cli.Usagef("--resume %s was begun with --workspace %q --source %q --kind %q --data-lines=%t: "+sameFlags,
 			f.resume, s.Workspace, s.Source, s.Kind, s.Payloads)
 	}
 	if s.Done == 0 && s.Raw != f.raw && s.Raw.On && f.raw.On { // the run may have ended by asking for a flag
@@ -105,14 +117,16 @@ func openRun(f *submitFlags) (*runState, error) {
 	}
 	if s.Raw != f.raw || (s.Follow != nil) != f.follow {
 		begun, _ := json.Marshal(s.Raw) // can't fail for strings
-		return nil, cli.Usagef("--resume %s was begun with --follow=%t and the mapping %s: use the same flags, or a new state file", f.resume, s.Follow != nil, begun)
+		return nil, cli.Usagef("--resume %s was begun with --follow=%t and the mapping %s: "+sameFlags, f.resume, s.Follow != nil, begun)
 	}
 	return s, nil
 }
 
 // answered records that an event needs no further attempt.
-func (s *runState) answered(at client.LinePosition, id string) {
+func (s *runState) answered(h *handed) {
+	at, id := h.at(), h.id()
 	s.Done++
+	s.Equal.add(h)
 	s.Last, s.LastID = at, id
 	if s.Follow != nil {
 		s.Follow.Current.Last, s.Follow.Current.LastID = at, id
@@ -151,7 +165,7 @@ func (s *runState) known() uint64 {
 	switch {
 	case s.Last.Line > 0:
 		return 1
-	case s.Rotations > 0:
+	case s.Rotations > 0, s.path == "":
 		return 0
 	}
 	return s.Done

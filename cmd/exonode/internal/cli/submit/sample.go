@@ -26,7 +26,8 @@ func (r *linesRun) vet(ctx context.Context, in *eventInput) error {
 		return nil
 	}
 	var f fit
-	if r.sample(ctx, in, &f, 0); ctx.Err() != nil {
+	sample := func(in *eventInput) error { _ = r.sample(ctx, in, &f, 0); return nil }
+	if _ = r.eachInput(ctx, in, sample); ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	return r.verdict(&f) // reading again reports an error of the input

@@ -35,6 +35,7 @@ import (
 // submitFlags are the flags of submit.
 type submitFlags struct {
 	workspace, source string
+	ownSource         bool // the source isn't the default
 
 	// For one event.
 	kind, id, subject, data, contentType string
@@ -44,7 +45,9 @@ type submitFlags struct {
 	extensions                           []string
 	emergency                            string // the reason, "" if it isn't one
 
-	// For many events.
+	// For many events. paths are those of --file. With several files, or a directory, file is the one that is being read.
+	paths             []string
+	files             []*listedFile
 	file, run, resume string
 	acks, payloads    bool
 	check, follow     bool
@@ -76,6 +79,9 @@ plain event:
 The command also reads JSON arrays, objects that span several lines, gzip and UTF-16. If a
 line is refused, the command prints its number, submits the others, and exits with status
 1.
+
+--file takes several files and directories, as in --file auth.log*. Each file has its own
+compression, encoding and header. Rotated files are read oldest first.
 
 If your events have IDs, you can safely submit them again: each is recorded only once.
 Events without an ID are recorded again by every run. To prevent that, give each run the
@@ -110,21 +116,19 @@ event is still committed once that request is approved. To wait for the decision
 				return cli.NoArgs(cmd, args)
 			}
 			if len(args) > 0 && len(files) == 0 {
-				return cli.Misuse(cli.CodeUsage, "describe an event with --kind and --data; for several files, use `cat FILES | exonode submit --file -`",
+				return cli.Misuse(cli.CodeUsage, "describe an event with --kind and --data; for files, put --file before the first",
 					errors.New("exonode submit takes no arguments"))
-			}
-			if len(args) > 0 || len(files) > 1 {
-				return cli.Misuse(cli.CodeUsage, "for one file, use --file FILE; for several, use `cat FILES | exonode submit --file -`",
-					errors.New("exonode submit takes one file, with --file"))
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			f.file = strings.Join(files, "")
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.setFiles(append(files, args...)); err != nil {
+				return err
+			}
 			if !slices.Contains(waits, f.wait) {
 				return cli.Usagef("--wait is %q: want %s", f.wait, strings.Join(waits, ", "))
 			}
-			f.source = cmp.Or(f.source, cli.DefaultSource())
+			f.ownSource, f.source = f.source != "", cmp.Or(f.source, cli.DefaultSource())
 			lines, err := f.manyLines(cmd, a)
 			if err != nil {
 				return err
@@ -156,7 +160,7 @@ event is still committed once that request is approved. To wait for the decision
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.workspace, "workspace", api.DefaultWorkspace, "`workspace` of events that don't have their own")
-	flags.StringVar(&f.source, "source", "", "`source` of events that don't have their own (default: exonode-cli:HOST)")
+	flags.StringVar(&f.source, "source", "", "`source` of events that don't have their own (default: exonode-cli:HOST, or exonode-import for records of --raw that have an ID)")
 	flags.StringVar(&f.kind, "kind", "", "`kind` of the event, or of plain events in --file that have none")
 	flags.StringVar(&f.id, "id", "", "`id` of the event, unique within its workspace and source (default: a new one)")
 	flags.StringVar(&f.subject, "subject", "", "what the event is about")
@@ -167,7 +171,7 @@ event is still committed once that request is approved. To wait for the decision
 	flags.UintSliceVar(&f.causes, "cause", nil, "`sequences` of the entries that caused this event")
 	flags.UintVar(&f.priority, "priority", 0, "0 for normal, or 1 to overtake queued events that have 0")
 	flags.StringArrayVar(&f.extensions, "extension", nil, "CloudEvents extension `name=text`; repeatable")
-	flags.StringArrayVar(&files, "file", nil, "`file` of JSON lines, or - for standard input")
+	flags.StringArrayVar(&files, "file", nil, "`file` or directory to read, or - for standard input; further ones may follow")
 	flags.BoolVar(&f.payloads, "data-lines", false, "submit each JSON object as the payload of an event of kind --kind")
 	f.raw.register(cmd)
 	flags.BoolVar(&f.check, "check", false, "read all lines first, and submit none if one is malformed")

@@ -60,7 +60,7 @@ func (r *linesRun) repeat(ctx context.Context, h *handed, conflict error) (clien
 			return ack, err
 		}
 	}
-	return client.Ack{}, conflict
+	return r.otherForm(ctx, h, conflict)
 }
 
 // unread takes the answer for a part of a record that couldn't be read, or the refusal of a record's form. It then
@@ -86,7 +86,7 @@ func (r *linesRun) unread(ctx context.Context, h *handed, ack client.Ack, answer
 	}
 	r.refuse(at, &e)
 	r.state.Unreadable++
-	r.state.answered(h.at(), h.id())
+	r.state.answered(h)
 	return nil
 }
 

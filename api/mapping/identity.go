@@ -1,0 +1,72 @@
+package mapping
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+)
+
+// Identity says how an import recognises a record that comes again. It is for Exonode's own packages.
+type Identity struct {
+	// Own is the value of File.OwnID. If there is one, ID replaces the event's. It is the same in every file.
+	Own, ID string
+	// Portable is set if the ID means the same record on every machine.
+	Portable bool
+	// ByContent and ByPlace report whether IDFrom has used the values digest and place.
+	ByContent, ByPlace bool
+}
+
+// identity returns the identity of a record that has all values of its ID.
+func (r *record) identity() (id Identity) {
+	m, byField := r.mapping, false
+	own, holder := r.ownID()
+	for _, p := range m.id {
+		value := ""
+		for _, name := range p.values {
+			if name == digest {
+				value, id.ByContent = compactDigest(holder), true
+			} else if name == place {
+				value, id.ByPlace = "0", true // no line has that number
+			} else if value = r.value(name); value == "" {
+				continue
+			} else if !isQuoted(name) {
+				byField = true
+			}
+			break
+		}
+		id.ID += p.text + value
+	}
+	if id.ByContent {
+		id.Own = own
+	}
+	host, _ := m.host.fill(r)
+	id.Portable = id.Own != "" || (byField || len(m.own) > 0) && !id.ByPlace || host != "" && !strings.HasPrefix(host, "localhost")
+	return id
+}
+
+// ownID returns the value of File.OwnID and the record that has it, without the records that wrap that one. An inner field
+// that lacks a time is only a part of a record. A line of text needs its wrapper, which may be all that names its machine.
+func (r *record) ownID() (own string, holder []byte) {
+	for in := r; len(r.mapping.own) > 0 && in.payload != nil; in = in.inner() {
+		for _, path := range r.mapping.own {
+			if own = textOf(in.at(path)); own == "" {
+				continue
+			} else if in == r || in.Line {
+				return own, r.payload
+			} else if at, _ := r.mapping.time.fill(in); at == "" {
+				return own, r.payload
+			}
+			return own, in.payload
+		}
+	}
+	return "", nil
+}
+
+// compactDigest returns the digest of a JSON text without its indentation.
+func compactDigest(text []byte) string {
+	var b bytes.Buffer
+	if json.Compact(&b, text) != nil {
+		return Digest(text)
+	}
+	return Digest(b.Bytes())
+}

@@ -1,0 +1,214 @@
+package submit
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/gates"
+)
+
+// sharedSource is the default source of records whose ID means the same on every machine.
+const sharedSource = "exonode-import"
+
+// identify gives a record the key by which every import knows it. Its local key has the run's source and the ID from
+// id-from, which may depend on the machine and the file.
+func (r *linesRun) identify(h *handed) {
+	if h.local = h.Event.Key(); h.Err != nil {
+		return
+	}
+	if h.Identity.Own != "" {
+		h.Event.ID = h.Identity.ID
+	}
+	// An earlier release's state file may be one of many whose machines use the same IDs for different records.
+	if h.Identity.Portable && (r.state.Shares || !r.f.ownSource && h.Identity.ByContent) {
+		h.Event.Source = sharedSource
+	}
+}
+
+// equalLines counts the equal lines among adjacent ones that have the same own ID, as those of an event of auditd do.
+type equalLines struct {
+	Own    string         `json:"own,omitempty"`
+	Counts map[string]int `json:"counts,omitempty"`
+}
+
+// add counts a record, and returns the suffix that tells its ID from those of its predecessors.
+func (e *equalLines) add(h *handed) string {
+	id := &h.Identity
+	if id.Own == "" || !id.ByPlace {
+		return ""
+	} else if e.Own != id.Own || e.Counts == nil {
+		*e = equalLines{id.Own, make(map[string]int)}
+	}
+	e.Counts[id.ID]++
+	return suffix(e.Counts[id.ID])
+}
+
+// suffix returns what the nth of several equal IDs gets.
+func suffix(n int) string {
+	if n == 1 {
+		return ""
+	}
+	return fmt.Sprintf("/%d", n)
+}
+
+// rights is what the caller may do.
+type rights struct {
+	relay, reads bool
+	submits      []gates.Scope
+}
+
+// learnRights asks the cluster for the caller's rights, if the records may have IDs.
+func (r *linesRun) learnRights(ctx context.Context) error {
+	if r.mapping == nil || r.mapping.File().IDFrom == "" {
+		return nil
+	}
+	me, err := r.c.At(client.Stale).WhoAmI(ctx)
+	if err != nil && api.CodeOf(err) != api.Unimplemented {
+		return err
+	}
+	r.rights = &rights{relay: err != nil, reads: me.Open}
+	if me.Open {
+		r.rights.submits = []gates.Scope{{}}
+	}
+	for _, g := range me.Grants {
+		if scope, err := gates.ParseScope(g.Scope); err == nil && g.Role == string(gates.Submitter) {
+			r.rights.submits = append(r.rights.submits, scope)
+		}
+		r.rights.reads = r.rights.reads || g.Role == string(gates.Reader) || g.Role == string(gates.Auditor)
+	}
+	return nil
+}
+
+func (g *rights) allow(ev *chain.Event, source string) bool {
+	want := gates.Scope{Workspace: ev.Workspace, Kind: ev.Kind, Source: source}
+	return slices.ContainsFunc(g.submits, func(s gates.Scope) bool { return s.Covers(want) })
+}
+
+// errNoProbe takes the place of a probe for a record that needs none.
+var errNoProbe = errors.New("no probe")
+
+// probe returns an event that asks whether a record's local key is taken, which needs no right to read. It can't become an
+// entry, since no chain has its cause. Nodes look at the key first, so only a free key gets the refusal of that cause.
+func (r *linesRun) probe(h *handed) (chain.Event, error) {
+	ev := &h.Event
+	if h.Err != nil {
+		return chain.Event{}, errNoProbe
+	} else if r.rights.relay { // it would keep each probe as a refused event
+		ev.Source, ev.ID = h.local.Source, h.local.ID
+	} else if !r.rights.allow(ev, ev.Source) {
+		ev.Source = h.local.Source
+	}
+	if ev.Key() == h.local || !r.rights.allow(ev, h.local.Source) {
+		return chain.Event{}, errNoProbe
+	}
+	probe := *ev
+	probe.Source, probe.ID, probe.Causes = h.local.Source, h.local.ID, []uint64{1 << 62}
+	r.sign(&probe)
+	return probe, nil
+}
+
+// keepLocal yields the records in order, with their local keys unless those are known to be free. Earlier releases, hooks and
+// imports through a relay record under those keys. The probes have a pump of their own, which runs ahead.
+func (r *linesRun) keepLocal(ctx context.Context, records iter.Seq2[handed, error]) iter.Seq2[handed, error] {
+	if r.rights == nil {
+		return records
+	}
+	type record struct {
+		handed
+		err error
+	}
+	const window = 4096
+	return func(yield func(handed, error) bool) {
+		ctx, cancel := context.WithCancel(ctx)
+		asked, answered := make(chan *record, 2*window), make(chan *record, window)
+		probes := func(yield func(chain.Event, error) bool) {
+			for h, err := range records {
+				probe, none := chain.Event{}, errNoProbe
+				if err == nil {
+					probe, none = r.probe(&h)
+				}
+				if asked <- (&record{h, err}); !yield(probe, none) {
+					return
+				}
+			}
+		}
+		answer := func(_ uint64, _ client.Ack, err error) error {
+			next := <-asked
+			switch e, _ := errors.AsType[*api.Error](err); {
+			case errors.Is(err, errNoProbe), e != nil && e.Code == api.BadField && e.Field == "causes":
+			case unanswered(err):
+				next.err = err
+			default:
+				next.Event.Source, next.Event.ID = next.local.Source, next.local.ID
+			}
+			answered <- next
+			return nil
+		}
+		go func() {
+			defer close(answered)
+			if _, err := r.c.Pump(ctx, probes, client.PumpOptions{Window: window, Acked: answer}); err != nil {
+				answered <- &record{err: err}
+			}
+		}()
+		for next := range answered {
+			if !yield(next.handed, next.err) {
+				break
+			}
+		}
+		cancel()
+		for range answered { // until the pump has stopped reading
+		}
+	}
+}
+
+// maxCompared is the number of other forms after which a run trusts that its settings are those of the earlier import.
+const maxCompared = 100
+
+// otherForm takes the conflict of a record, which is a duplicate if the entry has that record in another wrapper, or from another
+// principal. An ID with the record's digest shows that without the entry. It remains a conflict if only the settings differ.
+func (r *linesRun) otherForm(ctx context.Context, h *handed, conflict error) (client.Ack, error) {
+	ev, repeats := &h.Event, h.Identity.ByContent
+	ack := client.Ack{Key: ev.Key(), Sequence: api.AsError(conflict).Sequence, Duplicate: true}
+	if r.rights != nil && r.rights.reads && (!repeats || r.otherForms < maxCompared) {
+		ctx, cancel := context.WithTimeout(ctx, r.a.Timeout)
+		defer cancel()
+		if e, err := r.c.Get(ctx, ack.Sequence); err == nil && e.Envelope != nil {
+			readAs := func(ev chain.Event) bool {
+				was := &e.Header
+				return was.Kind == ev.Kind && was.Subject == ev.Subject && was.ClientTime == ev.ClientTime && chain.SameExtensions(was.Extensions, ev.Extensions)
+			}
+			if former, _ := h.from.Former(h.Item); e.Header.Workspace != ev.Workspace { // a request
+				repeats = false
+			} else if bytes.Equal(e.Envelope.Payload, ev.Payload) {
+				repeats = readAs(*ev) || readAs(former)
+			}
+		}
+	}
+	if !repeats {
+		return client.Ack{}, conflict
+	}
+	r.otherForms++
+	return ack, nil
+}
+
+// keepingID replaces the advice to use a new ID, which would record a record twice.
+func (r *linesRun) keepingID(h *handed, refusal error) error {
+	code := api.CodeOf(refusal)
+	if r.mapping == nil || code != api.Conflict && code != api.NotComparable {
+		return refusal
+	}
+	e := *api.AsError(refusal)
+	e.Hint = "an earlier import has submitted this record, and an entry can't be changed: `exonode get` shows it"
+	if code == api.Conflict && !h.Identity.ByContent {
+		e.Hint = "compare the entry with `exonode get`: if it is another record, as when machines count their own IDs, " +
+			"put only the refused records in a file, and import that with a `--source` of its own"
+	}
+	return &e
+}

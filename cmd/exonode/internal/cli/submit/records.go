@@ -1,0 +1,187 @@
+package submit
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/mapping"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/logfollow"
+	"github.com/exonode/exonode/internal/intake"
+	"github.com/exonode/exonode/internal/plaintext"
+)
+
+// events yields the events of records, and notes where each begins.
+func (r *linesRun) events(records iter.Seq2[handed, error]) iter.Seq2[chain.Event, error] {
+	return func(yield func(chain.Event, error) bool) {
+		for h, err := range records {
+			if err != nil {
+				yield(chain.Event{}, err)
+			}
+			if err != nil || !r.hand(h, yield) {
+				return
+			}
+		}
+	}
+}
+
+// records yields the records that the run hasn't answered yet.
+func (r *linesRun) records(text io.Reader, grows bool) iter.Seq2[handed, error] {
+	s := r.state
+	return func(yield func(handed, error) bool) {
+		known, line, lastID := s.known(), uint64(0), s.LastID
+		equal := equalLines{s.Equal.Own, maps.Clone(s.Equal.Counts)}
+		for h, err := range r.read(text, grows) {
+			if err != nil {
+				yield(handed{}, err)
+				return
+			}
+			if known > 0 {
+				if h.At.Line != line {
+					line = h.At.Line
+					known--
+				}
+				// The last known event must be the one that was answered last, even if it couldn't be read
+				// then. Version 0.1 recorded no id in that case. If the event is valid now, its line was
+				// incomplete at the time.
+				switch {
+				case known > 0 || h.id() == lastID || h.Record.ID(h.from.Stream) == lastID || h.Err != nil && lastID == "":
+					continue
+				case lastID != "":
+					yield(handed{}, cli.Failf(cli.CodeInput, r.otherInput(), "%w: line %d is not the one that run %s had reached", logfollow.ErrChanged, h.At.Line, s.Run))
+					return
+				}
+				s.Done--
+				s.Refused--
+			}
+			if h.Err != nil && h.Unfinished && grows {
+				r.unfinished = h.At.Line
+				return
+			}
+			r.bar.Set(r.input.n)
+			nth := r.acrossFiles(&h)
+			h.local.ID, h.Event.ID = h.local.ID+nth, h.Event.ID+nth+equal.add(&h)
+			if !yield(h, nil) {
+				return
+			}
+		}
+		if known > 0 {
+			yield(handed{}, cli.Failf(cli.CodeInput, r.otherInput(), "%w than when run %s read it", logfollow.ErrShorter, s.Run))
+		}
+	}
+}
+
+// hand gives a record to the pump. With --follow, one that can't be read becomes unreadable events.
+func (r *linesRun) hand(h handed, yield func(chain.Event, error) bool) bool {
+	give := func(ev chain.Event, err error) bool {
+		r.mu.Lock()
+		r.lines = append(r.lines, h)
+		r.mu.Unlock()
+		if err == nil {
+			r.sign(&ev)
+		}
+		return yield(ev, err)
+	}
+	if h.Err == nil || !r.f.follow {
+		return give(h.Event, h.Err)
+	}
+	parts := h.from.Unreadable(h.Item, h.Err)
+	for i := range parts {
+		if h.unreadable, h.more = &parts[i], i < len(parts)-1; !give(parts[i], nil) {
+			return false
+		}
+	}
+	return true
+}
+
+// read yields the records of the input from the run's position.
+func (r *linesRun) read(text io.Reader, grows bool) iter.Seq2[handed, error] {
+	s := r.state
+	options := client.LineOptions{Workspace: r.f.workspace, Source: r.f.source, Kind: r.f.kind, Payloads: r.f.payloads}
+	from := &intake.Source{
+		Mapping: r.mapping, Family: mapping.FamilyOf(r.f.kind), Stream: s.stream(), Origin: mapping.Origin{Written: r.input.written()},
+		Decode: func(text []byte) (chain.Event, error) { return client.DecodeLine(text, options) },
+	}
+	from.Origin.Noted = func(t time.Time) {
+		r.year.Do(func() {
+			r.bar.Aside(func() {
+				r.a.Note("the times have no year: the first is taken to be in %d; --time-year sets it", t.Year())
+			})
+		})
+	}
+	// A log that begins later is read unattended, so its format is trusted. A table's header must still be known.
+	first, sure := s.Done == 0 || r.f.files != nil, s.Syntax != client.LineFormat(plaintext.CSV) && (r.unattended || r.f.raw.Format != "")
+	split := plaintext.Split{
+		Format: string(s.Syntax), From: plaintext.Position(s.Last), Max: plaintext.DefaultMax, Growing: grows,
+		Keep: r.f.follow, Certain: r.f.follow && (!first || sure), Earlier: s.Header,
+	}
+	base := chain.Event{Workspace: r.f.workspace, Source: r.f.source}
+	return func(yield func(handed, error) bool) {
+		for it, err := range from.Records(base, text, split) {
+			if other, ok := errors.AsType[*plaintext.FormatError](err); ok {
+				err = r.otherFormat(other)
+			} else if api.CodeOf(err) != "" {
+				err = ending(err)
+			} else if errors.Is(err, io.ErrUnexpectedEOF) {
+				err = fmt.Errorf("the compressed input is incomplete: read line %d: %w", it.At.Line, err)
+			} else if err != nil {
+				err = fmt.Errorf("read line %d: %w", it.At.Line, err)
+			} else if first && r.mapping != nil {
+				err = r.doubt(it)
+			}
+			if first && r.mapping == nil && (err != nil || it.Err != nil) {
+				if name := recognised(r.f.file); name != "" {
+					r.a.Note("the input looks like a format that `--raw --mapping %s` knows", name)
+				}
+			}
+			first, r.subjects, r.actors = false, r.subjects || it.Event.Subject != "", r.actors || it.Event.Actor() != ""
+			h := handed{Item: it, from: from, file: r.reading}
+			if r.identify(&h); !yield(h, err) {
+				return
+			}
+		}
+	}
+}
+
+// otherInput says what to do if the input isn't the one that the run had read.
+func (r *linesRun) otherInput() string {
+	edited := "run " + r.again() + ": it skips the lines that have the same number and text as before"
+	if r.input.file == nil {
+		return edited
+	}
+	if r.f.follow {
+		return "--follow can't continue in a file that was edited, or that begins with the same hundreds of lines after a rotation; a new state file imports it from the start"
+	}
+	old := cli.Quoted([]string{"--file", r.input.file.Name() + ".1", "--resume", r.state.path})
+	return "if the log was rotated, finish the old file first, as in `" + r.f.command + " " + old +
+		"`, then use a new state file for the new log; if it was edited, " + edited
+}
+
+// otherFormat says how to submit an input that isn't JSON.
+func (r *linesRun) otherFormat(e *plaintext.FormatError) error {
+	if e.Command == "" {
+		return cli.Failf(cli.Code(api.Malformed), "", "%w", e)
+	}
+	if hint := "pass --format csv for a table, or --format text for lines without fields"; r.mapping != nil {
+		if r.f.follow {
+			hint += "; with --format json, such lines become unreadable entries"
+		}
+		return cli.Failf(cli.Code(api.Malformed), hint, "the input %s", e.Problem)
+	}
+	command := e.Command
+	if r.input.file != nil {
+		command = strings.ReplaceAll(command, "FILE", cli.Quoted([]string{r.input.file.Name()}))
+	}
+	if r.f.kind != "" {
+		command = strings.ReplaceAll(command, "KIND", cli.Quoted([]string{r.f.kind}))
+	}
+	return cli.Failf(cli.Code(api.Malformed), "to submit it, run `"+command+"`", "the input %s", e.Problem)
+}
