@@ -30,7 +30,7 @@ var may = map[string][]string{
 	exoguard + "mcp":   {exoguard + "guard", "internal/durable"},
 	exoguard + "hook":  {exoguard + "guard", exoguard + "shell", "internal/outfile"},
 	exoguard + "guard": {exoguard + "mask", "client/credentials", "internal/proxyflag"},
-	exoguard + "mask":  {"internal/outfile"},
+	exoguard + "mask":  {"internal/outfile", "internal/secretdir"},
 
 	// Commands. No group imports another.
 	exonode + "cli/audit":   {exonode + "cli", exonode + "period", "audit", "node/single"},
