@@ -7,12 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/internal/calls"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
@@ -196,8 +198,26 @@ func (c *asking) waits(e *earlier) error {
 		needs := state.NeedsOf(r.Gate, gates.Event{Workspace: r.Workspace, Source: r.Source, Kind: r.Kind, Subject: r.Subject, Principal: r.Actor, Facts: r.Facts})
 		what = needs.Describe()
 	}
-	return errorAt(seq, api.Escalated, fmt.Sprintf("%s requires %s%s: request %d", c.Kind, what, pipeline.Doubts(c.findings(e)), seq),
+	findings := c.findings(e)
+	return errorAt(seq, api.Escalated, fmt.Sprintf("%s requires %s%s%s: request %d", c.Kind, what, c.rules(e, findings), pipeline.Doubts(findings), seq),
 		fmt.Sprintf("repeat the call once request %d is approved; `exonode request show %[1]d` lists the missing approvals", seq))
+}
+
+// rules returns a clause that says which conditions hold a call, or "". Items have no names, and a condition can be
+// long, so it names the arguments that have matched.
+func (c *asking) rules(e *earlier, findings []gates.Finding) string {
+	header := facts.Header{Workspace: c.Workspace, Source: c.Source, Kind: c.Kind, Subject: c.Subject, Principal: c.caller.Principal}
+	reading := facts.NewReading(&header, e.call.Envelope.Payload)
+	var rules []string
+	for _, f := range findings {
+		if condition, err := facts.Parse(f.If); err == nil && f.Doubt == "" {
+			rules = append(rules, "the rule that matches "+cmp.Or(reading.Matched(condition), f.If))
+		}
+	}
+	if rules == nil {
+		return ""
+	}
+	return ", under " + strings.Join(rules, ", and ")
 }
 
 // entryWith returns the entry that holds an ID, or nil.
