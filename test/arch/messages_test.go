@@ -21,7 +21,7 @@ var readsMessages = map[string]map[string]int{
 	},
 	"it only shortens a text for people": {
 		"api/health/rules.go": 1, "audit/source/skipped.go": 1, "client/errors.go": 1, "cmd/exoguard/internal/guard/guard.go": 1,
-		"cmd/exonode/internal/cli/hookfile/follow.go": 1, "gates/policyfile/values.go": 1,
+		"cmd/exonode/internal/cli/hookfile/follow.go": 1, "gates/policyfile/values.go": 1, "cmd/exoguard/internal/guard/outage.go": 1,
 		"cmd/exonode/internal/cli/audit/findings.go": 1, "server/console/ui/views/events-outcome.js": 1,
 	},
 	"it looks for the user's command, not for our words": {"cmd/exonode/internal/cli/govern/requestview.go": 1},

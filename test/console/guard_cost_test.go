@@ -1,8 +1,10 @@
 package console
 
 import (
+	"encoding/json"
 	"flag"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -24,6 +26,20 @@ func TestHookCost(t *testing.T) {
 	policy, _ := codingAgent(t)
 	c := start(t, lab.Config{Principals: true, Policy: policy})
 	state := t.TempDir()
+	type hookEvents map[string][]struct{ Hooks []struct{ Command string } }
+	installed := map[string]hookEvents{} // by node
+	for _, node := range c.Addrs() {
+		file := filepath.Join(t.TempDir(), "settings.json")
+		install := exec.Command(filepath.Join(filepath.Dir(*binary), "exoguard"), "install", "claude-code", "--file", file, "--addr", node,
+			"--state", state, "--token-file", filepath.Join(c.Credentials(), "submitter.token"))
+		install.Env = lab.Environment()
+		must(t, install.Run())
+		b, err := os.ReadFile(file)
+		must(t, err)
+		settings := struct{ Hooks hookEvents }{}
+		must(t, json.Unmarshal(b, &settings))
+		installed[node] = settings.Hooks
+	}
 	took := map[string][]time.Duration{}
 	measure := func(name, input, want string, args ...string) {
 		cmd := exec.Command(args[0], args[1:]...)
@@ -40,8 +56,7 @@ func TestHookCost(t *testing.T) {
 		for _, event := range []string{"PreToolUse", "PostToolUse"} {
 			measure(event, fmt.Sprintf(`{"hook_event_name":%q,"session_id":"s","cwd":"/project","tool_use_id":"%d","tool_name":"Bash",`+
 				`"tool_input":{"command":"go test ./... | tail -n %[2]d"},"tool_response":{"stdout":"ok"}}`, event, i), "{}\n",
-				filepath.Join(filepath.Dir(*binary), "exoguard"), "hook", "claude-code", "--addr", node, "--state", state,
-				"--token-file", filepath.Join(c.Credentials(), "submitter.token"))
+				"sh", "-c", installed[node][event][0].Hooks[0].Command)
 		}
 		measure("curl", "", "{", "curl", "-sS", "--fail-with-body", "--noproxy", "*", "http://"+node+"/v1/events", "-H", "authorization: Bearer "+c.token("submitter"),
 			"-H", "ce-specversion: 1.0", "-H", fmt.Sprint("ce-id: ", i), "-H", "ce-source: /bench", "-H", "ce-type: artifact.store",

@@ -162,7 +162,7 @@ func codingAgent(t *testing.T) (policy []byte, approver string) {
 	return policy, string(regexp.MustCompile(`(?m)^teams:[^\[]*\[(\w+)`).FindSubmatch(policy)[1])
 }
 
-const waitsAt = `waits for approval as request \d+.*http://[\d.:]+/ui/#(inbox/\d+) .*repeat exactly this call`
+const waitsAt = `waits for approval as request \d+.*the rule that matches program .*http://[\d.:]+/ui/#(inbox/\d+) .*repeat exactly this call`
 
 func TestGuardHosts(t *testing.T) {
 	for _, a := range agents {
@@ -182,7 +182,7 @@ func TestGuardHosts(t *testing.T) {
 				return d.run(append([]string{filepath.Join(d.home, guard), "install", a.host, "--addr", strings.Join(c.Addrs(), ","),
 					"--token-file", filepath.Join(c.Credentials(), "submitter.token")}, flags...)...)
 			}
-			if out := install("--wait", "0s"); !strings.Contains(out, "knows the kind agent.tool") || strings.Contains(out, "warning") {
+			if out := install(); !strings.Contains(out, "knows the kind agent.tool") || strings.Contains(out, "warning") {
 				t.Fatal(out)
 			}
 			outcomes := func(text string) int {
@@ -241,18 +241,51 @@ func TestGuardHosts(t *testing.T) {
 			end()
 			d.has("log", "ran\nwaited\n")
 
-			t.Log("without the cluster, or without exoguard, nothing runs")
+			t.Log("without the cluster, nothing runs")
 			install("--timeout", "1s")
 			must(t, c.Close())
-			d.begin(a.args, a.shell("touch down", "Touch"), a.write(filepath.Join(d.project, "down"), ""))("didn't answer", "didn't answer")
-			must(t, os.Remove(filepath.Join(d.home, guard)))
-			d.begin(a.args, a.shell("touch down", "Touch"))("(?i)block")
+			d.begin(a.args, a.shell("touch down", "Touch"), a.write(filepath.Join(d.project, "down"), ""))("didn't answer.*--data-dir /.*--undo", "didn't answer")
 			d.has("down", "none")
 
 			t.Log("--undo lets calls run again")
 			d.run("exoguard", "install", a.host, "--undo")
 			d.begin(a.args, a.shell("touch down", "Touch"))()
 			d.has("down", "")
+		})
+	}
+}
+
+// TestGuardBroken breaks the installed program in several ways. It needs no cluster.
+func TestGuardBroken(t *testing.T) {
+	old := agents[0]
+	old.args = append([]string{filepath.Join(*agentPrograms, "../../old/node_modules/.bin/claude")}, old.args[1:]...)
+	for _, a := range append([]agentProgram{old}, agents...) {
+		t.Run(a.host, func(t *testing.T) {
+			t.Parallel()
+			d := newDesk(t)
+			if a.host == "gemini" && strings.HasPrefix(d.run("node", "--version"), "v1") {
+				t.Skip("Gemini CLI needs Node.js 20")
+			}
+			guard := filepath.Join(d.home, "exoguard")
+			d.run("sh", "-c", `cp "$(command -v exoguard)" ~`)
+			d.run(guard, "install", a.host, "--addr", "unix:"+guard+".none", "--timeout", "1ms")
+			must(t, os.Chmod(guard, 0o644))
+			blocked := func() {
+				t.Helper()
+				d.begin(a.args, a.shell("touch ran", "Touch"))("exoguard is missing or broken")
+				d.has("ran", "none")
+			}
+			blocked()
+			must(t, os.Remove(guard))
+			blocked()
+			for _, script := range []string{"", "#!/bin/sh\nexit 1", "#!/bin/sh\nkill -9 $$"} {
+				d.save("exoguard", script)
+				blocked()
+			}
+			// This one hangs beyond the 24 seconds after which Codex gives up.
+			d.save("exoguard", "#!/bin/sh\ncase $* in *--after) ;; *) sleep 30; esac")
+			d.begin(a.args, a.shell("touch ran", "Touch"))("(?i)block")
+			d.has("ran", "none")
 		})
 	}
 }

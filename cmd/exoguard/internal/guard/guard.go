@@ -39,7 +39,8 @@ type Guard struct {
 	// Mask masks the secrets in calls. It is nil if they are recorded as they are.
 	Mask *mask.Masker
 
-	proxy proxyflag.Value
+	proxy     proxyflag.Value
+	tokenFile string
 }
 
 // Ask returns a permit if the call may run now. It takes at most Timeout if the cluster is down from the start, and
@@ -96,8 +97,11 @@ func (g *Guard) Reason(err error) string {
 		err = fmt.Errorf("%w; %s", err, hint)
 	}
 	if !Refused(err) {
-		return fmt.Sprintf("Exonode: this call has not run, because the cluster that must permit it didn't answer (%v). "+
-			"Ask the user to check the cluster with `exonode status`, then repeat the call. %s", err, noDetour)
+		return fmt.Sprintf("Exonode: this call has not run, because the cluster that must permit it didn't answer (%s). "+
+			"Show this message to the user, and repeat the call once the cluster runs. %s %s", Cause(err), noDetour, g.revive())
+	}
+	if command := g.restart(); command != "" && e.Code == api.Unauthorized {
+		return Broken(err) + " If another cluster has taken the trial's address, the user can stop that one, and run " + command + "."
 	}
 	return Broken(err)
 }

@@ -139,5 +139,5 @@ func (s *Settings) Guard(c Cluster) *Guard {
 	default:
 		node = "http://" + node
 	}
-	return &Guard{Cluster: c, Console: node + "/ui/", Timeout: s.Timeout, Wait: s.Wait, proxy: s.Proxy}
+	return &Guard{Cluster: c, Console: node + "/ui/", Timeout: s.Timeout, Wait: s.Wait, proxy: s.Proxy, tokenFile: s.TokenFile}
 }

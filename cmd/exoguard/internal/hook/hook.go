@@ -21,7 +21,8 @@ import (
 )
 
 const (
-	defaultWait = 30 * time.Second
+	// hookWait is the wait of a hook without --wait. install writes that flag, and has a default of its own.
+	hookWait = 30 * time.Second
 	// settleTime is the time for reports on other calls.
 	settleTime = 2 * time.Second
 )
@@ -32,8 +33,8 @@ type options struct {
 	state string
 }
 
-func (o *options) flags() *flag.FlagSet {
-	flags := o.Flags(defaultWait)
+func (o *options) flags(wait time.Duration) *flag.FlagSet {
+	flags := o.Flags(wait)
 	flags.StringVar(&o.state, "state", "", "`directory` for the permits of running calls (default: exoguard in the user's cache)")
 	return flags
 }
@@ -84,12 +85,13 @@ type run struct {
 	// connect returns a client, which lasts until the process ends.
 	connect func(ctx context.Context, source string) (guard.Cluster, error)
 
-	host  *host
-	event event
+	// host has sent the event. It may have taken the hook from the settings of another host, installed.
+	host, installed *host
+	event           event
 }
 
 func (r *run) main(ctx context.Context, args []string, stdin io.Reader) int {
-	flags := r.flags()
+	flags := r.flags(hookWait)
 	flags.Bool("after", false, "the hook runs after a call, so unreadable input blocks nothing")
 	if wantsHelp(args) {
 		fmt.Fprintf(r.stdout, "Usage: exoguard hook HOST [flags]\n\nAsk the cluster about the tool call on standard input, or record its outcome. "+
@@ -106,6 +108,7 @@ func (r *run) main(ctx context.Context, args []string, stdin io.Reader) int {
 		fmt.Fprintln(r.stderr, guard.Broken(err))
 		return 2 // every host blocks the call
 	}
+	r.installed = r.host
 	badFlag := r.parse(flags, args)
 	if badFlag != nil {
 		r.Timeout, r.Wait = settleTime, 0 // the input still says which hook this is
@@ -201,7 +204,7 @@ func (r *run) beforehand(ctx context.Context, err error) int {
 		v, err = within(ctx, func() (verdict, error) { return r.ask(ctx) })
 	}
 	if err != nil {
-		v.reason = guard.Broken(err)
+		v.reason = guard.Broken(err) + r.wayOut()
 	}
 	if v.reason != "" {
 		fmt.Fprintln(r.stderr, v.reason)
@@ -216,6 +219,20 @@ func (r *run) beforehand(ctx context.Context, err error) int {
 		v.forgo()
 	}
 	return status
+}
+
+// wayOut ends the reason for a failure that blocks every call.
+func (r *run) wayOut() string {
+	h := r.installed
+	command := "`exoguard install " + h.name + " --undo"
+	if project, _ := h.projectFile(); installedForUser(h) {
+		command += "`"
+	} else if h.hookIn(project) != "" {
+		command += " --file " + guard.Quote(project) + "`"
+	} else {
+		command += "`, with the --project or --file that added it,"
+	}
+	return " Only the user may decide to work without the guard: " + command + " removes it. Never run these commands yourself."
 }
 
 func (r *run) open(ctx context.Context) (permits, error) {
@@ -252,10 +269,14 @@ func (r *run) ask(ctx context.Context) (verdict, error) {
 	}
 	got, err := ps.guard.Ask(ctx, call)
 	if err != nil {
-		if code := api.CodeOf(err); code != "" && code != api.Escalated && code != api.GateDenied {
+		code, reason := api.CodeOf(err), ps.guard.Reason(err)
+		if code != "" && code != api.Escalated && code != api.GateDenied {
 			ps.settle(ctx, "") // too many open permits may be the cause
 		}
-		return verdict{reason: ps.guard.Reason(err)}, nil
+		if !slices.Contains([]api.Code{api.Escalated, api.GateDenied, api.Taken, api.QueueFull}, code) {
+			reason += r.wayOut()
+		}
+		return verdict{reason: reason}, nil
 	}
 	p := permit{Number: got.Permit, Expires: got.Expires, Action: tool.Action, Input: e.inputDigest()}
 	name, err := ps.keep(e.Session, e.key(), p)
@@ -289,7 +310,7 @@ func (r *run) afterwards(ctx context.Context, err error) int {
 }
 
 func unrecorded(err error) string {
-	return fmt.Sprintf("Exonode hasn't recorded the outcome of the last call (%v). The call's result stands: don't repeat it.", err)
+	return fmt.Sprintf("Exonode hasn't recorded the outcome of the last call (%s). The call's result stands: don't repeat it.", guard.Cause(err))
 }
 
 func (r *run) record(ctx context.Context) error {

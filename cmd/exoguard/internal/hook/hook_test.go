@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exoguard/internal/guard"
 )
 
@@ -173,6 +175,34 @@ func waitFor(approval time.Duration) func(context.Context, time.Duration) error 
 			return &api.Error{Code: api.Escalated, Sequence: 7, Message: "it lacks 1 approval"}
 		}
 		return nil
+	}
+}
+
+func TestBlockadeHasAWayOut(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	t.Setenv("HOME", dir+"/home")
+	t.Setenv(codex.dirVariable, "")
+	write(t, "my demo/lab.json", "[]")
+	settings, _ := entry{host: codex, program: "/exoguard"}.edit("{}", false)
+	down, restart := &client.UnreachableError{}, "`exonode dev --data-dir '"+dir+"/my demo'`"
+	for _, step := range []struct {
+		err                   error
+		token, settings, want string
+	}{
+		{down, "agent.token", "", "`exonode status`.*--undo`, with the --project or --file"},
+		{down, "my demo/credentials/a.token", ".codex/hooks.json", restart + ".*--undo --file " + dir + "/.codex/hooks.json`"},
+		{&api.Error{Code: api.Unauthorized}, "my demo/credentials/a.token", "home/.codex/hooks.json", "stop that one.*" + restart + ".*codex --undo` removes"},
+		{&api.Error{Code: api.GateDenied}, "my demo/credentials/a.token", "", `another way\."`},
+	} {
+		if step.settings != "" {
+			write(t, step.settings, settings)
+		}
+		c := newCluster(t)
+		c.ask = func(context.Context, time.Duration) error { return step.err }
+		if got := c.hook(codex, codex.before, ls, "--token-file", step.token); !regexp.MustCompile(step.want).MatchString(got) || strings.Contains(got, "`exonode dev`") {
+			t.Errorf("got %s, want %s", got, step.want)
+		}
 	}
 }
 

@@ -29,6 +29,10 @@ type host struct {
 	perSecond int
 	// failClosed is the option that blocks a call if the hook crashes or times out, if there is one.
 	failClosed string
+	// passesLate says that the host runs the tool if its hook times out. Claude Code does before version 2.1.295.
+	passesLate bool
+	// notices says that the host can show a text while a hook runs.
+	notices bool
 	// next is the user's step after the installation.
 	next string
 }
@@ -39,7 +43,7 @@ var (
 		before: "PreToolUse", after: []string{"PostToolUse", "PostToolUseFailure"}, end: "SessionEnd",
 		allow: `{}`, deny: denyPreToolUse,
 		dir: ".claude", file: "settings.json", dirVariable: "CLAUDE_CONFIG_DIR", bom: true,
-		perSecond: 1, failClosed: `"onFailure":"block"`,
+		perSecond: 1, failClosed: `"onFailure":"block"`, passesLate: true, notices: true,
 		next: "start Claude Code again. Its command /hooks lists exoguard.",
 	}
 	codex = &host{
@@ -47,7 +51,7 @@ var (
 		before: "PreToolUse", after: []string{"PostToolUse"}, end: "SessionEnd",
 		allow: `{}`, deny: denyPreToolUse,
 		dir: ".codex", file: "hooks.json", dirVariable: "CODEX_HOME",
-		perSecond: 1, failClosed: `"onFailure":"block"`,
+		perSecond: 1, failClosed: `"onFailure":"block"`, notices: true,
 		next: "start Codex, run /hooks, and trust exoguard's hooks. Until then, Codex skips them and NOTHING IS GUARDED.",
 	}
 	gemini = &host{
@@ -55,8 +59,8 @@ var (
 		before: "BeforeTool", after: []string{"AfterTool"}, end: "SessionEnd",
 		allow: `{}`, deny: func(reason string) any { return map[string]string{"decision": "deny", "reason": reason} },
 		dir: ".gemini", file: "settings.json", homeVariable: "GEMINI_CLI_HOME", comments: true,
-		perSecond: 1000,
-		next:      "start Gemini CLI again. Its command /hooks lists exoguard. It runs hooks only in folders that you trust.",
+		perSecond: 1000, passesLate: true,
+		next: "start Gemini CLI again. Its command /hooks lists exoguard. It runs hooks only in folders that you trust.",
 	}
 	cursor = &host{
 		name: "cursor", title: "Cursor",

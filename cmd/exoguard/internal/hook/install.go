@@ -16,6 +16,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/exonode/exonode/api"
@@ -30,6 +31,8 @@ const installHelp = `Usage: exoguard install HOST [flags]
 Add exoguard's hooks to the user's settings of an agent program, and check the cluster. The
 rest of the file stays as it is. The hooks get the address, files and time limits that this
 command has. HOST is ` + hostNames + `.
+
+On Windows, run the agent and exoguard in WSL.
 
 Example:
   exoguard install claude-code --token-file agent.token
@@ -49,7 +52,7 @@ type installer struct {
 // Install is `exoguard install`. It returns the exit status.
 func Install(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	in := &installer{stdout: stdout, stderr: stderr}
-	flags := in.flags()
+	flags := in.flags(0)
 	flags.BoolVar(&in.project, "project", false, "change the settings of the project in this directory, and not the user's")
 	flags.StringVar(&in.file, "file", "", "change this settings `file`, such as the managed one")
 	flags.BoolVar(&in.undo, "undo", false, "remove the hooks")
@@ -89,6 +92,7 @@ func (in *installer) run(ctx context.Context, flags *flag.FlagSet) (err error) {
 	if err != nil {
 		return err
 	}
+	in.keepWait(flags, h.hookIn(file))
 	e, err := in.entry(flags)
 	if err != nil {
 		return err
@@ -114,6 +118,10 @@ func (in *installer) run(ctx context.Context, flags *flag.FlagSet) (err error) {
 	} else {
 		fmt.Fprintf(in.stdout, "%s already has exoguard's hooks\n", file)
 	}
+	if e.windows {
+		in.warn("on Windows, the guard needs WSL: run %s and exoguard there. Outside WSL, the hooks are untested, a broken "+
+			"hook may not block a call, and every PowerShell command waits for approval.", h.title)
+	}
 	in.warnOfOtherHooks(file)
 	if config := filepath.Join(filepath.Dir(file), "config.toml"); h == codex && turnsHooksOff(config) {
 		in.warn("%s turns hooks off, so nothing is guarded until you change that", config)
@@ -123,11 +131,27 @@ func (in *installer) run(ctx context.Context, flags *flag.FlagSet) (err error) {
 	return nil
 }
 
+// keepWait takes the wait from the hook that is installed, unless the command line has one.
+func (in *installer) keepWait(flags *flag.FlagSet, hook string) {
+	given := false
+	flags.Visit(func(f *flag.Flag) { given = given || f.Name == "wait" })
+	if given || hook == "" || in.undo {
+		return
+	}
+	in.Wait = hookWait
+	if m := regexp.MustCompile(`-wait[\s=",']+([\w.]+)`).FindStringSubmatch(hook); m != nil {
+		in.Wait, _ = time.ParseDuration(m[1]) // a hook with a wrong flag has never waited
+	}
+	if in.Wait > 0 {
+		fmt.Fprintf(in.stdout, "the hooks keep their wait of %s for an approval; with --wait 0s, a held call says why at once\n", in.Wait)
+	}
+}
+
 // warnOfOtherHooks warns if the user's or this project's settings have the hooks, besides file.
 func (in *installer) warnOfOtherHooks(file string) {
 	h := in.host
 	warn := func(other, flags string) {
-		if !sameFile(other, file) && h.installedIn(other) {
+		if !sameFile(other, file) && h.hookIn(other) != "" {
 			in.warn("%s has exoguard's hooks too, so a call may need two approvals. `exoguard install %s %s` removes those.", other, h.name, flags)
 		}
 	}
@@ -158,20 +182,24 @@ const bom = "\ufeff"
 // installedForUser reports whether the user's settings run exoguard before each call.
 func installedForUser(h *host) bool {
 	file, _ := h.userFile()
-	return h.installedIn(file)
+	return h.hookIn(file) != ""
 }
 
-func (h *host) installedIn(file string) bool {
+// hookIn returns the JSON with which a file runs exoguard before each call, or "".
+func (h *host) hookIn(file string) string {
 	b, _ := smallfile.Read(file, smallfile.Settings)
 	d, err := parseDocument(strings.TrimPrefix(string(b), bom))
 	if err != nil {
-		return false
+		return ""
 	}
 	list, e := d.root.get("hooks").get(h.before), entry{host: h, program: filepath.Base(os.Args[0])}
-	return list != nil && slices.ContainsFunc(list.parts, func(item *value) bool {
+	for _, item := range cmp.Or(list, new(value)).parts {
 		group := item.get("hooks")
-		return item.get("matcher") == nil && (e.owns(d, item) || group != nil && len(group.parts) == 1 && e.owns(d, group.parts[0]))
-	})
+		if item.get("matcher") == nil && (e.owns(d, item) || group != nil && len(group.parts) == 1 && e.owns(d, group.parts[0])) {
+			return d.json(item)
+		}
+	}
+	return ""
 }
 
 // turnsHooksOff reports whether Codex's configuration has the line with which people turn off all hooks.
@@ -184,6 +212,9 @@ func turnsHooksOff(config string) bool {
 // user's shell, and a project's variables must not lead the hook to another cluster.
 func (in *installer) entry(flags *flag.FlagSet) (entry, error) {
 	e := entry{host: in.host, limit: in.limit(), windows: runtime.GOOS == "windows"}
+	if in.Wait > 0 {
+		e.notice = "Exonode checks this call. If it waits, approve it at " + in.Guard(nil).Console + "#inbox"
+	}
 	program, err := os.Executable()
 	if err != nil {
 		return e, err
@@ -288,7 +319,7 @@ func (in *installer) check(ctx context.Context, c *client.Client) {
 	case api.CodeOf(err) == api.Unauthorized:
 		in.warn("every tool call is blocked until you run this command again with the agent's --token-file: %v", err)
 	case err != nil:
-		in.warn("every tool call is blocked until the cluster answers: %v", err)
+		in.warn("every tool call is blocked until the cluster answers: %s", guard.Cause(err))
 	case !slices.ContainsFunc(kinds, func(k client.Kind) bool { return k.Name == guard.Kind }):
 		in.warn("the cluster's policy doesn't know the kind %s, so every tool call is blocked. `exonode policy new --template coding-agent` "+
 			"writes a policy that does, for `exonode dev --policy` or `exonode policy amend`.", guard.Kind)

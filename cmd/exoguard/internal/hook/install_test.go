@@ -2,6 +2,8 @@ package hook
 
 import (
 	"encoding/json"
+	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -115,19 +117,20 @@ func command(t *testing.T, e entry) (hook struct {
 
 func TestHookCommands(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "it's $HOME `a` \"b\" \\ &", "exoguard")
-	write(t, program, "#!/bin/sh\nprintf '%s|' \"$@\"\n")
+	write(t, program, "#!/bin/sh\necho \"{$(printf '%s|' \"$@\")$(cat)}\"\n")
 	if err := os.Chmod(program, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	o := options{}
-	o.flags()
+	o.flags(hookWait)
 	for _, h := range hosts {
 		hook := command(t, entry{host: h, program: program, flags: []string{"a,b", "*"}, limit: o.limit()})
-		out, err := exec.Command("sh", "-c", hook.Command).Output()
-		if err != nil || string(out) != "hook|"+h.name+"|a,b|*|" || strings.Contains(hook.Command, "$HOME") {
+		out, err := exec.Command("sh", "-c", hook.Command+" <<END\ninput\nEND").Output() // as Cursor does
+		if err != nil || string(out) != "{hook|"+h.name+"|a,b|*|input}\n" || strings.Contains(hook.Command, "$HOME") {
 			t.Errorf("%s printed %q, %v", hook.Command, out, err)
 		}
-		if closed := hook.OnFailure == "block" || hook.FailClosed || strings.HasSuffix(hook.Command, "|| exit 2"); !closed || hook.Timeout != 74*h.perSecond {
+		seconds := map[*host]int{claudeCode: 2_073_600, codex: 74, gemini: 2_073_600, cursor: 74}[h] // a timer holds 2^31 ms
+		if closed := hook.OnFailure == "block" || hook.FailClosed || h == gemini; !closed || hook.Timeout != seconds*h.perSecond {
 			t.Errorf("%s: %+v", h.name, hook)
 		}
 
@@ -139,6 +142,55 @@ func TestHookCommands(t *testing.T) {
 		}
 		if text, _ := e.edit("{}", false); !strings.Contains(text, "exoguard") {
 			t.Errorf("%s on Windows: %s", h.name, text)
+		}
+	}
+}
+
+func TestBrokenHookBlocks(t *testing.T) {
+	for name, script := range map[string]string{
+		"missing": "", "not executable": "echo {}", "empty": "", "not a program": "\x7fELF\x00", "chatty": "echo hello",
+		"failing": "echo {}; exit 1", "crashing": "printf {; kill -ABRT $$", "killed": "kill -9 $$",
+	} {
+		program := filepath.Join(t.TempDir(), "exoguard")
+		if name != "missing" {
+			write(t, program, script)
+		}
+		if name != "not executable" {
+			_ = os.Chmod(program, 0o700)
+		}
+		for _, h := range hosts {
+			t.Run(name+"/"+h.name, func(t *testing.T) {
+				cmd := exec.Command("sh", "-c", command(t, entry{host: h, program: program}).Command)
+				cmd.Dir = filepath.Dir(program)
+				out, err := cmd.Output()
+				if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 2 || len(out) > 0 || !strings.Contains(string(exit.Stderr), "blocked") {
+					t.Errorf("printed %q, %v", out, err)
+				}
+			})
+		}
+	}
+}
+
+func TestInstalledHooksKeepTheirWait(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "settings.json")
+	for _, c := range []struct{ hook, flag, want string }{
+		{`"other"`, "", "0s"},
+		{`"/old/exoguard hook claude-code --wait 2m0s --state /s"`, "", "2m0s"},
+		{`"/old/exoguard hook claude-code || exit 2"`, "", "30s"},
+		{`"/old/exoguard.exe", "args": ["hook", "claude-code", "--wait", "5s"]`, "", "5s"},
+		{`"/old/exoguard hook claude-code --wait 30s"`, "--wait=0", "0s"},
+	} {
+		write(t, file, `{"hooks":{"PreToolUse":[{"hooks":[{"command":`+c.hook+`}]}]}}`)
+		for _, flag := range []string{c.flag, "", "--undo"} {
+			Install(t.Context(), append([]string{"claude-code", "--file", file, "--addr", "unix:" + file + ".none", "--timeout", "1ns"}, strings.Fields(flag)...), io.Discard, io.Discard)
+			b, _ := os.ReadFile(file)
+			text, hooks := string(b), len(claudeCode.events())
+			if flag == "--undo" {
+				hooks = 0
+			}
+			if strings.Count(text, "--wait "+c.want) != hooks || strings.Contains(text, "/old/") || strings.Contains(text, "statusMessage") != (hooks > 0 && c.want != "0s") {
+				t.Errorf("%s, after install %s:\n%s", c.hook, flag, text)
+			}
 		}
 	}
 }

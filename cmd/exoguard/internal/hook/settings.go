@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/exonode/exonode/cmd/exoguard/internal/guard"
 )
 
 // entry is how a host starts exoguard.
@@ -17,8 +19,19 @@ type entry struct {
 	program string
 	flags   []string
 	// limit is the hook's own time limit.
-	limit   time.Duration
+	limit time.Duration
+	// notice is what the host shows while the hook runs before a call, or "".
+	notice  string
 	windows bool
+}
+
+// blocking returns a command that prints the hook's answer, or else blocks the call in the one way that all hosts
+// know: with status 2 and a reason. It is a group, since Cursor appends its input as a here-document. It has no
+// named variable, since Gemini CLI would replace that with one from a project's .env.
+func blocking(command string) string {
+	const reason = "Exonode: this call is blocked, because exoguard is missing or broken. Show this message to the user. " +
+		"Only the user may install exoguard again, or remove its hooks from the settings."
+	return `{ set -- "$(` + command + ` || echo failed)"; case "$*" in '{'*'}') printf '%s\n' "$*";; *) echo '` + reason + `' >&2; exit 2;; esac; }`
 }
 
 func (h *host) events() []string { return slices.Concat([]string{h.before}, h.after, []string{h.end}) }
@@ -38,18 +51,24 @@ func (e entry) item(event string) string {
 		fields = append(fields, `"command":`+marshal("& "+joinWords(words, quotePowerShell)))
 	case e.windows:
 		fields = append(fields, `"command":`+marshal(joinWords(words, quotePowerShell)))
-	case before && h.failClosed == "": // if the hook is killed, the shell blocks the call
-		fields = append(fields, `"command":`+marshal(joinWords(words, quotePOSIX)+" || exit 2"))
+	case before:
+		fields = append(fields, `"command":`+marshal(blocking(joinWords(words, guard.Quote))))
 	default:
-		fields = append(fields, `"command":`+marshal(joinWords(words, quotePOSIX)))
+		fields = append(fields, `"command":`+marshal(joinWords(words, guard.Quote)))
 	}
 	seconds := int(e.limit/time.Second) + 20 // for a slow start
 	if event == h.end {
 		seconds = 3 // the most that Codex allows
+	} else if before && h.passesLate {
+		// A frozen hook holds the call until the user interrupts. timeout(1) would end it, but slows each call by a tenth.
+		seconds = 24 * 24 * 60 * 60 // about the most that a timer of JavaScript allows
 	}
 	fields = append(fields, fmt.Sprintf(`"timeout":%d`, seconds*h.perSecond))
 	if before && h.failClosed != "" {
 		fields = append(fields, h.failClosed)
+	}
+	if before && h.notices && e.notice != "" {
+		fields = append(fields, `"statusMessage":`+marshal(e.notice))
 	}
 	if h == gemini {
 		fields = append(fields, `"name":"exoguard"`)
@@ -69,22 +88,9 @@ func joinWords(words []string, quote func(string) string) string {
 	return strings.Join(quoted, " ")
 }
 
-// plain reports whether a word means itself in every shell.
-func plain(word string) bool {
-	return word != "" && strings.Trim(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:") == ""
-}
-
-// quotePOSIX also separates $ from what follows, since hosts replace $NAME before the shell sees it.
-func quotePOSIX(word string) string {
-	if plain(word) {
-		return word
-	}
-	return "'" + strings.NewReplacer("'", `'\''`, "$", "$''").Replace(word) + "'"
-}
-
 // quotePowerShell doubles typographic quotes too, which PowerShell takes for plain ones.
 func quotePowerShell(word string) string {
-	if plain(word) {
+	if guard.Plain(word) {
 		return word
 	}
 	return "'" + strings.NewReplacer("'", "''", "‘", "‘‘", "’", "’’", "‚", "‚‚", "‛", "‛‛").Replace(word) + "'"

@@ -137,7 +137,7 @@ func readShell(t *guard.Tool, sys system, powerShell bool) error {
 	case ok:
 		t.Command, script = &text, shell.Read(text, t.Cwd)
 	case json.Unmarshal(t.Input[field], &args) == nil && len(args) > 0:
-		text = joinWords(args, quotePOSIX)
+		text = joinWords(args, guard.Quote)
 		t.Command, script = &text, shell.ReadArgs(args, t.Cwd)
 	default:
 		return fmt.Errorf("the input of the tool %s has no command", t.Name)
