@@ -1,12 +1,15 @@
 package console
 
 import (
+	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/exonode/exonode/chaos/lab"
@@ -72,6 +75,48 @@ func TestNewcomer(t *testing.T) {
 	o.importKey(o.keyFile("bob"))
 	p.click("Approve")
 	p.sees("You approved the request")
+}
+
+// TestLinkToRequest follows the link that an agent gets from a trial cluster. The link has no token.
+func TestLinkToRequest(t *testing.T) {
+	t.Parallel()
+	policy, approver := codingAgent(t)
+	c := dev(t, lab.Config{Nodes: 1, Policy: policy})
+	link := func(command string) string {
+		hook := exec.Command(filepath.Join(filepath.Dir(*binary), "exoguard"), "hook", "claude-code", "--wait", "0s", "--timeout", "1m",
+			"--addr", c.Addrs()[0], "--state", t.TempDir(), "--token-file", filepath.Join(c.Credentials(), "submitter.token"))
+		hook.Env = lab.Environment()
+		hook.Stdin = strings.NewReader(`{"hook_event_name":"PreToolUse","cwd":"/shop","tool_name":"Bash","tool_input":{"command":"` + command + `"}}`)
+		out, err := hook.Output()
+		must(t, err)
+		return regexp.MustCompile(`http://\S+`).FindString(string(out))
+	}
+	p := newPage(t)
+	o := &office{c, p}
+	p.visit(link("rm -r src"))
+	p.sees("What would run", "rm -r src", "You need the token of "+approver)
+	if text := p.text("body"); strings.Contains(text, "Nothing waits for you") {
+		t.Error(text)
+	}
+	p.looks("link")
+	p.click("Sign in to approve")
+	p.looks("link-sign-in")
+	p.fill("Token", c.token(approver))
+	p.press(kb.Enter)
+	p.sees("rm -r src", "Import key")
+	o.importKey(o.keyFile(approver))
+	p.looks("link-signed-in")
+	p.click("Approve")
+	p.sees("You approved the request")
+
+	// The next link opens in a new tab of the same browser.
+	tab := &page{t: t}
+	tab.ctx, _ = chromedp.NewContext(p.ctx)
+	must(t, chromedp.Run(tab.ctx))
+	tab.visit(link("git reset --hard"))
+	tab.sees("git reset --hard", "Decisions are signed with your key")
+	tab.click("Approve")
+	tab.sees("You approved the request")
 }
 
 func TestLostNodes(t *testing.T) {

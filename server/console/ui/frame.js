@@ -117,9 +117,10 @@ export function signInForm() {
 	return h("section", { class: "view page" }, h("form", { class: "sign-in", onsubmit },
 		h("header", { class: "lead" },
 			h("h1", null, !error ? "Sign in" : expired ? "Your token has expired" : "Your token is not valid"),
-			h("p", null, error && !expired && prose(`${sentence(error.message)} `), me && error ? "Sign in again to continue. What you typed is still there." : location.hash.startsWith("#inbox/") ? "Paste your token to see the request." : "Paste your token.")),
+			h("p", null, error && !expired && prose(`${sentence(error.message)} `), me && error ? "Sign in again to continue. What you typed is still there." : location.hash.startsWith("#inbox/") ? `Paste your token to ${me ? "decide" : "see"} the request.` : "Paste your token.")),
 		h("label", null, "Token", input), stay,
 		h("div", { class: "buttons" }, h("button", { class: "main" }, "Sign in"), me && !error && h("button", { type: "button", onclick: check }, "Cancel")),
+		me && !error && h("p", null, prose("In a trial cluster, your token is in the file `credentials/NAME.token` of the cluster's directory.")),
 		h("p", null, prose("`exonode ui` opens this page with the token that the command line uses, also after `exonode login`.")),
 		h("p", null, result)));
 }

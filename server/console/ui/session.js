@@ -213,9 +213,23 @@ export async function askForToken() {
 	signOut();
 }
 
+/** Reports whether the node serves this tab without a token, as a principal who is in no team. A trial does that. */
+export const tokenless = () => !session.token && !session.me?.open && !session.me?.principal.teams;
+
+/** A link to a request opens a new tab, which asks the browser's other tabs of this address for their token. */
+const lenders = new BroadcastChannel("token");
+lenders.addEventListener("message", ({ data }) => !data && session.token && lenders.postMessage(session.token));
+
+/** @returns {Promise<string>} */
+const borrowToken = () => new Promise((resolve) => {
+	lenders.addEventListener("message", ({ data }) => data && resolve(data));
+	lenders.postMessage("");
+	setTimeout(resolve, 500, "");
+});
+
 /** Starts the checks. A tab without a valid token makes none, since the chain records each refusal. */
 export async function connect() {
-	const kept = session.token || (await keptToken());
+	const kept = session.token || (await keptToken()) || (location.hash.startsWith("#inbox/") ? await borrowToken() : "");
 	session.token ||= kept;
 	const tick = () => session.state !== "signed-out" && !document.hidden && check();
 	setInterval(tick, 1000);

@@ -2,9 +2,9 @@
 
 import { ApiError, rpc } from "../api.js";
 import { h, patch } from "../dom.js";
-import { sentence } from "../format.js";
+import { list, sentence } from "../format.js";
 import { loadKey, sign } from "../keys.js";
-import { hasRole, session } from "../session.js";
+import { askForToken, hasRole, session, tokenless } from "../session.js";
 import { isMe } from "./inbox-docket.js";
 import { reasonForm } from "./inbox-form.js";
 import { keyLine } from "./inbox-key.js";
@@ -13,7 +13,8 @@ import { keyLine } from "./inbox-key.js";
 export function decisionForm(sequence, signal) {
 	const key = keyLine(signal, () => draw());
 	const note = h("p");
-	const form = reasonForm(sequence, note, key.element);
+	const signIn = h("div", { class: "buttons" });
+	const form = reasonForm(sequence, signIn, note, key.element);
 	let draw = () => {};
 
 	/** @param {v1.Description} d @param {string} digest  That of the event on screen, or "" if there is none. */
@@ -27,7 +28,10 @@ export function decisionForm(sequence, signal) {
 			hasRole("judge") && r.kind !== "governance.veto" && r.state !== "stayed" && { verb: "Veto", needsReason: true, run: (reason) => veto(sequence, reason) },
 			mine && { verb: "Withdraw", run: (reason) => rpc("GovernanceService/Withdraw", { sequence, reason }).then(() => "You withdrew the request.") },
 		]);
-		patch(note, r.state === "open" && d.refusal && `You can't approve: ${sentence(d.refusal, false)}`);
+		const stranger = !d.ending && r.state === "open" && !r.awaitsCaller && tokenless();
+		patch(signIn, stranger && h("button", { type: "button", class: "main", onclick: askForToken }, "Sign in to approve"));
+		patch(note, stranger ? `You need the token of ${list(d.deciders?.slice(0, 3) ?? ["an approver"], "or")}.`
+			: r.state === "open" && d.refusal && `You can't approve: ${sentence(d.refusal, false)}`);
 		key.element.hidden = !signs;
 		draw();
 	}

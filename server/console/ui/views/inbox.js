@@ -4,7 +4,7 @@
 import { h, patch } from "../dom.js";
 import { ago, date, duration, number, plural } from "../format.js";
 import { stayBox } from "../frame.js";
-import { session } from "../session.js";
+import { askForToken, session, tokenless } from "../session.js";
 import { failure, loading, narrowed, state } from "../states.js";
 import { docket, isMe, mayClose, refresh, updates } from "./inbox-docket.js";
 import { showPermit, showReview } from "./inbox-followup.js";
@@ -32,7 +32,8 @@ export function show(root, route, signal) {
 	function summarise() {
 		const { length } = docket.requests;
 		const others = length ? `${plural(length, "request waits", "requests wait")} for others${docket.partial ? ", as far as you may see" : ""}.` : "Requests appear here when the policy requires approval of an event.";
-		patch(pane, docket.loaded ? heading("Nothing waits for you", others) : loading());
+		if (length && tokenless()) patch(pane, heading("Sign in to approve", others), h("p", null, h("button", { type: "button", class: "main", onclick: askForToken }, "Sign in")));
+		else patch(pane, docket.loaded ? heading("Nothing waits for you", others) : loading());
 	}
 
 	/** @param {string} item */
@@ -58,7 +59,7 @@ export function show(root, route, signal) {
 			h("p", { class: "none" }, items.length > most ? `${number(items.length - most)} more will follow.` : !items.length && none));
 		patch(list, docket.loaded && [
 			docket.partial && narrowed("Items"),
-			group("For you", rows.filter((r) => r.mine), "Nothing waits for you."),
+			group("For you", rows.filter((r) => r.mine), tokenless() ? "Sign in to see your requests." : "Nothing waits for you."),
 			group("For others", rows.filter((r) => !r.mine), docket.partial ? "Nothing that you may see." : "Nothing waits for others."),
 			group("Permits without an outcome", docket.permits.map(permitRow), docket.partial ? "None that you may see." : "Every permitted operation has reported."),
 		], Boolean(docket.error) && failure(docket.error, "The inbox didn't load"), docket.loaded && stay);
