@@ -55,7 +55,7 @@ export function survey(e) {
 		h("td", null, k.kind ? [h("code", null, k.kind), h("small", null, ` in ${k.workspace}`)] : "Kinds that you may not read"),
 		h("td", { class: "num" }, number(k.count)), h("td", null, k.first && time(k.first)), h("td", null, k.last && time(k.last))));
 	return [
-		h("table", { class: "plain-table" }, h("thead", null, h("tr", null, h("th", null, "Kind"), h("th", { class: "num" }, "Entries"), h("th", null, "First"), h("th", null, "Last"))),
+		h("table", { class: "plain-table" }, h("thead", null, h("tr", null, h("th", null, "Kind"), h("th", { class: "num" }, "Entries"), h("th", null, "First recorded"), h("th", null, "Last recorded"))),
 			h("tbody", null, rows)),
 		e.kinds.length > maxKinds && h("p", null, `${plural(e.kinds.length - maxKinds, "rarer kind")} not shown.`),
 		points(e.state === "done" ? "Not erased" : "Not to be erased now", e.left.map(noteText)),

@@ -24,13 +24,16 @@ export function clockOf(search) {
 }
 
 /**
- * Returns the API's parameter for a search's preset, as of now. It passes on one that it can't read, for the node to refuse.
+ * Returns the API's parameters for a search's preset, as of now. It passes on one that it can't read, for the node to refuse.
  * @param {URLSearchParams} search @returns {Record<string, string>}
  */
 export function preset(search) {
 	const last = search.get("last") ?? "";
 	const [, n, unit] = /^(\d{1,4})([mhd])$/.exec(last) ?? [];
-	return unit ? { [bounds[clockOf(search)][0]]: new Date(Date.now() - Number(n) * units[unit]).toISOString() } : last ? { last } : {};
+	if (!unit) return last ? { last } : {};
+	const at = (/** @type {number} */ offset) => new Date(Date.now() + offset).toISOString();
+	// A sender's clock can be years ahead. The end is a day away, so that new events still appear.
+	return clockOf(search) === "event" ? { event_time_from: at(-Number(n) * units[unit]), event_time_to: at(units.d) } : { time_from: at(-Number(n) * units[unit]) };
 }
 
 /**
