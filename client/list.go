@@ -90,7 +90,7 @@ func checkActor(f *chain.Filter, e *Entry, address string) error {
 	if f.Actor == "" || f.Actor == e.Header.Actor() {
 		return nil
 	}
-	return &api.Error{Code: api.Unimplemented, Message: "the node at " + address + " is too old to filter by actor", Hint: "upgrade the node, or use another one"}
+	return &api.Error{Code: api.Unimplemented, Message: "the node at " + address + " is too old to filter by actor", Hint: "upgrade the node, or give only the address of another one"}
 }
 
 // order checks that the sequences of a listing are in order and within bounds.

@@ -177,6 +177,12 @@ func TestActorsOfOldSections(t *testing.T) {
 	for i, open := range []func(string, Options) (*Store, error){OpenReadOnly, Open, OpenReadOnly} {
 		s, err := open("ledger", Options{FS: disk})
 		ok(t, err)
+		for range s.Scan(chain.Filter{Actor: "7", Subject: "absent"}, 0, math.MaxUint64, false) {
+			t.Error("an entry has the absent subject")
+		}
+		if _, err := s.searchRow(0, columnActor); i < 2 && err == nil {
+			t.Error("a search read the headers of a section that its other filters exclude")
+		}
 		var got []uint64
 		for r, err := range s.Scan(chain.Filter{Actor: "7"}, 0, math.MaxUint64, false) {
 			ok(t, err)

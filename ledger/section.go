@@ -164,10 +164,6 @@ func probesOf(f *chain.Filter) (probes []probe) {
 		n := textNumber([]byte(f.Subject))
 		between(columnSubject, n, n)
 	}
-	if f.Actor != "" {
-		n := textNumber([]byte(f.Actor))
-		between(columnActor, n, n)
-	}
 	if f.IDPrefix != "" {
 		probes = append(probes, probe{column: columnID, prefix: []byte(f.IDPrefix)})
 	}
@@ -178,6 +174,10 @@ func probesOf(f *chain.Filter) (probes []probe) {
 	}
 	if f.Verdict != 0 {
 		between(columnVerdict, uint64(f.Verdict), uint64(f.Verdict))
+	}
+	if f.Actor != "" { // last, since a missing row must be built, perhaps from the archive
+		n := textNumber([]byte(f.Actor))
+		between(columnActor, n, n)
 	}
 	return probes
 }
