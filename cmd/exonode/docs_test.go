@@ -22,7 +22,7 @@ var (
 )
 
 // readersKinds are the examples of kinds that readers register themselves.
-var readersKinds = []string{"app.deploy", "refund.issue", "order.placed", "app.log", "app.request", "host.log", "host.syslog"}
+var readersKinds = []string{"document.assign", "document.share", "app.deploy", "refund.issue", "order.placed", "app.log", "app.request", "host.log", "host.syslog"}
 
 // TestDocumentedEvents: the catalog takes the events that the documentation shows.
 func TestDocumentedEvents(t *testing.T) {

@@ -15,7 +15,7 @@ func TestSecretsAreMaskedUnlessTurnedOff(t *testing.T) {
 			t.Errorf("with %s, the cluster got %s", flag, sent)
 		}
 		in := &installer{host: claudeCode}
-		flags := in.flags()
+		flags := in.flags(0)
 		if err := in.parse(flags, []string{flag}); err != nil {
 			t.Fatal(err)
 		}

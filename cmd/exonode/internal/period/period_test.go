@@ -3,6 +3,7 @@ package period
 import (
 	"bytes"
 	"context"
+	"encoding/csv"
 	"fmt"
 	"io"
 	"iter"
@@ -142,12 +143,28 @@ func TestSameLists(t *testing.T) {
 					if diff := cmp.Diff([]any{whole.Heads, whole.Signers, whole.Drawn, whole.Access}, []any{r.Heads, r.Signers, r.Drawn, r.Access}); diff != "" {
 						t.Errorf("%s (-whole +part):\n%s", in.Payloads, diff)
 					}
+					if listed := cutPayloads(got); in.Payloads == evidence.PayloadsNone && listed != "" {
+						t.Errorf("a report without payloads lists %s", listed)
+					}
 					compare(t, want, got)
 					c.checkPayloads(t, &in, r)
 				}
 			})
 		}
 	}
+}
+
+// cutPayloads removes the column of payloads, which a report with the whole chain lacks, and returns its cells.
+func cutPayloads(report files) (cells string) {
+	changes := report["population/changes.csv"]
+	rows := must(csv.NewReader(changes).ReadAll())
+	for i, row := range rows {
+		if rows[i] = row[:len(row)-1]; i > 0 {
+			cells += row[len(row)-1]
+		}
+	}
+	_ = csv.NewWriter(changes).WriteAll(rows) // a buffer can't fail
+	return cells
 }
 
 func compare(t *testing.T, want, got files) {
