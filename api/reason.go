@@ -24,6 +24,9 @@ const (
 	EventRefused Reason = "event_refused" // it was denied, or its request ended without approval
 )
 
+// EventSealed is a reason of Conflict: the event with the ID is in the chain. Without it, that event may still await approval.
+const EventSealed Reason = "event_sealed"
+
 // EntryLost is a reason of Precondition: the read needs an entry that the chain records as lost, so don't retry it.
 // Error.Sequence is the first entry after that loss.
 const EntryLost Reason = "entry_lost"

@@ -31,6 +31,8 @@ func Known(p *Proposal, slot Slot, record *chain.Record) (Result, error) {
 	}
 	if r.Status == NotComparable || r.Status == DeniedBefore {
 		r.Kind = h.Kind
+	} else if r.Status == Conflict {
+		r.Slot = slot.State
 	}
 	return r, err
 }

@@ -49,7 +49,7 @@ type Result struct {
 	// Kind is the kind of the entry that took the key. It is set for NotComparable and
 	// DeniedBefore.
 	Kind string
-	// Slot is the state of the key. It is set for Taken.
+	// Slot is the state of the key. It is set for Taken and Conflict.
 	Slot SlotState
 	// Verdict is the entry's verdict, or nil if no gate was evaluated.
 	Verdict *chain.Verdict

@@ -3,6 +3,9 @@ package mapping
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -24,7 +27,7 @@ func (r *record) identity() (id Identity) {
 		value := ""
 		for _, name := range p.values {
 			if name == digest {
-				value, id.ByContent = compactDigest(holder), true
+				value, id.ByContent = contentDigest(holder), true
 			} else if name == place {
 				value, id.ByPlace = "0", true // no line has that number
 			} else if value = r.value(name); value == "" {
@@ -62,11 +65,35 @@ func (r *record) ownID() (own string, holder []byte) {
 	return "", nil
 }
 
-// compactDigest returns the digest of a JSON text without its indentation.
-func compactDigest(text []byte) string {
-	var b bytes.Buffer
-	if json.Compact(&b, text) != nil {
+// contentDigest returns a digest of a JSON text that ignores indentation, escapes and the order of keys.
+func contentDigest(text []byte) string {
+	var value any
+	d := json.NewDecoder(bytes.NewReader(text))
+	if d.UseNumber(); d.Decode(&value) != nil {
 		return Digest(text)
 	}
-	return Digest(b.Bytes())
+	return Digest(appendCanonical(nil, value))
+}
+
+// appendCanonical encodes a JSON value. IDs derive from the result, so it must never change, as that of json.Marshal may.
+func appendCanonical(b []byte, value any) []byte {
+	switch v := value.(type) {
+	case map[string]any:
+		b = append(b, '{')
+		for _, key := range slices.Sorted(maps.Keys(v)) {
+			b = appendCanonical(appendCanonical(b, key), v[key])
+		}
+		return append(b, '}')
+	case []any:
+		b = append(b, '[')
+		for _, item := range v {
+			b = appendCanonical(b, item)
+		}
+		return append(b, ']')
+	case string:
+		return fmt.Appendf(b, `"%d:%s`, len(v), v)
+	case nil:
+		return append(b, "null,"...)
+	}
+	return fmt.Appendf(b, "%v,", value)
 }

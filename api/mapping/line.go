@@ -27,17 +27,27 @@ var (
 		`\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?(?: [AP]M)?(?:Z| ?[+-]\d\d(?::?\d\d)?| [A-Z]{1,3}[TC](?:[+-][\d:]+)?)?(?: (?:19|20)\d\d)?` +
 		`|\d{4}[-/]\d\d[-/]\d\d(?:[T ]\d[\w.:+-]*)?|\d{8}T\d{6}\S*|\d\d?[/.]\d\d?[/.]\d{4}|^1\d{9}(?:\.\d+|\d{3})?)(?:$|[^\w:]|:\s)`)
 	lateYear = regexp.MustCompile(`^ (19|20)\d\d `)
+	// beforeStamp is what may precede a line's own date, and stamp tells that from a day, a time of day or a number.
+	beforeStamp = regexp.MustCompile(`^\x{feff}?((\d+ )?<\d+>)?\[?((Mon|Tue|Wed|Thu|Fri|Sat|Sun),? )?$`)
+	stamp       = regexp.MustCompile(`^([^:]{5,}:\d\d|\d{10}\.|\d{8}T)`)
 )
 
 // date returns the value of a template's line:date: the group that has the line's time, or else what looks like its date.
-func (r *record) date() string {
+// A wrapper may hold only a message, so there the date must begin the line, or be in its first brackets if those count.
+func (r *record) date(brackets bool) string {
 	line, fields := r.line()
 	if text := cmp.Or(textOf(fields.at(".time")), textOf(fields.at(".timestamp")), textOf(fields.at(".date"))); text != "" {
 		_, rest, _ := strings.Cut(line, text)
 		return strings.TrimSpace(text + lateYear.FindString(rest))
 	}
-	if at := dated.FindStringSubmatchIndex(line[:min(len(line), 2*dateWithin)]); at != nil && 0 <= at[2] && at[2] <= dateWithin {
-		return line[at[2]:at[3]]
+	at := dated.FindStringSubmatchIndex(line[:min(len(line), 2*dateWithin)])
+	if at == nil || at[2] < 0 || at[2] > dateWithin {
+		return ""
+	}
+	before, text := line[:at[2]], line[at[2]:at[3]]
+	brackets = brackets && strings.HasSuffix(before, "[") && strings.IndexAny(before, `["`) == len(before)-1
+	if r.Line || stamp.MatchString(text) && (brackets || beforeStamp.MatchString(before)) {
+		return text
 	}
 	return ""
 }

@@ -17,6 +17,10 @@ var (
 	// escape matches what sshd, Apache and nginx write. PAM escapes nothing, so CORP\nancy and CORP\123 must not match.
 	escape = regexp.MustCompile(`\\[\\"']|(\\x[[:xdigit:]]{2}|\\[23][0-7]{2})+`)
 	entity = regexp.MustCompile(`&(amp|lt|gt|quot|apos|#\d+|#x[[:xdigit:]]+);`)
+	// restOfName matches up to a closing quote, which neither begins a word nor is within one.
+	restOfName = map[string]*regexp.Regexp{
+		`"`: regexp.MustCompile(`^[^"]*[^"\s=]"($|[^\pL\d])`), "'": regexp.MustCompile(`^[^']*[^'\s=]'($|[^\pL\d])`),
+	}
 	// rawAudit matches a line of auditd that ausearch -i hasn't decoded.
 	rawAudit = regexp.MustCompile(`audit\(\d+\.\d+:`)
 )
@@ -25,7 +29,7 @@ func unquote(value, line string) string {
 	if quote := value[:1]; quote == `"` || quote == "'" {
 		if len(value) > 2 && strings.HasSuffix(value, quote) {
 			value = value[1 : len(value)-1]
-		} else if _, rest, _ := strings.Cut(line, value+" "); strings.Contains(rest, quote) { // the pattern ended at a space
+		} else if _, rest, _ := strings.Cut(line, value+" "); restOfName[quote].MatchString(rest) { // the pattern ended at a space
 			value = value[1:] + " " + rest[:strings.Index(rest, quote)]
 		}
 	}

@@ -21,6 +21,7 @@ const (
 	digest       = "digest"
 	place        = "place"
 	lineDate     = "line:date"
+	bracketDate  = "line:[date]"
 	innerPrefix  = "inner:"
 	headerPrefix = "header:"
 )
@@ -51,7 +52,8 @@ func parseTemplate(text string) (t template, err error) {
 		values := strings.Split(inner, "|")
 		for i, v := range values {
 			v = strings.TrimSpace(v)
-			if v != digest && v != place && v != lineDate && !isQuoted(v) && !strings.HasPrefix(strings.TrimPrefix(v, innerPrefix), ".") && !strings.HasPrefix(v, headerPrefix) {
+			if v != digest && v != place && v != lineDate && v != bracketDate && !isQuoted(v) &&
+				!strings.HasPrefix(strings.TrimPrefix(v, innerPrefix), ".") && !strings.HasPrefix(v, headerPrefix) {
 				return nil, fmt.Errorf("a path begins with a dot, as in .%s", v)
 			}
 			values[i] = v
@@ -119,8 +121,8 @@ func (r *record) value(name string) string {
 		return Digest(r.payload)
 	case name == place:
 		return r.Place
-	case name == lineDate:
-		return r.date()
+	case name == lineDate, name == bracketDate:
+		return r.date(name == bracketDate)
 	case strings.HasPrefix(name, innerPrefix):
 		return r.inner().value(name[len(innerPrefix):])
 	case isQuoted(name):

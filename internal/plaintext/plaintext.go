@@ -201,6 +201,16 @@ var formats = []struct{ start, what, detail string }{
 	{"\x30\x82", "is a certificate or a key in binary form (DER or PKCS #12)", "convert it to PEM"},
 }
 
+// withoutStrays removes the bytes that aren't UTF-8, unless b begins like one of formats.
+func withoutStrays(b []byte) []byte {
+	for _, f := range formats {
+		if bytes.HasPrefix(b, []byte(f.start)) {
+			return b
+		}
+	}
+	return bytes.ToValidUTF8(b, nil)
+}
+
 // Problem returns why b isn't text in UTF-8 and how to fix that, such as "is a PDF document: save
 // it as plain text". It returns "" for text. The beginning of a file is enough, but it must not end
 // within a character.

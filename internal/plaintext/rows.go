@@ -39,7 +39,7 @@ func (r *rows) next() (Record, error) {
 			return r.withRaw(p), nil
 		}
 		if first {
-			if problem := Problem(bytes.ToValidUTF8(p.Text, nil)); problem != "" {
+			if problem := Problem(withoutStrays(p.Text)); problem != "" {
 				return p, &FormatError{Problem: problem}
 			} else if p.Unfinished && bytes.ContainsRune(p.Text, '\r') {
 				return p, &FormatError{Problem: "has only carriage returns between line 1 and the others: save it with line feeds"}

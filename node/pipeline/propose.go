@@ -273,8 +273,11 @@ func ackOf(view *fsm.View, p *fsm.Proposal, r *fsm.Result) nodeapi.Ack {
 	case fsm.Duplicate:
 		ack.Duplicate = true
 	case fsm.Conflict:
-		ack.Err = about(api.Conflict, fmt.Sprintf("id %q is already used by a different event from source %q in workspace %q: entry %d", p.ID, p.Source, p.Workspace, r.Sequence),
+		e := about(api.Conflict, fmt.Sprintf("id %q is already used by a different event from source %q in workspace %q: entry %d", p.ID, p.Source, p.Workspace, r.Sequence),
 			"use a new id; to retry an event, resend it unchanged")
+		if ack.Err = e; r.Slot == fsm.Sealed {
+			e.Reason = api.EventSealed
+		}
 	case fsm.NotComparable:
 		hint := "use a new id; `exonode lookup` shows the outcome of the earlier event"
 		if r.Kind == catalog.KindGovernanceDeny { // the submitter may not have got that answer

@@ -18,7 +18,7 @@ id-from: '{digest}/{place}'
 time-from: >-
   {.time_local | .time_iso8601 | .ts | .StartUTC | inner:.time | inner:.timestamp | inner:.@timestamp |
   .time if .request | .timestamp if .request | .@timestamp if .request | .date if .request |
-  line:date | .time | .timestamp | .@timestamp | .date}
+  line:[date] | .time | .timestamp | .@timestamp | .date}
 # Without a user, the subject is the client's address.
 subject-from: >-
   {.user as quoted | .user_id | .ClientUsername | .remote_user as quoted |

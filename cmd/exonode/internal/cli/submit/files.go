@@ -1,7 +1,6 @@
 package submit
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -23,8 +22,7 @@ import (
 type listedFile struct {
 	path   string
 	info   os.FileInfo
-	head   []byte // the beginning of its text, once it is needed
-	failed bool   // it was reported as unreadable
+	failed bool // it was reported as unreadable
 	// log is the position of the first file of the same log. Rotated files have an age or a date.
 	log, age int
 	date     string
@@ -112,11 +110,11 @@ func (r *linesRun) eachInput(ctx context.Context, only *eventInput, visit func(*
 	if r.f.files == nil {
 		return visit(only)
 	}
-	for i, file := range r.f.files {
+	for _, file := range r.f.files {
 		if file.failed {
 			continue
 		}
-		r.current, r.f.file, r.reading = i, file.path, file.path
+		r.f.file, r.reading = file.path, file.path
 		r.state.Last, r.state.Syntax, r.state.Equal = client.LinePosition{}, "", equalLines{}
 		in, err := openInput(ctx, r.a, file.path)
 		if err == nil {
@@ -147,24 +145,10 @@ func (r *linesRun) acrossFiles(h *handed) string {
 		return ""
 	}
 	if r.places == nil {
-		r.places = make(map[[16]byte][]int32)
+		r.places = make(map[[16]byte]int32)
 	}
 	sum := sha256.Sum256([]byte(h.local.ID))
 	key := [16]byte(sum[:])
-	files := r.places[key]
-	// A mapping's records have times, so a file that begins like another is its copy.
-	n := slices.IndexFunc(files, func(i int32) bool { return mapped && r.f.files[i].beginsLike(r.f.files[r.current]) })
-	if n < 0 {
-		n, r.places[key] = len(files), append(files, int32(r.current))
-	}
-	return suffix(n + 1)
-}
-
-func (f *listedFile) beginsLike(other *listedFile) bool {
-	for _, f := range []*listedFile{f, other} {
-		if f.head == nil {
-			f.head = headOf(f.path)
-		}
-	}
-	return bytes.HasPrefix(f.head, other.head) || bytes.HasPrefix(other.head, f.head)
+	r.places[key]++
+	return suffix(int(r.places[key]))
 }

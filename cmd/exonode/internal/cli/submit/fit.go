@@ -20,6 +20,8 @@ import (
 type fit struct {
 	first   []handed // for --preview
 	records int
+	earlier int // the records of earlier files
+	verdict error
 	cut     bool // the input has more records than could be kept
 	// unmet has the settings that no record has met, each as its name and value. paths are those of the first records.
 	unmet [][2]string
@@ -120,6 +122,8 @@ func builtinOf(f mapping.File) (mapping.File, string) {
 	return mapping.File{}, ""
 }
 
+const nothingSubmitted = "; nothing was submitted"
+
 // verdict returns the error that stops an import, or nil.
 func (r *linesRun) verdict(f *fit) error {
 	var hints []string
@@ -128,7 +132,7 @@ func (r *linesRun) verdict(f *fit) error {
 	}
 	fail := func(code api.Code, format string, args ...any) error {
 		hints = slices.DeleteFunc(hints, func(hint string) bool { return hint == "" })
-		return cli.Failf(cli.Code(code), strings.Join(hints, "; "), format+"; nothing was submitted", args...)
+		return cli.Failf(cli.Code(code), strings.Join(hints, "; "), format+nothingSubmitted, args...)
 	}
 	switch {
 	case f.needs != nil && (len(f.unmet) == 0 || f.unmet[0][0] == "mapping"):
@@ -136,12 +140,18 @@ func (r *linesRun) verdict(f *fit) error {
 		return fail(api.BadField, "%s", api.AsError(f.needs).Message)
 	case len(f.unmet) > 0:
 		name, value, where := f.unmet[0][0], f.unmet[0][1], "no record"
-		if f.cut {
+		if r.f.files != nil {
+			where += " of " + r.reading
+		} else if f.cut {
 			where = fmt.Sprintf("none of the first %d records", f.records)
 			hints = append(hints, "--check reads all of a pipe first")
 		}
 		hints = append(hints, f.wayOn(name, value))
-		return fail(api.BadField, "--%s %s fits %s: the records have %.600s", name, cli.Quoted([]string{value}), where, cmp.Or(strings.Join(f.paths, ", "), "no fields"))
+		why := "the records have " + cmp.Or(strings.Join(f.paths, ", "), "no fields")
+		if strings.HasSuffix(name, "-from") && slices.Contains(f.paths, value) {
+			why = "the field is there, but has no text or number"
+		}
+		return fail(api.BadField, "--%s %s fits %s: %.600s", name, cli.Quoted([]string{value}), where, why)
 	case !f.read && f.refused != nil:
 		e, with := api.AsError(f.refused), "these settings"
 		if r.f.raw.Columns != "" && e.Code == api.Malformed {
@@ -154,7 +164,9 @@ func (r *linesRun) verdict(f *fit) error {
 		hints = append(hints, e.Hint)
 		return fail(e.Code, "no record can be read with %s: %s", with, e.Message)
 	case f.date != "":
-		r.a.Note("the first record gets no event time, but has a date at %s: --time-from reads it", cli.Quoted([]string{f.date}))
+		r.date.Do(func() {
+			r.a.Note("the first record gets no event time, but has a date at %s: --time-from reads it", cli.Quoted([]string{f.date}))
+		})
 	}
 	return nil
 }

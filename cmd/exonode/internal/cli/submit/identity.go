@@ -14,8 +14,9 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// sharedSource is the default source of records whose ID means the same on every machine.
-const sharedSource = "exonode-import"
+// sharedSource is the default source of records whose ID means the same on every machine. It begins like a host's, so that
+// conditions on that prefix apply, but no host has that name.
+const sharedSource = "exonode-cli:/import"
 
 // identify gives a record the key by which every import knows it. Its local key has the run's source and the ID from
 // id-from, which may depend on the machine and the file.
@@ -171,12 +172,13 @@ func (r *linesRun) keepLocal(ctx context.Context, records iter.Seq2[handed, erro
 // maxCompared is the number of other forms after which a run trusts that its settings are those of the earlier import.
 const maxCompared = 100
 
-// otherForm takes the conflict of a record, which is a duplicate if the entry has that record in another wrapper, or from another
+// otherForm takes the conflict of a record, which is a duplicate if a sealed entry has that record in another wrapper, or from another
 // principal. An ID with the record's digest shows that without the entry. It remains a conflict if only the settings differ.
 func (r *linesRun) otherForm(ctx context.Context, h *handed, conflict error) (client.Ack, error) {
 	ev, repeats := &h.Event, h.Identity.ByContent
 	ack := client.Ack{Key: ev.Key(), Sequence: api.AsError(conflict).Sequence, Duplicate: true}
-	if r.rights != nil && r.rights.reads && (!repeats || r.otherForms < maxCompared) {
+	sealed := api.ReasonOf(conflict) == api.EventSealed // older nodes don't say
+	if r.rights != nil && r.rights.reads && (!sealed || !repeats || r.otherForms < maxCompared) {
 		ctx, cancel := context.WithTimeout(ctx, r.a.Timeout)
 		defer cancel()
 		if e, err := r.c.Get(ctx, ack.Sequence); err == nil && e.Envelope != nil {
@@ -184,14 +186,13 @@ func (r *linesRun) otherForm(ctx context.Context, h *handed, conflict error) (cl
 				was := &e.Header
 				return was.Kind == ev.Kind && was.Subject == ev.Subject && was.ClientTime == ev.ClientTime && chain.SameExtensions(was.Extensions, ev.Extensions)
 			}
-			if former, _ := h.from.Former(h.Item); e.Header.Workspace != ev.Workspace { // a request
-				repeats = false
-			} else if bytes.Equal(e.Envelope.Payload, ev.Payload) {
+			sealed = e.Header.Workspace == ev.Workspace // a request is in another one
+			if former, _ := h.from.Former(h.Item); bytes.Equal(e.Envelope.Payload, ev.Payload) {
 				repeats = readAs(*ev) || readAs(former)
 			}
 		}
 	}
-	if !repeats {
+	if !sealed || !repeats {
 		return client.Ack{}, conflict
 	}
 	r.otherForms++
@@ -205,10 +206,19 @@ func (r *linesRun) keepingID(h *handed, refusal error) error {
 		return refusal
 	}
 	e := *api.AsError(refusal)
-	e.Hint = "an earlier import has submitted this record, and an entry can't be changed: `exonode get` shows it"
-	if code == api.Conflict && !h.Identity.ByContent {
-		e.Hint = "compare the entry with `exonode get`: if it is another record, as when machines count their own IDs, " +
-			"put only the refused records in a file, and import that with a `--source` of its own"
+	switch reason := api.ReasonOf(refusal); {
+	case reason == api.EventRefused:
+		e.Hint = "the record was refused before, and its ID stays taken: once the policy allows it, import only such records with a new `--source`"
+	case code == api.NotComparable:
+		e.Hint = "an earlier import has recorded this record, and its payload is gone since: leave it out"
+	case !h.Identity.ByContent:
+		e.Hint = "if machines count their own IDs, import all of this machine's records, not only the refused ones, with a `--source` of its own; " +
+			"otherwise an earlier import has submitted this ID, so keep the source: from another principal, a repeat is a duplicate only " +
+			"once it is sealed, and if you may read it"
+	case reason == api.EventSealed:
+		e.Hint = "an earlier import has recorded this record with other settings, and an entry can't be changed: `exonode get` shows it"
+	default:
+		e.Hint = "an earlier import has submitted this record, but it may still await approval: see `exonode request list`"
 	}
 	return &e
 }

@@ -33,11 +33,11 @@ type linesRun struct {
 	mapping          *mapping.Mapping
 	subjects, actors bool
 	reading          string // the name of the file, with --follow or several files
-	// With several files: the index of the current one, the number that couldn't be read, and the files that have each place.
-	current, failedFiles int
-	places               map[[16]byte][]int32
-	rights               *rights // nil if no record can have an ID
-	otherForms           int     // the number of duplicates that differ from their entries
+	// With several files: the number that couldn't be read, and the number that have each place.
+	failedFiles int
+	places      map[[16]byte]int32
+	rights      *rights // nil if no record can have an ID
+	otherForms  int     // the number of duplicates that differ from their entries
 	// unattended is set once --follow has polled.
 	unattended bool
 	advice
@@ -54,13 +54,14 @@ type linesRun struct {
 
 // advice is what a run has told the user, or will tell at its end.
 type advice struct {
-	looked    bool      // at the beginning of the input
-	known     string    // the built-in mapping that knows the input, without --mapping
-	many      string    // the note for an input that is one record with many objects
-	year      sync.Once // for the note that the year of times was taken from the file
-	refusals  int       // the number of printed refusals
-	hint      string    // that of the last refusal
-	otherFlag bool      // a hint advised another flag, so the same command won't do
+	looked       bool      // at the beginning of the input
+	known        string    // the built-in mapping that knows the input, without --mapping
+	many         string    // the note for an input that is one record with many objects
+	year         sync.Once // for the note that the year of times was taken from the file
+	date, misfit sync.Once // for the notes of a date that isn't read, and of a setting that doesn't fit a followed log
+	refusals     int       // the number of printed refusals
+	hint         string    // that of the last refusal
+	otherFlag    bool      // a hint advised another flag, so the same command won't do
 }
 
 // handed is a record that was handed to the pump.
@@ -130,8 +131,9 @@ type linesResult struct {
 	Sealed     uint64  `json:"sealed"`
 	Duplicates uint64  `json:"duplicates"`
 	Refused    uint64  `json:"refused"`
-	Queued     uint64  `json:"queued,omitempty"`     // by an agent, and not in the chain yet
-	Unreadable uint64  `json:"unreadable,omitempty"` // with --follow
+	OtherForms int     `json:"other_forms,omitempty"` // duplicates that differ from their entries
+	Queued     uint64  `json:"queued,omitempty"`      // by an agent, and not in the chain yet
+	Unreadable uint64  `json:"unreadable,omitempty"`  // with --follow
 	Resumed    uint64  `json:"resumed_after,omitempty"`
 	Unfinished uint64  `json:"unfinished_line,omitempty"`
 	Seconds    float64 `json:"seconds"`
@@ -275,6 +277,9 @@ func (r *linesRun) submit(ctx context.Context, in *eventInput, grows bool) error
 }
 
 func (r *linesRun) summary(s linesResult) error {
+	if s.OtherForms = r.otherForms; s.OtherForms > 0 {
+		defer r.a.Note("%s came in another form, with other settings or from another principal before: the entries stay as they are", plural.Of(s.OtherForms, "duplicate"))
+	}
 	if r.a.Output == "json" {
 		return r.a.EmitLine(s)
 	}
@@ -300,9 +305,6 @@ func (r *linesRun) summary(s linesResult) error {
 	}
 	if _, err := fmt.Fprintf(r.a.Stdout, "%s: %d sealed, %s, %d refused, %s\n", plural.Of(total, "event"), s.Sealed, plural.Of(s.Duplicates, "duplicate"), s.Refused, took); err != nil {
 		return err
-	}
-	if r.otherForms > 0 {
-		r.a.Note("%s came in another form, with other settings or from another principal before: the entries stay as they are", plural.Of(r.otherForms, "duplicate"))
 	}
 	if r.escalated > 0 {
 		r.a.Note("%s will commit once approved: see `exonode request list`", plural.Of(r.escalated, "refused event"))

@@ -39,7 +39,7 @@ func preview(ctx context.Context, a *cli.App, flags submitFlags) error {
 	}
 	defer in.Close()
 	r, f := &linesRun{a: a, f: &flags, state: state, mapping: m}, new(fit)
-	failed := r.eachInput(ctx, in, func(in *eventInput) error { return r.sample(ctx, in, f, previewRecords) })
+	failed := r.eachInput(ctx, in, func(in *eventInput) error { return r.judge(ctx, in, f, previewRecords) })
 	if failed == nil && r.failedFiles > 0 {
 		failed = cli.ErrSilent
 	}
@@ -70,8 +70,8 @@ func preview(ctx context.Context, a *cli.App, flags submitFlags) error {
 	}
 	if err = cmp.Or(failed, err, context.Cause(ctx)); err == nil && len(f.first) == 0 {
 		return cli.Failf(cli.CodeFailed, "check the program that writes it", "the input has no events")
-	} else if err == nil && m != nil {
-		err = r.verdict(f)
+	} else if err == nil {
+		err = f.verdict
 	}
 	if err == nil {
 		a.Note("nothing was submitted: to import the records, omit --preview")

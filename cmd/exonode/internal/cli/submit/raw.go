@@ -93,20 +93,17 @@ func (f rawFlags) mapping(kind, file string) (*mapping.Mapping, error) {
 }
 
 // recognised returns the built-in mapping for a regular file, or "".
-func recognised(path string) string { return mapping.Recognise(headOf(path)) }
-
-// headOf returns the beginning of a regular file's text, or nil.
-func headOf(path string) []byte {
+func recognised(path string) string {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return nil
+		return ""
 	}
 	f, err := os.Open(path)
 	if err != nil {
-		return nil // reading the file reports that
+		return "" // reading the file reports that
 	}
 	defer f.Close()
 	head, _ := io.ReadAll(io.LimitReader(plaintext.Reader(f), intake.HeadSize))
-	return head
+	return mapping.Recognise(head)
 }
 
 // rest returns the text of the input from the run's position. For --raw, it first decides on the format.

@@ -8,7 +8,10 @@ import (
 	"math"
 	"net"
 	"os"
+	"strings"
 	"time"
+
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
 const (
@@ -19,18 +22,37 @@ const (
 	pipePatience = time.Second
 )
 
-// vet returns an error if a run that has submitted nothing has a setting that is missing, or that fits no record.
+// vet returns an error if a run that has submitted nothing has a setting that is missing, or that fits no record of a file.
 // Afterwards, in still yields all its bytes.
 func (r *linesRun) vet(ctx context.Context, in *eventInput) error {
 	if r.mapping == nil || r.state.Done > 0 {
 		return nil
 	}
 	var f fit
-	sample := func(in *eventInput) error { _ = r.sample(ctx, in, &f, 0); return nil }
+	sample := func(in *eventInput) error { _ = r.judge(ctx, in, &f, 0); return nil } // reading again reports an error of the input
 	if _ = r.eachInput(ctx, in, sample); ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return r.verdict(&f) // reading again reports an error of the input
+	if f.verdict == nil || !r.unattended {
+		return f.verdict
+	}
+	// A log that was empty at first may begin with a banner, and nobody is there to restart the command.
+	r.misfit.Do(func() {
+		text, hint := cli.Describe(f.verdict)
+		r.a.Note("warning: so far, %s; following anyway\n  %s", cli.Visible(strings.TrimSuffix(text, nothingSubmitted)), cli.Visible(hint))
+	})
+	return nil
+}
+
+// judge samples one of the run's inputs on its own. f keeps the first records and the first verdict of all of them.
+func (r *linesRun) judge(ctx context.Context, in *eventInput, f *fit, keep int) error {
+	if f.verdict != nil {
+		return nil
+	}
+	*f = fit{first: f.first, earlier: f.earlier + f.records}
+	err := r.sample(ctx, in, f, keep)
+	f.verdict = r.verdict(f)
+	return err
 }
 
 // sample adds the first records of an input to f, and keeps some of them there.
@@ -62,7 +84,7 @@ func (r *linesRun) sample(ctx context.Context, in *eventInput, f *fit, keep int)
 			break
 		} else if !fits && in.size < 0 && f.records == 1 {
 			idle.Reset(2 * pipePatience)
-		} else if fits && len(f.first) >= keep && (r.mapping == nil || r.mapping.File().TimeFrom == "" || f.needs != nil || f.records >= sampleRecords) {
+		} else if fits && len(f.first) >= keep && (r.mapping == nil || r.mapping.File().TimeFrom == "" || f.needs != nil || f.earlier+f.records >= sampleRecords) {
 			break
 		} else if fits && settled != nil {
 			idle.Stop()

@@ -160,7 +160,7 @@ event is still committed once that request is approved. To wait for the decision
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.workspace, "workspace", api.DefaultWorkspace, "`workspace` of events that don't have their own")
-	flags.StringVar(&f.source, "source", "", "`source` of events that don't have their own (default: exonode-cli:HOST, or exonode-import for records of --raw that have an ID)")
+	flags.StringVar(&f.source, "source", "", "`source` of events that don't have their own (default: exonode-cli:HOST, or exonode-cli:/import for records of --raw that have an ID)")
 	flags.StringVar(&f.kind, "kind", "", "`kind` of the event, or of plain events in --file that have none")
 	flags.StringVar(&f.id, "id", "", "`id` of the event, unique within its workspace and source (default: a new one)")
 	flags.StringVar(&f.subject, "subject", "", "what the event is about")
