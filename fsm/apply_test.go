@@ -250,7 +250,9 @@ func TestDuplicatesAndConflicts(t *testing.T) {
 				t.Fatalf("first: %+v", rs[0])
 			}
 			want := rs[0]
-			want.Status = test.want
+			if want.Status = test.want; want.Status == fsm.Conflict {
+				want.Slot = fsm.Sealed
+			}
 			for i, got := range rs[1:] {
 				if diff := cmp.Diff(want, got); diff != "" {
 					t.Errorf("answer %d: %s", i+1, diff)
