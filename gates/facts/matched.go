@@ -7,36 +7,66 @@ import (
 	"strings"
 )
 
-// Matched tells people which values make a condition hold, as in `program "git", subcommand "push"`. It leaves out
-// negations, has and all, so it can be "" for a condition that holds.
-func (r *Reading) Matched(c *Condition) string {
-	values, _ := r.matched(c, "")
-	return strings.Join(slices.Compact(values), ", ")
-}
+// maxShown limits each of the two lists of values in the result of Matched.
+const maxShown = 6
 
-// matched follows the first alternative that holds. list is the name of the innermost enclosing exists.
-func (r *Reading) matched(c *Condition, list string) (values []string, holds bool) {
-	name := cmp.Or(c.name, list)
-	switch c.op {
-	case "||":
-		if values, holds = r.matched(c.operands[0], list); holds {
-			return values, true
-		}
-		return r.matched(c.operands[1], list)
-	case "&&":
-		if values, holds = r.matched(c.operands[0], list); holds {
-			if more, holds := r.matched(c.operands[1], list); holds {
-				return append(values, more...), true
+// Matched tells people which values make a condition hold, and which have failed the tests under a negation, as in
+// `program "git", and has no exception for flags "-f"`. It can be "" for a condition that holds.
+func (r *Reading) Matched(c *Condition) string {
+	clues, _ := r.matched(c, "", Yes)
+	var seen []string
+	list := func(negated bool) string {
+		var shown []string
+		for _, k := range clues {
+			if k.negated == negated && len(shown) < maxShown && !slices.Contains(seen, k.value) {
+				seen, shown = append(seen, k.value), append(shown, k.value+k.criterion)
 			}
 		}
+		return strings.Join(shown, ", ")
+	}
+	found, refused := list(false), list(true)
+	if refused == "" {
+		return found
+	}
+	return cmp.Or(found, "any call") + ", and has no exception for " + refused
+}
+
+// clue is a value that has decided a comparison.
+type clue struct {
+	value, criterion string
+	negated          bool
+}
+
+// matched reports whether a condition has the answer want, and follows the first operand or element that decides it.
+// list is the name of the innermost enclosing exists or all.
+func (r *Reading) matched(c *Condition, list string, want Answer) (clues []clue, ok bool) {
+	name := cmp.Or(c.name, list)
+	switch c.op {
+	case "!":
+		clues, ok = r.matched(c.operands[0], list, -want)
+		for i := range clues {
+			clues[i].negated, clues[i].criterion = true, ""
+		}
+		return clues, ok
+	case "||", "&&":
+		clues, ok = r.matched(c.operands[0], list, want)
+		if oneDecides := (c.op == "||") == (want == Yes); ok == oneDecides {
+			return clues, ok
+		}
+		if more, ok := r.matched(c.operands[1], list, want); ok {
+			return append(clues, more...), true
+		}
 		return nil, false
 	}
-	if r.eval(c, false).answer != Yes {
+	if r.eval(c, want == No).answer != want {
 		return nil, false
 	}
 	switch c.op {
-	case "!", "has", "all":
-	case "exists":
+	case "has":
+	case "exists", "all":
+		if (c.op == "exists") != (want == Yes) { // no single element decides
+			break
+		}
 		for _, at := range r.places(c) {
 			if r.flaw(at) != "" {
 				continue
@@ -45,28 +75,31 @@ func (r *Reading) matched(c *Condition, list string) (values []string, holds boo
 			}
 			for from, to := range r.payload.within(at.from, at.to) {
 				r.elements = append(r.elements, place{from, to})
-				values, holds = r.matched(c.operands[0], name)
-				if r.elements = r.elements[:len(r.elements)-1]; holds {
-					return values, true
+				clues, ok = r.matched(c.operands[0], name, want)
+				if r.elements = r.elements[:len(r.elements)-1]; ok {
+					return clues, true
 				}
 			}
 		}
 	default:
 		for _, v := range r.values(c) {
+			if want == No && (v.text == "" || v.text == "false") { // as in !dry_run, which says nothing
+				continue
+			}
 			passes := func(t test) bool { answer, _ := t.on(&v, r.strict); return answer == Yes }
-			if c.op == "!=" || slices.ContainsFunc(r.testsOf(c, c.op), passes) {
-				return []string{fmt.Sprintf("%s %q%s", name, clip(v.text, 100), c.criterion())}, true
+			if want == No || c.op == "!=" || slices.ContainsFunc(r.testsOf(c, c.op), passes) {
+				return []clue{{value: fmt.Sprintf("%s %q", name, clip(v.text, 100)), criterion: c.criterion()}}, true
 			}
 		}
 	}
 	return nil, true
 }
 
-// criterion returns what a comparison looks for, unless the value that it has found says that.
+// criterion returns what a comparison looks for, unless that is a pattern, or the value that it has found says it.
 func (c *Condition) criterion() string {
 	text, isText := unquote(c.literal)
 	switch {
-	case c.op == "in", c.op == "==", isText && text == "":
+	case c.op == "in", c.op == "==", c.op == "matches", isText && text == "":
 		return ""
 	case isText:
 		return fmt.Sprintf(" (%s '%s')", c.op, clip(text, 40))
