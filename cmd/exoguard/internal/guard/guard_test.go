@@ -77,7 +77,8 @@ func TestOutageIsReported(t *testing.T) {
 		defer c.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		if _, err := s.Guard(c).Ask(ctx, api.Call{}); err == nil || strings.Count(stderr.String(), "no up-to-date node answers") != 1 {
+		if _, err := s.Guard(c).Ask(ctx, api.Call{}); err == nil || strings.Count(stderr.String(), "no up-to-date node answers") != 1 ||
+			strings.Contains(stderr.String(), "exonode dev") {
 			t.Errorf("%v: %s", err, &stderr)
 		}
 	})

@@ -113,7 +113,7 @@ func (s *Settings) Connect(ctx context.Context, source string, stderr io.Writer)
 	}
 	c.Reader = c.OnOutage(func(err error) {
 		if err != nil {
-			fmt.Fprintln(stderr, "exoguard: warning: no up-to-date node answers; will retry:", err)
+			fmt.Fprintln(stderr, "exoguard: warning: no up-to-date node answers; will retry:", Cause(err))
 		} else {
 			fmt.Fprintln(stderr, "exoguard: connected again")
 		}
