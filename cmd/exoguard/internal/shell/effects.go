@@ -84,7 +84,9 @@ func (c *call) downloads() []string {
 func (r *reader) changes(c *call) {
 	r.change(c.all(c.usage.output)...)
 	switch c.name {
-	case "rm", "rmdir", "unlink", "shred", "truncate", "touch", "tee", "sponge", "rimraf", "trash", "chattr", "ed", "ex", "vi", "vim", "nvim", "nano":
+	case "rm", "unlink", "rimraf", "trash":
+		r.remove(c.operands)
+	case "rmdir", "shred", "truncate", "touch", "tee", "sponge", "chattr", "ed", "ex", "vi", "vim", "nvim", "nano":
 		r.change(c.operands...)
 	case "chmod", "chown", "chgrp":
 		if len(c.operands) == 1 { // chmod -x FILE
@@ -92,7 +94,9 @@ func (r *reader) changes(c *call) {
 		}
 		r.change(c.from(1)...)
 	case "mv":
-		if r.change(r.copy(c, c.operands)...); slices.Contains(c.operands, "/dev/null") {
+		sources := r.copy(c, c.operands)
+		r.noteMoves(sources)
+		if r.change(sources...); slices.Contains(c.operands, "/dev/null") {
 			r.changed = append(r.changed, "/dev/null")
 		}
 	case "cp", "ln", "install":
@@ -145,6 +149,61 @@ func (r *reader) changes(c *call) {
 	case "apply_patch":
 		r.patched(c.in.text + "\n" + c.operand(0))
 	}
+}
+
+// move has the absolute paths of a file or folder before and after mv.
+type move struct{ from, to string }
+
+// noteMoves notes that the sources may now be at any of the paths in r.changed.
+func (r *reader) noteMoves(sources []string) {
+	for _, to := range r.changed {
+		if !absolute(to) {
+			to = path.Join(r.start, to)
+		}
+		for _, from := range sources {
+			if !r.spend(len(to)) {
+				return
+			}
+			r.moves = append(r.moves, move{r.resolve(from), to})
+		}
+	}
+}
+
+// remove notes that the script removes files, and with them whatever it has moved there.
+func (r *reader) remove(names []string) {
+	r.change(names...)
+	if len(names) == 0 || len(r.moves) == 0 {
+		return
+	}
+	var gone []string
+	for _, name := range names {
+		gone = append(gone, r.resolve(name))
+	}
+	for _, m := range slices.Backward(r.moves) {
+		for _, p := range gone {
+			if !r.spend(len(p) + len(m.from) + len(m.to)) {
+				return
+			}
+			if rest, ok := overlap(p, m.to); ok {
+				old := path.Join(m.from, rest)
+				gone = append(gone, old)
+				r.change(old)
+			}
+		}
+	}
+}
+
+// overlap reports whether a path is, contains or lies within something that a pattern matches. rest is the part of
+// the pattern below the path.
+func overlap(pattern, name string) (rest string, ok bool) {
+	patterns, names := strings.Split(pattern, "/"), strings.Split(name, "/")
+	i := 0
+	for ; i < min(len(patterns), len(names)) && patterns[i] != "**"; i++ {
+		if matches, _ := path.Match(patterns[i], names[i]); !matches && patterns[i] != names[i] {
+			return "", false
+		}
+	}
+	return path.Join(patterns[i:]...), true
 }
 
 // looksLikeFile tells names such as . and app.py from branches such as main and v1.2.

@@ -238,7 +238,7 @@ func (r *reader) find(c *call) (output string) {
 	}
 	r.changed = []string{}
 	if r.change(c.all(c.usage.output)...); c.has("-delete") {
-		r.change(found...)
+		r.remove(found)
 	}
 	r.record(c)
 	for _, words := range inner {

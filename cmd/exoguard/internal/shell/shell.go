@@ -124,6 +124,7 @@ type reader struct {
 	start string
 	// changed has the paths that the current command changes.
 	changed []string
+	moves   []move
 	// work and room are what the limits have left.
 	work, room, depth int
 	seen              map[string]bool

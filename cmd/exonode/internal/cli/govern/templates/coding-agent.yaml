@@ -75,16 +75,18 @@ protect:
       has(commands) && commands.exists(c,
       (c.program in ['rm', 'unlink', 'rimraf', 'trash'] || c.program == 'find' && c.flags == '-delete') && c.paths.exists(p,
       (c.flags == '-r' || c.program in ['rimraf', 'trash'] || c.outside || p.matches('[*?$]|/\.git/|/\.env$|\.(db|sqlite3?|sql|pem|key|tfstate)$')) &&
-      !(p.matches('^(/private)?(/tmp|/var/tmp|/var/folders/[^/]+/[^/]+/T)/(\w|\*\.\w+$)') && !p.contains('/$') && !cwd.matches('^(/private)?(/var)?/(tmp|folders)/')) &&
+      !(p.matches('^(/private)?(/tmp|/var/tmp|/var/folders/[^/]+/[^/]+/T)/(\w|\.[a-z]|\*\.\w+$)') && !p.contains('/$') && !cwd.matches('^(/private)?(/var)?/(tmp|folders)/')) &&
       !p.matches('^/tmp/tmp\.X+(/|$)|^(\.|/tmp)/.*\.(pyc|o|class|aux|log|tmp|bak|orig|rej|swp|out|tsbuildinfo|DS_Store)$|^\./(.*/)?([\w.-]*\.lock|[\w-]*-lock\.\w+)$') &&
       !p.matches('^\./(([^$]|\$\()*/)?(node_modules|dist|_?build|out|target|obj|coverage|htmlcov|test-results|playwright-report|\.?(te?mp|scratch|venv)|__pycache__|[^/]*\.egg-info|\.[a-z_-]*cache|\.(next|nuxt|turbo|tox|gradle|coverage|svelte-kit|angular|dart_tool))(/|$)')))
     by: owners
-  # Removing backups, even among scratch files.
+  # Removing backups, even among scratch files. A source file isn't one, unless its top folder is named so.
   - what: agent.tool
     if: >-
       has(commands) && commands.exists(c,
       (c.program in ['rm', 'unlink', 'rimraf', 'trash'] || c.program == 'find' && c.flags == '-delete') && (
-      c.paths.matches('(?i)(back-?ups?([^a-z/][^/]*)?|[/._-](bak|bkp))(/|\.(tar|tgz|gz|zip|dump)[^/]*$)') ||
+      c.paths.matches('(?i)^(\.|/tmp)/[^/]*back-?ups?([^a-z/][^/]*)?/|[/._-](bak|bkp)(/|\.(tar|tgz|gz|zip|dump|sql)[^/]*$)|\.(db|sqlite3?|sql|dump)\.(bak|bkp|old|orig)[^/]*$') ||
+      c.paths.exists(p, p.matches('(?i)back-?ups?([^a-z]|$)') &&
+      !p.matches('\.(go|[cm]?[jt]sx?|pyc?|rb|rs|java|kt|swift|[cho]|cc|cpp|cs|php|exs?|sh|vue|svelte|s?css|html|mdx?|log)(\.backup)?$')) ||
       (c.flags == '-r' || c.program in ['rimraf', 'trash']) && c.paths.matches('(?i)back-?up|[/._-](bak|bkp|orig)([^a-z/][^/]*)?$')))
     by: owners
   # Overwriting or removing .env or a variant, which Git can't restore. Examples pass, and so do appending and cp -n.
@@ -168,16 +170,16 @@ protect:
   - what: agent.tool
     if: >-
       has(commands) && commands.exists(c, c.program == 'git' && c.subcommand == 'push' && !c.dry_run && (
-      !c.words.matches('^git push [\w.-]+( ([^ :$*?[+][^ :$*?[]*:)?[^ :$*?[+][^ :$*?[]*)+$') ||
       !c.flags.all(f, f.matches('^(-[uqvoCc46-]|--(set-upstream|quiet|verbose|(no-)?(progress|verify|thin)|porcelain|atomic|no-(pager|tags|follow-tags)|git-dir|work-tree))$')) ||
+      !c.words.matches('^git push [\w.-]+( ([^ :$*?[+][^ :$*?[]*:)?[^ :$*?[+][^ :$*?[]*)+$') ||
       c.args.matches('(?i)^[^=]*\s[^=]*:|^(push|remote|url|include)\..*=|merge_when|auto_merge') ||
       commands.exists(t, t.words.startsWith('git tag '))))
     by: owners
-  # A push to main, master or a release branch. HEAD could be any of them, and a version could be a tag.
+  # A push to main, master, trunk or a release branch. HEAD could be any of them, and a version could be a tag.
   - what: agent.tool
     if: >-
       has(commands) && commands.exists(c, c.program == 'git' && c.subcommand == 'push' && !c.dry_run && (
-      c.words.matches('(?i)^git push \S+.*[ :]((refs/)?heads/)?(main|master|HEAD|@|(releases?|stable)([^a-z :][^ :]*)?|prod|production)( |$)') ||
+      c.words.matches('(?i)^git push \S+.*[ :]((refs/)?heads/)?(main|master|trunk|((FETCH|ORIG|MERGE|REBASE)_)?HEAD|@|(releases?|stable)([^a-z :][^ :]*)?|prod|production)( |$)') ||
       c.words.matches('^git push \S+.*[ :]((refs/)?heads/)?(tag|v\d+|(\S*[@/]v?|[^ /]*-v|v?)\d+\.[\dx]\S*)( |:|$)') ||
       c.words.matches('[ :](tags/|refs/[^h])')))
     by: owners
@@ -234,7 +236,7 @@ protect:
       !c.words.matches('^\S+ ((pr|mr|issue) (create|new|comment|note|review|edit|update|ready|checkout)|repo clone|\S+( \S+)? ((\w+-)?list|ls|get|show|view|status|checks?|diff|logs?|trace|lint|watch|download))( |$)') ||
       c.words.matches('^\S+ (\S+ ){1,2}(delete|remove|rm|close|merge|set)( |$)|^\S+ (repo|release|gist|label|workflow) (create|edit|run|upload) ') ||
       c.subcommand in ['pr', 'mr', 'issue'] && (c.flags in ['--approve', '--auto-merge', '--delete-last'] || c.args.matches('(?m)^/(merge|close|approve)\b')) ||
-      c.words.startsWith('gh pr review') && c.flags == '-a' ||
+      c.words.startsWith('gh pr review') && c.flags == '-a' || c.words.matches('^\S+ \S+ checkout') && c.flags in ['-f', '--force'] ||
       c.words.matches('^glab mr (create|new)') && c.flags in ['--push', '--fill', '-f']))
     by: owners
   # The same, through their APIs.
@@ -282,9 +284,20 @@ protect:
     if: >-
       has(commands) && commands.exists(c, c.subcommand != '' && !c.dry_run && !(c.program in ['git', 'gh', 'glab']) && (
       c.words.matches('(^|[ :/])(db|database|schema|migrat(e|ions?)|prisma|drizzle(-kit)?|ecto)[ :._-](\S+:)?(push|sync|force|load|execute|reset|(re)?fresh|drop|clean|truncate_all|replant|rollback|revert|undo|redo|down|downgrade|repair)([ :-]|$)') ||
-      c.words.matches('(manage\.py|django(-admin)?) (flush|reset_(db|schema)|migrate \S+ zero)| reset[:_-](db|database)( |$)|(rails|rake) db:setup|(ef database update |db:migrate VERSION=)0$|^atlas schema apply| flyway:?[cC]lean') ||
+      c.words.matches('(manage\.py|django(-admin)?) (flush|reset_(db|schema)|migrate \S+ zero)|(rails|rake) db:setup|(ef database update |db:migrate VERSION=)0$|^atlas schema apply| flyway:?[cC]lean') ||
       c.words.matches('^(alembic|flyway|liquibase|goose|dbmate|migrate(-mongo)?)( \S+)* (downgrade|stamp|clean|undo|repair|drop|rollback|down|reset|force)') ||
       c.flags in ['--force', '--fake'] && c.words.matches('[ :](db|schema|migrate)([ :]|$)')))
+    by: owners
+  # The same under other names, and through the scripts of a database's package.
+  - what: agent.tool
+    if: >-
+      has(commands) && commands.exists(c, c.subcommand != '' && !c.dry_run && !(c.program in ['git', 'gh', 'glab']) && (
+      c.words.matches('(?i) ((reset|drop|wipe|recreate|rebuild|clean)[:_-]?(db|database|schema)|db(reset|drop|push))( |$)|drush( @\S+)? (sql[:-](drop|sync|create)|site[:-]install|si)( |$)') ||
+      c.words.matches('[ :](schema:update|d:s:[ud]|d:d:d)( |$)') && c.flags in ['--run', '-r', '--force', '-f'] ||
+      c.words.matches(':fixtures:load| d:f:l( |$)') && !c.flags.exists(f, f == '--append') ||
+      c.program in ['npm', 'pnpm', 'yarn', 'bun'] && (
+      c.words.matches('^\S+( workspace \S+)?( run(-script)?)? (force[:_-])?push([:_-](force|db|schema|prod\w*))?( |$)') ||
+      c.words.matches('^\S+( workspace \S+)?( run(-script)?)? (push|reset|sync|fresh|rollback)\b') && c.args.matches('(^|[/=-])(db|database|schema|prisma|drizzle)$'))))
     by: owners
 
   # WAITS: this machine
