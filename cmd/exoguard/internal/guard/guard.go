@@ -90,13 +90,11 @@ func (g *Guard) Reason(err error) string {
 			"Check whether the work is done before you repeat the call.", e.Message)
 	case api.UnknownKind:
 		return Broken(fmt.Errorf("%w; `exonode policy new --template coding-agent` writes a policy for agents", err))
+	case api.Precondition: // such as the limit on pending requests
+		return fmt.Sprintf("Exonode can't take this call now, so it has not run (%s). Show the user this advice: %s. "+
+			"They can approve or reject pending requests at %s#inbox . Then repeat the call. %s", e.Message, e.Hint, g.Console, noDetour)
 	case api.QueueFull:
 		return fmt.Sprintf("Exonode can't take this call now, so it has not run (%v). Tell the user, and repeat the call later. %s", e, noDetour)
-	}
-	if Backlog(err) {
-		return fmt.Sprintf("Exonode: this call has not run. It needs approval, but too many requests are waiting already (%s). "+
-			"Ask the user to approve or reject some at %s#inbox , or with `exonode request list` and `exonode request reject`. "+
-			"Then repeat the call. %s", e.Message, g.Console, noDetour)
 	}
 	if hint := g.proxy.Hint(err); hint != "" {
 		err = fmt.Errorf("%w; %s", err, hint)
@@ -109,12 +107,6 @@ func (g *Guard) Reason(err error) string {
 		return Broken(err) + " If another cluster has taken the trial's address, the user can stop that one, and run " + command + "."
 	}
 	return Broken(err)
-}
-
-// Backlog reports that a call needs approval, but the limit on pending requests is reached. That has no code of its own.
-func Backlog(err error) bool {
-	e, ok := errors.AsType[*api.Error](err)
-	return ok && e.Code == api.Precondition && strings.Contains(e.Message, "pending requests")
 }
 
 // Broken tells an agent that the guard couldn't check its call.

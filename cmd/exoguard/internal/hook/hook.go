@@ -273,7 +273,7 @@ func (r *run) ask(ctx context.Context) (verdict, error) {
 		if code != "" && code != api.Escalated && code != api.GateDenied {
 			ps.settle(ctx, "") // too many open permits may be the cause
 		}
-		if !slices.Contains([]api.Code{api.Escalated, api.GateDenied, api.Taken, api.QueueFull}, code) && !guard.Backlog(err) {
+		if !slices.Contains([]api.Code{api.Escalated, api.GateDenied, api.Taken, api.Precondition, api.QueueFull}, code) {
 			reason += r.wayOut()
 		}
 		return verdict{reason: reason}, nil

@@ -193,7 +193,7 @@ func TestBlockadeHasAWayOut(t *testing.T) {
 		{down, "agent.token", "", "`exonode status`.*--undo`, with the --project or --file"},
 		{down, "my demo/credentials/a.token", ".codex/hooks.json", restart + ".*--undo --file " + dir + "/.codex/hooks.json`"},
 		{&api.Error{Code: api.Unauthorized}, "my demo/credentials/a.token", "home/.codex/hooks.json", "stop that one.*" + restart + ".*codex --undo` removes"},
-		{&api.Error{Code: api.Precondition, Message: "128 pending requests"}, "agent.token", "", `waiting already.*request reject.*another way\."`},
+		{&api.Error{Code: api.Precondition, Message: "128 requests", Hint: "decide them"}, "agent.token", "", `128 requests.*decide them.*#inbox.*another way\."`},
 		{&api.Error{Code: api.GateDenied}, "my demo/credentials/a.token", "", `another way\."`},
 	} {
 		if step.settings != "" {
